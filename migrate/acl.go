@@ -20,15 +20,16 @@ type accessControl struct {
 	} `xml:"AccessControlList>Grant"`
 }
 
-// canned returns the canned ACL with the same grants, "" for the private one. The target has other
-// users than the source, so only grants to groups mean the same there. others reports whether there
-// are grants that the canned ACL lacks.
+// canned returns the name of the canned ACL with the same grants, or "" for a private ACL. The
+// target has other users than the source, so only grants to groups mean the same there. others
+// reports whether there are grants that the canned ACL lacks.
 func (a *accessControl) canned() (name string, others bool) {
 	for _, g := range a.Grants {
+		// A group is a URI that ends with the group's name.
 		group := g.Group[strings.LastIndexByte(g.Group, '/')+1:]
 		switch {
-		case g.Group == "" && g.ID == a.Owner:
-		case g.Group == "" && a.Owner == "" && len(a.Grants) == 1: // Garage names no owner
+		case g.Group == "" && g.ID == a.Owner: // the owner's own grant needs no copy
+		case g.Group == "" && a.Owner == "" && len(a.Grants) == 1: // the same at Garage, which names no owner
 		case group == "AllUsers" && g.Permission == "READ":
 			name = "public-read"
 		case group == "AuthenticatedUsers" && g.Permission == "READ":
@@ -40,8 +41,8 @@ func (a *accessControl) canned() (name string, others bool) {
 	return name, others
 }
 
-// aclOf returns the canned ACL of a bucket or a version at the source. It calls note if the ACL
-// cannot be read, or has grants that a canned ACL cannot express.
+// aclOf returns the canned ACL of a version at the source, or of the bucket if o has no key. It
+// calls note if the ACL cannot be read, or has grants that a canned ACL cannot express.
 func aclOf(ctx context.Context, from *Store, o *object, note func(Finding)) (string, error) {
 	q := url.Values{}
 	if o.key != "" {
@@ -68,17 +69,20 @@ func aclOf(ctx context.Context, from *Store, o *object, note func(Finding)) (str
 	return name, nil
 }
 
-// prepareACL lets a bucket at the target have ACLs, as it has them at the source.
+// prepareACL copies the ownership controls and the ACL of a bucket, so that the target accepts ACLs
+// for the bucket's objects if the source does.
 func (m *Migration) prepareACL(ctx context.Context, bucket string) error {
-	block, err := m.From.get(ctx, bucket, blockName)
 	// Copy the public access block first. ACLs that the source ignores must not take effect at the
 	// target while the objects are copied.
+	block, err := m.From.get(ctx, bucket, blockName)
 	if err == nil {
 		err = m.To.putIfAbsent(ctx, bucket, blockName, forExisting(block))
 	}
 	if err != nil && !s3client.IsForbidden(err) {
 		return err
 	}
+
+	// Copy the ownership controls, which say whether the bucket can have ACLs.
 	doc, err := m.From.get(ctx, bucket, "ownershipControls")
 	if err != nil && !s3client.IsForbidden(err) {
 		return err
@@ -94,6 +98,8 @@ func (m *Migration) prepareACL(ctx context.Context, bucket string) error {
 	if strings.Contains(string(doc), "BucketOwnerEnforced") { // this setting disables ACLs
 		return nil
 	}
+
+	// Copy the bucket's own ACL. If the target refuses it, that is a finding and no error.
 	name, err := aclOf(ctx, m.From, &object{bucket: bucket}, m.find)
 	if err != nil || name == "" {
 		return err

@@ -10,12 +10,12 @@ import (
 	"ostor/internal/cluster/lifecycle"
 )
 
-// adapt returns a configuration of another store in the form of Amazon S3, or nil if nothing of it
-// is left.
+// adapt converts a bucket configuration of another store to the form of Amazon S3. It returns nil
+// if nothing of the configuration is left. name is its subresource, such as "lifecycle".
 //
-// It may remove actions from a rule, but never a condition, because the rule would then apply to
-// more objects. An unknown element could be a condition, so it stays: the target refuses the
-// document, and configure reports that.
+// adapt may remove actions from a lifecycle rule, but never a condition, because the rule would
+// then apply to more objects. An unknown element could be a condition, so it stays: the target
+// refuses the document, and Migration.configure reports that.
 func adapt(name string, doc []byte) []byte {
 	var root element
 	if xml.Unmarshal(doc, &root) != nil {
@@ -25,7 +25,7 @@ func adapt(name string, doc []byte) []byte {
 	case "lifecycle":
 		adaptLifecycle(&root)
 	case blockName:
-		root.XMLName.Local = "PublicAccessBlockConfiguration" // Ceph 16 has another name
+		root.XMLName.Local = "PublicAccessBlockConfiguration" // Ceph 16 calls the root differently
 	default:
 		return doc
 	}
@@ -54,12 +54,15 @@ func adaptLifecycle(root *element) {
 	})
 }
 
-// removeUnset removes what old releases of MinIO write for the parts that a rule does not have.
+// removeUnset removes the placeholders that old releases of MinIO write for the actions and
+// conditions that a lifecycle rule does not have.
 func removeUnset(rule *element) {
 	isUnset := func(e *element) bool {
 		return !e.hasValue() && slices.Contains([]string{"Expiration", "Transition", "NoncurrentVersionExpiration",
 			"NoncurrentVersionTransition", "And", "Tag"}, e.XMLName.Local)
 	}
+
+	// Drop the placeholders from the Expiration, from the rule itself, and from its Filter.
 	if e := rule.child("Expiration"); e != nil && len(e.Children) > 1 {
 		e.Children = slices.DeleteFunc(e.Children, func(c *element) bool {
 			return c.XMLName.Local == "ExpiredObjectDeleteMarker" && c.Text == "false"
@@ -92,8 +95,9 @@ func removeUnset(rule *element) {
 	}
 }
 
-// fitRules returns the lifecycle configuration of a drive without transitions to MinIO's remote
-// tiers, and without the rules that ostor refuses. It returns nil if no rule is left.
+// fitRules returns the lifecycle configuration of a bucket on a MinIO drive, without transitions to
+// MinIO's remote tiers, and without the rules that ostor refuses. It reports each omission as a
+// finding, and returns nil if no rule is left.
 func (m *Migration) fitRules(bucket string, doc []byte) []byte {
 	var root element
 	if xml.Unmarshal(doc, &root) != nil {
@@ -104,6 +108,8 @@ func (m *Migration) fitRules(bucket string, doc []byte) []byte {
 			id := cmp.Or(rule.child("ID"), &element{}).Text
 			m.find(Finding{Bucket: bucket, What: "lifecycle", Reason: fmt.Sprintf("the rule %.80q %s", id, text)})
 		}
+
+		// Remove the transitions, and the whole rule if it has no other action.
 		movedCurrent := rule.remove("Transition")
 		movedNoncurrent := rule.remove("NoncurrentVersionTransition")
 		if movedCurrent || movedNoncurrent {
@@ -112,6 +118,9 @@ func (m *Migration) fitRules(bucket string, doc []byte) []byte {
 				return true
 			}
 		}
+
+		// Check the rule as a configuration of its own, so that a bad rule does not cost the
+		// others.
 		if m.Check == nil {
 			return false
 		}
@@ -129,20 +138,23 @@ func (m *Migration) fitRules(bucket string, doc []byte) []byte {
 	return doc
 }
 
+// hasAction reports whether a lifecycle rule has more than its id, status and conditions.
 func hasAction(rule *element) bool {
 	return slices.ContainsFunc(rule.Children, func(e *element) bool {
 		return !slices.Contains([]string{"ID", "Status", "Filter", "Prefix"}, e.XMLName.Local)
 	})
 }
 
-// adaptFilters writes the conditions of the rules as Amazon S3 wants them. Ceph lists several
-// conditions without And, and mixes rules that have a Filter with rules that have a Prefix.
-// Garage leaves out a Filter that is empty.
+// adaptFilters writes the conditions of lifecycle rules as Amazon S3 wants them. Ceph lists several
+// conditions without And, and mixes rules that have a Filter with rules that have a Prefix. Garage
+// leaves out a Filter that is empty.
 func adaptFilters(root *element) {
 	rules := slices.DeleteFunc(slices.Clone(root.Children), func(e *element) bool { return e.XMLName.Local != "Rule" })
 	lifecycle.GiveFiltersTo(rules, func(rule *element) (prefix, filter bool) {
 		return rule.child("Prefix") != nil, rule.child("Filter") != nil
 	}, withFilter)
+
+	// Wrap several conditions in an And.
 	for _, rule := range rules {
 		if filter := rule.child("Filter"); filter != nil && len(filter.Children) > 1 && filter.child("And") == nil {
 			filter.Children = []*element{newElement("And", filter.Children...)}
@@ -172,7 +184,7 @@ func newElement(name string, children ...*element) *element {
 	return &element{XMLName: xml.Name{Local: name}, Children: children}
 }
 
-// child returns the first child with a name, or nil.
+// child returns the first child with the given name, or nil.
 func (e *element) child(name string) *element {
 	for _, c := range e.Children {
 		if c.XMLName.Local == name {
@@ -201,7 +213,7 @@ func (e *element) hasValue() bool {
 	return e.hasText() || slices.ContainsFunc(e.Children, (*element).hasValue)
 }
 
-// remove removes the children with a name, and reports whether there were any.
+// remove removes the children with the given name, and reports whether there were any.
 func (e *element) remove(name string) bool {
 	n := len(e.Children)
 	e.Children = slices.DeleteFunc(e.Children, func(c *element) bool { return c.XMLName.Local == name })

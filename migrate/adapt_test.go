@@ -22,6 +22,8 @@ func TestAdaptLifecycle(t *testing.T) {
 	rule := func(body string) string { return "<Rule><Status>Enabled</Status>" + body + "</Rule>" }
 	filter := func(body string) string { return "<Filter>" + body + "</Filter>" }
 	kept := rule(filter(prefix) + days)
+
+	// An empty want means that no configuration is left.
 	for _, tc := range []struct{ name, rules, want string }{
 		{"as Amazon", kept, kept},
 		{"without And", rule(filter(prefix+tag) + days), rule(filter("<And>"+prefix+tag+"</And>") + days)},
@@ -58,6 +60,8 @@ func TestAdaptLifecycle(t *testing.T) {
 	}
 }
 
+// TestAdaptPublicAccessBlock checks that the root element BlockPublicAccessBlockConfiguration of
+// Ceph 16 gets Amazon's name, which lacks the first word.
 func TestAdaptPublicAccessBlock(t *testing.T) {
 	t.Parallel()
 	const body = "PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls></"
@@ -71,6 +75,7 @@ func TestAdaptPublicAccessBlock(t *testing.T) {
 // a finding says what is left out.
 func TestRefusedConfigurations(t *testing.T) {
 	t.Parallel()
+	// The source has a lifecycle and an object-lock configuration, and the target refuses both.
 	has := func(r *http.Request) bool { return r.URL.Query().Has("lifecycle") || r.URL.Query().Has("object-lock") }
 	from := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if has(r) {

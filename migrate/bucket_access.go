@@ -11,23 +11,25 @@ import (
 	"ostor/internal/s3client"
 )
 
+// blockName is the subresource of a bucket's public access block.
 const blockName = "publicAccessBlock"
 
 // publicAccessBlock has the four flags of a bucket's public access block. The root element may have
 // any name, because Ceph 16 uses its own.
 type publicAccessBlock struct {
-	BlockPublicAcls, BlockPublicPolicy      bool // refuse new grants to everybody
-	IgnorePublicAcls, RestrictPublicBuckets bool // disable existing grants
+	BlockPublicAcls, BlockPublicPolicy      bool // these flags refuse new public grants
+	IgnorePublicAcls, RestrictPublicBuckets bool // these flags disable existing public grants
 }
 
+// readBlock parses the document of a public access block.
 func readBlock(doc []byte) (b publicAccessBlock) {
 	_ = xml.Unmarshal(doc, &b) // the target has accepted each document that is passed here
 	return b
 }
 
-// forExisting returns a public access block with only the flags that disable existing grants. These
-// flags are set before the grants are copied. The other two flags are set afterwards, because they
-// would make the target refuse the grants.
+// forExisting returns the public access block doc with only the flags that disable existing grants.
+// These flags are set before the grants are copied. The other two flags are set afterwards, because
+// they would make the target refuse the grants.
 func forExisting(doc []byte) []byte {
 	var root element
 	doc = adapt(blockName, doc)
@@ -46,6 +48,8 @@ func forExisting(doc []byte) []byte {
 // configureAccess copies the policy and the public access block of a bucket. The copy is never open
 // to more people than the source, also not for a moment.
 func (m *Migration) configureAccess(ctx context.Context, bucket string) error {
+	// Set the flags of the block that disable existing grants, before the policy can grant
+	// anything.
 	block, blockErr := m.From.get(ctx, bucket, blockName)
 	unknown := s3client.IsForbidden(blockErr) // examine reports that the block is unreadable
 	if blockErr == nil {
@@ -60,6 +64,8 @@ func (m *Migration) configureAccess(ctx context.Context, bucket string) error {
 	if err := m.copyPolicy(ctx, bucket, hasBlock); err != nil {
 		return err
 	}
+
+	// The flags that refuse new grants come last, because they would refuse a public policy.
 	if !hasBlock || block == nil {
 		return nil
 	}
@@ -115,8 +121,8 @@ func (m *Migration) translatePolicy(ctx context.Context, bucket string, doc []by
 	return translation, nil
 }
 
-// isMinIO reports whether the store is a MinIO. The caller's key must have the right to read the
-// bucket's policy. A proxy may replace the header Server, so isMinIO checks the bucket's ACL
+// isMinIO reports whether the store is a MinIO. The store's access key must have the right to read
+// the bucket's policy. A proxy may replace the header Server, so isMinIO checks the bucket's ACL
 // instead: MinIO's only grantee has neither an id nor a URI.
 func (s *Store) isMinIO(ctx context.Context, bucket string) (bool, error) {
 	if s.drive != nil {
@@ -136,8 +142,9 @@ func (s *Store) isMinIO(ctx context.Context, bucket string) (bool, error) {
 	return g.Type == "CanonicalUser" && g.ID+g.URI+g.EmailAddress == "", nil
 }
 
-// completeBlock sets the source's whole public access block, if the bucket has exactly the part
-// that forExisting returns. Any other block was chosen by the target's administrator, and stays.
+// completeBlock sets block, the source's whole public access block, on a bucket at the target. It
+// does so only if the bucket has exactly the flags that the migration has set first (see
+// forExisting). Any other block was chosen by the target's administrator, and stays.
 func (s *Store) completeBlock(ctx context.Context, bucket string, block []byte) error {
 	doc, err := s.get(ctx, bucket, blockName)
 	if err != nil {

@@ -16,14 +16,15 @@ import (
 )
 
 // BucketNames returns the buckets to copy: m.Buckets, or else all that the source lists. A store
-// lists only the buckets that the key's user owns, so BucketNames checks each unlisted bucket of
+// lists only the buckets that the signing user owns, so BucketNames checks each unlisted bucket of
 // m.Buckets with a request of its own.
 func (m *Migration) BucketNames(ctx context.Context) ([]string, error) {
 	if m.From.drive != nil {
 		return m.driveBuckets()
 	}
 	listed, err := m.From.buckets(ctx)
-	refused := codeOf(err) != "" // a refusal is harmless if the buckets are named
+	// If the user has named the buckets, the source may refuse to list them.
+	refused := codeOf(err) != ""
 	switch {
 	case s3client.IsForbidden(err) && len(m.Buckets) == 0:
 		return nil, fmt.Errorf("list the buckets of %s: %w; a key that may not list them needs --bucket NAME",
@@ -44,7 +45,8 @@ func (m *Migration) BucketNames(ctx context.Context) ([]string, error) {
 	return distinct(m.Buckets), nil
 }
 
-// checkReadable returns an error unless the key may list the objects or the versions of a bucket.
+// checkReadable returns an error unless the store's access key may list the objects or the versions
+// of a bucket.
 func (s *Store) checkReadable(ctx context.Context, bucket string) error {
 	missing := fault.New(fault.NotFound, "%s has no bucket %s", s, escape.Line(bucket))
 	if bucket == "" || strings.Contains(bucket, "/") {
@@ -86,11 +88,12 @@ type bucketPage struct {
 // a page size if the account's quota allows more buckets than this.
 const maxBuckets = "10000"
 
-// buckets returns the buckets of the key's user.
+// buckets returns the names of the buckets that the signing user owns, from all pages of
+// ListBuckets.
 func (s *Store) buckets(ctx context.Context) ([]string, error) {
 	var all []string
 	q := url.Values{"max-buckets": {maxBuckets}}
-	tried := map[string]bool{"": true}
+	tried := map[string]bool{"": true} // the tokens and markers that were sent; "" is the first page
 	for {
 		var page bucketPage
 		_, _, err := s.send(ctx, request{method: http.MethodGet, query: q}, nil, &page)
@@ -107,6 +110,9 @@ func (s *Store) buckets(ctx context.Context) ([]string, error) {
 				s, page.XMLName.Local)
 		}
 		all = append(all, page.Names...)
+
+		// Find the way to the next page. A page that says that it is not truncated may still have a
+		// new token, which is then followed.
 		token := cmp.Or(page.NextContinuationToken, page.ContinuationToken)
 		next := cmp.Or(token, page.NextMarker)
 		isLast := token == ""

@@ -61,7 +61,8 @@ var (
 		"lifecycle"}
 )
 
-// get returns a configuration of a bucket, nil if it has none.
+// get returns the configuration of a bucket with the given subresource name, such as "policy". It
+// returns nil if the bucket has none.
 func (s *Store) get(ctx context.Context, bucket, name string) ([]byte, error) {
 	if s.drive != nil {
 		b, err := s.driveSettings(bucket)
@@ -100,15 +101,16 @@ func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error 
 	if name == "policy" {
 		h.Set("Content-Type", "application/json")
 	}
-	// A new store has no event targets yet. The import runs only once, so the configuration must be
-	// accepted without them.
+	// A store into which a drive is imported has no event targets yet. The import runs only once,
+	// so the notification configuration must be accepted without them.
 	if name == "notification" && s.local {
 		h.Set("X-Amz-Skip-Destination-Validation", "true")
 	}
 	q := request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}}, header: h}
 	_, _, err := s.send(ctx, q, doc, nil)
-	// An import may have tags that S3 refuses. It is only the second try, because older targets
-	// cannot import a bucket's tags.
+	// The source may have tags that S3's rules forbid, which ostor accepts with the headers of an
+	// import. These are sent only in a second try, because older targets cannot import a bucket's
+	// tags.
 	if codeOf(err) == s3.ErrInvalidTag.Code && name == "tagging" {
 		q.header = importOf(time.Now())
 		if _, _, again := s.send(ctx, q, doc, nil); again == nil {
@@ -118,12 +120,13 @@ func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error 
 	return err
 }
 
-// importOf returns the headers that make a request about a bucket an import.
+// importOf returns the headers that mark a request about a bucket as an import with the time t. An
+// import may keep what S3's rules would refuse or replace, such as a name or a creation time.
 func importOf(t time.Time) http.Header {
 	return (&object{ID: nullID, Modified: t, order: t}).identity()
 }
 
-// isEmpty reports whether a configuration says nothing.
+// isEmpty reports whether a bucket configuration is empty or only states the default.
 func isEmpty(name string, doc []byte) bool {
 	var root element
 	if xml.Unmarshal(doc, &root) != nil { // the document is no XML, for example a policy
@@ -138,15 +141,15 @@ func isEmpty(name string, doc []byte) bool {
 		return !root.hasChildText("Enabled")
 	case name == "object-lock":
 		return !root.hasChildText("Enabled") && root.child("Rule") == nil
-		// Ceph 16 returns a block for every bucket, also if no flag is set.
 	case root.XMLName.Local == "BlockPublicAccessBlockConfiguration":
+		// Ceph 16 returns a public access block for every bucket, also if no flag is set.
 		return !root.hasChildText("true")
 	}
 	return len(root.Children) == 0
 }
 
-// hasElement reports whether a document has an element. A search for the text would be wrong,
-// because MinIO explains configurations that it does not have in comments.
+// hasElement reports whether an XML document has an element with the given name. A text search
+// would be wrong, because MinIO's XML comments mention elements that the document does not have.
 func hasElement(doc []byte, name string) bool {
 	for d := xml.NewDecoder(bytes.NewReader(doc)); ; {
 		token, err := d.Token()
@@ -159,7 +162,8 @@ func hasElement(doc []byte, name string) bool {
 	}
 }
 
-// versioningOf returns Enabled, Suspended or "".
+// versioningOf returns the versioning status of a bucket: "Enabled", "Suspended", or "" if it never
+// had versioning.
 func (s *Store) versioningOf(ctx context.Context, bucket string) (string, error) {
 	text, err := s.get(ctx, bucket, "versioning")
 	if text == nil {
@@ -175,9 +179,9 @@ func (s *Store) versioningOf(ctx context.Context, bucket string) (string, error)
 	return doc.Status, nil
 }
 
-// versioningFor returns the versioning status that the copy of a bucket needs. If the key may not
-// read the source's status, versioningFor lists the bucket: any version with an id needs
-// versioning.
+// versioningFor returns the versioning status that the copy of a bucket needs. If the access key
+// may not read the status at the source, versioningFor lists the bucket: the copy needs versioning
+// if any version has an id other than "null".
 func (m *Migration) versioningFor(ctx context.Context, bucket string) (string, error) {
 	status, err := m.From.versioningOf(ctx, bucket)
 	if !s3client.IsForbidden(err) {
@@ -191,7 +195,7 @@ func (m *Migration) versioningFor(ctx context.Context, bucket string) (string, e
 			stop()
 		}
 	})
-	if status != "" {
+	if status != "" { // err may only say that stop has cancelled the listing
 		return status, nil
 	}
 	return "", err
@@ -215,7 +219,8 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 		m.versioned.Store(bucket, true)
 	}
 
-	// Create the bucket. As an import, the request can keep a drive's creation time.
+	// Create the bucket. With the headers of an import, it keeps the creation time that a drive has
+	// recorded.
 	h := http.Header{}
 	if m.From.drive != nil && m.To.local {
 		b, err := m.From.driveSettings(bucket)
@@ -226,7 +231,7 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 			h = importOf(b.Created)
 		}
 	}
-	// If S3's rules refuse the name, only an import can create the bucket on every target.
+	// A name that S3's rules forbid for new buckets needs the headers of an import too.
 	if len(h) == 0 && s3.CheckBucketName(bucket) != nil {
 		h = importOf(time.Now())
 	}
@@ -249,6 +254,8 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 		err = m.To.put(ctx, bucket, "versioning",
 			[]byte("<VersioningConfiguration><Status>"+want+"</Status></VersioningConfiguration>"))
 	}
+
+	// Copy the default retention, unless the bucket at the target has one.
 	if err == nil && lock != nil {
 		var present []byte
 		present, err = m.To.get(ctx, bucket, "object-lock")
@@ -265,6 +272,7 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 	if err == nil && m.ACLs {
 		err = m.prepareACL(ctx, bucket)
 	}
+	// With the first bucket, make sure that the target can keep version ids and times.
 	if err == nil && !m.checked {
 		err = m.To.checkImports(ctx, bucket)
 		m.checked = err == nil
@@ -278,6 +286,7 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 // checkImports returns an error unless the store accepts imports: other stores ignore their
 // headers, and would give all versions new ids and times.
 func (s *Store) checkImports(ctx context.Context, bucket string) error {
+	// Probe with the deletion of a key that does not exist. Only ostor confirms it as an import.
 	o := object{bucket: bucket, key: "ostor-migrate-" + strconv.FormatInt(time.Now().UnixNano(), 36),
 		version: version{ID: nullID, Modified: time.Unix(0, 0)}}
 	o.order = o.Modified
@@ -323,8 +332,8 @@ func (m *Migration) copyConfigurations(ctx context.Context, bucket string, names
 	return nil
 }
 
-// fit adapts a configuration to a new store, which has no event targets and usually no KMS. It
-// reports what will work differently there.
+// fit adapts a bucket configuration to a newly created ostor, which has no event targets and
+// usually no KMS. It reports what will work differently there.
 func (m *Migration) fit(bucket, name string, doc []byte) []byte {
 	switch {
 	case name == "lifecycle" && doc != nil && m.From.drive != nil:
@@ -360,6 +369,7 @@ func (m *Migration) leftOut(bucket, name string, err error) error {
 	return nil
 }
 
+// refused reports the finding that a bucket's configuration is left out because of err.
 func (m *Migration) refused(bucket, name string, err error) {
 	m.find(Finding{Bucket: bucket, What: name, Reason: "the whole configuration is left out: " + err.Error()})
 }

@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// settings is a fake store that serves the configurations of one bucket. A document that begins
-// with a number is sent as a refusal with that status, and with the error code that follows the
-// number.
+// settings is a fake store that serves the configurations of one bucket, by subresource. A document
+// such as "403 AccessDenied" is sent as a refusal with that status and error code. puts records the
+// documents that were written.
 type settings struct {
 	docs map[string]string
 	puts []string
@@ -46,6 +46,8 @@ func TestWaysToSayNone(t *testing.T) {
 	t.Parallel()
 	docs := map[string]string{}
 	s := storeOf(t, &settings{docs: docs})
+
+	// Each case has a subresource and the store's reply to it.
 	for _, tc := range [][2]string{
 		{"website", "204"}, {"website", "405 MethodNotAllowed"}, {"tagging", "501 NotImplemented"},
 		{"encryption", "<ListBucketResult><Name>b</Name></ListBucketResult>"},
@@ -64,6 +66,8 @@ func TestWaysToSayNone(t *testing.T) {
 			t.Errorf("%s: %q, %v", docs["versioning"], status, err)
 		}
 	}
+
+	// A refusal that concerns the credentials must stay an error.
 	docs["policy"] = "400 ExpiredToken"
 	if _, err := s.get(t.Context(), "b", "policy"); err == nil {
 		t.Error("an expired token counts as a bucket without a policy")
@@ -80,6 +84,9 @@ func TestPolicyAndBlock(t *testing.T) {
 		return fmt.Sprintf("<PublicAccessBlockConfiguration><BlockPublicPolicy>%t</BlockPublicPolicy>"+
 			"<RestrictPublicBuckets>true</RestrictPublicBuckets></PublicAccessBlockConfiguration>", policies)
 	}
+
+	// source and target are the blocks that the two buckets have, or the refusals that stand for
+	// them. want has the documents that are written to the target, in their order.
 	for name, tc := range map[string]struct {
 		source, target string
 		want           []string
@@ -99,8 +106,8 @@ func TestPolicyAndBlock(t *testing.T) {
 	}
 }
 
-// TestBucketOfAnotherOwner checks a migration with a key that may only list and read the objects of
-// a bucket.
+// TestBucketOfAnotherOwner checks a migration with an access key that may only list the versions of
+// one bucket, and may neither list buckets nor read configurations.
 func TestBucketOfAnotherOwner(t *testing.T) {
 	t.Parallel()
 	from := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -114,6 +121,8 @@ func TestBucketOfAnotherOwner(t *testing.T) {
 			w.WriteHeader(http.StatusForbidden)
 		}
 	}))
+
+	// The map leads from the buckets that the user names to a part of the printed result.
 	for buckets, want := range map[string]string{"b b": "[b] <nil>", "": "needs --bucket", "b closed": "403",
 		"missing": "has no bucket missing", "b/k": "has no bucket b/k"} {
 		m := Migration{From: from, Buckets: strings.Fields(buckets)}
@@ -121,6 +130,9 @@ func TestBucketOfAnotherOwner(t *testing.T) {
 			t.Errorf("%q: %s, want %s", buckets, got, want)
 		}
 	}
+
+	// The version id in the listing must enable versioning at the target, and a single finding must
+	// name all unreadable configurations.
 	to := &settings{docs: map[string]string{}}
 	said := ""
 	m := Migration{From: from, To: storeOf(t, to), checked: true, Found: func(f Finding) { said += f.String() + "\n" }}
@@ -168,6 +180,7 @@ func TestDenyOfMinIO(t *testing.T) {
 	t.Parallel()
 	const deny = `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::b/*"}]}`
+		// The only grantee in the bucket's ACL shows the kind of store: at MinIO it has no id.
 	for grantee, want := range map[string]int{"<Type>CanonicalUser</Type>": 1, "<ID>amazon</ID>": 0} {
 		acl := "<P><AccessControlList><Grant><Grantee>" + grantee + "</Grantee></Grant></AccessControlList></P>"
 		warnings := 0
@@ -197,6 +210,8 @@ func TestDryRunOfServer(t *testing.T) {
 		{"lifecycle", fmt.Sprintf(rule, "<Expiration><Days>0</Days></Expiration>"), "left out: a bad rule"},
 		{"lifecycle", fmt.Sprintf(rule, "<Transition><Days>1</Days></Transition>"), "must have the storage classes"},
 	} {
+		// The source looks like a MinIO with one empty bucket, which has the configuration of the
+		// case.
 		bucket := &settings{docs: map[string]string{"acl": acl, tc.name: tc.doc}}
 		var reads atomic.Int32
 		from := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -232,7 +247,8 @@ func TestDryRunOfServer(t *testing.T) {
 	}
 }
 
-// TestDryRunWithTarget: a dry run names the buckets that the target has, and lists them only once.
+// TestDryRunWithTarget checks that a dry run names the buckets that exist at the target already,
+// and lists the target's buckets only once.
 func TestDryRunWithTarget(t *testing.T) {
 	t.Parallel()
 	withBuckets := func(listings *atomic.Int32, names ...string) *Store {

@@ -26,7 +26,8 @@ import (
 // Keys sign requests to a store.
 type Keys struct{ AccessKey, SecretKey, SessionToken string }
 
-// Store is an S3 endpoint, or a drive as a source.
+// Store is the source or the target of a migration. It is an S3 endpoint, or else a MinIO drive,
+// which can only be a source.
 type Store struct {
 	client s3client.Client
 	keys   func(context.Context) (Keys, error)
@@ -106,7 +107,7 @@ func (s *Store) String() string {
 	return s.client.Endpoint.String()
 }
 
-// Keys returns the keys that sign the requests.
+// Keys returns the credentials that sign the requests to the store.
 func (s *Store) Keys(ctx context.Context) (Keys, error) { return s.keys(ctx) }
 
 // Forward signs a request that has only a path and a query, and sends it once. It returns any reply
@@ -137,10 +138,11 @@ func isFinal(err error) bool {
 	if !ok {
 		return false
 	}
+	// Another try can also mend bytes that were damaged in transit, or an upload that has vanished.
 	return !e.Cause().Passes() && e.Code != "BadDigest" && e.Code != "NoSuchUpload"
 }
 
-// request is one request to a store. A body can only be sent once.
+// request is one request to a store. It cannot be repeated if it has a body.
 type request struct {
 	method, bucket, key string
 	query               url.Values
@@ -156,8 +158,9 @@ func (s *Store) do(ctx context.Context, q request) (*http.Response, error) {
 }
 
 // send sends a request with a small body or none, and reads the whole reply. It retries when that
-// can help. If doc is not nil, the XML of the reply is decoded into it. Strings of doc that can
-// have control characters must go through s3client.Undisguised.
+// can help. If doc is not nil, the XML of the reply is decoded into it. The decoder substitutes
+// control characters, so the caller must restore strings that can have them with
+// s3client.Undisguised.
 func (s *Store) send(ctx context.Context, q request, body []byte, doc any) (h http.Header, text []byte, err error) {
 	err = retry(ctx, func() error {
 		q.body = nil

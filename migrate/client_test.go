@@ -34,6 +34,7 @@ func TestRefusalsOfSource(t *testing.T) {
 		{403, "AccessDenied", "Transaction cap exceeded.", "", "raise the cap", 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
+			// The store refuses the first request, and accepts the second.
 			s := &Store{}
 			refused := false
 			begun := time.Now()

@@ -26,13 +26,13 @@ import (
 // copier copies versions from one store to another.
 type copier struct {
 	from, to *Store
-	parts    chan struct{} // a semaphore that limits how many parts are copied at the same time
-	copied   func(bytes int64)
-	note     func(Finding)
-	acls     bool   // see Migration.ACLs
-	anyETag  bool   // see Migration.AnyETag
-	noKMS    bool   // see Migration.NoKMS
-	uploads  *state // remembers the running uploads at the target
+	parts    chan struct{}     // a semaphore that limits how many parts are copied at the same time
+	copied   func(bytes int64) // counts bytes as they are sent to the target
+	note     func(Finding)     // reports a finding
+	acls     bool              // see Migration.ACLs
+	anyETag  bool              // see Migration.AnyETag
+	noKMS    bool              // see Migration.NoKMS
+	uploads  *state            // remembers the running uploads at the target
 
 	missingKeys sync.Map // names of keys for SSE-KMS that the target does not have
 	noteCounts  sync.Map // counts the calls of noteFew: an *atomic.Int64 for each bucket and kind of finding
@@ -42,7 +42,7 @@ type copier struct {
 type object struct {
 	bucket, key string
 	version
-	order  time.Time // the value of s3.ImportOrderHeader
+	order  time.Time // sorts the version among those of its key: see s3.ImportOrderHeader
 	single bool      // the key has no other version
 
 	// The other fields record what earlier tries have found out. See copier.adjust.
@@ -63,7 +63,8 @@ type object struct {
 
 func (o *object) String() string { return escape.Sprintf("%s/%s version %s", o.bucket, o.key, o.ID) }
 
-// query returns the query for the version at its source.
+// query returns the query that selects the version in a request. more has further parameters, as
+// pairs of name and value.
 func (o *object) query(more ...string) url.Values {
 	q := url.Values{}
 	// Not all stores know the version id "null", so it is left out if the key has no other version.
@@ -102,10 +103,12 @@ func strongETag(h http.Header) string {
 	return s3.TrimETag(h.Get("ETag"))
 }
 
-// copy copies a version, with several tries. It returns errGone when the version does not exist any
-// more.
+// copy copies a version. After a refusal it adapts the request and tries again. It returns errGone
+// if the version does not exist at the source any more.
 func (c *copier) copy(ctx context.Context, o *object) error {
 	err := c.copyAsIs(ctx, o)
+
+	// The target refuses a version id in a bucket without versioning. Enable it, and try again.
 	if codeOf(err) == s3.ErrInvalidBucketState.Code && o.ID != nullID {
 		// An error of versioningOf can be ignored: the put below would meet the same error.
 		if status, _ := c.to.versioningOf(ctx, o.bucket); status == "" {
@@ -121,6 +124,8 @@ func (c *copier) copy(ctx context.Context, o *object) error {
 	for err != nil && c.adjust(o, err) {
 		err = c.copyAsIs(ctx, o)
 	}
+
+	// Explain an ETag that does not match the bytes, as an error or as a finding.
 	if codeOf(err) == s3.ErrBadDigest.Code && !c.mayBeNoMD5(o) {
 		return fault.Wrap(fault.Corrupt, err, damagedReason)
 	}
@@ -130,14 +135,15 @@ func (c *copier) copy(ctx context.Context, o *object) error {
 	return err
 }
 
-// adjust changes how a version is copied, so that an error does not come again. It returns false if
-// it knows no other way.
+// adjust changes the flags that say how o is copied, so that the next try avoids err. It returns
+// false if it knows no way to avoid it.
 func (c *copier) adjust(o *object, err error) bool {
 	switch code := codeOf(err); {
 	case code == s3.ErrInvalidStorageClass.Code && !o.standard:
 		c.note(o.finding("storage class", "the target does not have "+o.Class+", so the copy is STANDARD"))
 		o.standard = true
 	case isKMSKeyRefused(o, code):
+		// The next try finds the key in missingKeys, and asks for SSE-S3.
 		if _, known := c.missingKeys.LoadOrStore(o.kmsKey, true); !known {
 			reason := "the target does not have the key " + o.kmsKey + " for SSE-KMS, so the copies get SSE-S3"
 			if !c.noKMS {
@@ -148,6 +154,8 @@ func (c *copier) adjust(o *object, err error) bool {
 	case code == s3.ErrBadDigest.Code && !o.noMD5 && c.mayBeNoMD5(o):
 		o.noMD5 = true
 	case code == s3.ErrBadDigest.Code && o.stored != nil && !o.noSum:
+		// The ETag was not the cause, so blame the checksum that the drive has stored, and trust
+		// the ETag again.
 		c.noteFew(o.finding("checksum", "it does not fit the bytes, so the copy gets a new one"), fewFindings)
 		o.noSum = true
 		o.noMD5 = false
@@ -155,6 +163,7 @@ func (c *copier) adjust(o *object, err error) bool {
 	case !o.tooLarge && isTooLarge(err):
 		o.tooLarge = true
 	case errors.Is(err, errOtherSize) && !o.packed:
+		// The source may have decompressed the object, so the next try accepts its encoding.
 		o.packed = true
 	default:
 		return false
@@ -168,7 +177,7 @@ func isKMSKeyRefused(o *object, code string) bool {
 	if o.kmsKey == "" {
 		return false
 	}
-	// A KMS key of a drive can have a name that the target does not allow.
+	// An object on a MinIO drive can name a KMS key in a way that the target does not allow.
 	hasInvalidName := code == s3.ErrInvalidArgument.Code && o.stored != nil
 	return code == s3.ErrKMSNotFound.Code || code == s3.ErrNotImplemented.Code || hasInvalidName
 }
@@ -183,8 +192,9 @@ const noMD5Reason = "it is not the MD5 of the bytes that the source sends. The c
 const damagedReason = "the bytes do not have the MD5 that their ETag says, so they may be damaged at the source " +
 	"(--any-etag copies them as they are)"
 
-// mayBeNoMD5 reports whether an object may be intact although its bytes do not have the MD5 of its
-// ETag. With --no-compat, MinIO makes ETags from random UUIDs.
+// mayBeNoMD5 reports whether an object may be intact although its ETag is not the MD5 of its bytes.
+// That is so if the user allows it, if a checksum or a drive verifies the bytes, or if the ETag
+// looks random. With --no-compat, MinIO makes ETags from random UUIDs.
 func (c *copier) mayBeNoMD5(o *object) bool {
 	b, err := hex.DecodeString(o.keptETag())
 	if err != nil || len(b) != md5.Size {
@@ -201,18 +211,22 @@ var errGone = fault.New(fault.NotFound, "the version was deleted at the source")
 // copySmall.
 const maxBuffered = 1 << 20
 
-// copyAsIs copies a version with the current flags of o. Unlike copy, it does not adjust them after
-// a refusal.
+// copyAsIs copies a version in the way that the flags of o say. Unlike copy, it does not change the
+// flags after a refusal.
 func (c *copier) copyAsIs(ctx context.Context, o *object) error {
 	if o.stored != nil && o.stored.Err != nil {
 		return o.stored.Err
 	}
+
+	// A DELETE with the headers of an import creates a delete marker with the original's id and
+	// time.
 	if o.Marker {
 		_, _, err := c.to.send(ctx, request{method: http.MethodDelete, bucket: o.bucket, key: o.key,
 			header: o.identity()}, nil, nil)
 		return err
 	}
 	return retry(ctx, func() error {
+		// Open the version at the source, and derive the parts and headers of the copy.
 		o.kmsKey = ""
 		from, err := c.from.open(ctx, o)
 		if err != nil {
@@ -233,8 +247,11 @@ func (c *copier) copyAsIs(ctx context.Context, o *object) error {
 		if o.noSum {
 			sum = checksum{}
 		}
+
+		// Choose between a single PUT and a multipart upload. parts is 0 unless the ETag ends with
+		// a number of parts.
 		switch {
-		case len(plan.pieces) > 1:
+		case len(plan.pieces) > 1: // several pieces always need a multipart upload
 		case parts == 0:
 			return c.copyWhole(ctx, from, h, plan, sum)
 		case parts == 1 && o.Size <= maxBuffered && sum.kind != s3.ChecksumComposite && !o.noMD5:
@@ -246,9 +263,11 @@ func (c *copier) copyAsIs(ctx context.Context, o *object) error {
 	})
 }
 
-// copySmall copies a small object whose ETag ends with -1. Only its bytes tell whether it has one
-// part, or was written at once and has a random ETag, as with MinIO's --no-compat.
+// copySmall copies a small object whose ETag ends with -1. Only its bytes tell whether it is a
+// multipart object with one part, or was written by a single PUT and has a random ETag, as with
+// MinIO's --no-compat.
 func (c *copier) copySmall(ctx context.Context, from *original, h http.Header, plan layout, sum checksum) error {
+	// Buffer the bytes, so that they can be hashed before they are sent.
 	b, err := io.ReadAll(from.body)
 	if err != nil {
 		return err
@@ -259,6 +278,9 @@ func (c *copier) copySmall(ctx context.Context, from *original, h http.Header, p
 	if etagOfParts(digest[:]) == from.etag() {
 		return c.copyParts(ctx, from, h, plan, sum)
 	}
+
+	// The ETag is random and proves nothing. Without a checksum, confirm has to vouch for the
+	// bytes.
 	if sum.text == "" {
 		if err := c.confirm(ctx, from, plan, digest[:]); err != nil {
 			return err
@@ -276,7 +298,8 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 	// Choose the digests that the target verifies.
 	digest := from.md5()
 	if o.noMD5 {
-		// Expect the MD5 of the refused try. Damage in transit would not give the same bytes twice.
+		// The ETag is of no use, so expect the MD5 of the bytes that the target refused in the last
+		// try. Damage in transit would not give the same bytes twice.
 		digest = o.refused
 	}
 	locked := h.Get("X-Amz-Object-Lock-Mode")+h.Get("X-Amz-Object-Lock-Legal-Hold") != ""
@@ -288,7 +311,8 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 	if sum.text != "" && sum.kind != s3.ChecksumComposite {
 		h.Set(sum.algorithm.Header(), sum.text)
 		o.hasSum = true
-	} else if locked && h.Get("Content-MD5") == "" { // a locked object needs a digest, unless it has parts
+	} else if locked && h.Get("Content-MD5") == "" {
+		// The PUT of a locked object needs a digest, but a multipart upload does not.
 		return c.copyParts(ctx, from, h, plan, sum)
 	}
 
@@ -315,6 +339,8 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 	if err != nil {
 		return err
 	}
+
+	// Report a file that was changed on the drive behind MinIO's back.
 	fileWasChanged := o.stored != nil && o.stored.OldETag != "" && o.stored.OldETag != strongETag(done.Header)
 	if fileWasChanged && !from.isEncrypted() {
 		c.note(o.finding("changed file", "it was written after MinIO gave it the ETag "+o.stored.OldETag+
@@ -349,7 +375,7 @@ func (o *object) finding(what, reason string) Finding {
 // fewFindings limits the findings of one kind in a bucket. Some apply to millions of objects.
 const fewFindings = 5
 
-// noteFew reports only the first findings of one kind in a bucket.
+// noteFew reports a finding, unless the bucket has had limit findings with the same What.
 func (c *copier) noteFew(f Finding, limit int64) {
 	n := c.noteCount(f.Bucket, f.What).Add(1)
 	if n == limit && limit > 1 {
@@ -366,6 +392,7 @@ func (c *copier) hasRandomETags(bucket string) bool {
 	return c.noteCount(bucket, "ETag").Load() >= fewFindings
 }
 
+// noteCount returns the counter for the findings of one kind in a bucket.
 func (c *copier) noteCount(bucket, what string) *atomic.Int64 {
 	n, _ := c.noteCounts.LoadOrStore([2]string{bucket, what}, new(atomic.Int64))
 	return n.(*atomic.Int64)

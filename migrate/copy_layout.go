@@ -25,8 +25,8 @@ type piece struct {
 	number       int
 	offset, size int64
 
-	// inner has the sizes of the source's parts in this piece. There are several if they are too
-	// small to be parts in ostor.
+	// inner has the sizes of the source's parts that this piece covers. There are several if they
+	// are too small to be parts in ostor.
 	inner []int64
 }
 
@@ -44,13 +44,16 @@ func (l layout) sizes() (all []int64) {
 // These part sizes are for objects that cannot keep their original parts.
 const (
 	usualPartBytes = 64 << 20
-	smallPartBytes = cluster.MinPartBytes // after a request was too large
+	smallPartBytes = cluster.MinPartBytes // used once the target has refused a request as too large
 )
 
 // layoutOf plans the copy of a version. It keeps the parts if it can, so that checksums and reads
 // of single parts stay the same.
 func (s *Store) layoutOf(ctx context.Context, o *object) (layout, error) {
 	n := partsOf(o.keptETag())
+
+	// Some objects are cut up without asking the source for their parts: those that the target has
+	// refused as too large, and those with at most one part, or with too many.
 	switch {
 	case o.tooLarge:
 		return evenLayout(o.Size, smallPartBytes), nil
@@ -68,6 +71,8 @@ func (s *Store) layoutOf(ctx context.Context, o *object) (layout, error) {
 	if err != nil {
 		return layout{}, err
 	}
+
+	// If the parts are unknown or too large for ostor, guess a usual part size.
 	l := layout{pieces: joinSmall(parts)}
 	if parts == nil || slices.ContainsFunc(l.pieces, func(p piece) bool { return p.size > cluster.MaxPutBytes }) {
 		l = evenLayout(o.Size, likelyPartBytes(o.Size, int64(n)))
@@ -81,15 +86,16 @@ const (
 	maxGap      = 1000 // between two parts
 )
 
-// askParts returns the n parts of a version. It returns nil unless the answers of the store cover
-// the version exactly: stores ignore partNumber, refuse it, or answer with another part.
+// askParts finds the n parts of a version by requesting each part number with the given HTTP
+// method. It returns nil unless the answers cover the version exactly: some stores ignore
+// partNumber, refuse it, or answer with another part.
 func (s *Store) askParts(ctx context.Context, o *object, n int, method string) ([]piece, error) {
 	if s.drive != nil {
 		return storedParts(o.stored, n), nil
 	}
 	var parts []piece
 	offset := int64(0)
-	last := 0
+	last := 0 // the number of the last part that was found
 	gap := maxFirstGap
 	heeded := false // the store has shown that it does not ignore partNumber
 	for number := 1; offset < o.Size; number++ {
@@ -112,12 +118,14 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 		switch {
 		case s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotFound,
 			http.StatusRequestedRangeNotSatisfiable):
-			continue
+			continue // no part has this number
 		case codeOf(err) != "":
 			return nil, nil
 		case err != nil:
 			return nil, err
 		}
+
+		// The part must fit into the rest of the object, and begin where the previous one ends.
 		size, _ := strconv.ParseInt(h.Get("Content-Length"), 10, 64) // 0 if it is missing
 		from, _, ranged := contentRange(h)
 		if size <= 0 || size > o.Size-offset {
@@ -159,10 +167,12 @@ func joinSmall(parts []piece) (joined []piece) {
 // 5 MiB or 15 MiB, and the others whole MiB.
 func likelyPartBytes(size, n int64) int64 {
 	const mib = 1 << 20
+	// least is the smallest size in whole MiB with which n parts hold the object.
 	least := divideUp(divideUp(size, n), mib) * mib
 	if least*n == size {
 		return least
 	}
+	// Try the next power of two, and then other popular sizes.
 	for _, p := range []int64{1 << bits.Len64(uint64(least-1)), 5 * mib, 15 * mib, 10 * mib, 100 * mib} {
 		if p >= cluster.MinPartBytes && divideUp(size, p) == n {
 			return p
@@ -175,7 +185,7 @@ func likelyPartBytes(size, n int64) int64 {
 func evenLayout(size, partBytes int64) layout {
 	partBytes = min(max(partBytes, cluster.MinPartBytes, divideUp(size, cluster.MaxParts)), cluster.MaxPutBytes)
 	l := layout{guessed: true}
-	for at := int64(0); at < size || at == 0; at += partBytes {
+	for at := int64(0); at < size || at == 0; at += partBytes { // an empty object gets one piece
 		n := min(partBytes, size-at)
 		l.pieces = append(l.pieces, piece{len(l.pieces) + 1, at, n, []int64{n}})
 	}
@@ -196,7 +206,8 @@ func partsOf(etag string) int {
 	return n
 }
 
-// etagOfParts returns the ETag of an object whose parts have these MD5s.
+// etagOfParts returns the ETag of a multipart object. sums has the MD5s of its parts, one after the
+// other.
 func etagOfParts(sums []byte) string {
 	sum := md5.Sum(sums)
 	return hex.EncodeToString(sum[:]) + "-" + strconv.Itoa(len(sums)/md5.Size)

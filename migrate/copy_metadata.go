@@ -10,12 +10,15 @@ import (
 	"ostor/internal/s3client"
 )
 
-// metadata returns the headers for a copy of the version. h has the source's reply headers.
+// metadata returns the request headers that create the copy of a version, with its metadata,
+// encryption, ACL and tags. h has the headers of the source's reply to a GET.
 func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.Header, error) {
 	out := o.identity()
 	if n := h.Get("X-Amz-Missing-Meta"); n != "" && n != "0" {
 		c.note(o.finding("metadata", "the source cannot send "+n+" of its entries as headers, so the copy lacks them"))
 	}
+
+	// Copy the headers that are stored with an object. Only user metadata may be empty or repeated.
 	for name, v := range h {
 		switch {
 		case !s3.IsImported(name):
@@ -40,6 +43,9 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 			out.Set("X-Amz-Acl", name)
 		}
 	}
+
+	// A drive supplies the tags as a header. A server only counts them, so they need another
+	// request.
 	if tags := h.Get("X-Amz-Tagging"); tags != "" && o.stored != nil {
 		out.Set("X-Amz-Tagging", tags)
 	}
@@ -55,9 +61,9 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	case s3client.HasStatus(err, http.StatusNotImplemented, http.StatusMethodNotAllowed):
 		c.note(o.finding("tags", "the copy has none, because the source does not send them: "+err.Error()))
 		return out, nil
+	case s3client.IsForbidden(err):
 		// Fail instead of copying without the tags. No later run would add them, and policies may
 		// depend on them.
-	case s3client.IsForbidden(err):
 		return nil, fmt.Errorf("it has tags, so the key of the source needs s3:GetObjectTagging and "+
 			"s3:GetObjectVersionTagging: %w", err)
 	case err != nil:
@@ -71,8 +77,9 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	return out, nil
 }
 
-// encryption sets the headers that keep an encrypted object encrypted. It returns the name of the
-// key if it asks for SSE-KMS. When the target does not have that key, it asks for SSE-S3.
+// encryption sets the request headers in to that keep an object encrypted, if the source's reply
+// headers in from say that it is. It returns the name of the KMS key if it asks for SSE-KMS. If the
+// target is known to lack that key, it asks for SSE-S3 and returns "".
 func (c *copier) encryption(to, from http.Header) (kmsKey string) {
 	const method, keyID = "X-Amz-Server-Side-Encryption", "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"
 	if from.Get(method) == "" {
@@ -93,10 +100,11 @@ func (c *copier) encryption(to, from http.Header) (kmsKey string) {
 // checksum is the checksum that the source shows for an object.
 type checksum struct {
 	algorithm s3.ChecksumAlgorithm
-	text      string // "" = it has none
+	text      string // "" if the object has no checksum
 	kind      string // s3.ChecksumComposite or s3.ChecksumFullObject; "" = the source does not say
 }
 
+// checksumOf returns the checksum in the headers of a reply, or the zero value if there is none.
 func checksumOf(h http.Header) checksum {
 	for name := range h {
 		a, ok := s3.ChecksumOfHeader(strings.ToLower(name))
@@ -104,6 +112,8 @@ func checksumOf(h http.Header) checksum {
 			continue
 		}
 		sum := checksum{a, h.Get(name), h.Get("X-Amz-Checksum-Type")}
+		// Not all stores name the type. Only a composite checksum ends with a number of parts, and
+		// a CRC64NVME always covers the full object.
 		switch {
 		case strings.Contains(sum.text, "-"):
 			sum.kind = s3.ChecksumComposite
@@ -115,8 +125,9 @@ func checksumOf(h http.Header) checksum {
 	return checksum{}
 }
 
-// isOfOnePut reports whether only a single PUT is sure to keep the checksum. A multipart upload
-// might get another one.
+// isOfOnePut reports whether the copy must be a single PUT to be sure of the same checksum. That is
+// so if the checksum's type is unknown, or if a multipart upload cannot compute a checksum of the
+// full object with this algorithm.
 func (s checksum) isOfOnePut() bool {
 	if s.text == "" {
 		return false
@@ -127,9 +138,10 @@ func (s checksum) isOfOnePut() bool {
 	return s.kind == s3.ChecksumFullObject && !s.algorithm.FullObject()
 }
 
-// forUpload sets the headers that begin and complete an upload, so that the target computes the
-// same checksum, and verifies it if it can. parts is the number of parts in the source's ETag.
-// forUpload returns whether the target verifies all bytes, and whether it keeps the checksum.
+// forUpload adds to the headers of the requests that begin and complete a multipart upload, so that
+// the target computes the same checksum, and verifies it if it can. parts is the number of parts in
+// the source's ETag. forUpload returns whether the target verifies all bytes, and whether the copy
+// keeps the checksum.
 func (s checksum) forUpload(begin, complete http.Header, plan layout, parts int) (verified, kept bool) {
 	if s.text == "" {
 		return false, true
@@ -138,17 +150,19 @@ func (s checksum) forUpload(begin, complete http.Header, plan layout, parts int)
 	switch {
 	case kind == "" && parts == 0:
 		kind = s3.ChecksumFullObject
-		// The source does not say the type. Use the target's default for uploads, and do not verify
-		// the checksum, because the source's type may differ.
 	case kind == "":
+		// The source does not say the checksum's type. Use the target's default for uploads, and do
+		// not verify the checksum, because the source's type may differ.
 		begin.Set("X-Amz-Checksum-Algorithm", s.algorithm.String())
 		return false, plan.isOriginal()
 	}
+	// A multipart upload cannot compute a checksum of the full object with every algorithm.
 	if kind == s3.ChecksumFullObject && !s.algorithm.FullObject() {
 		return false, false
 	}
 	begin.Set("X-Amz-Checksum-Algorithm", s.algorithm.String())
 	begin.Set("X-Amz-Checksum-Type", kind)
+	// A composite checksum depends on where the parts end.
 	if kind == s3.ChecksumComposite && !plan.isOriginal() {
 		return false, false
 	}

@@ -14,14 +14,17 @@ import (
 	"ostor/internal/fault"
 )
 
-// copyParts copies an object as an upload. Each piece of the plan is a range at the source, and a
-// part at the target. The upload is completed only after the bytes are checked.
+// copyParts copies an object as a multipart upload that begins with the headers h. Each piece of
+// the plan is a range at the source, and a part at the target. The upload is completed only after
+// the bytes are checked.
 func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, plan layout, sum checksum) error {
 	o := from.object
 	complete := from.identity()
 	verified, kept := sum.forUpload(h, complete, plan, partsOf(from.etag()))
 	t := &transfer{copier: c, from: from, plan: plan, parts: make([]uploadedPart, len(plan.pieces)),
 		sums: make([][]byte, len(plan.pieces))}
+
+	// If the ETag is the MD5 of the whole object, compute that MD5 during the copy.
 	want := from.md5()
 	if o.stored != nil { // the drive has verified the bytes
 		want = nil
@@ -35,6 +38,8 @@ func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, p
 		if err := t.run(ctx, id); err != nil {
 			return nil, err
 		}
+
+		// Check the bytes before the upload is completed.
 		sums := bytes.Join(t.sums, nil)
 		switch {
 		case etagOfParts(sums) == from.etag():
@@ -43,13 +48,18 @@ func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, p
 				kept = kept || h.Get("X-Amz-Checksum-Algorithm") != ""
 			}
 		case want != nil && bytes.Equal(want, t.whole.Sum(nil)), verified:
+			// The MD5 of the whole object matches, or a checksum or a drive vouches for the bytes.
 		case want != nil && !c.mayBeNoMD5(o):
 			return nil, fault.New(fault.Corrupt, damagedReason)
 		case want != nil || !plan.guessed:
+			// The ETag should have matched. A second read tells a random ETag from damage in
+			// transit.
 			return t.parts, c.confirm(ctx, from, plan, sums)
 		}
 		return t.parts, nil
 	})
+
+	// Report what the copy could not keep.
 	if err == nil && !sameParts {
 		c.noteFew(o.finding("parts", "the source does not say where the parts end, or ostor cannot have parts of "+
 			"their size. The copy has the same bytes and ETag, but other parts"), fewFindings)
@@ -73,7 +83,9 @@ func (c *copier) confirm(ctx context.Context, from *original, plan layout, sums 
 	if from.isEncrypted() || !etagLooksLikeMD5 || c.hasRandomETags(from.bucket) {
 		return nil
 	}
-	body, err := from.read(ctx, 0, from.Size, false)
+
+	const ranges = false // the whole object is read, so no Range header is needed
+	body, err := from.read(ctx, 0, from.Size, ranges)
 	if err != nil {
 		return err
 	}
@@ -99,12 +111,13 @@ type transfer struct {
 	whole hash.Hash // the MD5 of the pieces so far; nil if the ETag is not the object's MD5
 }
 
-// run copies all pieces, in parallel if it can. It copies them in order, from one reply, if the
-// source does not serve ranges, or if the MD5 of the whole object is needed.
+// run copies all pieces into the upload with the given id, in parallel if it can. It copies them in
+// order, from one reply, if the source does not serve ranges, or if the MD5 of the whole object is
+// needed.
 func (t *transfer) run(ctx context.Context, id string) error {
 	pieces := t.plan.pieces
 	ranges := len(pieces) > 1 && t.from.hasRanges(ctx)
-	inOrder := len(pieces)
+	inOrder := len(pieces) // how many pieces are copied one after the other
 	if ranges && t.whole == nil {
 		inOrder = 1 // the first piece comes from the reply that is already open
 	}
@@ -114,6 +127,9 @@ func (t *transfer) run(ctx context.Context, id string) error {
 		}
 	}
 	t.from.close()
+
+	// Copy the other pieces in parallel, each with its own range request. The semaphore
+	// t.copier.parts limits how many run at once.
 	all, ctx := errgroup.WithContext(ctx)
 	for i := inOrder; i < len(pieces); i++ {
 		select {
@@ -140,8 +156,9 @@ func (t *transfer) run(ctx context.Context, id string) error {
 	return all.Wait()
 }
 
-// copyNext copies piece i from the open reply. After an error it closes the reply, and the next try
-// opens a new one.
+// copyNext copies piece i from the source's open reply into the upload with the given id. After an
+// error it closes the reply, and the next try opens a new one. ranges says whether the source
+// serves ranges.
 func (t *transfer) copyNext(ctx context.Context, id string, i int, ranges bool) (err error) {
 	p := t.plan.pieces[i]
 	from := t.from
@@ -173,13 +190,15 @@ func (t *transfer) copyNext(ctx context.Context, id string, i int, ranges bool) 
 type partSums struct {
 	left []int64 // how many bytes the current part and each later part still need
 	md5  hash.Hash
-	done []byte
+	done []byte // the MD5s of the complete parts, one after the other
 }
 
 func newPartSums(sizes []int64) *partSums {
 	return &partSums{left: slices.Clone(sizes), md5: md5.New()}
 }
 
+// Write hashes b, and finishes each part whose end it reaches. It ignores bytes after the last
+// part.
 func (s *partSums) Write(b []byte) (int, error) {
 	for rest := b; len(s.left) > 0; {
 		n := min(int64(len(rest)), s.left[0])

@@ -22,7 +22,7 @@ import (
 type original struct {
 	*object
 	store  *Store
-	header http.Header // of the first reply
+	header http.Header // the headers of the first reply
 	body   *content    // the rest of the object, from some offset on; nil = closed
 }
 
@@ -45,6 +45,7 @@ func (s *Store) open(ctx context.Context, o *object) (*original, error) {
 	}
 	from.header = reply.Header
 	from.body = body
+	// The body must have exactly the listed size.
 	body.end = o.Size
 	body.last = true
 	err = from.checkListed(ctx, reply)
@@ -67,6 +68,8 @@ func (o *object) accept() http.Header {
 
 // checkListed returns an error unless the first reply has the version that was listed.
 func (f *original) checkListed(ctx context.Context, reply *http.Response) error {
+	// A reply with another version id is normal only if the request named no version: the object
+	// has been replaced.
 	id := reply.Header.Get("X-Amz-Version-Id")
 	if f.ID != nullID && id != "" && id != f.ID {
 		if f.Current {
@@ -88,6 +91,7 @@ func (f *original) checkListed(ctx context.Context, reply *http.Response) error 
 			return errGone
 		}
 		if f.Current {
+			// A listing of objects has no version ids, so leave the id out of the comparison.
 			now.versions[0].ID = f.ID
 		}
 		// The store has surely sent the listed version if that is still the newest one, or if the
@@ -97,6 +101,9 @@ func (f *original) checkListed(ctx context.Context, reply *http.Response) error 
 		if !isNewest && !isNamed {
 			return errGone
 		}
+
+		// The listed version still exists, so another ETag can mean that a proxy has changed the
+		// path.
 		path := "/" + f.key + "/"
 		hasDotSegment := strings.Contains(path, "/./") || strings.Contains(path, "/../")
 		if otherETag && hasDotSegment {
@@ -122,7 +129,7 @@ func (f *original) etag() string {
 	return strings.ToLower(cmp.Or(s3.TrimETag(f.header.Get("ETag")), f.ETag))
 }
 
-// md5 returns the MD5 of the object if its ETag says it, otherwise nil.
+// md5 returns the MD5 of the object if its ETag can be taken for one, and otherwise nil.
 func (f *original) md5() []byte {
 	b, err := hex.DecodeString(f.etag())
 	if err != nil || len(b) != md5.Size || f.noMD5 || f.isEncrypted() {
@@ -143,6 +150,8 @@ func (f *original) hasRanges(ctx context.Context) bool {
 	if f.store.drive != nil {
 		return len(f.stored.Parts) > 1
 	}
+
+	// Ask for the second byte alone. A store that ignores ranges starts at the first.
 	reply, body, err := f.get(ctx, f.rangeHeader(1, 1)) //nolint:bodyclose // body closes it
 	if err != nil {
 		return false
@@ -152,10 +161,12 @@ func (f *original) hasRanges(ctx context.Context) bool {
 	if !ok || from != 1 {
 		return false
 	}
-	_, _ = io.CopyN(io.Discard, reply.Body, 2) // so the connection can be used again
+	_, _ = io.CopyN(io.Discard, reply.Body, 2) // drain the body, so that the connection can be reused
 	return true
 }
 
+// rangeHeader returns the request headers for size bytes from offset on, of the same version as in
+// the first reply.
 func (f *original) rangeHeader(offset, size int64) http.Header {
 	h := f.accept()
 	h.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+size-1))
@@ -179,6 +190,8 @@ func (f *original) read(ctx context.Context, offset, size int64, ranges bool) (*
 	if err != nil {
 		return nil, err
 	}
+
+	// Check that the reply has the same version and includes the range, and skip forward to offset.
 	from, total, ranged := contentRange(reply.Header)
 	if !ranged {
 		total = reply.ContentLength
@@ -216,7 +229,8 @@ func sameVersion(a, b http.Header) bool {
 	return true
 }
 
-// contentRange returns where the range of a reply begins, and the size of the object or -1.
+// contentRange parses the Content-Range header of a reply. from is the first byte of the range, and
+// total is the size of the object, or -1 if that is unknown. ok is false if the reply has no range.
 func contentRange(h http.Header) (from, total int64, ok bool) {
 	var last int64
 	total = -1
@@ -226,7 +240,8 @@ func contentRange(h http.Header) (from, total int64, ok bool) {
 	return from, total, true
 }
 
-// get sends a GET for the version. The caller must set the end of the content, and close it.
+// get sends a GET for the version, with the headers h. The caller must set the field end of the
+// returned content, and close the content.
 func (f *original) get(ctx context.Context, h http.Header) (*http.Response, *content, error) {
 	if f.store.drive != nil {
 		return f.getStored(h)
@@ -242,6 +257,8 @@ func (f *original) get(ctx context.Context, h http.Header) (*http.Response, *con
 		}
 		return nil, nil, err
 	}
+
+	// The timer starts stopped. idleTimeoutReader runs it only during a read.
 	silence := time.AfterFunc(idleTimeout, func() {
 		stop(fault.New(fault.Unavailable, "%s has sent nothing for %s", f.store, idleTimeout))
 	})
@@ -272,12 +289,12 @@ func (w idleTimeoutReader) Read(p []byte) (int, error) {
 	return w.Reader.Read(p)
 }
 
-// content reads the bytes of an object from the offset at to the offset end. It returns
-// errOtherSize if the reply is too short or too long, even if the reply has no Content-Length.
+// content reads a range of an object from a reply. A read returns errOtherSize if the reply is too
+// short or too long, even if the reply has no Content-Length.
 type content struct {
 	io.Reader
-	at, end int64
-	last    bool // the object ends at end
+	at, end int64 // the offset of the next byte, and the offset behind the range
+	last    bool  // the range reaches to the end of the object
 	close   func()
 }
 

@@ -19,6 +19,8 @@ func (silentSource) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, ContentLength: 1, Header: http.Header{}, Body: body}, nil
 }
 
+// TestSilentSource checks that a read from a source that sends nothing fails after idleTimeout,
+// with an error that is retried.
 func TestSilentSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := NewStore("http://source.invalid", "", func(context.Context) (Keys, error) { return Keys{}, nil })

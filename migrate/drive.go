@@ -19,8 +19,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// A drive is a source without a server. This file answers from the drive's files what the copy
-// would otherwise ask a server.
+// A drive is the data directory of a MinIO, read without a running server. This file answers from
+// the drive's files what the copy would otherwise ask a server.
 
 // DriveStore returns a source that reads a drive of MinIO, or a folder. root has the keys of
 // MinIO's root user.
@@ -47,6 +47,8 @@ func (m *Migration) driveBuckets() ([]string, error) {
 			return nil, fault.New(fault.NotFound, "%s has no bucket %s", m.From, escape.Line(b))
 		}
 	}
+
+	// lacks reports something that cannot be copied, and counts it once as a failure.
 	lacks := func(bucket, reason string) {
 		if m.findOnce(Finding{Bucket: bucket, What: NotCopied, Reason: reason}) {
 			m.counts.failed.Add(1)
@@ -92,9 +94,10 @@ type driveListing struct {
 	leftBehind func(key, version, what string) // reports what the copy leaves behind; may be nil
 }
 
+// listDrive starts to list the keys of a bucket on a drive, beginning behind the key after.
 func (m *Migration) listDrive(ctx context.Context, bucket, after string) *driveListing {
 	l := &driveListing{}
-	var stray func(string)
+	var stray func(string) // is called for each file that belongs to no object
 	if m.findLeftBehind {
 		l.leftBehind = func(key, version, what string) {
 			m.find(Finding{Bucket: bucket, Key: key, Version: version, What: LeftBehind, Reason: what})
@@ -107,6 +110,7 @@ func (m *Migration) listDrive(ctx context.Context, bucket, after string) *driveL
 	return l
 }
 
+// key returns the next key with its versions, or nil at the end of the bucket.
 func (l *driveListing) key() (*listedKey, error) {
 	stored, err, _ := l.next()
 	if stored == nil {
@@ -125,8 +129,9 @@ func (l *driveListing) key() (*listedKey, error) {
 	return k, nil
 }
 
-// getStored is original.get for a drive. The reply to a range starts at the beginning of the part
-// that has the range's first byte.
+// getStored does for a drive what original.get does for a server: it answers a GET with the given
+// headers. The reply to a range starts at the beginning of the part that has the range's first
+// byte.
 func (f *original) getStored(request http.Header) (*http.Response, *content, error) {
 	var offset int64
 	_, _ = fmt.Sscanf(request.Get("Range"), "bytes=%d-", &offset) // 0 without a range
@@ -146,7 +151,8 @@ func (f *original) getStored(request http.Header) (*http.Response, *content, err
 	return reply, &content{Reader: readOnce{r}, close: func() { _ = r.Close() }}, nil
 }
 
-// readOnce marks each read error as final, because a second read from a drive would fail too.
+// readOnce marks each read error as not worth a retry, because a second read from a drive would
+// fail too.
 type readOnce struct{ io.Reader }
 
 func (r readOnce) Read(p []byte) (int, error) {

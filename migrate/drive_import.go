@@ -12,7 +12,7 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Import says how a drive becomes a store that serves nobody yet.
+// Import has the options for copying a MinIO drive into an ostor that serves no clients yet.
 type Import struct {
 	// Skip writes a delete marker instead of a current version that cannot be copied. Otherwise an
 	// older version would become the current one.
@@ -32,12 +32,15 @@ const (
 	maxStreams    = 32        // how many large keys, and how many parts, are copied at once
 )
 
-// admit waits until a key may be copied. how may be nil.
+// admit waits until a key may be copied, and returns the function to call after the copy. Only the
+// large keys of an import have to wait. how is nil outside an import.
 func (how *Import) admit(k *listedKey) (done func()) {
 	if how == nil || k == nil || k.bytes() <= largeKeyBytes {
 		return func() {}
 	}
-	how.large <- struct{}{} // cannot block for ever: each running copy ends with the context
+	// Acquire the semaphore. This cannot block for ever, because each running copy ends with its
+	// context.
+	how.large <- struct{}{}
 	return func() { <-how.large }
 }
 
@@ -75,7 +78,8 @@ func (m *Migration) Configure(ctx context.Context) error {
 	return m.configureAll(ctx, buckets)
 }
 
-// Progress returns what the running copy or survey has looked at. Any goroutine may call it.
+// Progress returns how many versions and bytes the running copy or survey has passed. Any goroutine
+// may call it.
 func (m *Migration) Progress() Amount {
 	return Amount{m.counts.versions.Load(), m.counts.passed.Load()}
 }
@@ -88,10 +92,12 @@ func (m *Migration) continuesAfter(ctx context.Context, c *copier, k *listedKey,
 		s3client.HasStatus(cause, http.StatusBadRequest, http.StatusConflict)
 	isCurrent := o.stored == k.versions[0].stored
 	switch how := m.importing; {
-	case how == nil:
+	case how == nil: // this is no import, so there is nothing to stop or to skip
 	case !aboutObject:
 		how.stop(fmt.Errorf("copy %s: %w", o, cause))
 	case how.Skip && isCurrent && !o.Marker && !o.single:
+		// Put a delete marker in place of the current version, so that no older one becomes
+		// current.
 		marker := object{bucket: o.bucket, key: o.key, order: o.order,
 			version: version{ID: o.ID, Marker: true, Modified: o.Modified}}
 		if err := c.copy(ctx, &marker); err != nil {
@@ -101,7 +107,9 @@ func (m *Migration) continuesAfter(ctx context.Context, c *copier, k *listedKey,
 	return aboutObject
 }
 
-// move removes a key from its drive if the import says so, and reports whether that has failed.
+// move removes a copied key from its drive if Import.Move is set, after it has read all versions
+// back from the target. It returns true only if that read has failed. A failed removal is just a
+// finding.
 func (m *Migration) move(ctx context.Context, bucket string, k *listedKey) (failed bool) {
 	if m.importing == nil || !m.importing.Move || !k.stored.IsWhole() {
 		return false

@@ -15,7 +15,8 @@ import (
 // Amount is a number of versions and their bytes.
 type Amount struct{ Versions, Bytes int64 }
 
-// Survey says what a drive has.
+// Survey is the result of [Migration.Survey]: what a MinIO drive holds, and how much space it
+// takes.
 type Survey struct {
 	Report
 	Skipped Amount // what the next copy need not look at, because an earlier one has finished it
@@ -32,6 +33,8 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 	if err != nil {
 		return s, err
 	}
+
+	// The state file of an earlier run says which keys are copied already.
 	done := &state{}
 	if m.To != nil && m.State != "" {
 		done, err = openState(m.State, m.between())
@@ -56,6 +59,8 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 			for _, v := range k.stored.Versions {
 				s.Stored += v.StoredSize()
 			}
+
+			// Large keys are checked in parallel, and small ones right here.
 			check := func() error {
 				bytes, err := m.checkStored(ctx, b, k, verify)
 				kept.Add(bytes)
@@ -68,7 +73,7 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 				checks.Go(check)
 			default:
 				if err := check(); err != nil {
-					checks.Go(func() error { return err })
+					checks.Go(func() error { return err }) // a failed task cancels the listing
 				}
 			}
 		})
@@ -88,7 +93,7 @@ func (m *Migration) checkStored(ctx context.Context, bucket string, k *listedKey
 	if !m.checkName(bucket, k) {
 		return 0, nil
 	}
-	whole := k.stored.IsWhole()
+	whole := k.stored.IsWhole() // the copy of the key will lack nothing
 	for i := range k.versions {
 		v := &k.versions[i]
 		check := (*miniodrive.Version).Check
@@ -108,13 +113,16 @@ func (m *Migration) checkStored(ctx context.Context, bucket string, k *listedKey
 		}
 		m.Bar.Add(v.Size)
 	}
+
+	// Import.Move removes a key whose copy is complete, so none of its bytes stay on the drive.
 	if whole {
 		return 0, nil
 	}
 	return kept, nil
 }
 
-// checkName reports a key of a drive that S3 cannot have, and then returns false.
+// checkName returns false if a key on a drive has a name that S3 forbids, and reports the key as
+// not copied.
 func (m *Migration) checkName(bucket string, k *listedKey) bool {
 	if k.stored == nil || s3.CheckKey(k.name) == nil {
 		return true
@@ -154,8 +162,9 @@ func (m *Migration) dryRunDrive(ctx context.Context, buckets []string) (Report, 
 			return Report{}, err
 		}
 	}
-	m.State = ""
-	s, err := m.Survey(ctx, true)
+	m.State = "" // survey all keys, also those that an earlier run has copied
+	const verify = true
+	s, err := m.Survey(ctx, verify)
 	if s.Linked != "" && m.From.drive.Format != miniodrive.Folder {
 		m.find(Finding{What: "--import-move",
 			Reason: "it cannot be used, because a symbolic link leads to " + s.Linked})

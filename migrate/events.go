@@ -15,7 +15,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// change is a key that the source has reported.
+// change names a key that has changed at the source, according to an event.
 type change struct {
 	bucket, key string
 
@@ -27,7 +27,7 @@ type change struct {
 var errNoEvents = fault.New(fault.NotSupported, "it does not report its changes, as MinIO does")
 
 const (
-	pingSeconds = "1"              // a source without changes sends an empty report this often
+	pingSeconds = "1"              // a source without changes sends an empty event this often
 	maxSilence  = 30 * time.Second // a connection that is silent for longer counts as broken
 	maxEvent    = 1 << 20          // in bytes; large, because MinIO's events have the object's metadata
 
@@ -52,9 +52,10 @@ type event struct {
 }
 
 // listen calls each for every change in a bucket, or in all buckets if bucket is "", until the
-// connection ends. It first calls begun, and the store reports all changes from then on. late says
-// that the reports take up to maxDelay. MinIO sends them as lines of JSON (ListenNotification).
-// Other stores answer with a listing, and listen then returns errNoEvents.
+// connection ends. It first calls begun, and the store reports all changes from then on. The
+// argument late says that events can take up to maxDelay to arrive. MinIO sends them as lines of
+// JSON (ListenNotification). Other stores answer with a listing, and listen then returns
+// errNoEvents.
 //
 // MinIO drops events that it cannot send at once, and events of its other servers while they cannot
 // reach this one. Nothing in the stream shows that.
@@ -77,6 +78,8 @@ func (s *Store) listen(ctx context.Context, bucket string, begun func(late bool)
 		reply.Header.Get("X-Ostor-Events") == "partial" {
 		return errNoEvents
 	}
+
+	// A server that buffers its reply (see lateAnswer) may be silent for much longer.
 	timeout := maxSilence
 	late := time.Since(asked) > lateAnswer
 	if late {
@@ -99,6 +102,8 @@ func (s *Store) listen(ctx context.Context, bucket string, begun func(late bool)
 			each(&doc.Records[i])
 		}
 	}
+
+	// The stream has no regular end, so even a clean close is an error.
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
 	}

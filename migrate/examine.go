@@ -31,8 +31,9 @@ var needs = []struct{ name, text, reason string }{
 	{"encryption", "aws:kms", "the target needs a key management service with the same key ids"},
 }
 
-// examine reports configurations of a bucket that need a decision, or that the key of the source
-// may not read. In a dry run it also reports what the real run would change or leave out.
+// examine reports the configurations of a bucket that need the user's decision, or that the
+// source's access key may not read. In a dry run it also reports what the real run would change or
+// leave out.
 func (m *Migration) examine(ctx context.Context, bucket string, dry bool) error {
 	docs := map[string][]byte{}
 	var forbidden []string
@@ -90,8 +91,12 @@ func (m *Migration) rehearse(ctx context.Context, bucket string, docs map[string
 		}
 	}
 	checked := []string{"policy", "object-lock", "notification"}
+
+	// Convert these configurations as the real run would, and ask m.Check whether ostor accepts
+	// them.
 	if m.From.drive == nil && bytes.Contains(docs["lifecycle"], []byte("Transition>")) {
-		// Check knows no storage classes, but a running target may have them.
+		// m.Check knows no storage classes, but a running target may have them. So the lifecycle is
+		// not checked.
 		m.find(Finding{Bucket: bucket, What: "lifecycle",
 			Reason: "the target must have the storage classes of its transitions"})
 	} else {

@@ -32,7 +32,8 @@ type Following struct {
 	Synced func(Pass)
 }
 
-// Behind says what the source has reported, and the target does not have yet.
+// Behind is the backlog of Follow: the changes that the source has reported, and that the target
+// does not have yet.
 type Behind struct {
 	Waiting int       `json:"waiting"` // the number of changes that are not copied yet
 	Failed  int       `json:"failed"`  // how many of the waiting changes have failed, and will be retried
@@ -45,12 +46,13 @@ type Pass struct {
 	// have failed.
 	Since time.Time     `json:"since"`
 	Took  time.Duration `json:"took"` // in nanoseconds
-	Last  bool          `json:"last"`
+	Last  bool          `json:"last"` // this is the final pass, after which Follow returns
 	Report
 }
 
 const (
-	// maxWaiting bounds the memory for changes that wait. It is some 10 MB for usual keys.
+	// maxWaiting is the most changes that are kept for copying. With usual keys they take about 10
+	// MB.
 	maxWaiting = 100_000
 	// tryAgain is the interval between the retries of failed changes.
 	tryAgain = time.Minute
@@ -82,6 +84,8 @@ func (m *Migration) Follow(ctx context.Context, o Following) error {
 	f := newFollower(m, &o)
 	f.start(ctx)
 	defer f.stop()
+
+	// Make the first copy. Its state file is of no use once the copy is complete.
 	state, err := m.copyFirst(ctx, buckets)
 	if err == nil {
 		err = state.remove()
@@ -90,6 +94,8 @@ func (m *Migration) Follow(ctx context.Context, o Following) error {
 		return err
 	}
 	m.Bar.Finish()
+
+	// Repeat the passes until ctx ends. Meanwhile the workers copy the reported changes.
 	defer pause.Every(o.Every, f.reportBacklog)()
 	for {
 		p, err := f.pass(ctx, laterPass)
@@ -108,6 +114,7 @@ func (m *Migration) Follow(ctx context.Context, o Following) error {
 
 // pass compares all keys, and copies the differences.
 func (f *follower) pass(ctx context.Context, kind passKind) (Pass, error) {
+	// This pass finds all changes that were missed so far, and counts the keys from zero.
 	f.mu.Lock()
 	f.missed = false
 	f.full = false
@@ -126,7 +133,8 @@ func (f *follower) pass(ctx context.Context, kind passKind) (Pass, error) {
 	return p, err
 }
 
-// synced reports a pass, with all that was copied since the previous pass, and resets these counts.
+// synced passes p to Following.Synced. It subtracts what p has copied, deleted and failed from the
+// running counts, so that the next pass reports only what has happened since.
 func (f *follower) synced(p *Pass) {
 	f.counts.copied.Add(-p.Copied)
 	f.counts.deleted.Add(-p.Deleted)
@@ -142,8 +150,9 @@ func (f *follower) wait(ctx context.Context, p *Pass) {
 		f.mu.Lock()
 		due := p.Since.Add(f.o.Every)
 		switch {
-		case !f.reports, f.connected && f.missed: // only a pass finds the changes
+		case !f.reports, f.connected && f.missed: // only a pass finds the changes, so do not delay it
 		case f.connected:
+			// Events bring the changes, so passes can be rare.
 			due = p.Since.Add(p.Took + f.o.fullListings(p.Took))
 		default: // give the broken connection time to come back
 			due = f.since.Add(maxUnconnected)
@@ -152,6 +161,8 @@ func (f *follower) wait(ctx context.Context, p *Pass) {
 			}
 		}
 		f.mu.Unlock()
+
+		// Sleep until then, but compute the time again if the state of the connection changes.
 		left := time.Until(due)
 		if left <= 0 {
 			return
@@ -174,7 +185,8 @@ func (f *follower) finish(ctx context.Context, first []string) error {
 	if err != nil {
 		return err
 	}
-	// Drain the queue, because a pass does not find changes of tags and locks.
+	// A pass does not find changes of tags and locks. So close the event connection, retry the
+	// failed changes, and wait until the queue is empty.
 	f.hangUp()
 	f.mu.Lock()
 	f.retry()
@@ -185,6 +197,8 @@ func (f *follower) finish(ctx context.Context, first []string) error {
 		f.counts.failed.Store(int64(len(f.failed)))
 	}
 	f.mu.Unlock()
+
+	// Copy the configurations of the buckets that were created after the first copy.
 	buckets, err := f.names(ctx)
 	if err != nil {
 		return err
@@ -218,7 +232,7 @@ type follower struct {
 	wake   chan struct{} // makes wait compute its deadline again
 	cancel context.CancelFunc
 	hangUp context.CancelFunc // ends the connection to the source
-	all    sync.WaitGroup
+	all    sync.WaitGroup     // waits for the listener and the workers
 
 	mu        sync.Mutex
 	waiting   map[change]bool // queued and running changes; true if the change was reported again meanwhile
@@ -229,8 +243,8 @@ type follower struct {
 	backlog   Behind          // the argument of the last call of Following.Behind
 	reports   bool            // the source can report changes
 	connected bool            // the event connection is open
-	since     time.Time       // when connected last changed
-	missed    bool            // some changes may be missing from waiting, so a pass is needed
+	since     time.Time       // when the connection last opened or closed
+	missed    bool            // the queue may lack some changes, so a pass is needed
 	full      bool            // changes were dropped, because more than maxWaiting were pending
 }
 
@@ -242,7 +256,7 @@ func newFollower(m *Migration, o *Following) *follower {
 	return f
 }
 
-// miss says that all keys must be compared again.
+// miss records that changes may have been missed, so that all keys are compared again.
 func (f *follower) miss() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -266,7 +280,9 @@ func (f *follower) failKey(bucket, key string) {
 func (f *follower) start(ctx context.Context) {
 	f.copier = f.Migration.copier(&state{})
 	var working, listening context.Context
-	working, f.cancel = context.WithCancel(context.WithoutCancel(ctx)) // the last pass is after the end of ctx
+	// The workers outlive ctx, because they are needed for the last pass, which begins when ctx
+	// ends.
+	working, f.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	listening, f.hangUp = context.WithCancel(working)
 	answered := make(chan struct{})
 	f.all.Go(func() { f.listen(listening, sync.OnceFunc(func() { close(answered) })) })
@@ -287,6 +303,7 @@ func (f *follower) stop() {
 	f.all.Wait()
 }
 
+// note passes a message to Following.Note, under the lock that serialises all callbacks.
 func (f *follower) note(format string, args ...any) {
 	f.Migration.mu.Lock()
 	defer f.Migration.mu.Unlock()
@@ -297,7 +314,8 @@ func (f *follower) note(format string, args ...any) {
 // answered once the first attempt has succeeded or failed.
 func (f *follower) listen(ctx context.Context, answered func()) {
 	defer answered()
-	bucket := "" // MinIO has a request for one bucket, and one for all
+	// MinIO can report the events of one bucket, or of all buckets if the name is "".
+	bucket := ""
 	if len(f.Buckets) == 1 {
 		bucket = f.Buckets[0]
 	}
@@ -316,6 +334,8 @@ func (f *follower) listen(ctx context.Context, answered func()) {
 			return
 		}
 		wasConnected := f.connect(false)
+
+		// If the source has no events at all, stop listening and rely on the passes.
 		if errors.Is(err, errNoEvents) {
 			reason := "does not report its changes"
 			if codeOf(err) == s3.ErrAccessDenied.Code {
@@ -328,6 +348,9 @@ func (f *follower) listen(ctx context.Context, answered func()) {
 			pause.Wake(f.wake)
 			return
 		}
+
+		// Otherwise connect again. The backoff starts anew after a connection that has lasted a
+		// while.
 		if wasConnected {
 			f.note("the connection that reports changes has ended (%v): all keys are listed when it is back", err)
 		}
@@ -365,6 +388,8 @@ func (f *follower) add(e *event) {
 	if !isSelected || c.key == "" {
 		return
 	}
+
+	// A version id shows that the bucket has versioning, so its keys must be looked up by versions.
 	if id := e.S3.Object.VersionID; id != "" && id != nullID {
 		f.versioned.Store(c.bucket, true)
 	}
@@ -384,7 +409,8 @@ func (f *follower) add(e *event) {
 	}
 }
 
-// put adds a change to waiting. It returns false if there are too many. The caller holds mu.
+// put queues a change, or marks it for another copy if it is queued or running already. It returns
+// false if too many changes wait. The caller holds f.mu.
 func (f *follower) put(c change) bool {
 	delete(f.failed, c)
 	if _, ok := f.waiting[c]; ok {
@@ -409,12 +435,15 @@ func (f *follower) work(ctx context.Context) {
 			return
 		}
 		f.mu.Lock()
-		f.waiting[c] = false // from here on, another change needs another copy
+		f.waiting[c] = false // an event from now on sets this, and causes another copy
 		f.mu.Unlock()
 		err := f.copyChange(ctx, c)
 		if ctx.Err() != nil {
 			return
 		}
+
+		// Queue the change again if it was reported during the copy. If it failed, keep it for a
+		// retry.
 		f.mu.Lock()
 		again := f.waiting[c]
 		delete(f.waiting, c)
@@ -447,17 +476,20 @@ func (f *follower) copyChange(ctx context.Context, c change) error {
 		return err
 	}
 	defer unlock()
+
+	// Look the key up in both stores, and copy the difference.
 	var p pair
 	p.from, err = f.lookupSource(ctx, c.bucket, c.key)
 	if err != nil {
 		return ignoreGone(err)
 	}
-	p.to, err = f.To.lookup(ctx, c.bucket, c.key, true)
+	const versioned, deletions = true, true
+	p.to, err = f.To.lookup(ctx, c.bucket, c.key, versioned)
 	if err != nil || p == (pair{}) {
 		return err
 	}
 	f.settleETags(ctx, c.bucket, p)
-	if f.copyKey(ctx, f.copier, c.bucket, &job{pair: p}, true) {
+	if f.copyKey(ctx, f.copier, c.bucket, &job{pair: p}, deletions) {
 		return errReported
 	}
 	if c.version == "" || p.from == nil || p.to == nil {
@@ -485,6 +517,7 @@ func ignoreGone(err error) error {
 
 // copyDetails copies the tags and locks of a version that the target has.
 func (m *Migration) copyDetails(ctx context.Context, o *object) error {
+	// Each detail is a subresource. none is the document that stands for an absent one.
 	for _, d := range []struct{ name, none string }{
 		{"tagging", "<Tagging><TagSet></TagSet></Tagging>"},
 		{"retention", "<Retention></Retention>"},
@@ -550,6 +583,8 @@ type keyLocks struct {
 	locked map[[2]string]chan struct{} // closed when the key is free
 }
 
+// lock waits until no other worker has locked the key, and then locks it. It fails only if ctx
+// ends.
 func (l *keyLocks) lock(ctx context.Context, bucket, key string) (unlock func(), err error) {
 	id := [2]string{bucket, key}
 	for {
@@ -569,6 +604,8 @@ func (l *keyLocks) lock(ctx context.Context, bucket, key string) (unlock func(),
 				close(mine)
 			}, nil
 		}
+
+		// Wait until the present holder unlocks the key, and then compete for it again.
 		l.mu.Unlock()
 		select {
 		case <-other:

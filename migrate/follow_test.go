@@ -13,7 +13,7 @@ func TestTooManyChanges(t *testing.T) {
 	notes := 0
 	f := newFollower(&Migration{}, &Following{Every: time.Hour, Note: func(string) { notes++ }})
 	f.connect(true)
-	f.missed = false // as after a pass
+	f.missed = false // as if a pass had followed the connection
 	report := func(key string) {
 		e := event{EventName: "s3:ObjectCreated:Put"}
 		e.S3.Bucket.Name = "b"
@@ -28,12 +28,15 @@ func TestTooManyChanges(t *testing.T) {
 	if notes > 0 || f.missed || len(f.queue) != maxWaiting {
 		t.Fatalf("%d changes wait, %d notes, missed: %t", len(f.queue), notes, f.missed)
 	}
+
+	// The queue is full. Further changes are dropped, with a single message to the user.
 	report("one more")
 	report("and another")
 	if notes != 1 || !f.missed || len(f.queue) != maxWaiting {
 		t.Errorf("%d changes wait, %d notes, missed: %t", len(f.queue), notes, f.missed)
 	}
-	f.wait(t.Context(), &Pass{Since: time.Now().Add(-time.Hour)}) // returns at once, because the next pass is due
+	// The dropped changes make the next pass due after an hour, so wait must return at once.
+	f.wait(t.Context(), &Pass{Since: time.Now().Add(-time.Hour)})
 }
 
 // TestFailedKeys checks that a failed key is queued again after a minute, without another listing.
@@ -42,7 +45,9 @@ func TestFailedKeys(t *testing.T) {
 	var told Behind
 	f := newFollower(&Migration{}, &Following{Every: time.Hour, Behind: func(b Behind) { told = b }})
 	f.connect(true)
-	f.missed = false
+	f.missed = false // as if a pass had followed the connection
+
+	// The key fails just after a round of retries, so it has to wait.
 	f.fail("b", "k", &version{ID: nullID}, errGone)
 	f.retried = time.Now()
 	if f.missed || len(f.queue) > 0 {
@@ -52,6 +57,8 @@ func TestFailedKeys(t *testing.T) {
 	if told.Failed != 1 || told.Waiting != 1 {
 		t.Errorf("before the next try: %+v", told)
 	}
+
+	// Pretend that the interval has passed. reportBacklog then queues the key again.
 	f.retried = time.Now().Add(-tryAgain)
 	f.reportBacklog()
 	if told.Failed != 0 || told.Waiting != 1 {

@@ -22,7 +22,7 @@ type version struct {
 	Class    string
 	Current  bool // the version comes from a listing of objects, so it is requested without its id
 
-	stored *miniodrive.Version // nil unless a drive has it
+	stored *miniodrive.Version // nil unless the source is a drive
 }
 
 // same reports whether v and w, from two stores, are the same version. It compares whole seconds if
@@ -45,7 +45,7 @@ func (v *version) same(w version) bool {
 type listedKey struct {
 	name     string
 	versions []version
-	stored   *miniodrive.Key // nil unless a drive has it
+	stored   *miniodrive.Key // nil unless the source is a drive
 }
 
 // listing reads the pages of a listing, key by key. It requests the next page while the caller uses
@@ -57,12 +57,12 @@ type listing struct {
 	after string // keys up to this one are skipped, because Ceph repeats the marker's key
 
 	page versionsPage
-	at   int
+	at   int        // the index of the next entry in page
 	next *listedKey // the key whose versions are being collected
 }
 
 type versionsPage struct {
-	number  int // from 0
+	number  int // the first page has the number 0
 	entries []entry
 	last    bool
 	err     error
@@ -73,12 +73,13 @@ type entry struct {
 	version
 }
 
-// list starts to read all versions in a bucket after a key; "" begins with the first one. page is
-// the number of versions in a reply.
+// list starts to read the versions of all keys in a bucket that sort behind after, or of all keys
+// if after is "". page is the number of versions to request at a time.
 func (s *Store) list(ctx context.Context, bucket, after string, page int) *listing {
 	return newListing(ctx, s.pager(bucket, ofVersions.query(after, page)), after)
 }
 
+// pager returns a pager for the listing of a bucket that query describes.
 func (s *Store) pager(bucket string, query url.Values) *s3client.Pager {
 	return s3client.NewPager(s.String(), query, func(ctx context.Context, query url.Values, doc any) error {
 		_, _, err := s.send(ctx, request{method: http.MethodGet, bucket: bucket, query: query}, nil, doc)
@@ -86,6 +87,7 @@ func (s *Store) pager(bucket string, query url.Values) *s3client.Pager {
 	})
 }
 
+// nextPage requests the next page of a listing, and converts its entries.
 func nextPage(ctx context.Context, p *s3client.Pager) ([]entry, error) {
 	page, err := p.Next(ctx)
 	all := make([]entry, len(page))
@@ -96,6 +98,8 @@ func nextPage(ctx context.Context, p *s3client.Pager) ([]entry, error) {
 	return all, err
 }
 
+// newListing starts a goroutine that reads the pages of from ahead of the caller. The listing skips
+// all keys up to after, and must be closed.
 func newListing(ctx context.Context, from *s3client.Pager, after string) *listing {
 	ctx, stop := context.WithCancel(ctx)
 	l := &listing{ctx: ctx, pages: make(chan versionsPage, 2), stop: stop, after: after}
@@ -124,6 +128,7 @@ func (l *listing) close() {
 // key returns the next key, or nil after the last one of the last page.
 func (l *listing) key() (*listedKey, error) {
 	for l.page.err == nil {
+		// Collect versions in l.next until another key begins or the page ends.
 		for ; l.at < len(l.page.entries); l.at++ {
 			e := &l.page.entries[l.at]
 			if e.key <= l.after {
@@ -137,6 +142,9 @@ func (l *listing) key() (*listedKey, error) {
 			}
 			l.next.add(e.version)
 		}
+
+		// The key is complete if another key follows it, or if the listing ends. Otherwise its
+		// versions may go on in the next page.
 		if l.at < len(l.page.entries) || l.page.last {
 			k := l.next
 			l.next = nil
@@ -172,6 +180,7 @@ func (s *Store) lookup(ctx context.Context, bucket, key string, versioned bool) 
 		q.Set("max-keys", "10")
 	}
 	k := &listedKey{name: key}
+	// Only the first page is small. A key that needs more pages has many versions.
 	for p := s.pager(bucket, q); !p.Done; p.Query.Set("max-keys", strconv.Itoa(copyPage)) {
 		all, err := nextPage(ctx, p)
 		if err != nil {

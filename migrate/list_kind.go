@@ -22,7 +22,8 @@ const (
 	ofObjectsV1             // ListObjects
 )
 
-// query returns the query for the page after a key; "" is the first page.
+// query returns the query for a page with at most page entries that begins behind the key after, or
+// at the start if after is "".
 func (k listingKind) query(after string, page int) url.Values {
 	q := url.Values{"max-keys": {strconv.Itoa(page)}}
 	marker := "marker"
@@ -47,9 +48,11 @@ type bucketListing struct {
 	hidden   bool        // the bucket has versioning, but its versions cannot be listed
 }
 
-// chooseListing tries the listings of a bucket at the source. Each pass asks again, because rights
-// and versioning can change. Once a listing has begun, each of its errors ends the pass.
+// chooseListing finds out which kinds of listing the source offers for a bucket, by trying each.
+// Each pass asks again, because rights and versioning can change. There is no fallback later: once
+// a listing has begun, each of its errors ends the pass.
 func (m *Migration) chooseListing(ctx context.Context, bucket string) (bucketListing, error) {
+	// Try the listings of objects, the newer API first.
 	how := bucketListing{objects: ofObjectsV2}
 	object, objectsErr := m.From.firstKey(ctx, bucket, ofObjectsV2)
 	if lacksListing(objectsErr) {
@@ -59,6 +62,8 @@ func (m *Migration) chooseListing(ctx context.Context, bucket string) (bucketLis
 	if objectsErr != nil && !lacksListing(objectsErr) {
 		return how, objectsErr
 	}
+
+	// Try the listing of versions.
 	first, err := m.From.firstKey(ctx, bucket, ofVersions)
 	if err == nil && first == "" && object != "" {
 		// Either the store lists no versions in a bucket without versioning, or the object has just
@@ -71,16 +76,18 @@ func (m *Migration) chooseListing(ctx context.Context, bucket string) (bucketLis
 			}
 		}
 	}
+
+	// One of the two listings is enough, but the user learns what the other's absence means.
 	how.versions = err == nil
 	switch {
 	case how.versions && objectsErr != nil:
 		how.objects = noListing
 		m.findOnce(Finding{Bucket: bucket, What: "listing", Reason: "no second listing confirms that the listing of " +
 			"versions is complete. The key of the source needs s3:ListBucket for it: " + objectsErr.Error()})
-	case how.versions:
+	case how.versions: // both listings work
 	case !lacksListing(err) || objectsErr != nil:
 		return how, errors.Join(err, objectsErr)
-	default:
+	default: // only the listing of objects works
 		how.hidden, err = m.checkHidden(ctx, bucket, object, err)
 		if err != nil {
 			return how, err
@@ -113,9 +120,9 @@ func (s *Store) firstKey(ctx context.Context, bucket string, kind listingKind) (
 	return "", nil
 }
 
-// checkHidden reports a bucket whose versions cannot be listed, unless it has none. key is one of
-// its objects, or "". why is the error of the listing. It returns true if the source says that the
-// bucket has versioning.
+// checkHidden is for a bucket whose versions cannot be listed. It reports a finding if the bucket
+// has old versions, or may have some. key is one of its objects, or "". why is the error of the
+// listing. checkHidden returns true if the source says that the bucket has versioning.
 func (m *Migration) checkHidden(ctx context.Context, bucket, key string, why error) (bool, error) {
 	status, err := m.From.versioningOf(ctx, bucket)
 	unknown := s3client.IsForbidden(err)
@@ -123,6 +130,8 @@ func (m *Migration) checkHidden(ctx context.Context, bucket, key string, why err
 	if err != nil && !unknown {
 		return false, err
 	}
+
+	// If the versioning status is unreadable, the version id of one object can reveal versioning.
 	id := nullID
 	if unknown && key != "" {
 		id, err = m.From.currentID(ctx, bucket, key)
@@ -144,7 +153,8 @@ func (m *Migration) checkHidden(ctx context.Context, bucket, key string, why err
 	return versioned, nil
 }
 
-// currentID returns the version id of an object, "" if the key has none.
+// currentID returns the id of a key's current version, which may be "null". It returns "" if the
+// key has no current object.
 func (s *Store) currentID(ctx context.Context, bucket, key string) (string, error) {
 	h, _, err := s.send(ctx, request{method: http.MethodHead, bucket: bucket, key: key}, nil, nil)
 	if s3client.HasStatus(err, http.StatusNotFound) {
@@ -176,6 +186,8 @@ func (m *Migration) lookupSource(ctx context.Context, bucket, key string) (*list
 	if known, ok := m.listings.Load(bucket); ok {
 		how = known.(bucketListing)
 	}
+
+	// List versions only if the bucket may have some, or if objects cannot be listed.
 	_, hadVersioning := m.versioned.Load(bucket)
 	canListObjects := how.objects != noListing
 	byVersions := how.versions && (hadVersioning || !canListObjects)

@@ -16,6 +16,7 @@ import (
 // true keys.
 func TestLossyKeys(t *testing.T) {
 	t.Parallel()
+	// SeaweedFS replaces control characters, and the other store leaves "+" unescaped.
 	asSeaweed := strings.NewReplacer("\x01", "\uFFFD", "\x1b", "\uFFFD").Replace
 	for name, l := range map[string]*lister{
 		"SeaweedFS": {keys: []string{"a\x01b\x1b", "a\x1bc", "ab", "a\uFFFDd"}, key: asSeaweed, marker: asSeaweed,
@@ -29,7 +30,8 @@ func TestLossyKeys(t *testing.T) {
 	}
 }
 
-// TestFolderWithoutVersions counts a folder that only the listing of objects has, as at SeaweedFS.
+// TestFolderWithoutVersions checks that a folder that only the listing of objects shows, as at
+// SeaweedFS, counts as a key and causes no finding.
 func TestFolderWithoutVersions(t *testing.T) {
 	t.Parallel()
 	keys := []string{"a", "b/", "c"}
@@ -66,6 +68,7 @@ func TestOtherDocuments(t *testing.T) {
 func TestTwoRegions(t *testing.T) {
 	t.Parallel()
 	_, err := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Answer "true" or "false" as the region, whichever the request was not signed for.
 		w.Header().Set("X-Amz-Bucket-Region", fmt.Sprint(!strings.Contains(r.Header.Get("Authorization"), "/true/")))
 		w.WriteHeader(http.StatusMovedPermanently)
 	})).firstKey(t.Context(), "b", ofVersions)

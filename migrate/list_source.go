@@ -31,16 +31,19 @@ type sourceListing struct {
 	// ahead has the current keys that the listing of versions has shown, and the listing of objects
 	// has not shown yet.
 	ahead map[string]bool
-	// skipped is the first key that only the listing of objects has. The listing of versions has
-	// skipped it, or the key is new.
+	// skipped is the first key that only the listing of objects has shown. Either the listing of
+	// versions has skipped that key, or the key is new.
 	skipped string
 
 	drive *driveListing // if set, all other fields are unused
 }
 
-// maxAhead bounds sourceListing.ahead. Each further key costs a request, and is compared twice.
+// maxAhead bounds the size of sourceListing.ahead. Each key that does not fit costs a request, and
+// is compared twice.
 const maxAhead = 100_000
 
+// listSource starts to list the keys of a bucket at the source, beginning behind the key after.
+// page is copyPage or comparePage. The caller must close the listing.
 func (m *Migration) listSource(ctx context.Context, bucket, after string, page int) (*sourceListing, error) {
 	if m.From.drive != nil {
 		return &sourceListing{drive: m.listDrive(ctx, bucket, after)}, nil
@@ -50,14 +53,16 @@ func (m *Migration) listSource(ctx context.Context, bucket, after string, page i
 		return nil, err
 	}
 	l := &sourceListing{m: m, bucket: bucket, how: how, ahead: map[string]bool{}}
-	// Do not filter by after: the store may have its own order, and only it knows which keys
-	// follow.
+	// The store may list objects in its own order, so only it knows which keys follow after. The
+	// listing therefore gets "" and skips no keys itself.
 	if !how.versions {
 		l.objects = newListing(ctx, m.From.pager(bucket, how.objects.query(after, page)), "")
 		return l, nil
 	}
 	l.versions = m.From.list(ctx, bucket, after, page)
 	if how.objects != noListing {
+		// Use the other of the two page sizes, so that the pages of both listings end at different
+		// keys.
 		l.objects = newListing(ctx, m.From.pager(bucket, how.objects.query(after, copyPage+comparePage-page)), after)
 	}
 	return l, nil
@@ -83,35 +88,38 @@ func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
 		if err := l.read(); err != nil {
 			return nil, err
 		}
-		v := l.version
-		o := l.object
+		byVersions := l.version
+		byObjects := l.object
 
 		// Take the key of the listing of versions, unless the listing of objects has an earlier
-		// one.
-		if o == nil || (v != nil && v.name <= o.name) {
+		// one. If the listing of objects has yet to show the key, remember it, so that it is not
+		// returned twice.
+		if byObjects == nil || (byVersions != nil && byVersions.name <= byObjects.name) {
 			l.version = nil
-			if o != nil && v.name == o.name {
+			if byObjects != nil && byVersions.name == byObjects.name {
 				l.object = nil
-			} else if o != nil && !v.versions[0].Marker && len(l.ahead) < maxAhead {
-				l.ahead[v.name] = true
+			} else if byObjects != nil && !byVersions.versions[0].Marker && len(l.ahead) < maxAhead {
+				l.ahead[byVersions.name] = true
 			}
-			return v, nil
+			return byVersions, nil
 		}
 
 		// The key comes from the listing of objects alone.
 		l.object = nil
-		if l.ahead[o.name] {
-			delete(l.ahead, o.name)
+		if l.ahead[byObjects.name] { // the key has been returned already
+			delete(l.ahead, byObjects.name)
 			continue
 		}
 		if !l.how.versions {
-			if k, err := l.how.identify(ctx, l.m.From, l.bucket, o); k != nil || err != nil {
+			if k, err := l.how.identify(ctx, l.m.From, l.bucket, byObjects); k != nil || err != nil {
 				return k, err
 			}
 			continue
 		}
-		k, err := l.askFor(ctx, o)
-		if k != nil && k != o && l.skipped == "" {
+
+		// The listing of versions should have shown the key, so ask for its versions directly.
+		k, err := l.askFor(ctx, byObjects)
+		if k != nil && k != byObjects && l.skipped == "" {
 			l.skipped = k.name
 		}
 		if k != nil || err != nil {
@@ -134,12 +142,14 @@ func (l *sourceListing) read() (err error) {
 	return err
 }
 
-// askFor returns the versions of a key that only the second listing has, or nil if it is deleted.
-// It returns o itself for a folder without versions, which SeaweedFS lists only as an object.
+// askFor looks up the versions of o, a key that only the listing of objects has shown. It returns
+// nil if the key has been deleted. It returns o itself for a folder without versions, which
+// SeaweedFS lists only as an object.
 func (l *sourceListing) askFor(ctx context.Context, o *listedKey) (*listedKey, error) {
 	from := l.m.From
 	key := o.name
-	for range 3 { // a client may delete and write the key between both requests
+	// Try several times, because a client may delete and write the key between the two requests.
+	for range 3 {
 		if k, err := from.lookup(ctx, l.bucket, key, true); k != nil || err != nil {
 			return k, err
 		}
@@ -159,6 +169,7 @@ func (l *sourceListing) askFor(ctx context.Context, o *listedKey) (*listedKey, e
 // missing again. A key that was merely new would appear this time. The listing of objects cannot
 // make up for such a store, because it does not show deleted keys and their old versions.
 func (m *Migration) checkSkipped(ctx context.Context, bucket, key string, page int) error {
+	// In a bucket without versioning, the listing of objects shows everything.
 	if status, err := m.From.versioningOf(ctx, bucket); status == "" && !s3client.IsForbidden(err) {
 		return err
 	}
@@ -176,6 +187,8 @@ func (m *Migration) checkSkipped(ctx context.Context, bucket, key string, page i
 			break
 		}
 	}
+
+	// The listing lacks the key again. That is the store's fault if the key still exists.
 	k, err := m.From.lookup(ctx, bucket, key, true)
 	if k != nil {
 		m.differs(&object{bucket: bucket, key: key}, "the source skips this key when it lists versions. Deleted keys "+

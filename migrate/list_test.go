@@ -15,6 +15,7 @@ import (
 	"ostor/internal/s3client"
 )
 
+// oddKeys are keys that a wrong encoding or decoding of a listing would change, in sorted order.
 var oddKeys = slices.Sorted(slices.Values([]string{" lead", "a\x01b", "a\rb", "a\x1b[2J", "a b", "a!", "a%", "a%20b",
 	"a%2Bb", "a%zz", "a&<b", "a+b", "a+c", "a,", "ts=10%3A00/1", "ts=10%3A00/2", "ts=10:00", "ü", "\uE00041"}))
 
@@ -26,15 +27,17 @@ type lister struct {
 	silent    bool                // the replies have no EncodingType
 	skips     string              // a key that listings of versions show only if they have a prefix
 	hides     string              // a key that is in no listing of versions
-	versioned bool
-	noObjects bool
+	versioned bool                // the bucket has versioning
+	noObjects bool                // listings of objects are forbidden
 }
 
-// asCeph writes a text as Ceph 16 writes a marker.
+// asCeph escapes a text as Ceph 16 escapes a marker: for XML, and not for a URL.
 func asCeph(s string) string {
 	return strings.NewReplacer("\x01", "&#x01;", "\x1b", "&#27;").Replace(html.EscapeString(s))
 }
 
+// ServeHTTP answers HEAD, ListBuckets, GetBucketVersioning, and the listings of versions and of
+// objects.
 func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	root := "ListVersionsResult"
@@ -58,6 +61,8 @@ func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		element = "Contents"
 		after = q.Get("continuation-token")
 	}
+
+	// rest has the keys that are still to be listed. The page shows only the first of them.
 	rest := slices.DeleteFunc(slices.Clone(l.keys), func(k string) bool {
 		if k <= after || !strings.HasPrefix(k, q.Get("prefix")) {
 			return true
@@ -80,6 +85,7 @@ func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, "</%s>", root)
 }
 
+// storeOf starts a test server with the handler h, and returns it as a store.
 func storeOf(t *testing.T, h http.Handler) *Store {
 	t.Helper()
 	server := httptest.NewServer(h)
@@ -93,10 +99,12 @@ func storeOf(t *testing.T, h http.Handler) *Store {
 	return s
 }
 
+// amazonLike returns a fake store with the keys, which encodes its listings as Amazon S3 does.
 func amazonLike(keys []string) *lister {
 	return &lister{keys: keys, key: url.QueryEscape, marker: url.QueryEscape}
 }
 
+// keysOf reads a listing to its end, closes it, and returns the names of its keys.
 func keysOf(l *listing) (keys []string, err error) {
 	defer l.close()
 	for {
@@ -141,6 +149,8 @@ func TestMarkersThatLeadNowhere(t *testing.T) {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
+
+	// A reply that is no S3 document must not pass for an empty listing.
 	page := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html/>") }))
 	if _, err := keysOf(page.list(t.Context(), "b", "", copyPage)); !errors.Is(err, s3client.ErrOtherReply) {
 		t.Errorf("a web page is an empty bucket: %v", err)
@@ -157,6 +167,8 @@ func TestStoppedListing(t *testing.T) {
 	s := storeOf(t, amazonLike(oddKeys))
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
+	// Repeat, because the listing's goroutine notices the cancellation in one of two ways, at
+	// random.
 	for range 20 {
 		if _, err := keysOf(s.list(ctx, "b", "", copyPage)); !errors.Is(err, context.Canceled) {
 			t.Fatalf("the listing ends with %v", err)
@@ -165,6 +177,8 @@ func TestStoppedListing(t *testing.T) {
 }
 
 // TestSkippedKeys compares stores while the source leaves a key out of its listing of versions.
+// Each case has the number of differences that must be counted, and a text that the findings or the
+// error must contain.
 func TestSkippedKeys(t *testing.T) {
 	t.Parallel()
 	all := []string{"a", "b\x1b", "c"}
@@ -204,6 +218,8 @@ func TestSkippedKeys(t *testing.T) {
 // TestPagesOfBuckets lists a store that has its buckets on several pages.
 func TestPagesOfBuckets(t *testing.T) {
 	t.Parallel()
+	// The map leads from the elements that announce more pages to the expected buckets, or to nil
+	// for an error. Each page has one bucket, named after the request's token or marker.
 	for more, want := range map[string][]string{
 		"<ContinuationToken>t</ContinuationToken>":                  {"b", "bt"},
 		"<IsTruncated>true</IsTruncated><NextMarker>m</NextMarker>": {"b", "bm"},
@@ -213,6 +229,7 @@ func TestPagesOfBuckets(t *testing.T) {
 		got, err := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			at := r.FormValue("continuation-token") + r.FormValue("marker")
 			more := more
+			// The markers "t" and "m" lead to the last page. The others never do.
 			if len(at) == 1 {
 				more = ""
 			}

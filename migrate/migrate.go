@@ -49,14 +49,14 @@ type Migration struct {
 	mu       sync.Mutex // serialises the calls of Found, and the callbacks of a Following
 	findings atomic.Int64
 	counts   counts
-	busy     keyLocks
+	busy     keyLocks                 // locks the keys that workers are copying
 	failedAt func(bucket, key string) // is called for each key that is not copied; may be nil
 
 	importing      *Import // nil except in Import
 	findLeftBehind bool    // listings of a drive report what is LeftBehind
 
 	preparing sync.Mutex // held while a bucket is prepared
-	checked   bool       // the target accepts imports
+	checked   bool       // checkImports has found that the target accepts imports
 	prepared  sync.Map   // names of the buckets that prepare has created at the target
 	versioned sync.Map   // names of buckets at the source that have, or had, versioning
 	listings  sync.Map   // the last bucketListing of each bucket at the source
@@ -86,11 +86,13 @@ type counts struct {
 	passed atomic.Int64 // bytes that were copied, or that the target had already
 }
 
+// advance adds bytes to the progress of the migration.
 func (m *Migration) advance(bytes int64) {
 	m.counts.passed.Add(bytes)
 	m.Bar.Add(bytes)
 }
 
+// report returns the counts so far. buckets is the number of buckets in the migration.
 func (m *Migration) report(buckets int) Report {
 	c := &m.counts
 	return Report{Buckets: buckets, Keys: c.keys.Load(), Versions: c.versions.Load(), Bytes: c.bytes.Load(),
@@ -98,6 +100,7 @@ func (m *Migration) report(buckets int) Report {
 		Findings: m.findings.Load(), Different: c.different.Load()}
 }
 
+// find counts a finding, and passes it to m.Found.
 func (m *Migration) find(f Finding) {
 	m.findings.Add(1)
 	if m.Found != nil {
@@ -160,12 +163,14 @@ func (m *Migration) DryRun(ctx context.Context) (Report, error) {
 	return m.report(len(buckets)), nil
 }
 
+// count adds a key of the source, with its versions and bytes, to the totals of the report.
 func (m *Migration) count(k *listedKey) {
 	m.counts.keys.Add(1)
 	m.counts.versions.Add(int64(len(k.versions)))
 	m.counts.bytes.Add(k.bytes())
 }
 
+// bytes returns the total size of the key's versions.
 func (k *listedKey) bytes() (n int64) {
 	for i := range k.versions {
 		n += k.versions[i].Size
@@ -173,7 +178,8 @@ func (k *listedKey) bytes() (n int64) {
 	return n
 }
 
-// each calls fn for the keys of a bucket at the source.
+// each calls fn for each key of a bucket at the source, beginning behind the key after, or with the
+// first key if after is "".
 func (m *Migration) each(ctx context.Context, bucket, after string, fn func(*listedKey)) error {
 	l, err := m.listSource(ctx, bucket, after, copyPage)
 	if err != nil {
@@ -229,7 +235,8 @@ func (m *Migration) copyObjects(ctx context.Context, buckets []string) (*state, 
 	if err != nil {
 		return nil, err
 	}
-	for _, u := range state.Uploads { // left behind by a run that was killed
+	// Abort the uploads that a killed run has left behind.
+	for _, u := range state.Uploads {
 		if err := m.To.abortOwn(ctx, u); err != nil && codeOf(err) != s3.ErrNoSuchBucket.Code {
 			return nil, err
 		}
@@ -241,6 +248,8 @@ func (m *Migration) copyObjects(ctx context.Context, buckets []string) (*state, 
 	return state, nil
 }
 
+// configureAll copies the configurations of the buckets, and reports those that need the user's
+// attention.
 func (m *Migration) configureAll(ctx context.Context, buckets []string) error {
 	for _, b := range buckets {
 		if err := errors.Join(m.configure(ctx, b), m.examine(ctx, b, false)); err != nil {
@@ -259,8 +268,10 @@ const (
 	lastPass                  // also decides whether the target has everything
 )
 
-// copyAll copies what the target lacks.
+// copyAll makes one pass over the buckets that state does not show as done, and copies what the
+// target lacks.
 func (m *Migration) copyAll(ctx context.Context, buckets []string, state *state, kind passKind) error {
+	// Estimate the total for the progress bar in the background, until the copy ends.
 	counting, stop := context.WithCancel(ctx)
 	var counter sync.WaitGroup
 	defer counter.Wait()
@@ -285,6 +296,7 @@ func (m *Migration) copyAll(ctx context.Context, buckets []string, state *state,
 	return nil
 }
 
+// copier returns a copier with the options of m, which records its running uploads in state.
 func (m *Migration) copier(state *state) *copier {
 	parts := m.Workers
 	if m.importing != nil {
@@ -327,7 +339,8 @@ func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, st
 				if err != nil {
 					return err
 				}
-				failed := m.copyKey(ctx, c, bucket, &j, kind != firstPass)
+				deletions := kind != firstPass
+				failed := m.copyKey(ctx, c, bucket, &j, deletions)
 				unlock()
 				if err := ctx.Err(); err != nil {
 					return err
@@ -339,6 +352,9 @@ func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, st
 			return nil
 		})
 	}
+
+	// Feed the workers. They finish keys out of order, so order tracks up to which key all are
+	// done, for the state file.
 	order := state.begin(bucket)
 	err := m.pairs(ctx, bucket, state.after(bucket), kind, func(p pair) error {
 		j := job{pair: p, done: func(bool) error { return nil }}
@@ -353,6 +369,8 @@ func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, st
 			return ctx.Err()
 		}
 	})
+
+	// A worker's error comes first, because it also cancels the listing.
 	close(jobs)
 	if werr := workers.Wait(); werr != nil {
 		return werr
@@ -366,7 +384,7 @@ func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, st
 // job is a key that a worker compares and copies.
 type job struct {
 	pair
-	done func(failed bool) error
+	done func(failed bool) error // records in the state that the worker has finished the key
 }
 
 // copyKey copies the versions of a key that the target lacks, from old to new, and reports whether
@@ -374,7 +392,7 @@ type job struct {
 // the failed version can never be copied. With deletions, it first deletes the imported versions
 // that the source does not have.
 func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *job, deletions bool) (failed bool) {
-	defer m.importing.admit(j.from)()
+	defer m.importing.admit(j.from)() // in an import, large keys take turns
 	if deletions && j.to != nil {
 		for i := range j.to.versions {
 			if err := m.deleteCopy(ctx, bucket, j, &j.to.versions[i]); err != nil {
@@ -389,6 +407,8 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 	if !m.checkName(bucket, j.from) {
 		return true
 	}
+
+	// present ends up as the bytes that the target has already, which count as progress too.
 	present := j.from.bytes()
 	for o := range missing(bucket, j.pair) {
 		present -= o.Size
@@ -403,7 +423,7 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 			m.counts.copied.Add(1)
 		case ctx.Err() != nil:
 			return true
-		case errors.Is(err, errGone):
+		case errors.Is(err, errGone): // a version that the source has deleted needs no copy
 		case codeOf(err) == s3.ErrVersionExists.Code && o.ID == nullID && m.importing == nil:
 			m.counts.newer.Add(1) // a client has written the key at the target
 		default:
@@ -431,6 +451,7 @@ func (m *Migration) checkGone(ctx context.Context, o *object) error {
 	return errGone
 }
 
+// fail counts and reports a version that could not be copied, or deleted at the target.
 func (m *Migration) fail(bucket, key string, v *version, err error) {
 	m.counts.failed.Add(1)
 	if m.failedAt != nil {
@@ -442,7 +463,9 @@ func (m *Migration) fail(bucket, key string, v *version, err error) {
 // missing yields the versions of a key that the target lacks, from old to new.
 func missing(bucket string, p pair) func(yield func(*object) bool) {
 	return func(yield func(*object) bool) {
-		var order time.Time // the latest time so far, which keeps the order even if the times go back
+		// order is the latest time so far. It keeps the versions in order even if their times go
+		// back.
+		var order time.Time
 		present := func(v *version) bool { return p.to != nil && slices.ContainsFunc(p.to.versions, v.same) }
 		// With many versions, an index by id avoids a quadratic search.
 		if p.to != nil && len(p.to.versions) > 100 {
@@ -470,8 +493,8 @@ func missing(bucket string, p pair) func(yield func(*object) bool) {
 	}
 }
 
-// deleteCopy deletes a version at the target that the source does not have any more. The target
-// refuses to delete one that a client has written there.
+// deleteCopy deletes the version v at the target, unless the source still has it. The target
+// refuses to delete a version that a client has written there.
 func (m *Migration) deleteCopy(ctx context.Context, bucket string, j *job, v *version) error {
 	if j.from != nil && slices.ContainsFunc(j.from.versions, func(w version) bool { return w.ID == v.ID }) {
 		return nil
@@ -485,7 +508,7 @@ func (m *Migration) deleteCopy(ctx context.Context, bucket string, j *job, v *ve
 		nil)
 	switch e, refused := errors.AsType[*s3client.Refusal](err); {
 	case !refused:
-		return err
+		return err // nil if the source has the version
 	case e.Status == http.StatusMethodNotAllowed, e.DeleteMarker && v.Marker: // a delete marker that exists
 		return nil
 	case s3client.IsForbidden(err) && j.from != nil && j.from.versions[0].Current:
@@ -493,6 +516,8 @@ func (m *Migration) deleteCopy(ctx context.Context, bucket string, j *job, v *ve
 	case e.Status != http.StatusNotFound:
 		return err
 	}
+
+	// The source says that the version does not exist, so delete its copy.
 	h := o.identity()
 	h.Set("X-Amz-Bypass-Governance-Retention", "true")
 	q := o.query()
@@ -508,6 +533,8 @@ func (m *Migration) deleteCopy(ctx context.Context, bucket string, j *job, v *ve
 // compareAll reports every version that the target lacks, or has with another size, time or ETag.
 func (m *Migration) compareAll(ctx context.Context, buckets []string) error {
 	c := &copier{from: m.From, to: m.To, copied: func(int64) {}, note: m.find}
+
+	// The report counts what this comparison sees, not what the copy has seen before.
 	m.counts.keys.Store(0)
 	m.counts.versions.Store(0)
 	m.counts.bytes.Store(0)
@@ -534,6 +561,8 @@ func (m *Migration) compareAll(ctx context.Context, buckets []string) error {
 			if !inOrder(p) {
 				m.differs(&object{bucket: b, key: p.from.name}, "the versions have another order")
 			}
+
+			// With ReadBack, also read the bytes of each version that the target has.
 			for i := 0; m.ReadBack && i < len(p.from.versions); i++ {
 				if p.to == nil || !slices.ContainsFunc(p.to.versions, p.from.versions[i].same) {
 					continue // the loop above has reported or counted this version
@@ -563,6 +592,7 @@ func hasNewer(p pair, o *object) bool {
 	})
 }
 
+// differs counts and reports a version that the target does not have as the source has it.
 func (m *Migration) differs(o *object, why string) {
 	m.counts.different.Add(1)
 	m.find(Finding{Bucket: o.bucket, Key: o.key, Version: o.ID, What: "different", Reason: why})
@@ -573,7 +603,7 @@ func inOrder(p pair) bool {
 	if p.to == nil {
 		return true
 	}
-	at := 0
+	at := 0 // the index at the target of the last version that both stores have
 	for i := range p.from.versions {
 		n := slices.IndexFunc(p.to.versions, func(w version) bool { return w.ID == p.from.versions[i].ID })
 		if n < 0 {

@@ -12,6 +12,7 @@ import (
 	"ostor/internal/s3client"
 )
 
+// at returns the time that many seconds after the Unix epoch.
 func at(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 
 // TestOrderOfUploads checks that versions keep the order of the listing. At Amazon S3 a multipart
@@ -19,6 +20,7 @@ func at(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 // current version.
 func TestOrderOfUploads(t *testing.T) {
 	t.Parallel()
+	// The listing goes from new to old, so "upload" is the current version despite its time.
 	p := pair{from: &listedKey{name: "k", versions: []version{
 		{ID: "upload", Modified: at(10)}, {ID: "between", Modified: at(15)}, {ID: "first", Modified: at(5)}}}}
 	var got []int64
@@ -28,6 +30,8 @@ func TestOrderOfUploads(t *testing.T) {
 	if want := []int64{5, 15, 15}; !slices.Equal(got, want) {
 		t.Errorf("the versions have the order %d, want %d", got, want)
 	}
+
+	// A version that the target has, with a more precise time, is not missing.
 	p.to = &listedKey{versions: []version{{ID: "first", Modified: at(5).Add(time.Millisecond)}}}
 	var ids []string
 	for o := range missing("b", p) {
@@ -70,6 +74,8 @@ func TestWindow(t *testing.T) {
 	for _, k := range []string{"1", "2", "3", "4"} {
 		done[k] = w.add(k)
 	}
+
+	// finish ends a key, and checks that the saved state says that all keys up to after are copied.
 	finish := func(k string, failed bool, after string) {
 		t.Helper()
 		if err := done[k](failed); err != nil {
@@ -83,10 +89,11 @@ func TestWindow(t *testing.T) {
 			t.Errorf("after key %s the state has %q, want %q, %v", k, again.after("b"), after, err)
 		}
 	}
-	finish("2", false, "")
-	finish("1", false, "2")
-	finish("3", true, "2") // the next run must copy the failed key
-	finish("4", false, "2")
+	const succeeds, fails = false, true
+	finish("2", succeeds, "")
+	finish("1", succeeds, "2")
+	finish("3", fails, "2") // the next run must copy the failed key
+	finish("4", succeeds, "2")
 	if err := w.end(); err != nil || s.isDone("b") {
 		t.Errorf("a bucket with a failed key is done: %v", err)
 	}
@@ -95,7 +102,7 @@ func TestWindow(t *testing.T) {
 	}
 }
 
-// TestFinalErrors checks which errors are retried.
+// TestFinalErrors checks which errors are final, and so not retried.
 func TestFinalErrors(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

@@ -33,6 +33,8 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 	defer target.close()
 	var p pair
 	passed := after // the target's listing has been read up to this key
+
+	// Merge the two listings. next has the first unused key of each, and p is what fn gets.
 	for next := (pair{}); ; {
 		if next.from == nil {
 			next.from, err = source.key(ctx)
@@ -49,6 +51,8 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 		p = next
 		switch {
 		case p == pair{} && kind == lastPass && source.skipped != "":
+			// Both listings have ended, but the source's listing of versions seems to have skipped
+			// a key.
 			return m.checkSkipped(ctx, bucket, source.skipped, page)
 		case p == pair{}:
 			return nil
@@ -64,7 +68,7 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 		case p.to == nil, p.from.name < p.to.name: // only the source has the key
 			p.to = nil
 			next.from = nil
-		default:
+		default: // both stores have the key
 			next = pair{}
 		}
 		passed = max(passed, p.name())
@@ -83,6 +87,7 @@ func (m *Migration) settleETags(ctx context.Context, bucket string, p pair) {
 		return
 	}
 	for o := range missing(bucket, p) {
+		// Look for a copy that matches in all but the ETag. An empty ETag matches any.
 		anyETag := o.version
 		anyETag.ETag = ""
 		i := slices.IndexFunc(p.to.versions, anyETag.same)

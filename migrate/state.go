@@ -15,14 +15,14 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// state says up to which key the buckets are copied. It only saves time: without it, a run compares
-// all keys again.
+// state records up to which key each bucket is copied, and is saved in the state file. It only
+// saves time: without it, a run compares all keys again.
 type state struct {
-	file  string
+	file  string // "" if the state is not saved
 	saved time.Time
 
 	mu      sync.Mutex
-	Between string             `json:"between"` // both endpoints
+	Between string             `json:"between"` // the endpoints of the source and the target
 	Buckets map[string]*copied `json:"buckets"`
 	Uploads []upload           `json:"uploads,omitempty"` // uploads that run at the target, or are about to begin
 }
@@ -39,8 +39,11 @@ type copied struct {
 	Done  bool   `json:"done"`
 }
 
+// saveEvery is how often the progress of a bucket is written to the state file.
 const saveEvery = 5 * time.Second
 
+// openState reads the state file. between names the source and the target. The state is empty if
+// file is "", does not exist, or belongs to a migration between other stores.
 func openState(file, between string) (*state, error) {
 	s := &state{file: file, Between: between, Buckets: map[string]*copied{}}
 	if file == "" {
@@ -64,6 +67,7 @@ func openState(file, between string) (*state, error) {
 	return s, nil
 }
 
+// of returns the progress of a bucket, and creates it if needed. The caller holds s.mu.
 func (s *state) of(bucket string) *copied {
 	if s.Buckets == nil {
 		s.Buckets = map[string]*copied{}
@@ -84,6 +88,7 @@ func (s *state) beginUpload(u upload) {
 	_ = s.store()
 }
 
+// endUpload forgets an upload that has ended. The file learns that with the next save.
 func (s *state) endUpload(u upload) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,6 +103,8 @@ func (s *state) isDone(bucket string) bool {
 	return s.of(bucket).Done
 }
 
+// after returns the key up to which the bucket is copied, or "" if the copy starts at the
+// beginning.
 func (s *state) after(bucket string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,7 +117,7 @@ func (s *state) save() error {
 	return s.store()
 }
 
-// store replaces the file. The caller holds mu.
+// store writes the state to its file, atomically. The caller holds s.mu.
 func (s *state) store() error {
 	if s.file == "" {
 		return nil
@@ -129,6 +136,7 @@ func (s *state) store() error {
 	return nil
 }
 
+// remove deletes the state file, if there is one.
 func (s *state) remove() error {
 	if s.file == "" {
 		return nil
@@ -152,14 +160,17 @@ type window struct {
 // maxWindow bounds the memory of a window to some MB.
 const maxWindow = 100_000
 
+// running is a key in a window.
 type running struct {
 	name string
 	done bool
 }
 
+// begin returns an empty window that tracks the copy of a bucket.
 func (s *state) begin(bucket string) *window { return &window{state: s, bucket: bucket} }
 
-// add adds the next key. The caller must call done when the key is copied, or has failed.
+// add appends the next key of the listing to the window. The caller must call done when the key is
+// copied, or has failed.
 func (w *window) add(name string) (done func(failed bool) error) {
 	k := &running{name: name}
 	w.mu.Lock()
@@ -173,6 +184,9 @@ func (w *window) add(name string) (done func(failed bool) error) {
 		defer w.mu.Unlock()
 		k.done = true
 		w.failed = w.failed || failed
+
+		// Drop the finished keys from the front. The state advances past them only while no key has
+		// failed.
 		for len(w.keys) > 0 && w.keys[0].done {
 			if !w.failed {
 				w.of(w.bucket).After = w.keys[0].name
@@ -186,7 +200,8 @@ func (w *window) add(name string) (done func(failed bool) error) {
 	}
 }
 
-// end says that the listing of the bucket has ended, and all its keys are done.
+// end saves the state once the listing has ended and all keys are finished. The bucket counts as
+// done unless a key has failed.
 func (w *window) end() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

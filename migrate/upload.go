@@ -27,15 +27,17 @@ type uploadedPart struct {
 // the parts.
 func (c *copier) upload(ctx context.Context, o *object, begin, complete http.Header,
 	copyAll func(id string) ([]uploadedPart, error)) error {
-	at := request{method: http.MethodPost, bucket: o.bucket, key: o.key, query: url.Values{"uploads": {""}},
+	post := request{method: http.MethodPost, bucket: o.bucket, key: o.key, query: url.Values{"uploads": {""}},
 		header: begin}
 	var made struct {
 		ID string `xml:"UploadId"`
 	}
+
+	// Record the upload before it exists, so that the next run can abort it if this one is killed.
 	u := upload{o.bucket, o.key}
 	c.uploads.beginUpload(u)
 	defer c.uploads.endUpload(u)
-	if _, _, err := c.to.send(ctx, at, nil, &made); err != nil {
+	if _, _, err := c.to.send(ctx, post, nil, &made); err != nil {
 		return err
 	}
 	parts, err := copyAll(made.ID)
@@ -44,9 +46,9 @@ func (c *copier) upload(ctx context.Context, o *object, begin, complete http.Hea
 			XMLName xml.Name `xml:"CompleteMultipartUpload"`
 			Part    []uploadedPart
 		}{Part: parts})
-		at.query = url.Values{"uploadId": {made.ID}}
-		at.header = complete
-		_, _, err = c.to.send(ctx, at, body, nil)
+		post.query = url.Values{"uploadId": {made.ID}}
+		post.header = complete
+		_, _, err = c.to.send(ctx, post, body, nil)
 		if err == nil {
 			return nil
 		}
@@ -55,11 +57,14 @@ func (c *copier) upload(ctx context.Context, o *object, begin, complete http.Hea
 	return err
 }
 
-// putPart uploads a piece as one part, and checks that the target has got its bytes. It also
-// returns the MD5s of the source's parts in the piece.
+// putPart uploads a piece as one part of the upload with the given id, and checks that the target
+// has got its bytes. It also returns the MD5s of the source's parts in the piece, or nil if the
+// bytes need no check.
 func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, body io.Reader) (
 	uploadedPart, []byte, error) {
 	q := url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(p.number)}}
+
+	// Bytes that a drive has verified, and that stay in this process, are not hashed.
 	if c.isVerified(o) {
 		reply, err := c.to.do(ctx, request{method: http.MethodPut, bucket: o.bucket, key: o.key, query: q,
 			header: o.identity(), body: c.counted(body), size: p.size})
@@ -68,6 +73,9 @@ func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, bod
 		}
 		return uploadedPart{p.number, s3.TrimETag(reply.Header.Get("ETag"))}, nil, reply.Body.Close()
 	}
+
+	// Hash each part of the source. If the piece joins several, the target's ETag is the MD5 of the
+	// whole piece.
 	sums := newPartSums(p.inner)
 	whole := md5.New()
 	body = io.TeeReader(c.counted(body), sums)
@@ -98,6 +106,8 @@ func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, bod
 	if err != nil {
 		return uploadedPart{}, nil, err
 	}
+
+	// Compare the ETag from the target with the MD5 of what was sent.
 	etag := s3.TrimETag(reply.Header.Get("ETag"))
 	sent := sums.all()
 	if len(p.inner) > 1 {
@@ -122,15 +132,17 @@ func (s *Store) abort(ctx context.Context, u upload, id string) {
 	}
 }
 
-// abortOwn aborts the multipart uploads of a key that the store's own user has begun.
+// abortOwn aborts those multipart uploads of a key that the signing user has begun.
 func (s *Store) abortOwn(ctx context.Context, u upload) error {
+	// The reply to ListBuckets has the id of the signing user.
 	var user struct {
 		ID string `xml:"Owner>ID"`
 	}
 	if _, _, err := s.send(ctx, request{method: http.MethodGet}, nil, &user); err != nil {
 		return err
 	}
-	// The key itself is the first one with this prefix.
+
+	// List the uploads with the key as prefix. Those of the key itself come first.
 	q := url.Values{"uploads": {""}, "prefix": {u.Key}}
 	for {
 		var doc struct {

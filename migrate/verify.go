@@ -12,46 +12,52 @@ import (
 	"ostor/internal/fault"
 )
 
-// verify reads a version at the target, and compares the bytes with its ETag. When the ETag is no
-// MD5, or the copy has other parts, it compares them with the source's bytes.
+// verify reads a version at the target, and compares the bytes with its ETag. If they do not match,
+// because the ETag is no MD5 or the copy has other parts, it compares them with the source's bytes.
 func (c *copier) verify(ctx context.Context, o *object) error {
 	if o.Marker {
 		return nil
 	}
 	return retry(ctx, func() error {
+		// Hash the copy as a whole, and also part by part if it has a multipart ETag.
 		plan, err := c.to.layoutOf(ctx, o)
 		if err != nil {
 			return err
 		}
 		parts := newPartSums(plan.sizes())
-		ours := md5.New()
-		theirs := md5.New()
-		to := io.Writer(ours)
+		ofTarget := md5.New()
+		ofSource := md5.New()
+		to := io.Writer(ofTarget)
 		if partsOf(o.ETag) > 0 {
-			to = io.MultiWriter(ours, parts)
+			to = io.MultiWriter(ofTarget, parts)
 		}
 		copied := *o
+		// Ask the target for the version by its id, if it has one.
 		copied.Current = o.Current && o.ID == nullID
 		if err := c.readAll(ctx, c.to, &copied, to); err != nil {
 			return err
 		}
-		if etag := strings.ToLower(o.ETag); etag == hex.EncodeToString(ours.Sum(nil)) ||
+		if etag := strings.ToLower(o.ETag); etag == hex.EncodeToString(ofTarget.Sum(nil)) ||
 			etag == etagOfParts(parts.all()) {
 			return nil
 		}
-		err = c.readAll(ctx, c.from, o, theirs)
+
+		// The ETag proves nothing, so hash the source. If the source decompresses the object, ask
+		// again for the stored bytes.
+		err = c.readAll(ctx, c.from, o, ofSource)
 		if errors.Is(err, errOtherSize) {
 			o.packed = true
-			theirs.Reset()
-			err = c.readAll(ctx, c.from, o, theirs)
+			ofSource.Reset()
+			err = c.readAll(ctx, c.from, o, ofSource)
 		}
-		if err == nil && !bytes.Equal(ours.Sum(nil), theirs.Sum(nil)) {
+		if err == nil && !bytes.Equal(ofTarget.Sum(nil), ofSource.Sum(nil)) {
 			return fault.New(fault.Corrupt, "%s has other bytes than at the source", o)
 		}
 		return err
 	})
 }
 
+// readAll reads all bytes of a version from the store s, and writes them to the writer to.
 func (c *copier) readAll(ctx context.Context, s *Store, o *object, to io.Writer) error {
 	from, err := s.open(ctx, o)
 	if err != nil {
