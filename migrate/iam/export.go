@@ -14,7 +14,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Export is the content of an export. Maps are indexed by name, or by access key.
+// Export holds the users, groups, policies and service accounts of a MinIO, from its IAM export or
+// from its drive. Maps are indexed by name, or by access key.
 type Export struct {
 	policies      map[string]json.RawMessage
 	users         map[string]user
@@ -28,8 +29,8 @@ type Export struct {
 	unknown []string                 // names of the files in the zip file that this package does not know
 }
 
-// Has reports whether a user or a service account of the export has an access key. The export has
-// all keys except that of the root user.
+// Has reports whether accessKey belongs to a user or a service account of the export. The export
+// has all of MinIO's keys except that of the root user.
 func (e *Export) Has(accessKey string) bool {
 	_, user := e.users[accessKey]
 	_, service := e.keys[accessKey]
@@ -53,17 +54,17 @@ type (
 	serviceAccount struct {
 		Parent        string          `json:"parent"`
 		SecretKey     string          `json:"secretKey"`
-		SessionPolicy json.RawMessage `json:"sessionPolicy"` // null = the parent's policy
+		SessionPolicy json.RawMessage `json:"sessionPolicy"` // null if it inherits the parent's policy
 		Disabled      status          `json:"status"`
 		Name          string          `json:"name"`        // since 2023
 		Description   *string         `json:"description"` // since 2023
-		Expiration    *time.Time      `json:"expiration"`  // since 2024; 1970 = never
+		Expiration    *time.Time      `json:"expiration"`  // since 2024; a time in 1970 means never
 		Groups        []string        `json:"groups"`
 		Claims        map[string]any  `json:"claims"` // the claims of its token; nil in some releases
 		Doubt         string          `json:"doubt"`  // why MinIO may have refused the key
 	}
 	mapping struct {
-		Policy string `json:"policy"` // names with commas between them
+		Policy string `json:"policy"` // the names of policies, separated by commas
 	}
 )
 
@@ -88,9 +89,10 @@ func (s *status) UnmarshalText(text []byte) error {
 // bytes.
 var maxBytes = parse.ExportLimit.Bytes
 
+// wanted is the advice that ends an error about a file that is no export.
 const wanted = "want the file that \"mc admin cluster iam export\" has written"
 
-// Read reads an export with a size of n bytes.
+// Read reads the zip file that "mc admin cluster iam export" has written. n is its size in bytes.
 func Read(r io.ReaderAt, n int64) (*Export, error) {
 	if n > maxBytes {
 		return nil, fault.New(fault.Invalid, "the export has %d bytes, at most %d are possible: %s", n, maxBytes,
@@ -100,6 +102,9 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "the export is no zip file: %s", wanted)
 	}
+
+	// Decode each known file of iam-assets into its field. All files together may unpack to
+	// maxBytes.
 	e := &Export{}
 	left := maxBytes
 	found := map[string]bool{}
@@ -110,6 +115,7 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 			continue
 		}
 		if to == nil {
+			// An unknown file is reported, unless it is so short that it can only be empty.
 			if f.UncompressedSize64 > uint64(len("null")) {
 				e.unknown = append(e.unknown, name)
 			}
@@ -140,7 +146,7 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 	return e, nil
 }
 
-// Of returns the export with the users of a drive.
+// Of converts the users that were read from a MinIO drive into an Export.
 func Of(users miniodrive.Users) (*Export, error) {
 	e := &Export{drive: &miniodrive.UsersOfDrive{}}
 	for name, entries := range users {
@@ -148,6 +154,8 @@ func Of(users miniodrive.Users) (*Export, error) {
 		if name == miniodrive.AboutDrive {
 			to = e.drive
 		}
+		// The entries have the form of an export's files, so a round trip through JSON converts
+		// them.
 		b, err := json.Marshal(entries)
 		if err == nil {
 			err = json.Unmarshal(b, to)
@@ -208,7 +216,7 @@ func withoutValue(err error) string {
 	return err.Error()
 }
 
-// names returns the names in a mapping.
+// names returns the names of the policies in a mapping, with any spaces around them.
 func (m mapping) names() (all []string) {
 	for name := range strings.SplitSeq(m.Policy, ",") {
 		if strings.TrimSpace(name) != "" {

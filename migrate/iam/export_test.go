@@ -32,6 +32,8 @@ func pack(t testing.TB, files ...string) []byte {
 	return b.Bytes()
 }
 
+// TestRead reads the exports of two releases of MinIO, and checks their numbers of service accounts
+// and policies.
 func TestRead(t *testing.T) {
 	t.Parallel()
 	for year, keys := range map[string]int{"2022": 1, "2025": 8} {
@@ -69,11 +71,14 @@ func TestReadDamaged(t *testing.T) {
 		"nested values":  {pack(t, "policies.json", deep), "damaged"},
 	} {
 		_, err := Read(bytes.NewReader(tc.zip), int64(len(tc.zip)))
+		// The error must not quote the secrets in the input.
 		if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), tc.want) ||
 			strings.Contains(err.Error(), "12345678") || strings.Contains(err.Error(), "secret-1") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+
+	// The size is limited both before and after unpacking.
 	if _, err := Read(bytes.NewReader(nil), maxBytes+1); !errors.Is(err, fault.Invalid) {
 		t.Error(err)
 	}

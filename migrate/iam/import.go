@@ -45,7 +45,7 @@ type Report struct {
 	Notes    []Note `json:"notes"`
 }
 
-// Count counts things of one kind.
+// Count says what an import has done with the groups, the users or the service accounts.
 type Count struct {
 	New     int `json:"new"`
 	Changed int `json:"changed"`
@@ -57,7 +57,7 @@ type Count struct {
 type Note struct {
 	Subject string `json:"subject"` // such as "user alice"
 	Text    string `json:"text"`
-	Failed  bool   `json:"failed,omitempty"` // the subject was not imported, because of what ostor has already
+	Failed  bool   `json:"failed,omitempty"` // the subject was not imported
 }
 
 // Failed returns how many things were not imported because of what ostor has already.
@@ -71,7 +71,7 @@ type importer struct {
 	owner     *admin.User
 	report    *Report
 	keyOwners map[string]*admin.User // users of the account, by access key
-	placed    []string               // the name in ostor of each of plan.groups; "" if the group failed
+	placed    []string               // for each of plan.groups, its name in ostor; "" if it has failed
 
 	// taken has the names that this import uses. User names have a space in front, to keep them
 	// apart from group names.
@@ -106,9 +106,12 @@ func Check(ctx context.Context, e *Export, o Options, owner string) (*Report, er
 	return run(ctx, nil, e, o, u)
 }
 
+// run does the work of Import and Check. It plans the import, and then creates the groups before
+// the users who join them.
 func run(ctx context.Context, send admin.Sender, e *Export, o Options, owner *admin.User) (*Report, error) {
 	i := &importer{Options: o, plan: newPlan(e, &o, time.Now()), send: send, owner: owner, report: &Report{},
 		keyOwners: map[string]*admin.User{}, taken: map[string]bool{" " + strings.ToLower(owner.Email): true}}
+	// Learn which access keys the users of the account have already.
 	if err := i.eachUser(ctx, "owner", o.Owner, func(u *admin.User) { i.indexKeys(u) }); err != nil {
 		return nil, err
 	}
@@ -138,7 +141,8 @@ func (i *importer) indexKeys(u *admin.User) {
 	}
 }
 
-// eachUser calls f for all users that a filter selects.
+// eachUser calls f for each user that the management API lists for the query filter=value. Without
+// a cluster there are no users.
 func (i *importer) eachUser(ctx context.Context, filter, value string, f func(*admin.User)) error {
 	if i.send == nil {
 		return nil
@@ -164,8 +168,9 @@ func (i *importer) eachUser(ctx context.Context, filter, value string, f func(*a
 	}
 }
 
-// fail counts and notes something that was not imported. If err does not concern only that thing,
-// fail returns it instead, which ends the import.
+// fail counts in c that the group, user or service account named what was not imported, and adds a
+// note to the report. If err does not concern only that one, fail returns err instead, which ends
+// the import.
 func (i *importer) fail(c *Count, what string, err error) error {
 	switch fault.KindOf(err) {
 	case fault.Invalid, fault.TooLarge, fault.Exists, fault.NotFound, fault.Precondition:
@@ -178,8 +183,9 @@ func (i *importer) fail(c *Count, what string, err error) error {
 
 const updateHint = "import-minio-users --update replaces it"
 
-// differs handles a difference between ostor and the export, and returns whether the caller must
-// change ostor. Without Update it only notes the difference.
+// differs counts a difference between ostor and the export in c, and returns whether the caller
+// must change ostor. Without Update it only adds a note to the report, which says that what has
+// another field.
 func (i *importer) differs(c *Count, what, field string) bool {
 	if i.Update {
 		c.Changed++
@@ -202,6 +208,7 @@ func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 		return i.fail(c, what, err)
 	}
 	for n := 1; n < maxTries; n++ {
+		// Find a name that is free, or whose group has this policy or only users of the account.
 		name := numbered(g.name, n)
 		if i.taken[name] {
 			continue
@@ -221,6 +228,8 @@ func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 				continue
 			}
 		}
+
+		// Take the name, and write the group if it is new or has to be updated.
 		i.taken[name] = true
 		i.placed = append(i.placed, name)
 		switch {
@@ -238,7 +247,7 @@ func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 		}
 		_, _, err = admin.Call[account.Group](ctx, i.send, "PUT", path, etag, map[string]any{"policy": g.policy})
 		if err != nil {
-			i.placed[len(i.placed)-1] = ""
+			i.placed[len(i.placed)-1] = "" // the group has failed after all
 			return i.fail(c, what, err)
 		}
 		return nil
@@ -247,6 +256,7 @@ func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 	return i.fail(c, what, fault.New(fault.Exists, "there are many groups with this name and other policies"))
 }
 
+// getGroup reads a group from the management API. Without a cluster, no group exists.
 func (i *importer) getGroup(ctx context.Context, path string) (g account.Group, etag string, err error) {
 	if i.send == nil {
 		return g, "", fault.NotFound
@@ -254,7 +264,8 @@ func (i *importer) getGroup(ctx context.Context, path string) (g account.Group, 
 	return admin.Call[account.Group](ctx, i.send, "GET", path, "", nil)
 }
 
-// isOurs reports whether a group has users, and all of them are users of the account.
+// isOurs reports whether a group has users, and all of them belong to the account into which the
+// import goes.
 func (i *importer) isOurs(ctx context.Context, group string) (bool, error) {
 	users := 0
 	others := 0
@@ -273,7 +284,8 @@ func isEqual(a, b json.RawMessage) bool {
 	return json.Compact(&x, a) == nil && json.Compact(&y, b) == nil && bytes.Equal(x.Bytes(), y.Bytes())
 }
 
-// find returns the user with an access key or e-mail address, nil when there is none.
+// find returns the user whose access key (filter "key") or e-mail address (filter "email") is
+// value, or nil if there is none.
 func (i *importer) find(ctx context.Context, filter, value string) (found *admin.User, err error) {
 	err = i.eachUser(ctx, filter, value, func(u *admin.User) { found = u })
 	return found, err
@@ -343,6 +355,7 @@ func (i *importer) keepOwner(ctx context.Context, m *wantedUser) error {
 
 // putUser creates or finds a user, with their key sets.
 func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
+	// The access key identifies the user: it may be the root user's, an existing user's, or new.
 	u := i.keyOwners[m.key.AccessKey]
 	hasKey := func(k admin.Key) bool { return k.AccessKey == m.key.AccessKey }
 	err := i.checkRights(m, nil)
@@ -366,7 +379,8 @@ func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 		i.noteDoubt(m.what, m.doubt, quoted(u.Email))
 	}
 
-	// sets has the key sets that the user has got so far.
+	// Import each service account as a key set. sets has those that have succeeded so far, so that
+	// a dry run can check the limits for all of them together.
 	var sets []account.NewKeySet
 	for at := range m.accounts {
 		a := &m.accounts[at]
@@ -408,6 +422,8 @@ func (i *importer) checkRights(m *wantedUser, sets []account.NewKeySet) error {
 	return account.CheckFit(m.policy, groups, sets)
 }
 
+// noteDoubt reports that what is imported as disabled, and why. arguments completes the command
+// that enables it.
 func (i *importer) noteDoubt(what, doubt, arguments string) {
 	i.note(what, "it is imported as disabled: "+doubt+". To let it in, run: ostor admin enable-user -e "+arguments)
 }
@@ -447,6 +463,8 @@ func (i *importer) groupsOf(m *wantedUser) ([]string, error) {
 	return names, nil
 }
 
+// newUser creates a user under the first free one of m.names. A dry run only returns what the user
+// would be.
 func (i *importer) newUser(ctx context.Context, m *wantedUser) (*admin.User, error) {
 	if err := i.checkKey(ctx, &m.key); err != nil {
 		return nil, err
@@ -483,6 +501,7 @@ func (i *importer) newUser(ctx context.Context, m *wantedUser) (*admin.User, err
 	return nil, taken
 }
 
+// keyOf converts a key to the form of the management API.
 func keyOf(k *account.NewKey) admin.NewKey {
 	n := admin.NewKey{AccessKey: k.AccessKey, SecretKey: k.Secret}
 	if !k.Expires.IsZero() {
@@ -523,11 +542,12 @@ func orNull(policy json.RawMessage) json.RawMessage {
 	return policy
 }
 
+// isSamePolicy reports whether two policies are equal. nil and JSON's null both mean no policy.
 func isSamePolicy(a, b json.RawMessage) bool { return isEqual(orNull(a), orNull(b)) }
 
-// replaceKey sets the secret key of k in ostor if Update is set, and reports whether that has
-// changed it. keys must contain the access key of k. Without Update, a different secret key is an
-// error.
+// replaceKey gives the access key of k the secret key and expiry of k if Update is set, and reports
+// whether that changes anything. keys must contain that access key. Without Update, a different
+// secret key is an error. A dry run only compares the secret keys.
 func (i *importer) replaceKey(ctx context.Context, u *admin.User, keys []admin.Key, k *account.NewKey) (
 	changed bool, err error) {
 	if !i.Update || i.DryRun {
@@ -540,6 +560,9 @@ func (i *importer) replaceKey(ctx context.Context, u *admin.User, keys []admin.K
 		}
 		return false, fault.New(fault.Exists, "%v. %s", err, updateHint)
 	}
+
+	// The API may hide secret keys, so the user's ETag before and after the PUT shows whether the
+	// key has changed.
 	path := "/users/" + u.ID
 	_, before, err := admin.Call[admin.User](ctx, i.send, "GET", path, "", nil)
 	if err != nil {
@@ -555,7 +578,8 @@ func (i *importer) replaceKey(ctx context.Context, u *admin.User, keys []admin.K
 	return before != after, err
 }
 
-// putAccount makes a key set of a user, or compares it with the export.
+// putAccount imports a service account as a key set of the user u. If u has its access key already,
+// putAccount compares that key set with the export, and changes it if Update is set.
 func (i *importer) putAccount(ctx context.Context, a *wantedAccount, u *admin.User) error {
 	c := &i.report.Accounts
 	if old := keySetOf(u, a.key.AccessKey); old != nil {
@@ -574,6 +598,9 @@ func (i *importer) putAccount(ctx context.Context, a *wantedAccount, u *admin.Us
 		}
 		return err
 	}
+
+	// The key set is new. It is added to u also in a dry run, so that later ones see its name and
+	// key.
 	if err := i.checkKey(ctx, &a.key); err != nil {
 		return err
 	}

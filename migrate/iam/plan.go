@@ -15,21 +15,22 @@ import (
 
 // plan is what an export means for ostor, regardless of what the cluster has already.
 type plan struct {
-	groups []wantedGroup // by name; groups of MinIO come before its policies
+	groups []wantedGroup // first MinIO's groups, then the policies of its users
 	users  []wantedUser
 	notes  []Note
 	now    time.Time
 	root   string // the access key of MinIO's root user; "" = unknown
 }
 
-// wantedGroup is a group of ostor. In MinIO it was a group with policies, or a policy of users.
+// wantedGroup is a group that ostor is to have. In MinIO it was a group with policies, or a policy
+// that was attached to users.
 type wantedGroup struct {
 	name   string
 	policy json.RawMessage
 	denies bool // the policy has a Deny, so the users would have more rights without this group
 }
 
-// wantedUser is a user of the account.
+// wantedUser is a user that the account is to have after the import.
 type wantedUser struct {
 	what     string   // the subject in notes, such as "user alice"
 	names    []string // the user gets the first of these names that is free
@@ -41,7 +42,7 @@ type wantedUser struct {
 	accounts []wantedAccount
 }
 
-// wantedAccount is a service account of a user.
+// wantedAccount is a service account of MinIO, which is to become a key set of its user.
 type wantedAccount struct {
 	what     string
 	names    []string // the key set gets the first of these names that is free
@@ -53,6 +54,7 @@ type wantedAccount struct {
 
 type statement = miniopolicy.Statement
 
+// note adds a remark about a user, group or other subject to the report.
 func (p *plan) note(subject, text string) {
 	p.notes = append(p.notes, Note{Subject: subject, Text: text})
 }
@@ -63,13 +65,17 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 	if e.drive != nil {
 		p.root = e.drive.Root
 	}
+
+	// Convert all policies. The remarks about a policy are reported only if somebody has it.
 	converted := map[string][]statement{}
 	notes := map[string][]string{}
 	for name, doc := range e.policies {
 		converted[name], notes[name] = miniopolicy.Convert(doc)
 	}
-	groups := map[string][]int{}
-	attached := map[string]bool{}
+
+	// Each MinIO group with policies becomes a group.
+	groups := map[string][]int{}  // for each user, the indexes of their groups in p.groups
+	attached := map[string]bool{} // the policies that a user or group has
 	// Newer releases of MinIO refuse all requests of the users in a disabled group. lockedOut has
 	// the reason for each such user.
 	lockedOut := map[string]string{}
@@ -90,7 +96,9 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 			p.note("group "+name, "it has no policy that matters here, so it was left out")
 		}
 	}
-	indexes := map[string]int{}
+
+	// Each user joins their groups, and one more group for each policy that is attached to them.
+	indexes := map[string]int{} // for each user, the index in p.users
 	for _, name := range sortedKeys(e.users) {
 		u := e.users[name]
 		m := wantedUser{what: "user " + name, names: []string{name}, groups: groups[name],
@@ -120,6 +128,8 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 			key: account.NewKey{AccessKey: o.Root, Secret: o.RootSecret}, policy: miniopolicy.FullAccess})
 	}
 	p.serviceAccounts(e, indexes)
+
+	// Report what the policies have lost in the conversion, and those that nobody has.
 	for _, name := range sortedKeys(e.policies) {
 		switch {
 		case attached[name]:
@@ -134,7 +144,9 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 	return p
 }
 
-// policies returns the converted policies of a mapping, omitting policies that allow nothing here.
+// policies returns the converted statements of each policy that a mapping names, omitting policies
+// without statements. It marks the names in attached. of is the user or group that has the mapping,
+// for the report.
 func (p *plan) policies(m mapping, of string, converted map[string][]statement, attached map[string]bool) (
 	all [][]statement) {
 	for _, written := range m.names() {
@@ -175,6 +187,7 @@ func (p *plan) group(name string, statements []statement) int {
 	}
 }
 
+// numbered returns the nth variant of a name: name, name-2, name-3 and so on.
 func numbered(name string, n int) string {
 	if n == 1 {
 		return name
@@ -182,7 +195,8 @@ func numbered(name string, n int) string {
 	return fmt.Sprintf("%s-%d", name, n)
 }
 
-// allowedName returns a name with the characters that names of groups and key sets can have.
+// allowedName makes a name valid for a group or a key set. It replaces other characters by hyphens,
+// and shortens a long name.
 func allowedName(name string) string {
 	const longest = 120 // leaves room for a number
 	name = strings.Map(func(r rune) rune {
@@ -199,9 +213,10 @@ func allowedName(name string) string {
 	return name[:min(len(name), longest)]
 }
 
-// serviceAccounts adds the service accounts to their users. Root's service accounts become users.
+// serviceAccounts adds the service accounts of the export to their users in the plan. Those of
+// MinIO's root user become users themselves. indexes has the position of each user in p.users.
 func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
-	orphans := map[string][]string{}
+	orphans := map[string][]string{} // the service accounts of each parent that is not imported
 	lacksExpiry := false
 	for _, key := range sortedKeys(e.keys) {
 		k := e.keys[key]
@@ -209,6 +224,8 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 			disabled: bool(k.Disabled), doubt: p.doubt(e, key, &k),
 			names: slices.DeleteFunc([]string{allowedName(k.Name), cmp.Or(allowedName(key), "key")},
 				func(s string) bool { return s == "" })}
+
+		// The key expires at the earliest of its own time, that of its token, and that of its user.
 		claimed, _ := k.claimedTime("exp")
 		a.key.Expires = expiry(*cmp.Or(k.Expiration, &time.Time{}), claimed)
 		at, hasUser := indexes[k.Parent]
@@ -232,7 +249,7 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 			a.disabled = a.disabled || a.doubt != ""
 			p.users[at].accounts = append(p.users[at].accounts, a)
 			continue
-		case p.root != "" && k.Parent == p.root:
+		case p.root != "" && k.Parent == p.root: // the parent is the root user: go on below
 		case p.root == "" && e.mayBeRoot(k.Parent):
 			a.doubt = cmp.Or(a.doubt, "MINIO_ROOT_USER is not set") + ". It has the rights of a service account of " +
 				"the root user, which is right only if that is " + k.Parent
@@ -276,7 +293,7 @@ func (e *Export) mayBeRoot(name string) bool {
 	return e.drive != nil && name != "" && !isKnown && !isLDAP
 }
 
-// leftovers notes the parts of an export that concern nobody in the plan.
+// leftovers reports the parts of an export that concern no user or group in the plan.
 func (p *plan) leftovers(e *Export) {
 	for _, name := range sortedKeys(e.otherPolicies) {
 		p.note("policies of "+name, "users of LDAP and OpenID Connect cannot be imported")
@@ -301,7 +318,8 @@ func (p *plan) leftovers(e *Export) {
 	}
 }
 
-// sessionPolicy returns the inline policy of a service account, or nil if it inherits its user's.
+// sessionPolicy converts the inline policy of a service account, or returns nil if it inherits its
+// user's. of names the service account in the report.
 func (p *plan) sessionPolicy(of string, doc json.RawMessage) json.RawMessage {
 	if miniopolicy.IsEmpty(doc) {
 		return nil

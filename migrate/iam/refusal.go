@@ -41,7 +41,8 @@ func expiry(times ...time.Time) (first time.Time) {
 	return first
 }
 
-// claimedTime returns the time in a claim, or zero. ok is false if the claim is no number.
+// claimedTime returns the time in the named claim of the service account's token. The time is zero
+// if the claim is missing, 0 or absurdly late. ok is false if the claim is no number.
 func (k *serviceAccount) claimedTime(name string) (t time.Time, ok bool) {
 	const year9999 = 253_370_764_800
 	if k.Claims[name] == nil {
@@ -54,10 +55,12 @@ func (k *serviceAccount) claimedTime(name string) (t time.Time, ok bool) {
 	return time.Unix(int64(max(seconds, -1)), 0).UTC(), err == nil
 }
 
-// doubt returns why MinIO may have refused a service account, or have given it other rights.
+// doubt returns why MinIO may have refused a service account, or have given it other rights. It
+// returns "" if there is no such reason.
 func (p *plan) doubt(e *Export, key string, k *serviceAccount) string {
 	_, isUser := e.users[key]
 	_, parentIsUser := e.users[k.Parent]
+	// A foreign group has policies, but the service account's parent is not its member.
 	isForeign := func(group string) bool {
 		return len(e.groupPolicies[group].names()) > 0 && !slices.Contains(e.groups[group].Members, k.Parent)
 	}
@@ -83,6 +86,7 @@ func (k *serviceAccount) tokenDoubt(now time.Time) string {
 	if k.Claims == nil {
 		return ""
 	}
+	// These are the JWT claims for the expiry, the start of validity and the time of issue.
 	for _, name := range []string{"exp", "nbf", "iat"} {
 		t, ok := k.claimedTime(name)
 		isNotYetValid := name != "exp" && t.After(now)

@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// TestRefusedInExport checks the reasons to refuse a key that an export shows. The tests of package
-// driveimport check the other reasons, and try the keys.
+// TestRefusedInExport checks that the import leaves out or disables the keys that MinIO refuses, as
+// far as an export shows that. The tests of package driveimport check the other reasons, and try
+// the keys.
 func TestRefusedInExport(t *testing.T) {
 	t.Parallel()
 	const secret = `"secretKey":"some-secret"`
@@ -19,6 +20,8 @@ func TestRefusedInExport(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// The running MinIO accepts alice's secret key from the export, but another one for source.
 	e.Accepted("alice", "some-secret")
 	e.Accepted("source", "another-secret")
 	r, err := Check(t.Context(), e, Options{Root: "admin"}, "owner@example.com")
