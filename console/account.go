@@ -32,8 +32,8 @@ func (req *request) in() accountID {
 	return accountID(req.account.ID)
 }
 
-// url returns the URL of a page of the account. The page "" is the account's overview, which only
-// the operator has.
+// url returns the URL of a page of the account. An empty page name stands for the account's
+// overview, which only the operator has.
 func (a accountID) url(page string) string {
 	if a == ownAccount {
 		return "./account/" + page
@@ -59,6 +59,7 @@ func inNamedAccount(h func(*request) error) func(*request) error {
 		if err := req.manage("GET", userPath(req.r.PathValue("account")), nil, &root); err != nil {
 			return err
 		}
+		// A "user" of the management API that has an owner is an IAM user or role, and no account.
 		if root.Owner != "" {
 			return req.noPage()
 		}
@@ -86,6 +87,7 @@ func (req *request) inAccount(f func(*iam.Tx) error) error {
 		return req.noPage()
 	}
 	err := req.transact(g, f)
+	// An error without a kind is either worded already, or internal.
 	if err == nil || fault.KindOf(err) == fault.Other {
 		return err
 	}
@@ -126,8 +128,8 @@ func accountProblem(err error) *problem {
 	return &p
 }
 
-// changeIAM runs f as an IAM transaction, and then redirects to the page back, which shows text as
-// a notice.
+// changeIAM runs f as an IAM transaction. It then redirects to the URL in back, whose page shows
+// text as a notice.
 func (req *request) changeIAM(back, text string, f func(*iam.Tx) error) error {
 	if err := req.inAccount(f); err != nil {
 		return err
@@ -144,7 +146,8 @@ func (req *request) showRefusal(section string, err error) error {
 	}
 	p := *problemOf(err)
 	p.Title = "You may not see this page"
-	return req.show("problem", section, section, &p)
+	const page = "problem"
+	return req.show(page, section, section, &p)
 }
 
 // reader collects the parts of an account's page. The user may be allowed to see only some of them.
@@ -187,8 +190,8 @@ type listPart[T any] struct {
 	Needs string // the IAM action that the user lacks to see the list; "" = none
 }
 
-// readPart reads an entity with an IAM action, and returns the list that items takes from the
-// entity. If the entity cannot be read, the result names the action instead.
+// readPart reads one list of a page. It reads an entity with an IAM action, and calls items to take
+// the list from the entity. If the entity cannot be read, the result names the action instead.
 func readPart[T any](r *reader, action string, of entity.Ref, items func(*entity.Entity) []T) listPart[T] {
 	if e := r.get(action, of); e != nil {
 		return listPart[T]{Items: items(e)}
@@ -205,10 +208,10 @@ func (r *reader) get(action string, ref entity.Ref) *entity.Entity {
 	return e
 }
 
-// links returns links to the entities with these ids, sorted by name as entity.Fold spells it.
+// links returns links to the entities with these ids, sorted by name without regard to case.
 func (r *reader) links(ids ...entity.ID) []entityLink {
 	all, err := r.Resolve(ids...)
-	r.ok(err)
+	r.ok(err) // this records the error, which readAccount returns
 	return r.in.links(all)
 }
 
@@ -224,7 +227,8 @@ type pickerOption struct{ Value, Text string }
 // maxOptions bounds the names that a field offers.
 const maxOptions = 200
 
-// accountBuckets offers the buckets of the account that the page is about.
+// accountBuckets returns the buckets that a form offers for selection: those of the account that
+// the page is about.
 func (req *request) accountBuckets() picker {
 	if req.account == nil {
 		return req.bucketPicker()
@@ -232,6 +236,8 @@ func (req *request) accountBuckets() picker {
 	var page admin.BucketPage
 	err := req.manage("GET", withParams("/buckets", "owner", req.account.ID, "limit", strconv.Itoa(maxOptions)),
 		nil, &page)
+	// The user can type a name if the list has failed, or has more buckets than the form has
+	// buttons.
 	p := picker{Partial: err != nil || len(page.Buckets) > bucketButtons}
 	for i := range page.Buckets {
 		p.Options = append(p.Options, pickerOption{page.Buckets[i].Name, page.Buckets[i].Name})
@@ -239,7 +245,8 @@ func (req *request) accountBuckets() picker {
 	return p
 }
 
-// picker offers the names of the account's entities of one kind.
+// picker returns the names that a form offers for selecting one of the account's entities of a
+// kind.
 func (r *reader) picker(k entity.Kind) picker {
 	all, more, err := r.List(k, iam.Query{Limit: maxOptions})
 	if k == entity.Policy {
@@ -275,6 +282,7 @@ var entityKinds = map[entity.Kind]entityKind{
 		Intro: "A policy says what is allowed. Attach it to users, groups and roles."},
 }
 
+// kind returns how the pages of this account present a kind of entity.
 func (a accountID) kind(kind entity.Kind) entityKind {
 	k := entityKinds[kind]
 	k.Kind = kind
@@ -314,11 +322,12 @@ type entityLink struct {
 	In accountID
 }
 
-// builtInPrefix tells a built-in policy from a customer's policy of the same name. No name has a
-// colon.
+// builtInPrefix marks the name of a built-in policy in forms and URLs, because a customer's policy
+// may have the same name. No real name has a colon.
 const builtInPrefix = "aws:"
 
-// parseLink is the inverse of [entityLink.Value].
+// parseLink returns the entity that a value in a form or URL identifies. It is the inverse of
+// [entityLink.Value].
 func (req *request) parseLink(k entity.Kind, value string) entityLink {
 	l := entityLink{k.Named(strings.TrimSpace(value)), req.in()}
 	if k == entity.Policy {
@@ -370,6 +379,8 @@ const entityRows = 100
 const newTrustPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
 	`"Principal":{"AWS":"arn:aws:iam::ACCOUNT:root"},"Action":"sts:AssumeRole"}]}`
 
+// listEntities shows the list of an account's users, groups, roles or policies, with the form that
+// creates one. To an open page it sends only further rows.
 func (req *request) listEntities(k entityKind) error {
 	q := req.r.URL.Query()
 	p := &entitiesPage{entityKind: k, Find: strings.TrimSpace(q.Get("find"))}
@@ -378,6 +389,8 @@ func (req *request) listEntities(k entityKind) error {
 		// by its name.
 		r.shown = true
 		p.read(r, q.Get("after"))
+
+		// Fill in what the form for a new entity needs.
 		if k.Kind == entity.User && !req.isPart() {
 			p.Policies = r.picker(entity.Policy)
 		}
@@ -396,8 +409,8 @@ func (req *request) listEntities(k entityKind) error {
 	return req.show("account-list", k.Title, k.Title, p)
 }
 
-// read fills in the rows that follow the name after. The built-in policies come at the end of the
-// last page.
+// read fills in the page's rows, beginning behind the name in after. The built-in policies come at
+// the end of the last page.
 func (p *entitiesPage) read(r *reader, after string) {
 	rows, more, err := r.List(p.Kind, iam.Query{After: after, Contains: p.Find, Limit: entityRows})
 	if !r.ok(err) {
@@ -413,6 +426,8 @@ func (p *entitiesPage) read(r *reader, after string) {
 			}
 		}
 	}
+
+	// The page also shows how many such entities the account has, and may have.
 	count, limit, err := r.Usage(p.Kind)
 	r.ok(err)
 	p.Rows.Items = rows
@@ -423,6 +438,7 @@ func (p *entitiesPage) read(r *reader, after string) {
 // Link returns the link to the entity of a row.
 func (p *entitiesPage) Link(e *entity.Entity) entityLink { return entityLink{e.Ref(), p.In} }
 
+// nameHas reports whether a name contains a search text, without regard to case.
 func nameHas(name, text string) bool { return strings.Contains(entity.Fold(name), entity.Fold(text)) }
 
 // identitiesPart is one page of the members of a group, or of the identities that have a policy.
@@ -439,11 +455,13 @@ func (req *request) readIdentities(r *reader, action string, of entityLink) iden
 	q := req.r.URL.Query()
 	p := identitiesPart{Of: of, Find: strings.TrimSpace(q.Get("find"))}
 	p.listPart = readPart(r, action, of.Ref, func(e *entity.Entity) (rows []entityLink) {
+		// An identity can have a policy both attached and as its boundary. List it only once.
 		rights, boundary, err := r.IdentitiesOf(e)
 		r.ok(err)
 		all := slices.Compact(r.links(slices.Concat(rights, boundary)...))
 		p.Count = int64(len(all))
 
+		// Take one page of the identities that follow the previous page and match the search.
 		after := q.Get("after")
 		last := ""
 		for _, l := range all {
@@ -465,6 +483,7 @@ func (req *request) readIdentities(r *reader, action string, of entityLink) iden
 	return p
 }
 
+// deleteEntity deletes a user, group, role or policy, and returns to their list.
 func (req *request) deleteEntity(l entityLink) error {
 	return req.changeIAM(l.Of().List(), sentence(l.Of().Noun)+" "+l.Name+" deleted.",
 		func(t *iam.Tx) error { return t.Purge(l.Ref) })

@@ -27,7 +27,8 @@ func (req *request) createUser(k entityKind) error {
 			err = t.Attach(l.Ref, req.parseLink(entity.Policy, req.field("attached")).Ref)
 		}
 		if err == nil && req.field("own-keys") != "" {
-			err = t.SetOwnKeys(l.Name, true)
+			const allowed = true
+			err = t.SetOwnKeys(l.Name, allowed)
 		}
 		if err == nil && needsKey {
 			key, err = t.CreateKey(l.Name, wanted)
@@ -38,7 +39,8 @@ func (req *request) createUser(k entityKind) error {
 	case err != nil:
 		return err
 	case key.Secret != "":
-		return req.showKeyOf(keysOfUser(l), key, "")
+		const allBuckets = ""
+		return req.showKeyOf(keysOfUser(l), key, allBuckets)
 	}
 	return req.done(l.URL(), "User "+l.Name+" created.")
 }
@@ -75,11 +77,12 @@ type identityPage struct {
 	Others            picker // the groups that a user can join, or the users that a group can get
 }
 
-// MayDisable reports whether the page offers the button Disable. An operator gets it even for a
-// user whom the account has already disabled, but never for themselves.
+// MayDisable reports whether the page offers the button Disable. The operator's button sets a lock
+// that the account cannot lift. So an operator gets it even for a user whom the account has already
+// disabled, but never for themselves.
 func (p *identityPage) MayDisable() bool {
 	switch {
-	case p.Entity == nil:
+	case p.Entity == nil: // the state is not known
 		return true
 	case p.Locks():
 		return !p.Entity.Locked && !p.Self
@@ -90,6 +93,8 @@ func (p *identityPage) MayDisable() bool {
 // GroupsURL returns the list of the account's groups.
 func (p *identityPage) GroupsURL() string { return p.In.kind(entity.Group).List() }
 
+// showIdentity shows the page of a user, group or role, or the editor of one of its inline
+// policies.
 func (req *request) showIdentity(l entityLink) error {
 	if name := req.r.URL.Query().Get("inline"); name != "" {
 		return req.showInline(l, name)
@@ -101,6 +106,7 @@ func (req *request) showIdentity(l entityLink) error {
 	if req.isPart() {
 		return req.fragment("account-identity", "identity-rows", p.Users)
 	}
+	// On the operator's pages, what an administrator may do can depend on the shown user or role.
 	if req.account != nil && p.Entity != nil && p.Kind.IsPrincipal() {
 		req.shownUser = p.Entity.ID.String()
 	}
@@ -111,6 +117,7 @@ func (req *request) showIdentity(l entityLink) error {
 
 // readIdentity fills in those parts of an identity's page that the user may see.
 func (req *request) readIdentity(r *reader, p *identityPage) {
+	// Each part needs its own IAM action, such as GetUser or ListAttachedRolePolicies.
 	noun := p.Kind.Noun()
 	p.Entity = r.get("Get"+noun, p.Ref)
 	p.Attached = readPart(r, "ListAttached"+noun+"Policies", p.Ref,

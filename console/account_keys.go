@@ -18,6 +18,7 @@ type keyOwner struct {
 	section, url string
 }
 
+// ownKeys stands for the signed-in user, whose keys are on the page "Access keys".
 var ownKeys = keyOwner{"", "Access keys", "./account/keys"}
 
 func keysOfUser(l entityLink) keyOwner { return keyOwner{l.Name, l.Of().Title, l.URL()} }
@@ -34,8 +35,8 @@ type keysPage struct {
 // keysPart is the list of a user's access keys on a page.
 type keysPart struct {
 	listPart[keyRow]
-	Spent    int64 // how many keys removeExpired would remove
-	Personal bool  // the user may make a personal key
+	Spent    int64 // how many expired keys the button for that would remove
+	Personal bool  // the user may make a key that is no application key
 }
 
 type keyRow struct {
@@ -60,6 +61,7 @@ func (req *request) showOwnKeys() error {
 
 // readKeys returns the keys of a user, the newest first.
 func (req *request) readKeys(r *reader, user string) (p keysPart) {
+	// Get fails if the action is not allowed, so these calls of it also test the user's rights.
 	_, err := r.Get("CreateAccessKey", entity.User.Named(user))
 	p.Personal = err == nil
 	e, err := r.Keys(user)
@@ -68,6 +70,8 @@ func (req *request) readKeys(r *reader, user string) (p keysPart) {
 		return p
 	}
 	r.shown = true
+
+	// Users always see when their own keys were last used.
 	_, err = r.Get("GetAccessKeyLastUsed", e.Ref())
 	showUse := r.ok(err) || idText(uint64(e.ID)) == req.self()
 	for _, k := range e.Keys {
@@ -105,12 +109,14 @@ func (req *request) changeOwnKeys() error {
 	return req.changeKeys(ownKeys)
 }
 
+// changeKeys makes the change to a user's access keys that the form's field "do" names.
 func (req *request) changeKeys(h keyOwner) error {
 	switch do, key := req.field("do"), req.field("key"); do {
 	case "key":
 		return req.createApplicationKey(h)
 	case "personal-key":
-		return req.createKey(h, req.chosenKey(), "")
+		const allBuckets = ""
+		return req.createKey(h, req.chosenKey(), allBuckets)
 	case "remove-expired":
 		return req.removeExpired(h)
 	case "revoke":
@@ -123,6 +129,8 @@ func (req *request) changeKeys(h keyOwner) error {
 	return errOldPage
 }
 
+// removeExpired deletes a user's expired application keys, except those that the operator has
+// locked.
 func (req *request) removeExpired(h keyOwner) error {
 	return req.changeIAM(h.url, "Expired keys removed.", func(t *iam.Tx) error {
 		e, err := t.Keys(h.user)
@@ -138,6 +146,8 @@ func (req *request) removeExpired(h keyOwner) error {
 	})
 }
 
+// createApplicationKey creates a key that is restricted to the bucket, folder and access in the
+// form, and that expires after the chosen number of hours.
 func (req *request) createApplicationKey(h keyOwner) error {
 	s, err := req.readScope()
 	if err != nil {
@@ -176,6 +186,8 @@ func (req *request) createKey(h keyOwner, wanted entity.Key, path string) error 
 	return req.showKeyOf(h, made, path)
 }
 
+// showKeyOf shows a new key with its secret. path is the bucket and folder that the sample commands
+// list.
 func (req *request) showKeyOf(h keyOwner, k entity.Key, path string) error {
 	return req.showNewKeys(h.section,
 		&newKeyPage{Identity: cmp.Or(h.user, req.email()), Back: h.url, Keys: []entity.Key{k}, path: path})

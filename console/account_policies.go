@@ -37,6 +37,8 @@ func customerPolicy(doc string) policyPart {
 	})
 }
 
+// checkCustomerPolicy sends the editor the explanation of the typed policy, or its error. It saves
+// nothing.
 func (req *request) checkCustomerPolicy() error {
 	if err := req.readForm(); err != nil {
 		return err
@@ -49,6 +51,7 @@ func (req *request) document() entity.Document {
 	return entity.Document{Text: req.r.PostForm.Get("policy")}
 }
 
+// showInline opens the editor with an inline policy of a user, group or role.
 func (req *request) showInline(of entityLink, name string) error {
 	var inline entity.Inline
 	if err := req.inAccount(func(t *iam.Tx) error {
@@ -78,6 +81,8 @@ func (req *request) putInline(t *iam.Tx, of entity.Ref, isNew bool) error {
 	return t.PutInline(of, req.field("name"), req.document())
 }
 
+// createManaged creates a managed policy. The form "draft" only opens the editor with a suggested
+// text.
 func (req *request) createManaged(k entityKind) error {
 	if err := req.readForm(); err != nil {
 		return err
@@ -104,6 +109,8 @@ type managedPage struct {
 	Identities identitiesPart
 }
 
+// showManaged shows the page of a managed policy: its text, its versions, and the identities that
+// have it.
 func (req *request) showManaged(l entityLink) error {
 	p := &managedPage{entityLink: l}
 	err := req.readAccount(func(r *reader) {
@@ -114,6 +121,8 @@ func (req *request) showManaged(l entityLink) error {
 		p.Versions = readPart(r, "ListPolicyVersions", l.Ref, func(e *entity.Entity) []entity.Version {
 			all := slices.Clone(e.Versions.All)
 			p.Default = e.Versions.Default
+			// If the policy has no room for another version, saving drops the oldest one that is
+			// not in use.
 			if len(all) >= iam.MaxVersions {
 				oldest := slices.IndexFunc(all, func(v entity.Version) bool { return v.Number != p.Default })
 				p.Dropped = all[oldest].Number
@@ -132,6 +141,7 @@ func (req *request) showManaged(l entityLink) error {
 	return req.show("account-policy", l.Of().Title, l.Name, p)
 }
 
+// changeManaged makes one of the changes that the page of a managed policy offers.
 func (req *request) changeManaged(l entityLink) error {
 	if err := req.readForm(); err != nil {
 		return err
@@ -149,14 +159,15 @@ func (req *request) changeManaged(l entityLink) error {
 			func(t *iam.Tx) error { return t.DeleteVersion(l.Ref, version) })
 	case "save":
 		return req.changeIAM(l.URL(), "Policy saved.", func(t *iam.Tx) error {
-			// The policy has all the versions that it can keep, and the user has agreed to drop
-			// this one.
+			// The form names a version only if the policy has no room for another one. The user has
+			// then agreed to drop that version.
 			if version != 0 {
 				if err := t.DeleteVersion(l.Ref, version); err != nil {
 					return err
 				}
 			}
-			_, err := t.AddVersion(l.Ref, req.document(), true)
+			const asDefault = true
+			_, err := t.AddVersion(l.Ref, req.document(), asDefault)
 			return err
 		})
 	}

@@ -49,7 +49,8 @@ func (req *request) readScope() (scope, error) {
 	case len(s.folder) > maxFolder || !utf8.ValidString(s.folder) || strings.ContainsFunc(s.folder, unicode.IsControl):
 		return s, invalid("The folder is not valid", "Use up to "+plural(maxFolder, "byte")+" of printable text.")
 	}
-	s.folder = strings.TrimSuffix(s.folder, "/") + "/" // "logs" must not reach "logs-secret/"
+	// End the folder with a slash, so that "logs" does not give access to "logs-secret/".
+	s.folder = strings.TrimSuffix(s.folder, "/") + "/"
 	return s, nil
 }
 
@@ -67,8 +68,8 @@ func (s scope) policy() string {
 	return scopepolicy.ConsoleRead.Policy(path)
 }
 
-// summary describes the policy of a key in a few words. A policy that is not exactly that of a
-// scope is a "Custom policy".
+// summary describes the policy of a key in a few words, such as "Read photos/". A policy that the
+// form for bucket, folder and access could not have made is a "Custom policy".
 func summary(doc string) string {
 	verb := "Read "
 	paths := scopepolicy.ConsoleRead.Paths(doc)
@@ -98,9 +99,10 @@ func (s scope) path() string {
 // bucketButtons is how many buckets a form offers with one click each.
 const bucketButtons = 12
 
-// bucketPicker offers the buckets of the signed-in user.
+// bucketPicker returns the buckets of the signed-in user, for selection in a form.
 func (req *request) bucketPicker() picker {
-	out, err := req.s3().ListBuckets(req.r.Context(), "", "", maxOptions)
+	const anyPrefix, firstPage = "", ""
+	out, err := req.s3().ListBuckets(req.r.Context(), anyPrefix, firstPage, maxOptions)
 	if err != nil { // some users may not list buckets
 		return picker{Partial: true}
 	}

@@ -33,6 +33,7 @@ func TestScopesOfRelease(t *testing.T) {
 		if got := summary(stored[i]); got != c.shown {
 			t.Errorf("%v is shown as %s", c.scope, got)
 		}
+		// A policy that allows more than the scope must not be shown as that scope.
 		if got := summary(strings.Replace(stored[i], "s3:GetBucketLocation", "s3:*", 1)); got != "Custom policy" {
 			t.Errorf("more than %v is shown as %s", c.scope, got)
 		}

@@ -33,6 +33,8 @@ func (req *request) readAnonymous(p *anonymousPart, doc string) error {
 	return nil
 }
 
+// addAnonymous lets everybody read or write the objects with the prefix in the form. It returns the
+// notice to show on success.
 func (req *request) addAnonymous(bucket string) (string, error) {
 	prefix := req.r.PostForm.Get("prefix")
 	access := req.field("access")
@@ -54,6 +56,8 @@ func (req *request) addAnonymous(bucket string) (string, error) {
 // maxPrefix is the length in bytes of the longest key that an object can have.
 const maxPrefix = 1024
 
+// removeAnonymous removes the rule for anonymous access that the form names. It returns the notice
+// to show on success.
 func (req *request) removeAnonymous(bucket string) (string, error) {
 	return "Rule removed.", req.changeAnonymous(bucket, func(p *bucketPolicy) error {
 		if !p.remove(req.r.PostForm.Get("pattern")) {

@@ -23,8 +23,8 @@ import (
 type grant struct {
 	action string
 
-	// pattern selects keys, as the end of a resource's ARN does. It is "" for an action on the
-	// whole bucket.
+	// pattern selects the keys of objects, like the part of an ARN behind the bucket. It is "" for
+	// an action on the whole bucket.
 	pattern string
 
 	// operator is the operator of the condition on s3:prefix. It is "" if there is no condition.
@@ -40,9 +40,9 @@ const (
 	getLocation = "s3:GetBucketLocation"
 
 	prefixKey = "s3:prefix"
-	// The console writes conditions with exactPrefix, because mc removes only those together with
-	// their rule. Newer versions of mc write likePrefix, but with it the names would stay public
-	// after mc anonymous set none.
+	// The console writes conditions with the operator exactPrefix, because mc removes only those
+	// together with their rule. Newer versions of mc write likePrefix, but with that operator
+	// everybody could still list the names after mc anonymous set none.
 	exactPrefix, likePrefix = "StringEquals", "StringLike"
 
 	// variablesVersion is the version of the policy language in which ${*} stands for a literal
@@ -131,12 +131,14 @@ func (p *bucketPolicy) grantsOf(text json.RawMessage) (all []grant) {
 	return all
 }
 
+// isEverybody reports whether a principal is one of the three spellings of "anybody".
 func isEverybody(principal json.RawMessage) bool {
 	text := strings.Join(strings.Fields(string(principal)), "")
 	return text == `"*"` || text == `{"AWS":"*"}` || text == everybodyPrincipal
 }
 
-// listGrantsOf is grantsOf for a statement with a condition.
+// listGrantsOf takes a statement with a condition apart into grants. It returns nil unless the
+// statement only lets everybody list the bucket, for certain values of s3:prefix.
 func (p *bucketPolicy) listGrantsOf(s *plainStatement) (all []grant) {
 	onlyListsBucket := slices.Equal(s.Action, oneOrMore{listObjects}) &&
 		slices.Equal(s.Resource, oneOrMore{s3ARN + p.bucket})
@@ -149,6 +151,7 @@ func (p *bucketPolicy) listGrantsOf(s *plainStatement) (all []grant) {
 			return nil
 		}
 		for _, value := range keys[prefixKey] {
+			// mc writes the bare prefix with this operator, and means all keys that begin with it.
 			if operator == exactPrefix {
 				value += "*"
 			}
@@ -161,6 +164,8 @@ func (p *bucketPolicy) listGrantsOf(s *plainStatement) (all []grant) {
 // add appends statements for those grants that the policy lacks. Grants on the same resource share
 // a statement. Each grant to list objects gets its own, because it may have a condition.
 func (p *bucketPolicy) add(grants ...grant) {
+	// Group the new grants into statements. The key of a group is a grant with the fields that its
+	// members share.
 	statements := map[grant]*plainStatement{}
 	var order []grant
 	for _, g := range grants {
@@ -236,17 +241,20 @@ func (p *bucketPolicy) allow(prefix string, read, write bool) error {
 			"Only a policy with the Version 2012-10-17 can name objects with *, ? or $. Change its Version first.")
 	}
 	p.remove(pattern)
+
+	// Build the grants that mc writes for such a rule.
 	grants := []grant{{action: getLocation}}
 	if read {
 		list := grant{listObjects, pattern, exactPrefix}
+		// Listing the whole bucket needs no condition.
 		if prefix == "" {
 			list.operator = ""
 		}
 		grants = append(grants, list, grant{action: getObject, pattern: pattern})
 	}
 	if write {
-		// This grant covers the whole bucket, because mc does not recognise the rule if it has a
-		// condition.
+		// The right to list uploads covers the whole bucket, because mc does not recognise the rule
+		// if that right has a condition.
 		grants = append(grants, grant{action: listUploads})
 		for _, action := range uploadActions {
 			grants = append(grants, grant{action: action, pattern: pattern})
@@ -256,6 +264,8 @@ func (p *bucketPolicy) allow(prefix string, read, write bool) error {
 	return nil
 }
 
+// hasVariables reports whether the policy has the version of the language that knows variables such
+// as ${*}.
 func (p *bucketPolicy) hasVariables() bool { return string(p.fields["Version"]) == variablesVersion }
 
 // remove drops a rule, and the grants on the whole bucket that no other rule needs. It reports
@@ -266,6 +276,8 @@ func (p *bucketPolicy) remove(pattern string) bool {
 		return false
 	}
 
+	// Listing uploads is needed only by rules that allow writes, and getLocation only while any
+	// rule is left.
 	if allowedWrites && !p.allowsUploads() {
 		p.drop(func(g grant) bool { return g.action == listUploads })
 	}
@@ -313,6 +325,7 @@ type anonymousRule struct{ Pattern, Title, Text string }
 // rules returns the rules for anonymous access, sorted by pattern. Grants on the whole bucket that
 // mc has left behind count as a rule too, so that people can see and remove them.
 func (p *bucketPolicy) rules() (all []anonymousRule) {
+	// Collect the actions by pattern. The pattern "" has the grants on the whole bucket.
 	actions := map[string][]string{}
 	for _, g := range p.grants() {
 		actions[g.pattern] = append(actions[g.pattern], g.action)
@@ -324,6 +337,7 @@ func (p *bucketPolicy) rules() (all []anonymousRule) {
 		delete(actions, "")
 	}
 
+	// Describe each pattern's actions in a fixed order.
 	for _, pattern := range slices.Sorted(maps.Keys(actions)) {
 		inOrder := slices.Concat([]string{getObject, listObjects}, uploadActions, []string{listUploads, getLocation})
 		notGranted := func(action string) bool { return !slices.Contains(actions[pattern], action) }

@@ -45,7 +45,8 @@ func kindInEntry(e *admin.AuditEntry) string {
 	if json.Unmarshal(e.After, &u) != nil && json.Unmarshal(e.Before, &u) != nil {
 		return "account or user" // a change that has failed may have no values
 	}
-	switch w := u.Who(""); {
+	const noAddress = "" // only the kind matters, and not the account's address
+	switch w := u.Who(noAddress); {
 	case w.Role:
 		return "role"
 	case w.User != "":

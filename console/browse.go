@@ -46,7 +46,7 @@ type folderPage struct {
 	First bool   // no rows came before these
 	Next  string // URL of the next rows
 	Read  int64  // how many entries this request and the earlier ones have listed
-	Waits bool   // listing maxRead entries found few rows, so the page loads Next only after a click
+	Waits bool   // the search has found little so far, so Next is loaded only after a click
 
 	// A folder of more than maxRead entries is sorted in batches of that size.
 	LaterBatch bool   // this is not the first batch
@@ -71,7 +71,8 @@ type row struct {
 // folderRows is how many rows the browser gets at once. It asks for more when the user scrolls.
 const folderRows = 200
 
-// browse shows a folder of a bucket. To an open page it sends only the listing, or further rows.
+// browse shows a folder of a bucket. If the browser has the page open already, it sends only the
+// listing, or further rows.
 func (req *request) browse() error {
 	view, err := req.readView()
 	if err != nil {
@@ -128,6 +129,8 @@ func (req *request) readRows(p *folderPage) error {
 	if p.Order != "" {
 		read = req.sortedRows
 	}
+	// The rows are the first ones unless the query continues a listing, or begins the second pass
+	// of a search.
 	p.First = s.after == "" && !s.deep
 	entries, err := read(p, s, q)
 	if err != nil {
@@ -146,9 +149,10 @@ func (req *request) readRows(p *folderPage) error {
 	return nil
 }
 
-// listedRows returns the next rows in the order of S3. The first time that a request lists maxRead
-// entries without filling its rows, the page waits for a click. After that click, which sets the
-// parameter "rest", the page goes on loading while the end of the list is in view.
+// listedRows returns the next rows in the order of S3. Normally the page loads further rows as the
+// user scrolls. But the first time that a request lists maxRead entries without finding enough
+// rows, the page waits for a click. That click sets the parameter "rest", after which the page goes
+// on loading by itself.
 func (req *request) listedRows(p *folderPage, s *scan, q url.Values) ([]entry, error) {
 	found, err := s.collect(req, folderRows)
 	before, _ := strconv.ParseInt(q.Get("read"), 10, 64) // a missing number counts as 0
@@ -174,10 +178,11 @@ func (f folderView) url(params ...string) string {
 	return bucketURL(f.Bucket, "", params...)
 }
 
-// Parent returns the folder that holds the rows. It differs from a Prefix that ends inside a name.
+// Parent returns the folder that holds the rows. That is Prefix, cut back to its last slash.
 func (f folderView) Parent() string { return f.Prefix[:strings.LastIndexByte(f.Prefix, '/')+1] }
 
-// Target returns the folder that gets new files. Their keys must begin with Prefix.
+// Target returns the folder to which uploads go. If Prefix ends inside a name, that is the folder
+// with exactly this name, because the keys must begin with Prefix.
 func (f folderView) Target() string {
 	if f.Prefix == f.Parent() {
 		return f.Prefix
@@ -218,7 +223,8 @@ func iconOf(r row) string {
 	if r.Folder {
 		return "folder"
 	}
-	switch kind := previewOf("", r.Name); kind {
+	const noContentType = "" // a listing has no content types, so the name decides
+	switch kind := previewOf(noContentType, r.Name); kind {
 	case "image", "video", "audio", "text":
 		return kind
 	case "pdf":
@@ -241,6 +247,8 @@ func crumbs(bucket, prefix string, params ...string) []crumb {
 	if folders[len(folders)-1] == "" {
 		folders = folders[:len(folders)-1]
 	}
+
+	// end is where the current folder ends in prefix.
 	end := 0
 	hidden := len(folders) - most
 	for i, folder := range folders {
@@ -257,6 +265,7 @@ func crumbs(bucket, prefix string, params ...string) []crumb {
 	return all
 }
 
+// createFolder creates a folder as an empty object whose key ends with a slash, and opens it.
 func (req *request) createFolder() error {
 	if err := req.readForm(); err != nil {
 		return err
@@ -267,7 +276,9 @@ func (req *request) createFolder() error {
 		return invalid("The folder needs a name", "Folders are parts of the names of objects, up to a slash.")
 	}
 	key := prefix + name + "/"
-	err := req.s3().PutObject(req.r.Context(), req.object(key, ""), nil, s3api.Headers("If-None-Match", "*"))
+	const currentVersion = ""
+	err := req.s3().PutObject(req.r.Context(), req.object(key, currentVersion), nil,
+		s3api.Headers("If-None-Match", "*"))
 	// PreconditionFailed means that the folder exists already, which is fine.
 	if err != nil && !s3client.HasCode(err, "PreconditionFailed") {
 		return err

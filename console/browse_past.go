@@ -41,6 +41,7 @@ func (m moment) IsSet() bool { return m.text != "" }
 
 func (m moment) String() string { return m.text }
 
+// precedes reports whether t lies after the chosen time. Nothing lies after the present.
 func (m moment) precedes(t time.Time) bool { return m.IsSet() && m.end.Before(t) }
 
 // Shown formats the moment for people, with its offset from UTC.
@@ -53,7 +54,8 @@ func (m moment) Local(t time.Time) string {
 	return t.In(m.end.Location()).Format("2 Jan 2006, 15:04:05")
 }
 
-// mayHaveVersions reports false if the bucket is known never to have had versioning.
+// mayHaveVersions reports whether the bucket has or has had versioning. If that cannot be read, it
+// assumes so.
 func (req *request) mayHaveVersions() bool {
 	out, err := req.s3().Versioning(req.bucket()).Get(req.r.Context())
 	return err != nil || out.Status != ""
@@ -65,8 +67,9 @@ var errNoPast = invalid("This bucket keeps no earlier versions",
 // dropEmptyFolders removes the rows of folders that held no object at the time that the page shows.
 // S3 lists a folder if it has a version of any age.
 //
-// Each folder gets one short listing. Further listings grow in size, and all folders share a budget
-// of maxRead entries for them. A folder that is still undecided keeps its row, with MaybeEmpty set.
+// To find out, it lists each folder until an object of that time turns up. The first listing is
+// short. Further ones grow, and all folders together may read maxRead entries in them. A folder
+// that is still undecided then keeps its row, with MaybeEmpty set.
 func (req *request) dropEmptyFolders(p *folderPage) error {
 	const firstLimit = 10
 	kept := p.Rows[:0]

@@ -26,6 +26,7 @@ type scan struct {
 func newScan(view folderView, q url.Values) *scan {
 	s := &scan{view: view, previous: q.Get("previous"), listing: listing{prefix: view.Prefix + view.Find,
 		deleted: view.Deleted, at: view.At, after: q.Get("after"), afterVersion: q.Get("after-version")}}
+	// The second pass of a search reads all names below the folder.
 	if view.Find != "" && q.Get("pass") != "" {
 		s.prefix = view.Prefix
 		s.deep = true
@@ -47,6 +48,7 @@ func (s *scan) position() []string {
 func (s *scan) collect(req *request, enough int) (all []entry, err error) {
 	for !s.done && len(all) < enough && s.read < maxRead {
 		limit := min(listPage, maxRead-s.read)
+		// In the first pass every entry is a result, so list no more than are needed.
 		if !s.deep {
 			limit = min(limit, enough)
 		}
@@ -62,6 +64,8 @@ func (s *scan) collect(req *request, enough int) (all []entry, err error) {
 		}
 		all = append(all, found...)
 	}
+
+	// The empty object that stands for the shown folder gets no row.
 	isFolderItself := func(e entry) bool { return e.Key == s.view.Prefix }
 	return slices.DeleteFunc(all, isFolderItself), nil
 }
@@ -83,6 +87,7 @@ func (s *scan) matches(objects []entry) (found []entry) {
 		// same segments.
 		cuts := segmentCuts(path)
 		plainCuts := segmentCuts(plain)
+		// Try each segment of the path. key is the folder or object that ends with this segment.
 		for i := 1; i < min(len(cuts), len(plainCuts)); i++ {
 			key := o.Key[:len(s.view.Prefix)+cuts[i]]
 			firstSegment := max(0, i-1-slashes)

@@ -33,6 +33,7 @@ func (req *request) sortedRows(p *folderPage, s *scan, q url.Values) ([]entry, e
 	if err != nil {
 		return nil, err
 	}
+	// The entries that one request can list are a batch. If more follow, link to the next batch.
 	p.LaterBatch = !p.First
 	if !s.done {
 		p.NextBatch = p.url(s.position()...)
@@ -43,6 +44,9 @@ func (req *request) sortedRows(p *folderPage, s *scan, q url.Values) ([]entry, e
 	last.Modified, _ = time.Parse(time.RFC3339Nano, q.Get("last-time"))
 	p.First = p.First && last.Key == ""
 	all = p.Order.sortAfter(all, last)
+
+	// Return one page of rows. The next request sorts the same batch again, and continues behind
+	// the last row.
 	if len(all) > folderRows {
 		all = all[:folderRows]
 		last = all[folderRows-1]
@@ -54,6 +58,7 @@ func (req *request) sortedRows(p *folderPage, s *scan, q url.Values) ([]entry, e
 
 // sortAfter returns the entries that follow last, in order. Folders come first in both directions.
 func (o order) sortAfter(all []entry, last entry) []entry {
+	// Compute the sort key of each name only once.
 	names := map[string]string{}
 	for _, e := range append(all, last) {
 		// Decomposed letters sort with their base letter, so that "ä" comes before "b".
@@ -96,6 +101,7 @@ type heading struct {
 // largest or newest object on top.
 func (f folderView) Headings() []heading {
 	all := []heading{{Text: "Name", Class: "name"}, {Text: "Size", Class: "num"}, {Text: "Changed", Class: "num wide"}}
+	// first is the order after the first click on a heading. A further click reverses it.
 	for i, first := range []order{"name", "-size", "-time"} {
 		next := f
 		switch column := first.column(); f.Order {

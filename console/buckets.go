@@ -39,8 +39,11 @@ const (
 	bucketRows = 200
 )
 
+// listBuckets shows the user's buckets. An operator then gets those of other accounts. To an open
+// page it sends only further rows.
 func (req *request) listBuckets() error {
 	q := req.r.URL.Query()
+	// The parameter "after" continues the user's own buckets, and "others" those of other accounts.
 	p := &bucketsPage{Find: strings.TrimSpace(cmp.Or(q.Get("find"), q.Get("prefix"))),
 		First: !q.Has("after") && !q.Has("others"), MoreOthers: q.Has("others")}
 	if !p.MoreOthers {
@@ -63,8 +66,10 @@ func (req *request) listBuckets() error {
 // readBuckets fills in the next rows of the user's own buckets. token is the continuation token of
 // S3, and last is the name in the last row that the page already has.
 func (req *request) readBuckets(p *bucketsPage, token, last string) (err error) {
+	// Read until enough buckets match the search, or maxRead buckets have been read.
 	for read := 0; read < maxRead; read += bucketRows {
-		own, err := req.ownBuckets("", token)
+		const anyPrefix = ""
+		own, err := req.ownBuckets(anyPrefix, token)
 		p.Denied = s3client.HasCode(err, "AccessDenied")
 		if err != nil && !p.Denied {
 			return err
@@ -84,7 +89,8 @@ func (req *request) readBuckets(p *bucketsPage, token, last string) (err error) 
 		}
 	}
 
-	p.Buckets, err = req.addFolders(p.Buckets, p.Find, last, token == "")
+	isLastPage := token == ""
+	p.Buckets, err = req.addFolders(p.Buckets, p.Find, last, isLastPage)
 	if err != nil {
 		return err
 	}
@@ -98,6 +104,7 @@ func (req *request) readBuckets(p *bucketsPage, token, last string) (err error) 
 	return nil
 }
 
+// hasPart reports whether a name contains a search text, without regard to case.
 func hasPart(name, part string) bool { return strings.Contains(folded(name), folded(part)) }
 
 // ownBuckets is the reply of GetUsage.
@@ -112,7 +119,7 @@ type ownBucket struct {
 	Name                 string    `xml:"Bucket"`
 	Created              time.Time `xml:"CreationDate"` // zero = not known
 	Bytes                *int64    // nil = not known, and neither are the figures below
-	Versions             int64     `xml:"Objects"` // current and old ones
+	Versions             int64     `xml:"Objects"` // the number of versions, current and old
 	OldVersions          int64
 	Uploads, UploadBytes int64 // the number and the size of unfinished uploads
 
@@ -128,8 +135,10 @@ func (b ownBucket) Objects() int64 { return b.Versions - b.OldVersions }
 func (req *request) ownBuckets(prefix, token string) (own ownBuckets, err error) {
 	query := s3api.Params("usage", "1", "max-buckets", strconv.Itoa(bucketRows), "prefix", prefix,
 		"continuation-token", token)
-	err = req.s3().Get(req.r.Context(), "GetUsage", "", query, &own)
-	// Without an error code of S3, the call has either succeeded or got no reply.
+	const noBucket = "" // the request is about the whole account
+	err = req.s3().Get(req.r.Context(), "GetUsage", noBucket, query, &own)
+	// Fall back only if the gateway has answered with an error of S3. A success has no error code,
+	// and neither has a call without a reply.
 	if s3client.Code(err) == "" {
 		return own, err
 	}
@@ -145,12 +154,14 @@ func (req *request) ownBuckets(prefix, token string) (own ownBuckets, err error)
 	return own, nil
 }
 
-// isPart reports whether static/hx.js asks for a part of a page.
+// isPart reports whether the console's script, static/hx.js, asks for only a part of a page. When
+// it follows a link or goes back in the history, it asks for a whole page.
 func (req *request) isPart() bool {
 	return req.r.Header.Get("HX-Request") != "" && req.r.Header.Get("HX-Boosted") == "" &&
 		req.r.Header.Get("HX-History-Restore-Request") == ""
 }
 
+// createBucket creates a bucket, with object lock or versioning if the form asks for it.
 func (req *request) createBucket() error {
 	if err := req.readForm(); err != nil {
 		return err
@@ -160,7 +171,8 @@ func (req *request) createBucket() error {
 		return invalid("The bucket needs a name", "Use 3 to 63 lower-case letters, digits, dots and hyphens.")
 	}
 	lock := req.r.PostFormValue("lock") != ""
-	// CreateBucket accepts the name of a bucket that the user has already, and changes nothing.
+	// Check for the bucket first, because CreateBucket would succeed without a change if the user
+	// has it already.
 	if err := req.s3().HeadBucket(req.r.Context(), name); err == nil {
 		return &problem{http.StatusConflict, "There is already a bucket " + name, "Choose another name."}
 	}

@@ -37,7 +37,8 @@ func (req *request) accessOf(ctx context.Context, bucket string) *accessLabel {
 		"The bucket's policy and ACL give the public no access. The ACLs of single objects are not checked."}
 }
 
-// labelBuckets gives the first buckets of a list their access labels, as far as labelTime allows.
+// labelBuckets finds out for the first buckets of a list whether they are public. It stops after
+// labelTime.
 func (req *request) labelBuckets(buckets []ownBucket) {
 	ctx, cancel := context.WithTimeout(req.r.Context(), labelTime)
 	defer cancel()
@@ -50,6 +51,7 @@ func (req *request) labelBuckets(buckets []ownBucket) {
 	}
 }
 
+// showAccess sends the label "public" or "private" for one row of the list of buckets.
 func (req *request) showAccess() error {
 	return req.fragment("buckets", "access", req.accessOf(req.r.Context(), req.bucket()))
 }
@@ -67,6 +69,7 @@ func (req *request) readWriters(p *settingsPage) error {
 		return err
 	}
 	for _, g := range out.Grants {
+		// name stays empty for the owner, and for other groups than the public ones.
 		name := publicGroups[g.Grantee.URI]
 		id := g.Grantee.ID
 		if id != "" && id != out.Owner.ID {

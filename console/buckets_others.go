@@ -12,7 +12,7 @@ const otherRows = 50
 
 // readOthers adds the next buckets of other accounts to the operator's list.
 func (req *request) readOthers(p *bucketsPage, after string) error {
-	own := fmt.Sprintf("%016x", req.who.UserID)
+	own := fmt.Sprintf("%016x", req.who.UserID) // the id of the operator's own account
 	p.Names = fullNames{}
 	for read := 0; read < maxRead && len(p.Others) < otherRows; read += otherRows {
 		var page admin.BucketPage
@@ -23,6 +23,7 @@ func (req *request) readOthers(p *bucketsPage, after string) error {
 		}
 		after = page.Next
 		for _, b := range page.Buckets {
+			// If the rows are full, the next request continues behind the last row.
 			if len(p.Others) == otherRows {
 				after = p.Others[otherRows-1].Name
 				break
@@ -35,8 +36,8 @@ func (req *request) readOthers(p *bucketsPage, after string) error {
 		if after == "" {
 			return nil
 		}
-		// A short page with a marker means that the gateway has searched as many buckets as one
-		// request may.
+		// The gateway returns a short page with a marker when it has searched as many buckets as
+		// one request may. Leave the rest to the browser's next request.
 		if len(page.Buckets) < otherRows {
 			break
 		}

@@ -14,6 +14,7 @@ import (
 // fails.
 func TestBucketsWithoutSizes(t *testing.T) {
 	t.Parallel()
+	// The fake gateway fails GetUsage, and answers ListBuckets.
 	gateway := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("usage") {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -26,7 +27,8 @@ func TestBucketsWithoutSizes(t *testing.T) {
 	req := &request{Console: &Console{Options: Options{Gateway: gateway, Region: "us-east-1", Clock: time.Now}},
 		r:   httptest.NewRequest(http.MethodGet, "/", http.NoBody),
 		who: s3.Credential{AccessKey: "key", Secret: "secret"}}
-	own, err := req.ownBuckets("", "")
+	const anyPrefix, firstPage = "", ""
+	own, err := req.ownBuckets(anyPrefix, firstPage)
 	if err != nil || len(own.Buckets) != 1 || own.Next != "more" {
 		t.Fatalf("got %+v, %v", own, err)
 	}

@@ -32,6 +32,7 @@ func newChart(title string, h *admin.UsageHistory, write func(int64) string, cur
 	if len(h.Points) < 2 {
 		return nil
 	}
+	// The vertical axis ends at a round number above the highest value.
 	top := int64(1)
 	for _, c := range curves {
 		for i := range h.Points {
@@ -40,6 +41,8 @@ func newChart(title string, h *admin.UsageHistory, write func(int64) string, cur
 	}
 	top = niceTop(top)
 	c := &chart{Title: title, Top: write(top), Middle: write(top / 2)}
+
+	// Label the time axis.
 	layout := "2 Jan"
 	if h.Step == "hour" {
 		layout = "2 Jan 15:04"
@@ -51,6 +54,8 @@ func newChart(title string, h *admin.UsageHistory, write func(int64) string, cur
 	if h.Step == "hour" {
 		c.When = "in the hour from " + c.End + " UTC"
 	}
+
+	// Draw the curves. The area follows the first curve, and returns along the bottom edge.
 	c.Line = pathOfCurve(h, curves[0].value, top)
 	c.Area = c.Line + "L1000 100L0 100Z"
 	c.Now = write(curves[0].value(last))
@@ -65,6 +70,7 @@ func newChart(title string, h *admin.UsageHistory, write func(int64) string, cur
 func niceTop(n int64) int64 {
 	for unit := int64(1); ; unit *= 10 {
 		for _, f := range []int64{1, 2, 5} {
+			// Stop at the largest power of ten that fits into an int64.
 			if unit*f >= n || unit > 1e17 {
 				return unit * f
 			}
@@ -76,7 +82,7 @@ func niceTop(n int64) int64 {
 // upper edge.
 func pathOfCurve(h *admin.UsageHistory, value func(*admin.UsagePoint) int64, top int64) string {
 	var b strings.Builder
-	command := byte('M')
+	command := byte('M') // in SVG, M moves to the first point and L draws a line to the next
 	for i := range h.Points {
 		x := float64(i) / float64(len(h.Points)-1) * 1000
 		// A height of 96 instead of 100 leaves room for the width of the line.

@@ -26,6 +26,7 @@ type clusterPage struct {
 // shownServices is how many services the page shows, unless the user wants all.
 const shownServices = 100
 
+// showCluster shows the page Cluster, with hosts, services, space and background work.
 func (req *request) showCluster() error {
 	c, load, err := req.readCluster()
 	if err != nil {
@@ -33,6 +34,8 @@ func (req *request) showCluster() error {
 	}
 	p := &clusterPage{Cluster: c, HostTable: newHostTable(c, load), Meter: newSpaceMeter(c)}
 	p.HostTable.Details = true
+
+	// Show the services that need attention first, and all others only on request.
 	p.Shown = slices.Clone(p.Services)
 	slices.SortStableFunc(p.Shown, func(a, b admin.Service) int {
 		return cmp.Compare(rank(a.State), rank(b.State))
@@ -65,6 +68,7 @@ func (req *request) showCluster() error {
 	// The page is useful without its charts, so it waits only briefly for them.
 	ctx, cancel := context.WithTimeout(req.r.Context(), extrasTime)
 	defer cancel()
+	// An empty usagePage asks for the whole volume, over the default period.
 	if h, err := req.readHistory(ctx, &usagePage{}); err == nil {
 		used := func(u *admin.UsagePoint) int64 { return u.StorageUsed }
 		p.Stored = storedChart("Stored by clients", &h)
@@ -80,6 +84,7 @@ type auditPage struct {
 	Names      fullNames
 }
 
+// listAudit shows a page of the audit log. To an open page it sends only further rows.
 func (req *request) listAudit() error {
 	q := req.r.URL.Query()
 	p := &auditPage{Text: q.Get("text"), Names: fullNames{}}
@@ -88,6 +93,7 @@ func (req *request) listAudit() error {
 		return err
 	}
 	p.Entries = list.Entries
+	// Look up the names for the ids in the entries. ofID stores them in p.Names.
 	for _, e := range p.Entries {
 		if e.User != "" {
 			p.Names.ofID(req, e.User)

@@ -25,7 +25,7 @@ type clusterSettingsPage struct {
 // settingRow is a setting with its form.
 type settingRow struct {
 	admin.ConfigSetting
-	Typed string // the text in the form's field
+	Typed string // the text in the setting's input field
 	Error string // why the management API has refused Typed; "" = no error
 }
 
@@ -70,6 +70,8 @@ func (f settingsFilter) URL() string {
 	return withParams(clusterSettingsURL, "find", f.Find)
 }
 
+// selects reports whether the page shows a setting. A setting counts as changed if the cluster or a
+// host has a value for it, or if a host waits for a restart to apply it.
 func (f settingsFilter) selects(s *admin.ConfigSetting) bool {
 	isChanged := s.IsSet || len(s.Overrides) > 0 || len(s.Waiting) > 0
 	if f.OnlyChanged && !isChanged {
@@ -112,6 +114,7 @@ func (req *request) changeClusterSetting() error {
 		return err
 	}
 	form := req.r.PostForm
+	// Only the form of an earlier release lacks this field.
 	if !form.Has("setting") {
 		return req.changeNumberedSettings()
 	}
@@ -135,7 +138,8 @@ func (req *request) changeClusterSetting() error {
 	return req.done(req.settingsFilter().URL(), settingResult(&config, name))
 }
 
-// refuseSetting shows the page again, with the reason beside the field and with what was typed.
+// refuseSetting shows the settings page again after a value was refused. The setting's field keeps
+// what was typed, and has the reason beside it. If that is not possible, it returns the refusal.
 func (req *request) refuseSetting(name string, refusal error) error {
 	p, err := req.readClusterSettings()
 	if err != nil {
@@ -182,6 +186,8 @@ func (req *request) changeNumberedSettings() error {
 	if err := req.manage("GET", "/settings", nil, &now); err != nil {
 		return err
 	}
+
+	// Send only the values that differ from the current ones.
 	changes := map[string]string{}
 	for _, s := range now.Settings {
 		text, given := req.r.PostForm[s.Name]

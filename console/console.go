@@ -77,6 +77,8 @@ func New(o Options) *Console {
 		c.mux.HandleFunc("GET /sign-on", c.beginSignOn)
 		c.mux.HandleFunc("GET "+sso.CallbackPath, c.finishSignOn)
 	}
+
+	// All other pages need a session.
 	for pattern, h := range routes {
 		c.handle(pattern, h)
 		// The operator gets the same pages for every account. The page of keys is left out, because
@@ -91,6 +93,7 @@ func New(o Options) *Console {
 	return c
 }
 
+// handle registers the handler of a page that needs a session.
 func (c *Console) handle(pattern string, h func(*request) error) {
 	c.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { c.serveSignedIn(w, r, h) })
 }
@@ -166,7 +169,8 @@ var routes = map[string]func(*request) error{
 	"POST /admin/settings": (*request).changeClusterSetting,
 }
 
-// ServeHTTP answers one request.
+// ServeHTTP answers one request. It passes uploads straight to the gateway. All other replies get
+// the console's security headers.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if isUpload(r) {
 		c.serveUpload(w, r)
@@ -184,12 +188,16 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store") // the handler of static files overrides this
 
+	// Remove the path prefix of a proxy. An address with a slash too many or too few is redirected.
 	r, moved := c.withoutPrefix(r)
 	if moved != "" {
 		h.Set("Location", (&url.URL{Opaque: moved, RawQuery: r.URL.RawQuery}).String())
 		w.WriteHeader(http.StatusTemporaryRedirect)
 		return
 	}
+
+	// Refuse changes that other websites ask for. An unknown address gets its 404 only after the
+	// login.
 	switch {
 	case !c.isOwnRequest(r):
 		c.refuseForeign(w, r)
@@ -255,6 +263,7 @@ func (c *Console) askForLogin(w http.ResponseWriter, r *http.Request) {
 var signedOut = &problem{http.StatusUnauthorized, "You are signed out",
 	"This page keeps what you typed. Sign in in a new tab, then come back and try again."}
 
+// noPage returns the error for an address that has no page.
 func (req *request) noPage() error {
 	return &problem{http.StatusNotFound, "This page does not exist", "Check the address."}
 }

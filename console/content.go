@@ -24,10 +24,16 @@ import (
 //  4. Of the stored headers, only Content-Encoding reaches the browser.
 
 // download sends an object as a file to save.
-func (req *request) download() error { return req.sendContent(false) }
+func (req *request) download() error {
+	const preview = false
+	return req.sendContent(preview)
+}
 
 // sendPreview sends an object for the element that shows it on its page, such as <img>.
-func (req *request) sendPreview() error { return req.sendContent(true) }
+func (req *request) sendPreview() error {
+	const preview = true
+	return req.sendContent(preview)
+}
 
 // sendContent lets the gateway write the object straight to the user's connection. So ranges,
 // bandwidth limits and deadlines work as on the S3 endpoint.
@@ -41,6 +47,9 @@ func (req *request) sendContent(preview bool) error {
 	if err != nil {
 		return err
 	}
+
+	// Turn a copy of the user's request into the presigned request for the gateway. It keeps only
+	// the headers that policies and ranges need.
 	r := req.r.WithContext(req.r.Context())
 	r.Host = internalHost
 	r.RequestURI = pathOf(signed)
@@ -53,7 +62,8 @@ func (req *request) sendContent(preview bool) error {
 	copyHeaders(r.Header, req.r.Header, "Range", "If-Range", "If-Match", "If-Unmodified-Since")
 	w := &contentWriter{browser: req.w, name: path.Base(key), preview: preview}
 	req.Gateway.ServeHTTP(w, r)
-	return w.refusal(q.Get("version") != "")
+	namesVersion := q.Get("version") != ""
+	return w.refusal(namesVersion)
 }
 
 // presignRead returns a presigned URL that reads an object. Its method, GET or HEAD, is that of the
@@ -62,7 +72,8 @@ func (req *request) presignRead(key, version string) (string, error) {
 	if req.r.Method == http.MethodHead {
 		return req.s3().PresignHeadObject(req.r.Context(), req.object(key, version), time.Minute)
 	}
-	return req.s3().PresignGetObject(req.r.Context(), req.object(key, version), "", time.Minute)
+	const noDisposition = ""
+	return req.s3().PresignGetObject(req.r.Context(), req.object(key, version), noDisposition, time.Minute)
 }
 
 // contentWriter passes an object from the gateway to the browser, with headers that keep the
@@ -79,10 +90,13 @@ func (w *contentWriter) Header() http.Header { return w.gateway.Header() }
 // Unwrap lets the gateway extend the deadlines of the connection.
 func (w *contentWriter) Unwrap() http.ResponseWriter { return w.browser }
 
+// isObject reports whether the gateway's reply is the object or a range of it, and not an error.
 func (w *contentWriter) isObject() bool {
 	return w.gateway.Status == http.StatusOK || w.gateway.Status == http.StatusPartialContent
 }
 
+// WriteHeader records the gateway's status. If the reply is the object, it sends the browser the
+// console's own headers for it. Only the first call has an effect.
 func (w *contentWriter) WriteHeader(status int) {
 	if w.gateway.Status != 0 {
 		return
@@ -95,6 +109,9 @@ func (w *contentWriter) WriteHeader(status int) {
 	h := w.browser.Header()
 	copyHeaders(h, stored, "Content-Length", "Content-Range", "Content-Encoding", "Accept-Ranges", "Etag",
 		"Last-Modified")
+
+	// By default the content is a file to save. A preview gets its real type only if that is an
+	// image, a video, audio or a PDF.
 	kind := "application/octet-stream"
 	disposition := "attachment"
 	policy := "default-src 'none'; sandbox"
@@ -117,6 +134,7 @@ func (w *contentWriter) WriteHeader(status int) {
 	w.browser.WriteHeader(status)
 }
 
+// Write passes the bytes of an object to the browser, and keeps those of any other reply.
 func (w *contentWriter) Write(p []byte) (int, error) {
 	w.WriteHeader(http.StatusOK)
 	if w.isObject() {
@@ -127,7 +145,7 @@ func (w *contentWriter) Write(p []byte) (int, error) {
 
 // refusal returns the error that the gateway has answered, or nil if it has sent the object.
 func (w *contentWriter) refusal(versioned bool) error {
-	w.WriteHeader(http.StatusOK)
+	w.WriteHeader(http.StatusOK) // a gateway that has written nothing has answered 200
 	if w.isObject() {
 		return nil
 	}

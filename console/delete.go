@@ -31,10 +31,12 @@ func (req *request) deleteObjects() error {
 	if len(d.Keys) == 0 {
 		return errNoSelection
 	}
+	// The first request only asks the user for a confirmation.
 	if req.r.PostForm.Has("ask") {
 		return req.askToDelete(d)
 	}
 
+	// Collect the keys for one call. A finished key or folder leaves d.Keys.
 	var keys []string
 	for len(d.Keys) > 0 && len(keys) < deletesAtOnce {
 		if key := d.Keys[0]; !isFolder(key) {
@@ -80,7 +82,7 @@ func (req *request) askToDelete(d *deletion) error {
 	const named = 5
 	p := &deletePage{deletion: d, Named: d.Keys[:min(len(d.Keys), named)], Unnamed: int64(max(0, len(d.Keys)-named)),
 		Versioned: req.mayHaveVersions()}
-	read := 0
+	read := 0 // the entries listed in all folders so far
 	for _, key := range d.Keys {
 		if !isFolder(key) {
 			p.Objects++
@@ -113,14 +115,18 @@ func (req *request) keysIn(prefix string, limit int) (keys []string, more bool, 
 	return keys, out.IsTruncated, nil
 }
 
+// deleteKeys deletes keys without naming a version, so a bucket with versions keeps their content.
 func (req *request) deleteKeys(keys []string) error {
 	ids := make([]s3api.Object, len(keys))
 	for i := range keys {
-		ids[i] = req.object(keys[i], "")
+		const noVersion = ""
+		ids[i] = req.object(keys[i], noVersion)
 	}
 	return req.deleteObjectIDs(ids)
 }
 
+// deleteObjectIDs deletes objects or versions in one call. If some remain, its error says how many,
+// and why the first one does.
 func (req *request) deleteObjectIDs(ids []s3api.Object) error {
 	if len(ids) == 0 {
 		return nil

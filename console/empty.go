@@ -9,8 +9,8 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// emptying is the progress of deleting a bucket with everything in it. The page posts it back, as
-// it does a deletion, so the server keeps no state.
+// emptying is the progress of deleting a bucket with everything in it. The page posts it back with
+// each request, so the server keeps no state.
 type emptying struct {
 	Bucket  string
 	Deleted int64
@@ -33,6 +33,7 @@ func (req *request) deleteBucket() error {
 			return err
 		}
 		e.Deleted += int64(n)
+		// The page of progress posts the form again, until no version is left.
 		if n > 0 {
 			return req.showWork("emptying", "Deleting", e)
 		}
@@ -53,7 +54,8 @@ func (req *request) deleteBucket() error {
 // deleteVersions deletes one listing's worth of the bucket's versions and delete markers, and
 // returns their number.
 func (req *request) deleteVersions() (int, error) {
-	out, err := req.s3().ListObjectVersions(req.r.Context(), req.bucket(), "", 0)
+	const anyPrefix, defaultLimit = "", 0
+	out, err := req.s3().ListObjectVersions(req.r.Context(), req.bucket(), anyPrefix, defaultLimit)
 	if err != nil {
 		return 0, err
 	}

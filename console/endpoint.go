@@ -29,20 +29,21 @@ type endpoint struct {
 	URL   string
 	Doubt string // why URL may be wrong; "" = no reason is known
 
-	// Probe is set if URL is a guess that nothing speaks against. The browser fetches Probe, and
-	// warns the user if that fails.
+	// Probe is the URL of a health check at this address. It is set if URL is a guess, but a
+	// plausible one. The browser fetches Probe, and warns the user if that fails.
 	Probe string
 }
 
 // endpoint returns where the user reaches S3. The result is most reliable for a POST request, whose
 // Origin header has the address under which the browser sees the console.
 func (req *request) endpoint() endpoint {
+	// A guess must start from the host name that the browser uses.
 	seen := browserOrigin(req.r)
 	r := req.r.WithContext(req.r.Context())
 	r.Host = seen.Host
 	e := endpoint{URL: req.Endpoint(r)}
 	switch source := req.EndpointSource(r); {
-	case source == EndpointConfigured:
+	case source == EndpointConfigured: // the operator's setting is not doubted
 	case source == EndpointWrong:
 		e.Doubt = "S3 is not served at this address."
 	case !isDirect(req.r, seen):
@@ -102,6 +103,8 @@ func isDirect(r *http.Request, seen *url.URL) bool {
 			return false
 		}
 	}
+	// The browser must use the port on which the console listens, and the host that the request
+	// names.
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	return ok && portOf(seen) == strconv.Itoa(local.Port) && sameOrigin(seen, requestOrigin(r))
 }
@@ -117,6 +120,7 @@ func portOf(u *url.URL) string {
 	return cmp.Or(u.Port(), "80")
 }
 
+// isLoopback reports whether a host name or address leads to the computer on which it is used.
 func isLoopback(host string) bool {
 	if a, err := netip.ParseAddr(host); err == nil {
 		return a.IsLoopback() || a.IsUnspecified()

@@ -48,6 +48,7 @@ func (req *request) changeTargets() error {
 	switch form.Get("do") {
 	case "add":
 		n := admin.NewTarget{URL: strings.TrimSpace(form.Get("url")), Secret: form.Get("secret")}
+		// The field "users" has the addresses of the accounts that may use the target.
 		for email := range strings.FieldsFuncSeq(form.Get("users"), func(r rune) bool { return r == ',' || r == ' ' }) {
 			id, err := req.userOf(email)
 			if err != nil {
@@ -98,6 +99,8 @@ func (req *request) notifications() (s3api.Notifications, error) {
 	return req.s3().Notifications(req.bucket()).Get(req.r.Context())
 }
 
+// readEvents fills in the bucket's notification rules. An operator also gets the names of the
+// targets to choose from.
 func (req *request) readEvents(p *settingsPage) error {
 	c, err := req.notifications()
 	if err != nil {
@@ -120,6 +123,8 @@ func (req *request) readEvents(p *settingsPage) error {
 func describeEvents(c s3api.Notifications) (all []rule) {
 	for i := range c.Topics {
 		t := &c.Topics[i]
+
+		// Use the description of each event type that has one, and otherwise its name.
 		var what []string
 		for _, text := range t.Events {
 			for _, known := range events {
@@ -144,6 +149,8 @@ func describeEvents(c s3api.Notifications) (all []rule) {
 	return all
 }
 
+// addEvents adds the notification rule that the form describes. It returns the notice to show on
+// success.
 func (req *request) addEvents(bucket string) (string, error) {
 	c, err := req.notifications()
 	if err != nil {
@@ -170,6 +177,8 @@ func (req *request) addEvents(bucket string) (string, error) {
 	return "Notification rule added.", req.s3().Notifications(bucket).Put(req.r.Context(), c)
 }
 
+// removeEvents removes the notification rule that the form names. It returns the notice to show on
+// success.
 func (req *request) removeEvents(bucket string) (string, error) {
 	c, err := req.notifications()
 	if err != nil {

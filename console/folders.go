@@ -26,6 +26,7 @@ func (req *request) folders(bucket, prefix string) ([]access.Folder, error) {
 	all, err := g.FoldersOf(req.r, req.who, bucket, prefix)
 	var found []access.Folder
 	for i, f := range all {
+		// The folders are sorted, so a subfolder comes right after the folder that leads to it.
 		leadsToNext := i+1 < len(all) && all[i+1].Bucket == f.Bucket && strings.HasPrefix(all[i+1].Prefix, f.Prefix)
 		isOnlyPassage := leadsToNext && !f.ListsBelow && !f.Uploads
 		if !isOnlyPassage || f.Prefix == prefix {
@@ -51,14 +52,16 @@ func (req *request) showOwnFolders(listed *folderPage, refusal error) error {
 	}
 	p := &foldersPage{folderPage: listed, Folders: found}
 	if len(found) > 0 && found[0].Prefix == listed.Prefix {
-		// The user may list this very folder. So the refusal is about its versions, or about the
-		// subfolders that a search reads.
+		// If the user may list this very folder, the refusal is about its versions, or about the
+		// subfolders that a search reads. Otherwise they may only upload to it.
 		if found[0].Lists {
 			return refusal
 		}
 		p.Uploads = true
 		p.Folders = found[1:]
 	}
+
+	// An operator without any folder still gets what the management API knows of the bucket.
 	switch {
 	case len(found) == 0 && req.mayHere(adminpolicy.GetBucket):
 		return req.showClosedBucket()
@@ -72,13 +75,15 @@ func (req *request) showOwnFolders(listed *folderPage, refusal error) error {
 // addFolders adds to each row of a bucket the folders in which the user may work. It also inserts
 // rows for buckets that have such folders, but that S3 does not list for the user.
 //
-// rows is one page of the list. The page covers the names that follow after, up to the name in its
-// last row. If final is set, it covers all later names too.
+// rows is one page of the list of buckets, and find is its search text. The page covers the names
+// behind the one in after, up to the name in its last row. If final is set, it covers all later
+// names too.
 func (req *request) addFolders(rows []ownBucket, find, after string, final bool) ([]ownBucket, error) {
 	if req.who.Identity == nil { // a root user has rights to whole buckets
 		return rows, nil
 	}
-	found, err := req.folders("", "")
+	const allBuckets, anyPrefix = "", ""
+	found, err := req.folders(allBuckets, anyPrefix)
 	for _, f := range found {
 		i, listed := slices.BinarySearchFunc(rows, f.Bucket, func(b ownBucket, name string) int {
 			return strings.Compare(b.Name, name)

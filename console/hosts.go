@@ -30,7 +30,8 @@ type serverCount struct {
 // serverTypes has the types of services in the order in which a row shows them.
 var serverTypes = []string{"gateway", "name-server", "object-server"}
 
-// newHostTable joins the hosts of a cluster with their services and their load, which may be nil.
+// newHostTable joins the hosts of a cluster with their services and their load. load is nil if it
+// is not known.
 func newHostTable(c *admin.Cluster, load *admin.ClusterLoad) hostTable {
 	servers := countServers(c.Services)
 	loads := map[string]*admin.Load{}
@@ -83,8 +84,9 @@ func (t *hostTable) keep(rows int) {
 	}
 }
 
-// rank returns the worst rank among the host and its services. A host in maintenance is expected to
-// be down, so it sorts after the hosts that are down without a reason.
+// rank returns the sort key of a host's row, which is that of the worst state among the host and
+// its services. A host in maintenance is expected to be down, so it sorts after the hosts that are
+// down without a reason.
 func (r *hostRow) rank() int {
 	if !r.MaintenanceUntil.IsZero() {
 		return rankChanging

@@ -22,6 +22,7 @@ var icons = func() map[string]template.HTML {
 	return all
 }()
 
+// icon returns the SVG of an icon. It panics on an unknown name, which is a mistake in the console.
 func icon(name string) template.HTML {
 	drawing, ok := icons[name]
 	if !ok {

@@ -33,6 +33,8 @@ var errTooMuch = invalid("The request is too large", "Select or enter less, and 
 // readForm parses the form of a request into req.r.PostForm.
 func (req *request) readForm() error { return req.readFormWithin(usualInput) }
 
+// readFormWithin parses the form of a request unless that has been done, and refuses a form that
+// exceeds the bounds.
 func (req *request) readFormWithin(bounds inputBounds) error {
 	if req.r.PostForm != nil {
 		return nil
@@ -72,6 +74,7 @@ func (b inputBounds) checkForm(r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	// Count the fields by their separators, in the body and in the query.
 	if bytes.Count(form, []byte("&"))+strings.Count(r.URL.RawQuery, "&") >= b.values {
 		return errTooMuch
 	}
@@ -84,6 +87,7 @@ func (b inputBounds) read(r *http.Request) ([]byte, error) {
 	if r.ContentLength > int64(b.bytes) {
 		return nil, errTooMuch
 	}
+	// Read one byte more than is allowed, to notice a longer body.
 	body, err := io.ReadAll(io.LimitReader(r.Body, int64(b.bytes)+1))
 	if err != nil {
 		return nil, invalid("The request is not complete", err.Error())

@@ -78,6 +78,7 @@ func jobTitle(name string) string { return cmp.Or(jobTitles[name], name) }
 // shownJobs is how many jobs the page shows, unless the user wants all.
 const shownJobs = 200
 
+// showJobs shows the background jobs of all processes, the failing ones first.
 func (req *request) showJobs() error {
 	var list admin.JobList
 	if err := req.manage("GET", "/jobs", nil, &list); err != nil {
@@ -87,6 +88,7 @@ func (req *request) showJobs() error {
 	for _, j := range list.Jobs {
 		row := jobRow{Job: j}
 		if !j.Next.IsZero() {
+			// A round that is due shows as 1 second, because 0 means that none is scheduled.
 			row.NextIn = max(int64(time.Until(j.Next)/time.Second), 1)
 		}
 		if j.State == "failing" {

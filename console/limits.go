@@ -21,6 +21,7 @@ const gigabyte = 1e9
 
 // describeLimits returns the values for the form of limits: the quota in GB, and the rates.
 func describeLimits(l *limits.Limits) (gb string, all []rate) {
+	// Collect all limits as float64, by the name of their field. nil means that a limit is not set.
 	values := map[string]*float64{"requests": l.Requests, "get": l.Get, "put": l.Put}
 	for name, n := range map[string]*int64{"bytesOut": l.BytesOut, "bytesIn": l.BytesIn, "quota": l.QuotaBytes} {
 		if n != nil {
@@ -49,9 +50,11 @@ func (req *request) readLimits() (limits.Change, error) {
 // quota is the form field of a quota. A number without a unit is in GB.
 var quota = rate{"quotaBytes", "Quota", ""}
 
-// readQuota is readLimits for a form with nothing but a quota.
+// readQuota parses a form whose only limit is a quota.
 func (req *request) readQuota() (limits.Change, error) { return req.readFields([]rate{quota}) }
 
+// readFields parses the given fields of a form of limits. An empty field resets its limit to the
+// default.
 func (req *request) readFields(fields []rate) (limits.Change, error) {
 	c := limits.Change{}
 	for _, r := range fields {

@@ -62,6 +62,7 @@ type listElement struct {
 // next lists up to limit entries. It returns the folders, then one entry per object. The result
 // can be empty before the listing is done.
 func (l *listing) next(req *request, limit int) ([]entry, error) {
+	// Deleted objects and earlier times need a listing of versions.
 	operation := "ListObjectsV2"
 	params := []string{"list-type", "2", "continuation-token", l.after}
 	if l.deleted || l.at.IsSet() {
@@ -76,7 +77,9 @@ func (l *listing) next(req *request, limit int) ([]entry, error) {
 	if err := req.s3().Get(req.r.Context(), operation, req.bucket(), s3api.Params(params...), &page); err != nil {
 		return nil, err
 	}
+	// Elements has caught all other XML elements too, such as Name and Prefix. They have no key.
 	page.Elements = slices.DeleteFunc(page.Elements, func(e listElement) bool { return e.Key == "" })
+	// The gateway has done the work of a full page even if it returns fewer entries.
 	if page.IsTruncated {
 		l.read += limit
 	} else {
@@ -102,10 +105,11 @@ func (l *listing) take(page *listReply) (all []entry) {
 			continue
 		}
 		chosen = e.Key
+		// A view of the present links to the object, and not to this version of it.
 		if !l.at.IsSet() {
 			e.Version = ""
 		}
-		// The placeholder object of the listed folder itself counts as a folder.
+		// The listed folder may have an empty object of its own name. Show that as a folder.
 		if !l.deep && isFolder(e.Key) {
 			e = entry{Key: e.Key, Folder: true, Deleted: e.Deleted}
 		}

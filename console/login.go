@@ -42,6 +42,8 @@ func (c *Console) showLogin(w http.ResponseWriter, r *http.Request) {
 	c.renderLogin(w, r, http.StatusOK, &loginPage{Next: q.Get("next"), Again: q.Has("again")})
 }
 
+// renderLogin sends the login page with a status, after adding the form's token and the button for
+// single sign-on.
 func (c *Console) renderLogin(w http.ResponseWriter, r *http.Request, status int, p *loginPage) {
 	p.SignOn = c.signOnLink(p)
 	var err error
@@ -74,6 +76,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	// Wait for a turn, because only parallelLogins logins are checked at once.
 	select {
 	case c.logins <- struct{}{}:
 		defer func() { <-c.logins }()
@@ -85,7 +88,8 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	// come from pasting, but a secret that somebody has chosen can have them.
 	for _, secret = range slices.Compact([]string{secret, r.PostFormValue("secret-key")}) {
 		req := &request{Console: c, w: w, r: r, who: s3.Credential{AccessKey: p.AccessKey, Secret: secret}}
-		_, err = req.s3().ListBuckets(r.Context(), "", "", 1)
+		const anyPrefix, firstPage, limit = "", "", 1
+		_, err = req.s3().ListBuckets(r.Context(), anyPrefix, firstPage, limit)
 		if !s3client.HasCode(err, "SignatureDoesNotMatch") {
 			break
 		}
@@ -125,7 +129,8 @@ func ownPath(next string) string {
 	return next
 }
 
-// logout ends the session on the server too, so that a copy of the cookie is worthless.
+// logout removes the session's cookie from the browser. It also ends the session on the server, so
+// that a copy of the cookie is worthless.
 func (c *Console) logout(w http.ResponseWriter, r *http.Request) {
 	dropCookie(w, r, sessionCookie)
 	s, who, err := c.session(r)
@@ -138,6 +143,7 @@ func (c *Console) logout(w http.ResponseWriter, r *http.Request) {
 		c.renderLogin(w, r, http.StatusServiceUnavailable, &loginPage{Again: true, Error: "This browser is signed " +
 			"out, but the server could not end the session. A copy of its cookie would work until it expires."})
 	case s.Token != "":
+		// After a single sign-on, the identity provider must ask who the next user is.
 		redirect(w, r, "./login?again=1")
 	default:
 		redirect(w, r, "./login")

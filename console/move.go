@@ -27,10 +27,10 @@ type move struct {
 	Name               string // the new name of a single key; "" = names stay
 	Reset              bool   // copies need not keep the owner and the ACL
 
-	Done uint // how many of Keys are finished
+	Done uint // how many of Keys the move has dealt with
 
-	// If the next key is a folder, After and Token say where its listing continues. Token has
-	// priority.
+	// If the next key is a folder, After and Token say where its listing continues: behind a key,
+	// or at a continuation token of S3. Token has priority.
 	After, Token string
 
 	Large *partCopy // the unfinished multipart copy of the next object, if there is one
@@ -53,7 +53,8 @@ const (
 	maxReasons = 20
 )
 
-// moveObjects begins or continues a move.
+// moveObjects begins or continues a move. One request does about a second of work, and the page of
+// progress then posts the state back.
 func (req *request) moveObjects() error {
 	m, err := req.readMove()
 	if err != nil {
@@ -65,6 +66,7 @@ func (req *request) moveObjects() error {
 	defer cancel()
 	step := &mover{request: req, move: m, until: req.Clock().Add(stepTime)}
 	err = step.run(ctx)
+	// No further request will come after an error or a disconnect, so abort a multipart copy.
 	if err != nil || req.r.Context().Err() != nil {
 		step.dropParts(ctx)
 	}
@@ -104,7 +106,8 @@ func (req *request) showMove(m *move, failure error) error {
 
 // suggestBuckets sends the user's first buckets, which the move dialog suggests as destinations.
 func (req *request) suggestBuckets() error {
-	own, _ := req.ownBuckets("", "") // without suggestions, the user types the name
+	const anyPrefix, firstPage = "", ""
+	own, _ := req.ownBuckets(anyPrefix, firstPage) // without suggestions, the user types the name
 	return req.fragment("moving", "suggestions", own.Buckets)
 }
 
@@ -126,9 +129,12 @@ func (req *request) readMove() (*move, error) {
 	if err != nil || json.Unmarshal(state, m) != nil || m.Bucket != req.bucket() {
 		return nil, errOldPage
 	}
-	return m, m.check(m.Name != "")
+	renames := m.Name != ""
+	return m, m.check(renames)
 }
 
+// newMove returns the move that the dialog's form describes. Without a destination bucket, the keys
+// stay in their bucket.
 func newMove(bucket string, form url.Values) *move {
 	m := &move{Bucket: bucket, Prefix: form.Get("prefix"), Name: form.Get("name"), ToFolder: form.Get("folder"),
 		ToBucket: cmp.Or(strings.TrimSpace(form.Get("bucket")), bucket), Keys: newSelection(form["key"]),
@@ -190,10 +196,13 @@ func (m *move) destination(key string) string {
 	return m.ToFolder + m.Name
 }
 
+// keepsFolder reports whether the destination folder has the name of the folder that holds the
+// first selected key.
 func (m *move) keepsFolder() bool { return m.ToFolder == folderOf(m.Keys[0]) }
 
 func (m *move) finished() bool { return m.Done >= uint(len(m.Keys)) }
 
+// verb returns the word for this move in messages.
 func (m *move) verb() string {
 	if m.ToBucket == m.Bucket && m.keepsFolder() {
 		return "renamed"
@@ -201,7 +210,8 @@ func (m *move) verb() string {
 	return "moved"
 }
 
-// countObjects sets the total for the progress bar, unless that is too much work.
+// countObjects sets the total for the progress bar. It leaves it 0 if counting would take more than
+// maxRead objects or folderRows listings.
 func (req *request) countObjects(m *move) error {
 	var total, listings int
 	for _, key := range m.Keys {
@@ -224,7 +234,8 @@ func (req *request) countObjects(m *move) error {
 	return nil
 }
 
-// mover does the part of a move that fits into one request.
+// mover does the part of a move that fits into one request. until is when it must pause, and copies
+// counts the objects and parts that it has worked on.
 type mover struct {
 	*request
 	*move
@@ -291,13 +302,15 @@ func (m *mover) moveFolder(ctx context.Context, folder, to string) error {
 		m.Token = page.Next
 		return errPaused
 	}
-	// If a multipart copy is still open, somebody has deleted its source between two requests.
+	// A multipart copy is still open here only if somebody has deleted its source between two
+	// requests. Abort it.
 	m.dropParts(ctx)
 	m.copies++ // listing an empty folder counts as work too
 	return nil
 }
 
-// moveAndCount moves an object and counts it. If the object has to stay, it records the reason.
+// moveAndCount moves an object and counts it. If this object cannot be moved, it records the reason
+// and returns nil, so that the move goes on.
 func (m *mover) moveAndCount(ctx context.Context, key, to string) error {
 	if m.mustPause() {
 		return errPaused

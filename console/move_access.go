@@ -29,9 +29,11 @@ const (
 // grants are the headers that give a copy an ACL. The private ACL needs none.
 type grants map[string]string
 
-// grantsOf returns the ACL that the copy of an object must get.
+// grantsOf returns the ACL that the copy of an object must get, or nil if the object is private. It
+// returns a staysError if the copy could not keep the owner or the ACL.
 func (m *mover) grantsOf(ctx context.Context, key string) (grants, error) {
-	acl, err := m.s3().GetObjectACL(ctx, m.object(key, ""))
+	const currentVersion = ""
+	acl, err := m.s3().GetObjectACL(ctx, m.object(key, currentVersion))
 	switch own := idText(m.who.UserID); {
 	case s3client.HasCode(err, "AccessDenied"):
 		return nil, errHiddenACL
@@ -47,6 +49,8 @@ func (m *mover) grantsOf(ctx context.Context, key string) (grants, error) {
 		// One of the two buckets may ignore public ACLs, while the other obeys them.
 		return nil, errBoundACL
 	}
+
+	// Each permission has one header, with its grantees separated by commas.
 	all := grants{}
 	for _, g := range acl.Grants {
 		header := "X-Amz-Grant-" + strings.ReplaceAll(g.Permission, "_", "-")
@@ -68,12 +72,14 @@ func granteeInHeader(g s3api.Grantee) string {
 	return fmt.Sprintf("id=%q", g.ID)
 }
 
+// isPrivate reports whether an ACL gives full control to the owner, and nothing to anybody else.
 func isPrivate(acl []s3api.Grant, owner string) bool {
 	return len(acl) == 1 && acl[0].Grantee.ID == owner && acl[0].Permission == "FULL_CONTROL"
 }
 
-// needsOwnBucket reports whether the destination must belong to the user's account. A mistyped
-// name can be a stranger's bucket to which everybody may write.
+// needsOwnBucket reports whether the move must make sure that the destination belongs to the user's
+// account. The reason is that a mistyped name can be a stranger's bucket to which everybody may
+// write.
 func (m *move) needsOwnBucket() bool { return m.ToBucket != m.Bucket && !m.Reset }
 
 // addAccess adds the owner and the ACL to the request that creates the copy.

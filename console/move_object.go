@@ -41,7 +41,7 @@ const (
 	errCustomerKey staysError = "It is encrypted with a customer's key (SSE-C), which the console does not have."
 )
 
-// moveObject copies one object to the key to, and deletes the original. It returns a staysError if
+// moveObject copies one object to its new key, and deletes the original. It returns a staysError if
 // only this object cannot be moved.
 func (m *mover) moveObject(ctx context.Context, key, to string) error {
 	switch {
@@ -59,6 +59,7 @@ func (m *mover) moveObject(ctx context.Context, key, to string) error {
 		m.dropParts(ctx)
 	}
 
+	// Copy the object, and put a refusal into words.
 	copyTo := m.copyWhole
 	if from.needsParts() {
 		copyTo = m.copyParts
@@ -96,7 +97,8 @@ type original struct {
 	digest string // a hash of the key, the version, the metadata, the tags and the grants
 }
 
-// onlyKeepsFolder reports whether the object is a folder's placeholder, with no data of its own.
+// onlyKeepsFolder reports whether the object is only the empty object that stands for a folder,
+// without metadata or tags.
 func (o *original) onlyKeepsFolder() bool {
 	return isFolder(o.source.Key) && o.Size == 0 && len(o.Metadata) == 0 && o.tags == ""
 }
@@ -113,7 +115,8 @@ func (o *original) needsParts() bool {
 
 // inspect reads all that a move must keep of an object: its headers, its tags and its ACL.
 func (m *mover) inspect(ctx context.Context, key string) (*original, error) {
-	source := m.object(key, "")
+	const currentVersion = ""
+	source := m.object(key, currentVersion)
 	head, err := m.s3().HeadObject(ctx, source)
 	o := &original{Head: head, source: source}
 	// HEAD does not reveal tags to a user who may not read them. CopyObject then fails, but a copy
@@ -129,7 +132,7 @@ func (m *mover) inspect(ctx context.Context, key string) (*original, error) {
 		return nil, errGone
 	case s3client.HasCode(err, "Forbidden", "AccessDenied"):
 		return nil, errUnreadable
-	case s3client.HasCode(err, "BadRequest"):
+	case s3client.HasCode(err, "BadRequest"): // S3's answer to a HEAD without the customer's key
 		return nil, errCustomerKey
 	case err != nil:
 		return nil, err
@@ -143,8 +146,10 @@ func (m *mover) inspect(ctx context.Context, key string) (*original, error) {
 	return o, err
 }
 
+// tagsOf returns the tags of an object in the format of the header x-amz-tagging.
 func (m *mover) tagsOf(ctx context.Context, key string) (string, error) {
-	tags, err := m.s3().GetObjectTagging(ctx, m.object(key, ""))
+	const currentVersion = ""
+	tags, err := m.s3().GetObjectTagging(ctx, m.object(key, currentVersion))
 	if err != nil {
 		return "", err
 	}
@@ -155,6 +160,7 @@ func (m *mover) tagsOf(ctx context.Context, key string) (string, error) {
 	return strings.Join(pairs, "&"), nil
 }
 
+// checkUnchanged reads the object's description again, and returns errChanged if it differs from o.
 func (m *mover) checkUnchanged(ctx context.Context, o *original) error {
 	now, err := m.inspect(ctx, o.source.Key)
 	if err == nil && now.digest != o.digest {
@@ -172,6 +178,7 @@ func (m *mover) deleteOriginal(ctx context.Context, o *original) error {
 			"X-Amz-If-Match-Last-Modified-Time": {o.Modified.Format(http.TimeFormat)}}
 		err = m.s3().DeleteObject(ctx, m.Bucket, o.source.Key, unchanged)
 	}
+	// It is just as well if somebody else has deleted the original.
 	if err == nil || errors.Is(err, errGone) || s3client.HasCode(err, "NoSuchKey") {
 		return nil
 	}
@@ -183,6 +190,7 @@ func (m *mover) deleteOriginal(ctx context.Context, o *original) error {
 	return errors.Join(&problem{p.Status, title, p.Detail}, err)
 }
 
+// copyWhole copies an object with one CopyObject, unless its ETag has changed.
 func (m *mover) copyWhole(ctx context.Context, o *original, to string) error {
 	h := m.headersOfCopy(o)
 	h.Set("X-Amz-Copy-Source-If-Match", o.ETag)
@@ -194,10 +202,12 @@ func (m *mover) copyWhole(ctx context.Context, o *original, to string) error {
 func (m *mover) headersOfCopy(o *original) http.Header {
 	h := o.Storage()
 	h.Set("If-None-Match", "*")
+	// An S3 Bucket Key is a setting of encryption with a KMS key.
 	if o.KMSKey == "" {
 		h.Del(s3api.BucketKeyHeader)
 	} else if o.BucketKey == "" {
-		// Say so explicitly, or the default of the destination bucket would apply.
+		// The original has none. Say so explicitly, or the default of the destination bucket would
+		// apply.
 		h.Set(s3api.BucketKeyHeader, "false")
 	}
 	if o.Redirect != "" {
@@ -211,8 +221,8 @@ func (m *mover) headersOfCopy(o *original) http.Header {
 type partCopy struct {
 	Key, UploadID string // the destination's key, and its upload
 	Source        string // the digest of the original
-	Parts         int32
-	Copied, Size  int64
+	Parts         int32  // how many parts have been copied
+	Copied, Size  int64  // in bytes
 	// Even is set once the original turns out to have a gap in its part numbers. The rest is then
 	// cut into parts of equal size.
 	Even bool
@@ -252,8 +262,9 @@ func (m *move) uploadTo(key string) s3api.Upload {
 	return s3api.Upload{Bucket: m.ToBucket, Key: key, ID: m.Large.UploadID}
 }
 
-// nextPartSize returns the size of the next part to copy. It follows the parts of the original
-// where it can. The copy then shares their ETags, and the gateway need not read them.
+// nextPartSize returns the size of the next part to copy. Where it can, it takes the size of the
+// original's part with the same number. The copied part then has the same ETag, so the gateway need
+// not read its bytes.
 func (m *mover) nextPartSize(ctx context.Context, o *original) (int64, error) {
 	c := m.Large
 	if !c.Even {
@@ -261,6 +272,7 @@ func (m *mover) nextPartSize(ctx context.Context, o *original) (int64, error) {
 		if err == nil {
 			return head.Size, nil
 		}
+		// These codes mean that the original has no part with this number.
 		c.Even = s3client.HasCode(err, "RequestedRangeNotSatisfiable", "BadRequest")
 		if !c.Even {
 			return 0, err
@@ -274,6 +286,8 @@ func (m *mover) nextPartSize(ctx context.Context, o *original) (int64, error) {
 	return min(bytesLeft, max(minPart, evenSize)), nil
 }
 
+// beginParts creates the multipart upload for a large copy. Unlike CopyObject, it must send the
+// content headers, the metadata and the tags itself.
 func (m *mover) beginParts(ctx context.Context, o *original, to string) error {
 	h := m.headersOfCopy(o)
 	maps.Copy(h, o.Content)
@@ -290,6 +304,8 @@ func (m *mover) beginParts(ctx context.Context, o *original, to string) error {
 	return err
 }
 
+// completeParts completes the multipart upload of a large copy, unless the destination exists by
+// then. It first checks that the parts add up to the size of the original.
 func (m *mover) completeParts(ctx context.Context, o *original, to string) error {
 	parts, err := m.s3().ListParts(m.r.Context(), m.uploadTo(to))
 	if err != nil {

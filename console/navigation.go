@@ -27,6 +27,7 @@ func (req *request) navigation(section string) []navItem {
 	return marked(items, section)
 }
 
+// appendSection adds a heading and its links to the navigation, unless there are no links.
 func appendSection(items []navItem, heading string, links []navItem) []navItem {
 	if len(links) == 0 {
 		return items
@@ -34,6 +35,8 @@ func appendSection(items []navItem, heading string, links []navItem) []navItem {
 	return slices.Concat(items, []navItem{{Heading: heading}}, links)
 }
 
+// ownAccountPages returns the links to those pages of the user's own account that the user is
+// offered.
 func (req *request) ownAccountPages() (links []navItem) {
 	if _, ok := req.Gateway.(selfService); !ok {
 		return nil
@@ -66,6 +69,7 @@ var operatorLinks = []struct {
 	{adminpolicy.GetAuditLog, navItem{Icon: "log", Text: "Audit log", URL: "./admin/audit"}},
 }
 
+// operatorPages returns the links to those pages of the operator that the user may see.
 func (req *request) operatorPages() (links []navItem) {
 	for _, page := range operatorLinks {
 		if req.may(page.action) {
@@ -75,7 +79,8 @@ func (req *request) operatorPages() (links []navItem) {
 	return links
 }
 
-// marked highlights the item whose text is section, and returns all items.
+// marked highlights the item whose text equals section, without regard to case. It returns all
+// items.
 func marked(items []navItem, section string) []navItem {
 	for i := range items {
 		items[i].On = strings.EqualFold(items[i].Text, section)

@@ -63,6 +63,7 @@ type version struct {
 // maxText is how many bytes of a text object the preview shows.
 const maxText = 64 << 10
 
+// showObject shows the page of an object, or of one of its versions.
 func (req *request) showObject() error {
 	q := req.r.URL.Query()
 	p := &objectPage{Bucket: req.bucket(), Key: q.Get("key"), Version: q.Get("version")}
@@ -78,6 +79,8 @@ func (req *request) showObject() error {
 	p.Folder = bucketURL(p.Bucket, "", "prefix", folder)
 	p.At = at
 	p.Crumbs = crumbs(p.Bucket, folder, "at", at.String())
+
+	// A user who may not list versions gets the page without them.
 	if err := req.readVersions(p); err != nil && !s3client.HasCode(err, "AccessDenied") {
 		return err
 	}
@@ -104,8 +107,8 @@ func (req *request) describe(p *objectPage, head *s3api.Head) error {
 	p.Size = head.Size
 	p.Modified = head.Modified
 	for name, value := range head.Metadata {
-		// Decode an encoded value only if the text survives in a form: an input field would drop
-		// line ends.
+		// Values that are not plain ASCII arrive encoded as in RFC 2047. Decode one only if the
+		// text survives in a form: an input field would drop line ends.
 		if text := encodedword.Decode(value); encodedword.IsLiteral(text) {
 			value = text
 		}
@@ -116,6 +119,7 @@ func (req *request) describe(p *objectPage, head *s3api.Head) error {
 		p.Headers = append(p.Headers, field{name, head.Content.Get(name)})
 	}
 
+	// The page is also shown to a user who may not read the tags.
 	tags, err := req.s3().GetObjectTagging(req.r.Context(), req.object(p.Key, p.Version))
 	switch {
 	case err == nil:
@@ -155,10 +159,12 @@ func (req *request) readLock(p *objectPage, head *s3api.Head) error {
 
 // readVersions lists the versions of the object, the newest first.
 func (req *request) readVersions(p *objectPage) error {
-	out, err := req.s3().ListObjectVersions(req.r.Context(), p.Bucket, p.Key, 500)
+	const limit = 500
+	out, err := req.s3().ListObjectVersions(req.r.Context(), p.Bucket, p.Key, limit)
 	if err != nil {
 		return err
 	}
+	// The listing also has other keys that begin with this one. Leave them out.
 	add := func(listed []s3api.Version, deleted bool) {
 		for _, o := range listed {
 			if string(o.Key) == p.Key {
@@ -167,8 +173,11 @@ func (req *request) readVersions(p *objectPage) error {
 			}
 		}
 	}
-	add(out.Versions, false)
-	add(out.DeleteMarkers, true)
+	const areMarkers = true
+	add(out.Versions, !areMarkers)
+	add(out.DeleteMarkers, areMarkers)
+
+	// The latest version comes first even if another has the same time.
 	slices.SortStableFunc(p.Versions, func(a, b version) int {
 		switch {
 		case a.Latest && !b.Latest:
@@ -225,6 +234,7 @@ func previewOf(stored, name string) string {
 // every other kind from sendPreview.
 func (req *request) preview(p *objectPage) error {
 	p.Preview = previewOf(p.Head.Content.Get("Content-Type"), p.Name)
+	// The console cannot read an object that is encrypted with a customer's key.
 	if p.Size == 0 || p.Head.CustomerKey {
 		p.Preview = ""
 	}
@@ -275,6 +285,9 @@ func (req *request) changeObject() error {
 	if err != nil {
 		return err
 	}
+
+	// Return to the version's page. After some changes, go to the folder or to the current version
+	// instead.
 	back := bucketURL(o.Bucket, "object", "key", o.Key, "version", o.Version)
 	switch form.Get("do") {
 	case "delete":
@@ -309,10 +322,11 @@ var objectChanges = map[string]func(req *request, o s3api.Object) (string, error
 		return "Protected until " + until.Format("2 January 2006") + ".", err
 	},
 	"hold": func(req *request, o s3api.Object) (string, error) {
+		const off, on = false, true
 		if req.r.PostForm.Get("on") == "" {
-			return "Legal hold removed.", req.s3().PutObjectLegalHold(req.r.Context(), o, false)
+			return "Legal hold removed.", req.s3().PutObjectLegalHold(req.r.Context(), o, off)
 		}
-		return "Legal hold set.", req.s3().PutObjectLegalHold(req.r.Context(), o, true)
+		return "Legal hold set.", req.s3().PutObjectLegalHold(req.r.Context(), o, on)
 	},
 }
 
@@ -341,7 +355,8 @@ func (req *request) copyInPlace(o s3api.Object, changes http.Header) error {
 	// Without this condition, the copy could overwrite content that somebody has just written.
 	h.Set("X-Amz-Copy-Source-If-Match", head.ETag)
 	maps.Copy(h, changes)
-	return req.s3().CopyObject(req.r.Context(), o, req.object(o.Key, ""), h)
+	const noVersion = ""
+	return req.s3().CopyObject(req.r.Context(), o, req.object(o.Key, noVersion), h)
 }
 
 // fields returns the form's rows of two inputs, "name" and "value". Rows without a name are left
@@ -357,6 +372,7 @@ func (req *request) fields() (all []field) {
 	return all
 }
 
+// tagSet returns the form's rows of names and values as tags.
 func (req *request) tagSet() []s3.Tag {
 	var tags []s3.Tag
 	for _, f := range req.fields() {
@@ -369,10 +385,12 @@ func (req *request) changeTags(o s3api.Object) (string, error) {
 	return "Tags saved.", req.s3().PutObjectTagging(req.r.Context(), o, req.tagSet())
 }
 
-// changeMetadata copies the object to itself, because metadata can't be changed otherwise.
+// changeMetadata replaces an object's metadata and content headers with the rows of the form. It
+// copies the object to itself, because S3 has no other way to change them.
 func (req *request) changeMetadata(o s3api.Object) (string, error) {
 	h := s3api.Headers("X-Amz-Metadata-Directive", "REPLACE")
 	for _, f := range req.fields() {
+		// A row is user metadata, unless its name is that of a content header such as Content-Type.
 		switch {
 		case !slices.Contains(s3api.ContentHeaders, http.CanonicalHeaderKey(f.Name)):
 			h.Set(s3api.MetadataPrefix+f.Name, f.Value)

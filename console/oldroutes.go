@@ -35,10 +35,13 @@ func (req *request) redirectTo(url string) error {
 	return nil
 }
 
+// redirectToAccounts redirects from the old list of users to the list of accounts, and keeps the
+// search text.
 func (req *request) redirectToAccounts() error {
 	return req.redirectTo(withParams(accountsURL, "find", req.r.URL.Query().Get("email")))
 }
 
+// redirectToAccount redirects from the old page of an account, user or role to its present one.
 func (req *request) redirectToAccount() error {
 	var u admin.User
 	if err := req.manage("GET", userPath(req.subject()), nil, &u); err != nil {

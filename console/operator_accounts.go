@@ -39,10 +39,12 @@ type accountRow struct {
 	Size, Quota string // set if the row is an account; "" = not known
 }
 
+// listAccounts shows the operator's list of accounts. To an open page it sends only further rows.
 func (req *request) listAccounts() error {
 	q := req.r.URL.Query()
 	p := &accountsPage{Find: strings.TrimSpace(q.Get("find")), First: q.Get("after") == ""}
 	var list admin.UserPage
+	// Users and roles are included only in a search.
 	err := req.manage("GET", withParams("/accounts", "find", p.Find, "users", strconv.FormatBool(p.Find != ""),
 		"after", q.Get("after")), nil, &list)
 	if err != nil {
@@ -63,6 +65,7 @@ func (req *request) listAccounts() error {
 	names := fullNames{}
 	for i := range list.Users {
 		row := accountRow{User: list.Users[i], Name: names.of(req, &list.Users[i])}
+		// Only users and roles have an owner, which is their account.
 		if row.Owner != "" {
 			row.Link = new(linkOf(&row.User))
 		}
@@ -75,6 +78,7 @@ func (req *request) listAccounts() error {
 	return req.show("operator-accounts", accountsSection, accountsSection, p)
 }
 
+// createAccount creates an account with a first key, and shows that key.
 func (req *request) createAccount() error {
 	if err := req.readForm(); err != nil {
 		return err
@@ -99,12 +103,14 @@ func (req *request) createAccount() error {
 	return req.showKeys(&u, u.Keys)
 }
 
-// newKey is [request.chosenKey] for the management API.
+// newKey returns the access key and the secret that the user has typed, in the form of the
+// management API. What is empty will be generated.
 func (req *request) newKey() admin.NewKey {
 	k := req.chosenKey()
 	return admin.NewKey{AccessKey: k.AccessKey, SecretKey: k.Secret}
 }
 
+// showKeys shows the operator the new keys of an account or a user, with their secrets.
 func (req *request) showKeys(u *admin.User, keys []admin.Key) error {
 	p := &newKeyPage{Identity: nameOf(*u), Back: operatorURL(*u)}
 	for _, k := range keys {
@@ -148,6 +154,7 @@ type fullNames map[string]string
 func (n fullNames) ofID(req *request, id string) string {
 	if n[id] == "" {
 		var u admin.User
+		// Store the id first. It stays if the lookup fails.
 		n[id] = id
 		if req.manage("GET", userPath(id), nil, &u) == nil {
 			n[id] = n.of(req, &u)
@@ -156,6 +163,7 @@ func (n fullNames) ofID(req *request, id string) string {
 	return n[id]
 }
 
+// of returns the full name of an account, or of a user or role, as in "ann in shop@example.com".
 func (n fullNames) of(req *request, u *admin.User) string {
 	if u.Owner == "" {
 		return u.Email
@@ -203,6 +211,7 @@ func (req *request) showAccount() error {
 		return err
 	}
 
+	// Offer all operator groups, or only the present ones to somebody who may not list them.
 	p.AllGroups = p.Groups
 	if req.may(adminpolicy.ListPolicies) {
 		all, err := req.operatorGroups()
@@ -234,7 +243,7 @@ func (req *request) readStored(p *accountPage) error {
 	return err
 }
 
-// self returns the id of the signed-in user.
+// self returns the id of the signed-in IAM user or role, or that of the account for a root user.
 func (req *request) self() string {
 	if req.who.Member != 0 {
 		return idText(req.who.Member)
@@ -259,6 +268,8 @@ func (req *request) changeAccount() error {
 	if form.Get("do") == "check-policy" {
 		return req.fragment("operator-account", "explained", req.policyPart(form.Get("policy")))
 	}
+
+	// The page is about an account, or about a user or role in it.
 	path := userPath(req.subject())
 	var u admin.User
 	if err := req.manage("GET", path, nil, &u); err != nil {
@@ -269,7 +280,7 @@ func (req *request) changeAccount() error {
 	text := ""
 	var err error
 	switch form.Get("do") {
-	case "key":
+	case "key": // creates a key, in the key set that the field "account" names
 		var k admin.Key
 		in := req.newKey()
 		in.Account = form.Get("account")
@@ -287,7 +298,7 @@ func (req *request) changeAccount() error {
 	case "revoke":
 		text = "Key revoked."
 		err = req.manage("DELETE", path+"/keys/"+s3client.Segment(form.Get("key")), nil, nil)
-	case "delete-account":
+	case "delete-account": // deletes a key set
 		keySet := path + "/accounts/" + s3client.Segment(form.Get("account"))
 		text = "Key set deleted."
 		err = req.manage("DELETE", keySet, nil, nil)
@@ -306,10 +317,12 @@ func (req *request) changeAccount() error {
 			err = req.manage("PATCH", path, admin.UserChange{Limits: c}, nil)
 		}
 	case "groups":
+		// The slice must not be nil, because JSON null would leave the groups unchanged.
 		groups := append([]string{}, form["group"]...)
 		text = "Operator groups saved."
 		err = req.manage("PATCH", path, admin.UserChange{Groups: &groups}, nil)
 	case "policy":
+		// An empty text removes the policy.
 		doc := json.RawMessage("null")
 		if strings.TrimSpace(form.Get("policy")) != "" {
 			doc, err = req.readOwnPolicy()

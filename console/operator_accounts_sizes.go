@@ -26,6 +26,7 @@ func (req *request) addSizes(rows []accountRow) {
 		if withQuotas {
 			row.Quota = quotaText(row.Limits.Values(&defaults.User).Bytes)
 		}
+		// After one failure, or once the time is up, the remaining rows get no size.
 		if !withSizes {
 			continue
 		}
@@ -38,6 +39,7 @@ func (req *request) addSizes(rows []accountRow) {
 	}
 }
 
+// quotaText formats a quota for people. A quota of 0 means that there is none.
 func quotaText(bytes int64) string {
 	if bytes == 0 {
 		return "none"

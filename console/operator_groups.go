@@ -73,6 +73,8 @@ func (req *request) operatorGroup() string {
 	return cmp.Or(req.r.URL.Query().Get("name"), req.r.PathValue("group"))
 }
 
+// showOperatorGroup shows an operator group with its policy and its members. If the group does not
+// exist, the page is the form that creates it.
 func (req *request) showOperatorGroup() error {
 	p := &operatorGroupPage{Name: req.operatorGroup(), Policy: req.policyPart(indented(newGroupPolicy))}
 	var g account.Group
@@ -99,6 +101,8 @@ func (req *request) showOperatorGroup() error {
 	return req.show("operator-group", operatorGroupsSection, p.Name, p)
 }
 
+// changeOperatorGroup saves the policy of an operator group, which creates a new group. Other forms
+// delete the group, or only check the typed policy.
 func (req *request) changeOperatorGroup() error {
 	if err := req.readForm(); err != nil {
 		return err

@@ -18,7 +18,8 @@ func (c *Console) isOwnRequest(r *http.Request) bool {
 		return true
 	}
 	origin := r.Header.Get("Origin")
-	// Any page can make the browser send "Origin: null", so that value proves nothing.
+	// If the browser has sent Sec-Fetch-Site, the refusal above stands. Any page can make the
+	// browser send "Origin: null", so that value proves nothing.
 	if r.Header.Get("Sec-Fetch-Site") != "" || origin == "null" {
 		return false
 	}
@@ -53,6 +54,8 @@ func (c *Console) loginToken(w http.ResponseWriter, r *http.Request) (token stri
 	return token, c.setCookie(w, r, loginCookie, token)
 }
 
+// hasLoginToken reports whether a login form has the token that the browser has in its cookie.
+// Another site cannot know that token.
 func (c *Console) hasLoginToken(r *http.Request) bool {
 	var token string
 	if !c.readCookie(r, loginCookie, &token) || loginInput.checkForm(r) != nil {

@@ -49,14 +49,16 @@ func (req *request) showFirstPage() error {
 	return req.showOverview()
 }
 
-// showOverview shows the overview. An open overview calls it every few seconds, and gets only the
-// content.
+// showOverview shows the overview. While the page is open, the browser asks again every few
+// seconds, and then gets only the content.
 func (req *request) showOverview() error {
 	// For a user who may see no part, ask for the cluster anyway. They then get the gateway's
 	// refusal, which names the missing action.
 	seesCluster := req.may(adminpolicy.GetCluster) || !req.hasOverview()
 	p := &overviewPage{SeesUsage: req.may(adminpolicy.GetUsage),
 		SeesBackup: seesCluster || req.may(adminpolicy.ListBackups)}
+
+	// Read the charts in the background, while the rest of the page is read.
 	var history sync.WaitGroup
 	defer history.Wait()
 	if p.SeesUsage {
@@ -83,6 +85,8 @@ func (req *request) showOverview() error {
 	return req.show("overview", "overview", "Overview", p)
 }
 
+// addCluster fills in the parts of the overview that describe the cluster. Problems get the few
+// lines first, and notes get what is left.
 func (p *overviewPage) addCluster(c *admin.Cluster, load *admin.ClusterLoad) {
 	p.Cluster = c
 	p.Load = load
@@ -95,20 +99,24 @@ func (p *overviewPage) addCluster(c *admin.Cluster, load *admin.ClusterLoad) {
 	p.Hosts.keep(shownHosts)
 }
 
+// addCharts fills in the charts of requests and stored bytes. It gives up after extrasTime.
 func (req *request) addCharts(p *overviewPage) {
 	ctx, cancel := context.WithTimeout(req.r.Context(), extrasTime)
 	defer cancel()
+	// An empty usagePage asks for the whole volume, over the default period.
 	h, err := req.readHistory(ctx, &usagePage{})
 	if err != nil {
 		p.NoHistory = true
 		return
 	}
 	requests := newChart("Requests", &h, grouped, curve{"", func(u *admin.UsagePoint) int64 { return u.Requests }})
+	// There are no charts while the history has fewer than two points.
 	if requests != nil {
 		p.Charts = []*chart{requests, storedChart("Stored by clients", &h)}
 	}
 }
 
+// storedChart returns the chart of the bytes that clients have stored.
 func storedChart(title string, h *admin.UsageHistory) *chart {
 	return newChart(title, h, parse.DecimalSize.Format, curve{"", func(u *admin.UsagePoint) int64 { return u.Bytes }})
 }
@@ -144,7 +152,8 @@ type spaceMeter struct {
 	Store, Used float64
 }
 
-// newSpaceMeter returns nil if the file system does not say its size.
+// newSpaceMeter returns the meter of the store's space, or nil if the file system does not say its
+// size.
 func newSpaceMeter(c *admin.Cluster) *spaceMeter {
 	if c.Capacity == nil || c.Capacity.TotalBytes <= 0 {
 		return nil

@@ -46,6 +46,8 @@ func (f *frame) Initial() string { return strings.ToUpper(f.Who[:1]) }
 // on first use, because most commands of ostor show no page.
 var templates = sync.OnceValue(parseTemplates)
 
+// parseTemplates parses the template of each page. The layout and the files of shared parts are no
+// pages of their own.
 func parseTemplates() map[string]*template.Template {
 	all := map[string]*template.Template{}
 	names, err := fs.Glob(files, "pages/*.html")
@@ -61,6 +63,7 @@ func parseTemplates() map[string]*template.Template {
 	return all
 }
 
+// parsePage parses the template of one page, together with the layout and the shared parts.
 func parsePage(page string) *template.Template {
 	return template.Must(template.Must(sharedTemplates().Clone()).ParseFS(files, "pages/"+page+".html"))
 }
@@ -110,6 +113,8 @@ func (req *request) show(page, section, title string, data any) error {
 	return req.showWithStatus(http.StatusOK, page, section, title, data)
 }
 
+// showWithStatus sends a whole page with an HTTP status. If the last change has left a notice in a
+// cookie, the page shows it once.
 func (req *request) showWithStatus(status int, page, section, title string, data any) error {
 	f := req.frame(section, title, data)
 	f.Name = page
@@ -125,12 +130,15 @@ func (req *request) showWithStatus(status int, page, section, title string, data
 // the address of the previous page, so that the back button does not lead into the middle of the
 // task.
 func (req *request) showWork(page, title string, data any) error {
-	req.w.Header().Set("HX-Push-Url", "false")
+	req.w.Header().Set("HX-Push-Url", "false") // tells the console's script to keep the address
 	return req.show(page, "buckets", title, data)
 }
 
+// frame returns what surrounds the content of a page: the title, the user and the navigation.
 func (req *request) frame(section, title string, data any) *frame {
 	f := &frame{Title: title, Who: req.email(), ID: req.self(), Page: data}
+	// Within an account that the operator has opened, section selects a tab, and the navigation
+	// highlights the list of accounts.
 	if req.account != nil {
 		tabs := append([]navItem{{Icon: "chart", Text: overviewTab, URL: req.in().url("")}}, req.in().pages()...)
 		f.Within = req.account.Email
@@ -163,6 +171,8 @@ func (req *request) done(url, text string) error {
 	return nil
 }
 
+// render executes a named template of a page, and sends the result. It writes nothing if the
+// template fails, so that the caller can still send an error.
 func render(w http.ResponseWriter, r *http.Request, status int, page *template.Template, name string, data any) error {
 	if f, ok := data.(*frame); ok {
 		f.Root = rootOf(r)
@@ -187,6 +197,7 @@ type problem struct {
 
 func (p *problem) Error() string { return p.Title + ": " + p.Detail }
 
+// invalid returns the error for input that the user must correct.
 func invalid(title, detail string) error { return &problem{http.StatusBadRequest, title, detail} }
 
 // titles has the headings for the S3 error codes that people meet most often.
@@ -219,6 +230,9 @@ func problemOf(err error) *problem {
 		p.Detail = admin.Detail(err)
 		return p
 	}
+
+	// A refusal from the gateway arrives as *s3api.Error. An *s3.Error comes from a direct call of
+	// the gateway's packages. Anything else is internal.
 	refusal, refused := errors.AsType[*s3api.Error](err)
 	if !refused {
 		var own *s3.Error
@@ -269,6 +283,8 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 		http.Error(w, p.Title+". "+p.Detail, p.Status)
 		return
 	}
+
+	// The error is a bare page before the login, and has the navigation after it.
 	page := "problem"
 	name := "bare"
 	data := any(&frame{Name: "problem", Title: p.Title, Page: p})
@@ -278,6 +294,7 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 		name = "layout"
 		data = f
 	}
+	// In an open page, these headers make the script put the error into the area for alerts.
 	if staysOpen(r) {
 		name = "alert"
 		data = p
@@ -317,6 +334,8 @@ var staticDigests = func() map[string]string {
 
 func staticURL(name string) string { return "./static/" + name + "?" + staticDigests[name] }
 
+// staticFiles returns the handler of the embedded scripts, styles and other static files. A URL
+// with the current digest of its file may be cached for a year.
 func staticFiles() http.Handler {
 	h := http.FileServerFS(files)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -73,6 +73,7 @@ func (p policyPart) checked(at policyScope, parse func() error) policyPart {
 	return p
 }
 
+// indented formats JSON with line breaks and indents. It returns invalid JSON unchanged.
 func indented(doc string) string {
 	var b bytes.Buffer
 	if json.Indent(&b, []byte(doc), "", "  ") != nil {
@@ -118,6 +119,7 @@ func explain(doc []byte, at policyScope) (all []meaning) {
 	for i := range list {
 		s := &list[i]
 		m := meaning{Deny: s.Effect == "Deny"}
+		// Only a bucket policy names principals. Any other policy is about the user who has it.
 		who := "The user"
 		everybody := false
 		if at.bucket != "" {
@@ -143,6 +145,9 @@ func whom(s *statement) (text string, everybody bool) {
 		raw = s.NotPrincipal
 		prefix = "Everybody except "
 	}
+
+	// The principal is either "*", or a map from kinds such as "AWS" to names. Under NotPrincipal,
+	// which sets prefix, a "*" does not apply to everybody.
 	var star string
 	if json.Unmarshal(raw, &star) == nil {
 		return "Everybody", prefix == ""
@@ -214,6 +219,8 @@ func where(s *statement, at policyScope) string {
 	}
 	var texts []string
 	for _, r := range resources {
+		// In a customer's policy, "*" also covers the account's users and roles, if the actions go
+		// beyond S3.
 		everywhere := r == "*" && at.customer && beyondS3(s)
 		r = strings.TrimPrefix(r, s3ARN)
 		bucket := at.bucket
@@ -270,6 +277,7 @@ var examples = map[string]string{
 		`"arn:aws:s3:::BUCKET/*"],"Condition":{"Bool":{"aws:SecureTransport":"false"}}}`,
 }
 
+// examplePolicy returns the example with this name as a whole policy for a bucket.
 func examplePolicy(name, bucket string) string {
 	statement := strings.ReplaceAll(examples[name], "BUCKET", bucket)
 	return indented(`{"Version":"2012-10-17","Statement":[` + statement + `]}`)

@@ -24,6 +24,8 @@ type copyCount struct {
 	More                      bool // the bucket has more versions
 }
 
+// readReplication fills in the bucket's replication rules. An operator also gets the number of
+// pending and failed copies.
 func (req *request) readReplication(p *settingsPage) error {
 	conf, err := req.replication()
 	if err != nil {
@@ -53,6 +55,8 @@ func (req *request) readReplication(p *settingsPage) error {
 // replicationConf is the replication configuration of a bucket. It may have no rules.
 type replicationConf struct{ s3api.Replication }
 
+// replication reads the bucket's replication configuration, and prepares it for a change: all rules
+// get the newer schema.
 func (req *request) replication() (*replicationConf, error) {
 	out, err := req.s3().GetBucketReplication(req.r.Context(), req.bucket())
 	if err != nil {
@@ -65,7 +69,8 @@ func (req *request) replication() (*replicationConf, error) {
 		conf.Role = "console"
 	}
 	for i := range conf.Rules {
-		withFilter(&conf.Rules[i], len(conf.Rules)-i)
+		priority := len(conf.Rules) - i // earlier rules get a higher priority
+		withFilter(&conf.Rules[i], priority)
 	}
 	return conf, nil
 }
@@ -88,6 +93,7 @@ func withFilter(r *s3api.ReplicationRule, priority int) {
 	r.Markers = &s3api.Switch{Status: s3api.Enabled}
 }
 
+// describe says in words which objects each rule copies, and where to.
 func (c *replicationConf) describe() (all []rule) {
 	for i := range c.Rules {
 		r := &c.Rules[i]
@@ -115,6 +121,8 @@ func (c *replicationConf) describe() (all []rule) {
 	return all
 }
 
+// addReplication adds the replication rule that the form describes. It returns the notice to show
+// on success.
 func (req *request) addReplication(string) (string, error) {
 	conf, err := req.replication()
 	if err != nil {
@@ -143,6 +151,7 @@ func (req *request) addReplication(string) (string, error) {
 	}
 	conf.Rules = append(conf.Rules, r)
 
+	// These headers tell the gateway the other server, and the key for it.
 	server := http.Header{}
 	if withKey {
 		server.Set("X-Amz-Geo-Endpoint", endpoint)
@@ -152,8 +161,8 @@ func (req *request) addReplication(string) (string, error) {
 	return "Rule added. It copies new objects.", req.putReplication(conf, server)
 }
 
-// checkServer refuses a new rule if its copies would not go to endpoint, or if it would redirect
-// the copies of other rules. The endpoint "" is this server.
+// checkServer refuses a new rule if its copies would not go to the server that the user has named
+// in endpoint, or if it would redirect the copies of other rules. An empty endpoint is this server.
 //
 // The gateway stores one server for each name of a destination bucket. A request with a key sets
 // the server of all destinations, and a request without a key keeps the stored servers.
@@ -175,6 +184,8 @@ func (c *replicationConf) checkServer(destination, endpoint string, withKey bool
 		" go to one server. Use that server, or a bucket with another name.")
 }
 
+// removeReplication removes the replication rule that the form names, and the whole configuration
+// with its last rule.
 func (req *request) removeReplication(bucket string) (string, error) {
 	conf, err := req.replication()
 	if err != nil {
@@ -191,8 +202,8 @@ func (req *request) removeReplication(bucket string) (string, error) {
 	return req.clearReplication(bucket)
 }
 
-// clearReplication removes all replication rules at once. This works even if removing a single rule
-// fails, because the gateway then checks the destinations of the remaining rules.
+// clearReplication removes all replication rules at once. That also works when a single rule cannot
+// be removed, because the gateway refuses the destination of a remaining rule.
 func (req *request) clearReplication(bucket string) (string, error) {
 	return "Replication removed.", req.s3().DeleteBucketReplication(req.r.Context(), bucket)
 }

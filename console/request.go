@@ -27,8 +27,8 @@ type request struct {
 	// /admin/accounts/ID. It is nil on other pages.
 	account *admin.User
 
-	// shownUser is the id of the user or role that the page shows. If it is "", mayHere uses the
-	// result of subject.
+	// shownUser is the id of the user or role that the page shows. If it is "", mayHere takes the
+	// id from the request's URL.
 	shownUser string
 
 	// rights caches the actions that a limited administrator may do, by the path that mayFor has
@@ -44,6 +44,8 @@ func (req *request) keys() s3client.Keys {
 // each name and port of the console, and nowhere else.
 func (req *request) s3() *s3api.Client { return req.clientFor("http://" + internalHost) }
 
+// clientFor returns an S3 client with the user's keys, which signs for the given endpoint. Its
+// requests still go to the gateway in this process.
 func (req *request) clientFor(endpoint string) *s3api.Client {
 	return &s3api.Client{Endpoint: endpoint, Region: req.Region, Keys: req.keys(),
 		Send: transport{req.Gateway, req.r}.RoundTrip}

@@ -40,6 +40,7 @@ func (f requestsForm) url(more ...string) string {
 		"status", f.Status, "slower", f.Slower, "id", f.ID}, more...)...)
 }
 
+// filter converts the form into a filter of requests, and checks it.
 func (f requestsForm) filter() (filter requests.Filter, err error) {
 	filter = requests.Filter{ID: f.ID, User: f.User, Failed: f.View == "failed",
 		Statuses: strings.Fields(strings.ReplaceAll(f.Status, ",", " "))}
@@ -87,6 +88,8 @@ func (req *request) showRequests() error {
 
 	p := &requestsPage{Form: form, Live: form.View == "" && form.ID == "", Paused: q.Has("paused")}
 	query := requests.Query{Filter: filter, Limit: shownRequests}
+	// A live page watches the requests. With Keep, each update also gets those of the previous one
+	// again. A paused page fetches no updates.
 	if p.Live {
 		query.Watch = req.watchName(form)
 		query.Keep = true
@@ -105,6 +108,7 @@ func (req *request) showRequests() error {
 		return err
 	}
 
+	// The page is complete only since the last of the gateways began to watch.
 	for _, g := range p.Gateways {
 		if g.Since.After(p.Since) {
 			p.Since = g.Since
@@ -116,6 +120,7 @@ func (req *request) showRequests() error {
 		return req.fragment("requests", "live", p)
 	}
 
+	// The tabs switch the view, and keep the rest of the filter.
 	for _, tab := range []struct{ view, text, icon string }{
 		{"", "Live", "eye"}, {"failed", "Failed", "warning"}, {"slow", "Slow", "history"},
 	} {
@@ -136,6 +141,7 @@ func (req *request) watchName(form requestsForm) string {
 	return hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
+// busiest returns the senders with the highest rates of requests. Equal rates are sorted by name.
 func busiest(rates map[string]float64) (list []senderRate) {
 	for _, name := range slices.Sorted(maps.Keys(rates)) {
 		list = append(list, senderRate{name, rates[name]})

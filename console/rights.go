@@ -32,9 +32,9 @@ func (req *request) mayHere(a adminpolicy.Action) bool {
 	return req.mayFor(withParams("/rights", "user", user, "bucket", req.bucket()), a)
 }
 
-// mayFor reports whether the user may do an action. For a limited administrator it gets the allowed
-// actions from path in the management API, once for each request. If that fails, the page offers
-// nothing.
+// mayFor reports whether the user may do an action. For an administrator with a role or a policy,
+// it asks the management API at path for the allowed actions, once for each request. If that fails,
+// no action counts as allowed.
 func (req *request) mayFor(path string, a adminpolicy.Action) bool {
 	if !req.isLimited() {
 		return req.isAdministrator()

@@ -22,6 +22,7 @@ func rootOf(r *http.Request) string {
 	if prefix := r.Header.Get("X-Forwarded-Prefix"); plainPath.MatchString(prefix) {
 		return strings.TrimSuffix(prefix, "/") + "/"
 	}
+	// Go up one level for each folder in the request's path.
 	if depth := strings.Count(r.URL.EscapedPath(), "/") - 1; depth > 0 {
 		return strings.Repeat("../", depth)
 	}
@@ -50,6 +51,7 @@ const (
 func (c *Console) withoutPrefix(r *http.Request) (_ *http.Request, moved string) {
 	// nginx doubles the leading slash if its location directive does not end with a slash.
 	whole := "/" + strings.TrimLeft(r.URL.EscapedPath(), "/")
+	// The first page needs its final slash, and the other pages must not have one.
 	if whole == usualPrefix {
 		return r, "." + usualPrefix + "/"
 	}
@@ -57,12 +59,15 @@ func (c *Console) withoutPrefix(r *http.Request) (_ *http.Request, moved string)
 		return r, "../" + path.Base(page)
 	}
 
+	// Try the ends of the path, the longest first.
 	segments := strings.Split(whole[1:], "/")
 	for i := max(0, len(segments)-maxDepth); i < len(segments); i++ {
 		if inner := withPath(r, "/"+strings.Join(segments[i:], "/")); c.isRoute(inner) {
 			return inner, ""
 		}
 	}
+
+	// No route fits, so the request will get a 404.
 	if rest, ok := strings.CutPrefix(whole, usualPrefix+"/"); ok {
 		whole = "/" + rest
 	}

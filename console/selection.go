@@ -11,6 +11,7 @@ type selection []string
 
 var errNoSelection = invalid("Nothing is selected", "Select objects or folders first.")
 
+// newSelection sorts the selected keys, and drops those that a selected folder covers already.
 func newSelection(keys []string) (s selection) {
 	for _, key := range slices.Sorted(slices.Values(keys)) {
 		// A search can show a folder together with its content, so the user may have selected both.

@@ -68,6 +68,8 @@ func (k cookie) name(r *http.Request) string {
 	return "ostor-" + k.kind + port
 }
 
+// digestOf returns the first half of the SHA-256 of a secret key, which a session stores in place
+// of the secret.
 func digestOf(secret string) []byte {
 	sum := sha256.Sum256([]byte(secret))
 	return sum[:len(sum)/2]
@@ -89,6 +91,7 @@ func (c *Console) setCookie(w http.ResponseWriter, r *http.Request, k cookie, va
 	return nil
 }
 
+// dropCookie tells the browser to delete a cookie.
 func dropCookie(w http.ResponseWriter, r *http.Request, k cookie) {
 	http.SetCookie(w, &http.Cookie{Name: k.name(r), Path: k.path, MaxAge: -1, HttpOnly: true,
 		Secure: isSecure(r), SameSite: http.SameSiteStrictMode})
@@ -117,6 +120,7 @@ func (c *Console) session(r *http.Request) (s session, who s3.Credential, err er
 		return s, who, errNoSession
 	}
 	who, err = c.credential(r.Context(), &s)
+	// These errors mean that the key or the session is not valid any more.
 	for _, ended := range []error{s3.ErrInvalidAccessKeyID, s3.ErrInvalidToken, s3.ErrExpiredToken} {
 		if errors.Is(err, ended) {
 			return s, who, errNoSession
@@ -170,7 +174,8 @@ func (c *Console) seal(kind string, value any) (string, error) {
 	return base64.RawURLEncoding.EncodeToString(aead.Seal(b, nonce, plain, nil)), nil
 }
 
-// open is the inverse of seal. It reports whether it could decrypt and decode the value.
+// open decrypts and decodes the value of a cookie, which the method seal has made. It reports
+// whether it has succeeded.
 func (c *Console) open(ctx context.Context, kind, sealed string, value any) bool {
 	b, err := base64.RawURLEncoding.DecodeString(sealed)
 	var id account.ObjectKeyID
@@ -179,6 +184,7 @@ func (c *Console) open(ctx context.Context, kind, sealed string, value any) bool
 	}
 	copy(id[:], b)
 
+	// The cookie may be older than the newest cluster key.
 	newest, key := c.Accounts.ObjectKey()
 	if id != newest {
 		key, err = c.Accounts.ObjectKeyOf(ctx, id)
@@ -201,7 +207,8 @@ func (c *Console) open(ctx context.Context, kind, sealed string, value any) bool
 // sessionCipher returns the cipher for one kind of cookie. Each kind has its own derived key, so
 // that one kind of cookie cannot pass for another.
 func sessionCipher(clusterKey []byte, kind string) (cipher.AEAD, error) {
-	key, err := hkdf.Key(sha256.New, clusterKey, nil, "ostor console "+kind, 32)
+	const aes256KeyBytes = 32
+	key, err := hkdf.Key(sha256.New, clusterKey, nil, "ostor console "+kind, aes256KeyBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -75,6 +75,8 @@ var settingReaders = map[string]func(*request, *settingsPage) error{
 	"GetReplicationConfiguration":      (*request).readReplication,
 }
 
+// showSettings shows the settings of a bucket. With the parameter "example", it sends only the
+// policy editor, filled with that example.
 func (req *request) showSettings() error {
 	if name := req.r.URL.Query().Get("example"); name != "" {
 		return req.fragment("settings", "editor", req.policyPart(examplePolicy(name, req.bucket())))
@@ -82,6 +84,8 @@ func (req *request) showSettings() error {
 
 	p := &settingsPage{Bucket: req.bucket(), Denied: map[string]bool{}}
 	p.Crumbs = append(crumbs(p.Bucket, ""), crumb{"Settings", ""})
+
+	// Read each setting that the user may see. A setting that the bucket lacks is no error.
 	for action, read := range settingReaders {
 		switch err := read(req, p); {
 		case s3client.HasCode(err, "AccessDenied"):
@@ -93,6 +97,8 @@ func (req *request) showSettings() error {
 	if err := req.readWriters(p); err != nil && !s3client.HasCode(err, "AccessDenied") {
 		return err
 	}
+
+	// An operator also gets the owner and the quota, and only those if they may read no setting.
 	if req.mayHere(adminpolicy.GetBucket) {
 		if len(p.Denied) == len(settingReaders) {
 			return req.showClosedBucket()
@@ -101,8 +107,11 @@ func (req *request) showSettings() error {
 			return err
 		}
 	}
-	// Ignore an error. The form that deletes the bucket then does not say how much it would delete.
-	if own, err := req.ownBuckets(p.Bucket, ""); err == nil && len(own.Buckets) > 0 && own.Buckets[0].Name == p.Bucket {
+	// List the user's buckets that begin with this name, to learn its size. Ignore an error. The
+	// form that deletes the bucket then does not say how much it would delete.
+	const firstPage = ""
+	if own, err := req.ownBuckets(p.Bucket, firstPage); err == nil &&
+		len(own.Buckets) > 0 && own.Buckets[0].Name == p.Bucket {
 		p.Content = own.Buckets[0]
 	}
 	return req.show("settings", "buckets", "Settings of "+p.Bucket, p)
@@ -114,6 +123,7 @@ func (req *request) readAdmin(p *settingsPage) error {
 	if err := req.manage("GET", "/buckets/"+p.Bucket, nil, p.Admin); err != nil {
 		return err
 	}
+	// Show the owner's id, unless the user may look up the address.
 	owner := admin.User{Email: p.Admin.Owner}
 	if req.mayHere(adminpolicy.GetAccount) {
 		if err := req.manage("GET", userPath(p.Admin.Owner), nil, &owner); err != nil {
@@ -134,6 +144,8 @@ func (req *request) readVersioning(p *settingsPage) error {
 	return nil
 }
 
+// readLockDefault fills in whether the bucket has object lock, and the default retention of new
+// objects.
 func (req *request) readLockDefault(p *settingsPage) error {
 	out, err := req.s3().Lock(p.Bucket).Get(req.r.Context())
 	if err != nil {
@@ -165,7 +177,9 @@ func (req *request) readEncryption(p *settingsPage) error {
 	return nil
 }
 
+// readPolicy fills in the bucket's policy, and the rules for anonymous access that it contains.
 func (req *request) readPolicy(p *settingsPage) error {
+	// Begin with an empty editor, which stays if the bucket has no policy.
 	p.Policy = req.policyPart("")
 	doc, err := req.s3().GetBucketPolicy(req.r.Context(), p.Bucket)
 	if err != nil {
@@ -175,16 +189,19 @@ func (req *request) readPolicy(p *settingsPage) error {
 	return req.readAnonymous(&p.Anonymous, doc)
 }
 
+// readBlock fills in the bucket's setting Block Public Access.
 func (req *request) readBlock(p *settingsPage) error {
 	out, err := req.s3().PublicAccessBlock(p.Bucket).Get(req.r.Context())
 	if err != nil {
 		return err
 	}
 	p.Blocked = out.RestrictPublicBuckets && out.IgnorePublicACLs
+	// readPolicy may have found a block of the whole account already.
 	p.Anonymous.Blocked = p.Anonymous.Blocked || out.RestrictPublicBuckets
 	return nil
 }
 
+// lifecycle returns the bucket's lifecycle rules, or none if it has no configuration.
 func (req *request) lifecycle() ([]lifecycle.Rule, error) {
 	out, err := req.s3().Lifecycle(req.bucket()).Get(req.r.Context())
 	if s3client.HasCode(err, "NoSuchLifecycleConfiguration") {
@@ -245,6 +262,7 @@ func describeLifecycle(r *lifecycle.Rule) rule {
 	return out
 }
 
+// cors returns the bucket's CORS rules, or none if it has no configuration.
 func (req *request) cors() ([]s3.CORSRule, error) {
 	out, err := req.s3().CORS(req.bucket()).Get(req.r.Context())
 	if s3client.HasCode(err, "NoSuchCORSConfiguration") {
@@ -296,6 +314,7 @@ func (req *request) changeSettings() error {
 		return errOldPage
 	}
 	text, err := change(req, req.bucket())
+	// These two errors are questions: a lifecycle rule would delete more than the user may expect.
 	if q, ok := errors.AsType[*wholeBucket](err); ok {
 		return req.show("wholebucket", "buckets", "Delete in all of "+q.Bucket+"?", q)
 	}
@@ -395,7 +414,8 @@ var settingChanges = map[string]func(req *request, bucket string) (string, error
 			return "", err
 		}
 		change := admin.BucketChange{Limits: quota}
-		// Look up "-" instead of an empty owner, which would match all users.
+		// The field "owner" has an address. If it is empty, look up "-", which fails. An empty
+		// address would match all accounts.
 		owner, err := req.userOf(cmp.Or(strings.TrimSpace(req.r.PostForm.Get("owner")), "-"))
 		if err != nil {
 			return "", err
@@ -444,6 +464,7 @@ func (req *request) addLifecycle(bucket string) (string, error) {
 		return "", err
 	}
 
+	// Read the three numbers of days. given keeps them as typed, for a confirmation.
 	var currentDays, oldDays, uploadDays int
 	var given []field
 	for _, input := range []struct {
@@ -472,6 +493,7 @@ func (req *request) addLifecycle(bucket string) (string, error) {
 		r.AbortUploads = &lifecycle.AbortUploads{Days: &uploadDays}
 	}
 
+	// To confirm, the user sends the form again with the name of the bucket.
 	deletes := r.Expiration != nil || r.NoncurrentExpiration != nil
 	confirmed := req.r.PostForm.Get("confirm") == bucket
 	if deletes && !confirmed {
@@ -499,6 +521,8 @@ func (req *request) position(rules []rule) (int, error) {
 	return i, nil
 }
 
+// removeLifecycle removes the lifecycle rule that the form names. It returns the notice to show on
+// success.
 func (req *request) removeLifecycle(string) (string, error) {
 	rules, err := req.lifecycle()
 	if err != nil {
@@ -515,6 +539,8 @@ func (req *request) removeLifecycle(string) (string, error) {
 	return "Rule removed.", req.putLifecycle(slices.Delete(rules, i, i+1))
 }
 
+// putLifecycle stores the bucket's lifecycle rules. Without rules it deletes the configuration,
+// because S3 accepts no empty one.
 func (req *request) putLifecycle(rules []lifecycle.Rule) error {
 	setting := req.s3().Lifecycle(req.bucket())
 	if len(rules) == 0 {
@@ -523,6 +549,8 @@ func (req *request) putLifecycle(rules []lifecycle.Rule) error {
 	return setting.Put(req.r.Context(), lifecycle.Configuration{Rules: rules})
 }
 
+// addCORS adds a CORS rule for the origins and methods in the form. It returns the notice to show
+// on success.
 func (req *request) addCORS(string) (string, error) {
 	rules, err := req.cors()
 	if err != nil {
@@ -537,6 +565,7 @@ func (req *request) addCORS(string) (string, error) {
 	return "Rule added.", req.putCORS(append(rules, r))
 }
 
+// removeCORS removes the CORS rule that the form names. It returns the notice to show on success.
 func (req *request) removeCORS(string) (string, error) {
 	rules, err := req.cors()
 	if err != nil {
@@ -549,6 +578,8 @@ func (req *request) removeCORS(string) (string, error) {
 	return "Rule removed.", req.putCORS(slices.Delete(rules, i, i+1))
 }
 
+// putCORS stores the bucket's CORS rules. Without rules it deletes the configuration, because S3
+// accepts no empty one.
 func (req *request) putCORS(rules []s3.CORSRule) error {
 	setting := req.s3().CORS(req.bucket())
 	if len(rules) == 0 {

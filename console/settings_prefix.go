@@ -17,8 +17,9 @@ type widePrefix struct {
 
 func (*widePrefix) Error() string { return "the rule needs a confirmation" }
 
-// checkPrefix returns a *widePrefix if a prefix selects more than the folder or the object of its
-// name, or if the user cannot find that out.
+// checkPrefix returns a *widePrefix if a lifecycle rule's prefix also selects other names than the
+// folder or object that is called exactly so. It returns one too if the user may not list the
+// bucket to find out.
 func (req *request) checkPrefix(prefix string, r rule, days []field) error {
 	if isFolder(prefix) {
 		return nil

@@ -29,7 +29,8 @@ type sharePart struct {
 // maxShare is the longest time for which S3 accepts a presigned URL.
 const maxShare = 7 * 24 * time.Hour
 
-// share makes a presigned URL of the S3 endpoint.
+// share makes a share link for an object: a presigned URL of the S3 endpoint that is valid for the
+// chosen number of hours.
 func (req *request) share() error {
 	if err := req.readForm(); err != nil {
 		return err
@@ -53,12 +54,14 @@ func (req *request) share() error {
 		return errTooMuch
 	}
 
+	// The link can make the browser save the object instead of showing it.
 	disposition := ""
 	if req.r.PostFormValue("save") != "" {
 		disposition = dispositionOf("attachment", path.Base(key))
 	}
 	p := &sharePart{Until: req.Clock().Add(lasts), Endpoint: req.endpoint(),
 		Climbs: strings.HasPrefix(path.Clean(bucket+"/"+key)+"/", "../")}
+	// A link that is signed with the temporary key of a single sign-on ends with that key.
 	p.Session = req.token != ""
 	if p.Session && req.ends.Before(p.Until) {
 		p.Until = req.ends
@@ -74,10 +77,11 @@ func (req *request) share() error {
 	return req.fragment("object", "link", p)
 }
 
-// readPublic fills in the public URL of an object, if it has one. Policies, ACLs and public access
-// blocks all decide whether an object is public, so it simply sends the gateway an unsigned
-// request.
+// readPublic fills in the public URL of an object, if anybody can read the object. Policies, ACLs
+// and public access blocks all have a say in that, so it finds out by sending the gateway an
+// unsigned request.
 func (req *request) readPublic(p *objectPage) error {
+	// No browser could open a link to the key "." or "..".
 	if isDots(p.Key) {
 		return nil
 	}
@@ -103,8 +107,8 @@ func (req *request) readPublic(p *objectPage) error {
 	return reply.Body.Close()
 }
 
-// isDots reports whether browsers remove a segment from a path. They do so also when its dots are
-// escaped.
+// isDots reports whether a segment of a path is "." or "..". Browsers remove such a segment, even
+// when its dots are escaped.
 func isDots(segment string) bool { return segment == "." || segment == ".." }
 
 // asOneSegment escapes the slashes of the key in a presigned link, so that browsers keep its

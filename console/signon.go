@@ -54,6 +54,8 @@ func (c *Console) beginSignOn(w http.ResponseWriter, r *http.Request) {
 		c.renderLogin(w, r, http.StatusForbidden, p)
 		return
 	}
+
+	// Remember the attempt in a cookie, which keeps only the latest few.
 	begun, address, err := c.SignOn.Begin(r.Context(), p.Again)
 	if err == nil {
 		all := append(c.attempts(r), attempt{begun, []byte(p.Next)})
@@ -88,6 +90,8 @@ func (c *Console) finishSignOn(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// attempts returns the unfinished single sign-ons from the browser's cookie, or none without a
+// valid cookie.
 func (c *Console) attempts(r *http.Request) (all []attempt) {
 	c.readCookie(r, signOnCookie, &all)
 	return all
@@ -113,6 +117,7 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request, a sso.Attempt) e
 	if err != nil {
 		return err
 	}
+	// The cookie lasts as long as the temporary key.
 	kind := sessionCookie
 	kind.lasts = key.Expires.Sub(c.Clock())
 	return c.setCookie(w, r, kind, session{AccessKey: key.AccessKey, Token: key.Token, Expires: key.Expires,

@@ -58,13 +58,15 @@ func plural(n int64, what string) string {
 // grouped formats a number with commas between its thousands.
 func grouped(n int64) string {
 	s := strconv.FormatInt(n, 10)
+	// Insert the commas from the right, but none behind a minus sign.
 	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
 		s = s[:i] + "," + s[i:]
 	}
 	return s
 }
 
-// perSecond formats a rate of events for people.
+// perSecond formats a rate of events for people. A rate below 10 gets one decimal, and shows as 0
+// only if it is 0.
 func perSecond(r float64) string {
 	if r < 10 && r > 0 {
 		return strconv.FormatFloat(max(r, 0.1), 'f', 1, 64)

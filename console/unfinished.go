@@ -25,6 +25,8 @@ type unfinished struct {
 // unfinishedRows is small, because each row takes a request for its parts.
 const unfinishedRows = 50
 
+// listUnfinished shows the unfinished multipart uploads of a bucket, with their sizes. To an open
+// page it sends only further rows.
 func (req *request) listUnfinished() error {
 	q := req.r.URL.Query()
 	out, err := req.listUploads(q.Get("after"), q.Get("after-id"), unfinishedRows)
@@ -36,10 +38,11 @@ func (req *request) listUnfinished() error {
 		o := &out.Uploads[i]
 		u := unfinished{Key: string(o.Key), ID: o.ID, Begun: o.Initiated}
 		parts, err := req.s3().ListParts(req.r.Context(), req.upload(u.Key, u.ID))
-		if s3client.HasCode(err, "NoSuchUpload") { // it has just ended
+		if s3client.HasCode(err, "NoSuchUpload") { // the upload has ended since it was listed
 			continue
 		}
-		if err == nil { // otherwise the user can still abort it
+		// An upload whose parts cannot be listed gets no size. The user can still abort it.
+		if err == nil {
 			u.Bytes = new(int64)
 			for _, part := range parts {
 				*u.Bytes += part.Size
@@ -56,13 +59,16 @@ func (req *request) listUnfinished() error {
 	return req.show("unfinished", "buckets", "Unfinished uploads", p)
 }
 
+// listUploads returns the bucket's unfinished uploads that follow the one with this key and id.
+// With both empty, it begins at the first.
 func (req *request) listUploads(afterKey, afterID string, limit int) (s3api.UploadPage, error) {
 	return req.s3().ListMultipartUploads(req.r.Context(), req.upload(afterKey, afterID), limit)
 }
 
 // hasUnfinished reports whether the user can see an unfinished upload in the bucket.
 func (req *request) hasUnfinished() bool {
-	out, err := req.listUploads("", "", 1)
+	const noKey, noID, limit = "", "", 1
+	out, err := req.listUploads(noKey, noID, limit)
 	return err == nil && len(out.Uploads) > 0
 }
 
@@ -91,8 +97,10 @@ func (req *request) abortUnfinished() error {
 
 // abortUploads ends the unfinished uploads of the bucket.
 func (req *request) abortUploads() error {
+	// Each round lists from the start, because the earlier uploads are gone by then.
 	for {
-		out, err := req.listUploads("", "", 1000)
+		const noKey, noID, limit = "", "", 1000
+		out, err := req.listUploads(noKey, noID, limit)
 		if err != nil || len(out.Uploads) == 0 {
 			return err
 		}

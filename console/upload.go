@@ -70,6 +70,7 @@ type uploadReply struct {
 	URLs     []string     `json:"urls,omitempty"`
 }
 
+// readUpload decodes and checks the JSON with which the console's script describes an upload.
 func (req *request) readUpload(bounds inputBounds) (*uploadRequest, error) {
 	u := &uploadRequest{}
 	if err := req.readJSON(bounds, u); err != nil {
@@ -101,13 +102,15 @@ func (req *request) beginUpload() error {
 	if err != nil {
 		return err
 	}
-	object := req.object(u.Key, "")
+	const noVersion = ""
+	object := req.object(u.Key, noVersion)
 	h := u.condition()
 	if u.Type != "" {
 		h.Set("Content-Type", u.Type)
 	}
 
 	if u.Size <= singlePut {
+		// The PUT would refuse to replace the object too, but only after the file was sent.
 		if u.Keep && u.Size > checkFirstAbove {
 			if _, err := req.s3().HeadObject(req.r.Context(), object); err == nil {
 				return &problem{http.StatusPreconditionFailed, "This object exists", "Replace it, or skip the file."}
@@ -121,6 +124,7 @@ func (req *request) beginUpload() error {
 	}
 
 	out := uploadReply{PartSize: partSize(u.Size)}
+	// Resume the earlier upload if it still exists.
 	if u.UploadID != "" {
 		out.Parts, err = req.partsOf(u)
 		switch {
@@ -145,7 +149,8 @@ func (req *request) beginUpload() error {
 	return req.replyJSON(out)
 }
 
-// partsOf returns the complete parts of an earlier attempt.
+// partsOf returns the parts that an earlier attempt has uploaded, except those whose size does not
+// fit the file.
 func (req *request) partsOf(u *uploadRequest) ([]s3api.Part, error) {
 	fullSize := partSize(u.Size)
 	parts, err := req.s3().ListParts(req.r.Context(), req.upload(u.Key, u.UploadID))
@@ -156,6 +161,7 @@ func (req *request) partsOf(u *uploadRequest) ([]s3api.Part, error) {
 	return slices.DeleteFunc(parts, hasWrongSize), err
 }
 
+// signParts answers with a presigned URL for each part number that the script asks for.
 func (req *request) signParts() error {
 	u, err := req.readUpload(usualInput)
 	if err != nil {
@@ -212,6 +218,7 @@ func uploadURL(signed string) string {
 	return "/upload?" + pathParam + url.QueryEscape(path) + "&" + query
 }
 
+// isUpload reports whether a request is a presigned PUT, which the console passes to the gateway.
 func isUpload(r *http.Request) bool {
 	return r.Method == http.MethodPut && strings.Contains(r.URL.RawQuery, "X-Amz-Signature=")
 }
@@ -233,6 +240,8 @@ func (c *Console) serveUpload(w http.ResponseWriter, r *http.Request) {
 		r.URL = signed
 		r.RequestURI = signed.RequestURI()
 	}
+
+	// The URL was signed for the internal host. The reply must not run as a page of the console.
 	r.Host = internalHost
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; sandbox")
 	w.Header().Set("X-Content-Type-Options", "nosniff")

@@ -44,6 +44,7 @@ type spacePart struct {
 	Names fullNames // the names of the shown accounts
 }
 
+// showUsage shows the charts of the usage over time, or sends their figures as CSV.
 func (req *request) showUsage() error {
 	q := req.r.URL.Query()
 	p := &usagePage{Range: q.Get("range"), User: q.Get("user"), Bucket: q.Get("bucket")}
@@ -57,7 +58,8 @@ func (req *request) showUsage() error {
 	}
 	if q.Get("format") == "csv" {
 		req.csv("usage.csv")
-		return h.WriteCSV(req.w, p.User == "" && p.Bucket == "")
+		isWholeVolume := p.User == "" && p.Bucket == ""
+		return h.WriteCSV(req.w, isWholeVolume)
 	}
 
 	for _, c := range []*chart{
@@ -106,18 +108,22 @@ func (req *request) readHistory(ctx context.Context, p *usagePage) (admin.UsageH
 		return read(ranges[i])
 	}
 	h, err := read(month)
+	// The history of a month has one point for each recorded day.
 	if err != nil || len(h.Points) >= int(week.lasts/day) {
 		return h, err
 	}
 	return read(week)
 }
 
+// topSpace returns the accounts and buckets that use the most space. fresh asks for newly counted
+// figures.
 func (req *request) topSpace(fresh bool) (*spacePart, error) {
 	p := &spacePart{Names: fullNames{}}
 	err := req.manage("GET", withParams("/usage-summary", "fresh", strconv.FormatBool(fresh)), nil, &p.UsageSummary)
 	if err != nil {
 		return nil, err
 	}
+	// Look up the names of the owners. ofID stores them in p.Names.
 	for _, c := range slices.Concat(p.Buckets, p.Accounts) {
 		p.Names.ofID(req, c.Owner)
 	}

@@ -37,6 +37,7 @@ func (req *request) downloadFolder() error {
 	req.w.Header().Set("Content-Type", "application/zip")
 	req.w.Header().Set("Content-Disposition", dispositionOf("attachment", safeName(name)+".zip"))
 
+	// From here on the reply has begun, so an error can only break the connection.
 	z := zip.NewWriter(steadyWriter{req.w})
 	names := zipNames{}
 	for {
@@ -98,12 +99,13 @@ func (req *request) addToZip(z *zip.Writer, o *entry, name string) error {
 // zipNames is the set of names that a ZIP file already has.
 type zipNames map[string]bool
 
-// add returns an unused name for a key, which cannot lead out of the folder where somebody unpacks
-// the file. Segments such as ".." are replaced, so several keys can ask for the same name. The
-// later ones get a number.
+// add returns the name for an object in the ZIP file, and marks it as taken. The name cannot lead
+// out of the folder where somebody unpacks the file, because segments such as ".." are replaced.
+// Several keys can so ask for the same name, and the later ones get a number.
 func (taken zipNames) add(key string, size int64) string {
 	segments := strings.Split(key, "/")
 	for i, s := range segments {
+		// The empty object of a folder keeps its final slash.
 		endsFolder := s == "" && i == len(segments)-1 && size == 0
 		if !endsFolder {
 			segments[i] = safeName(s)
@@ -111,6 +113,7 @@ func (taken zipNames) add(key string, size int64) string {
 	}
 	wanted := strings.Join(segments, "/")
 
+	// A number goes before the extension, or before a folder's final slash.
 	stem := strings.TrimSuffix(wanted, path.Ext(wanted))
 	end := path.Ext(wanted)
 	if strings.HasSuffix(wanted, "/") {
@@ -133,8 +136,8 @@ func safeName(segment string) string {
 	return strings.ReplaceAll(segment, `\`, "_")
 }
 
-// steadyWriter extends the write deadline by stallTime before each steadyBytes. The server's own
-// deadline covers a whole reply, and would cut off a long download.
+// steadyWriter writes a reply in pieces of steadyBytes, and gives each piece a new deadline of
+// stallTime. The server's own deadline covers a whole reply, and would cut off a long download.
 type steadyWriter struct{ w http.ResponseWriter }
 
 const (
