@@ -30,8 +30,8 @@ type call struct {
 	// limits, the handler and the logs read both.
 	bucketState
 
-	// Authorisation decides whether the request is allowed. If that depends on the object or the
-	// upload, the handler finishes the decision. The limits and the logs read the decision.
+	// Authorisation decides whether the request is allowed. If the answer depends on the object or
+	// the upload, the handler finishes the decision. The limits and the logs read the decision.
 	rights rightsState
 
 	// The CORS step decides whether web pages of other origins may read the reply. Only that step
@@ -46,18 +46,19 @@ type call struct {
 	// and the handler read the body through this field, and the logs read how much has arrived.
 	body bodyState
 
-	// Authorisation and the parser of ACLs describe what a request writes. The handlers that store
-	// versions and ACLs read it.
+	// Authorisation records here whether the request writes a replica or an import, and the parser
+	// of ACLs records grantees with an e-mail address. Handlers that store versions and ACLs read
+	// both.
 	write writeState
 
 	// Any step may add headers for the reply here. They are set again after a failed attempt.
 	headers headerState
 
-	// The step that sends an error notes how the request has ended. Admission, the quotas and the
-	// logs read it at the end.
+	// The step that sends an error records how the request has ended. Admission, the quotas and the
+	// logs read this result at the end.
 	result resultState
 
-	// Gateway.answer begins the trace, and the handler leaves facts about its work. The last step
-	// writes them to the logs and traces.
+	// Gateway.answer begins the trace, and the handler adds facts such as the size of the object.
+	// The last step writes these facts to the logs and traces.
 	record recordState
 }

@@ -22,6 +22,7 @@ func CheckConfiguration(bucket, name string, doc []byte) error {
 		if err := s3.DecodeXML(r, maxRulesXML, &conf); err != nil {
 			return err
 		}
+		// The storage classes depend on the store, so accept a transition to any class.
 		const anyClass = true
 		return bucketconf.CheckLifecycle(&conf, noClasses{}, anyClass)
 	case "notification":

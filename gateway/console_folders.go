@@ -21,12 +21,14 @@ const maxSearchedBuckets = 1000
 // upload, sorted by name. If bucket is "", it searches the buckets that the user's own policies
 // name, and the buckets of the user's account whose bucket policy names the user.
 //
-// It reads no names of objects. Each folder is written out in a policy statement about the user,
-// and is then authorised like a real request. So a wildcard reveals no name, and neither does a
-// statement about somebody else. If the policies take too long, the remaining buckets are left out.
+// It reads no names of objects. It takes the folders from the text of policy statements about the
+// user, and authorises each like a real request. So a wildcard reveals no name, and neither does a
+// statement about somebody else. If evaluating the policies takes too long, the remaining buckets
+// are left out.
 func (g *Gateway) FoldersOf(incoming *http.Request, who s3.Credential, bucket, prefix string) (
 	all []access.Folder, err error) {
 	err = g.asConsoleUser(incoming, who, func(_ *Gateway, c *call) error {
+		// named has the buckets to search. The value says that the user knows the name already.
 		named := map[string]bool{bucket: true}
 		if bucket == "" {
 			named, err = c.bucketsToSearch()
@@ -52,15 +54,18 @@ func (g *Gateway) FoldersOf(incoming *http.Request, who s3.Credential, bucket, p
 // bucketsToSearch returns the names of the buckets that FoldersOf searches. The value is true for a
 // bucket that the caller's own policies name.
 func (c *call) bucketsToSearch() (map[string]bool, error) {
+	const wholeAccount = "" // in place of a bucket name
 	named := map[string]bool{}
-	// Search the account's buckets unless a statement explicitly denies ListBuckets. A policy that
-	// only fails to allow that action does not hide them here.
+
+	// Add the buckets of the account, unless a statement explicitly denies ListBuckets. A policy
+	// that only fails to allow that action does not hide them here.
 	list := only(policy.ListBuckets)
-	d, why, err := c.ownBucketConditions("", list).askAccount(list)
+	d, why, err := c.ownBucketConditions(wholeAccount, list).askAccount(list)
 	if err != nil {
 		return nil, err
 	}
 	if !isExplicitDeny(d, why) {
+		// ownBuckets takes the size of its page from the query of the request.
 		c.query = query{{"max-buckets", strconv.Itoa(maxSearchedBuckets)}}
 		own, _, err := c.ownBuckets(allBuckets)
 		c.query = nil
@@ -71,7 +76,9 @@ func (c *call) bucketsToSearch() (map[string]bool, error) {
 			named[own[i].Name] = false
 		}
 	}
-	q := c.pathRequest(c.ownBucketConditions("", listKeys))
+
+	// Add the buckets that the caller's own policies name. Each path has the form BUCKET/PREFIX.
+	q := c.pathRequest(c.ownBucketConditions(wholeAccount, listKeys))
 	for _, path := range c.who.identity.Paths(&q) {
 		name, _, _ := strings.Cut(path, "/")
 		named[name] = true
@@ -86,7 +93,8 @@ func (c *call) pathRequest(in *conditions) policy.Request {
 }
 
 // foldersIn is FoldersOf for one bucket. known says that the caller knows the bucket's name
-// already. If they do not, the bucket's policy must name the caller, and not only their account.
+// already. Otherwise foldersIn finds nothing unless the bucket's policy names the caller, and not
+// only the caller's account.
 func (c *call) foldersIn(bucket, prefix string, known bool) (found []access.Folder, err error) {
 	if s3.CheckExistingBucketName(bucket) != nil {
 		return nil, nil //nolint:nilerr // a policy may have any text as a name
@@ -105,17 +113,17 @@ func (c *call) foldersIn(bucket, prefix string, known bool) (found []access.Fold
 	if err != nil {
 		return nil, err
 	}
-	own := c.pathRequest(c.conditionsOf(&t, listKeys))
-	q := own
-	q.Condition = c.who.caller().ConditionFor(t.settings.Policy, t.bucket.Owner, own.Condition)
+	forOwnPolicies := c.pathRequest(c.conditionsOf(&t, listKeys))
+	forBucketPolicy := forOwnPolicies
+	forBucketPolicy.Condition = c.who.caller().ConditionFor(t.settings.Policy, t.bucket.Owner, forOwnPolicies.Condition)
 	if !known {
-		q.Owner = ""
+		forBucketPolicy.Owner = "" // ignore statements that name only the caller's account
 	}
-	paths := t.settings.Policy.Paths(&q)
+	paths := t.settings.Policy.Paths(&forBucketPolicy)
 	if !known && len(paths) == 0 {
 		return nil, nil
 	}
-	paths = slices.Concat(paths, c.who.identity.Paths(&own), []string{bucket + "/" + prefix})
+	paths = slices.Concat(paths, c.who.identity.Paths(&forOwnPolicies), []string{bucket + "/" + prefix})
 	slices.Sort(paths) // a folder comes before its subfolders
 
 	// Keep the candidates in which the caller may work, unless a parent folder covers them.
@@ -141,11 +149,14 @@ func (c *call) foldersIn(bucket, prefix string, known bool) (found []access.Fold
 // rightsIn returns whether the caller may list and upload in a folder. It authorises the requests
 // that the console would send there.
 func (c *call) rightsIn(t target, prefix string) (access.Folder, error) {
-	const anyName = "0"
+	const anyName = "0" // stands for any file or subfolder in the folder
+	const noKey = ""    // a listing is an action on the bucket
+
+	// allows decides about one request. For a listing, listedPrefix is its parameter prefix.
 	var failed error
-	allows := func(a access.Action, key string, listed ...string) bool {
+	allows := func(a access.Action, key string, listedPrefix ...string) bool {
 		t.key = key
-		c.rights.assumed = map[string][]string{"s3:prefix": listed, "s3:delimiter": {"/"}}
+		c.rights.assumed = map[string][]string{"s3:prefix": listedPrefix, "s3:delimiter": {"/"}}
 		d, err := c.decide(&t, a)
 		c.rights.assumed = nil
 		if err != nil {
@@ -153,8 +164,9 @@ func (c *call) rightsIn(t target, prefix string) (access.Folder, error) {
 		}
 		return d.Effect == access.Allowed
 	}
-	f := access.Folder{Bucket: t.bucket.Name, Prefix: prefix, Lists: allows(listKeys, "", prefix),
+
+	f := access.Folder{Bucket: t.bucket.Name, Prefix: prefix, Lists: allows(listKeys, noKey, prefix),
 		Uploads: allows(writeObject, prefix+anyName)}
-	f.ListsBelow = f.Lists && allows(listKeys, "", prefix+anyName+"/")
+	f.ListsBelow = f.Lists && allows(listKeys, noKey, prefix+anyName+"/")
 	return f, failed
 }

@@ -13,14 +13,14 @@ import (
 // It must not be modified once a gateway uses it.
 type Front struct {
 	domains []domain // longest first
-	// customerDomains says that a host name below none of the domains is a customer's own domain
-	// for a website (docs/reference/websites.md).
+	// customerDomains says that a host name that is not below any of the domains counts as a
+	// customer's own domain for a website (docs/reference/websites.md).
 	customerDomains bool
 	proxies         proxies.Trusted
 	URL             string // where clients reach S3 through the proxy; "" = not known
 }
 
-// domain is a host name. Buckets are virtual hosts below it.
+// domain is a host name below which buckets are virtual hosts, as in BUCKET.DOMAIN.
 type domain struct {
 	name    string // lower case
 	website bool   // the domain serves websites, and not the S3 API
@@ -41,6 +41,7 @@ func NewFront(domains, websites []string, trusted proxies.Trusted) (*Front, erro
 		}
 		f.domains = append(f.domains, domain{name, website})
 	}
+	// Put the longest domain first, so that a subdomain matches before its parent.
 	slices.SortFunc(f.domains, func(a, b domain) int { return len(b.name) - len(a.name) })
 	return f, nil
 }
@@ -59,6 +60,7 @@ func hostName(host string) string {
 	return strings.ToLower(strings.TrimSuffix(host, "."))
 }
 
+// isAddress reports whether host is an IP address. An IPv6 address may stand in brackets.
 func isAddress(host string) bool { return net.ParseIP(strings.Trim(host, "[]")) != nil }
 
 // isOwn reports whether a Host header names this endpoint: a domain, an address or localhost.

@@ -51,7 +51,7 @@ type Gateway struct {
 	log      *slog.Logger
 	conns    conn.Options // how Serve treats connections
 
-	minioNames bool // Options.MinIONames
+	minioNames bool // buckets may have the names that Amazon reserves (Options.MinIONames)
 
 	// These fields belong to the steps of a request, in the order of the steps.
 	router    *mux.Router
@@ -74,11 +74,11 @@ type Gateway struct {
 	policyLog   policyLog
 	settingLog  policyLog
 	readiness   *readiness.Checker
-	draining    atomic.Bool // see Server.Drain
+	draining    atomic.Bool // Server.Drain was called, so clients should go to other gateways
 	plane       controlplane.APIs
 	watchers    watch.Seats
 
-	jobs jobs // the work in the background
+	jobs jobs // the background jobs, such as replication
 }
 
 var _ http.Handler = (*Gateway)(nil)
@@ -99,21 +99,24 @@ func New(o Options) (*Gateway, error) {
 	}
 
 	// Set up the steps of a request, and the parts that handlers work with.
-	slots := cmp.Or(o.Limits.Requests, defaultRequests)
+	maxRequests := cmp.Or(o.Limits.Requests, defaultRequests)
 	memory := cmp.Or(o.Limits.Memory, defaultMemory)
+	const policyCost = 1 // a change of a policy counts as one whole change in the user's allowance
 	g := &Gateway{
 		topology: o.Topology, accounts: o.Accounts, settings: live, clock: o.Clock,
 		log: slog.New(redact.Handler(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).Handler())),
 		ids: newRequestIDs(o.ServiceID), regions: newRegions(o.Region), lookup: o.Accounts.Lookup,
 		minioNames: o.MinIONames,
-		admission:  admission{queue: fair.New(slots, memory), forms: conn.Forms{Limit: slots}},
+		admission:  admission{queue: fair.New(maxRequests, memory), forms: conn.Forms{Limit: maxRequests}},
 		recorder: recorder{accessLog: o.AccessLog, accessLines: o.AccessLines, tracer: o.Tracer, traffic: o.Traffic,
 			requests: o.Requests},
-		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(1, policyWait),
+		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(policyCost, policyWait),
 		settingLog: newPolicyLog(settingCost, settingWait),
 		readiness: readiness.New(readiness.Options{Topology: o.Topology, MountLost: o.MountLost, HoldFor: o.HoldFor,
 			Connectivity: connectivityOf(o.Topology)}),
 	}
+	// If the name servers run in other processes, reads mostly wait, so more of them may run at
+	// once.
 	if t, ok := o.Topology.(interface{ HasLocalNames() bool }); ok && !t.HasLocalNames() {
 		g.admission.queue.WaitsForServers()
 	}
@@ -124,7 +127,7 @@ func New(o Options) (*Gateway, error) {
 		Most: conn.MostHeld(memory), HungUp: conn.HungUp, Connectivity: connectivityOf(o.Topology)})
 	g.conns = conn.Options{Memory: memory, TLS: o.TLS, Logger: g.log, Held: g.admission.held.Len}
 	g.deferred = deferred.New(g.topology, maxDeferredCache)
-	g.throttle = throttle.New(g.topology, g.clock, slots)
+	g.throttle = throttle.New(g.topology, g.clock, maxRequests)
 	g.keys = objectkey.NewKeyring(o.Accounts, o.KMS, g.region, g.log)
 	g.intents = intent.New(g.topology, g.log)
 	g.plane = controlplane.APIs{Region: g.region, STS: sts.Service{Accounts: o.Accounts, Log: g.log,
@@ -170,8 +173,8 @@ func New(o Options) (*Gateway, error) {
 	return g, nil
 }
 
-// Held returns how many requests wait for each service that moves or pauses. The id 0 stands
-// for the mount.
+// Held returns how many requests wait for each service that moves or pauses. The requests that wait
+// for the mount are counted under the service id 0.
 func (g *Gateway) Held() map[cluster.ServiceID]int { return g.admission.held.Waiting() }
 
 // serveS3 answers one S3 request. hosted is the bucket in its Host header, or "" in path style.
@@ -182,21 +185,26 @@ func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, hosted string)
 // answer sets up the call for a request, and runs serve with it. It always gives the request an id,
 // counts it and logs it. It cuts the connection when the reply cannot be completed.
 func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, serve handler) {
+	// Give the request its id, its trace and its call.
 	start := time.Now()
 	number, id := g.ids.next()
 	ctx, span := g.recorder.tracer.Request(logkey.WithRequestID(r.Context(), number), r.Header)
-	c := &call{g: g, id: id, write: writeState{source: fromClient{}}, record: recordState{span: span, size: -1}}
+	const unknownSize = -1
+	c := &call{g: g, id: id, write: writeState{source: fromClient{}},
+		record: recordState{span: span, size: unknownSize}}
 	c.req = *r.WithContext(g.admission.held.Admit(ctx, &c.admission.held, &c.admission.permit, r.TLS != nil))
 	c.r = &c.req
 	c.w = &response{ResponseWriter: w, now: time.Now, permit: &c.admission.permit, held: &c.admission.held}
 	c.body.Body = conn.NewBody(r, &c.admission.permit, &c.admission.held)
 	c.req.Body = &c.body.Body
 	c.hosted = hosted
+
+	// Prepare the connection and the headers that every reply has.
 	if r.ContentLength == 0 && r.Header.Get("Expect") == "100-continue" {
-		// net/http sends 100 Continue when the body is read, but there is no body to read. Without
-		// that line, aws-cli (botocore) takes the final status for the 100 Continue of its next
-		// request on the connection, and then waits for that reply until the connection closes.
-		// This makes the sync of an empty file hang for a minute.
+		// Send 100 Continue here, because net/http sends it only when a body is read. Without it,
+		// aws-cli (botocore) takes the final status for the 100 Continue of its next request on the
+		// connection, and then waits for that reply until the connection closes. The sync of an
+		// empty file would hang for a minute.
 		w.WriteHeader(http.StatusContinue)
 	}
 	if len(r.TransferEncoding) > 0 || g.draining.Load() {
@@ -232,8 +240,8 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	}()
 	err := serve(g, c)
 	if c.admission.held.KeptWaiting() {
-		// The gateway has kept the client waiting, so give the client its time anew. net/http still
-		// reads the rest of a small body before it replies.
+		// The request was held, which is not the client's fault, so restart the deadline for its
+		// body. net/http still reads the rest of a small body before it replies.
 		c.body.Excuse()
 	}
 	if err != nil {
@@ -274,12 +282,13 @@ func (g *Gateway) serveSigned(c *call) error {
 	if err := c.authenticate(); err != nil {
 		return err
 	}
-	c.admission.held.For(uint64(c.who.user))
+	c.admission.held.For(uint64(c.who.user)) // if the request is held, it counts for this account
 	c.watchKey()
 	if err := c.checkHost(); err != nil {
 		return err
 	}
 
+	// Find the bucket and authorise the request.
 	c.dropEmptyACL()
 	ctx := c.r.Context()
 	err := c.enterBucket(ctx)
@@ -291,6 +300,7 @@ func (g *Gateway) serveSigned(c *call) error {
 		return err
 	}
 
+	// Wait for the user's turn, apply the limits, and refuse what the operation cannot do.
 	if err := c.enterAsUser(); err != nil {
 		return err
 	}
@@ -333,7 +343,8 @@ func (c *call) failAfterPanic(p any) replyEnd {
 	return c.fail(fault.New(fault.Internal, "panic"))
 }
 
-// settings are the [Options] that may change while the gateway runs. None is nil.
+// settings are the [Options] that may change while the gateway runs. Each function returns the
+// current value, and is never nil.
 type settings struct {
 	front        func() *Front
 	defaultCORS  func() bool
@@ -345,6 +356,7 @@ type settings struct {
 	lifecycleDay func() time.Duration
 }
 
+// newSettings takes the settings from o, and fills in the default for each one that o leaves nil.
 func newSettings(o *Options) (settings, error) {
 	front, err := NewFront(o.Domains, o.Websites, o.Proxies)
 	return settings{

@@ -14,7 +14,7 @@ import (
 // The files job_*.go connect the background jobs with the gateway. A new job gets such a file, and
 // a line in each function below. Package worker runs it.
 
-// jobs are the background jobs to which requests hand work. They accept work as soon as New has
+// jobs are the background jobs to which requests hand work. They accept work as soon as [New] has
 // returned, but run only after [Serve] has started them.
 type jobs struct {
 	logs        logJob
@@ -59,8 +59,8 @@ func (j startedJobs) status() []worker.Status {
 		j.finisher.Jobs())
 }
 
-// reportTimeout is how long a gateway that stops still delivers the waiting changes of each queue.
-// Other gateways deliver the rest.
+// reportTimeout is how long a stopping gateway goes on delivering the changes that wait in one
+// queue, such as that of events. Other gateways deliver the rest.
 const reportTimeout = time.Second
 
 // stop ends the jobs. Until ctx ends, it delivers the waiting changes and the access logs.

@@ -12,11 +12,11 @@ import (
 	"ostor/internal/cluster"
 )
 
-// eventJob sends event notifications. It reads the changes that name servers queue for this
-// purpose.
+// eventJob sends event notifications. It reads the changes of objects that name servers queue for
+// this purpose.
 type eventJob struct {
 	sender  *notify.Sender
-	handler changes.Handler // eventTargets, unless Options.Events replaces it
+	handler changes.Handler // an eventTargets, unless Options.Events is set
 	reader  *changes.Reader
 }
 
@@ -36,10 +36,11 @@ func (j *eventJob) init(g *Gateway, o *Options) (err error) {
 	return nil
 }
 
-// deletionEvent returns the event that a deletion will probably cause. The name server has the
-// final say.
+// deletionEvent returns the event that a deletion will probably cause: ObjectDeleted if it removes
+// a version, and ObjectHidden if it adds a delete marker. Only the name server knows for certain.
 func deletionEvent(r *cluster.DeleteEntryRequest) string {
-	if r.Versioning == cluster.Unversioned || !r.Version.IsZero() || r.Null {
+	namesVersion := !r.Version.IsZero() || r.Null
+	if r.Versioning == cluster.Unversioned || namesVersion {
 		return changes.ObjectDeleted
 	}
 	return changes.ObjectHidden
@@ -52,7 +53,8 @@ type eventTargets struct {
 	g *Gateway
 }
 
-// Active implements [changes.Handler].
+// Active implements [changes.Handler]. It is true without any event target too, if the changes by
+// lifecycle rules are needed for the access log of a bucket.
 func (t eventTargets) Active() bool { return t.g.jobs.logs.expiry.Load() || t.Sender.Active() }
 
 // Wants implements [changes.Handler].
@@ -62,31 +64,33 @@ func (t eventTargets) Wants(b *cluster.Bucket, event, key string) bool {
 	return err != nil || conf.Wants(event, key) // if the configuration is damaged, Deliver reports the error
 }
 
-// Deliver implements [changes.Handler].
+// Deliver implements [changes.Handler]. It sends an event for each change in list. A note is the
+// data that is queued with a change: the request behind it, and the targets that have got it.
 func (t eventTargets) Deliver(ctx context.Context, b *cluster.Bucket, list []cluster.Change) (
 	notes [][]byte, err error) {
+	// Turn each change and its note into an event.
 	decoded := make([]changes.Note, len(list))
 	events := make([]notify.Change, len(list))
 	for i := range list {
-		c := &list[i]
-		n := &decoded[i]
-		*n, err = changes.NoteOf(c)
+		change := &list[i]
+		note := &decoded[i]
+		*note, err = changes.NoteOf(change)
 		if err != nil {
 			return nil, err
 		}
-		e := &events[i]
-		*e = notify.Change{Event: n.Event, Key: c.Key, Size: c.Size, ETag: c.ETag, Time: c.Time,
-			Sequencer: c.ID.String(), RequestID: n.RequestID, HostID: n.HostID, Principal: n.Principal,
-			Address: n.SourceIP, Done: n.Done}
-		if copied := n.Copy; copied != nil {
-			e.Replication = &notify.Replication{Rule: copied.Rule, Bucket: copied.Bucket, Reason: copied.Reason,
-				Operation: "OBJECT_PUT", Requested: s3.FormatTime(c.Time)}
+		event := &events[i]
+		*event = notify.Change{Event: note.Event, Key: change.Key, Size: change.Size, ETag: change.ETag,
+			Time: change.Time, Sequencer: change.ID.String(), RequestID: note.RequestID, HostID: note.HostID,
+			Principal: note.Principal, Address: note.SourceIP, Done: note.Done}
+		if copied := note.Copy; copied != nil {
+			event.Replication = &notify.Replication{Rule: copied.Rule, Bucket: copied.Bucket, Reason: copied.Reason,
+				Operation: "OBJECT_PUT", Requested: s3.FormatTime(change.Time)}
 		}
 		if b.Versioning != cluster.Unversioned {
-			e.Version = cmp.Or(n.Imported, versionID(&cluster.Entry{Version: c.Version, Null: c.Null}))
+			event.Version = cmp.Or(note.Imported, versionID(&cluster.Entry{Version: change.Version, Null: change.Null}))
 		}
-		if c.Kind == cluster.ChangeMoved {
-			e.Class = storageClass(c.StorageClass)
+		if change.Kind == cluster.ChangeMoved {
+			event.Class = storageClass(change.StorageClass)
 		}
 	}
 	unfinished, err := t.Sender.Deliver(ctx, b, events)
@@ -98,8 +102,8 @@ func (t eventTargets) Deliver(ctx context.Context, b *cluster.Bucket, list []clu
 	notes = make([][]byte, len(list))
 	for i := range list {
 		decoded[i].Done = events[i].Done
-		// Log only here, where no error can follow. An error would discard the note that says that
-		// the change was logged.
+		// Write the access log only here, where no error can follow. After an error the change
+		// would be retried with its old note, and be logged twice.
 		t.g.logExpiry(b, &list[i], &decoded[i])
 		if unfinished[i] {
 			notes[i] = decoded[i].Encode()
@@ -108,5 +112,5 @@ func (t eventTargets) Deliver(ctx context.Context, b *cluster.Bucket, list []clu
 	return notes, nil
 }
 
-// FailingTargets returns the names of the event targets that do not take events from this gateway.
+// FailingTargets returns the names of the event targets to which this gateway fails to send events.
 func (g *Gateway) FailingTargets() []string { return g.jobs.events.sender.Failing() }

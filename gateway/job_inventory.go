@@ -38,6 +38,7 @@ func (g *Gateway) checkInventory(c *inventory.Configuration) error {
 		return nil
 	}
 	to := &c.Destination
+	// Accept the id of an account only in the spelling that replies use.
 	id, err := cluster.ParseID(to.Account)
 	isAccountID := err == nil && cluster.UserID(id).String() == to.Account
 	if to.Account != "" && !isAccountID {
@@ -50,7 +51,8 @@ func (g *Gateway) checkInventory(c *inventory.Configuration) error {
 	return nil
 }
 
-// Objects implements [inventory.Lister].
+// Objects implements [inventory.Lister]. It returns the page that follows the entry after, or the
+// first page if after is nil. With all, it includes old versions and delete markers.
 func (s inventorySource) Objects(
 	ctx context.Context, bucket cluster.BucketID, prefix string, after *cluster.Entry, all bool,
 ) ([]*cluster.Entry, error) {
@@ -70,7 +72,8 @@ func (s inventorySource) Objects(
 	return page.Entries, err
 }
 
-// Expires implements [inventory.Lister].
+// Expires implements [inventory.Lister]. It returns when a lifecycle rule will remove the current
+// object e, or the zero time for never.
 func (s inventorySource) Expires(ctx context.Context, b *cluster.Bucket, e *cluster.Entry) (time.Time, error) {
 	conf, err := s.g.lifecycleOf(ctx, b)
 	if conf == nil || err != nil {
@@ -95,7 +98,8 @@ func (s inventorySource) Expires(ctx context.Context, b *cluster.Bucket, e *clus
 	return at, nil
 }
 
-// Put implements [inventory.Writer].
+// Put implements [inventory.Writer]. It stores a file of the inventory of source in the destination
+// bucket that the configuration c names.
 func (s inventorySource) Put(
 	ctx context.Context, source *cluster.Bucket, c *inventory.Configuration, key, contentType string, body []byte,
 ) error {
@@ -107,7 +111,7 @@ func (s inventorySource) Put(
 		return s3.ErrNoSuchBucket
 	case err != nil:
 		return err
-	case to.Account != "" && to.Account != b.Owner.String():
+	case to.Account != "" && to.Account != b.Owner.String(): // the bucket has another owner than expected
 		return s3.ErrNoSuchBucket
 	}
 	if e := to.Encryption; e != nil && e.KMS != nil {

@@ -23,7 +23,9 @@ import (
 // logJob delivers the access logs of buckets.
 type logJob struct {
 	*bucketlog.Log
-	expiry atomic.Bool // this gateway has seen a bucket with an access log and lifecycle rules
+	// expiry says that this gateway has seen a bucket with both an access log and lifecycle rules.
+	// Then the changes by lifecycle rules must be read, to log them.
+	expiry atomic.Bool
 }
 
 const defaultLogEvery = 5 * time.Minute
@@ -42,6 +44,7 @@ func (g *Gateway) logCopySource(c *call, src *copySource, start time.Time, statu
 	r.Operation = c.logOperation() + "_GET"
 	r.Key = src.key
 	r.Version = src.target.version
+	// Reading the source counts as a success once it is found, even if the copy has failed later.
 	if src.found {
 		r.Status = http.StatusOK
 		r.Error = ""
@@ -51,12 +54,16 @@ func (g *Gateway) logCopySource(c *call, src *copySource, start time.Time, statu
 }
 
 // logRequest adds a finished request to the access log of its bucket b. A DeleteObjects also gets a
-// line for each key.
+// line for each key. turnAround is the time from the end of the request to the start of the reply.
 func (g *Gateway) logRequest(c *call, b *cluster.Bucket, start time.Time, status int, turnAround time.Duration) {
+	// If the bucket has lifecycle rules, make the event job read their changes, which are logged
+	// too.
 	if attr(b.Attrs, cluster.AttrLifecycle) != nil && !g.jobs.logs.expiry.Load() {
 		g.jobs.logs.expiry.Store(true)
 	}
 	r := c.logRecord(b, start, status)
+
+	// Write a line for each key of a DeleteObjects.
 	for i := range c.record.deleted {
 		d := &c.record.deleted[i]
 		one := r
@@ -70,6 +77,8 @@ func (g *Gateway) logRequest(c *call, b *cluster.Bucket, start time.Time, status
 		}
 		g.jobs.logs.Add(b, start, one.Append(nil))
 	}
+
+	// Write the line for the request itself.
 	r.Operation = c.logOperation()
 	r.Key = c.key
 	r.Version = c.query.get("versionId")
@@ -85,11 +94,12 @@ func (g *Gateway) logRequest(c *call, b *cluster.Bucket, start time.Time, status
 
 // logRecord returns the fields that all lines of one request in a bucket's access log share.
 func (c *call) logRecord(b *cluster.Bucket, start time.Time, status int) bucketlog.Record {
+	const unknownSize = -1
 	r := bucketlog.Record{
 		Owner: b.Owner.String(), Bucket: b.Name, Time: start, RequestID: c.id, HostID: c.g.ids.host, Host: c.r.Host,
-		Status: status, Size: -1,
+		Status: status, Size: unknownSize,
 	}
-	if status != http.StatusNotModified {
+	if status != http.StatusNotModified { // 304 ends a request like an error, but is none
 		r.Error = c.result.code
 	}
 	if ip := c.sourceIP(); ip != nil {
@@ -111,7 +121,7 @@ func (c *call) logRecord(b *cluster.Bucket, start time.Time, status int) bucketl
 		}
 		if c.sig.Presigned {
 			r.AuthType = "QueryString"
-		} else if c.form != nil {
+		} else if c.form != nil { // the log has no name for the signature of a form
 			r.AuthType = ""
 		}
 	}
@@ -186,6 +196,7 @@ func (o *operation) logName() string {
 	case "UploadPartCopy":
 		return "REST.COPY.PART"
 	}
+	// o.request has the form "GET /bucket?acl".
 	method, target, _ := strings.Cut(o.request, " ")
 	resource, ok := logResources[target]
 	if !ok {
@@ -209,18 +220,20 @@ var transitions = map[string]string{
 	"STANDARD_IA": "S3.TRANSITION_SIA.OBJECT", "ONEZONE_IA": "S3.TRANSITION_ZIA.OBJECT",
 }
 
-// loggedExpiry is added to Note.Done once a change is in the access log. The other entries there
-// are event targets, none of which can have this name.
+// loggedExpiry is added to changes.Note.Done, the list of targets that have got a change, once the
+// change is in the access log. No event target can have this name.
 const loggedExpiry = "/log"
 
-// logExpiry adds a change by a lifecycle rule to the access log of its bucket, once.
+// logExpiry adds a change by a lifecycle rule to the access log of its bucket. It records that in
+// the note n, so that a retry of the change does not log it again.
 func (g *Gateway) logExpiry(b *cluster.Bucket, c *cluster.Change, n *changes.Note) {
 	operation := expiryOperations[c.Kind]
 	if operation == "" || !isLogged(b) || slices.Contains(n.Done, loggedExpiry) {
 		return
 	}
+	const noStatus = -1 // the change has no HTTP request
 	r := bucketlog.Record{Owner: b.Owner.String(), Bucket: b.Name, Time: c.Time, Requester: "AmazonS3",
-		RequestID: c.ID.String(), Operation: operation, Key: c.Key, Status: -1, Size: c.Size, HostID: g.ids.host}
+		RequestID: c.ID.String(), Operation: operation, Key: c.Key, Status: noStatus, Size: c.Size, HostID: g.ids.host}
 	if c.Kind == cluster.ChangeMoved {
 		r.Operation = cmp.Or(transitions[storageClass(c.StorageClass)], operation)
 	}

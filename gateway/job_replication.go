@@ -30,8 +30,8 @@ import (
 
 // This file connects package replication with the gateway.
 
-// replicationJob copies versions to other buckets. It reads the changes that name servers keep for
-// replication.
+// replicationJob copies versions to other buckets. It reads the changes of objects that name
+// servers queue for replication.
 type replicationJob struct {
 	*replication.Replicator
 	reader *changes.Reader
@@ -60,7 +60,8 @@ func (j *replicationJob) init(g *Gateway, localTargets func() bool) {
 	})
 	j.reader = changes.New(changes.Options{Topology: g.topology, Queue: cluster.QueueReplication,
 		Handler: j, Slow: true, Trouble: j.Trouble, Logger: g.log,
-		Bucket: g.freshBucket}) // a cached record may lack the rule that selects a new object
+		// Bypass the cache of bucket records, which may lack the rule that selects a new object.
+		Bucket: g.freshBucket})
 }
 
 // searchTime is how long a gateway that has seen no bucket with replication searches for changes
@@ -96,36 +97,37 @@ func (g *Gateway) readReplication(ctx context.Context, b *cluster.Bucket) (*repl
 }
 
 // replicationRules returns the replication configuration of the request's bucket, or nil if there
-// is none. unknown says that it cannot be read at the moment. Then the caller must queue the write
-// for replication anyway: the replicator applies the rules again, and drops a change that no rule
-// selects.
+// is none. unknown says that the configuration cannot be read at the moment. Then the write must be
+// queued for replication anyway: the replicator applies the rules again, and drops a change that no
+// rule selects.
 func (c *call) replicationRules() (conf *replication.Configuration, unknown bool) {
 	conf, err := c.g.replicationOf(c.r.Context(), c.bkt)
 	return conf, err != nil
 }
 
 // replicate sets the replication status of a new version to PENDING if a rule selects it. It then
-// returns the note with which the name server queues the version. Otherwise it returns nil.
+// returns a note, which asks the name server to queue the version for replication. Otherwise it
+// returns nil.
 func (c *call) replicate(e *cluster.Entry) []cluster.Note {
 	conf, unknown := c.replicationRules()
-	// A multipart upload is PENDING already if a rule selected it when it began. It needs its note
+	// A multipart upload is PENDING already if a rule selected it when it began. It must be queued
 	// even if the configuration has been removed since.
 	pending := unknown || replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)) == replication.Pending
 	if conf == nil && !pending {
 		return nil
 	}
-	n, ok := noteOf(e)
-	if !ok {
+	facts, replicable := noteOf(e)
+	if !replicable {
 		return nil
 	}
-	if !pending && !conf.Matches(&replication.Object{Key: e.Key, Tags: n.Tags, KMS: n.KMS}) {
+	if !pending && !conf.Matches(&replication.Object{Key: e.Key, Tags: facts.Tags, KMS: facts.KMS}) {
 		return nil
 	}
 	if !unknown {
-		n.Shorten(conf)
+		facts.Shorten(conf) // if the tags are large, drop those that no rule asks for
 	}
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, replication.Pending.Encode())
-	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name, Text: n.Encode()}}
+	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name, Text: facts.Encode()}}
 }
 
 // noteOf returns the facts by which replication rules select a version: its tags, and whether it
@@ -149,8 +151,8 @@ func noteOf(e *cluster.Entry) (n replication.Note, ok bool) {
 	return n, true
 }
 
-// replicateMarker returns the note that queues a new delete marker for replication, or nil if no
-// rule selects the marker.
+// replicateMarker returns a note, which asks the name server to queue a new delete marker for
+// replication. It returns nil if no rule selects the marker, or if the marker is a replica itself.
 func (c *call) replicateMarker(key string) []cluster.Note {
 	if c.isReplica() {
 		return nil
@@ -163,9 +165,10 @@ func (c *call) replicateMarker(key string) []cluster.Note {
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name}}
 }
 
-// replicateUpdate returns the note that queues a changed attribute of a version for replication, or
-// nil if no rule covers the key.
-func (c *call) replicateUpdate(id uint16) []cluster.Note {
+// replicateUpdate returns a note, which asks the name server to queue the change of an attribute,
+// such as the tags, for replication. It returns nil if no rule covers the key, or if the change is
+// a replica itself.
+func (c *call) replicateUpdate(attrID uint16) []cluster.Note {
 	if c.isReplica() {
 		return nil
 	}
@@ -174,13 +177,13 @@ func (c *call) replicateUpdate(id uint16) []cluster.Note {
 	if !selected && !unknown {
 		return nil
 	}
-	n := replication.Note{Update: replication.Subresource(id)}
+	n := replication.Note{Update: replication.Subresource(attrID)}
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name, Text: n.Encode()}}
 }
 
 // changedEntry returns the version that a queued change is about.
 func (g *Gateway) changedEntry(ctx context.Context, change *cluster.Change) (cluster.Entry, error) {
-	g.jobs.replication.inUse.Store(true)
+	g.jobs.replication.inUse.Store(true) // a queued change shows that some bucket has replication
 	ns, err := g.topology.KeysFor(change.Bucket, change.Key)
 	if err != nil {
 		return cluster.Entry{}, err
@@ -207,6 +210,7 @@ func (g *Gateway) queueReplicationEvents(ctx context.Context, change *cluster.Ch
 	if err != nil {
 		return err
 	}
+	// The update changes no attribute. Its notes only ask the name server to queue the events.
 	r := cluster.UpdateEntryRequest{LookupRequest: versionOf(change)}
 	for i := range events {
 		r.Notes = append(r.Notes, cluster.Note{Queue: cluster.QueueEvents, Bucket: change.BucketName,
@@ -227,14 +231,16 @@ func resultContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return content.Committing(hold.With(ctx, hold.LongWait(ctx)))
 }
 
+// versionOf returns the request that looks up the version that a queued change is about.
 func versionOf(c *cluster.Change) cluster.LookupRequest {
 	return cluster.LookupRequest{Bucket: c.Bucket, Key: c.Key, Version: c.Version}
 }
 
 const targetSecretUse = "ostor replication "
 
-// secretBinding returns the data to which the encrypted secret of a target is bound. The secret
-// cannot be decrypted for another endpoint or access key, so nobody can have it sent elsewhere.
+// secretBinding returns the associated data with which the secret key of a replication target is
+// encrypted. So the secret cannot be decrypted for another endpoint or access key, and nobody can
+// have it sent elsewhere.
 func secretBinding(t *replication.Target) []byte { return []byte(t.Endpoint + " " + t.AccessKey) }
 
 // sealTargetSecret encrypts the secret key of a replication target, and stores it in t.
@@ -264,6 +270,8 @@ func (g *Gateway) inProcess(ctx context.Context, user cluster.UserID) (http.Roun
 	return &inProcess{g, cred}, err
 }
 
+// inProcess is an http.RoundTripper that passes requests to the gateway g without a network, as if
+// user had signed them.
 type inProcess struct {
 	g    *Gateway
 	user s3.Credential
@@ -277,6 +285,8 @@ func (t *inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 	r.TLS = &tls.ConnectionState{}
 	// A request from the network would have this header.
 	r.Header["Content-Length"] = []string{strconv.FormatInt(r.ContentLength, 10)}
+
+	// Answer the request in a goroutine, which writes the body of the reply into a pipe.
 	read, write := io.Pipe()
 	w := &pipedReply{header: http.Header{}, body: write, status: make(chan int, 1)}
 	go func() {
@@ -286,15 +296,18 @@ func (t *inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 				failed = cmp.Or(failed, io.ErrUnexpectedEOF)
 			}
 			w.WriteHeader(http.StatusInternalServerError) // has no effect if a status was sent
-			_ = write.CloseWithError(failed)              // it never fails
+			_ = write.CloseWithError(failed)              // closing a pipe never fails
 		}()
-		t.g.answer(w, r, "", func(g *Gateway, c *call) error {
+		const pathStyle = "" // no bucket is in the host name
+		t.g.answer(w, r, pathStyle, func(g *Gateway, c *call) error {
 			c.sig = &s3.Signature{Version: 4, Credential: t.user, Time: g.clock()}
 			c.who = principalOf(&t.user)
 			failed = g.serveOwn(r.Context(), c)
 			return failed
 		})
 	}()
+
+	// Wait for the status, and return while the body is still being written.
 	reply := &http.Response{StatusCode: <-w.status, Header: w.sent, Body: read, ContentLength: -1, Request: r}
 	if v := w.sent["Content-Length"]; v != nil {
 		reply.ContentLength, _ = strconv.ParseInt(v[0], 10, 64) // the gateway has written a valid number
@@ -312,6 +325,8 @@ type pipedReply struct {
 func (w *pipedReply) Header() http.Header         { return w.header }
 func (w *pipedReply) Write(p []byte) (int, error) { return w.body.Write(p) }
 
+// WriteHeader keeps a copy of the headers, and passes the status to the reader of the reply. Only
+// the first call counts.
 func (w *pipedReply) WriteHeader(status int) {
 	if w.sent == nil {
 		w.sent = w.header.Clone()
@@ -321,7 +336,7 @@ func (w *pipedReply) WriteHeader(status int) {
 
 // withTarget checks a destination on another server, and adds it to the replication configuration
 // of a bucket. It returns the new value of cluster.AttrReplication, and stores nothing.
-func (g *Gateway) withTarget(ctx context.Context, b *cluster.Bucket, n *admin.ReplicationTarget) ([]byte, error) {
+func (g *Gateway) withTarget(ctx context.Context, b *cluster.Bucket, dest *admin.ReplicationTarget) ([]byte, error) {
 	var conf replication.Configuration
 	current, err := g.replicationOf(ctx, b)
 	if err != nil {
@@ -330,24 +345,27 @@ func (g *Gateway) withTarget(ctx context.Context, b *cluster.Bucket, n *admin.Re
 	if current != nil {
 		conf = *current
 	}
-	t, err := newTarget(n.Endpoint, n.AccessKey, n.SecretKey)
+
+	// Check that the destination can be reached with its keys, and has versioning.
+	t, err := newTarget(dest.Endpoint, dest.AccessKey, dest.SecretKey)
 	if err == nil {
-		err = g.probeTarget(ctx, t, n.SecretKey, n.Bucket)
+		err = g.probeTarget(ctx, t, dest.SecretKey, dest.Bucket)
 	}
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%s", errorFor(err).Message)
 	}
-	g.sealTargetSecret(t, n.SecretKey)
+
+	g.sealTargetSecret(t, dest.SecretKey)
 	conf.Targets = maps.Clone(conf.Targets) // other requests read the cached map
 	if conf.Targets == nil {
 		conf.Targets = map[string]replication.Target{}
 	}
-	conf.Targets[n.Bucket] = *t
+	conf.Targets[dest.Bucket] = *t
 	return conf.Encode()
 }
 
-// replicateOld queues existing versions that have no replicas yet. It handles one page of keys,
-// which begins after the key after. Gateways copy the queued versions within a minute.
+// replicateOld queues existing versions that have no replicas yet. It handles one page of the
+// bucket, which has keys greater than after. Gateways copy the queued versions within a minute.
 func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after string) (
 	p admin.ReplicationPage, err error) {
 	conf, err := g.replicationOf(ctx, b)
@@ -362,6 +380,8 @@ func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after str
 	if err != nil {
 		return p, err
 	}
+
+	// Go through the page key by key. The versions of one key stand next to each other.
 	for rest := page.Entries; len(rest) > 0; {
 		key := rest[0].Key
 		n := slices.IndexFunc(rest, func(e *cluster.Entry) bool { return e.Key != key })
@@ -390,8 +410,8 @@ func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after str
 	return p, nil
 }
 
-// maxHistory bounds the versions that versionsOf returns, and so how many existing versions of one
-// key replicateOld queues. Older versions are left out.
+// maxHistory bounds the number of versions that versionsOf returns, and so how many existing
+// versions of one key replicateOld queues. Older versions are left out.
 const maxHistory = 10_000
 
 // versionsOf returns the versions of a key, the newest first.
@@ -414,6 +434,7 @@ func (g *Gateway) eachVersion(
 	ctx context.Context, bucket cluster.BucketID, key string,
 ) iter.Seq2[*cluster.Entry, error] {
 	return func(yield func(*cluster.Entry, error) bool) {
+		// List with the key as a prefix. Its own versions come first, so stop at any other key.
 		r := cluster.ListVersionsRequest{Bucket: bucket, Prefix: key, Limit: listing.MaxItems}
 		for {
 			page, err := listing.Versions(ctx, g.topology, r)
@@ -435,9 +456,10 @@ func (g *Gateway) eachVersion(
 	}
 }
 
-// replicateKey queues the versions of one key for replication, the oldest first. versions has the
-// newest first. If a version may have a replica already, the older ones are left out unless their
-// replication has failed, because their replicas would hide the newer one.
+// replicateKey queues the versions of one key for replication, the oldest first, and returns how
+// many it has queued. versions has the newest first. If a version may have a replica already,
+// replicas of older versions would hide that one. So the older versions are left out, unless their
+// replication has failed.
 func (g *Gateway) replicateKey(
 	ctx context.Context, b *cluster.Bucket, conf *replication.Configuration, versions []*cluster.Entry,
 ) (copied int, err error) {
@@ -448,11 +470,12 @@ func (g *Gateway) replicateKey(
 	candidates := len(versions)
 	hasStatus := func(e *cluster.Entry) bool { return attr(e.Attrs, cluster.AttrReplica) != nil }
 	if newest := slices.IndexFunc(versions, hasStatus); newest >= 0 {
-		// The current version is always a candidate, because its queued change may have been
-		// dropped.
+		// Always include the current version, because its change may have been dropped from the
+		// queue.
 		candidates = max(newest, 1)
 	}
-	// Leave out delete markers at the old end. They would hide nothing, or were sent already.
+	// Leave out the oldest candidates while they are delete markers. They would hide nothing, or
+	// were replicated already.
 	for candidates > 0 && versions[candidates-1].DeleteMarker {
 		candidates--
 	}
@@ -495,27 +518,29 @@ func (g *Gateway) replicateEntry(
 	if err != nil || isReplicated(&e) {
 		return copyNeedless, unlessDeleted(err)
 	}
-	n, ok := noteOf(&e)
-	if !ok {
+	facts, replicable := noteOf(&e)
+	if !replicable {
 		return copyUnwanted, nil
 	}
 	// A PENDING version is queued even if no rule selects it, because only the replicator ends that
 	// status.
 	pending := cluster.CopyPending(e.Attrs)
-	o := replication.Object{Key: e.Key, Tags: n.Tags, KMS: n.KMS, DeleteMarker: e.DeleteMarker}
+	o := replication.Object{Key: e.Key, Tags: facts.Tags, KMS: facts.KMS, DeleteMarker: e.DeleteMarker}
 	if !pending && !conf.Matches(&o) {
 		return copyUnwanted, nil
 	}
-	n.Shorten(conf)
-	n.Old = true
-	n.Retry = pending || cluster.CopyFailed(e.Attrs)
+
+	// Queue the version with the facts that the replicator needs, and set it to PENDING.
+	facts.Shorten(conf)
+	facts.Old = true // the version may be older than its rule
+	facts.Retry = pending || cluster.CopyFailed(e.Attrs)
 	// Do not write the status of a version that is PENDING already. A change that was queued
 	// earlier may set it to COMPLETED at any time.
 	if !pending && !e.DeleteMarker {
 		r.Set = []cluster.Attribute{
 			{ID: cluster.AttrReplica, Value: replication.Again(attr(e.Attrs, cluster.AttrReplica))}}
 	}
-	r.Notes = []cluster.Note{{Queue: cluster.QueueReplication, Bucket: b.Name, Text: n.Encode()}}
+	r.Notes = []cluster.Note{{Queue: cluster.QueueReplication, Bucket: b.Name, Text: facts.Encode()}}
 	_, err = ns.UpdateEntry(ctx, r)
 	if err != nil {
 		return copyNeedless, unlessDeleted(err)

@@ -16,7 +16,8 @@ import (
 // This file finds the versions whose replication has failed, and lets them be copied again. There
 // is no index of them: a search lists the bucket, one page for each request.
 
-// failedCopies implements [admin.Options.FailedCopies].
+// failedCopies implements [admin.Options.FailedCopies]. It searches one page of the bucket's
+// versions for those whose replication has failed, and for pending ones if q asks for them.
 func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.CopyQuery) (
 	p admin.FailedCopyPage, err error) {
 	r := cluster.ListVersionsRequest{Bucket: b.ID, Prefix: q.Prefix, Limit: listing.MaxItems}
@@ -32,8 +33,8 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 	}
 	entries := page.Entries
 	if page.More && len(entries) > 0 {
-		// A retry keeps the order of versions only within one page. So leave the last key to the
-		// next page, unless it fills this whole page.
+		// A retry of these versions keeps their order only within one page, so do not split a key
+		// between pages. Leave the last key to the next page, unless it fills this whole page.
 		lastKey := entries[len(entries)-1].Key
 		if n := slices.IndexFunc(entries, func(e *cluster.Entry) bool { return e.Key == lastKey }); n > 0 {
 			entries = entries[:n]
@@ -59,7 +60,8 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 // syncs of the name servers.
 const retryWorkers = 16
 
-// retryCopies implements [admin.Options.RetryCopies].
+// retryCopies implements [admin.Options.RetryCopies]. It queues the versions in found for
+// replication again. Different keys are queued in parallel.
 func (g *Gateway) retryCopies(ctx context.Context, b *cluster.Bucket, found []admin.FailedCopy) (
 	p admin.RetryPage, err error) {
 	conf, err := g.replicationOf(ctx, b)
@@ -73,6 +75,7 @@ func (g *Gateway) retryCopies(ctx context.Context, b *cluster.Bucket, found []ad
 	workers, ctx := errgroup.WithContext(ctx)
 	workers.SetLimit(retryWorkers)
 	for len(found) > 0 {
+		// Give all versions of the next key to one worker, so that they keep their order.
 		n := slices.IndexFunc(found, func(c admin.FailedCopy) bool { return c.Key != found[0].Key })
 		if n < 0 {
 			n = len(found)
@@ -107,8 +110,8 @@ func (g *Gateway) retryKey(
 			noRule++
 		}
 	}
-	// Only a server starts the copies at once. The process of a command would exit in the middle of
-	// them.
+	// Wake the replication job only if it runs in this process. A short-lived command would exit in
+	// the middle of the copies.
 	if retried > 0 && g.jobs.replication.reader.Started() {
 		g.jobs.replication.reader.Add(b.ID, versions[0].Key)
 	}

@@ -31,7 +31,7 @@ type metrics struct {
 	panics     prometheus.Counter
 	shed       prometheus.Counter
 	logDropped prometheus.Counter
-	unspooled  prometheus.Counter
+	unspooled  prometheus.Counter // uploads of which the gateway could keep no copy to send again
 	replicated prometheus.Counter // changes of objects that were replicated
 	copied     prometheus.Counter // bytes that were replicated
 	refused    prometheus.Counter // changes of objects whose replication has failed
@@ -127,7 +127,7 @@ func newMetrics(reg prometheus.Registerer, queue *fair.Queue, more ...prometheus
 		return o
 	}
 	m.operations = make([]operationMetrics, routes.numbers)
-	m.operations[numberNone] = forName((*operation)(nil).String())
+	m.operations[numberNone] = forName((*operation)(nil).String()) // a nil operation is named "None"
 	m.operations[management.number] = forName(management.String())
 	m.operations[iamRequest.number] = forName(iamRequest.String())
 	m.operations[minioAdmin.number] = forName(minioAdmin.String())
@@ -171,7 +171,7 @@ func (u *usage) Describe(ch chan<- *prometheus.Desc) {
 func (u *usage) Collect(ch chan<- prometheus.Metric) {
 	u.buckets.collect(ch, bucketRequests, bucketBytes, func(name string) string { return name })
 	label := func(id cluster.UserID) string {
-		if id == 0 {
+		if id == 0 { // anonymous requests have no user
 			return usageAnonymous
 		}
 		return id.String()
@@ -180,6 +180,8 @@ func (u *usage) Collect(ch chan<- prometheus.Metric) {
 	u.senders.collect(ch, senderRequests, senderBytes, label)
 }
 
+// collect sends the counters of the table to ch, as the metrics requests and bytes. label returns
+// the value of the label for a bucket or a user.
 func (t *usageTable[K]) collect(ch chan<- prometheus.Metric, requests, bytes *prometheus.Desc, label func(K) string) {
 	// Gather the metrics first and send them without the lock, because the receiver may be slow.
 	var out []prometheus.Metric

@@ -5,8 +5,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// The packages s3 and cluster use the same numbers for checksum algorithms. These constants do not
-// compile if the numbers differ.
+// The packages s3 and cluster must use the same numbers for checksum algorithms. If the numbers
+// differ, one of these differences is negative, and its conversion to uint does not compile.
 const (
 	_ = uint(s3.ChecksumXXHASH128 - s3.ChecksumAlgorithm(cluster.ChecksumXXHASH128))
 	_ = uint(s3.ChecksumAlgorithm(cluster.ChecksumXXHASH128) - s3.ChecksumXXHASH128)

@@ -8,8 +8,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// Name servers check one ETag when they write. The gateway checks the other conditions of HTTP
-// against the current object, and makes the write depend on the state that it has seen.
+// A name server can check only a single ETag as the condition of a write. The gateway checks the
+// other conditions of HTTP against the current object, and makes the write depend on that object's
+// ETag.
 
 // parseWriteCondition turns the conditional headers of a write into a condition that a name server
 // can check. writeCondition calls it for requests that have such a header.
@@ -35,10 +36,10 @@ func (c *call) parseWriteCondition() (cluster.Condition, error) {
 	if cond.IfMatch != "" && cond.IfNoneMatch != "" {
 		return cond, notImplemented("If-Match together with If-None-Match in a write")
 	}
-	if cond.IfMatch != "" { // it takes precedence over If-Unmodified-Since
+	if cond.IfMatch != "" { // If-Match takes precedence over If-Unmodified-Since
 		return cond, nil
 	}
-	listsETags := strings.ContainsAny(cond.IfNoneMatch, `",`)
+	listsETags := strings.ContainsAny(cond.IfNoneMatch, `",`) // only a list has quotes or commas left
 	if !listsETags && !c.hasDateCondition() {
 		return cond, nil
 	}
@@ -48,14 +49,14 @@ func (c *call) parseWriteCondition() (cluster.Condition, error) {
 	switch etag, err := c.checkedETag(cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key}); {
 	case err != nil:
 		return cond, err
-	case etag == "":
+	case etag == "": // there is no object, and there must still be none
 		return cluster.Condition{IfNoneMatch: "*"}, nil
 	default:
 		return cluster.Condition{IfMatch: etag}, nil
 	}
 }
 
-// conditionsOfWrite returns the conditions of a request that changes something. It ignores
+// conditionsOfWrite returns the conditional headers of a request that changes something. It ignores
 // If-Modified-Since (RFC 9110, 13.1.3), which web applications send with every request to get
 // around caches.
 func (c *call) conditionsOfWrite() s3.Conditions {
@@ -73,6 +74,7 @@ func (c *call) hasDateCondition() bool { return !c.conditionsOfWrite().IfUnmodif
 // checkConditionsOfWrite returns ErrPreconditionFailed unless the conditions hold for a version.
 func (c *call) checkConditionsOfWrite(e *cluster.Entry) error {
 	cond := c.conditionsOfWrite()
+	// Evaluate them as for a read. Where a read would get 304, a write gets 412 too.
 	if cond.EvaluateRead(e.ETag, e.Modified) != nil {
 		return s3.ErrPreconditionFailed
 	}

@@ -19,6 +19,7 @@ const sseHeader = "x-amz-server-side-encryption"
 // of the source of a copy.
 func (c *call) asksForSSE() bool {
 	for name := range c.r.Header {
+		// The length is checked first, because that rules out most headers cheaply.
 		if len(name) >= len(sseHeader) && strings.Contains(name, "Server-Side-Encryption") {
 			return true
 		}
@@ -36,10 +37,14 @@ func (c *call) keyRequest() *objectkey.Request {
 // newEncryption returns the encryption key for the object that the request creates, or nil if the
 // object is not to be encrypted.
 func (c *call) newEncryption() (*objectkey.Key, error) {
-	b, unreadable := c.bucketEncryption()
+	// If the bucket's setting is damaged, keys.New returns that error after it has checked the
+	// headers.
+	defaults, unreadable := c.bucketEncryption()
 	key, err := c.g.keys.New(c.r.Context(), c.keyRequest(), sse.ObjectRef{Bucket: c.bkt.ID, Key: c.key},
-		objectkey.Default{Method: b.Method, KMSKey: b.KeyID, BucketKey: b.BucketKey, NoCustomer: b.Blocked,
-			Unreadable: unreadable})
+		objectkey.Default{Method: defaults.Method, KMSKey: defaults.KeyID, BucketKey: defaults.BucketKey,
+			NoCustomer: defaults.Blocked, Unreadable: unreadable})
+
+	// Repeat an encryption context in the reply. Only SSE-KMS can have one.
 	switch context := c.header("X-Amz-Server-Side-Encryption-Context"); {
 	case err != nil || context == "":
 	case key == nil || key.Method != sse.KMS:
@@ -59,8 +64,10 @@ func (c *call) encryptionOf(bucket cluster.BucketID, e *cluster.Entry, names *ob
 	}
 	key, err := c.g.keys.Open(c.r.Context(), c.keyRequest(), bucket, e, names)
 	if errors.Is(err, objectkey.ErrKeyDenied) {
+		// The KMS refuses the key. That shows that the object exists, which some callers may not
+		// learn.
 		t := c.target()
-		if names == &objectkey.SourceHeaders {
+		if names == &objectkey.SourceHeaders { // the object is the source of a copy
 			t = c.record.copied.target
 		}
 		return nil, c.hideExistence(&t, &refusal{error: err, reason: reasonKeyDenied})
@@ -77,8 +84,9 @@ func (c *call) encryptionOfUpload(u *cluster.Upload) (*objectkey.Key, error) {
 	return c.g.keys.OpenUpload(c.r.Context(), c.keyRequest(), c.bkt.ID, u)
 }
 
-// seesPartChecksums reports whether ListParts shows the checksums of an upload's parts. They say
-// something about the plain text, so with SSE-C they need the key. A wrong key is an error.
+// seesPartChecksums reports whether ListParts shows the checksums of an upload's parts. Checksums
+// say something about the plain text, so with SSE-C the request must bring the customer's key. A
+// wrong key is an error.
 func (c *call) seesPartChecksums(u *cluster.Upload) (bool, error) {
 	if !u.Template.Encrypted {
 		return true, nil
@@ -89,15 +97,15 @@ func (c *call) seesPartChecksums(u *cluster.Upload) (bool, error) {
 		return false, err
 	case envelope.Method != sse.Customer:
 		return true, nil
-	case !objectkey.ObjectHeaders.In(c.r.Header):
+	case !objectkey.ObjectHeaders.In(c.r.Header): // the request has no SSE-C key
 		return false, nil
 	}
 	_, err = c.encryptionOfUpload(u)
 	return err == nil, err
 }
 
-// completedHeaders says in the reply to CompleteMultipartUpload how the object is encrypted. As in
-// S3, it shows nothing about SSE-C.
+// completedHeaders sets the headers that say in the reply to CompleteMultipartUpload how the object
+// is encrypted. As in S3, the reply shows nothing about SSE-C.
 func (c *call) completedHeaders(e *cluster.Entry) {
 	if !e.Encrypted {
 		return

@@ -22,7 +22,8 @@ import (
 // headers, so only the maximum size of an entry limits them here. Policies, quotas and object lock
 // apply. An import causes no events and no replication, because the versions are not new.
 
-// fromImport is the [versionSource] of an import: what its headers say about the version.
+// fromImport is the [versionSource] of an import. It has what the request's headers say about the
+// version in the other store.
 type fromImport struct {
 	time      time.Time
 	from      cluster.Imported
@@ -44,10 +45,13 @@ func (c *call) authorizeImport() error {
 	}
 	switch c.op.name {
 	case "PutObject", "CreateMultipartUpload", "UploadPart", "CompleteMultipartUpload", "DeleteObject", "CreateBucket",
-		"PutBucketTagging":
+		"PutBucketTagging": // only these operations can be imports
 	default:
 		return invalidRequest(s3.ImportHeader + " cannot be used with " + c.op.name + ".")
 	}
+
+	// Read the time of the version, and the time that orders it among the other versions of its
+	// key.
 	written, err := c.timeOfOriginal(s3.ImportHeader, s3.LastImportTime())
 	if err != nil {
 		return err
@@ -59,13 +63,15 @@ func (c *call) authorizeImport() error {
 			return err
 		}
 	}
+
+	// Read the id and the ETag that the version has in the other store.
 	id := c.header(s3.ImportVersionHeader)
 	i := &fromImport{time: written, from: cluster.Imported{ID: id, Order: order},
 		givenETag: s3.TrimETag(c.header(s3.ImportETagHeader))}
 	switch {
 	case id == s3.NullVersion:
-		i.from.ID = ""
-	case c.bkt == nil || !isForeignVersion(id) || generationOf(id) == 0:
+		i.from.ID = "" // the null version has no id
+	case c.bkt == nil || !isForeignVersion(id) || generationOf(id) == 0: // ids of generation 0 are reserved
 		return badArgument(strings.ToLower(s3.ImportVersionHeader), id, "It must be a version id or null. An id has "+
 			"16 to 128 letters, digits or characters of "+versionPunctuation+", or at least 10 digits. Copy other "+
 			"versions with an S3 client, which gives them new ids.")
@@ -76,8 +82,8 @@ func (c *call) authorizeImport() error {
 	return nil
 }
 
-// timeOfOriginal parses a header that has a time of the original of a replica or an import. It
-// refuses a time before 1970 or after latest.
+// timeOfOriginal parses the header with this name, in which a replica or an import gives a time of
+// its original version. It refuses a time before 1970 or after latest.
 func (c *call) timeOfOriginal(name string, latest time.Time) (time.Time, error) {
 	v := c.header(name)
 	t, err := time.Parse(time.RFC3339Nano, v)
@@ -99,8 +105,8 @@ func importedTags(v string) (tags []s3.Tag, err error) {
 	return tags, nil
 }
 
-// importedHeaders returns the x-minio-meta-* headers of an import, sorted by name. They have
-// metadata that only MinIO keeps.
+// importedHeaders returns the x-minio-meta-* headers of an import, sorted by name. These headers
+// carry metadata that only MinIO keeps.
 func (c *call) importedHeaders() (all []cluster.Header) {
 	for _, name := range slices.Sorted(maps.Keys(c.r.Header)) {
 		if strings.HasPrefix(name, "X-Minio-Meta-") {
@@ -138,9 +144,9 @@ func isForbiddenInVersion(r rune) bool {
 // have. They need no escapes in XML, JSON and headers.
 const versionPunctuation = "._-+/=:"
 
-// generationOf returns the generation of a version id that has the format of ostor's ids, and 1 for
-// any other id. Generation 0 is reserved: name servers use it for the internal ids of imported
-// versions, which clients never see.
+// generationOf returns the generation, the first half, of a version id that has the format of
+// ostor's ids. For any other id it returns 1. Generation 0 is reserved: name servers use it for the
+// internal ids of imported versions, which clients never see.
 func generationOf(v string) uint64 {
 	id, err := cluster.ParseVersionID(v)
 	if err != nil {
@@ -160,6 +166,8 @@ func (i *fromImport) written() time.Time { return i.time }
 
 func (i *fromImport) etag(computed string) string { return cmp.Or(i.givenETag, computed) }
 
+// annotate implements [versionSource]. It adds the attribute that marks the version as imported. An
+// import is not replicated, so it returns no notes for the queues of the name server.
 func (i *fromImport) annotate(_ *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
 	a := i.from.Attribute()
 	return cluster.SetAttribute(e.Attrs, a.ID, a.Value), nil
@@ -167,7 +175,8 @@ func (i *fromImport) annotate(_ *call, e cluster.Entry) ([]cluster.Attribute, []
 
 // repeated makes an import idempotent. If err says that the version exists or that its upload is
 // gone, repeated returns the version that an earlier request has imported. It returns
-// ErrVersionExists if that version has another ETag, size or time.
+// ErrVersionExists if that version has another ETag, size or time. A negative size matches any
+// size.
 func (i *fromImport) repeated(ctx context.Context, c *call, ns cluster.Keys, size int64, etag string, err error) (
 	cluster.Entry, error) {
 	if fault.KindOf(err) != fault.Exists && fault.KindOf(err) != fault.NoUpload {
@@ -192,6 +201,7 @@ func (i *fromImport) version(c *call) cluster.LookupRequest {
 	r := cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key}
 	r.Null = i.from.ID == ""
 	if !r.Null {
+		// Look the version up by its id in the other store. NoVersion matches no id of ostor.
 		r.Version = cluster.NoVersion
 		r.Imported = i.from.ID
 	}
@@ -207,8 +217,11 @@ func (i *fromImport) delete(c *call) error {
 	}
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
-	// Confirm the import. A server without imports would ignore the header of the request.
+	// Confirm the import in the reply, because a server without imports would silently ignore the
+	// header of the request.
 	c.set(s3.ImportHeader, "yes")
+
+	// Without a version id, import a delete marker.
 	if !c.query.has("versionId") {
 		e := cluster.Entry{Key: c.key, DeleteMarker: true, Modified: c.modified(), Owner: c.bkt.Owner,
 			Attrs: []cluster.Attribute{i.from.Attribute()}}
@@ -222,6 +235,8 @@ func (i *fromImport) delete(c *call) error {
 		c.versionHeader(&e)
 		return c.replyEmpty(http.StatusNoContent)
 	}
+
+	// With a version id, delete that version if it exists and was imported.
 	if v := c.query.get("versionId"); v != c.header(s3.ImportVersionHeader) {
 		return badArgument("versionId", v, "It must be the version in "+strings.ToLower(s3.ImportVersionHeader)+".")
 	}
@@ -256,7 +271,8 @@ func (i *fromImport) repeatedMarker(ctx context.Context, c *call, ns cluster.Key
 	if err == nil {
 		return e, nil
 	}
-	old, err := i.repeated(ctx, c, ns, 0, "", explainLock(err))
+	const size, etag = 0, "" // a delete marker has no content
+	old, err := i.repeated(ctx, c, ns, size, etag, explainLock(err))
 	if err == nil && !old.DeleteMarker {
 		err = s3.ErrVersionExists
 	}

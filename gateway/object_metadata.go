@@ -21,7 +21,8 @@ import (
 
 // An object has a few system headers, which are returned as they were sent, and user metadata.
 
-// systemHeaders are stored with an object, sorted by their stored name (API Reference, PutObject).
+// systemHeaders are the standard headers that are stored with an object (API Reference, PutObject).
+// The list is sorted by the stored name.
 var systemHeaders = []struct{ stored, canonical string }{
 	{"cache-control", "Cache-Control"},
 	{"content-disposition", "Content-Disposition"},
@@ -33,7 +34,7 @@ var systemHeaders = []struct{ stored, canonical string }{
 
 const (
 	defaultContentType = "binary/octet-stream"
-	maxSystemHeader    = 2 << 10 // bytes of one value
+	maxSystemHeader    = 2 << 10 // the longest value of a system header, in bytes
 )
 
 // set returns a set of names.
@@ -47,8 +48,8 @@ func set(names ...string) map[string]bool {
 
 // metadata is everything that a write stores with its object besides the bytes.
 type metadata struct {
-	headers []cluster.Header    // sorted by name, but a redirect is the last one
-	user    []cluster.Header    // sorted by name
+	headers []cluster.Header    // sorted by name, except that a website redirect comes last
+	user    []cluster.Header    // the user metadata, sorted by name
 	attrs   []cluster.Attribute // tags, ACL and locks; sorted by id
 	owner   cluster.UserID
 	class   uint8 // storage class
@@ -62,16 +63,16 @@ func (m *metadata) entry(key string) cluster.Entry {
 		StorageClass: m.class, Encrypted: m.encryption != nil}
 }
 
-// writeMetadata reads the metadata for a new object from the headers of a PutObject, a copy or a
-// multipart upload. The code of a feature, such as locks or encryption, runs only if the request or
-// the bucket uses that feature.
+// writeMetadata returns the metadata that a write stores with its new object. It reads them from
+// the headers of a PutObject, a copy or a multipart upload. The code of a feature, such as locks or
+// encryption, runs only if the request or the bucket uses that feature.
 func (c *call) writeMetadata() (metadata, error) {
 	h := c.r.Header
 	var m metadata
 	switch {
 	case c.query.has("versionId"):
 		return m, invalidArgument("This operation does not accept a version-id.")
-	case c.query.has("partNumber"): // a part without its uploadId would replace the object
+	case c.query.has("partNumber"): // a part that lacks its uploadId would replace the whole object
 		return m, invalidArgument("partNumber needs an uploadId.")
 	}
 	var err error
@@ -89,6 +90,8 @@ func (c *call) writeMetadata() (metadata, error) {
 			return m, err
 		}
 	}
+
+	// Collect the attributes: the tags, the locks, the encryption and the ACL.
 	if c.header("X-Amz-Tagging") != "" {
 		tags, err := c.headerTags()
 		if err != nil {
@@ -121,7 +124,8 @@ func (c *call) writeMetadata() (metadata, error) {
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrAddressees, bucketconf.EncodeAddressees(c.write.addressed))
 	}
 
-	// Collect the headers that are stored with the object. The redirect must be the last one.
+	// Collect the headers that are stored with the object. The website redirect must come last,
+	// where redirectOf looks for it.
 	for i := range systemHeaders {
 		v := c.header(systemHeaders[i].canonical)
 		if systemHeaders[i].stored == "content-encoding" {
@@ -148,8 +152,8 @@ func (c *call) writeMetadata() (metadata, error) {
 }
 
 // userMetadata returns the x-amz-meta-* headers without the prefix, in lower case, sorted by name.
-// Several values of one name are joined by commas, as in S3. Encoded words are decoded, except in
-// forms, whose fields are UTF-8.
+// Several values of one name are joined by commas, as in S3. The encoded words of RFC 2047 are
+// decoded, except in forms, whose fields are UTF-8.
 func (c *call) userMetadata() ([]cluster.Header, error) {
 	var fields []cluster.Header
 	size := 0
@@ -186,7 +190,7 @@ func storageClass(class uint8) string {
 	if int(class) < len(storageClasses) {
 		return storageClasses[class]
 	}
-	return storageClasses[cluster.StandardClass] // a newer version of ostor has stored this class
+	return storageClasses[cluster.StandardClass] // the class is unknown, so a newer release has stored it
 }
 
 // newClass returns the storage class that the request wants for a new object.
@@ -202,6 +206,7 @@ func (g *Gateway) classNamed(name string) (uint8, error) {
 	if class >= 0 && g.topology.HasClass(uint8(class)) {
 		return uint8(class), nil
 	}
+	// The volume lacks the class. The operator may let STANDARD stand in for any class of Amazon.
 	isOfAmazon := class >= 0 || slices.Contains(otherClasses, name)
 	if isOfAmazon && g.settings.anyClass() {
 		return cluster.StandardClass, nil
@@ -209,13 +214,14 @@ func (g *Gateway) classNamed(name string) (uint8, error) {
 	return 0, s3.ErrInvalidStorageClass
 }
 
-// newObject returns the owner and the encoded ACL of the object that the request creates. The
-// private ACL is nil. The object of an anonymous caller belongs to the bucket's owner, because
-// otherwise nobody could change it.
+// newObject returns the owner and the encoded ACL of the object that the request creates. For the
+// private ACL, the value is nil. The object of an anonymous caller belongs to the bucket's owner,
+// because otherwise nobody could change it.
 func (c *call) newObject() (owner cluster.UserID, value []byte, err error) {
 	if c.who.service != nil {
 		return c.who.service.newObject(c)
 	}
+	// The sender of a replica may ask that the replica belongs to the bucket's owner.
 	if c.isReplica() && c.r.Header[s3.ReplicaOwnerHeader] != nil {
 		return c.bkt.Owner, nil, nil
 	}
@@ -227,6 +233,8 @@ func (c *call) newObject() (owner cluster.UserID, value []byte, err error) {
 	if !c.hasACLHeader() {
 		return owner, nil, nil
 	}
+
+	// Read the ACL in the headers, and check it against the settings of the bucket.
 	grants, err := c.headerACL(func(name string) (acl.ACL, error) {
 		return acl.CannedObject(name, uint64(owner), uint64(c.bkt.Owner))
 	})
@@ -239,7 +247,7 @@ func (c *call) newObject() (owner cluster.UserID, value []byte, err error) {
 	case ownership == access.BucketOwnerEnforced:
 		// ACLs are disabled. An upload may still give full control to the bucket's owner, who
 		// always has it. The canned ACL "private" means the same if that owner sends it. A replica
-		// or an import loses its ACL.
+		// or an import is accepted with any ACL, which is dropped.
 		othersCanned := canned != "" && c.who.user != owner
 		onlyOwner := grants.IsPrivate(uint64(owner)) && !othersCanned
 		if forBucketOwner || onlyOwner || c.hasOriginal() {
@@ -281,15 +289,15 @@ func (c *call) objectHeaders(e *cluster.Entry) {
 	c.set("ETag", s3.QuoteETag(e.ETag))
 	c.set("Last-Modified", lastModified(e.Modified))
 	h["Accept-Ranges"] = acceptRanges
-	typed := false
+	hasContentType := false
 	for i := range e.Headers {
 		s := &e.Headers[i]
 		if s.Name == "content-type" {
-			typed = true
+			hasContentType = true
 		}
 		c.set(canonicalSystemHeader(s.Name), s.Value)
 	}
-	if !typed {
+	if !hasContentType {
 		h["Content-Type"] = octetStream
 	}
 	for i := range e.UserMeta {
@@ -298,7 +306,7 @@ func (c *call) objectHeaders(e *cluster.Entry) {
 	if e.StorageClass != cluster.StandardClass { // Amazon S3 sends no header for STANDARD either
 		c.set("x-amz-storage-class", storageClass(e.StorageClass))
 	}
-	if s := replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)); s != 0 {
+	if s := replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)); s != 0 { // 0 means that it has no status
 		c.set("x-amz-replication-status", s.String())
 	}
 	c.versionHeader(e)
@@ -310,6 +318,8 @@ var (
 	octetStream  = []string{defaultContentType}
 )
 
+// canonicalSystemHeader returns the usual spelling of a system header, such as Content-Type for
+// content-type. It returns any other name unchanged.
 func canonicalSystemHeader(stored string) string {
 	for i := range systemHeaders {
 		if systemHeaders[i].stored == stored {
@@ -326,7 +336,8 @@ func (c *call) versionHeader(e *cluster.Entry) {
 	}
 }
 
-// checksumHeaders sets the reply headers for a checksum.
+// checksumHeaders sets the reply headers for a checksum, if there is one. parts is the number of
+// parts of a composite checksum.
 func (c *call) checksumHeaders(sum cluster.Checksum, parts int) {
 	if sum.Algorithm == cluster.ChecksumNone || len(sum.Value) == 0 {
 		return
@@ -342,15 +353,17 @@ func shownChecksum(c cluster.Checksum) s3.Checksum {
 	return s3.Checksum{Algorithm: s3.ChecksumAlgorithm(c.Algorithm), Composite: c.Composite, Value: c.Value}
 }
 
-// encryptionHeaders says in the reply how an object is encrypted.
+// encryptionHeaders sets the reply headers that say how an object is encrypted. key is nil for an
+// object without encryption.
 func (c *call) encryptionHeaders(key *objectkey.Key) {
 	if key != nil {
 		c.g.keys.Describe(key, c.set)
 	}
 }
 
-// writtenVersionHeaders sets x-amz-version-id and x-amz-expiration in the reply of a write. S3
-// leaves out the id of a null version, also while versioning is suspended.
+// writtenVersionHeaders sets x-amz-version-id and x-amz-expiration in the reply to a write, and for
+// a replica the header that says whether it is current. S3 leaves out the id of a null version,
+// also while versioning is suspended.
 func (c *call) writtenVersionHeaders(e *cluster.Entry) {
 	c.replicaHeader(e)
 	if attr(c.bkt.Attrs, cluster.AttrLifecycle) != nil {
@@ -370,7 +383,8 @@ func (c *call) readVersion(v string, r *cluster.LookupRequest) error {
 	if err := parseVersion(v, r); err != nil || canHaveVersion(c.bkt, r) {
 		return err
 	}
-	// Another gateway may have enabled versioning a moment ago.
+	// The cached record says that the bucket never had versioning. Check the current record,
+	// because another gateway may have enabled versioning a moment ago.
 	if b, err := c.currentBucket(c.r.Context()); err != nil || canHaveVersion(b, r) {
 		return err
 	}
@@ -378,9 +392,9 @@ func (c *call) readVersion(v string, r *cluster.LookupRequest) error {
 	return c.refuseVersion(&t, c.rights.decision)
 }
 
-// refuseVersion returns the error for a version id in a bucket that never had versioning. If only
-// the ACL of an object could allow the request, the caller may get AccessDenied instead, so that
-// they learn nothing about the bucket.
+// refuseVersion returns the error for a version id in a bucket that never had versioning. d is the
+// access decision so far. If only the ACL of an object could allow the request, the caller may get
+// AccessDenied instead, so that they learn nothing about the bucket.
 func (c *call) refuseVersion(t *target, d decision) error {
 	if d.Effect == access.AskObject {
 		if err := c.hideMissing(t, s3.ErrNoSuchVersion); !errors.Is(err, s3.ErrNoSuchVersion) {
@@ -411,13 +425,13 @@ func parseVersion(v string, r *cluster.LookupRequest) error {
 	}
 	id, err := cluster.ParseVersionID(v)
 	switch {
-	case err == nil && id.Generation != 0:
+	case err == nil && id.Generation != 0: // an ordinary id of ostor
 		r.Version = id
 	case err == nil && !id.IsZero():
 		// This is the internal id of an imported version. Clients must use the id from the other
 		// store, so look for a version that does not exist. See nameserver/version_import.go.
 		r.Version = cluster.NoVersion
-	case err != nil && isForeignVersion(v):
+	case err != nil && isForeignVersion(v): // the id that an imported version had in the other store
 		r.Version = cluster.NoVersion
 		r.Imported = v
 	default:
@@ -434,11 +448,11 @@ func lastModified(t time.Time) string {
 
 // missingKey replaces fault.NotFound by NoSuchKey, or by NoSuchVersion when the request names a
 // version.
-func missingKey(err error, version bool) error {
+func missingKey(err error, namesVersion bool) error {
 	if fault.KindOf(err) != fault.NotFound {
 		return err
 	}
-	if version {
+	if namesVersion {
 		return s3.ErrNoSuchVersion
 	}
 	return s3.ErrNoSuchKey

@@ -30,16 +30,17 @@ type fromReplica struct {
 
 func (r fromReplica) written() time.Time { return r.time }
 
-// annotate adds the attributes that mark a version as a replica. By them the name server orders the
-// replica among the other versions, and recognises a repeated request. It returns no notes, because
-// replicas are not replicated again.
+// annotate adds the attributes that mark a version as a replica. With these attributes the name
+// server orders the replica among the other versions, and recognises a repeated request. annotate
+// returns no notes for the replication queue, because replicas are not replicated again.
 func (r fromReplica) annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
 	record := replicaorder.Record{Position: r.position, Writer: c.who.self(), RandomETag: c.getsRandomETag(&e)}
 	attrs := cluster.SetAttribute(e.Attrs, cluster.AttrReplica, replication.ReplicaOf(c.header(s3.ReplicaOfHeader)))
 	return cluster.SetAttribute(attrs, cluster.AttrOrder, record.Encode()), nil
 }
 
-// getsRandomETag reports whether a new version has another ETag than the MD5 of its content.
+// getsRandomETag reports whether the ETag of a new version is random, and not the MD5 of its
+// content. That is so if the bucket asks for it, and with SSE-KMS or SSE-C.
 func (c *call) getsRandomETag(e *cluster.Entry) bool {
 	if c.randomETags() {
 		return true
@@ -52,15 +53,17 @@ func (c *call) getsRandomETag(e *cluster.Entry) bool {
 	return err == nil && how.Method != sse.Managed
 }
 
-// replicaHeader tells the sender of a replica whether e has become the current version.
+// replicaHeader sets the reply header that tells the sender of a replica whether e has become the
+// current version. It does nothing for other requests.
 func (c *call) replicaHeader(e *cluster.Entry) {
 	if _, ok := c.write.source.(fromReplica); ok {
 		c.set(s3.ReplicaCurrentHeader, strconv.FormatBool(e.Latest))
 	}
 }
 
-// withStamp returns the attributes that a request sets. If the request replicates a change, it
-// appends the stamp that says when the first attribute was set at the source.
+// withStamp returns set, the attributes that a request changes. If the request replicates such a
+// change, withStamp appends one more attribute: a stamp that says when set[0] was changed at the
+// source.
 func (c *call) withStamp(set ...cluster.Attribute) []cluster.Attribute {
 	r, ok := c.write.source.(fromReplica)
 	if !ok || r.stamp.Time.IsZero() {
@@ -70,7 +73,8 @@ func (c *call) withStamp(set ...cluster.Attribute) []cluster.Attribute {
 }
 
 // deleteOrReplicate carries out the deletion of a DeleteObject. If the request is the replica of a
-// delete marker, it creates the marker in the order of its original, like any other replica.
+// delete marker, it creates the marker at the position that its original has among the versions,
+// like any other replica.
 func (c *call) deleteOrReplicate(ctx context.Context, r cluster.DeleteEntryRequest) (cluster.Deleted, error) {
 	from, ok := c.write.source.(fromReplica)
 	if !ok || !addsPlainMarker(&r) {
@@ -84,7 +88,9 @@ func (c *call) deleteOrReplicate(ctx context.Context, r cluster.DeleteEntryReque
 	marker.Attrs, _ = from.annotate(c, marker)
 	e, err := ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: r.Bucket, Versioning: r.Versioning, Entry: marker,
 		Notes: r.Notes})
-	if fault.KindOf(err) == fault.Invalid { // the name server runs a release before 0.6.0
+	// A name server of a release before 0.6.0 refuses such a marker. Fall back to an ordinary
+	// deletion.
+	if fault.KindOf(err) == fault.Invalid {
 		return c.g.deleteEntry(ctx, r)
 	}
 	if err != nil {
@@ -115,8 +121,8 @@ var (
 	overrideOwner   = only("s3:ObjectOwnerOverrideToBucketOwner")
 )
 
-// authorizeReplica reads s3.ReplicaHeader. It returns AccessDenied unless the caller may write
-// replicas.
+// authorizeReplica returns AccessDenied unless the caller may write replicas. Otherwise it reads
+// the headers that describe the original, and marks the request as the write of a replica.
 func (c *call) authorizeReplica(t *target) error {
 	if c.sig == nil || c.sig.Version == 2 { // signature version 2 does not cover the header
 		return denied("A replica needs signature version 4.")
@@ -128,7 +134,7 @@ func (c *call) authorizeReplica(t *target) error {
 	if err := c.authorizeTarget(t, a); err != nil {
 		return err
 	}
-	if c.r.Header[s3.ReplicaOwnerHeader] != nil {
+	if c.r.Header[s3.ReplicaOwnerHeader] != nil { // the replica shall belong to the bucket's owner
 		if err := c.authorizeTarget(t, overrideOwner); err != nil {
 			return err
 		}
@@ -149,6 +155,8 @@ func (c *call) readReplica() (r fromReplica, err error) {
 	if err != nil {
 		return r, err
 	}
+	// The position orders the replica among the versions of its key. Guess it unless a header gives
+	// it.
 	r.position = replicaorder.Guess(r.time, c.header(s3.ReplicaOfHeader))
 	if v := c.header(s3.ReplicaPositionHeader); v != "" {
 		r.position, err = replicaorder.ParsePosition(v)
@@ -157,6 +165,7 @@ func (c *call) readReplica() (r fromReplica, err error) {
 				"The header must have the position of the original.")
 		}
 	}
+	// The stamp says when the tags, the lock or the ACL were changed at the source.
 	if v := c.header(s3.ReplicaStampHeader); v != "" {
 		r.stamp, err = replicaorder.ParseStamp(v)
 		if err != nil {
@@ -164,8 +173,8 @@ func (c *call) readReplica() (r fromReplica, err error) {
 				"The header must have the stamp of the change.")
 		}
 	}
-	// Clamp a position or a stamp from the future, and do not refuse it. The sender may have taken
-	// it over from a third store, and a refusal would lose the copy.
+	// Clamp a position or a stamp from the future, and do not refuse it. The sender may have got
+	// that time from a third store, and a refusal would lose the copy.
 	if r.position.Time.After(latest) {
 		r.position.Time = latest
 	}
@@ -175,14 +184,14 @@ func (c *call) readReplica() (r fromReplica, err error) {
 	return r, nil
 }
 
-// replicationFor returns the action that may allow a replica's request in place of a, such as
-// s3:ReplicateObject for s3:PutObject. The usual policy of a destination at Amazon allows only
-// these actions of replication.
+// replicationFor returns the action that may allow the request of a replica if the action a is not
+// allowed, such as s3:ReplicateObject for s3:PutObject. The usual policy of a destination at Amazon
+// allows only these actions of replication.
 //
-// There is no such action unless versioning is enabled, because a write could then destroy a
-// version. There is none for changing the tags of an original, because tags can make a version
-// readable or let it expire. And there is none for callers with policies from MinIO, which demands
-// both actions.
+// It returns false in three cases. Versioning is not enabled, so that a write could destroy a
+// version. The request changes the tags of a version that is no replica, which can make that
+// version readable or let it expire. Or the caller has policies from MinIO, which demands both
+// actions.
 func (f *conditions) replicationFor(a access.Action) (access.Action, bool) {
 	c := f.c
 	if c.r.Header[s3.ReplicaHeader] == nil || c.op == nil || c.op.keysInBody ||
@@ -194,11 +203,13 @@ func (f *conditions) replicationFor(a access.Action) (access.Action, bool) {
 		if !c.op.hasTagsInBody() {
 			return replicateObject, true
 		}
+		// The request is a PutObjectTagging, which may change only a replica.
 		e := f.lookup()
-		gone := f.versioned && e.Key == "" // allowed, so that the sender learns that the version is gone
+		// Allow it for a missing version too, so that the sender learns that the version is gone.
+		gone := f.versioned && e.Key == ""
 		return replicateObject, gone || replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)) == replication.Replica
 	case deleteKey.Name:
-		return replicateDelete, !f.versioned
+		return replicateDelete, !f.versioned // replication adds delete markers, but removes no version
 	}
 	return access.Action{}, false
 }

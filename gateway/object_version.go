@@ -16,14 +16,15 @@ import (
 // objects.
 
 // createVersion creates the version e, whose bytes are stored already. This is the point of no
-// return. The name server records the notes for events and replication in the same step.
+// return. In the same step, the name server queues the change for events and replication.
 func (c *call) createVersion(
 	to content.Target, kept content.Stored, e cluster.Entry, cond cluster.Condition, event string,
 ) (cluster.Entry, error) {
 	return c.createPlanned(plannedVersion{}, to, kept, e, cond, event)
 }
 
-// createPlanned is createVersion for a version whose id planVersion may have reserved.
+// createPlanned is like createVersion, but gives the version the id that planVersion has reserved,
+// if there is one.
 func (c *call) createPlanned(
 	plan plannedVersion, to content.Target, kept content.Stored, e cluster.Entry, cond cluster.Condition, event string,
 ) (cluster.Entry, error) {
@@ -32,15 +33,16 @@ func (c *call) createPlanned(
 		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Entry: e, Condition: cond, Notes: c.notesFor(event, c.key),
 		Reserved: plan.reserved,
 	}
-	var copies []cluster.Note
+	var replicationNotes []cluster.Note
 	r.Entry.ETag = c.write.source.etag(e.ETag)
-	r.Entry.Attrs, copies = c.write.source.annotate(c, e)
-	r.Notes = append(r.Notes, copies...)
+	r.Entry.Attrs, replicationNotes = c.write.source.annotate(c, e)
+	r.Notes = append(r.Notes, replicationNotes...)
 	if err := c.followOwner(&r.Entry); err != nil {
 		return cluster.Entry{}, err
 	}
 	created, err := c.g.content.Create(ctx, to, r, kept)
 	if err != nil {
+		// An import that is sent a second time succeeds with the version of the first request.
 		return c.write.source.repeated(ctx, c, to.Names, e.Size, r.Entry.ETag, explainLock(err))
 	}
 	c.g.wakeJobs(r.Notes, r.Bucket, c.key)
@@ -48,8 +50,10 @@ func (c *call) createPlanned(
 }
 
 // followOwner gives the version e to the new owner of its bucket, if the bucket has changed its
-// owner during the upload. Otherwise only the time in the id of the content would show that the
-// upload began under the former owner, and release 0.3.0 changes that id when it moves the content.
+// owner during the upload.
+//
+// Without this, the transfer of the version would depend on when its upload began. Only the id of
+// the content shows that time, and release 0.3.0 changes the id when it moves the content.
 func (c *call) followOwner(e *cluster.Entry) error {
 	b, err := c.g.bucket(c.r.Context(), c.bucket)
 	if err != nil || b.ID != c.bkt.ID || b.Owner == c.bkt.Owner {
@@ -59,9 +63,11 @@ func (c *call) followOwner(e *cluster.Entry) error {
 	if err != nil {
 		return err
 	}
-	for _, f := range s.FormerOwners {
-		if f.User == c.bkt.Owner {
-			return s.Settle(e, f.Until)
+	for _, former := range s.FormerOwners {
+		if former.User == c.bkt.Owner {
+			// Store the owner and the ACL that e would have if it had been written before the
+			// transfer.
+			return s.Settle(e, former.Until)
 		}
 	}
 	return nil
@@ -82,15 +88,15 @@ type writeState struct {
 }
 
 // versionSource says where the versions that a request writes come from: from its client, from
-// another bucket (object_replica.go) or from another store (object_import.go). The method authorize
+// another bucket (object_replica.go) or from another store (object_import.go). call.authorize
 // chooses the source.
 type versionSource interface {
 	// written returns when the original was written, or the zero time if there is no original.
 	written() time.Time
 	// etag returns the ETag to store for a version. computed is the ETag of its content.
 	etag(computed string) string
-	// annotate returns the attributes of the new version e, including those that the source adds,
-	// and the notes that queue the version for replication.
+	// annotate returns the attributes of the new version e, including those that the source adds.
+	// It also returns the notes that ask the name server to queue the version for replication.
 	annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note)
 	// repeated is called when the creation of a version has failed with err. If an earlier request
 	// has created the same version, with this size (negative = any) and ETag, it returns that
@@ -104,6 +110,8 @@ type fromClient struct{}
 func (fromClient) written() time.Time          { return time.Time{} }
 func (fromClient) etag(computed string) string { return computed }
 
+// annotate implements [versionSource]. If a replication rule selects the version, it adds the
+// status PENDING, and returns the note that asks the name server to queue the version.
 func (fromClient) annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
 	if attr(c.bkt.Attrs, cluster.AttrReplication) == nil && attr(e.Attrs, cluster.AttrReplica) == nil {
 		return e.Attrs, nil
@@ -112,6 +120,8 @@ func (fromClient) annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []clu
 	return e.Attrs, notes
 }
 
+// repeated implements [versionSource]. It always returns err, because an ordinary write is never
+// taken for the repetition of an earlier one.
 func (fromClient) repeated(_ context.Context, _ *call, _ cluster.Keys, _ int64, _ string, err error) (
 	cluster.Entry, error) {
 	return cluster.Entry{}, err
@@ -128,7 +138,8 @@ func (c *call) isReplica() bool {
 	return c.hasOriginal() && c.r.Header[s3.ReplicaHeader] != nil
 }
 
-// hasOriginal reports whether the request is a replica or an import.
+// hasOriginal reports whether the request is a replica or an import, which both copy a version that
+// exists elsewhere.
 func (c *call) hasOriginal() bool { return c.write.source != nil && c.write.source != fromClient{} }
 
 // modified returns the time of the version that the request writes.
@@ -142,11 +153,12 @@ func (c *call) modified() time.Time {
 // modified returns the time of a new version. Versions are ordered by their ids, not by this time.
 func (g *Gateway) modified() time.Time { return g.clock().UTC().Truncate(time.Millisecond) }
 
-// notesFor returns the notes that queue a change of a key for event notifications, and a new delete
-// marker for replication. It returns nil if no rule wants the change. The name server stores the
-// notes together with the change. After the change, the caller must call wakeJobs.
+// notesFor returns notes, which ask the name server to queue the change of a key for event
+// notifications, and a new delete marker for replication. It returns nil if no rule wants the
+// change. The name server stores the notes together with the change, and wakeJobs must be called
+// afterwards.
 //
-// Several goroutines of a DeleteObjects call it at the same time, so it must not modify c.
+// Several goroutines of a DeleteObjects call notesFor at the same time, so it must not modify c.
 func (c *call) notesFor(event, key string) []cluster.Note {
 	return c.notesForVersion(event, &cluster.LookupRequest{Key: key})
 }
@@ -158,7 +170,7 @@ func (c *call) notesForVersion(event string, r *cluster.LookupRequest) (notes []
 	if c.isImport() { // an imported version is not new, so it causes no events
 		return nil
 	}
-	if event == changes.ObjectHidden {
+	if event == changes.ObjectHidden { // the change adds a delete marker
 		notes = c.replicateMarker(key)
 	}
 	if !g.jobs.events.wants(c.bkt, event, key) {
@@ -179,7 +191,8 @@ func (j *eventJob) wants(b *cluster.Bucket, event, key string) bool {
 	return attr(b.Attrs, cluster.AttrNotification) != nil && j.handler.Wants(b, event, key)
 }
 
-// wakeJobs tells the background jobs that a change with these notes waits in their queues.
+// wakeJobs tells the background jobs that a name server has queued a change of a key. Each note
+// names one queue: that of replication or that of events.
 func (g *Gateway) wakeJobs(notes []cluster.Note, bucket cluster.BucketID, key string) {
 	for i := range notes {
 		if notes[i].Queue == cluster.QueueReplication {

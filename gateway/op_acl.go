@@ -19,9 +19,9 @@ import (
 func (g *Gateway) getBucketACL(c *call) error {
 	grants := c.settings.ACL
 	if c.settings.Ownership == access.BucketOwnerEnforced {
-		grants = nil
+		grants = nil // ACLs are disabled, so show the private ACL
 	}
-	return c.replyACL(c.bkt.Owner, grants, nil)
+	return c.replyACL(c.bkt.Owner, grants, nil) // nil: the ACL is not that of an object
 }
 
 // putBucketACL answers PutBucketAcl.
@@ -33,12 +33,14 @@ func (g *Gateway) putBucketACL(c *call) error {
 	if err != nil {
 		return err
 	}
+	// Policies from MinIO allow only private ACLs, so authorise again with the grants. nil stands
+	// for the bucket.
 	if err := c.authorizeGrants(grants, nil); err != nil {
 		return err
 	}
 	err = g.updateBucket(c, func(b *cluster.Bucket) error {
 		if b.Owner != owner {
-			return s3.ErrOperationAborted // a canned ACL was made for the former owner
+			return s3.ErrOperationAborted // the ACL was made for the former owner
 		}
 		s, err := g.settingsOf(b)
 		if err != nil {
@@ -68,7 +70,7 @@ func (g *Gateway) getObjectACL(c *call) error {
 	if err != nil {
 		return err
 	}
-	if c.settings.Ownership == access.BucketOwnerEnforced {
+	if c.settings.Ownership == access.BucketOwnerEnforced { // ACLs are disabled, so show the private ACL
 		owner = c.bkt.Owner
 		grants = nil
 	}
@@ -83,6 +85,7 @@ func (g *Gateway) putObjectACL(c *call) error {
 	if err != nil {
 		return err
 	}
+	// An ACL outlasts the access key that sets it, so refuse a key that may have been revoked.
 	if err := controlplane.RequireFresh(c.sig); err != nil {
 		return err
 	}
@@ -99,6 +102,8 @@ func (g *Gateway) putObjectACL(c *call) error {
 	if err := c.checkNewACL(c.settings, grants); err != nil {
 		return err
 	}
+
+	// Store the ACL, and let the name server queue the change for events and replication.
 	ns, err := c.nameServer()
 	if err != nil {
 		return err

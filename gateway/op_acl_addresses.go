@@ -14,13 +14,13 @@ import (
 // name, and writes the rest back by id. So an ACL remembers which account has named a grantee by
 // address, and shows the address to that account only.
 
-// maxAddressees bounds the addressees of one ACL. It is enough for two accounts that each name
-// every grantee by e-mail address.
+// maxAddressees bounds how many grants by e-mail address one ACL remembers. It is enough for two
+// accounts that each name every grantee by address.
 const maxAddressees = 2 * acl.MaxGrants
 
-// addressees returns the value of cluster.AttrAddressees for a new ACL. It has the grantees that
-// the request names by e-mail address, and the addressees in the former attributes that still have
-// a grant.
+// addressees returns the value of cluster.AttrAddressees for a new ACL. An addressee is a grantee
+// whom an account has named by e-mail address. The value has the addressees of this request, and
+// those in the former attributes that still have a grant.
 func (c *call) addressees(grants acl.ACL, former []cluster.Attribute) []byte {
 	// Ignore a damaged value, so that a new ACL can replace it.
 	old, _ := bucketconf.DecodeAddressees(attr(former, cluster.AttrAddressees))
@@ -35,11 +35,11 @@ func (c *call) addressees(grants acl.ACL, former []cluster.Attribute) []byte {
 	return bucketconf.EncodeAddressees(kept)
 }
 
-// withAddresseesOf adds to the attributes of a copy the addressees that the caller's account has
-// named in the ACL of the source. s3cmd copies the ACL afterwards by ids, which would lose the
-// e-mail addresses.
+// withAddresseesOf adds to attrs, the attributes of a copy, which grantees the caller's account has
+// named by e-mail address in the ACL of the source. s3cmd copies the ACL afterwards by ids, which
+// would lose the addresses.
 func (c *call) withAddresseesOf(source *cluster.Entry, attrs []cluster.Attribute) []cluster.Attribute {
-	// Ignore a damaged value, and copy no addressees then.
+	// If the value is damaged, ignore the error and copy nothing.
 	all, _ := bucketconf.DecodeAddressees(attr(source.Attrs, cluster.AttrAddressees))
 	all = slices.DeleteFunc(all, func(a bucketconf.Addressee) bool { return a.NamedBy != c.who.user })
 	if len(all) == 0 || attr(attrs, cluster.AttrAddressees) != nil {
@@ -68,7 +68,7 @@ func (c *call) showAddresses(shown []s3.Grant, e *cluster.Entry) error {
 	}
 	for _, a := range all {
 		address, err := c.g.accounts.Email(c.r.Context(), a.Grantee)
-		if fault.KindOf(err) == fault.NotFound {
+		if fault.KindOf(err) == fault.NotFound { // the grantee was deleted
 			continue
 		}
 		if err != nil {
@@ -84,8 +84,8 @@ func (c *call) showAddresses(shown []s3.Grant, e *cluster.Entry) error {
 }
 
 // seesAddresses reports whether the caller may see the e-mail addresses that their account has
-// named in an ACL. With a key that is made for other people (see hasOwnKey), they need the right to
-// change the ACL.
+// named in an ACL. With an access key that is meant for other people (see hasOwnKey), they need the
+// right to change the ACL. e is the object with the ACL, or nil for the bucket.
 func (c *call) seesAddresses(e *cluster.Entry) (bool, error) {
 	switch {
 	case c.sig == nil || c.sig.Presigned:

@@ -13,8 +13,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// sharesBucket reports whether the headers of a CreateBucket ask for another ACL than private. Only
-// then does Amazon ask for s3:PutBucketAcl.
+// sharesBucket reports whether the headers of a CreateBucket ask for an ACL other than private.
+// Only then does Amazon demand the right s3:PutBucketAcl.
 func (c *call) sharesBucket() bool {
 	// Grant headers together with "private" need no check here, because headerACL refuses them.
 	return c.hasACLHeader() && c.header("X-Amz-Acl") != "private"
@@ -39,6 +39,8 @@ func (c *call) givenACL(owner cluster.UserID, canned func(name string) (acl.ACL,
 		return nil, s3.ErrMissingSecurityHeader.With(
 			"Your request was missing a required header: x-amz-acl, a grant header, or a document.")
 	}
+
+	// No header has an ACL, so the body must have one.
 	doc, err := s3.ParseACL(body)
 	if err != nil {
 		return nil, err
@@ -59,7 +61,7 @@ var accountID = regexp.MustCompile(`^([[:xdigit:]]{16}|[[:xdigit:]]{64})$`)
 // change the owner.
 func (c *call) checkACLOwner(given string, owner cluster.UserID) error {
 	switch {
-	case given == owner.String(), given == "" && c.isOfMinIO(): // MinIO's owners have no ids
+	case given == owner.String(), given == "" && c.isOfMinIO(): // at MinIO, the Owner of an ACL has no id
 		return nil
 	case given == "":
 		return s3.ErrMalformedACL.With(s3.ErrMalformedACL.Message + " The ACL needs an Owner with an ID.")
@@ -69,8 +71,8 @@ func (c *call) checkACLOwner(given string, owner cluster.UserID) error {
 	return denied("The ACL names another owner than " + owner.String() + ".")
 }
 
-// grantsOf converts the grants of a document. If a permission is unknown, it returns the error
-// malformed.
+// grantsOf converts the grants of a document to an ACL. malformed is the error to return for an
+// unknown permission.
 func (c *call) grantsOf(given []s3.GivenGrant, malformed error) (acl.ACL, error) {
 	grants := make(acl.ACL, 0, len(given))
 	for i := range given {
@@ -92,6 +94,8 @@ func (c *call) grantsOf(given []s3.GivenGrant, malformed error) (acl.ACL, error)
 // the ACL that a canned name stands for.
 func (c *call) headerACL(canned func(name string) (acl.ACL, error)) (acl.ACL, error) {
 	h := c.r.Header
+
+	// Collect the grants of the x-amz-grant-* headers.
 	var grants acl.ACL
 	for i := range grantHeaders {
 		values := h[grantHeaders[i].name]
@@ -112,6 +116,8 @@ func (c *call) headerACL(canned func(name string) (acl.ACL, error)) (acl.ACL, er
 			}
 		}
 	}
+
+	// A canned ACL in x-amz-acl is the alternative to these grants.
 	name := h["X-Amz-Acl"]
 	switch {
 	case len(name) > 1:
@@ -132,7 +138,8 @@ func (c *call) headerACL(canned func(name string) (acl.ACL, error)) (acl.ACL, er
 	return grants, aclError(err)
 }
 
-// grantee finds the user or group that a request names by id, e-mail address or URI.
+// grantee finds the account or group that a request names by id, e-mail address or URI. It records
+// an account that is named by address in c.write.addressed.
 func (c *call) grantee(n acl.Named) (acl.Grantee, error) {
 	g := c.g
 	ctx := c.r.Context()
@@ -156,6 +163,8 @@ func (c *call) grantee(n acl.Named) (acl.Grantee, error) {
 	if err != nil {
 		return acl.Grantee{}, err
 	}
+
+	// Only an account can be a grantee, and not an IAM user.
 	u, err := g.accounts.Describe(ctx, id)
 	switch {
 	case err != nil:
@@ -207,9 +216,8 @@ func encodeACL(grants acl.ACL, owner cluster.UserID) []byte {
 	return grants.Encode()
 }
 
-// replyACL sends an ACL. If grants is nil, it sends the private ACL. Groups come first, then users,
-// each in the order in which they were given. S3 promises no order, but tools that compare ACLs
-// expect this one. e is the object with the ACL, or nil for the bucket.
+// replyACL sends an ACL. If grants is nil, it sends the private ACL. e is the object with the ACL,
+// or nil for the bucket.
 func (c *call) replyACL(owner cluster.UserID, grants acl.ACL, e *cluster.Entry) error {
 	if grants == nil {
 		grants = acl.Private(uint64(owner))
@@ -221,7 +229,8 @@ func (c *call) replyACL(owner cluster.UserID, grants acl.ACL, e *cluster.Entry) 
 	return c.replyXMLStatus(http.StatusOK, doc.Write)
 }
 
-// shownGrants returns grants as replies show them.
+// shownGrants returns grants as replies show them: groups first, then users, each in the order in
+// which they were given. S3 promises no order, but tools that compare ACLs expect this one.
 func (c *call) shownGrants(grants acl.ACL) []s3.Grant {
 	out := make([]s3.Grant, 0, len(grants))
 	for _, g := range grants {

@@ -13,8 +13,8 @@ import (
 )
 
 // shownUser returns a user as the reply shows them. The display name is the e-mail address if the
-// user is the caller, and otherwise the id. So it needs no lookup, and works for deleted users too.
-// ACLs may show more addresses: see showAddresses.
+// user is the caller, and otherwise the id. So shownUser needs no lookup, and works for deleted
+// users too. ACLs may show more addresses: see showAddresses.
 func (c *call) shownUser(id cluster.UserID) s3.Owner {
 	text := id.String()
 	switch {
@@ -43,7 +43,8 @@ func (c *call) hasOwnKey() bool {
 		return false
 	}
 	key := &c.sig.Credential
-	return key.Member == 0 && !key.Temporary && !key.Restricted
+	isRootUser := key.Member == 0
+	return isRootUser && !key.Temporary && !key.Restricted
 }
 
 // emailFinder is an optional interface of [Accounts]. Grants to e-mail addresses need it.
@@ -53,7 +54,7 @@ type emailFinder interface {
 
 var _ emailFinder = (*account.Accounts)(nil)
 
-// userByEmail returns the user with an e-mail address. Its errors name no user.
+// userByEmail returns the user who has the given e-mail address. Its errors reveal no user.
 func (g *Gateway) userByEmail(ctx context.Context, email string) (cluster.UserID, error) {
 	finder, ok := g.accounts.(emailFinder)
 	if !ok {
@@ -71,11 +72,12 @@ func (g *Gateway) userByEmail(ctx context.Context, email string) (cluster.UserID
 
 // knownUser parses the id of a user in a request, and reports whether the user exists.
 func (g *Gateway) knownUser(ctx context.Context, text string) (cluster.UserID, bool, error) {
+	const idDigits = 16
 	id, err := cluster.ParseID(text)
-	if err != nil || len(text) != 16 {
+	if err != nil || len(text) != idDigits {
 		return 0, false, nil //nolint:nilerr // not an id, so no user has it
 	}
-	_, err = g.accounts.Email(ctx, cluster.UserID(id))
+	_, err = g.accounts.Email(ctx, cluster.UserID(id)) // only to see whether the user exists
 	switch {
 	case fault.KindOf(err) == fault.NotFound:
 		return 0, false, nil

@@ -7,8 +7,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Annotations cannot be written, so no object has any. Clients still ask for them before they copy
-// an object in parts.
+// ostor cannot store the annotations of S3, so no object has any. Clients still ask for them before
+// they copy an object in parts.
 
 const maxAnnotations = 1000
 

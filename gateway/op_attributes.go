@@ -15,6 +15,8 @@ import (
 // getObjectAttributes answers GetObjectAttributes. x-amz-object-attributes selects the elements of
 // the reply. Besides its own action, the caller needs the right to read the object.
 func (g *Gateway) getObjectAttributes(c *call) error {
+	// Decide about reading the object. If that depends on its ACL, checkObject finishes the
+	// decision.
 	t := c.target()
 	read, err := c.decide(&t, readObject)
 	if err != nil {
@@ -23,6 +25,8 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 	if read.Effect == access.Denied {
 		return c.refuse(&t, readObject, read)
 	}
+
+	// Read which attributes the request asks for, and which page of the parts.
 	asked := map[string]bool{}
 	for _, v := range c.r.Header["X-Amz-Object-Attributes"] {
 		for name := range strings.SplitSeq(v, ",") {
@@ -40,16 +44,17 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 			"The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty.")
 	}
 	const maxParts = 1000
+	const bits = 31 // the numbers must fit into an int32
 	parts := s3.AttributeParts{MaxParts: maxParts}
 	if v := c.header("X-Amz-Max-Parts"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 31)
+		n, err := strconv.ParseUint(v, 10, bits)
 		if err != nil {
 			return badArgument("x-amz-max-parts", v, "x-amz-max-parts must be an integer between 0 and 2147483647")
 		}
 		parts.MaxParts = min(int(n), maxParts)
 	}
 	if v := c.header("X-Amz-Part-Number-Marker"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 31)
+		n, err := strconv.ParseUint(v, 10, bits)
 		if err != nil {
 			return badArgument("x-amz-part-number-marker", v,
 				"x-amz-part-number-marker must be an integer between 0 and 2147483647")
@@ -98,7 +103,8 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 	return c.replyXML(result.Write)
 }
 
-// attributeParts fills out with one page of the parts of an object.
+// attributeParts fills out with one page of the parts of an object: up to out.MaxParts parts whose
+// numbers are above out.Marker.
 func (g *Gateway) attributeParts(ctx context.Context, c *call, e *cluster.Entry, out *s3.AttributeParts) error {
 	out.Count = int(e.PartCount)
 	out.NextMarker = out.Marker
@@ -106,9 +112,13 @@ func (g *Gateway) attributeParts(ctx context.Context, c *call, e *cluster.Entry,
 	if err != nil {
 		return err
 	}
+
+	// The name server finds parts by offset and not by number. So read from the first part on, and
+	// skip the parts up to the marker.
+	const defaultLimit = 0 // the name server chooses the size of its pages
 	var offset int64
 	for seen := int32(0); seen < e.PartCount; {
-		page, err := ns.Parts(ctx, c.bkt.ID, e.Key, e.Table, offset, 0)
+		page, err := ns.Parts(ctx, c.bkt.ID, e.Key, e.Table, offset, defaultLimit)
 		if err != nil || len(page) == 0 {
 			return err
 		}
@@ -123,7 +133,8 @@ func (g *Gateway) attributeParts(ctx context.Context, c *call, e *cluster.Entry,
 				out.Truncated = out.MaxParts > 0
 				return nil
 			}
-			part := s3.ListedPart{Number: p.Number, Size: p.Size, Checksum: namedChecksum(p.Checksum, 0)}
+			const noParts = 0 // the checksum of a single part is never composite
+			part := s3.ListedPart{Number: p.Number, Size: p.Size, Checksum: namedChecksum(p.Checksum, noParts)}
 			out.Parts = append(out.Parts, part)
 			out.NextMarker = p.Number
 		}
@@ -146,7 +157,7 @@ func (g *Gateway) putBucketRequestPayment(c *call) error {
 		return err
 	}
 	switch doc.Payer {
-	case payerOwner:
+	case payerOwner: // this is the default, so remove the attribute
 		return g.setBucketAttr(c, cluster.AttrPayer, nil, http.StatusOK)
 	case payerRequester:
 		return g.setBucketAttr(c, cluster.AttrPayer, access.EncodeRequesterPays(), http.StatusOK)

@@ -17,6 +17,7 @@ import (
 
 // createBucket answers CreateBucket.
 func (g *Gateway) createBucket(c *call) error {
+	// A bucket outlasts the access key that creates it, so refuse a key that may have been revoked.
 	if err := controlplane.RequireFresh(c.sig); err != nil {
 		return err
 	}
@@ -35,6 +36,8 @@ func (g *Gateway) createBucket(c *call) error {
 			return err
 		}
 	}
+
+	// Build the record of the bucket.
 	attrs, err := c.newBucketAttrs()
 	if err != nil {
 		return err
@@ -45,13 +48,16 @@ func (g *Gateway) createBucket(c *call) error {
 	}
 	if c.asksLockedBucket() {
 		b.Versioning = cluster.VersioningEnabled
+		// Enable object lock without a default retention.
 		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrLock, bucketconf.EncodeLock(nil))
 	}
 	if tags != nil {
 		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrTags, tags)
 	}
-	// Programs create buckets by the thousand, so the audit log records only the buckets whose
-	// effects outlast a revoked key: others can use the bucket, or its objects cannot be deleted.
+
+	// Store the record. Programs create buckets by the thousand, so the audit log gets only those
+	// that still matter after the access key is revoked: others can use the bucket, or its objects
+	// cannot be deleted.
 	if c.sharesBucket() || c.asksLockedBucket() {
 		err = g.auditedChange(c, func() ([]footprint.Effect, error) {
 			return footprint.Effects(nil, footprint.OfBucket(&b)), g.storeNewBucket(c, b)
@@ -80,6 +86,7 @@ func (g *Gateway) storeNewBucket(c *call, b cluster.Bucket) error {
 	if fault.KindOf(err) == fault.Exists {
 		return g.createAgain(&b, &existing)
 	}
+	// A request that was held may have outlived its account.
 	if err == nil && c.admission.held.KeptWaiting() {
 		return g.undoIfOwnerDisabled(ctx, existing)
 	}
@@ -103,8 +110,9 @@ func (c *call) checkNewBucketName() error {
 // leave no bucket behind.
 func (g *Gateway) undoIfOwnerDisabled(ctx context.Context, b cluster.Bucket) error {
 	owner, err := g.accounts.Describe(ctx, b.Owner)
-	if fault.KindOf(err) != fault.NotFound && !owner.Disabled {
-		return err
+	deleted := fault.KindOf(err) == fault.NotFound
+	if !deleted && !owner.Disabled {
+		return err // nil if the account is still enabled
 	}
 	const force = false
 	if err := g.intents.DeleteBucket(ctx, b, force); err != nil {
@@ -126,11 +134,14 @@ func (c *call) authorizeNewBucket(hasTags bool) error {
 			return err
 		}
 	}
+	// MinIO ignores the ACL and the ownership of a new bucket. For a caller with its policies, drop
+	// these headers unless they are allowed.
 	if c.isOfMinIO() {
 		if err := c.dropBucketAccess(); err != nil {
 			return err
 		}
 	}
+	// Each of these headers needs the right that setting the same thing later would need.
 	for _, implied := range [...]struct {
 		given bool
 		name  string
@@ -149,9 +160,9 @@ func (c *call) authorizeNewBucket(hasTags bool) error {
 	return nil
 }
 
-// createAgain returns the result of a CreateBucket for a bucket that exists already. It changes
-// nothing. As in S3, the owner may create the same bucket again in us-east-1, but not in other
-// regions.
+// createAgain returns the result of a CreateBucket for a bucket that exists already. b is the
+// bucket that the request asks for. createAgain changes nothing. As in S3, the owner may create the
+// same bucket again in us-east-1, but not in other regions.
 func (g *Gateway) createAgain(b, existing *cluster.Bucket) error {
 	sameACL := bytes.Equal(attr(b.Attrs, cluster.AttrACL), attr(existing.Attrs, cluster.AttrACL))
 	if existing.Owner != b.Owner || !sameACL {

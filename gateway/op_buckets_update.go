@@ -16,10 +16,11 @@ import (
 const updateTries = 16
 
 // bucketLocks serialises the changes of one bucket record in this gateway. Without it, many clients
-// that set an ACL at the same time would make each other start over until some fail. Buckets with
-// ids that are equal modulo 64 share a lock. A request has the lock during its calls to the name
-// server, for at most content.CommitTimeout. A request that has to wait for a service that moves or
-// pauses loses the lock.
+// that set an ACL at the same time would make each other start over until some fail.
+//
+// Each channel is a lock that can be awaited with a timeout. Buckets with ids that are equal modulo
+// 64 share one. A request has the lock during its calls to the name server, for at most
+// content.CommitTimeout. It loses the lock if it has to wait for a service that moves or pauses.
 type bucketLocks [64]chan struct{}
 
 func newBucketLocks() (l bucketLocks) {
@@ -33,6 +34,7 @@ func newBucketLocks() (l bucketLocks) {
 func (l *bucketLocks) lock(ctx context.Context, id cluster.BucketID) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, content.CommitTimeout)
 	defer cancel()
+	// The channel has room for one value. Sending takes the lock, and receiving releases it.
 	lock := l[uint64(id)%uint64(len(l))]
 	select {
 	case lock <- struct{}{}:
@@ -47,16 +49,18 @@ func (l *bucketLocks) lock(ctx context.Context, id cluster.BucketID) (unlock fun
 // values (see cluster.SetAttribute). When updateBucket returns, this gateway's cache has the new
 // record. Other gateways see it within bucketTTL. The audit log records the change.
 //
-// It refuses callers whose key may have been revoked, because the change would outlast the key. If
-// the bucket has got another owner since the request was authorised, it returns OperationAborted.
+// It refuses a request whose access key may have been revoked, because the change would outlast
+// that key. If the bucket has got another owner since the request was authorised, it returns
+// OperationAborted.
 func (g *Gateway) updateBucket(c *call, change func(b *cluster.Bucket) error) error {
 	if err := controlplane.RequireFresh(c.sig); err != nil {
 		return err
 	}
 	return g.auditedChange(c, func() (effects []footprint.Effect, err error) {
 		err = g.storeBucket(c, func(b *cluster.Bucket) error {
+			// The audit log shows what differs between the record before and after the change.
 			before := footprint.OfBucket(b)
-			effects = nil
+			effects = nil // forget the effects of an earlier attempt
 			if err := change(b); err != nil {
 				return err
 			}
@@ -67,14 +71,15 @@ func (g *Gateway) updateBucket(c *call, change func(b *cluster.Bucket) error) er
 	})
 }
 
-// storeBucket is updateBucket without its check of the key, and without the audit log.
+// storeBucket is updateBucket without the check of the access key, and without the audit log.
 func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) error {
 	ns, err := g.topology.NameServerOfBucket(c.bucket)
 	if err != nil {
 		return err
 	}
 
-	// The request loses the lock whenever it is held, so lock may be called more than once.
+	// Lock the bucket. Lend releases the lock whenever the request has to wait for a service, so
+	// the function lock may be called more than once.
 	unlock := func() {}
 	defer func() { unlock() }()
 	lock := func() error {
@@ -111,10 +116,10 @@ func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) err
 			return err
 		}
 		if try == updateTries {
-			// The client gets OperationAborted for fault.Exists.
+			// Use fault.Exists, because the client gets OperationAborted for that kind.
 			return fault.Wrap(fault.Exists, err, "bucket %s is being changed by others", c.bucket)
 		}
-		if c.admission.held.IsAside() { // the request was held, and has lost the lock
+		if c.admission.held.IsAside() { // the request has waited for a service, and so lost the lock
 			if err := lock(); err != nil {
 				return err
 			}

@@ -8,7 +8,8 @@ import (
 	"ostor/internal/cluster/overflow"
 )
 
-// configurations has the handlers for one kind of configuration of which a bucket can have several.
+// configurations has the handlers for one kind of bucket configuration, such as inventories. A
+// bucket can have several configurations of such a kind, each with an id.
 type configurations struct{ kind *bucketconf.Kind }
 
 var (
@@ -18,7 +19,7 @@ var (
 	inventories    = configurations{bucketconf.Inventory}
 )
 
-// put answers PutBucket...Configuration.
+// put answers PutBucketInventoryConfiguration, or the same operation for another kind.
 func (k configurations) put(g *Gateway, c *call) error {
 	id := c.query.get("id")
 	if err := bucketconf.CheckID(id); err != nil {
@@ -43,7 +44,7 @@ func (k configurations) put(g *Gateway, c *call) error {
 	return c.replyEmpty(http.StatusNoContent)
 }
 
-// delete answers DeleteBucket...Configuration.
+// delete answers DeleteBucketInventoryConfiguration, or the same operation for another kind.
 func (k configurations) delete(g *Gateway, c *call) error {
 	id := c.query.get("id")
 	if err := bucketconf.CheckID(id); err != nil {
@@ -71,7 +72,7 @@ func (k configurations) update(g *Gateway, c *call, change func(b *cluster.Bucke
 	})
 }
 
-// get answers GetBucket...Configuration.
+// get answers GetBucketInventoryConfiguration, or the same operation for another kind.
 func (k configurations) get(g *Gateway, c *call) error {
 	b, err := k.read(g, c)
 	if err != nil {
@@ -84,7 +85,7 @@ func (k configurations) get(g *Gateway, c *call) error {
 	return c.replyXML(write)
 }
 
-// getAll answers ListBucket...Configurations.
+// getAll answers ListBucketInventoryConfigurations, or the same operation for another kind.
 func (k configurations) getAll(g *Gateway, c *call) error {
 	b, err := k.read(g, c)
 	if err != nil {

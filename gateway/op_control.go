@@ -21,7 +21,7 @@ import (
 
 const (
 	controlPrefix = "/v20180820/"
-	controlTags   = controlPrefix + "tags/" // an ARN follows
+	controlTags   = controlPrefix + "tags/" // the ARN of a bucket follows in the path
 )
 
 // controlRequest has what a request of S3 Control says, besides its bucket.
@@ -30,7 +30,7 @@ type controlRequest struct {
 	tags    []s3.Tag // from the document of TagResource; empty until resourceTags has read it
 }
 
-// otherControl stands for all calls of S3 Control that have no row in operations.
+// otherControl stands for all requests of S3 Control that have no row in the table of operations.
 var otherControl = &operation{name: "S3Control", record: noRecord, number: numberNotImplemented}
 
 // These errors exist only in S3 Control.
@@ -69,8 +69,8 @@ func (c *call) findControl() (err error) {
 	if err != nil {
 		return err
 	}
-	// Refuse a tagKeys that the loop above has missed. The signature would cover a tag key that the
-	// handler does not see.
+	// Refuse a tagKeys that is spelt so that the loop above has missed it, for example with an
+	// escaped letter. The signature would cover a tag key that the handler does not see.
 	if c.query.has("tagKeys") {
 		return badArgument("tagKeys", c.query.get("tagKeys"), "Write tagKeys=KEY, without escapes in the name.")
 	}
@@ -98,7 +98,7 @@ func (c *call) notAuthorized(action string) *s3.Error {
 		" on resource: arn:aws:s3:::" + c.bucket)
 }
 
-// failControl sends an error in the format of S3 Control.
+// failControl sends the error e, whose cause is err, in the format of S3 Control.
 func (c *call) failControl(e *s3.Error, err error) {
 	switch {
 	case errors.Is(e, s3.ErrNoSuchBucket):

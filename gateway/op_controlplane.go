@@ -21,7 +21,8 @@ import (
 // Package controlplane answers the requests of IAM, STS, MinIO's admin API and the management API.
 // They pass the same steps as S3 requests: an id, the queue, the signature, metrics and logs.
 
-// Each of these operations stands for all requests of an API. STS has a row in operations.
+// Each of these operations stands for all requests of one API. STS is not among them, because it
+// has a row in the table of operations.
 var (
 	iamRequest = &operation{name: "IAM", request: "POST /", record: noRecord, auth: signedSTS, noCORS: true,
 		handle: func(g *Gateway, c *call) error { return g.plane.AnswerIAM(c.planeRequest(), c.sts) }}
@@ -51,6 +52,7 @@ var (
 func (g *Gateway) securityToken(c *call) error {
 	r := c.planeRequest()
 	values := r.Condition
+	// Watch which condition keys the policies ask for.
 	r.Condition = func(key string) []string {
 		if strings.EqualFold(key, "aws:SourceIp") {
 			c.hideFromPages()
@@ -63,6 +65,7 @@ func (g *Gateway) securityToken(c *call) error {
 // planeRequest describes the request for package controlplane.
 func (c *call) planeRequest() *controlplane.Request {
 	return &controlplane.Request{HTTP: c.r, Reply: c.w, ID: c.id, Sig: c.sig, Body: c.wholeBody,
+		// These requests have neither a bucket nor an action of S3.
 		Condition: func(key string) []string { return c.ownBucketConditions("", access.Action{}).values(key) },
 		Admit:     func() (func(), error) { return c.g.policyLog.admit(c) }}
 }
@@ -76,7 +79,8 @@ func (g *Gateway) serveManagement(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	g.answer(w, r, "", func(g *Gateway, c *call) error {
+	const pathStyle = "" // no bucket is in the host name
+	g.answer(w, r, pathStyle, func(g *Gateway, c *call) error {
 		c.op = management
 		var err error
 		c.query, err = parseQuery(c.r.URL.RawQuery)
@@ -87,7 +91,8 @@ func (g *Gateway) serveManagement(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// noteManagementFailure tells the trace or the log why the management API has sent an error.
+// noteManagementFailure records why the management API has sent an error. It keeps a 403 for ostor
+// trace, and logs any other error.
 func (c *call) noteManagementFailure(err error) {
 	e := errorFor(err)
 	if e.Status == http.StatusForbidden {
@@ -112,16 +117,18 @@ func (g *Gateway) serveMinIOAdmin(c *call) error {
 	return g.serveSigned(c)
 }
 
-// findLegacy returns the operation of a request for the older management API, which has a parameter
-// ?ostor-..., or nil. It refuses escapes in the name of that parameter. Operators may let a proxy
-// block these parameters, and another spelling would get past it.
+// findLegacy returns legacyManagement if the request is for the older management API, which has a
+// parameter ?ostor-..., and otherwise nil. raw is the query as it was sent. findLegacy refuses
+// escapes in the name of that parameter, because operators may let a proxy block these parameters,
+// and another spelling would get past the proxy.
 func findLegacy(a address, q query, raw string) (*operation, error) {
 	var op *operation
 	for i := range q {
 		if !admin.IsLegacy(q[i].name) {
 			continue
 		}
-		if a.bucket != "" || op != nil || !strings.Contains("&"+raw, "&"+q[i].name) {
+		repeated := op != nil
+		if a.bucket != "" || repeated || !strings.Contains("&"+raw, "&"+q[i].name) {
 			return nil, badArgument(q[i].name, q[i].value, "A parameter that begins with ostor- selects a "+
 				"resource of the management API. It can be given once, without escapes, and only after the path /.")
 		}
@@ -130,9 +137,10 @@ func findLegacy(a address, q query, raw string) (*operation, error) {
 	return op, nil
 }
 
-// AsCustomer runs a transaction for a user of the console, who has proved to hold a credential.
-// It is a request like any other: it waits for its turn, counts towards limits, and policies see
-// the address of the user's request. It returns the errors of package iam, or an *s3.Error.
+// AsCustomer runs f as a transaction for a user of the console, who has proved to have the
+// credential who. The transaction is a request like any other: it waits for its turn, counts
+// towards limits, and policies see the address of incoming, the request of the user's browser.
+// AsCustomer returns the errors of package iam, or an *s3.Error.
 func (g *Gateway) AsCustomer(incoming *http.Request, who s3.Credential, f func(*iam.Tx) error) error {
 	return g.asConsoleUser(incoming, who, func(_ *Gateway, c *call) error {
 		s, err := g.plane.Session(c.planeRequest(), "console")
@@ -164,6 +172,8 @@ func (g *Gateway) AsAdministrator(incoming *http.Request, who s3.Credential, acc
 // asConsoleUser runs handle as a request that a user of the console has signed. incoming is the
 // request of their browser.
 func (g *Gateway) asConsoleUser(incoming *http.Request, who s3.Credential, handle handler) error {
+	// Turn the browser's request into an empty POST of "/", as IAM has it, from the same client
+	// address.
 	r := incoming.Clone(incoming.Context())
 	r.Method = http.MethodPost
 	r.URL = &url.URL{Path: "/"}
@@ -174,8 +184,11 @@ func (g *Gateway) asConsoleUser(incoming *http.Request, who s3.Credential, handl
 	g.settings.front().Restore(r)
 	op := *iamRequest
 	op.handle = handle
+
+	// If the handler panics, answer recovers, and err keeps this value.
 	err := fault.New(fault.Internal, "the request panicked")
-	g.answer(noReply{}, r, "", func(g *Gateway, c *call) error {
+	const pathStyle = "" // no bucket is in the host name
+	g.answer(noReply{}, r, pathStyle, func(g *Gateway, c *call) error {
 		c.op = &op
 		c.who = principalOf(&who)
 		c.sig = &s3.Signature{Version: 4, Credential: who, Time: g.clock()}

@@ -28,7 +28,7 @@ type copySource struct {
 	decrypt  *sse.Key // decrypts encrypted content; set by withSource
 
 	found bool  // the source exists, and the caller may copy it
-	size  int64 // of the source in bytes, once it is found
+	size  int64 // the size of the source in bytes; valid if found is set
 }
 
 // copyObject answers CopyObject.
@@ -42,7 +42,8 @@ func (g *Gateway) copyObject(c *call) error {
 		}
 	}
 
-	// Once the client has the status 200, the copy must go on even if the client leaves.
+	// A long copy sends the status 200 before it is done. From then on the copy must go on even if
+	// the client leaves, so give the request a context that outlives the client.
 	client := c.r.Context()
 	ctx, cancel := c.earlyReply().Outlive(client)
 	defer cancel()
@@ -74,6 +75,7 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+	// A copy onto itself must change something.
 	altered := replace || retag || c.header("X-Amz-Storage-Class") != "" || redirectOf(m.headers) != "" ||
 		m.encryption != nil || algorithm != s3.ChecksumNone ||
 		objectkey.SourceHeaders.In(c.r.Header)
@@ -89,8 +91,8 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 	}
 	to := c.contentTarget(ns, m.class, m.encryption)
 	ctx := c.r.Context()
-	var e cluster.Entry // the new version
-	var plan plannedVersion
+	var e cluster.Entry     // the new version
+	var plan plannedVersion // its reserved id, and whether the reply may begin early
 	var done content.Copied
 	err = g.withSource(ctx, c, src, func(from *cluster.Entry) error {
 		if err := c.admitCopy(src, from, retag); err != nil {
@@ -104,8 +106,9 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 		if err != nil {
 			return err
 		}
-		plan.silent = plan.silent || c.needsETagHeader()
+		plan.silent = plan.silent || c.needsETagHeader() // the ETag is not known before the end
 		return c.keepAliveFor(plan, func() (err error) {
+			// Keep the parts of a multipart object, unless the request asks for a new checksum.
 			if algorithm == s3.ChecksumNone && from.PartCount > 1 {
 				done, err = g.content.CopyParts(ctx, c.copyOf(src, from, to))
 			} else {
@@ -120,8 +123,8 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 
 	// Create the version.
 	if client.Err() != nil && c.mayBeWrittenSince(ns, e.Modified) {
-		// The client has left, and the key was written meanwhile. The user may have given up the
-		// copy, and must not lose what they have written instead.
+		// The client has left, and the key may have been written meanwhile. Drop the copy: the user
+		// may have given up on it, and must not lose what they have written instead.
 		g.content.Discard(ctx, to, done.Stored)
 		return client.Err()
 	}
@@ -133,8 +136,8 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 		return err
 	})
 	if done.Scattered() && fault.KindOf(err) == fault.NotSupported {
-		// The name server refuses so many pieces. Copy again with a checksum algorithm, which joins
-		// the parts into one object.
+		// The name server refuses an object that consists of so many pieces. Copy again with a
+		// checksum algorithm, which joins the parts into one object.
 		c.r.Header.Set("X-Amz-Checksum-Algorithm", content.DefaultChecksum.String())
 		return g.copyToObject(client, c)
 	}
@@ -153,8 +156,9 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 }
 
 // admitCopy makes the checks of CopyObject that need the source: its size, the quotas, the memory,
-// and the right to copy its tags.
+// and the right to copy its tags. retag says that the copy gets the tags of the request instead.
 func (c *call) admitCopy(src *copySource, from *cluster.Entry, retag bool) error {
+	// CopyObject accepts a range only if it covers the whole source.
 	if h := c.header("X-Amz-Copy-Source-Range"); h != "" {
 		if r, ok, _ := s3.ParseRange(h, from.Size); !ok || r.Length != from.Size {
 			return notImplemented("A piece of the source (x-amz-copy-source-range) in CopyObject")
@@ -164,7 +168,8 @@ func (c *call) admitCopy(src *copySource, from *cluster.Entry, retag bool) error
 		return invalidRequest("The specified copy source is larger than the maximum allowable size for a " +
 			"copy source: " + strconv.FormatInt(cluster.MaxPutBytes, 10))
 	}
-	if err := c.reserveQuota(from.Size, 1); err != nil {
+	const newObjects = 1
+	if err := c.reserveQuota(from.Size, newObjects); err != nil {
 		return err
 	}
 	if err := c.keepMemory(min(from.Size, streamBytes)); err != nil {
@@ -176,8 +181,9 @@ func (c *call) admitCopy(src *copySource, from *cluster.Entry, retag bool) error
 	return nil
 }
 
-// entryOfCopy returns the entry for a copy, without the fields that depend on its stored bytes.
-// replace and retag are the results of copyDirectives.
+// entryOfCopy returns the entry for a copy, without the fields that depend on its stored bytes. The
+// metadata come from the source unless replace is set, and so do the tags unless retag is set. m
+// has the metadata of the request.
 func (c *call) entryOfCopy(m *metadata, from *cluster.Entry, replace, retag bool) cluster.Entry {
 	e := m.entry(c.key)
 	e.Modified = c.g.modified()
@@ -201,7 +207,8 @@ func (c *call) copyHeaders(src *copySource, from *cluster.Entry, encryption *obj
 	c.encryptionHeaders(encryption)
 }
 
-// mayBeWrittenSince reports whether another request may have written the key since a time.
+// mayBeWrittenSince reports whether another request may have written the key of this request after
+// the time since. If the lookup fails for any reason but a missing key, the answer is yes.
 func (c *call) mayBeWrittenSince(ns cluster.Keys, since time.Time) bool {
 	current, err := ns.Lookup(c.r.Context(), cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key})
 	if err != nil {
@@ -288,8 +295,8 @@ func sourceError(err error) error {
 	return err
 }
 
-// withSource finds the source, checks the conditions of the copy, and calls use. It starts over
-// when the source is replaced and freed while use reads it.
+// withSource finds the source of a copy, checks the conditions of the copy, and calls use with the
+// source. It starts over if the source is replaced and its bytes are freed while use reads them.
 func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use func(e *cluster.Entry) error) error {
 	ns, err := g.topology.KeysFor(src.target.bucket.ID, src.key)
 	if err != nil {
@@ -321,6 +328,8 @@ func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use 
 			return err
 		}
 		src.decrypt = how.Cipher()
+
+		// fault.NotFound from use means that the bytes of this version are gone.
 		err = use(&e)
 		if err == nil || fault.KindOf(err) != fault.NotFound {
 			return err
@@ -345,13 +354,14 @@ type copyProgress struct{ c *call }
 // Begin sets the first deadline of the connection. A request that can be held gets none, because
 // the deadline could pass while it waits for a service.
 func (p copyProgress) Begin() {
-	if hold.Of(p.c.r.Context()) == nil {
+	if hold.Of(p.c.r.Context()) == nil { // the request cannot be held
 		p.c.body.Progress.Begin(p.c.w.ResponseWriter)
 	}
 }
 
-// Add extends the deadline, and notes the progress, so that the time of a long copy does not count
-// as a wait for a service. again says that a failed attempt has copied these bytes before.
+// Add extends the deadline after n copied bytes. It also records the progress, so that the time of
+// a long copy does not count as a wait for a service. again says that a failed attempt has copied
+// these bytes before.
 func (p copyProgress) Add(n int, again bool) {
 	p.c.body.Progress.Add(n)
 	if !again {
@@ -359,6 +369,7 @@ func (p copyProgress) Add(n int, again bool) {
 	}
 }
 
+// End clears the deadline when the copy is complete.
 func (p copyProgress) End() { p.c.body.Progress.Received() }
 
 // uploadPartCopy answers UploadPartCopy.
@@ -376,7 +387,7 @@ func (g *Gateway) copyToPart(c *call) error {
 	if err != nil {
 		return err
 	}
-	to, how, checksum, err := c.partTarget(id, number)
+	to, encryption, checksum, err := c.partTarget(id, number)
 	if err != nil {
 		return err
 	}
@@ -397,14 +408,15 @@ func (g *Gateway) copyToPart(c *call) error {
 		if rng.Length > cluster.MaxPutBytes {
 			return s3.TooLarge(rng.Length, cluster.MaxPutBytes)
 		}
-		if err := c.reserveQuota(rng.Length, 0); err != nil {
+		const newObjects = 0 // a part is no object of its own
+		if err := c.reserveQuota(rng.Length, newObjects); err != nil {
 			return err
 		}
 		if err := c.keepMemory(min(rng.Length, streamBytes)); err != nil {
 			return err
 		}
 		c.record.size = rng.Length
-		c.copyHeaders(src, e, how)
+		c.copyHeaders(src, e, encryption)
 		err := c.keepAlive(func() (err error) {
 			done, err = g.content.Copy(ctx, c.copyOf(src, e, to), rng, s3.ChecksumAlgorithm(checksum.Algorithm))
 			return err
@@ -414,6 +426,8 @@ func (g *Gateway) copyToPart(c *call) error {
 		}
 		return err
 	}
+
+	// Copy the bytes, and add the part to the upload.
 	for {
 		if err := g.withSource(ctx, c, src, copyPart); err != nil {
 			return err
@@ -425,9 +439,12 @@ func (g *Gateway) copyToPart(c *call) error {
 		if !done.Scattered() || fault.KindOf(err) != fault.NotSupported {
 			return err
 		}
-		// The name server refuses so many pieces in one upload. Copy the part again, as one object.
+		// The part consists of several pieces, and the name server refuses so many in one upload.
+		// Copy the part again, as one object.
 		to.Joined = true
 	}
-	result := s3.CopyResult{Modified: p.Modified, ETag: p.ETag, Checksum: namedChecksum(p.Checksum, 0)}
+
+	const noParts = 0 // the checksum of a single part is never composite
+	result := s3.CopyResult{Modified: p.Modified, ETag: p.ETag, Checksum: namedChecksum(p.Checksum, noParts)}
 	return c.replyXML(func(x *s3.XML) { result.Write(x, "CopyPartResult") })
 }

@@ -43,22 +43,24 @@ var escapedVersion = regexp.MustCompile(`%3[Ff]versionId(?:=|%3[Dd])([\w.-]+)$`)
 // in an unambiguous spelling. An unescaped plus may be a plus and not a space, and "?versionId="
 // may have been escaped together with the key.
 func otherInterpretations(header string) []string {
+	// Begin with the header itself, and add the spelling with an unescaped "?versionId=" if that
+	// differs.
 	all := slices.Compact([]string{header, escapedVersion.ReplaceAllString(header, "?versionId=$1")})
 	if strings.Contains(header, "+") {
 		for _, source := range all {
 			all = append(all, strings.ReplaceAll(source, "+", "%2B"))
 		}
 	}
-	return all[1:]
+	return all[1:] // leave out the header itself
 }
 
 // copyAnyInterpretation calls copyFrom. If the source does not exist as Amazon would parse the
 // header, it calls copyFrom again for each result of otherInterpretations. Each attempt is
 // authorised like a request of its own.
 func (g *Gateway) copyAnyInterpretation(c *call, copyFrom handler) error {
-	first := copyFrom(g, c)
-	if !c.lacksSource(first) {
-		return first
+	firstErr := copyFrom(g, c)
+	if !c.lacksSource(firstErr) {
+		return firstErr
 	}
 	header := c.header("X-Amz-Copy-Source")
 	source := c.record.copied
@@ -71,9 +73,11 @@ func (g *Gateway) copyAnyInterpretation(c *call, copyFrom handler) error {
 			return err
 		}
 	}
+
+	// No interpretation has found a source. Report the error for the header as it was sent.
 	c.r.Header.Set("X-Amz-Copy-Source", header)
 	c.record.copied = source
-	return first
+	return firstErr
 }
 
 // lacksSource reports whether a copy may have failed because its source is missing. AccessDenied

@@ -18,8 +18,9 @@ import (
 // maxCORSXML is S3's limit on the size of a CORS configuration, in bytes.
 const maxCORSXML = 64 << 10
 
-// maxRequestHeaders bounds the headers that a preflight request may ask about. No browser sends so
-// many. Each header is compared with all allowed ones, and anonymous callers could send thousands.
+// maxRequestHeaders bounds the number of headers that a preflight request may ask about. No browser
+// sends so many. Each header is compared with all allowed ones, and anonymous callers could send
+// thousands.
 const maxRequestHeaders = 128
 
 // defaultCORS is the CORS configuration of buckets that have none, unless Options.DefaultCORS
@@ -30,7 +31,7 @@ var defaultCORS = &s3.CORSConfiguration{Rules: []s3.CORSRule{{
 	Origins: []string{"*"}, Methods: []string{"GET", "PUT", "HEAD", "POST", "DELETE"}, Headers: []string{"*"},
 	Expose: []string{
 		"ETag", "Accept-Ranges", "Content-Range", "x-amz-request-id", "x-amz-version-id", "x-amz-delete-marker",
-		"Date", "Retry-After", "x-amz-bucket-region", // SDKs correct their clock, rate and region by these
+		"Date", "Retry-After", "x-amz-bucket-region", // SDKs take their clock, rate and region from these
 		"*", // all other headers, such as x-amz-meta-*; only old browsers need the names above
 	},
 }}}
@@ -75,6 +76,8 @@ func (g *Gateway) preflight(c *call) error {
 			}
 		}
 	}
+
+	// Find a rule of the bucket that allows the origin, the method and the headers.
 	b, err := c.bucketOfPreflight(method, headers)
 	if err != nil {
 		return err
@@ -117,8 +120,9 @@ func (c *call) bucketOfPreflight(method string, headers []string) (*cluster.Buck
 	if b != noBucket {
 		return b, err
 	}
-	// The bucket does not exist. A browser sends no preflight request for a plain read, so that
-	// comes from another client, which gets the error as at Amazon.
+	// The bucket does not exist. The default rules answer, so that a web page can create it. But a
+	// browser sends no preflight request for a plain read, so such a request comes from another
+	// client, which gets the error as at Amazon.
 	reads := method == http.MethodGet || method == http.MethodHead
 	plainRead := reads && len(headers) == 0
 	if plainRead || !c.g.settings.defaultCORS() {
@@ -163,6 +167,7 @@ func (c *call) crossOrigin() error {
 	if c.bkt != nil {
 		return c.crossOriginOf(c.bkt)
 	}
+	// The operation needs no bucket record, so no earlier step has looked one up.
 	if c.op.record == noRecord && c.awaitsCORS() {
 		b, _ := c.lookupForPage(c.optionalContext()) // ignore the error: the operation works without the bucket
 		return c.crossOriginOf(b)
@@ -180,8 +185,8 @@ func (c *call) awaitsCORS() bool {
 }
 
 // crossOriginOfRefusal sets the CORS headers for a request that has failed before its bucket was
-// found. An uploader in a browser must be able to read that its URL has expired, to ask for a new
-// one.
+// found. An uploader in a browser must be able to read that its URL has expired, so that it can ask
+// for a new one.
 //
 // The sender is unknown, so the request may cost only what a preflight request costs, and waits in
 // the fair queue like one. A gateway that is busy or failing uses only its cache, which the
@@ -197,15 +202,15 @@ func (c *call) crossOriginOfRefusal(e *s3.Error) {
 		b = noBucket
 	case e.Status >= http.StatusInternalServerError && e.Status != http.StatusNotImplemented:
 		// The server is busy or failing, so use only the cache.
-	case c.enter() == nil:
-		b, _ = c.lookupForPage(c.optionalContext()) // the client must get e, and not this error
+	case c.enter() == nil: // wait in the fair queue, unless the request has done so
+		b, _ = c.lookupForPage(c.optionalContext()) // ignore the error, because the client must get e
 	}
-	if b == nil {
+	if b == nil { // fall back to the cached record, even if it has expired
 		if known := c.g.buckets.find(c.bucket); known != nil {
 			b = known.b
 		}
 	}
-	_ = c.crossOriginOf(b) // the client must get e, and not this error
+	_ = c.crossOriginOf(b) // ignore the error, because the client must get e
 }
 
 // crossOriginOf sets the CORS headers of the reply by the rules of b. It does nothing if b is nil.
@@ -228,6 +233,7 @@ func (c *call) crossOriginOf(b *cluster.Bucket) error {
 			return nil
 		}
 	}
+	// The reply has no CORS headers. Tell caches that another origin could get some.
 	if c.mayBeCachedForPages(b) {
 		c.cors = corsVaries
 		c.cors.addVary(c.w.Header())
@@ -239,8 +245,8 @@ func (c *call) crossOriginOf(b *cluster.Bucket) error {
 // example for an <img>, and later give it to a script that needs CORS headers.
 //
 // Under the default configuration, a request that is signed in a header gets no Vary, because it
-// cannot come from an <img>. Vary would be the ninth header of most reads and make the map of
-// headers grow, which costs about 5 % of a small read.
+// cannot come from an <img>. That saves about 5 % of a small read: Vary would be the ninth header
+// of most reads, and make Go's map of headers grow.
 func (c *call) mayBeCachedForPages(b *cluster.Bucket) bool {
 	if c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
 		return false
@@ -262,8 +268,9 @@ func (c *call) hideFromPages() {
 
 const allowedOrigin = "Access-Control-Allow-Origin"
 
-// allowOrigin adds the CORS headers to every reply of this request. Only an origin that the
-// configuration names may use the credentials of the browser.
+// allowOrigin adds the CORS headers of a rule to the reply, even if it becomes an error. pattern is
+// the allowed origin of the rule that has matched origin. If that is "*", the page may not use the
+// credentials of the browser.
 func (c *call) allowOrigin(rule *s3.CORSRule, pattern, origin string) {
 	add := func(name, value string) {
 		c.headers.always = append(c.headers.always, replyHeader{name, value})
