@@ -16,7 +16,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// wantStatus sends S3 a signed request without a body, and checks the status of the reply.
+// wantStatus sends S3 a signed request without a body, and checks that the reply has the status
+// want. path is a bucket, or a bucket and a key. headers has names and values in turn.
 func wantStatus(t *testing.T, access, secret string, want int, method, path, query string, headers ...string) {
 	t.Helper()
 	target := (&url.URL{Path: "/" + path, RawQuery: query}).String()
@@ -45,6 +46,7 @@ func wantStatus(t *testing.T, access, secret string, want int, method, path, que
 func TestKeyStaysInItsFolder(t *testing.T) {
 	t.Parallel()
 	owner, ownKey, ownSecret := newCustomer(t, "folders", "fenced")
+	// Each folder comes with a prefix outside of it, which a careless policy would allow too.
 	for folder, outside := range map[string]string{
 		"logs": "logs-secret/", "a/b/": "a/", "*": "any/", "a*/": "ab/", "a?": "ab/", "${*}": "*/", "$": "", " ": "",
 		"${aws:username}": "folders@customers.example/", `a","*`: "a/", "<b>&ü:x": "",
@@ -52,7 +54,10 @@ func TestKeyStaysInItsFolder(t *testing.T) {
 		access, secret := owner.makeKey(keysURL, keyForm("bucket", "fenced", "folder", folder, "access", "write")...)
 		inside := strings.TrimSuffix(folder, "/") + "/"
 		owner.shows(keysURL, "Read and write fenced/"+inside+"<")
+		// The owner writes an object outside, so that there is something to read there.
 		wantStatus(t, ownKey, ownSecret, 200, "PUT", "fenced/"+outside+"x", "")
+		// The key works inside the folder. It fails outside, and for names that only begin like the
+		// folder.
 		for prefix, status := range map[string]int{inside: 200, outside: 403, strings.TrimSuffix(folder, "/"): 403} {
 			wantStatus(t, access, secret, status, "PUT", "fenced/"+prefix+"x", "")
 			wantStatus(t, access, secret, status, "GET", "fenced/"+prefix+"x", "")
@@ -69,6 +74,8 @@ func TestKeyStaysInItsFolder(t *testing.T) {
 func TestKeyChangesNoSettings(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "levels", "levels", "levels-too")
+	// The key is for all buckets (""), or for one. elsewhere is the status that it gets in the
+	// second bucket.
 	for bucket, elsewhere := range map[string]int{"": 200, "levels": 403} {
 		access, secret := owner.makeKey(keysURL, keyForm("bucket", bucket, "access", "write")...)
 		wantStatus(t, access, secret, 200, "PUT", "levels/a", "")
@@ -77,6 +84,8 @@ func TestKeyChangesNoSettings(t *testing.T) {
 		if _, page := signedIn(t, access, secret).get("/"); strings.Contains(page, "levels-too") != (bucket == "") {
 			t.Errorf("a key for %q lists these buckets:\n%s", bucket, page)
 		}
+
+		// A key for writing changes no settings or ACLs, deletes no versions, and makes no keys.
 		for _, request := range []string{"PUT levels?policy", "DELETE levels?policy", "PUT levels?acl",
 			"PUT levels/a?acl", "PUT levels?lifecycle", "PUT levels?versioning", "PUT levels?replication",
 			"DELETE levels?publicAccessBlock", "DELETE levels", "PUT levels-new", "DELETE levels/a?versionId=null"} {
@@ -87,6 +96,7 @@ func TestKeyChangesNoSettings(t *testing.T) {
 		wantStatus(t, access, secret, 403, "PUT", "levels/a", "", "X-Amz-Acl", "public-read")
 		signedIn(t, access, secret).refuses(403, "a policy of its own", keysURL, keyForm("access", "all")...)
 
+		// A key for reading cannot write or delete.
 		access, secret = owner.makeKey(keysURL, keyForm("bucket", bucket)...)
 		wantStatus(t, access, secret, 200, "GET", "levels/a", "")
 		wantStatus(t, access, secret, 403, "PUT", "levels/a", "")
@@ -115,11 +125,15 @@ func TestKeyFormNeverGuesses(t *testing.T) {
 	} {
 		owner.refuses(400, test[0], keysURL, keyForm(test[1:]...)...)
 	}
+
+	// Each key has a button to revoke it. Only the account's first key may be there.
 	if n := strings.Count(owner.shows(keysURL), `value="revoke"`); n != 1 {
 		t.Errorf("the customer has %d keys", n)
 	}
 }
 
+// TestLifeOfKey creates an application key, signs in with it, and then deactivates, activates and
+// revokes it.
 func TestLifeOfKey(t *testing.T) {
 	t.Parallel()
 	owner, first, _ := newCustomer(t, "life")
@@ -128,10 +142,15 @@ func TestLifeOfKey(t *testing.T) {
 		t.Error("the label is not escaped")
 	}
 	owner.hides(keysURL, secret)
+
+	// A key that expires cannot make further keys, and does not count as a replacement for the
+	// account's last permanent key.
 	expiring := signedIn(t, access, secret)
 	expiring.shows(keysURL, "a key that expires")
 	expiring.refuses(403, "expires", keysURL, keyForm()...)
 	owner.refuses(409, "last key", keysURL, "do", "revoke", "key", first)
+
+	// S3 refuses the key while it is inactive, and once it is revoked.
 	owner.must("state inactive", keysURL, "do", "deactivate", "key", access)
 	wantStatus(t, access, secret, 403, "GET", "", "")
 	owner.must("Key activated", keysURL, "do", "activate", "key", access)
@@ -165,6 +184,7 @@ func setKeyDisabled(t *testing.T, key string, disabled bool) {
 	t.Helper()
 	id, err := accounts.FindKey(t.Context(), key)
 	must.Succeed(t, err)
+	// send signs a request of the management API with the operator's keys.
 	send := func(r *http.Request) (*http.Response, error) {
 		var err error
 		r.URL, err = url.Parse(server.Endpoint + r.URL.Path)
@@ -182,16 +202,22 @@ func setKeyDisabled(t *testing.T, key string, disabled bool) {
 	must.Succeed(t, err)
 }
 
+// TestUserMakesOwnKeys checks that a user with the switch "own keys" can make application keys,
+// which never have more rights than the user.
 func TestUserMakesOwnKeys(t *testing.T) {
 	t.Parallel()
 	owner, first, _ := newCustomer(t, "own-keys", "own-keys")
 	bob := owner.newUser("bob", "attached", "aws:AmazonS3ReadOnlyAccess", "own-keys", "1")
+
+	// The key is for writing, but bob may only read. He can make no personal key.
 	access, secret := bob.makeKey(keysURL, keyForm("access", "write")...)
 	wantStatus(t, access, secret, 200, "GET", "own-keys", "")
 	wantStatus(t, access, secret, 403, "PUT", "own-keys/a", "")
 	bob.shows(keysURL, access)
 	bob.hides(keysURL, first, "New personal key")
 	bob.refuses(403, "iam:CreateAccessKey", keysURL, "do", "personal-key")
+
+	// The form without its checkbox turns the switch off. Then only the owner manages bob's keys.
 	owner.must(access, bobURL, "do", "own-keys")
 	bob.shows(keysURL, "iam:ListAccessKeys")
 	bob.refuses(403, "iam:CreateAccessKey", keysURL, keyForm()...)
@@ -199,8 +225,11 @@ func TestUserMakesOwnKeys(t *testing.T) {
 	wantStatus(t, access, secret, 403, "GET", "own-keys", "")
 }
 
+// TestPersonalKeys checks that pages tell personal keys from application keys, and that only a
+// session with a personal key can make further keys.
 func TestPersonalKeys(t *testing.T) {
 	t.Parallel()
+	// Only a system account is warned about the power of its keys.
 	const warning = "administer the whole store"
 	asAdmin(t).shows(keysURL, warning)
 	owner, first, _ := newCustomer(t, "personal")
@@ -213,6 +242,8 @@ func TestPersonalKeys(t *testing.T) {
 	application.hides(keysURL, "Create key", "New personal key")
 	application.refuses(403, "application key", keysURL, "do", "personal-key")
 
+	// With a second personal key, the owner can revoke the first. A user can get a personal key
+	// too.
 	access, secret = owner.makeKey(keysURL, "do", "personal-key")
 	owner = signedIn(t, access, secret)
 	owner.must("Key revoked", keysURL, "do", "revoke", "key", first)
@@ -228,6 +259,7 @@ func TestExpiredKeysMakeRoom(t *testing.T) {
 	owner, _, _ := newCustomer(t, "full")
 	form := url.Values{"do": {"key"}, "bucket": {"company-reports"}, "folder": {"reports/2026"}, "access": {"write"},
 		"hours": {"720"}, "label": {"Nightly backup"}}
+	// Create keys until the account is full. At least 25 must fit.
 	fit := 0
 	for ; ; fit++ {
 		if _, page := owner.post(keysURL, form); !strings.Contains(page, secretShown) {
@@ -247,9 +279,10 @@ func TestExpiredKeysMakeRoom(t *testing.T) {
 		Settings: func() iam.Settings { return iam.Defaults }}
 	expireAt := func(end time.Time) error {
 		return service.AsOperator(id, audit.Entry{}).Do(t.Context(), func(tx *iam.Tx) error {
-			e, err := tx.Keys("")
+			const rootUser = ""
+			e, err := tx.Keys(rootUser)
 			for i := 1; i <= 3 && err == nil; i++ { // key 0 is the personal key
-				err = tx.UpdateKey("", e.Keys[i].AccessKey, func(k *entity.Key) {
+				err = tx.UpdateKey(rootUser, e.Keys[i].AccessKey, func(k *entity.Key) {
 					k.Expires = end
 					k.Locked = i == 1
 				})

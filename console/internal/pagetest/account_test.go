@@ -22,7 +22,8 @@ const (
 	secretShown = "Copy the secret key now"
 )
 
-// newCustomer returns the browser of a new customer with some buckets, and their keys.
+// newCustomer creates an account with these buckets. It returns a browser that is signed in as the
+// account's root user, and that user's keys.
 func newCustomer(t *testing.T, name string, buckets ...string) (b *browser, access, secret string) {
 	t.Helper()
 	access, secret = newAccount(t, asAdmin(t), "email", name+"@customers.example")
@@ -36,11 +37,13 @@ func newCustomer(t *testing.T, name string, buckets ...string) (b *browser, acce
 // makeKey posts a form that creates a key, and returns the key from the resulting page.
 func (b *browser) makeKey(path string, pairs ...string) (access, secret string) {
 	b.t.Helper()
+	// The page shows the access key and the secret in two read-only fields.
 	keys := regexp.MustCompile(`readonly value="([^"]+)"`).FindAllStringSubmatch(b.must(secretShown, path, pairs...), 2)
 	return keys[0][1], html.UnescapeString(keys[1][1])
 }
 
-// newUser makes a user, and signs in as that user.
+// newUser creates an IAM user with a key, and returns a new browser that is signed in as that user.
+// pairs has further names and values for the form.
 func (b *browser) newUser(name string, pairs ...string) *browser {
 	b.t.Helper()
 	access, secret := b.makeKey(usersURL, append(pairs, "name", name, "with-key", "1")...)
@@ -48,13 +51,14 @@ func (b *browser) newUser(name string, pairs ...string) *browser {
 }
 
 // keyForm returns the form for a key that may read all buckets and never expires. The names and
-// values in pairs override these defaults.
+// values in pairs override these defaults, because the console reads the first value of a field.
 func keyForm(pairs ...string) []string {
 	return append(pairs, "do", "key", "access", "read", "hours", "never")
 }
 
-// refuses posts a form as an open page does. It wants this status, and a message with the text want
-// that appears within the open page.
+// refuses posts a form as the console's script does, and checks that it is refused with this
+// status. The reply must be a message for the open page that contains the text want. pairs has the
+// form's names and values in turn.
 func (b *browser) refuses(status int, want, path string, pairs ...string) {
 	b.t.Helper()
 	form := url.Values{}
@@ -85,10 +89,13 @@ func allowing(actions ...string) string {
 		`"],"Resource":"*"}]}`
 }
 
+// TestUsersAndGroups changes a user and a group in each way that their pages offer, and checks the
+// effect on the user's rights.
 func TestUsersAndGroups(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "users", "of-users")
-	// This request must not create bob either, or the next one would fail.
+	// The policy is missing, so this request fails. It must not create bob, or the next one would
+	// fail.
 	owner.refuses(404, "cannot be found", usersURL, "name", "bob", "attached", "missing")
 	access, secret := owner.makeKey(usersURL, "name", "bob", "with-key", "1")
 	bob := signedIn(t, access, secret)
@@ -97,6 +104,7 @@ func TestUsersAndGroups(t *testing.T) {
 	owner.refuses(404, "does not exist", "/account/user?name=", keyForm()...)
 	owner.must("Group .. created", groupsURL, "name", "..")
 	const group, reader = "/account/group?name=..", "aws:AmazonS3ReadOnlyAccess"
+	// The first page has one of these texts if bob may list buckets, may not, or is signed out.
 	const lists, denied, out = "of-users", "You may not list buckets", "Sign in to ostor"
 	bob.shows("/", denied, `title="bob"`)
 	// Disabling bob ends his session, and enabling him does not bring it back.
@@ -128,11 +136,15 @@ func TestUsersAndGroups(t *testing.T) {
 		owner.must(`class="notice"`, step.path, append([]string{"do"}, step.form...)...)
 		bob.shows("/", step.sees)
 	}
+
+	// An inline policy's name is taken in any case. Links must work for the group named "..".
 	owner.refuses(409, "already an inline policy", bobURL, "do", "create", "name", "OWN", "policy", allowing("*"))
 	owner.shows(bobURL+"&inline=own", "may download objects in all buckets")
 	if seen := owner.crawl(); !seen[owner.home+group] || !seen[owner.home+"/account/user?inline=own&name=bob"] {
 		t.Errorf("links lead only to %v", seen)
 	}
+
+	// A group has no keys, and cannot be deleted while it has members.
 	owner.refuses(400, "out of date", group, keyForm("other", "bob")...)
 	owner.refuses(409, "remove its users", group, "do", "delete")
 	owner.must("User bob deleted", bobURL, "do", "delete")
@@ -141,39 +153,51 @@ func TestUsersAndGroups(t *testing.T) {
 	asAdmin(t).shows("/admin/audit?text=iam:DeleteGroup", "users@customers.example")
 }
 
+// TestManagedPolicies creates a managed policy, changes its versions and deletes it. A user's
+// rights must follow the version in use.
 func TestManagedPolicies(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "managed", "of-managed")
 	const name = "AdministratorAccess" // also the name of a built-in policy
 	const own, builtIn = "/account/policy?name=" + name, "/account/policy?name=aws:" + name
+
+	// A draft has the chosen folder, and errors name their line.
 	owner.must("of-managed/in/*", policiesURL, "do", "draft", "bucket", "of-managed", "folder", "in", "access", "read")
 	owner.must("Line 3", "/account/check-policy", "policy", "\n\n"+allowing("s3:GetObjekt"))
 	owner.refuses(400, "line 3", policiesURL, "name", name, "policy", "\n\n"+allowing("s3:GetObjekt"))
 	owner.must("created", policiesURL, "name", name, "policy", allowing("s3:GetObject"))
+
+	// The customer's policy is not confused with the built-in one of the same name.
 	bob := owner.newUser("bob", "attached", name)
 	bob.hides("/", "of-managed")
 	owner.shows(own, ">bob<")
 	owner.shows(builtIn, "do everything in the whole account", "Nobody yet")
 	owner.refuses(403, "cannot be changed", builtIn, "do", "save", "policy", allowing("*"))
+
+	// A policy keeps five versions. Saving a sixth must name one to delete.
 	for version := 2; version <= 5; version++ {
 		owner.must("Version "+strconv.Itoa(version), own, "do", "save", "policy", allowing("s3:*"))
 	}
 	bob.shows("/", "of-managed")
 	owner.refuses(400, "A limit is reached", own, "do", "save", "policy", allowing("*"))
-	// This request must not delete version 1, which the next one uses.
+	// This policy is invalid, so the request must not delete version 1, which the next request
+	// uses.
 	owner.refuses(400, "not valid", own, "do", "save", "version", "1", "policy", "{")
 	owner.must("Delete version 2 to save", own, "do", "use-version", "version", "1")
 	bob.hides("/", "of-managed")
 	owner.must("Version 6", own, "do", "save", "version", "2", "policy", allowing("s3:*"))
 	owner.must("Version deleted", own, "do", "delete-version", "version", "3")
 	owner.hides(own, "Version 2", "Version 3")
+
+	// A policy cannot be deleted while it is attached.
 	owner.refuses(409, "detach it", own, "do", "delete")
 	owner.must("detached", bobURL, "do", "detach", "attached", name)
 	owner.must("deleted", own, "do", "delete")
 }
 
-// furnish creates a user, a group and a policy that all have this name. It returns the user's
-// access key.
+// furnish creates a user, a group and a managed policy that all have this name. The user is in the
+// group and has the policy. The user and the group each get an inline policy "inner". It returns
+// the user's access key.
 func (b *browser) furnish(name string) string {
 	b.t.Helper()
 	b.must("created", policiesURL, "name", name, "description", "Described", "policy", allowing("s3:RestoreObject"))
@@ -217,6 +241,8 @@ func TestAccountsReachNothingOfOthers(t *testing.T) {
 		all = append(all, customer{b, name, key, b.furnish(name)})
 		b.must("attached", "/account/user?name="+name, "do", "attach", "attached", "aws:IAMFullAccess")
 	}
+
+	// Each customer tries to reach each other customer's entities and keys, by their names.
 	for _, c := range all {
 		for _, other := range all {
 			if c == other {
@@ -242,6 +268,7 @@ func TestAccountsReachNothingOfOthers(t *testing.T) {
 				"/account/policy?name=aws:IAMFullAccess"} {
 				c.hides(page, other.name, other.ownKey, other.userKey)
 			}
+			// A key that names another account's bucket gets no access to it.
 			access, secret := c.makeKey(keysURL, keyForm("bucket", other.name, "access", "write")...)
 			wantStatus(t, access, secret, 403, "PUT", other.name+"/a", "")
 		}
@@ -262,6 +289,8 @@ func TestUserSeesWhatPoliciesAllow(t *testing.T) {
 	const user, group, policy = "/account/user?name=eve", "/account/group?name=eve", "/account/policy?name=eve"
 	bob.shows(user, "You may not see this page", "iam:GetUser")
 	bob.shows(usersURL, "iam:ListUsers")
+
+	// For each action, facts has a page and the text that only this action reveals there.
 	facts := map[string]struct{ page, text string }{
 		"ListUsers": {usersURL, "user?name=eve"}, "ListGroups": {groupsURL, "name=eve"},
 		"ListPolicies": {policiesURL, "name=eve"}, "GetUser": {user, "user/eve</span>"},
@@ -272,6 +301,8 @@ func TestUserSeesWhatPoliciesAllow(t *testing.T) {
 		"GetPolicyVersion": {policy, "RestoreObject"}, "ListPolicyVersions": {policy, "Version 2"},
 		"ListEntitiesForPolicy": {policy, "user?name=eve"},
 	}
+	// give replaces bob's inline policy. He sees a fact with only its action, and not with all
+	// other actions.
 	give := func(doc string) { owner.must("saved", bobURL, "do", "save", "name", "rights", "policy", doc) }
 	for action, fact := range facts {
 		give(allowing("iam:" + action))
@@ -279,12 +310,17 @@ func TestUserSeesWhatPoliciesAllow(t *testing.T) {
 		give(strings.Replace(allowing("iam:"+action), "Action", "NotAction", 1))
 		bob.hides(fact.page, fact.text)
 	}
+
+	// Rights to read allow no change, and creating a user allows neither a policy nor a key for
+	// them.
 	give(allowing("iam:Get*", "iam:List*"))
 	bob.refusesAll(403, "iam:", "eve", key)
 	give(allowing("iam:CreateUser"))
 	bob.refuses(403, "iam:AttachUserPolicy", usersURL, "name", "new", "attached", "aws:AdministratorAccess")
 	bob.refuses(403, "iam:CreateAccessKey", usersURL, "name", "new", "with-key", "1")
 	bob.must("User new created", usersURL, "name", "new")
+
+	// Even with all rights, bob cannot reach the root user.
 	give(allowing("*"))
 	bob.refusesAll(404, "cannot be found", "delegating@customers.example", ownKey)
 }
@@ -296,6 +332,9 @@ func TestThousandUsers(t *testing.T) {
 	owner, _, _ := newCustomer(t, "thousand")
 	const group = "/account/group?name=all"
 	owner.must("created", groupsURL, "name", "all")
+
+	// Create the users and add them to the group. Not following the redirects saves rendering a
+	// page for each.
 	owner.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	from, to := 1670, 1790 // enough users for two pages
 	full := longtest.On(t)
@@ -325,6 +364,7 @@ func TestThousandUsers(t *testing.T) {
 		usersURL + "?find=SER-177": {1770, 1780}, group + "&find=SER-177": {1770, 1780},
 	} {
 		next := want[0]
+		// link[1] is the URL of the next rows, as in a match of more. A page has at most 100 rows.
 		for link := []string{"", first}; link != nil; {
 			_, _, page := owner.send("GET", html.UnescapeString(link[1]), "", "", "HX-Request", "true")
 			for i, m := range row.FindAllStringSubmatch(page, -1) {
@@ -341,6 +381,8 @@ func TestThousandUsers(t *testing.T) {
 	}
 }
 
+// TestSelfServiceOff checks that a customer can neither see nor change keys, users, groups and
+// policies once the operator has turned self-service off.
 func TestSelfServiceOff(t *testing.T) {
 	t.Parallel()
 	store := storeWithCustomer(t)
@@ -365,5 +407,7 @@ func TestSelfServiceOff(t *testing.T) {
 		owner.refuses(403, off, page, keyForm("name", "new")...)
 	}
 	owner.refusesAll(403, off, "bob", key)
+
+	// The operator can still make keys.
 	admin.makeKey(keysURL, keyForm()...)
 }

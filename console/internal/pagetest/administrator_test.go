@@ -32,6 +32,7 @@ func customerWithAll(t *testing.T, name string) string {
 	const allowAll = `{"Statement":{"Effect":"Allow","Action":"s3:*","Resource":"*"}}`
 	b.must("created", "/buckets", "name", name)
 	b.must("created", "/account/groups", "name", "team")
+	// The next two forms may answer with any text, as long as they succeed.
 	b.must("", "/account/policies", "do", "create", "name", "all", "policy", allowAll)
 	b.must("", "/account/policy?name=all", "do", "save", "policy", strings.Replace(allowAll, "s3:*", "s3:Get*", 1))
 	b.must("created", "/account/roles", "name", "ci", "policy", `{"Statement":{"Effect":"Allow",`+
@@ -39,6 +40,7 @@ func customerWithAll(t *testing.T, name string) string {
 	b.makeKey(usersURL, "name", "till", "with-key", "1", "attached", "all")
 	b.must("added", "/account/user?name=till", "do", "join", "other", "team")
 	b.must("saved", "/account/user?name=till", "do", "create", "name", "own", "policy", allowAll)
+	// A generated access key begins with the 16 digits of the account's id.
 	return access[:16]
 }
 
@@ -53,9 +55,12 @@ func (b *browser) buttons(id, bucket string) (buttons []string) {
 		if status != http.StatusOK || strings.Contains(page, "You may not") {
 			b.t.Errorf("the link to /%s leads to status %d:\n%s", todo[i], status, page)
 		}
+		// A primary button without a name is recorded as "".
 		for _, button := range buttonInPage.FindAllStringSubmatch(page, -1) {
 			found[button[1]] = true
 		}
+		// Follow the links to general pages and to this customer's. Skip those to other accounts
+		// and buckets, which other tests change, and to built-in policies.
 		for _, link := range linkInPage.FindAllStringSubmatch(page, -1) {
 			to := html.UnescapeString(link[1])
 			isOfAccount := strings.Contains(to, id) && !strings.Contains(to, "name=aws")
@@ -66,6 +71,8 @@ func (b *browser) buttons(id, bucket string) (buttons []string) {
 			}
 		}
 	}
+
+	// Make sure that the walk has reached the customer's pages.
 	for _, want := range []string{"buckets/" + bucket, "inline=own", "role?name=ci", "policy?name=all"} {
 		if !slices.ContainsFunc(todo, func(to string) bool { return strings.Contains(to, want) }) {
 			b.t.Errorf("no page leads to %s: %q", want, todo)
@@ -78,7 +85,8 @@ func (b *browser) buttons(id, bucket string) (buttons []string) {
 func TestPagesOfRoles(t *testing.T) {
 	t.Parallel()
 	id := customerWithAll(t, "of-roles")
-	// The button without a name creates an account.
+	// Each role comes with the buttons that it must get. The button without a name creates an
+	// account.
 	for role, want := range map[string][]string{
 		"read-only": nil,
 		"customers": {"", "admin", "delete", "disable", "limits", "new-account", "policy", "revoke"},
@@ -91,11 +99,16 @@ func TestPagesOfRoles(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("%s has the buttons %q, want %q", role, got, want)
 		}
+
+		// The page of the administrator's own account, whose id begins their access key, offers no
+		// change.
 		_, page := b.get("/admin/accounts/" + access[:16])
 		withoutDialogs := regexp.MustCompile(`(?s)<dialog.*`).ReplaceAllString(page, "")
 		if !strings.Contains(page, "administrator: "+role) || buttonInPage.MatchString(withoutDialogs) {
 			t.Errorf("%s can change their own account:\n%s", role, page)
 		}
+
+		// Forms that would create keys or give rights in the customer's account are refused.
 		for path, form := range map[string]url.Values{
 			"/user?name=till": {"do": {"personal-key"}}, "/users": {"name": {"mine"}, "with-key": {"1"}},
 			"/group?name=team": {"do": {"attach"}, "attached": {"all"}}, "": {"do": {"key"}},
@@ -119,6 +132,8 @@ func TestEachPageNeedsAnAction(t *testing.T) {
 	if _, page := b.get("/"); strings.Contains(page, "./admin") || strings.Contains(page, "of-denied") {
 		t.Errorf("the first page has parts of the operator:\n%s", page)
 	}
+
+	// Take the routes from the source, so that the test covers every new one.
 	var source []byte
 	for _, file := range []string{"../../console.go", "../../oldroutes.go"} {
 		text, err := os.ReadFile(file)
@@ -129,6 +144,8 @@ func TestEachPageNeedsAnAction(t *testing.T) {
 	if len(routes) < 30 {
 		t.Fatalf("the source has only the routes %q", routes)
 	}
+
+	// Call the routes below /account in their form for the operator, within the customer's account.
 	names := strings.NewReplacer("/account/", "/admin/accounts/"+id+"/", "{account}", id, "{group}", "any")
 	const form = "do=delete&name=till&email=mine%40example.com"
 	for _, route := range routes {

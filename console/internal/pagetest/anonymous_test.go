@@ -32,6 +32,8 @@ func policyOf(t *testing.T, bucket string) string {
 	return out
 }
 
+// TestAnonymousAccess adds and removes rules for anonymous access, and checks their effect with
+// unsigned requests. The policy's other statement must stay as it was.
 func TestAnonymousAccess(t *testing.T) {
 	t.Parallel()
 	const settings = "/buckets/anon/settings"
@@ -44,6 +46,8 @@ func TestAnonymousAccess(t *testing.T) {
 		`"Resource":"arn:aws:s3:::anon/*"}`
 	before := `{"Id":"mine","Statement":[` + other + `],"Version":"2012-10-17"}`
 	b.must("Policy saved", settings, "do", "policy", "policy", before)
+
+	// Characters that are special in policies must count literally in a prefix.
 	for _, prefix := range []string{"a*", "b?", "${aws:username}"} {
 		b.must("Objects that begin with "+prefix+"<", settings, "do", "add-anonymous", "prefix", prefix,
 			"access", "read")
@@ -63,6 +67,8 @@ func TestAnonymousAccess(t *testing.T) {
 	b.refuses(400, "out of date", settings, "do", "add-anonymous", "access", "all")
 	b.refuses(409, "have changed", settings, "do", "remove-anonymous", "pattern", "gone*")
 
+	// While Block Public Access is on, no rule can be added. Turn it off again, and remove all
+	// rules.
 	b.must("rules here have no effect", settings, "do", "block", "on", "1")
 	b.refuses(403, "Block Public Access", settings, "do", "add-anonymous", "access", "read")
 	page := b.must("may make objects public", settings, "do", "block")
@@ -73,10 +79,13 @@ func TestAnonymousAccess(t *testing.T) {
 		t.Errorf("the policy is %s", after)
 	}
 
+	// The policy language of 2008 cannot escape an asterisk.
 	b.must("Policy saved", settings, "do", "policy", "policy", strings.Replace(before, "2012", "2008", 1))
 	b.refuses(400, "too old", settings, "do", "add-anonymous", "prefix", "a*", "access", "read")
 }
 
+// TestRemoveBlockedRules checks that under Block Public Access the page offers to remove all rules
+// for anonymous access at once, and that this keeps the policy's other statement.
 func TestRemoveBlockedRules(t *testing.T) {
 	t.Parallel()
 	const settings = "/buckets/blocked/settings"
@@ -128,6 +137,7 @@ func TestAnonymousRulesOfMC(t *testing.T) {
 	levels := map[string]miniopolicy.BucketPolicy{"read": "readonly", "write": "writeonly", "both": "readwrite"}
 	for access, level := range levels {
 		for prefix, title := range map[string]string{"": "All objects", "dir/": "Objects that begin with dir/"} {
+			// The form writes a rule, and mc reads it.
 			b.must(title, settings, "do", "add-anonymous", "prefix", prefix, "access", access)
 			var p miniopolicy.BucketAccessPolicy
 			if err := json.Unmarshal([]byte(policyOf(t, bucket)), &p); err != nil {
@@ -136,6 +146,8 @@ func TestAnonymousRulesOfMC(t *testing.T) {
 			if got := miniopolicy.GetPolicy(p.Statements, bucket, prefix); got != level {
 				t.Errorf("mc takes %s of %q for %s", access, prefix, got)
 			}
+
+			// mc writes the same rule, and the form shows and removes it.
 			p.Statements = miniopolicy.SetPolicy(nil, level, bucket, prefix)
 			doc, err := json.Marshal(p)
 			if err != nil {
@@ -153,6 +165,8 @@ func TestAnonymousRulesOfMC(t *testing.T) {
 	}
 }
 
+// TestPublicAddress checks that the page of a public object shows a URL that works without a key,
+// and that the page of a private object shows none.
 func TestPublicAddress(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -165,7 +179,7 @@ func TestPublicAddress(t *testing.T) {
 		put(t, "addresses", key, "text")
 		_, page := b.get("/buckets/addresses/object?key=" + url.QueryEscape(key))
 		switch m := address.FindStringSubmatch(page); {
-		case m == nil && want == "":
+		case m == nil && want == "": // a private object has no address
 		case m == nil || m[1] != server.Endpoint+"/addresses/"+want:
 			t.Errorf("%q has the address %q, want %q", key, m, want)
 		default:

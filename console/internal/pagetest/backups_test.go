@@ -15,6 +15,9 @@ func TestBackupsAfterAReplacedRepository(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	_, operator := startStore(t, dir)
+
+	// Record the backups of one repository, with a snapshot that has no size of the store. Also
+	// record damage in another repository.
 	c := discovery.Catalog{Repository: "00000000000000cd", Location: "/mnt/backup", Time: time.Now(), Count: 1,
 		Snapshots: []discovery.CatalogSnapshot{{Time: time.Now(), Written: 1_000_000}}}
 	damage := discovery.DamagedBackupFile("00000000000000ab")
@@ -31,6 +34,8 @@ func TestBackupsAfterAReplacedRepository(t *testing.T) {
 	operator.shows(page, "A backup of the whole store is damaged", damage,
 		"--verify DIR REPOSITORY", "leaves out small objects")
 	operator.hides(page, "--verify REPOSITORY", "Size of the store")
+
+	// The warning goes away with the record of the damage.
 	if err := os.Remove(filepath.Join(dir, "store", damage)); err != nil {
 		t.Fatal(err)
 	}

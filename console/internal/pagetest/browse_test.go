@@ -17,6 +17,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// These patterns capture the name in a row, the URL of further rows, and the URL of the next batch
+// of a sorted folder.
 const (
 	rowName   = `<td class="name"><a .*?<bdi>(.*?)</bdi>`
 	moreRows  = `class="more".*? hx-get="\.([^"]+)"`
@@ -52,10 +54,15 @@ func instant() string {
 	return now.UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
+// TestSortAcrossPages checks that a folder with several pages of rows is sorted by each column in
+// both directions, with folders first.
 func TestSortAcrossPages(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
 	b.must("created", "/buckets", "name", "sorted")
+
+	// Each object gets another size, in another order than the names. The names alternate in case,
+	// which sorting must ignore.
 	const n = 450
 	bySize := make([]string, n)
 	byName := putMany(t, "sorted", n, func(i int) (string, int) {
@@ -76,9 +83,11 @@ func TestSortAcrossPages(t *testing.T) {
 	b.lists("/buckets/sorted?prefix=z/&sort=-time", "a", "c", "b")
 	b.lists("/buckets/sorted?prefix=z/&sort=-size", "a", "b", "c")
 
-	// Deleting a row of the first page must not shift the rows of the second.
+	// Deleting a row of the first page must not shift the rows of the second. bySize was reversed
+	// above, so it begins with the largest object.
 	next := found(moreRows, b.shows("/buckets/sorted?sort=-size", `aria-sort="descending"`))[0]
 	b.must("deleted", "/buckets/sorted/delete", "key", bySize[0])
+	// The first page had the folder z and 199 objects.
 	b.lists(next, bySize[199:]...)
 
 	// These queries are invalid. The last two ask for the past of a bucket that has no versioning.
@@ -90,6 +99,8 @@ func TestSortAcrossPages(t *testing.T) {
 	}
 }
 
+// TestSearch checks that a search finds names in subfolders too, and ignores letter case and
+// Unicode composition.
 func TestSearch(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -105,8 +116,9 @@ func TestSearch(t *testing.T) {
 	} {
 		b.lists("/buckets/searched?find="+url.QueryEscape(text), want...)
 	}
-	// The placeholder docs/ must be shown as a folder, and not as an empty file.
+	// The empty object docs/ must be shown as a folder, which has a link to its ZIP file.
 	b.shows("/buckets/searched?find=docs/", `/zip?prefix=docs%2F"`)
+	// A search does not find the folder in which it is made.
 	b.lists("/buckets/searched?prefix=docs/&find=doc")
 	b.lists("/buckets/searched?prefix=docs/&find=port&sort=-name", "Reports/old reports", "Reports", "2026/Report.txt")
 }
@@ -121,24 +133,35 @@ func TestHugeFolder(t *testing.T) {
 	before := instant()
 	keys := putMany(t, "huge", 10_050, func(i int) (string, int) { return fmt.Sprintf("dir/n%05d", i), 0 })
 	const folder = "/buckets/huge?prefix=dir/"
+
+	// A request searches 10,000 names. A name that begins with the exact text is found at once all
+	// the same.
 	page := b.shows(folder+"&find=N10049", "Looked at 10,000 names", "Search the rest")
 	b.lists(found(moreRows, page)[0], "n10049")
 	b.shows(folder+"&find=n10049", "<bdi>n10049")
 	b.lists("/buckets/huge?find=IR", "dir")
 
+	// Sorting works in batches of 10,000.
 	page = b.shows(folder+"&sort=-name", "only the first batch of up to 10,000", "n09999")
 	page = b.shows(found(nextBatch, page)[0], "the last batch")
 	if names := found(rowName, page); len(names) != 50 || "dir/"+names[0] != keys[len(keys)-1] {
 		t.Errorf("the last batch has %q", names)
 	}
+
+	// In a view of the time before the objects, 10,000 versions are not enough to prove the folder
+	// empty.
 	b.shows("/buckets/huge?at="+before, "may have been empty")
 	b.shows(folder+"&at="+before, "Search the rest")
 }
 
+// TestEarlierTime checks that a bucket with versions can be listed, searched and downloaded as it
+// was at an earlier time.
 func TestEarlierTime(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
 	b.must("created", "/buckets", "name", "earlier", "versions", "1")
+
+	// Change the bucket in steps, and remember the time after each.
 	empty := instant()
 	for _, key := range []string{"busy", "gone", "old/file"} {
 		put(t, "earlier", key, "first")
@@ -158,6 +181,9 @@ func TestEarlierTime(t *testing.T) {
 	b.lists(at+instant(), "new", "busy", "gone")
 	b.lists(at+first+"&find=ILE", "old/file")
 	b.lists("/buckets/earlier?deleted=1", "busy", "new", "old", "gone")
+
+	// A view of the past offers no changes. Its downloads and its ZIP file have the contents of
+	// that time.
 	page := b.shows(at + first)
 	if strings.Contains(page, `name="key"`) || strings.Contains(page, "data-drop") {
 		t.Error("the past offers changes")
@@ -175,6 +201,8 @@ func TestEarlierTime(t *testing.T) {
 	}
 }
 
+// TestAccessLabels checks that the list of buckets says "public" or "private" for each bucket, both
+// in the labels that come with the page and in those that the browser fetches later.
 func TestAccessLabels(t *testing.T) {
 	t.Parallel()
 	access, secret := newAccount(t, asAdmin(t), "email", "labels@example.com")
@@ -182,6 +210,9 @@ func TestAccessLabels(t *testing.T) {
 	for i := range 22 {
 		b.must(">private<", "/buckets", "name", fmt.Sprintf("label-%02d", i))
 	}
+
+	// Make five buckets public, by policy or by ACL, and block public access to two of them. One
+	// more bucket hides its status.
 	for _, bucket := range []string{"label-00", "label-01", "label-21"} {
 		b.setPolicy(bucket, "Allow", "s3:GetObject")
 	}
@@ -192,6 +223,8 @@ func TestAccessLabels(t *testing.T) {
 		b.must("Allow public access", "/buckets/"+bucket+"/settings", "do", "block", "on", "1")
 	}
 	b.setPolicy("label-04", "Deny", "s3:GetBucketPolicyStatus")
+
+	// At most 20 labels come with the page, so at least two are fetched later.
 	page := b.shows("/")
 	got := found(`tag access.*>([a-z ]+)</span>`, page)
 	later := found(`hx-get="\.([^"]+/access)"`, page)

@@ -8,6 +8,8 @@ import (
 	"testing"
 )
 
+// TestSetAndUnset sets one setting that needs a restart and one that does not, and then returns
+// both to their defaults.
 func TestSetAndUnset(t *testing.T) {
 	t.Parallel()
 	_, operator := startStore(t, t.TempDir())
@@ -43,6 +45,8 @@ func TestRefusedSetting(t *testing.T) {
 		!strings.Contains(row, `value="&lt;b&gt;soon"`) || !strings.Contains(row, `role="alert">hold-for: `) {
 		t.Errorf("got %d with the row\n%s", status, row)
 	}
+
+	// A misspelt name is refused, and so is a setting that only a command on a host may change.
 	for _, test := range []struct {
 		name   string
 		status int

@@ -20,6 +20,8 @@ func TestClusterPageHasVersion(t *testing.T) {
 	}
 }
 
+// TestClusterPageShowsRepairs publishes the record of a repair, as an object server would, and
+// checks that the page Cluster shows it.
 func TestClusterPageShowsRepairs(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -31,7 +33,8 @@ func TestClusterPageShowsRepairs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := record.Publish(fsys, 7); err != nil {
+	const hostID = 7
+	if err := record.Publish(fsys, hostID); err != nil {
 		t.Fatal(err)
 	}
 	// Poll, because the gateway may still cache the description of the cluster that the overview

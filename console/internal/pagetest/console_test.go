@@ -39,6 +39,7 @@ var accounts *account.Accounts
 // the console does not repeat them.
 const parallelTests = 4
 
+// TestMain runs the tests, but at most parallelTests of them at once.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	wanted := flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int)
@@ -48,6 +49,7 @@ func TestMain(m *testing.M) {
 	os.Exit(run(m))
 }
 
+// run starts the shared store, runs the tests, and returns their exit code.
 func run(m *testing.M) int {
 	// Pages make much garbage while the heap is small, so collect less often.
 	debug.SetGCPercent(300)
@@ -61,6 +63,7 @@ func run(m *testing.M) int {
 	// All tests fill this store, so it gets more memory than the store of one test.
 	c.Cache = 32
 	c.Memtable = 4
+	// The store gets a KMS with the keys "s3" and "payroll".
 	c.KMS = dir + "/kms.keys"
 	keys := "s3 " + strings.Repeat("A", 43) + "=\npayroll " + strings.Repeat("E", 43) + "=\n"
 	if err := os.WriteFile(c.KMS, []byte(keys), 0o600); err != nil {
@@ -71,6 +74,8 @@ func run(m *testing.M) int {
 		panic(err)
 	}
 	defer func() { _ = server.Close() }()
+
+	// Open the store's accounts, so that tests can reach them without the console.
 	running, err := daemon.FindRunning(c, dir+"/store")
 	if err != nil {
 		panic(err)
@@ -102,8 +107,8 @@ func newBrowser(t *testing.T) *browser {
 func signedIn(t *testing.T, access, secret string) *browser {
 	t.Helper()
 	b := newBrowser(t)
-	// The first page would list the buckets of all tests to the operator, so the login leads to a
-	// cheaper one.
+	// The operator's first page is expensive, because it covers the whole shared store. So their
+	// login leads to a cheaper one.
 	form := url.Values{"access-key": {access}, "secret-key": {secret}}
 	if access == server.AccessKey {
 		form.Set("next", "/admin/events")
@@ -115,6 +120,7 @@ func signedIn(t *testing.T, access, secret string) *browser {
 	return b
 }
 
+// asAdmin returns a browser in which the operator of the shared store is signed in.
 func asAdmin(t *testing.T) *browser { return signedIn(t, server.AccessKey, server.SecretKey) }
 
 // send makes a request with the content type kind, and returns the reply's status, headers and
@@ -145,7 +151,8 @@ func (b *browser) send(method, path, kind, body string, headers ...string) (int,
 
 func (b *browser) get(path string) (int, string) {
 	b.t.Helper()
-	status, _, page := b.send("GET", path, "", "")
+	const noContentType, noBody = "", ""
+	status, _, page := b.send("GET", path, noContentType, noBody)
 	return status, page
 }
 
@@ -170,12 +177,14 @@ func (b *browser) must(want, path string, pairs ...string) string {
 	return page
 }
 
-// newAccount makes an account on the operator's page, and returns the keys.
+// newAccount creates an account on the operator's page, and returns the keys of its root user.
+// pairs has the form's names and values in turn.
 func newAccount(t *testing.T, admin *browser, pairs ...string) (access, secret string) {
 	t.Helper()
 	return admin.makeKey("/admin/accounts", pairs...)
 }
 
+// TestSession checks the login, the session's cookie and the logout.
 func TestSession(t *testing.T) {
 	t.Parallel()
 	t.Run("login leads back", func(t *testing.T) {
@@ -235,7 +244,8 @@ func TestSession(t *testing.T) {
 	})
 }
 
-// noticeCookie returns the value of a notice cookie: validly encrypted, but not a session.
+// noticeCookie returns the value of a notice cookie, which is validly encrypted but is no session.
+// It gets one by posting a form that changes no setting.
 func noticeCookie(t *testing.T, b *browser) string {
 	t.Helper()
 	_, h, _ := b.send("POST", "/admin/settings", "application/x-www-form-urlencoded", "")
@@ -286,6 +296,8 @@ func TestRights(t *testing.T) {
 	put(t, "rights-private", "a.txt", "secret text")
 	access, secret := newAccount(t, admin, "email", "customer@example.com")
 	customer := signedIn(t, access, secret)
+
+	// A customer can neither see nor change the operator's pages and bucket.
 	if _, page := customer.get("/"); strings.Contains(page, "rights-private") || strings.Contains(page, "/admin/") {
 		t.Errorf("a customer sees\n%s", page)
 	}
@@ -317,6 +329,9 @@ func TestOpenPage(t *testing.T) {
 	t.Parallel()
 	admin := asAdmin(t)
 	admin.must("created", "/buckets", "name", "open-page")
+
+	// The form comes from a page that was made for the operator. It fails because the bucket
+	// exists, because nobody is signed in, or because another user has signed in since.
 	_, page := admin.get("/")
 	user := regexp.MustCompile(`data-visitor="([^"]+)"`).FindStringSubmatch(page)
 	access, secret := newAccount(t, admin, "email", "other-tab@example.com")
@@ -337,6 +352,8 @@ func TestOpenPage(t *testing.T) {
 			t.Errorf("want a message %q: got %d, %v\n%s", test.text, status, h, page)
 		}
 	}
+
+	// An unknown address gets a whole page, with the navigation.
 	status, page := admin.get("/no-such-page")
 	if status != http.StatusNotFound || !strings.Contains(page, "Sign out") {
 		t.Errorf("a page that does not exist: got %d\n%s", status, page)
@@ -350,9 +367,12 @@ func TestManyBuckets(t *testing.T) {
 	access, secret := newAccount(t, asAdmin(t), "email", "many-buckets@example.com")
 	const number = 450
 	inParallel(t, number, func(i int) error {
-		return clientOf(access, secret).CreateBucket(t.Context(), fmt.Sprintf("many-buckets-%03d", i), false)
+		const withLock = false
+		return clientOf(access, secret).CreateBucket(t.Context(), fmt.Sprintf("many-buckets-%03d", i), withLock)
 	})
 	b := signedIn(t, access, secret)
+
+	// Follow the links to further rows, and count the buckets.
 	found := 0
 	next := "/"
 	for pages := 1; next != ""; pages++ {
@@ -383,6 +403,8 @@ func TestOwnSizes(t *testing.T) {
 	t.Parallel()
 	admin := asAdmin(t)
 	access, secret := newAccount(t, admin, "email", "sizes@example.com")
+	// The operator sets a quota of 0.00001 GB, which is 10 kB. The customer then stores a quarter
+	// of that.
 	_, found := admin.get("/admin/accounts?find=sizes@example.com")
 	admin.must(`value="0.00001"`, regexp.MustCompile(`/admin/accounts/[0-9a-f]{16}`).FindString(found),
 		"do", "limits", "quotaBytes", "0.00001")
@@ -420,6 +442,8 @@ func TestCustomersContent(t *testing.T) {
 			t.Errorf("%s has the policy %q", path, policy)
 		}
 	}
+
+	// The console's port must not serve an object for a presigned URL either.
 	presigned, err := client().PresignGetObject(t.Context(),
 		s3api.Object{Bucket: "content", Key: evil + "/" + evil + ".html"}, "", time.Hour)
 	if err != nil {
@@ -460,6 +484,7 @@ func TestUpload(t *testing.T) {
 	b := asAdmin(t)
 	b.must("created", "/buckets", "name", "uploads")
 	small := b.upload("uploads", "", map[string]any{"key": "a b.txt", "size": 5, "type": "text/plain"})
+	// The content type is part of the signature.
 	if status, _, _ := b.send("PUT", small.URL, "text/html", "hello"); status != http.StatusForbidden {
 		t.Errorf("with another type: got %d, want 403", status)
 	}
@@ -522,6 +547,7 @@ func TestDownloadFolder(t *testing.T) {
 	admin := asAdmin(t)
 	admin.must("created", "/buckets", "name", "zipped")
 	large := strings.Repeat("0123456789", 900_000)
+	// want has the files that the ZIP file must contain, by name.
 	want := map[string]string{"b/large": large, "b/c/é": "small", "b/_/_/passwd": "no", "b/empty/": "",
 		"b/_/_/passwd (2)": "other", "b/full/_": "bytes"}
 	for key, text := range map[string]string{"a/b/large": large, "a/b/c/é": "small", "a/b/../../passwd": "no",
@@ -584,6 +610,7 @@ func TestVersions(t *testing.T) {
 	put(t, "versions", "a.txt", "second")
 	const page = "/buckets/versions/object"
 	restore := regexp.MustCompile(`name="version" value="([^"]+)">\s*<button class="quiet" name="do" value="restore"`)
+	// old returns the id of the newest version that the page offers to restore.
 	old := func() string {
 		_, text := b.get(page + "?key=a.txt")
 		m := restore.FindStringSubmatch(text)
@@ -592,6 +619,8 @@ func TestVersions(t *testing.T) {
 		}
 		return m[1]
 	}
+
+	// Restore the first version, once over a newer version and once after a deletion.
 	b.must(">first</pre>", page, "key", "a.txt", "version", old(), "do", "restore")
 	b.must("a.txt deleted", page, "key", "a.txt", "do", "delete")
 	if _, text := b.get("/buckets/versions?deleted=1"); !strings.Contains(text, "a.txt") {
@@ -611,6 +640,7 @@ func TestObjectChanges(t *testing.T) {
 		"value", "")
 	b.must(`value="42"`, page, "key", "a.txt", "do", "metadata", "name", "Content-Type", "value", "text/markdown",
 		"name", "answer", "value", "42", "name", "author", "value", "Zoë")
+	// Changing the metadata copies the object, which must keep its tags.
 	if _, text := b.get(page + "?key=a.txt"); !strings.Contains(text, "<dd>text/markdown</dd>") ||
 		!strings.Contains(text, `value="blue"`) || !strings.Contains(text, `value="Zoë"`) {
 		t.Errorf("the change of metadata lost something:\n%s", text)
@@ -619,6 +649,8 @@ func TestObjectChanges(t *testing.T) {
 		"2200-01-01")
 	b.must("Remove the legal hold", page, "key", "a.txt", "do", "hold", "on", "1")
 	b.must("Set a legal hold", page, "key", "a.txt", "do", "hold")
+
+	// A share link can last for 7 days, which is 168 hours, and no longer.
 	b.must("Everybody with this link", "/buckets/changes/share", "key", "a.txt", "hours", "168")
 	status, _ := b.post("/buckets/changes/share", url.Values{"key": {"a.txt"}, "hours": {"169"}})
 	if status != http.StatusBadRequest {
@@ -636,6 +668,9 @@ func TestSettings(t *testing.T) {
 	b.must(`value="AES256" selected`, page, "do", "encryption", "algorithm", "AES256")
 	b.must("default applies to new objects", page, "do", "encryption", "algorithm", "")
 	b.must(`value="shop"`, page, "do", "tags", "name", "team", "value", "shop")
+
+	// Lifecycle rules take whole days. A rule that deletes in the whole bucket must be confirmed
+	// with the bucket's name.
 	status, _ := b.post(page, url.Values{"do": {"add-lifecycle"}, "prefix": {"tmp/"}, "days": {"36h"}})
 	if status != http.StatusBadRequest {
 		t.Errorf("a day and a half got %d", status)
@@ -652,6 +687,9 @@ func TestSettings(t *testing.T) {
 	b.must("Rule added", page, "do", "add-lifecycle", "days", "3", "confirm", "settings-test")
 	// A rule that only aborts uploads deletes no object, so it needs no confirmation.
 	b.must("Rule added", page, "do", "add-lifecycle", "upload-days", "3")
+
+	// Add and remove a CORS rule. Then save the example of a public policy, and check an invalid
+	// one.
 	b.must("May send GET, PUT requests.", page, "do", "add-cors", "origins", "https://www.example.com", "method", "GET",
 		"method", "PUT")
 	b.must("Rule removed", page, "do", "remove-cors", "rule", "0", "title", "https://www.example.com")
@@ -665,6 +703,8 @@ func TestSettings(t *testing.T) {
 	b.must("Allow public access", page, "do", "block", "on", "1")
 	b.must(`value="2.5"`, page, "do", "admin", "owner", ostor.FirstUser, "quotaBytes", "2.5")
 
+	// Deleting the bucket needs its name, and the consent to delete its contents. The first request
+	// deletes the versions, and the second the bucket.
 	const empty = "/buckets/settings-test/empty"
 	put(t, "settings-test", "a", "old version")
 	put(t, "settings-test", "a", "new version")
@@ -689,6 +729,9 @@ func TestEvents(t *testing.T) {
 	defer hook.Close()
 	admin := asAdmin(t)
 	_, _ = newAccount(t, admin, "email", "hears@example.com")
+
+	// A target can be limited to accounts that exist. Saving it again without accounts opens it to
+	// everybody.
 	status, page := admin.post("/admin/events", url.Values{"do": {"add"}, "name": {"console-hook"},
 		"url": {hook.URL}, "users": {"nobody@example.com"}})
 	if status != http.StatusBadRequest || !strings.Contains(page, "There is no account") {
@@ -701,6 +744,8 @@ func TestEvents(t *testing.T) {
 	if got := <-heard; !strings.HasPrefix(got, "Bearer token") {
 		t.Errorf("the target got %s", got)
 	}
+
+	// Let a bucket send the target an event for each new object below in/.
 	admin.must("created", "/buckets", "name", "console-events")
 	settings := "/buckets/console-events/settings"
 	page = admin.must("Notified of objects that were created or replaced and begin with in/", settings,

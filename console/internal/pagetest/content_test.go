@@ -20,6 +20,8 @@ func TestContentCannotRun(t *testing.T) {
 	b := asAdmin(t)
 	b.must("created", "/buckets", "name", "inert")
 	const text, bytes = "<script>alert(1)</script>", "application/octet-stream"
+	// stored is the object's Content-Type, and preview the one that its preview must get. A
+	// download always gets that of plain bytes.
 	for _, test := range []struct{ key, stored, preview string }{
 		{"page.html", "text/html", bytes},
 		{"page.xhtml", "application/xhtml+xml", bytes},
@@ -40,6 +42,8 @@ func TestContentCannotRun(t *testing.T) {
 				disposition = "inline"
 				policy = "script-src 'none'; frame-ancestors 'self'"
 			}
+			// Neither the stored headers nor a parameter of the request may change the reply's
+			// headers.
 			status, h, body := b.send("GET", "/buckets/inert/"+route+"?response-content-type=text/html&key="+test.key,
 				"", "")
 			if status != http.StatusOK || body != text {
@@ -90,6 +94,7 @@ func TestDotSegments(t *testing.T) {
 	b := asAdmin(t)
 	b.must("created", "/buckets", "name", "dots")
 	for _, key := range []string{"a/../b é.png", "./c", "../d", "e/.", "f//g/..", "../../h", ".", ".."} {
+		// Each object has its key as its content.
 		query := "?key=" + url.QueryEscape(key)
 		to := b.upload("dots", "", map[string]any{"key": key, "size": len(key), "type": "image/png"}).URL
 		if at, _, _ := strings.Cut(to, "?"); at != path.Clean(at) {
@@ -108,6 +113,9 @@ func TestDotSegments(t *testing.T) {
 		if !strings.Contains(html.UnescapeString(page), `href="./buckets/dots/object`+query+`"`) {
 			t.Errorf("the folder of %s is\n%s", key, page)
 		}
+
+		// The keys "." and ".." can have no share link. A link that would lead above the root comes
+		// with a warning.
 		status, part := b.post("/buckets/dots/share", url.Values{"key": {key}, "hours": {"1"}})
 		if key == "." || key == ".." {
 			if status != http.StatusBadRequest || !strings.Contains(part, "cannot have a link") {

@@ -19,6 +19,7 @@ func statement(effect, action, resource, more string) string {
 	return fmt.Sprintf(`{"Effect":%q,"Action":%q,"Resource":"arn:aws:s3:::%s"%s}`, effect, action, resource, more)
 }
 
+// document returns a policy with these statements.
 func document(statements ...string) string {
 	return `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`
 }
@@ -59,12 +60,17 @@ func (b *browser) folderLinks(path string) (all []string) {
 func TestOwnFolders(t *testing.T) {
 	t.Parallel()
 	owner, access, secret := newCustomer(t, "led", "led", "led-shared", "led-hidden")
+
+	// list allows listing the bucket led, and like allows that for certain prefixes. byName is a
+	// statement of a bucket policy that gives one user a folder in led-shared.
 	list := func(more string) string { return statement("Allow", "s3:ListBucket", "led", more) }
 	like := func(all ...string) string { return list(prefixes("StringLike", all...)) }
 	byName := func(user, folder string) string {
 		return statement("Allow", "s3:ListBucket", "led-shared", `,"Principal":"*","Condition":{"StringLike":`+
 			`{"s3:prefix":"`+folder+`*"},"StringEquals":{"aws:username":"`+user+`"}}`)
 	}
+	// Each user comes with the statements of their inline policy, and with the folders that they
+	// must be shown.
 	users := []struct {
 		name       string
 		statements []string
@@ -87,12 +93,16 @@ func TestOwnFolders(t *testing.T) {
 	for _, u := range users {
 		browsers[u.name] = owner.userWith(u.name, u.statements...)
 	}
+
+	// The user "member" gets a folder through a group, and "named" through a bucket policy.
 	owner.must("created", groupsURL, "name", "team")
 	owner.must(`class="notice"`, "/account/group?name=team", "do", "create", "name", "own", "policy",
 		document(like("team/*")))
 	owner.must(`class="notice"`, "/account/group?name=team", "do", "join", "other", "member")
 	must.Succeed(t, clientOf(access, secret).PutBucketPolicy(t.Context(), "led-shared",
 		document(byName("named", "for-named/"), byName("another", "hidden/"))))
+
+	// The list of buckets, a search in it and the bucket's page all lead to the same folders.
 	for _, u := range users {
 		b := browsers[u.name]
 		bucket, _, _ := strings.Cut(u.want[0], "/")
@@ -142,6 +152,8 @@ func TestRefusalNamesAction(t *testing.T) {
 	}
 }
 
+// TestDeleteAsksWithCount checks that the confirmation of a deletion counts each object once, even
+// if it is selected together with its folder.
 func TestDeleteAsksWithCount(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -152,6 +164,8 @@ func TestDeleteAsksWithCount(t *testing.T) {
 	page := b.must("Delete 3 objects?", "/buckets/counted/delete", "ask", "1",
 		"key", "a", "key", "dir/", "key", "dir/c")
 	b.shows("/buckets/counted/settings", "It has 4 objects.")
+
+	// Confirm by posting the page's hidden fields back.
 	var form []string
 	for _, m := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).FindAllStringSubmatch(page, -1) {
 		form = append(form, m[1], html.UnescapeString(m[2]))
@@ -198,7 +212,11 @@ func TestFindBuckets(t *testing.T) {
 	}
 	operator.shows("/?find=apple", "finder@customers.example")
 	operator.shows("/buckets", "Your own account has no buckets", "Buckets of other accounts")
+
+	// A customer cannot ask for the buckets of other accounts.
 	customer.hides("/?others=a", "other accounts", "<tr>\n")
+
+	// A young store shows a week of usage by default. The audit log shows the customer by name.
 	operator.shows("/admin/usage", `aria-current="true">7 days`)
 	operator.shows("/admin/usage?range=month", `aria-current="true">30 days`)
 	operator.shows("/admin/audit?text=finder@customers.example", ">finder@customers.example</span>")

@@ -21,6 +21,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// moveState captures the state that a page of progress posts back to continue a move.
 const moveState = `name="state" value="([^"]+)"`
 
 // moves posts the move form in query, and then each progress page until the move ends. The last
@@ -43,6 +44,7 @@ func (b *browser) moves(want, bucket, query string) (pages string) {
 	}
 }
 
+// objects has the contents of objects by key.
 type objects = map[string]string
 
 // fill creates a bucket with these objects.
@@ -68,6 +70,8 @@ func wantObjects(t *testing.T, bucket string, want objects) {
 	}
 }
 
+// TestMove renames and moves objects and folders. Each case has the form, a text that the last page
+// must show, and the bucket's objects before and after.
 func TestMove(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -109,6 +113,8 @@ func TestMove(t *testing.T) {
 	}
 }
 
+// TestMoveInSteps moves a folder with more objects than one request moves. One object must stay,
+// because its name is taken at the destination.
 func TestMoveInSteps(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -126,6 +132,7 @@ func TestMoveInSteps(t *testing.T) {
 	wantObjects(t, "steps-to", want)
 }
 
+// TestMoveWithoutRights checks that a move loses nothing if the user may not read, write or delete.
 func TestMoveWithoutRights(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -137,10 +144,14 @@ func TestMoveWithoutRights(t *testing.T) {
 	}
 	b.setPolicy("move-denied", "Deny", "s3:DeleteObject")
 	wantObjects(t, "move-denied", both)
+
+	// A refused deletion ends the whole move, so only the first object is duplicated.
 	b.moves("a was copied, but could not be deleted", "move-denied", "key=a&key=b&folder=d")
 	wantObjects(t, "move-denied", objects{"a": "1", "b": "2", "d/a": "1"})
 }
 
+// TestMoveWithCustomerKey checks that a move leaves an object with SSE-C where it is, and moves the
+// others.
 func TestMoveWithCustomerKey(t *testing.T) {
 	t.Parallel()
 	// The store has no TLS, which SSE-C needs. So fake the status 400 with which S3 answers a HEAD
@@ -188,8 +199,9 @@ func TestMoveWhileOthersWrite(t *testing.T) {
 	}
 }
 
-// watched starts another console for the shared store, and signs in as the operator. The test sees
-// each request of that console in before, and can change the reply in editReply, which may be nil.
+// watched starts another console for the shared store, and returns a browser in which the operator
+// is signed in to it. Each request of that console to the gateway is first passed to the function
+// before. editReply can change the reply, and may be nil.
 func watched(t *testing.T, before func(*http.Request), editReply func(*http.Response) error) *browser {
 	t.Helper()
 	store := &httputil.ReverseProxy{ModifyResponse: editReply, Rewrite: func(r *httputil.ProxyRequest) {
@@ -232,6 +244,7 @@ func TestMoveKeepsProperties(t *testing.T) {
 	})
 	b.fill(from, objects{"part": "<" + strings.Repeat("x", partBytes-2) + ">"})
 	b.fill(to, nil)
+	// With 210 parts of 25 MiB, the large object has more than 5 GiB.
 	joinCopies(t, from, "small", 1, "AES256")
 	joinCopies(t, from, "large", 210, "")
 	for _, key := range []string{"small", "large"} {
@@ -245,6 +258,9 @@ func TestMoveKeepsProperties(t *testing.T) {
 		}
 	}
 	b.lists("/buckets/"+from, "part")
+
+	// Each part begins with "<" and ends with ">". Read across the first border between parts, and
+	// across the last two.
 	for _, end := range []int64{partBytes, 208 * partBytes, 209 * partBytes} {
 		if got := get(t, to+"/large", "", "Range", fmt.Sprintf("bytes=%d-%d", end-2, end+1)); got != "x><x" {
 			t.Errorf("the copy has %q at %d", got, end)
@@ -261,8 +277,8 @@ func TestMoveKeepsProperties(t *testing.T) {
 	b.shows("/buckets/"+to+"/uploads", "No unfinished uploads")
 }
 
-// joinCopies creates a multipart object whose parts are copies of the object "part", and so take no
-// space. The part numbers have a gap before the last two parts.
+// joinCopies creates a multipart object with many headers and tags. Its parts are copies of the
+// object "part", and so take no space. The part numbers have a gap before the last two parts.
 func joinCopies(t *testing.T, bucket, key string, parts int, encryption string) {
 	t.Helper()
 	c := client()

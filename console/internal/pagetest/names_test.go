@@ -22,9 +22,12 @@ func TestImportedNames(t *testing.T) {
 	must.Succeed(t, err)
 	c := s3client.Client{Endpoint: *endpoint, Send: testhttp.Client.Do,
 		Keys: s3client.Static(s3client.Keys{AccessKey: store.AccessKey, SecretKey: store.SecretKey})}
+	// These headers mark a request as part of an import, which may create a bucket with such a
+	// name.
 	imported := http.Header{s3.ImportHeader: {time.Unix(1e9, 0).UTC().Format(time.RFC3339)},
 		s3.ImportVersionHeader: {s3.NullVersion}}
 	for _, name := range []string{"Photos", "a:b", "xn--a", "a--x-s3", "a--use1-az4--x-s3", "a--table-s3"} {
+		// Create the bucket, and then an object whose content is the bucket's name.
 		for _, q := range []s3client.Request{{Header: imported}, {Key: "a.png", Data: []byte(name)}} {
 			q.Method = http.MethodPut
 			q.Bucket = name

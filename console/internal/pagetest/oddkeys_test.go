@@ -28,7 +28,8 @@ func TestDeleteKeysThatXMLCannotName(t *testing.T) {
 	}
 
 	// A bucket can only be deleted when the versions of such keys are gone too.
-	versions, err := client().ListObjectVersions(t.Context(), bucket, "", 0)
+	const anyPrefix, defaultLimit = "", 0
+	versions, err := client().ListObjectVersions(t.Context(), bucket, anyPrefix, defaultLimit)
 	must.Succeed(t, err)
 	var all []s3api.Object
 	for _, v := range slices.Concat(versions.Versions, versions.DeleteMarkers) {

@@ -28,6 +28,8 @@ func (b *browser) settingsURL(page string) string {
 	return regexp.MustCompile(`/admin/accounts/\w+\?user=\w+`).FindString(found)
 }
 
+// TestAccountsAreSortedAcrossPages checks that a search lists accounts, users and roles by name
+// without regard to case, across three pages.
 func TestAccountsAreSortedAcrossPages(t *testing.T) {
 	t.Parallel()
 	var want []string
@@ -52,11 +54,15 @@ func TestAccountsAreSortedAcrossPages(t *testing.T) {
 	operator.must("created", first+"/users", "name", "sorted-user")
 	operator.must("created", first+"/roles", "name", "sorted-role", "policy", trusting("*"))
 	want = append(want, "sorted-role in "+want[0], "sorted-user in "+want[0])
+
+	// Without a search, the list has only accounts.
 	operator.hides("/admin/accounts", `<span class="tag">user`, `<span class="tag">role`)
 	row := regexp.MustCompile(`<span>([^<]+)</span></a>`)
 	more := regexp.MustCompile(`class="more" hx-get="\.([^"]+)"`)
 	var got []string
 	pages := 0
+
+	// Load all rows of a search. link[1] is the URL of the next rows, as in a match of more.
 	for link := []string{"", "/admin/accounts?find=orTED-"}; link != nil; pages++ {
 		_, _, page := operator.send("GET", html.UnescapeString(link[1]), "", "", "HX-Request", "true")
 		for _, m := range row.FindAllStringSubmatch(page, -1) {
@@ -88,9 +94,11 @@ func TestOperatorInAnAccount(t *testing.T) {
 	key := root.furnish("app@visited")
 	root.must("Role deploy created", "/account/roles", "name", "deploy", "policy", trusting("*"))
 	operator := asAdmin(t)
-	in := operator.accountURL("visited@customers.example")
+	in := operator.accountURL("visited@customers.example") // the operator's page of the account
 	id := strings.TrimPrefix(in, "/admin/accounts/")
 	user := in + "/user?name=app%40visited"
+
+	// The operator sees each page with this text. The customer can neither open it nor post to it.
 	for page, want := range map[string]string{
 		in: "of-visited", in + "/users": user, in + "/groups": in + "/group?name=app", in + "/roles": "deploy",
 		in + "/policies": `value="of-visited"`, user: key, in + "/role?name=deploy": "sts:AssumeRole",
@@ -102,6 +110,9 @@ func TestOperatorInAnAccount(t *testing.T) {
 		}
 		root.refuses(403, "may not", page, "do", "delete", "name", "new")
 	}
+
+	// The operator's changes go to the customer's account, and not to their own. The audit log
+	// names the operator, and uses the manual's words.
 	operator.hides(usersURL, "app@visited")
 	operator.must("Group visitors created", in+"/groups", "name", "visitors")
 	root.shows(groupsURL, "visitors")
@@ -117,12 +128,17 @@ func TestOperatorInAnAccount(t *testing.T) {
 		operator.hides(page, "@"+id, "@roles.")
 	}
 	operator.shows("/admin/operator-groups/visitors", "app@visited in visited@customers.example", "deploy in visited@")
+
+	// A search finds the user by a part of the name, or by the id, which is the last 16 characters
+	// of their URL.
 	for _, find := range []string{"APP@visited", "pp@visi", settings[len(settings)-16:]} {
 		operator.shows("/admin/accounts?find="+find, user, "app@visited in visited@customers.example")
 		operator.hides("/admin/accounts?find="+find, "@"+id)
 	}
 	operator.shows("/admin/accounts?find="+id, in+`"`)
 	operator.hides("/admin/accounts?find="+id, "app@visited")
+
+	// The user has no page within another account, and their id does not pass for an account's.
 	other := operator.accountURL("admin@ostor.local")
 	for _, page := range []string{strings.Replace(settings, in, other, 1),
 		"/admin/accounts/" + settings[len(settings)-16:]} {
@@ -165,12 +181,15 @@ func TestOperatorsDisableIsALock(t *testing.T) {
 		operator.must("is enabled", in+page, "do", "enable")
 		operator.hides(operator.settingsURL(in+page), `value="disable"`)
 
+		// The operator can also lock what the account has disabled already.
 		root.must("is disabled", "/account"+page, "do", "disable")
 		operator.shows(in+page, `value="disable"`)
 		operator.must("disabled by the operator", in+page, "do", "disable")
 	}
 }
 
+// TestOperatorSeesLabelsOfKeys checks that the operator's page of an account shows application keys
+// by their labels, and not as the key sets in which they are stored.
 func TestOperatorSeesLabelsOfKeys(t *testing.T) {
 	t.Parallel()
 	root, _, _ := newCustomer(t, "labels")
@@ -184,6 +203,8 @@ func TestOperatorSeesLabelsOfKeys(t *testing.T) {
 	}
 }
 
+// TestRoles creates a role with the trust policy that the page suggests, changes its policies, and
+// deletes it.
 func TestRoles(t *testing.T) {
 	t.Parallel()
 	root, _, _ := newCustomer(t, "roles")
@@ -196,14 +217,19 @@ func TestRoles(t *testing.T) {
 	root.shows("/account/policy?name=aws:AmazonS3ReadOnlyAccess", role)
 	root.must("Policy saved", role, "do", "create", "name", "own", "policy", allowing("s3:PutObject"))
 	root.shows(role+"&inline=own", "may upload objects")
+
+	// A user without policies can neither see nor change the role.
 	bob := root.newUser("bob")
 	bob.shows(role, "iam:GetRole")
 	bob.refuses(403, "iam:UpdateAssumeRolePolicy", role, "do", "trust", "policy", trusting("*"))
 	root.must(`"AWS": "*"`, role, "do", "trust", "policy", trusting("*"))
+	// A role cannot join a group, so no current page has such a form.
 	root.refuses(400, "out of date", role, "do", "join", "other", "bob")
 	root.must("Role deploy deleted", role, "do", "delete")
 }
 
+// TestOldAddresses checks that the console's addresses of earlier releases still accept forms, and
+// redirect to the present pages.
 func TestOldAddresses(t *testing.T) {
 	t.Parallel()
 	operator := asAdmin(t)
@@ -212,7 +238,7 @@ func TestOldAddresses(t *testing.T) {
 	operator.makeKey("/admin/users", "email", "old.user@example.com", "owner", "old@example.com")
 	in := operator.accountURL("old@example.com")
 	settings := operator.settingsURL(in + "/user?name=old.user@example.com")
-	oldUser := "/admin/users/" + settings[len(settings)-16:]
+	oldUser := "/admin/users/" + settings[len(settings)-16:] // a user's URL ends with their id
 	operator.must("Operator group saved", "/admin/groups/old", "policy", allowing("s3:GetObject"))
 	operator.must(`value="old" checked`, oldUser, "do", "groups", "group", "old")
 	root.must("User bob created", "/account/members", "name", "bob")
@@ -241,6 +267,8 @@ func TestOldAddresses(t *testing.T) {
 	operator.must("old.user@example.com deleted", oldUser, "do", "delete")
 }
 
+// TestChosenKeys checks that each form that creates a key accepts an access key and a secret of the
+// user's choice, unless they are invalid or taken.
 func TestChosenKeys(t *testing.T) {
 	t.Parallel()
 	root, _, _ := newCustomer(t, "choosing")
@@ -294,6 +322,8 @@ func TestSecretWithSpacesAround(t *testing.T) {
 	}
 }
 
+// TestAccountsShowSizeAndQuota checks that the list of accounts shows the size and the quota of an
+// account, also after the quota is removed.
 func TestAccountsShowSizeAndQuota(t *testing.T) {
 	t.Parallel()
 	const name = "with-quota@example.com"

@@ -17,7 +17,8 @@ func (b *browser) postFrom(origin, host, path string, form url.Values, headers .
 	return status, page
 }
 
-// loginForm opens the login page, and fills in the keys of the operator.
+// loginForm opens the login page, and returns its form with the token and the operator's keys. host
+// is the Host header to send, or "" for the usual one.
 func (b *browser) loginForm(host string) url.Values {
 	b.t.Helper()
 	_, h, page := b.send("GET", "/login", "", "", "Host", host)
@@ -45,6 +46,8 @@ func TestPlainHTTP(t *testing.T) {
 			if status, page := b.postFrom(origin, host, "/login", b.loginForm(host)); status != http.StatusSeeOther {
 				t.Fatalf("the login got %d:\n%s", status, page)
 			}
+
+			// Only forms from the origin of the login are accepted.
 			for from, want := range map[string]int{origin: http.StatusSeeOther, "null": http.StatusForbidden,
 				"http://nas.test:9000": http.StatusForbidden, "http://other.test:8080": http.StatusForbidden} {
 				if status, _ := b.postFrom(from, host, "/admin/settings", nil); status != want {
@@ -66,6 +69,8 @@ func TestPlainHTTP(t *testing.T) {
 func TestForeignLogin(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
+	// The other website has a valid token from its own visit. The user's browser has no token at
+	// first, and then a different one.
 	foreign := newBrowser(t).loginForm("")
 	for _, when := range []string{"without a cookie", "with another cookie"} {
 		if status, _ := b.postFrom("http://other.test", "", "/login", foreign); status != http.StatusForbidden {

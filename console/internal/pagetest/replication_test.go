@@ -24,6 +24,8 @@ func (b *browser) awaits(path, text string) {
 	b.shows(path, text)
 }
 
+// TestReplication adds and removes replication rules within one store, beside a rule of the older
+// schema, and checks that an object is copied.
 func TestReplication(t *testing.T) {
 	t.Parallel()
 	const settings = "/buckets/original/settings"
@@ -47,6 +49,7 @@ func TestReplication(t *testing.T) {
 	b.awaits("/buckets/copy-2/object?key=new/a", "REPLICA")
 	b.awaits(settings, "Of 1 version: 0 pending, 0 failed")
 
+	// A rule is removed by its position, and only if its title still matches.
 	remove := []string{"do", "remove-replication", "rule", "0", "title"}
 	b.refuses(409, "have changed", settings,
 		append(remove, "Objects that begin with new/ → copy-2 on this server")...)
@@ -55,6 +58,8 @@ func TestReplication(t *testing.T) {
 		append(remove, "Objects that begin with new/ → copy-2 on this server")...)
 }
 
+// TestReplicationToAnotherServer replicates from a second store, "here", to the shared one,
+// "there". The form must never send copies to another server than the user means.
 func TestReplicationToAnotherServer(t *testing.T) {
 	t.Parallel()
 	store := storeWithCustomer(t)
@@ -63,6 +68,7 @@ func TestReplicationToAnotherServer(t *testing.T) {
 	there.must("created", "/buckets", "name", "far", "versions", "1")
 	here.home = store.Console
 	here.must("Sign out", "/login", "access-key", store.AccessKey, "secret-key", store.SecretKey)
+	// The other store has a private address, which replication refuses by default.
 	here.must("Settings saved", "/admin/settings", "ostor.local_replication.enabled", "1")
 	const settings = "/buckets/own/settings"
 	here.must("Old versions are kept", settings, "do", "versions", "on", "1")
@@ -81,6 +87,8 @@ func TestReplicationToAnotherServer(t *testing.T) {
 
 	// Create a local bucket with the name of the remote one. No new rule may confuse the two.
 	here.must("created", "/buckets", "name", "far", "versions", "1")
+	// add returns the form of a rule with the destination far. on adds a store's endpoint and key
+	// to that form.
 	add := func(fields ...string) []string { return append(fields, "do", "add-replication", "destination", "far") }
 	on := func(s *ostor.Server) []string {
 		return add("endpoint", s.Endpoint+"/", "access-key", s.AccessKey, "secret-key", s.SecretKey)
@@ -111,6 +119,8 @@ func TestReplicationToAnotherServer(t *testing.T) {
 	here.must("far on "+server.Endpoint, settings, add("endpoint", server.Endpoint)...)
 }
 
+// TestReplicationToDeletedBuckets checks that the replication of a bucket can be removed after its
+// destinations have been deleted.
 func TestReplicationToDeletedBuckets(t *testing.T) {
 	t.Parallel()
 	const settings = "/buckets/left/settings"

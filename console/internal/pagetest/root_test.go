@@ -27,6 +27,7 @@ func TestLinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(inner) }}
+	// The proxy either removes its prefix from the path, or passes it on.
 	for _, test := range []struct{ name, prefix, removed string }{
 		{"removed", "/tools/admin", "/tools/admin"},
 		{"passed on", "/tools/admin", ""},
@@ -42,6 +43,8 @@ func TestLinks(t *testing.T) {
 			}
 			b.must("b.png", "/login", "access-key", store.AccessKey, "secret-key", store.SecretKey, "next",
 				"/buckets/own?prefix=a/")
+
+			// The cookies must not be sent to the root of the proxy.
 			outside := b.Jar.Cookies(&url.URL{Scheme: "http", Host: front.Listener.Addr().String()})
 			if outside != nil {
 				t.Errorf("other programs behind the proxy get the cookies %v", outside)
@@ -54,6 +57,8 @@ func TestLinks(t *testing.T) {
 					t.Errorf("no page has a link to %s", want)
 				}
 			}
+
+			// After the logout, a form leads to the login page.
 			b.must("Sign in to ostor", "/logout")
 			b.must("Sign in to ostor", "/buckets", "name", "signed-out")
 		})
@@ -74,7 +79,8 @@ func storeWithCustomer(t *testing.T) *ostor.Server {
 		"theirs": {access, secret}} {
 		c := clientOf(keys[0], keys[1])
 		c.Endpoint = store.Endpoint
-		must.Succeed(t, c.CreateBucket(t.Context(), bucket, false))
+		const withLock = false
+		must.Succeed(t, c.CreateBucket(t.Context(), bucket, withLock))
 		must.Succeed(t, c.PutObject(t.Context(), s3api.Object{Bucket: bucket, Key: "a/b.png"}, []byte("picture"), nil))
 	}
 	return store
@@ -106,12 +112,14 @@ func (b *browser) crawl() map[string]bool {
 	for todo := []string{b.home + "/"}; len(todo) > 0; todo = todo[1:] {
 		base, page := b.open(todo[0])
 		for _, at := range urlAttribute.FindAllStringSubmatchIndex(page, -1) {
+			// at has the offsets of the match, of the attribute's name and of its value.
 			name := page[at[2]:at[3]]
 			value := page[at[4]:at[5]]
 			u, err := base.Parse(html.UnescapeString(value))
 			if err != nil || !strings.HasPrefix(u.String(), b.home+"/") {
 				b.t.Fatalf("%s: %s leads to %v, %v", todo[0], value, u, err)
 			}
+			// A <base> changes how the later URLs resolve. The targets of forms are not opened.
 			isBase := strings.HasSuffix(page[:at[0]], "<base")
 			isForm := name == "action" || name == "hx-post"
 			switch {

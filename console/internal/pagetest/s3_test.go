@@ -44,7 +44,8 @@ func try(t *testing.T, q s3client.Request) (http.Header, string, error) {
 	return reply.Header, string(body), err
 }
 
-// send is try for a request that must succeed. path is a bucket, or a bucket and a key.
+// send sends an S3 request as the operator, and fails the test on an error. path is a bucket, or a
+// bucket and a key. It returns the reply's headers and body.
 func send(t *testing.T, method, path, query, body string, headers ...string) (http.Header, string) {
 	t.Helper()
 	bucket, key, _ := strings.Cut(path, "/")
@@ -89,6 +90,7 @@ func headOf(t *testing.T, bucket, key string) http.Header {
 	return h
 }
 
+// put stores an object as the operator. headers has names and values in turn.
 func put(t *testing.T, bucket, key, text string, headers ...string) {
 	t.Helper()
 	send(t, http.MethodPut, bucket+"/"+key, "", text, headers...)

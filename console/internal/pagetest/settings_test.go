@@ -14,6 +14,9 @@ func TestDeniedSettings(t *testing.T) {
 	root.must("Old versions are kept", settings, "do", "versions", "on", "1")
 	root.must("dir", "/buckets/unread/folder", "name", "dir")
 	root.hides(settings, "You may not see this")
+
+	// For each action, a user gets all other actions. The page must then lack the forms that are
+	// listed with it.
 	for action, forms := range map[string]string{
 		"GetBucketVersioning": "versions", "GetBucketPublicAccessBlock": "block", "GetBucketTagging": "tags",
 		"GetEncryptionConfiguration": "encryption", "GetBucketObjectLockConfiguration": "lock",
@@ -63,8 +66,12 @@ func TestLifecycleOfFolderWithoutSlash(t *testing.T) {
 	b := asAdmin(t)
 	const bucket, page = "/buckets/runs-test", "/buckets/runs-test/settings"
 	b.must("runs-test", "/buckets", "name", "runs-test")
+
+	// While the prefix run1 selects only its own folder, the rule needs no confirmation.
 	b.must("run1", bucket+"/folder", "name", "run1")
 	b.must("Rule added", page, "do", "add-lifecycle", "prefix", "run1", "days", "4")
+
+	// Once run10/ exists, only the prefix with a slash needs none.
 	b.must("run10", bucket+"/folder", "name", "run10")
 	b.must("Rule added", page, "do", "add-lifecycle", "prefix", "run1/", "days", "4")
 	rule := []string{"do", "add-lifecycle", "prefix", "run1", "days", "5"}
