@@ -16,10 +16,10 @@ func TestEndpoint(t *testing.T) {
 	t.Parallel()
 	const proxy = "a proxy, a tunnel or a mapped port"
 	for _, test := range []struct {
-		name, origin, host, forwardedFor string
+		name, origin, host, forwardedFor string // the request's headers Origin, Host and X-Forwarded-For
 		source                           EndpointSource
-		doubt                            string
-		probes                           bool
+		doubt                            string // a part of the expected warning; "" = none
+		probes                           bool   // whether the browser is asked to test the address
 	}{
 		{"direct", "http://nas.test:9001", "nas.test:9001", "", EndpointGuessed, "", true},
 		{"IPv6", "http://[fd00::1]:9001", "[fd00::1]:9001", "", EndpointGuessed, "", true},
@@ -35,6 +35,7 @@ func TestEndpoint(t *testing.T) {
 		r := httptest.NewRequestWithContext(ctx, http.MethodPost, "http://"+test.host+"/", http.NoBody)
 		r.Header.Set("Origin", test.origin)
 		r.Header.Set("X-Forwarded-For", test.forwardedFor)
+		// The endpoint is guessed as the request's host name, with the port 9000.
 		req := &request{r: r, Console: New(Options{
 			Endpoint: func(r *http.Request) string {
 				return "http://" + net.JoinHostPort((&url.URL{Host: r.Host}).Hostname(), "9000")

@@ -28,6 +28,7 @@ var computedJobNames = map[string][]string{
 // exactly the names of these jobs.
 func TestEveryJobHasATitle(t *testing.T) {
 	t.Parallel()
+	// Collect the names of all jobs in the source, outside of tests.
 	var names []string
 	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
 		switch {
@@ -80,6 +81,7 @@ func jobNamesIn(t *testing.T, path string) (names []string) {
 				value = types.ExprString(field.Value)
 			}
 		}
+		// The name is a string literal, or else an expression that computedJobNames must know.
 		if name, err := strconv.Unquote(value); err == nil {
 			names = append(names, name)
 			continue

@@ -10,6 +10,8 @@ import (
 // where it continues. The listed page ends in the middle of the key's versions.
 func TestVersionAtMoment(t *testing.T) {
 	t.Parallel()
+	// The page has the versions 5 to 1 of the key "a+b", each written half a second after a full
+	// hour. 4 and 3 are delete markers.
 	element := func(kind, id, hour string) string {
 		return "<" + kind + "><Key>a%2Bb</Key><VersionId>" + id + "</VersionId><LastModified>2026-03-01T" + hour +
 			":00:00.500Z</LastModified></" + kind + ">"
@@ -21,11 +23,16 @@ func TestVersionAtMoment(t *testing.T) {
 		&page); err != nil {
 		t.Fatal(err)
 	}
+
+	// version is the one that the listing must choose, or "" if the key does not exist at that
+	// time. marker is the version behind which the listing continues, or "" if it goes on to the
+	// next key.
 	for _, test := range []struct{ at, version, marker string }{
 		{"09:59", "", "1"}, {"10:00:00.000Z", "", "1"}, {"10:00", "1", ""}, {"12:00:00Z", "", ""}, {"14:00", "5", ""},
 		{"17:29:59+05:30", "1", ""}, {"17:30 05:30", "", ""}, {"09:00-05:00", "5", ""},
 	} {
 		at, err := parseMoment("2026-03-01T" + test.at)
+		// The time must stay the same when a link spells it out.
 		if again, _ := parseMoment(at.String()); err != nil || !again.end.Equal(at.end) {
 			t.Fatalf("%s: links lead to %s, %v", test.at, again.end.Format(time.RFC3339Nano), err)
 		}

@@ -15,9 +15,9 @@ func TestSpaceMeter(t *testing.T) {
 	disk := &admin.Capacity{TotalBytes: 100e9, UsedBytes: 38e9, FreeBytes: 62e9}
 	for _, test := range []struct {
 		name   string
-		store  *int64
-		bar    float64
-		others int64
+		store  *int64  // the size of the store; nil = not counted
+		bar    float64 // the store's part of the disk, in percent
+		others int64   // the bytes of other files
 	}{
 		{"small", new(int64(1e9)), 1, 37e9},
 		{"compressed by the file system", new(int64(50e9)), 38, 0},
@@ -62,6 +62,9 @@ func TestFindings(t *testing.T) {
 	if err := templates()["overview"].ExecuteTemplate(&page, "content", p); err != nil {
 		t.Fatal(err)
 	}
+
+	// The texts must appear in this order. The overview has room for only two findings, so the
+	// third is behind "Show 1 more".
 	rest := page.String()
 	for _, want := range []string{"Degraded", "1 problem · 2 notes", "Show 1 more", "&lt;b&gt; is full", "first-check",
 		"ostor fsck says more", "second-check", "maintenance", "1 Jan 1970, 01:00 UTC"} {

@@ -31,6 +31,7 @@ func TestAgo(t *testing.T) {
 // TestPartSize checks that each file up to the largest object of S3 fits in the parts of an upload.
 func TestPartSize(t *testing.T) {
 	t.Parallel()
+	// S3 allows objects of up to 5 TiB, and parts of up to 5 GiB.
 	for size := int64(singlePut + 1); size <= 5<<40; size = size*3/2 + 1 {
 		p := partSize(size)
 		parts := (size + p - 1) / p
