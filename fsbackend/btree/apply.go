@@ -32,9 +32,10 @@ type Change struct {
 // Cancelling ctx stops an Apply unless it has begun to write its root. One Apply runs at a time,
 // and the others wait.
 func (t *Tree) Apply(ctx context.Context, lsn uint64, changes iter.Seq[Change]) error {
-	t.applying <- struct{}{}
+	t.applying <- struct{}{} // This channel is the tree's writer lock.
 	defer func() { <-t.applying }()
-	return t.apply(ctx, lsn, changes, false)
+	const compacting = false
+	return t.apply(ctx, lsn, changes, compacting)
 }
 
 // apply does the work of Apply. If compacting is set, it does a step of Compact instead, in which
@@ -50,6 +51,8 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 	if err := t.reclaim(); err != nil {
 		return fmt.Errorf("btree: reuse pages: %w", err)
 	}
+
+	// Begin a transaction.
 	a := &applier{t: t, ctx: ctx, tx: old.TxID + 1, entries: old.Entries, space: t.space, compacting: compacting}
 	for l := range a.levels {
 		a.levels[l].level = l
@@ -59,7 +62,9 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 		t.space.moveMaps()
 	}
 	t.compaction.peak = max(t.compaction.peak, old.Entries)
-	written := t.written.Load()
+
+	// Write the new pages and the new root.
+	writtenBefore := t.written.Load()
 	root, err := a.run(old, changes)
 	if err == nil {
 		root.LSN = lsn
@@ -67,10 +72,11 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 	}
 	t.writeBuf = t.writeBuf[:0]
 	if err != nil {
-		// A compaction keeps new pages out of some files, but the next attempt may need all free
-		// pages.
+		// Undo the transaction. A compaction ends too, because it keeps new pages out of some
+		// files, and the next attempt may need all free pages.
 		t.endCompaction()
 		if retained := t.space.abort(a.rootInDoubt); len(retained) > 0 {
+			// The root of this attempt may be on disk, so its pages can only be reused later.
 			t.pending = append(t.pending, release{tx: a.tx, pages: retained})
 		}
 		if a.fatal {
@@ -80,7 +86,7 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 		t.updateStats()
 		return fmt.Errorf("btree: apply: %w", err)
 	}
-	t.finish(root, a.dirPages, int(t.written.Load()-written))
+	t.finish(root, a.dirPages, int(t.written.Load()-writtenBefore))
 	return nil
 }
 
@@ -97,13 +103,13 @@ type applier struct {
 	space      *space
 	compacting bool // The changes only name the leaves to be rewritten; see moveLeaf.
 
-	next  func() (Change, bool)
-	cur   Change // the next change; valid when more is true
-	more  bool
-	ahead *readAhead // reads the leaves that have changes before merge needs them
+	next  func() (Change, bool) // pulls the following change from the caller's sequence
+	cur   Change                // the change that is to be merged next; only valid if more is true
+	more  bool                  // There are changes left.
+	ahead *readAhead            // reads the leaves that have changes before merge needs them
 
 	levels  [maxLevels + 1]builder
-	begun   [maxLevels + 1]bool // The level has an entry already, so its next page is not the leftmost.
+	begun   [maxLevels + 1]bool // for each level, whether it has an entry, so that its next page is not the leftmost
 	entries uint64
 	scratch [maxLevels][]item // for each level, the entries of the old page that is being merged
 
@@ -124,6 +130,7 @@ func (a *applier) run(old Root, changes iter.Seq[Change]) (Root, error) {
 	a.next = next
 	a.out.init(a)
 	if a.t.pager.cache.dwarfedBy(old.Pages) {
+		// The new leaves will not be cached, so they can share one buffer.
 		a.leafBuf = make([]byte, PageBytes)
 	}
 	root := Root{Generation: a.t.opts.Home, TxID: a.tx, Page: old.Page, pageCRC: old.pageCRC, Height: old.Height,
@@ -132,20 +139,26 @@ func (a *applier) run(old Root, changes iter.Seq[Change]) (Root, error) {
 		return Root{}, err
 	}
 	if !a.more {
+		// Without changes, the new root has the old pages.
 		root.Entries = old.Entries
 		return root, nil
 	}
+
+	// Merge the changes into the old tree. At the top, the range of keys has no upper limit.
+	const bounded = false
 	var err error
-	if old.Page == 0 {
-		err = a.mergeItems(nil, nil, nil, false)
+	if old.Page == 0 { // The old tree is empty.
+		err = a.mergeItems(nil, nil, nil, bounded)
 	} else {
 		a.ahead = newReadAhead(a.t.pager, old, changes)
 		defer a.ahead.stop()
-		err = a.merge(item{child: old.page()}, old.Height-1, nil, false)
+		err = a.merge(item{child: old.page()}, old.Height-1, nil, bounded)
 	}
 	if err != nil {
 		return Root{}, err
 	}
+
+	// Write the entries that still wait for a page, and find the root page.
 	top, height, err := a.finish()
 	if err != nil {
 		return Root{}, err
@@ -190,9 +203,11 @@ func (a *applier) inRange(hi []byte, bounded bool) bool {
 // false.
 func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 	if !a.inRange(hi, bounded) {
+		// No change falls into this page's range.
 		return a.keep(e, level)
 	}
 	if level == 0 {
+		// The leaf has normally been read ahead. If the read-ahead has stopped, read it here.
 		p, ok, err := a.ahead.next(e.child)
 		if !ok {
 			p, err = a.read(e.child, 0)
@@ -212,10 +227,11 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 		return err
 	}
 	a.space.free(e.child.id)
-	p.retire()
+	p.retire() // The cache may evict the old branch first.
 	children := p.items(a.scratch[level][:0], e.key)
 	a.scratch[level] = children
 	for i, c := range children {
+		// A child's range ends where that of the next child begins.
 		childHi := hi
 		childBounded := bounded
 		if i+1 < len(children) {
@@ -229,17 +245,21 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 	return nil
 }
 
-// mergeLeaf is merge for a leaf. It keeps the leaf when the changes have no effect: they delete
-// missing keys, or put values that the keys already have.
+// mergeLeaf adds the old leaf p, which e refers to, to the new tree together with the changes below
+// hi. It keeps the leaf as it is if the changes have no effect: they delete missing keys, or put
+// values that the keys already have.
 func (a *applier) mergeLeaf(e item, p *page, hi []byte, bounded bool) error {
 	for a.inRange(hi, bounded) {
 		i, found := p.seek(a.cur.Key)
 		noEffect := a.cur.Delete && !found
 		if found && !a.cur.Delete {
+			// A value in overflow pages is not read for this comparison, and counts as changed.
 			v, big := p.value(i)
 			noEffect = big.size == 0 && bytes.Equal(v, a.cur.Value)
 		}
 		if !noEffect {
+			// The leaf changes, so it is rewritten with this change and all further ones in its
+			// range.
 			a.space.free(e.child.id)
 			return a.mergeItems(p, e.key, hi, bounded)
 		}
@@ -250,8 +270,9 @@ func (a *applier) mergeLeaf(e item, p *page, hi []byte, bounded bool) error {
 	return a.keep(e, 0)
 }
 
-// mergeItems merges the entries of leaf p with the changes below hi and adds the result to level 0.
-// p is nil if the old tree is empty.
+// mergeItems merges the entries of leaf p with the changes whose keys are below hi, and adds the
+// result to the builder of the leaves. low is the lower bound of the leaf's keys. p is nil if the
+// old tree is empty.
 func (a *applier) mergeItems(p *page, low, hi []byte, bounded bool) error {
 	if err := a.ctx.Err(); err != nil {
 		return err
@@ -315,6 +336,8 @@ func (a *applier) entry(c Change) (item, error) {
 	if len(c.Value) <= maxInlineBytes {
 		return item{key: c.Key, val: c.Value}, nil
 	}
+
+	// Allocate consecutive overflow pages, and spread the value over them.
 	o := overflow{ref: ref{crc: checksum.CRC32C(c.Value)}, size: len(c.Value)}
 	id, err := a.alloc(o.pages())
 	if err != nil {
@@ -333,6 +356,7 @@ func (a *applier) entry(c Change) (item, error) {
 	return item{key: c.Key, big: o}, nil
 }
 
+// freeOverflow frees the overflow pages of a long value. It does nothing if o is zero.
 func (a *applier) freeOverflow(o overflow) {
 	for i := range o.pages() {
 		a.space.free(o.ref.id + PageID(i))
@@ -350,6 +374,7 @@ func (a *applier) keep(e item, level int) error {
 			continue
 		}
 		if b.size() < pageSmall {
+			// Merge the few items with the entries of e's page.
 			return a.unfold(e, level)
 		}
 		if err := a.flush(l); err != nil {
@@ -362,7 +387,8 @@ func (a *applier) keep(e item, level int) error {
 	return a.add(level+1, e)
 }
 
-// unfold frees the page that e refers to, and adds its entries to the new tree one by one.
+// unfold frees the old page that e refers to, and adds its entries to the new tree one by one, so
+// that they can share a page with their neighbours.
 func (a *applier) unfold(e item, level int) error {
 	p, err := a.read(e.child, level)
 	if err != nil {
@@ -370,6 +396,7 @@ func (a *applier) unfold(e item, level int) error {
 	}
 	a.space.free(e.child.id)
 	if level == 0 {
+		// If the leaf's entries begin a new page, that page gets the leaf's lower bound.
 		if a.levels[0].empty() {
 			a.levels[0].low = e.key
 		}
@@ -380,6 +407,7 @@ func (a *applier) unfold(e item, level int) error {
 		}
 		return nil
 	}
+	// The children of a branch are unchanged, so they need not be copied.
 	for _, c := range p.items(nil, e.key) {
 		if err := a.keep(c, level-1); err != nil {
 			return err
@@ -414,6 +442,7 @@ func (a *applier) flush(level int) error {
 	for !b.empty() {
 		n := len(b.items)
 		if b.size() > pageFull {
+			// The items need more than one page. Split them evenly.
 			n = b.halve()
 		}
 		if err := a.emit(level, n); err != nil {
@@ -430,6 +459,8 @@ func (a *applier) emit(level, n int) error {
 	if err != nil {
 		return err
 	}
+
+	// A page that goes into the cache needs its own buffer. Other leaves reuse one.
 	buf := a.leafBuf
 	cached := level > 0 || a.leafBuf == nil
 	if cached {
@@ -450,6 +481,7 @@ func (a *applier) emit(level, n int) error {
 	if level > 0 {
 		up.key = b.items[0].key
 	} else if n < len(b.items) {
+		// Compute the lower bound of the following leaf.
 		b.low = separator(b.items[n-1].key, b.items[n].key)
 	}
 	b.drop(n)
@@ -468,6 +500,7 @@ func (a *applier) finish() (ref, int, error) {
 		case !hasItemsAbove && l > 0 && len(b.items) == 1:
 			return b.items[0].child, l, nil // The only page of the level below is the root.
 		case hasItemsAbove && !b.empty() && b.size() < pageSmall:
+			// The last page of this level would be too small, so join it with the page before it.
 			if err := a.borrow(l); err != nil {
 				return ref{}, 0, err
 			}
@@ -494,6 +527,7 @@ func (a *applier) hasItemsAbove(l int) bool {
 func (a *applier) borrow(l int) error {
 	up := &a.levels[l+1]
 	if up.empty() {
+		// The last page is a child of a finished parent, which must be taken back first.
 		if !a.hasItemsAbove(l + 1) {
 			return nil
 		}
@@ -524,11 +558,13 @@ func (a *applier) borrow(l int) error {
 // read returns a page of the old tree, or a page that this run wrote.
 func (a *applier) read(r ref, level int) (*page, error) {
 	if a.space.fresh(r.id) {
+		// This run wrote the page, so it may still be in the write buffer.
 		if err := a.out.flush(); err != nil {
 			return nil, err
 		}
 	}
-	return a.t.pager.get(r, kindAt(level), uint8(level), false)
+	const keepInCache = false
+	return a.t.pager.get(r, kindAt(level), uint8(level), keepInCache)
 }
 
 // alloc returns the first of n consecutive free pages. It creates a new file when the others are

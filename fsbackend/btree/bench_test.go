@@ -25,7 +25,7 @@ func figures(b *testing.B, name string, batches, perBatch int, key func(i int) [
 	}
 	tr := openTree(b, fs, func(o *Options) {
 		o.CacheBytes = 256 << 20
-		o.FileBytes = 0
+		o.FileBytes = 0 // 0 means the default size.
 	})
 	value := make([]byte, 150)
 	start := time.Now()
@@ -48,6 +48,7 @@ func figures(b *testing.B, name string, batches, perBatch int, key func(i int) [
 	return tr, count
 }
 
+// changesOf yields a put of the same value for each key.
 func changesOf(keys [][]byte, value []byte) iter.Seq[Change] {
 	return func(yield func(Change) bool) {
 		for _, k := range keys {
@@ -60,6 +61,7 @@ func changesOf(keys [][]byte, value []byte) iter.Seq[Change] {
 
 // scattered returns the key with number i. Consecutive numbers are spread over the whole tree.
 func scattered(i int) []byte {
+	// Multiplying by 2^64 divided by the golden ratio spreads consecutive numbers evenly.
 	return binary.BigEndian.AppendUint64([]byte("bucket/directory/"), uint64(i)*0x9e3779b97f4a7c15)
 }
 
@@ -77,12 +79,14 @@ func BenchmarkLoad(b *testing.B) {
 
 // benchTree returns a snapshot of a tree with scattered keys, and the number of its keys.
 func benchTree(b *testing.B) (*Snapshot, int) {
-	tr, _ := figures(b, "scattered", 10, 100_000, scattered)
+	const batches, perBatch = 10, 100_000
+	tr, _ := figures(b, "scattered", batches, perBatch, scattered)
 	s := tr.Snapshot()
 	b.Cleanup(s.Release)
-	return s, 1_000_000
+	return s, batches * perBatch
 }
 
+// BenchmarkGet measures lookups of keys whose leaves are cached.
 func BenchmarkGet(b *testing.B) {
 	s, n := benchTree(b)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -104,6 +108,7 @@ func BenchmarkGet(b *testing.B) {
 	}
 }
 
+// BenchmarkCursor measures one step of a cursor, which starts again at the end of the tree.
 func BenchmarkCursor(b *testing.B) {
 	s, _ := benchTree(b)
 	c := s.Cursor()
@@ -115,6 +120,7 @@ func BenchmarkCursor(b *testing.B) {
 	}
 }
 
+// BenchmarkSeekNear measures a Seek to the entry that follows the current one.
 func BenchmarkSeekNear(b *testing.B) {
 	s, _ := benchTree(b)
 	c := s.Cursor()
@@ -123,6 +129,7 @@ func BenchmarkSeekNear(b *testing.B) {
 	var key []byte
 	for b.Loop() {
 		key = append(key[:0], c.Key()...)
+		// A key with a zero byte appended is the smallest key after it.
 		if !c.Seek(append(key, 0)) {
 			c.First()
 		}

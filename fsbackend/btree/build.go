@@ -17,8 +17,8 @@ const (
 	pageSmall = PageBytes / 3 // When a smaller page is rewritten, it is merged with a neighbour.
 )
 
-// item is an entry that waits to be written to a page. Entries of a leaf have val or big, entries
-// of a branch have child.
+// item is an entry that waits to be written to a page. An entry of a leaf has either its value in
+// val, or a reference to overflow pages in big. An entry of a branch has child.
 type item struct {
 	key   []byte
 	val   []byte
@@ -37,7 +37,7 @@ type builder struct {
 
 	lcp  int // length of the longest common prefix of the stored keys
 	keys int // number of stored keys: a leaf stores all keys, a branch all but the first
-	raw  int // total bytes of slots, cells and whole keys, before prefix compression
+	raw  int // bytes that the entries would take in a page without prefix compression
 }
 
 func (b *builder) empty() bool { return len(b.items) == 0 }
@@ -54,27 +54,28 @@ func (b *builder) skip() int {
 // cost returns the bytes that an item takes in a page, not counting its key.
 func (b *builder) cost(it *item) int {
 	switch {
-	case b.level > 0:
+	case b.level > 0: // an entry of a branch
 		return slotBytes + branchCellBytes
-	case it.big.size > 0:
+	case it.big.size > 0: // an entry of a leaf, whose value is in overflow pages
 		return slotBytes + leafCellBytes + overflowRefBytes
 	}
 	return slotBytes + leafCellBytes + len(it.val)
 }
 
+// push appends an item, and updates the builder's size.
 func (b *builder) push(it item) {
 	b.items = append(b.items, it)
 	b.account(len(b.items) - 1)
 }
 
-// account adds item i to the size. All items before it must have been added.
+// account updates the builder's size for item i. It must have been called for all earlier items.
 func (b *builder) account(i int) {
 	it := &b.items[i]
 	b.raw += b.cost(it)
 	switch skip := b.skip(); {
-	case i < skip:
+	case i < skip: // A branch does not store the key of its first item.
 		return
-	case i == skip:
+	case i == skip: // The first stored key is the whole common prefix so far.
 		b.lcp = len(it.key)
 	default:
 		b.lcp = commonPrefix(b.items[skip].key[:b.lcp], it.key)
@@ -86,9 +87,9 @@ func (b *builder) account(i int) {
 // size returns the length of a page that holds all items.
 func (b *builder) size() int { return pageSize(b.raw, b.keys, b.lcp) }
 
-// pageSize returns the length of a page whose entries take raw bytes with their whole keys. The
-// page
-// stores the common prefix of lcp bytes once, instead of once for each key.
+// pageSize returns the length of a page with the given number of keys, whose entries would take raw
+// bytes without prefix compression. The keys have a common prefix of lcp bytes, which the page
+// stores only once.
 func pageSize(raw, keys, lcp int) int { return pageHeaderBytes + raw - keys*lcp + lcp }
 
 // recount computes the size again after items changed.
@@ -111,6 +112,8 @@ func (b *builder) drop(n int) {
 
 // fill returns how many items from the front fit into one page, at least one.
 func (b *builder) fill() int {
+	// Add the items one by one, and track the length of the keys' common prefix, the number of
+	// stored keys, and the bytes before prefix compression.
 	lcp := 0
 	keys := 0
 	raw := 0
@@ -118,7 +121,7 @@ func (b *builder) fill() int {
 	for i := range b.items {
 		it := &b.items[i]
 		raw += b.cost(it)
-		if i >= skip {
+		if i >= skip { // A branch does not store the key of its first item.
 			if i == skip {
 				lcp = len(it.key)
 			} else {
@@ -177,13 +180,15 @@ func (b *builder) halve() int {
 		}
 	}
 	if best == 0 {
+		// No split lets both pages fit.
 		return min(b.fill(), n-1)
 	}
 	return best
 }
 
-// widen returns lcp, keys and raw (see builder) after the key of item i is added at the front of a
-// page that ends with item n-1.
+// widen adds the key of item i to the figures of a page that holds the items after it, up to item
+// n-1. It takes and returns the length of the keys' common prefix, the number of keys, and the
+// page's bytes before prefix compression.
 func (b *builder) widen(i, n, lcp, keys, raw int) (int, int, int) {
 	key := b.items[i].key
 	if keys == 0 {
@@ -199,6 +204,9 @@ func (b *builder) widen(i, n, lcp, keys, raw int) (int, int, int) {
 func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 	le := binary.LittleEndian
 	items := b.items[:n]
+
+	// The common prefix is stored once, after the header. The keys are sorted, so the first and the
+	// last stored key determine it.
 	skip := b.skip()
 	var prefix []byte
 	if n > skip {
@@ -219,8 +227,8 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 		p.kind = kindBranch
 	}
 
-	// Each item gets a slot, which holds the offset of its cell. The cells follow the slots, and
-	// FORMAT.md has their layout.
+	// Write a cell for each item, and the cell's offset into the array of slots that precedes the
+	// cells. Each cell begins with the length of its key's suffix. FORMAT.md has the layout.
 	at := p.slots + n*slotBytes
 	for i := range items {
 		it := &items[i]
@@ -231,12 +239,12 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 		}
 		le.PutUint16(buf[at:], uint16(len(suffix)))
 		switch {
-		case b.level > 0:
+		case b.level > 0: // a child of a branch
 			le.PutUint64(buf[at+2:], uint64(it.child.id))
 			le.PutUint32(buf[at+10:], it.child.crc)
 			at += branchCellBytes
 			at += copy(buf[at:], suffix)
-		case it.big.size > 0:
+		case it.big.size > 0: // a value in overflow pages
 			le.PutUint16(buf[at+2:], overflowSentinel)
 			at += leafCellBytes
 			at += copy(buf[at:], suffix)
@@ -244,7 +252,7 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 			le.PutUint32(buf[at+8:], uint32(it.big.size))
 			le.PutUint32(buf[at+12:], it.big.ref.crc)
 			at += overflowRefBytes
-		default:
+		default: // a value in the leaf
 			le.PutUint16(buf[at+2:], uint16(len(it.val)))
 			at += leafCellBytes
 			at += copy(buf[at:], suffix)
@@ -260,6 +268,7 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 func commonPrefix(a, b []byte) int {
 	n := min(len(a), len(b))
 	i := 0
+	// Compare 8 bytes at a time, and then single bytes.
 	for i+8 <= n && binary.LittleEndian.Uint64(a[i:]) == binary.LittleEndian.Uint64(b[i:]) {
 		i += 8
 	}

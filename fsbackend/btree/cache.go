@@ -21,15 +21,17 @@ type shard struct {
 	mu    sync.RWMutex
 	pages map[PageID]int // each page's index in ring
 	ring  []*page
-	limit int // the largest number of pages in ring
-	hand  int
+	limit int      // the largest number of pages in ring
+	hand  int      // index in ring of the next candidate for eviction
 	_     [64]byte // puts the next shard's lock into another cache line
 }
 
-// branchCredit is the number of passes of the cache's hand that an unused branch survives.
+// branchCredit is the number of rounds of the cache's CLOCK eviction that an unused branch
+// survives.
 const branchCredit = 16
 
-// fullCredit returns how many passes of the cache's hand the page survives after it was used.
+// fullCredit returns how many rounds of the cache's CLOCK eviction the page survives after it was
+// used. Branches survive more rounds than leaves.
 func (p *page) fullCredit() int32 {
 	if p.level > 0 {
 		return branchCredit
@@ -37,6 +39,7 @@ func (p *page) fullCredit() int32 {
 	return 1
 }
 
+// newCache returns a cache for budgetBytes of pages. Each shard has room for at least one page.
 func newCache(budgetBytes int64) *cache {
 	c := new(cache)
 	for i := range c.shards {
@@ -52,7 +55,8 @@ func (c *cache) shard(id PageID) *shard {
 	return &c.shards[(uint64(id)*0x9e3779b97f4a7c15)>>60]
 }
 
-// get returns the page that r points to, or nil.
+// get returns the cached page with the address and checksum of r, or nil. A hit delays the page's
+// eviction.
 func (c *cache) get(r ref) *page {
 	s := c.shard(r.id)
 	s.mu.RLock()
@@ -65,7 +69,8 @@ func (c *cache) get(r ref) *page {
 	if p == nil || p.crc != r.crc {
 		return nil
 	}
-	// Store the credit only if it has changed, so that most hits write no shared memory.
+	// Renew the page's credit, which protects it from eviction. Store it only if it has changed, so
+	// that most hits write no shared memory.
 	if full := p.fullCredit(); p.credit.Load() != full {
 		p.credit.Store(full)
 	}
@@ -74,6 +79,7 @@ func (c *cache) get(r ref) *page {
 
 // put adds p and replaces an older page with the same address.
 func (c *cache) put(p *page) {
+	// A new branch is protected from eviction at once. A leaf earns that with its first hit.
 	if p.level > 0 {
 		p.credit.Store(branchCredit)
 	}
@@ -90,7 +96,8 @@ func (c *cache) put(p *page) {
 		return
 	}
 
-	// The shard is full. Move the hand to the first page without credit, and replace that page.
+	// The shard is full. Move the CLOCK hand around the ring, taking one credit from each page, and
+	// replace the first page that has none left.
 	for s.ring[s.hand].credit.Add(-1) >= 0 {
 		s.hand = (s.hand + 1) % len(s.ring)
 	}
@@ -100,7 +107,7 @@ func (c *cache) put(p *page) {
 	s.hand = (s.hand + 1) % len(s.ring)
 }
 
-// retire makes a page the first one to be evicted, unless somebody uses it again.
+// retire lets the cache evict a page at its next opportunity, unless somebody uses the page again.
 func (p *page) retire() { p.credit.Store(0) }
 
 // dwarfedBy reports whether a tree with this number of pages is much larger than the cache. In such

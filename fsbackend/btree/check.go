@@ -46,15 +46,17 @@ func (t *Tree) Check(ctx context.Context, workers int) error {
 	if _, err := check(ctx, t.pager, sn.Root(), workers); err != nil {
 		return fmt.Errorf("btree: check: %w", err)
 	}
-	t.applying <- struct{}{}
+	t.applying <- struct{}{} // This channel is the tree's writer lock.
 	defer func() { <-t.applying }()
 	if t.closed {
+		// Close has set t.failed to the error for a closed tree.
 		return t.failed
 	}
 	return t.checkMemory()
 }
 
-// checkMemory verifies the invariants at the top of space.go. No transaction may be running.
+// checkMemory verifies the in-memory record of used and free pages, against the invariants at the
+// top of space.go. No transaction may be running.
 func (t *Tree) checkMemory() error {
 	s := t.space
 
@@ -74,8 +76,8 @@ func (t *Tree) checkMemory() error {
 		}
 	}
 
-	// In each file of the home generation, a page must be busy exactly if it is live or waits for
-	// its release.
+	// In each file of the home generation, a page must be busy (not allocatable) exactly if it is
+	// live (reached by the root) or waits for its release.
 	var live uint64
 	for _, f := range s.files {
 		live += uint64(f.liveCount)
@@ -87,6 +89,7 @@ func (t *Tree) checkMemory() error {
 		if !countsMatch || hasUncommitted {
 			return fault.New(fault.Internal, "btree: check: counts of %s differ from its bits", f.key.name(t.opts.Dir))
 		}
+		// Compare the bitsets word by word. A word covers the same 64 pages as one bit of holes.
 		b := awaiting[f.key]
 		for w := range f.busy {
 			want := f.live[w]
@@ -127,7 +130,8 @@ type checker struct {
 	reach map[fileKey]bitset // for each file, the pages that the walk has reached
 }
 
-// check verifies all that root reaches.
+// check reads and verifies all pages that root reaches. workers is the number of concurrent reads,
+// or 0 for the default.
 func check(ctx context.Context, g *pager, root Root, workers int) (Report, error) {
 	c := &checker{g: g, root: root, reach: make(map[fileKey]bitset)}
 	if err := c.run(ctx, workers); err != nil {
@@ -136,11 +140,16 @@ func check(ctx context.Context, g *pager, root Root, workers int) (Report, error
 	return c.r, nil
 }
 
+// run verifies the leaves and branches, then the root's count of entries, and then the maps and the
+// directory of files.
 func (c *checker) run(ctx context.Context, workers int) error {
-	if c.root.Page != 0 {
+	if c.root.Page != 0 { // The tree is not empty.
 		group, ctx := errgroup.WithContext(ctx)
 		group.SetLimit(cmp.Or(workers, checkWorkers) - 1) // This goroutine is a worker too.
-		err := c.walk(ctx, group, c.root.page(), c.root.Height-1, nil, nil, false)
+
+		// The keys of the whole tree have no upper limit.
+		const bounded = false
+		err := c.walk(ctx, group, c.root.page(), c.root.Height-1, nil, nil, bounded)
 		// If a worker has failed, the walk above only reports its cancellation. Prefer the worker's
 		// error.
 		if werr := group.Wait(); err == nil || errors.Is(err, context.Canceled) {
@@ -192,6 +201,8 @@ func (c *checker) walk(ctx context.Context, group *errgroup.Group, r ref, level 
 		return err
 	}
 	c.count(p)
+
+	// The page's keys must ascend, and be within the bounds.
 	items := p.items(nil, low)
 	for i, it := range items {
 		if i > 0 && !ascending(items[i-1].key, it.key) {
@@ -204,6 +215,8 @@ func (c *checker) walk(ctx context.Context, group *errgroup.Group, r ref, level 
 				fmt.Sprintf("entry %d outside", i))
 		}
 	}
+
+	// Verify the children of a branch. A child's range ends where that of the next child begins.
 	if level > 0 {
 		if level == c.root.Height-1 && p.n < 2 {
 			return c.g.corrupt(r.id, kind, "a root with two children at least", fmt.Sprint(p.n))
@@ -225,6 +238,8 @@ func (c *checker) walk(ctx context.Context, group *errgroup.Group, r ref, level 
 		}
 		return nil
 	}
+
+	// The page is a leaf. Pause if the caller's time slice is used up.
 	if err := timeslice.Wait(ctx, len(items)); err != nil {
 		return err
 	}
@@ -255,10 +270,10 @@ func (b bitset) word(w int) uint64 {
 	return b[w]
 }
 
-// leaf verifies the long values of a leaf.
+// leaf verifies the overflow pages of a leaf's long values, and counts them in the report.
 func (c *checker) leaf(p *page, items []item) error {
 	for i, it := range items {
-		if it.big.size == 0 {
+		if it.big.size == 0 { // The value is in the leaf itself.
 			continue
 		}
 		if it.big.ref.id.index()+it.big.pages() > maxFilePages {
@@ -280,7 +295,8 @@ func (c *checker) leaf(p *page, items []item) error {
 	return nil
 }
 
-// space compares the maps and the directory with the pages that were reached.
+// space verifies the tree's record of its used pages. It compares the directory of files, and each
+// file's bitmap of live pages, with the pages that the walk has reached.
 func (c *checker) space() error {
 	// The directory and the maps are reachable pages too, so mark them first.
 	entries, pages, err := c.g.directory(c.root.directory())
@@ -295,7 +311,7 @@ func (c *checker) space() error {
 	}
 	maps := make(map[fileKey]bitset)
 	for _, e := range entries {
-		if e.mapPage.id == 0 {
+		if e.mapPage.id == 0 { // The file has no map.
 			continue
 		}
 		c.r.SpacePages++
@@ -335,6 +351,8 @@ func (c *checker) space() error {
 			return fault.New(fault.Corrupt, "%s has no map, or has one although it needs none", e.key.name(c.g.dir))
 		}
 	}
+
+	// No page may be reached outside the directory's files, and the total must match the root.
 	for k := range c.reach {
 		if !known[k] {
 			return fault.New(fault.Corrupt, "%s has reachable pages and is not in the directory", k.name(c.g.dir))

@@ -24,6 +24,7 @@ func TestCheckFindsOurMistakes(t *testing.T) {
 		{
 			"page lost",
 			func(tr *Tree) {
+				// Allocate a page that nothing refers to.
 				tr.space.begin()
 				_, _ = tr.space.take(1)
 				tr.space.commit()
@@ -56,6 +57,8 @@ func TestCheckFindsOurMistakes(t *testing.T) {
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
+
+			// Build a tree that passes the check.
 			tr := openTree(t, newFS(t), nil)
 			edits := make(map[string]*string)
 			v := strings.Repeat("v", 100)
@@ -68,6 +71,8 @@ func TestCheckFindsOurMistakes(t *testing.T) {
 			if err := tr.Check(t.Context(), 0); err != nil {
 				t.Fatal(err)
 			}
+
+			// Corrupt the state in memory, and let the next Apply write it to disk.
 			tc.spoil(tr)
 			if err := tr.Apply(t.Context(), 2, sorted(map[string]*string{"999999": &v})); err != nil {
 				t.Fatal(err)
@@ -90,6 +95,8 @@ func TestConcurrentReaders(t *testing.T) {
 	t.Parallel()
 	tr := openTree(t, newFS(t), func(o *Options) { o.CacheBytes = 256 << 10 })
 	const keys, rounds = 2000, 30
+	// apply writes all keys in round 0, and a seventh of them in each later round. The round is
+	// also the LSN.
 	apply := func(round int) {
 		edits := make(map[string]*string)
 		for i := range keys {
@@ -106,6 +113,8 @@ func TestConcurrentReaders(t *testing.T) {
 		}
 	}
 	apply(0)
+
+	// Three readers take snapshots until the writer is done. Each reads at least one.
 	var done atomic.Bool
 	var wg sync.WaitGroup
 	for range 3 {
@@ -121,7 +130,7 @@ func TestConcurrentReaders(t *testing.T) {
 				for ok := c.First(); ok; ok = c.Next() {
 					n++
 				}
-				if c.Err() != nil || n != keys+1 {
+				if c.Err() != nil || n != keys+1 { // The additional key is "mark".
 					t.Errorf("%d entries, %v", n, c.Err())
 				}
 				s.Release()

@@ -12,11 +12,12 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// commit writes the maps and the directory, and makes all pages durable. Then it writes the root
-// and makes it durable. It fills in the missing fields of root.
+// commit finishes a transaction on disk. It writes the maps of live pages and the directory of
+// files, and makes all pages durable. Then it writes the root and makes it durable. It fills in the
+// missing fields of root.
 func (a *applier) commit(root *Root) error {
 	t := a.t
-	a.dirPages = t.dirPages
+	a.dirPages = t.dirPages // The old directory stays, unless writeSpace replaces it.
 	if t.space.touched() {
 		if err := a.writeSpace(root); err != nil {
 			return err
@@ -43,11 +44,13 @@ func (a *applier) commit(root *Root) error {
 	return nil
 }
 
-// writeSpace writes the directory and the maps that have changed. Each new map needs a page, and
-// allocating a page changes a map in turn. So writeSpace first allocates all pages, and writes them
-// only afterwards. Each map gets at most one new page.
+// writeSpace writes the directory of files, and the maps of live pages that have changed. Each new
+// map needs a page, and allocating a page changes a map in turn. So writeSpace first allocates all
+// pages, and writes them only afterwards. Each map gets at most one new page.
 func (a *applier) writeSpace(root *Root) error {
 	s := a.t.space
+
+	// The old directory is replaced.
 	for _, id := range a.dirPages {
 		s.free(id)
 	}
@@ -78,7 +81,7 @@ func (a *applier) writeSpace(root *Root) error {
 
 	// Allocate pages for the new maps and for the directory. Each allocation can change another
 	// file, so repeat until nothing changes.
-	moved := make(map[*fileSpace]bool)
+	moved := make(map[*fileSpace]bool) // the files whose map has got a new page
 	for settled := false; !settled; {
 		settled = true
 		for _, f := range slices.Clone(s.files) { // The list is cloned, because alloc may add a file.
@@ -127,6 +130,8 @@ func (a *applier) writeSpace(root *Root) error {
 	return a.writeDirectory(root, entries)
 }
 
+// writeMap writes the bitmap of a file's live pages to the page that was allocated for it, and
+// records the page's checksum in f.
 func (a *applier) writeMap(f *fileSpace) error {
 	buf := make([]byte, PageBytes)
 	f.encodeMap(buf[pageHeaderBytes:])
@@ -164,14 +169,19 @@ func appendLink(b []byte, next ref) []byte {
 	return binary.LittleEndian.AppendUint32(b, 0)
 }
 
+// decodeLink decodes the reference to the next directory page, which appendLink has written.
 func decodeLink(b []byte) ref {
 	return ref{PageID(binary.LittleEndian.Uint64(b)), binary.LittleEndian.Uint32(b[8:])}
 }
 
 // finish makes a durable root the current one, and frees the pages and files that no root needs any
-// more.
+// more. dirPages are the pages of the root's directory. written is the number of pages that the
+// transaction has written.
 func (t *Tree) finish(root Root, dirPages []PageID, written int) {
+	// The estimate of the next Apply's size rises at once, but falls by at most a quarter.
 	t.recentWritten = max(written, t.recentWritten-t.recentWritten/4)
+
+	// Queue the freed pages and the empty files. They are reclaimed once no snapshot needs them.
 	freed := t.space.commit()
 	t.dirPages = dirPages
 	if len(freed)+len(t.space.old) > 0 {
@@ -196,24 +206,26 @@ func (t *Tree) finish(root Root, dirPages []PageID, written int) {
 // calls Options.Check first, but only if there is something to free. The caller must hold
 // t.applying, and no transaction may be running.
 func (t *Tree) reclaim() error {
+	// Find what the oldest root in use does not need.
 	oldest := t.oldestPin()
-	pages := 0
-	for pages < len(t.pending) && t.pending[pages].tx <= oldest {
-		pages++
+	releasable := 0 // the number of leading elements of t.pending that can be released
+	for releasable < len(t.pending) && t.pending[releasable].tx <= oldest {
+		releasable++
 	}
 	ready := func(d deadFile) bool { return d.tx <= oldest }
+	// Files that crashes have left behind are removed once, when the home generation has a root.
 	hasLeftovers := !t.cleaned && t.Root().Generation == t.opts.Home
-	if pages == 0 && !slices.ContainsFunc(t.dead, ready) && !hasLeftovers {
+	if releasable == 0 && !slices.ContainsFunc(t.dead, ready) && !hasLeftovers {
 		return nil
 	}
 	if err := t.opts.Check(); err != nil {
 		return err
 	}
-	for _, r := range t.pending[:pages] {
+	for _, r := range t.pending[:releasable] {
 		t.space.release(r.pages)
 		t.space.releaseOld(r.old)
 	}
-	t.pending = slices.Delete(t.pending, 0, pages)
+	t.pending = slices.Delete(t.pending, 0, releasable)
 	t.dead = slices.DeleteFunc(t.dead, func(d deadFile) bool { return ready(d) && t.unlink(d.key) })
 	if hasLeftovers {
 		t.removeLeftovers()
@@ -221,8 +233,8 @@ func (t *Tree) reclaim() error {
 	return nil
 }
 
-// unlink removes a dead file, unless it has come into use again. It returns false if the file can
-// only be removed by a later call.
+// unlink removes a file that had no live pages, unless it has come into use again. It returns false
+// if the file can only be removed by a later call.
 func (t *Tree) unlink(k fileKey) (settled bool) {
 	f := t.space.byKey[k]
 	if f == nil || f.liveCount > 0 || f.mapPage.id != 0 {
@@ -242,6 +254,7 @@ func (t *Tree) unlink(k fileKey) (settled bool) {
 	return true
 }
 
+// remove removes a file that the tree does not need. It only logs a failure.
 func (t *Tree) remove(name string) {
 	if err := t.opts.FS.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		t.log.Warn("cannot remove an unused file", logkey.File, name, logkey.Error, err)
@@ -285,6 +298,7 @@ func (t *Tree) removeLeftovers() {
 // such a name.
 func parseGeneration(name string) (uint64, bool) {
 	var g uint64
+	// The test against maxGeneration stops the loop before g can overflow.
 	for _, c := range name {
 		if c < '0' || c > '9' || g > maxGeneration {
 			return 0, false

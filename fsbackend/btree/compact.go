@@ -25,13 +25,13 @@ const (
 type compaction struct {
 	running bool
 	from    []byte    // the key at which the next step begins
-	deep    bool      // This is the second pass, which reads all leaves to find long values in leaving files.
+	deep    bool      // The second pass is running, which reads all leaves to find long values that must move.
 	peak    uint64    // the largest number of entries since the leaves were last packed
 	planned planState // the state of the tree when the last compaction ended, or none was needed
 }
 
-// planState is the state of the tree that a plan depends on. While it stays the same, Compact does
-// not plan again.
+// planState is the state of the tree on which the choice of files to compact depends. While it
+// stays the same, Compact does not choose again.
 type planState struct {
 	tx      TxID
 	pending int
@@ -43,8 +43,10 @@ type planState struct {
 // empties files of older generations. It fails like Apply. After an error, the compaction begins
 // again after the next Apply.
 func (t *Tree) Compact(ctx context.Context, idle bool) (more bool, err error) {
-	t.applying <- struct{}{}
+	t.applying <- struct{}{} // This channel is the tree's writer lock.
 	defer func() { <-t.applying }()
+	// Do nothing if the tree cannot be changed, if files must be kept, or if the home generation
+	// has no root yet.
 	if t.failed != nil || t.opts.Keep || t.Root().Generation != t.opts.Home {
 		return false, nil
 	}
@@ -52,6 +54,7 @@ func (t *Tree) Compact(ctx context.Context, idle bool) (more bool, err error) {
 	c := &t.compaction
 	state := func() planState { return planState{t.Root().TxID, len(t.pending), idle} }
 	if !c.running {
+		// Plan a new compaction, unless nothing has changed since the last plan.
 		if c.planned == state() {
 			return false, nil
 		}
@@ -67,8 +70,8 @@ func (t *Tree) Compact(ctx context.Context, idle bool) (more bool, err error) {
 	return more, err
 }
 
-// planCompaction chooses the files to be emptied. If there are any, it marks them as leaving and
-// starts the compaction.
+// planCompaction chooses the files to be emptied. If there are any, it marks them as leaving, so
+// that they get no new pages, and starts the compaction.
 func (t *Tree) planCompaction(idle bool) error {
 	leaving := slices.Concat(t.smallOldFiles(), t.wastefulFiles(idle))
 	sparse := false
@@ -80,6 +83,7 @@ func (t *Tree) planCompaction(idle bool) error {
 		}
 	}
 	if sparse {
+		// Emptying all files rewrites all leaves, which packs them.
 		leaving = t.space.files
 	}
 
@@ -97,13 +101,14 @@ func (t *Tree) planCompaction(idle bool) error {
 		t.compaction.running = true
 	}
 	if sparse {
+		// Measure future shrinking from the size at which the leaves are packed.
 		t.compaction.peak = t.Root().Entries
 	}
 	return nil
 }
 
-// smallOldFiles returns the files of older generations that have few live pages. Emptying them
-// keeps the number of files from growing with each restart.
+// smallOldFiles returns the files of older generations whose live pages fill at most an eighth of a
+// full file. Emptying them keeps the number of files from growing with each restart.
 func (t *Tree) smallOldFiles() (files []*fileSpace) {
 	for _, f := range t.space.files {
 		if !f.home && f.liveCount > 0 && f.liveCount <= t.space.perFile/8 {
@@ -113,9 +118,10 @@ func (t *Tree) smallOldFiles() (files []*fileSpace) {
 	return files
 }
 
-// wastefulFiles returns the files of older generations that are more than half unused. If the tree
-// is idle and wastes more than a tenth of its size, it instead returns the files of all generations
-// whose waste is more than a sixteenth of their live pages.
+// wastefulFiles returns the files that a compaction should empty because of their waste, which is
+// the space that their unused pages take. Normally these are the files of older generations that
+// are more than half unused. If the tree is idle and wastes more than a tenth of its size, they are
+// the files of all generations whose waste is more than a sixteenth of their live pages.
 func (t *Tree) wastefulFiles(idle bool) []*fileSpace {
 	var halfUnused, wasteful []*fileSpace
 	total := 0
@@ -130,6 +136,7 @@ func (t *Tree) wastefulFiles(idle bool) []*fileSpace {
 		if err != nil {
 			continue // Reads of the file will report the error.
 		}
+		// Compare the space that the file takes with the pages that are in use.
 		taken := min(info.Alloc, info.Size)
 		if file, err := t.pager.file(f.key); err == nil && fsbackend.SharesExtents(file) {
 			taken = info.Size // The holes in this file may have freed nothing.
@@ -154,15 +161,18 @@ func (t *Tree) wastefulFiles(idle bool) []*fileSpace {
 // insertions would split them again.
 func (t *Tree) hasSparseLeaves() (bool, error) {
 	root := t.Root()
-	if root.Height < 2 || root.Pages < 4*minWaste {
+	if root.Height < 2 || root.Pages < 4*minWaste { // The tree is too small to be worth packing.
 		return false, nil
 	}
+
+	// Descend to random leaves, and add up their used bytes.
 	rng := rand.New(rand.NewPCG(uint64(root.TxID), 0))
+	const keepInCache = false
 	used := 0
 	for range fillSamples {
 		at := root.page()
 		for level := root.Height - 1; level >= 0; level-- {
-			p, err := t.pager.get(at, kindAt(level), uint8(level), false)
+			p, err := t.pager.get(at, kindAt(level), uint8(level), keepInCache)
 			if err != nil {
 				return false, err
 			}
@@ -178,24 +188,31 @@ func (t *Tree) hasSparseLeaves() (bool, error) {
 	if percentFull < 45 {
 		return true, nil // Splits alone would leave the leaves about half full.
 	}
+	// Fuller leaves are only worth packing if many entries have been deleted.
 	hasShrunkByATenth := root.Entries < t.compaction.peak/10*9
 	return percentFull < 90 && hasShrunkByATenth, nil
 }
 
-// compactSome does one step of a compaction: it copies the next pages out of the leaving files.
+// compactSome does one step of a compaction: it copies the next pages out of the "leaving" files,
+// which are those to be emptied.
 func (t *Tree) compactSome(ctx context.Context) (more bool, err error) {
 	c := &t.compaction
 	root := t.Root()
+
+	// Find the next leaves to be rewritten.
 	search := leafSearch{t: t, budget: stepPages}
 	if root.Page != 0 {
-		if err := search.visit(ctx, item{child: root.page()}, root.Height-1, false); err != nil {
+		const force = false
+		if err := search.visit(ctx, item{child: root.page()}, root.Height-1, force); err != nil {
 			return false, err
 		}
 	}
-	// The last step of a pass runs even without leaves, because maps and the directory must move
-	// too.
+
+	// Rewrite these leaves. The last step of a pass over the tree runs even without leaves, because
+	// the maps and the directory must move too.
 	if len(search.found) > 0 || search.next == nil {
-		if err := t.apply(ctx, root.LSN, slices.Values(search.found), true); err != nil {
+		const compacting = true
+		if err := t.apply(ctx, root.LSN, slices.Values(search.found), compacting); err != nil {
 			return false, err
 		}
 	}
@@ -205,13 +222,14 @@ func (t *Tree) compactSome(ctx context.Context) (more bool, err error) {
 	}
 
 	// The pass is complete. If the first pass has left live pages in leaving files, a second pass
-	// looks for long values there.
+	// reads all leaves to find their overflow pages there.
 	pagesRemain := slices.ContainsFunc(t.space.files, func(f *fileSpace) bool { return f.leaving && f.liveCount > 0 })
 	more = pagesRemain && !c.deep
 	c.deep = true
 	return more, nil
 }
 
+// endCompaction stops a compaction. The files that it was emptying may get new pages again.
 func (t *Tree) endCompaction() {
 	c := &t.compaction
 	c.running = false
@@ -230,13 +248,14 @@ type leafSearch struct {
 	next   []byte   // the key at which the budget ran out; nil if it has not
 }
 
-// visit searches the subtree of e for leaves to be rewritten. If force is set, it chooses the
-// subtree's first leaf in any case: a branch above it is in a leaving file, and a branch is only
-// rewritten together with one of its leaves.
+// visit searches the subtree of e for leaves that a compaction must rewrite. If force is set, it
+// chooses the subtree's first leaf in any case: a branch above that leaf is in a file to be
+// emptied, and a branch is only rewritten together with one of its leaves.
 func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) error {
 	c := &s.t.compaction
 	space := s.t.space
 	force = force || space.isLeaving(e.child.id)
+	// The first pass reads only the leaves that it is going to rewrite.
 	if level == 0 && !force && !c.deep {
 		return nil
 	}
@@ -244,11 +263,13 @@ func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) e
 		return err
 	}
 	s.budget--
-	p, err := s.t.pager.get(e.child, kindAt(level), uint8(level), false)
+	const keepInCache = false
+	p, err := s.t.pager.get(e.child, kindAt(level), uint8(level), keepInCache)
 	if err != nil {
 		return err
 	}
 	if level == 0 {
+		// A leaf must also be rewritten if one of its long values is in a file to be emptied.
 		for i := range p.n {
 			if _, big := p.value(i); big.size > 0 && space.isLeaving(big.ref.id) {
 				force = true
@@ -266,6 +287,7 @@ func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) e
 			continue // An earlier step has handled this child.
 		}
 		if s.budget <= 0 && bytes.Compare(child.key, c.from) > 0 {
+			// This step has read enough. The next step begins with this child.
 			s.next = bytes.Clone(child.key)
 			return nil
 		}
@@ -275,25 +297,30 @@ func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) e
 		if err := s.visit(ctx, child, level-1, force); err != nil || s.next != nil {
 			return err
 		}
-		force = false
+		force = false // One rewritten leaf is enough to move the branches above it.
 	}
 	return nil
 }
 
 // warm reads the leaves that visit will need into the cache, all at the same time.
 func (s *leafSearch) warm(leaves []item) {
+	// The first pass needs only the leaves that are in files to be emptied.
 	leaves = slices.DeleteFunc(slices.Clone(leaves), func(e item) bool {
 		return !s.t.compaction.deep && !s.t.space.isLeaving(e.child.id)
 	})
+	const level, keepInCache = 0, true
 	parallel(len(leaves), func(i int) {
-		_, _ = s.t.pager.get(leaves[i].child, kindLeaf, 0, true) // visit reads the leaf again, and reports the error.
+		// Ignore errors. visit reads the leaf again, and reports the error.
+		_, _ = s.t.pager.get(leaves[i].child, kindLeaf, level, keepInCache)
 	})
 }
 
 // moveLeaf rewrites a leaf for a compaction, with the same entries. It also moves the leaf's long
-// values out of leaving files. The current change only names the leaf, and is skipped.
+// values out of the files to be emptied. The current change only serves to name the leaf, so it is
+// skipped and not applied.
 func (a *applier) moveLeaf(e item, p *page) (err error) {
 	a.space.free(e.child.id)
+	// If the leaf's entries begin a new page, that page gets the leaf's lower bound.
 	if a.levels[0].empty() {
 		a.levels[0].low = e.key
 	}
@@ -316,13 +343,14 @@ func (a *applier) moveLeaf(e item, p *page) (err error) {
 	return a.advance()
 }
 
+// isLeaving reports whether a page is in a file that a compaction is emptying.
 func (s *space) isLeaving(id PageID) bool {
 	f := s.byKey[id.file()]
 	return f != nil && f.leaving
 }
 
-// moveMaps makes the running transaction rewrite the directory, and every map that is stored in a
-// leaving file.
+// moveMaps makes the running transaction rewrite the directory of files, and every map page that is
+// stored in a file that a compaction is emptying.
 func (s *space) moveMaps() {
 	s.changed = true
 	for _, f := range s.files {

@@ -25,8 +25,9 @@ func compactAll(t *testing.T, tr *Tree, idle bool) {
 	t.Fatal("the compaction does not end")
 }
 
-// thinned returns a tree from which four in ten keys were deleted. Element 2 of the returned slice
-// is the tree's content, because the tree is at LSN 2.
+// thinned returns a tree from which four in ten keys were deleted. The returned slice has the
+// expected content by LSN, as mustBe needs it. Only its element 2 is set, because the tree is at
+// LSN 2.
 func thinned(t *testing.T, fs *memfs.FS, keys int) (*Tree, []model) {
 	if err := errors.Join(fs.SyncDir(""), fs.SyncDir(testDir)); err != nil {
 		t.Fatal(err)
@@ -38,10 +39,10 @@ func thinned(t *testing.T, fs *memfs.FS, keys int) (*Tree, []model) {
 	for i := range keys {
 		k := fmt.Sprintf("bucket/%06d", i)
 		batches[0][k] = new(strings.Repeat(k, 30))
-		if i%1000 == 5 {
+		if i%1000 == 5 { // A few values need overflow pages.
 			batches[0][k] = new(strings.Repeat(k, 1200))
 		}
-		if i*7%10 < 4 {
+		if i*7%10 < 4 { // This chooses four in ten keys.
 			batches[1+i/8%8][k] = nil
 		}
 	}
@@ -63,6 +64,8 @@ func TestCompact(t *testing.T) {
 	fs := newFS(t)
 	fresh := newFS(t)
 	tr, after := thinned(t, fs, 40_000)
+
+	// For comparison, build a new tree with only the remaining keys.
 	left := map[string]*string{}
 	for k, v := range after[2] {
 		left[k] = &v
@@ -70,20 +73,27 @@ func TestCompact(t *testing.T) {
 	if err := openTree(t, fresh, nil).Apply(t.Context(), 1, sorted(left)); err != nil {
 		t.Fatal(err)
 	}
+
+	// Only an idle tree is compacted. A snapshot from before must stay readable meanwhile.
+	const idle, underLoad = true, false
 	before := tr.Snapshot()
-	compactAll(t, tr, false)
+	compactAll(t, tr, underLoad)
 	if tr.Root() != before.Root() {
 		t.Error("a tree under load was compacted")
 	}
-	compactAll(t, tr, true)
+	compactAll(t, tr, idle)
 	equal(t, before, after[2])
+
+	// Without the snapshot, the tree may take at most a tenth more space than the new one.
 	before.Release()
-	tr.Trim(true)
+	tr.Trim(idle)
 	if fs.Used() > fresh.Used()*11/10 {
 		t.Errorf("the tree takes %d KiB, and a new one %d", fs.Used()>>10, fresh.Used()>>10)
 	}
+
+	// Another compaction finds nothing to do, and the result survives a crash.
 	root := tr.Root()
-	compactAll(t, tr, true)
+	compactAll(t, tr, idle)
 	if tr.Root() != root {
 		t.Error("the tree was compacted twice")
 	}
@@ -99,14 +109,16 @@ func TestCompactCrash(t *testing.T) {
 	fs := newFS(t)
 	tr, after := thinned(t, fs, 35_000)
 	crashes := 0
+	// crash checks what a power failure at this moment would leave: the content of LSN 2.
 	crash := func(string, string) {
 		crashes++
 		mustBe(t, fs.CrashClone(memfs.Some(rng.Uint64())), after, 2, 2)
 	}
 	fs.OnSync(crash)
 	fs.BeforeSync(crash)
-	compactAll(t, tr, true)
-	crash("", "")
+	const idle = true
+	compactAll(t, tr, idle)
+	crash("", "") // Crash once more at the end. The hook ignores its arguments.
 	if crashes < 8 {
 		t.Errorf("only %d crashes", crashes)
 	}
@@ -117,10 +129,15 @@ func TestCompactNoSpace(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
 	tr, after := thinned(t, fs, 10_000)
+
+	// Leave 100 KiB of space, which is too little for the compaction.
 	fs.SetCapacity(fs.Used() + 100<<10)
-	if more, err := tr.Compact(t.Context(), true); more || !errors.Is(err, fault.NoSpace) {
+	const idle = true
+	if more, err := tr.Compact(t.Context(), idle); more || !errors.Is(err, fault.NoSpace) {
 		t.Fatal(more, err)
 	}
+
+	// A deletion must still succeed, in the free pages of the existing files.
 	if err := tr.Apply(t.Context(), 2, sorted(map[string]*string{"bucket/000001": nil})); err != nil {
 		t.Fatal(err)
 	}
@@ -144,6 +161,7 @@ func TestCompactRandom(t *testing.T) {
 	}
 	var leaving *fileSpace // the file that the test has told the running compaction to empty
 	for lsn := range steps {
+		// Now and then, the next generation takes the tree over.
 		if rng.IntN(8) == 0 {
 			base := tr.Root()
 			home := tr.opts.Home + 1
@@ -161,6 +179,8 @@ func TestCompactRandom(t *testing.T) {
 		if err := tr.Apply(t.Context(), lsn+1, sorted(edits)); err != nil {
 			t.Fatal(err)
 		}
+
+		// Half of the time, start a compaction that empties a random file. Then do one step.
 		if !tr.compaction.running && len(tr.space.files) > 0 && rng.IntN(2) == 0 {
 			leaving = tr.space.files[rng.IntN(len(tr.space.files))]
 			leaving.leaving = true
@@ -171,6 +191,7 @@ func TestCompactRandom(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// When the compaction ends, the chosen file must be empty.
 		if !more && leaving != nil {
 			if n := leaving.liveCount; n > 0 {
 				t.Fatalf("%d pages are left in a file that should be empty", n)

@@ -24,6 +24,8 @@ func workload(steps int) (batches []map[string]*string, after []model) {
 	after = append(after, maps.Clone(m))
 	for step := range steps {
 		edits := make(map[string]*string)
+		// Each batch changes 120 of 400 keys. A few values need overflow pages, and every fifth
+		// change is a delete.
 		for i := range 120 {
 			k := fmt.Sprintf("bucket/%04d", (i*7+step*31)%400)
 			v := fmt.Sprintf("%d.%d", step, i) + strings.Repeat("x", i*3)
@@ -66,7 +68,10 @@ func mustBe(t *testing.T, fs fsbackend.FS, after []model, lo, hi int) {
 	s := tr.Snapshot()
 	equal(t, s, after[at])
 	s.Release()
-	tr.Trim(true)
+
+	// The recovered tree must still be able to free space and to change.
+	const idle = true
+	tr.Trim(idle)
 	v := "after"
 	if err := tr.Apply(t.Context(), uint64(at)+1, sorted(map[string]*string{"later": &v})); err != nil {
 		t.Fatalf("apply after crash: %v", err)
@@ -102,8 +107,10 @@ func TestCrashEverywhere(t *testing.T) {
 	if err := errors.Join(fs.SyncDir(""), fs.SyncDir(testDir)); err != nil {
 		t.Fatal(err)
 	}
-	acked := 0
+	acked := 0 // the number of batches whose Apply has returned
 	crashes := 0
+	// crash checks what a power failure at this moment could leave. The tree must have all
+	// acknowledged batches, and may have the one that is being applied.
 	crash := func(string, string) {
 		some := memfs.Some(rng.Uint64())
 		other := memfs.Some(rng.Uint64())
@@ -139,6 +146,7 @@ type failFS struct {
 	hit   atomic.Pointer[string] // the kind of operation that has failed
 }
 
+// fail counts an operation. It returns f.err if this is the one that must fail, and otherwise nil.
 func (f *failFS) fail(op string) error {
 	if f.match(op) && f.n.Add(-1) == 0 {
 		f.hit.Store(&op)
@@ -147,6 +155,7 @@ func (f *failFS) fail(op string) error {
 	return nil
 }
 
+// wrap takes the result of an open or create, and wraps the file so that its operations can fail.
 func (f *failFS) wrap(h fsbackend.File, err error) (fsbackend.File, error) {
 	if err != nil {
 		return nil, err
@@ -181,6 +190,8 @@ func (f *failFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
+// WriteAt fails if it is the chosen operation. A write to the ring of roots counts as its own kind
+// of operation.
 func (f *failFile) WriteAt(p []byte, off int64) (int, error) {
 	op := "write"
 	if strings.HasSuffix(f.Name(), RootsName) {
@@ -209,17 +220,19 @@ func (f *failFile) Datasync() error {
 func TestEveryOperationFails(t *testing.T) {
 	t.Parallel()
 	batches, after := workload(6)
-	seen := make(map[string]int)
+	seen := make(map[string]int) // how often each kind of operation has failed
 	for n := 1; ; n++ {
 		mem := newFS(t)
 		if err := errors.Join(mem.SyncDir(""), mem.SyncDir(testDir)); err != nil {
 			t.Fatal(err)
 		}
+
+		// Vary the failure: every second one tears a write, and every third one is a full disk.
 		fs := &failFS{FS: mem, err: syscall.EIO, match: func(string) bool { return true }, tear: n%2 == 0}
 		if n%3 == 0 {
 			fs.err = syscall.ENOSPC
 		}
-		fs.n.Store(-1)
+		fs.n.Store(-1) // Nothing fails during Open.
 		tr, err := Open(t.Context(), Options{FS: fs, Dir: testDir, Home: 1, FileBytes: 1 << 20, CacheBytes: 1})
 		if err != nil {
 			t.Fatal(err)
@@ -237,6 +250,8 @@ func TestEveryOperationFails(t *testing.T) {
 			}
 			failedOnce = true
 			seen[*op]++
+
+			// The open tree must be unchanged. After a crash, it may or may not have the batch.
 			if got := tr.Root().LSN; got != uint64(i) {
 				t.Fatalf("n=%d: root moved to LSN %d by a failed apply", n, got)
 			}
@@ -245,6 +260,7 @@ func TestEveryOperationFails(t *testing.T) {
 			s.Release()
 			mustBe(t, mem.CrashClone(memfs.Everything), after, i, i+1)
 			mustBe(t, mem.CrashClone(memfs.Some(uint64(n))), after, i, i+1)
+			// A failed sync is final.
 			if *op == "datasync" || *op == "syncdir" {
 				if err := tr.Apply(t.Context(), uint64(i)+1, sorted(batches[i])); !errors.Is(err, fault.Unavailable) {
 					t.Fatalf("n=%d: apply after a failed %s: %v, want unavailable", n, *op, err)
@@ -253,7 +269,7 @@ func TestEveryOperationFails(t *testing.T) {
 			}
 			i-- // Retry the same batch.
 		}
-		fs.n.Store(-1)
+		fs.n.Store(-1) // Nothing fails during the check.
 		if tr.failed == nil {
 			if err := tr.Check(t.Context(), 0); err != nil {
 				t.Fatalf("n=%d: %v", n, err)
@@ -263,6 +279,7 @@ func TestEveryOperationFails(t *testing.T) {
 			t.Fatal(err)
 		}
 		if fs.hit.Load() == nil {
+			// The workload has fewer than n operations, so each of them has failed once.
 			t.Logf("%d operations failed: %v", n-1, seen)
 			break
 		}
@@ -281,6 +298,7 @@ func TestNoSpace(t *testing.T) {
 	fs := newFS(t)
 	tr := openTree(t, fs, nil)
 	v := strings.Repeat("v", 1000)
+	// put applies batch i, which has 200 new keys with 1000 bytes each.
 	put := func(i int) error {
 		edits := make(map[string]*string)
 		for j := range 200 {
@@ -291,6 +309,8 @@ func TestNoSpace(t *testing.T) {
 	if err := put(1); err != nil {
 		t.Fatal(err)
 	}
+
+	// Leave 64 KiB of space, which is too little for another batch.
 	fs.SetCapacity(fs.Used() + 1<<16)
 	for range 5 {
 		if err := put(2); !errors.Is(err, fault.NoSpace) {
@@ -300,7 +320,8 @@ func TestNoSpace(t *testing.T) {
 	if err := tr.Check(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
-	fs.SetCapacity(0)
+	const unlimited = 0
+	fs.SetCapacity(unlimited)
 	if err := put(2); err != nil {
 		t.Fatal(err)
 	}
@@ -316,6 +337,8 @@ func TestFlippedBits(t *testing.T) {
 	rng := testseed.Rand(t)
 	fs := newFS(t)
 	batches, after := workload(4)
+
+	// Leave out the last batch, which would delete the earlier keys.
 	tr := openTree(t, fs, nil)
 	for i, b := range batches[:3] {
 		if err := tr.Apply(t.Context(), uint64(i)+1, sorted(b)); err != nil {
@@ -331,16 +354,20 @@ func TestFlippedBits(t *testing.T) {
 	}
 	defer func() { _ = f.Close() }()
 	caught := 0
+	// Visit the live pages of the file. Free pages lie between them, so search three times their
+	// number.
 	for i := range tr.space.files[0].live.count() * 3 {
 		if i >= tr.space.perFile || !tr.space.files[0].live.has(i) {
 			continue
 		}
+
+		// Flip a random bit of the page.
 		off := int64(i)*PageBytes + rng.Int64N(PageBytes)
 		flip := []byte{0}
 		if _, err := f.ReadAt(flip, off); err != nil {
 			t.Fatal(err)
 		}
-		whole := flip[0]
+		original := flip[0]
 		flip[0] ^= 1 << rng.IntN(8)
 		if _, err := f.WriteAt(flip, off); err != nil {
 			t.Fatal(err)
@@ -356,6 +383,8 @@ func TestFlippedBits(t *testing.T) {
 			t.Fatalf("page %d flipped at %d: check reports the wrong offset: %v", i, off, err)
 		}
 		caught++
+
+		// Read all keys through a new pager, whose cache is empty.
 		s := &Snapshot{g: newPager(fs, testDir, noHome, 1<<20), root: root}
 		for k, want := range m {
 			v, ok, err := s.Get([]byte(k))
@@ -367,7 +396,9 @@ func TestFlippedBits(t *testing.T) {
 			}
 		}
 		_ = s.g.close()
-		if _, err := f.WriteAt([]byte{whole}, off); err != nil {
+
+		// Repair the page.
+		if _, err := f.WriteAt([]byte{original}, off); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -390,6 +421,8 @@ func TestFileOfFailedAttempt(t *testing.T) {
 	f := faultfs.New(mem, 1)
 	tr := openTree(t, f, nil)
 	v := "v"
+
+	// The first Apply creates the tree file, but its write fails. The second one succeeds.
 	f.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: "tree-*", Count: 1, Err: fault.NoSpace})
 	if err := tr.Apply(t.Context(), 1, sorted(map[string]*string{"k": &v})); !errors.Is(err, fault.NoSpace) {
 		t.Fatalf("apply on a full disk: %v, want no space", err)
@@ -397,6 +430,8 @@ func TestFileOfFailedAttempt(t *testing.T) {
 	if err := tr.Apply(t.Context(), 1, sorted(map[string]*string{"k": &v})); err != nil {
 		t.Fatal(err)
 	}
+
+	// The key must survive a crash that loses all that was not synced.
 	after := openTree(t, mem.CrashClone(memfs.Nothing), nil)
 	s := after.Snapshot()
 	defer s.Release()

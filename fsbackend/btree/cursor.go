@@ -21,8 +21,8 @@ type Cursor struct {
 	slow       bool    // The last read of a leaf from a file took longer than slowRead.
 	aheadCount int     // number of pages in the last read-ahead; the next one doubles it
 
-	// warmed is the last branch whose children warmBranches has read. warmedTo is the index of the
-	// first child that it has not read.
+	// warmed is the last branch whose children warmBranches has read into the cache. warmedTo is
+	// the index of the first child that warmBranches has not read.
 	warmed   PageID
 	warmedTo int
 }
@@ -46,6 +46,9 @@ func (c *Cursor) Seek(key []byte) bool {
 	if c.err != nil || c.s.root.Page == 0 {
 		return false
 	}
+
+	// Descend to the leaf, from the root or from the lowest page of the current path that covers
+	// key.
 	level := c.s.root.Height - 1
 	if c.begun {
 		level = c.levelCovering(key)
@@ -63,6 +66,7 @@ func (c *Cursor) Seek(key []byte) bool {
 	leaf.i, _ = leaf.p.seek(key)
 	c.begun = true
 	if leaf.i == leaf.p.n {
+		// All keys of this leaf sort before key.
 		return c.nextLeaf()
 	}
 	return c.enterEntry()
@@ -81,6 +85,8 @@ func (c *Cursor) levelCovering(key []byte) int {
 	top := c.s.root.Height - 1
 	for l := 1; l < top; l++ {
 		if p := c.path[l].p; p != nil {
+			// The first and the last child also get the keys outside the branch's range, so only a
+			// child in between proves that the branch covers key.
 			if i := p.route(key); i > 0 && i < p.n-1 {
 				return l
 			}
@@ -89,10 +95,12 @@ func (c *Cursor) levelCovering(key []byte) int {
 	return top
 }
 
-// load reads the page of one level into the path. The cursor is on its way to key, or to the first
-// entry of the page when key is nil.
+// load makes the page r the cursor's page at a level, positioned at its first entry. It returns
+// false after an error. key is the key that the cursor seeks, or nil if it wants the page's first
+// entry.
 func (c *Cursor) load(level int, r ref, key []byte) bool {
 	if at := &c.path[level]; at.p != nil && at.p.id == r.id && at.p.crc == r.crc {
+		// The path has this page already.
 		at.i = 0
 		return true
 	}
@@ -102,6 +110,7 @@ func (c *Cursor) load(level int, r ref, key []byte) bool {
 	}
 	c.path[level] = step{p: p}
 	if level == 0 {
+		// All keys of a leaf begin with its common prefix, so copy that only once.
 		c.key = append(c.key[:0], p.prefix()...)
 		c.prefixLen = p.prefixLen
 	}
@@ -111,6 +120,7 @@ func (c *Cursor) load(level int, r ref, key []byte) bool {
 // page returns a page, from the leaves that were read ahead or else from the snapshot. When it
 // reads a leaf from a file, it notes in c.slow whether the read was slow.
 func (c *Cursor) page(r ref, level int, key []byte) (*page, error) {
+	// Look among the leaves that were read ahead. Discard those that the cursor has passed.
 	for len(c.ahead) > 0 && level == 0 {
 		p := c.ahead[0]
 		c.ahead = c.ahead[1:]
@@ -118,10 +128,11 @@ func (c *Cursor) page(r ref, level int, key []byte) (*page, error) {
 			return p, nil
 		}
 	}
+	// Branches are not timed, and an in-memory view reads no files.
 	if level > 0 || c.s.missing != nil {
 		return c.s.page(r, level, key)
 	}
-	if p := c.s.g.cached(r, 0); p != nil {
+	if p := c.s.g.cached(r, 0); p != nil { // 0 is the level of the leaves.
 		return p, nil
 	}
 	begun := time.Now()
@@ -131,7 +142,7 @@ func (c *Cursor) page(r ref, level int, key []byte) (*page, error) {
 }
 
 const (
-	slowRead  = 500 * time.Microsecond // Local disks and page caches are faster than this.
+	slowRead  = 500 * time.Microsecond // A read from a local disk or from the page cache is faster.
 	mostAhead = readsAtOnce            // the largest number of pages that a cursor reads at a time
 )
 
@@ -139,6 +150,7 @@ const (
 // would wait for each leaf in turn. The number of leaves doubles with each call, so that a short
 // scan reads few leaves in vain.
 func (c *Cursor) readAhead(p *page, i int) {
+	// Do nothing if leaves from the last read-ahead are left, or if the child is cached.
 	if len(c.ahead) > 0 || c.s.g.cached(p.child(i), 0) != nil {
 		return
 	}
@@ -150,6 +162,7 @@ func (c *Cursor) readAhead(p *page, i int) {
 	})
 }
 
+// fail stops the cursor with an error. It returns false, for the caller to return.
 func (c *Cursor) fail(err error) bool {
 	c.err = err
 	c.atEntry = false
@@ -196,6 +209,7 @@ func (c *Cursor) nextLeaf() bool {
 			c.readAhead(at.p, at.i)
 		}
 		if !c.load(level-1, at.p.child(at.i), nil) {
+			// If an in-memory view has missed the page, request the following pages too.
 			if c.s.missing != nil {
 				c.s.missing.readAhead(at.p, at.i, level-1)
 			}
@@ -209,6 +223,7 @@ func (c *Cursor) nextLeaf() bool {
 // true.
 func (c *Cursor) enterEntry() bool {
 	leaf := &c.path[0]
+	// c.key begins with the leaf's common prefix already.
 	c.key = append(c.key[:c.prefixLen], leaf.p.leafSuffix(leaf.i)...)
 	c.atEntry = true
 	c.value = nil
@@ -233,9 +248,10 @@ func (c *Cursor) Value() []byte {
 	}
 	leaf := &c.path[0]
 	v, big := leaf.p.value(leaf.i)
-	if big.size == 0 {
+	if big.size == 0 { // The value is in the leaf itself.
 		return v
 	}
+	// Read the overflow pages only once for each entry.
 	if c.value == nil {
 		v, err := c.s.overflow(big)
 		if err != nil {

@@ -23,7 +23,7 @@ type Diff struct {
 // Diff reads only the branches that have changed, and their children. Of an unchanged subtree, it
 // reads only the first and the last key.
 func (s *Snapshot) Diff(ctx context.Context, since TxID, from, to []byte, d Diff) error {
-	if s.root.Page == 0 {
+	if s.root.Page == 0 { // The tree is empty.
 		return nil
 	}
 	w := &differ{ctx: ctx, g: s.g, since: since, from: from, to: to, d: d}
@@ -34,6 +34,7 @@ func (s *Snapshot) Diff(ctx context.Context, since TxID, from, to []byte, d Diff
 	return w.walk(p, nil, nil)
 }
 
+// differ is one run of Snapshot.Diff.
 type differ struct {
 	ctx      context.Context
 	g        *pager
@@ -42,8 +43,10 @@ type differ struct {
 	d        Diff
 }
 
+// page returns a leaf or a branch, without adding it to the cache.
 func (w *differ) page(r ref, level int) (*page, error) {
-	return w.g.get(r, kindAt(level), uint8(level), false)
+	const keepInCache = false
+	return w.g.get(r, kindAt(level), uint8(level), keepInCache)
 }
 
 // walk compares the subtree of p, whose keys are in [low, high). A nil high means no upper limit.
@@ -51,21 +54,22 @@ func (w *differ) walk(p *page, low, high []byte) error {
 	if err := w.ctx.Err(); err != nil {
 		return err
 	}
-	old := p.tx() <= w.since
+	unchanged := p.tx() <= w.since
 	items := p.items(nil, low)
 	if p.level == 0 {
-		return w.leaf(items, old)
+		return w.leaf(items, unchanged)
 	}
 	startsInRange := bytes.Compare(low, w.from) >= 0
 	endsInRange := high != nil && bytes.Compare(high, w.to) <= 0
-	if old && startsInRange && endsInRange {
+	if unchanged && startsInRange && endsInRange {
 		return w.keepAll(p)
 	}
 	return w.children(p, items, high)
 }
 
-// leaf compares the entries of a leaf that are in [from, to).
-func (w *differ) leaf(items []item, old bool) error {
+// leaf reports the entries of a leaf that are in the range of the diff: with one call of Keep if
+// the leaf is unchanged, and otherwise with a Put for each entry.
+func (w *differ) leaf(items []item, unchanged bool) error {
 	for len(items) > 0 && bytes.Compare(items[0].key, w.from) < 0 {
 		items = items[1:]
 	}
@@ -75,12 +79,12 @@ func (w *differ) leaf(items []item, old bool) error {
 	if len(items) == 0 {
 		return nil
 	}
-	if old {
+	if unchanged {
 		return w.d.Keep(items[0].key, items[len(items)-1].key)
 	}
 	for _, it := range items {
 		value := it.val
-		if it.big.size > 0 {
+		if it.big.size > 0 { // The value is in overflow pages.
 			var err error
 			value, err = w.g.overflow(it.big)
 			if err != nil {
@@ -138,6 +142,8 @@ func (w *differ) children(p *page, items []item, high []byte) error {
 	for last > first && bytes.Compare(items[last-1].key, w.to) >= 0 {
 		last--
 	}
+
+	// Read the children in concurrent batches, but walk them in key order.
 	for ; first < last; first += readsAtOnce {
 		pages := [readsAtOnce]*page{}
 		errs := [readsAtOnce]error{}

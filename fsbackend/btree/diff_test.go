@@ -18,6 +18,8 @@ func (m model) patch(t testing.TB, s *Snapshot, since TxID, rng *rand.Rand) mode
 	t.Helper()
 	keys := slices.Sorted(maps.Keys(m))
 	now := model{}
+
+	// The bounds of the ranges look like the keys of randomEdits. "" and "\xff" enclose all keys.
 	bounds := []string{""}
 	for range rng.IntN(3) {
 		bounds = append(bounds, fmt.Sprintf("%c/%d", 'a'+rng.IntN(4), rng.IntN(10)))
@@ -38,6 +40,7 @@ func (m model) patch(t testing.TB, s *Snapshot, since TxID, rng *rand.Rand) mode
 			now[last] = string(v)
 			return nil
 		},
+		// The keys from first to end are unchanged, so copy them from the old content.
 		Keep: func(first, end []byte) error {
 			next(first)
 			i, ok := slices.BinarySearch(keys, string(first))
@@ -73,13 +76,15 @@ func TestDiff(t *testing.T) {
 		tx TxID
 		m  model
 	}
-	past := []state{{0, model{}}}
+	past := []state{{0, model{}}} // all earlier states, beginning with the empty tree
 	for step := range longtest.Size(t, 20, 60) {
 		edits := m.randomEdits(rng)
 		if err := tr.Apply(t.Context(), uint64(step), sorted(edits)); err != nil {
 			t.Fatal(err)
 		}
 		m.edit(edits)
+
+		// The diff since a random earlier state must turn that state into the current one.
 		s := tr.Snapshot()
 		old := past[rng.IntN(len(past))]
 		if got := old.m.patch(t, s, old.tx, rng); !maps.Equal(got, m) {
@@ -87,6 +92,8 @@ func TestDiff(t *testing.T) {
 		}
 		past = append(past, state{s.Root().TxID, maps.Clone(m)})
 		s.Release()
+
+		// Now and then, the next generation takes the tree over.
 		if rng.IntN(15) == 0 {
 			base := tr.Root()
 			if err := tr.Close(); err != nil {
@@ -107,6 +114,8 @@ func TestDiffReadsLittle(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "counts the reads of one goroutine in a large tree")
 	tr := openTree(t, newFS(t), func(o *Options) { o.CacheBytes = 1 })
+
+	// Fill the tree with 10,000 keys for each of the prefixes a/ to d/.
 	edits := map[string]*string{}
 	value := string(make([]byte, 500))
 	m := model{}
@@ -117,6 +126,8 @@ func TestDiffReadsLittle(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.edit(edits)
+
+	// Change one entry.
 	since := tr.Root().TxID
 	other := "new"
 	if err := tr.Apply(t.Context(), 2, sorted(map[string]*string{"b/45000": &other})); err != nil {
@@ -126,6 +137,9 @@ func TestDiffReadsLittle(t *testing.T) {
 	defer s.Release()
 	now := maps.Clone(m)
 	now["b/45000"] = other
+
+	// The cache is tiny, so its misses count the pages that a diff reads. That must be at most half
+	// of the tree.
 	for seed := range uint64(5) {
 		before := tr.Stats().CacheMisses
 		if !maps.Equal(m.patch(t, s, since, rand.New(rand.NewPCG(seed, 1))), now) {

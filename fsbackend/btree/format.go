@@ -22,7 +22,7 @@ const (
 	pageMagic        = 0x3154424f // "OBT1"
 	pageHeaderBytes  = 40
 	maxInlineBytes   = PageBytes / 4               // Longer values are stored in overflow pages.
-	slotBytes        = 2                           // A slot holds the offset of a cell in its page.
+	slotBytes        = 2                           // a slot of a page, which holds the offset of an entry's cell
 	leafCellBytes    = 4                           // header of a leaf's cell: key length, value length
 	branchCellBytes  = 14                          // header of a branch's cell: key length, child, its checksum
 	overflowRefBytes = 16                          // reference to a long value: first page, length, checksum
@@ -45,7 +45,7 @@ const (
 
 	RingSlots      = 8
 	RingSlotBytes  = 4096
-	RingCopyOffset = 2048 // offset of the second copy of the root in its slot, in another sector
+	RingCopyOffset = 2048 // offset of a root's second copy in its slot of the ring, in another disk sector
 )
 
 // These lines check the sizes at compile time, because a negative constant cannot be converted to
@@ -93,7 +93,10 @@ func (id PageID) File() uint32 { return uint32(id>>16) & maxFileNumber }
 // Offset returns the page's offset in its file, in bytes.
 func (id PageID) Offset() int64 { return int64(id&0xffff) * PageBytes }
 
-func (id PageID) index() int    { return int(id & 0xffff) }
+// index returns the number of the page within its file.
+func (id PageID) index() int { return int(id & 0xffff) }
+
+// file returns the generation and the number of the page's file.
 func (id PageID) file() fileKey { return fileKey(id >> 16) }
 
 // String returns generation, file and page number, as in "3/tree-001/17".
@@ -108,7 +111,9 @@ type fileKey uint64
 func makeFileKey(gen uint64, file uint32) fileKey { return fileKey(gen<<24 | uint64(file)) }
 func (k fileKey) generation() uint64              { return uint64(k >> 24) }
 func (k fileKey) number() uint32                  { return uint32(k) & maxFileNumber }
-func (k fileKey) page(i int) PageID               { return PageID(uint64(k)<<16 | uint64(i)) }
+
+// page returns the address of page i in the file.
+func (k fileKey) page(i int) PageID { return PageID(uint64(k)<<16 | uint64(i)) }
 
 // name returns the file's path for a service directory.
 func (k fileKey) name(dir string) string {
@@ -123,7 +128,8 @@ const (
 
 func treeName(number uint32) string { return fmt.Sprintf(treePrefix+"%03d", number) }
 
-// ParseFileName returns the number in the name of a tree file.
+// ParseFileName returns the number in the name of a tree file, such as 7 for "tree-007". ok is
+// false for all other names.
 func ParseFileName(name string) (number uint32, ok bool) {
 	digits, ok := strings.CutPrefix(name, treePrefix)
 	n, err := strconv.ParseUint(digits, 10, 32)
@@ -156,7 +162,7 @@ func (r Root) IsZero() bool { return r == Root{} }
 func (r Root) page() ref      { return ref{r.Page, r.pageCRC} }
 func (r Root) directory() ref { return ref{r.Directory, r.dirCRC} }
 
-// Append appends the RootBytes bytes of r to b.
+// Append appends the encoding of r to b. It is RootBytes long, and FORMAT.md has its layout.
 func (r Root) Append(b []byte) []byte {
 	start := len(b)
 	b = append(b, make([]byte, RootBytes)...)
@@ -175,6 +181,7 @@ func (r Root) Append(b []byte) []byte {
 	le.PutUint64(p[56:], uint64(r.Directory))
 	le.PutUint64(p[64:], r.Entries)
 	le.PutUint64(p[72:], r.Pages)
+	// The checksum, at offset 4, covers everything after it.
 	le.PutUint32(p[4:], checksum.CRC32C(p[8:]))
 	return b
 }
@@ -190,6 +197,7 @@ func DecodeRoot(b []byte) (Root, error) {
 		return Root{}, fault.New(fault.Corrupt, "btree: root has magic %#x, want %#x", le.Uint32(b), rootMagic)
 	}
 	b = b[:RootBytes]
+	// The offsets are those of Root.Append. The checksum at offset 4 covers everything after it.
 	if got, want := checksum.CRC32C(b[8:]), le.Uint32(b[4:]); got != want {
 		return Root{}, fault.New(fault.Corrupt, "btree: root has checksum %#x, want %#x", got, want)
 	}
@@ -208,6 +216,8 @@ func DecodeRoot(b []byte) (Root, error) {
 	return r, r.validate()
 }
 
+// validate returns fault.Corrupt if the root's fields contradict each other or exceed their limits.
+// A tree without a root page must have neither levels nor entries, and vice versa.
 func (r Root) validate() error {
 	isEmpty := r.Page == 0
 	isConsistent := (r.Height == 0) == isEmpty && (r.Entries == 0) == isEmpty
@@ -226,13 +236,14 @@ type dirEntry struct {
 	mapPage ref    // the file's map page; zero for a file of an older generation
 }
 
+// append appends the entry's encoding, which is dirEntryBytes long, to b.
 func (e dirEntry) append(b []byte) []byte {
 	le := binary.LittleEndian
 	b = le.AppendUint64(b, uint64(e.key))
 	b = le.AppendUint64(b, uint64(e.mapPage.id))
 	b = le.AppendUint32(b, e.mapPage.crc)
 	b = le.AppendUint32(b, e.live)
-	return le.AppendUint64(b, 0)
+	return le.AppendUint64(b, 0) // The last 8 bytes are not used.
 }
 
 func decodeDirEntry(b []byte) dirEntry {

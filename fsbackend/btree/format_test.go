@@ -25,6 +25,7 @@ func goldenFS(t *testing.T) (fs *memfs.FS, names []string) {
 	fs = newFS(t)
 	long := strings.Repeat("long ", 2000)
 	base := Root{}
+	// Each of two generations applies two batches, which overwrite some of the earlier keys.
 	for g := uint64(1); g <= 2; g++ {
 		tr := openTree(t, fs, func(o *Options) {
 			o.Home = g
@@ -55,6 +56,7 @@ func goldenName(name string) string {
 	return filepath.Join(goldenDir, strings.ReplaceAll(strings.TrimPrefix(name, testDir+"/gen/"), "/", "-"))
 }
 
+// contents returns all bytes of a file.
 func contents(t *testing.T, fs fsbackend.FS, name string) []byte {
 	f, err := fs.OpenRead(name)
 	if err != nil {
@@ -102,6 +104,7 @@ func TestGoldenEncode(t *testing.T) {
 
 // TestGoldenDecode checks that the golden files can be read.
 func TestGoldenDecode(t *testing.T) {
+	// Copy the golden files into a service directory.
 	fs := newFS(t)
 	for g := uint64(1); g <= 2; g++ {
 		if err := fs.MkdirAll(fsbackend.GenerationDir(testDir, g)); err != nil {
@@ -124,6 +127,8 @@ func TestGoldenDecode(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// goldenFS has applied four batches, the last one with LSN 21.
 	root, ok, err := NewestRoot(fs, testDir, 2)
 	if err != nil || !ok || root.LSN != 21 || root.TxID != 4 {
 		t.Fatalf("newest root %+v, %v, %v", root, ok, err)
@@ -144,7 +149,7 @@ func TestRootEncoding(t *testing.T) {
 		Generation: 3,
 		TxID:       99,
 		LSN:        1 << 60,
-		Page:       3<<40 | 2<<16 | 17,
+		Page:       3<<40 | 2<<16 | 17, // generation 3, file 2, page 17
 		Directory:  2<<40 | 9<<16 | 65000,
 		Entries:    5,
 		Pages:      8,
@@ -152,6 +157,7 @@ func TestRootEncoding(t *testing.T) {
 		pageCRC:    0x01020304,
 		dirCRC:     0xfffefdfc,
 	}
+	// Append to a buffer that is not empty, and drop its first byte again.
 	b := want.Append([]byte("x"))[1:]
 	if len(b) != RootBytes {
 		t.Fatalf("%d bytes, want %d", len(b), RootBytes)
@@ -162,6 +168,8 @@ func TestRootEncoding(t *testing.T) {
 	if got, err := DecodeRoot(Root{}.Append(nil)); err != nil || !got.IsZero() {
 		t.Errorf("zero root: %+v, %v", got, err)
 	}
+
+	// Damage each byte, and cut the root off at each length.
 	for i := range b {
 		for _, bit := range []byte{1, 0x80} {
 			bad := bytes.Clone(b)
@@ -183,6 +191,7 @@ func TestTornRootSlots(t *testing.T) {
 	fs := newFS(t)
 	tr := openTree(t, fs, nil)
 	v := "v"
+	// Write 20 roots, so that the ring wraps around. The newest has transaction 20.
 	for i := range 20 {
 		if err := tr.Apply(t.Context(), uint64(i), sorted(map[string]*string{fmt.Sprint(i): &v})); err != nil {
 			t.Fatal(err)
@@ -197,7 +206,7 @@ func TestTornRootSlots(t *testing.T) {
 	slot := int64(slotOf(newest.TxID)) * RingSlotBytes
 	for _, step := range []struct {
 		name string
-		off  int64
+		off  int64 // the sector to be damaged, as an offset in the root's slot; -1 for none
 		want TxID
 	}{{"whole", -1, 20}, {"first copy", 0, 20}, {"both copies", RingCopyOffset, 19}} {
 		if step.off >= 0 {
@@ -211,7 +220,9 @@ func TestTornRootSlots(t *testing.T) {
 		}
 	}
 
-	// A slot is invalid if its root belongs to another generation or to another slot.
+	// A slot of the ring is invalid if its root belongs to another generation or to another slot.
+	// Of the 8 slots, transaction 28 has the same one as transaction 20, and transaction 21 has the
+	// next.
 	other := newest
 	other.Generation = 2
 	other.TxID = 28
@@ -224,11 +235,14 @@ func TestTornRootSlots(t *testing.T) {
 			t.Errorf("stranger %d in the slot accepted: %v", i, err)
 		}
 	}
+
+	// Generation 7 has no ring, which is no error.
 	if _, ok, err := NewestRoot(fs, testDir, 7); ok || err != nil {
 		t.Errorf("no ring: %v, %v", ok, err)
 	}
 }
 
+// FuzzDecodeRoot checks that each root that DecodeRoot accepts survives encoding and decoding.
 func FuzzDecodeRoot(f *testing.F) {
 	f.Add(Root{Generation: 1, TxID: 2, LSN: 3}.Append(nil))
 	f.Add(Root{Generation: 1, TxID: 2, Page: 1 << 40, Entries: 1, Height: 1}.Append(nil))
@@ -244,6 +258,7 @@ func FuzzDecodeRoot(f *testing.F) {
 // FuzzDecodePage reads every entry of the pages that decodePage accepts. It gives each input a
 // valid magic number, address and checksum, so that the fuzzer gets past these checks.
 func FuzzDecodePage(f *testing.F) {
+	// The seeds are the pages of the golden files.
 	for _, name := range []string{"0000000001-tree-001", "0000000002-tree-001"} {
 		b, err := os.ReadFile(filepath.Join(goldenDir, name))
 		if err != nil {
@@ -258,6 +273,8 @@ func FuzzDecodePage(f *testing.F) {
 		if copy(b, head) < pageHeaderBytes {
 			return
 		}
+		// Set the magic number, the address (page 7 in generation 1, little-endian), and the
+		// checksum.
 		copy(b, []byte("OBT1"))
 		seal(b)
 		id := PageID(1)<<40 | 7
@@ -270,6 +287,8 @@ func FuzzDecodePage(f *testing.F) {
 		if p.kind != kindLeaf && p.kind != kindBranch {
 			return
 		}
+
+		// Reading and searching an accepted page must stay within its entries.
 		items := p.items(nil, nil)
 		if len(items) != p.n {
 			t.Fatalf("%d items of %d", len(items), p.n)

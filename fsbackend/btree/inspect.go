@@ -11,12 +11,14 @@ import (
 // tree, and writes nothing. root comes from ReadRing, NewestRoot or a manifest. When Inspect finds
 // damage, the report covers the pages before it.
 func Inspect(ctx context.Context, fs fsbackend.FS, dir string, root Root) (Report, error) {
-	g := newPager(fs, dir, noHome, 1)
+	const cacheBytes = 1 // A check does not use the cache.
+	g := newPager(fs, dir, noHome, cacheBytes)
 	defer func() { _ = g.close() }()
-	return check(ctx, g, root, 0)
+	const defaultWorkers = 0
+	return check(ctx, g, root, defaultWorkers)
 }
 
-// noHome is the home generation of a pager that only reads.
+// noHome is passed to a pager as its home generation if the pager must open all files read-only.
 const noHome = ^uint64(0)
 
 // IsPage reports whether b begins like a page of a tree file.
@@ -31,7 +33,7 @@ func PeekPageID(b []byte) (id PageID, ok bool) {
 	if len(b) < PeekBytes || !IsPage(b) {
 		return 0, false
 	}
-	return PageID(binary.LittleEndian.Uint64(b[8:])), true
+	return PageID(binary.LittleEndian.Uint64(b[8:])), true // The address follows the magic and the checksum.
 }
 
 // PeekBytes is how much of a page PeekPageID needs.

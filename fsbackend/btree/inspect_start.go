@@ -38,7 +38,8 @@ func InspectRing(fsys fsbackend.FS, dir string, home uint64, root Root) error {
 // the pages that Open reads. It also verifies that each file is there, and is not too short for the
 // pages that it is known to have. It returns fault.Corrupt for damage.
 func InspectFiles(fsys fsbackend.FS, dir string, root Root) error {
-	g := newPager(fsys, dir, noHome, 1)
+	const cacheBytes = 1 // No page is read twice.
+	g := newPager(fsys, dir, noHome, cacheBytes)
 	defer func() { _ = g.close() }()
 	err := g.inspectFiles(root)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -47,6 +48,8 @@ func InspectFiles(fsys fsbackend.FS, dir string, root Root) error {
 	return err
 }
 
+// inspectFiles verifies that each file in the root's directory exists, and is long enough for its
+// live pages.
 func (g *pager) inspectFiles(root Root) error {
 	entries, _, err := g.directory(root.directory())
 	if err != nil {
@@ -56,8 +59,9 @@ func (g *pager) inspectFiles(root Root) error {
 		if e.live == 0 {
 			continue
 		}
-		// Find the least number of pages that the file must have. A file of an older generation has
-		// no map, so only the number of its live pages is known.
+		// Find the least number of pages that the file must have. Its map tells which page is the
+		// last live one. A file of an older generation has no map, so only the number of its live
+		// pages is known.
 		pages := int64(e.live)
 		if e.mapPage.id != 0 {
 			p, err := g.read(e.mapPage, kindMap, 0)

@@ -13,11 +13,15 @@ import (
 // must be intact, because it must not have reused the pages of these holes.
 func TestFailedHoleLandsLate(t *testing.T) {
 	t.Parallel()
+	// The first batch puts 2000 keys, the second deletes most of them, and the third puts them
+	// again.
 	batches, after := thinOut(t, 3, 2000)
+	const idle = true
 	for name, free := range map[string]func(*Tree){
-		"trim":   func(tr *Tree) { tr.Trim(true) },
+		"trim":   func(tr *Tree) { tr.Trim(idle) },
 		"shrink": func(tr *Tree) { tr.Shrink(t.Context()) },
 	} {
+		// Each PunchHole fails, and takes effect only at stuck.Release.
 		stuck := new(faultfs.Stuck)
 		fs := faultfs.New(newFS(t), 1, faultfs.Rule{Ops: faultfs.OpPunch, Stuck: stuck})
 		tr := openTree(t, fs, func(o *Options) { o.FileBytes = 64 << 20 })
@@ -25,7 +29,7 @@ func TestFailedHoleLandsLate(t *testing.T) {
 			if err := tr.Apply(t.Context(), uint64(i)+1, sorted(b)); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
-			if i == 1 {
+			if i == 1 { // Punch the holes after the deletions.
 				free(tr)
 			}
 		}
@@ -46,6 +50,7 @@ func TestFailedHoleLandsLate(t *testing.T) {
 func TestNoApplyOverFailedWrite(t *testing.T) {
 	t.Parallel()
 	batches, _ := thinOut(t, 3, 100)
+	// Let one write fail, first to a tree file and then to the ring of roots.
 	for _, file := range []string{"tree-*", RootsName} {
 		fs := faultfs.New(newFS(t), 1)
 		tr := openTree(t, fsbackend.NewQuarantine(fs), nil)

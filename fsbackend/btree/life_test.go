@@ -43,6 +43,8 @@ func TestGenerations(t *testing.T) {
 				old[name] = string(contents(t, fsys, name))
 			}
 		}
+
+		// Apply random batches as generation g.
 		tr := openTree(t, fsys, func(o *Options) {
 			o.Home = g
 			o.Base = base
@@ -57,7 +59,8 @@ func TestGenerations(t *testing.T) {
 				t.Fatal(err)
 			}
 			m.edit(edits)
-			tr.Trim(rng.IntN(2) == 0)
+			idle := rng.IntN(2) == 0
+			tr.Trim(idle)
 			if err := tr.Check(t.Context(), 0); err != nil {
 				t.Fatal(err)
 			}
@@ -65,6 +68,8 @@ func TestGenerations(t *testing.T) {
 		s := tr.Snapshot()
 		m.compare(t, s, rng)
 		s.Release()
+
+		// An old file may have been removed, but not changed.
 		for name, was := range old {
 			if _, err := fsys.Stat(name); err == nil && string(contents(t, fsys, name)) != was {
 				t.Errorf("generation %d changed %s", g, name)
@@ -115,9 +120,12 @@ func TestGenerations(t *testing.T) {
 	if got := len(names(t, fsys, 4)); got != before {
 		t.Errorf("files were unlinked although Check forbids it: %d of %d left", got, before)
 	}
+	// Files wait for their removal, so even an empty Apply calls Check, and fails.
 	if err := tr.Apply(t.Context(), lsn+2, sorted(nil)); !errors.Is(err, fault.Stale) {
 		t.Errorf("apply by a fenced owner: %v, want stale", err)
 	}
+
+	// Once Check passes, all files of the older generations go.
 	allowed = true
 	if err := tr.Apply(t.Context(), lsn+2, sorted(nil)); err != nil {
 		t.Fatal(err)
@@ -129,8 +137,8 @@ func TestGenerations(t *testing.T) {
 	}
 }
 
-// TestOrphans checks that the first Apply removes tree files that a crash left in the home
-// directory, and no other files.
+// TestOrphans checks that the first Apply after Open removes tree files that a crash has left in
+// the directory of the home generation, and no other files.
 func TestOrphans(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -142,6 +150,8 @@ func TestOrphans(t *testing.T) {
 	if err := tr.Close(); err != nil {
 		t.Fatal(err)
 	}
+
+	// Of these names, only tree-007 is that of a tree file.
 	for _, n := range []string{"tree-007", "tree-x", "manifest"} {
 		f, err := fsys.Create(fsbackend.GenerationDir(testDir, 1) + "/" + n)
 		if err != nil {
@@ -166,6 +176,7 @@ func TestSpaceIsReused(t *testing.T) {
 	fsys := newFS(t)
 	tr := openTree(t, fsys, nil)
 	const keys = 5000
+	// put writes all keys if n is their number, and otherwise n random keys.
 	put := func(lsn uint64, n int) {
 		edits := make(map[string]*string)
 		for i := range n {
@@ -188,6 +199,7 @@ func TestSpaceIsReused(t *testing.T) {
 	}
 	tree := int64(tr.Root().Pages) * PageBytes
 	t.Logf("tree of %d KiB, files at most %d KiB", tree>>10, peak>>10)
+	// Allow two and a half times the size of the tree, and 1 MiB more.
 	if peak > 5*tree/2+1<<20 {
 		t.Errorf("files grew to %d bytes for a tree of %d", peak, tree)
 	}
@@ -202,6 +214,8 @@ func TestSnapshotPins(t *testing.T) {
 	rng := testseed.Rand(t)
 	tr := openTree(t, newFS(t), nil)
 	batches, after := workload(6)
+
+	// Take a snapshot before each batch.
 	var snaps []*Snapshot
 	for i, b := range batches {
 		snaps = append(snaps, tr.Snapshot())
@@ -212,10 +226,14 @@ func TestSnapshotPins(t *testing.T) {
 	if tr.Stats().PendingPages == 0 {
 		t.Error("snapshots hold no pages")
 	}
+
+	// Each snapshot must still show its content. Release them in random order.
 	for _, i := range rng.Perm(len(snaps)) {
 		equal(t, snaps[i], after[i])
 		snaps[i].Release()
 	}
+
+	// The next Apply, even an empty one, releases the pages.
 	if err := tr.Apply(t.Context(), 99, sorted(nil)); err != nil {
 		t.Fatal(err)
 	}
@@ -229,6 +247,7 @@ func TestSnapshotPins(t *testing.T) {
 func TestBadChanges(t *testing.T) {
 	t.Parallel()
 	tr := openTree(t, newFS(t), nil)
+	// Bring the tree to LSN 5.
 	if err := tr.Apply(t.Context(), 5, slices.Values([]Change{{Key: []byte("k"), Value: []byte("v")}})); err != nil {
 		t.Fatal(err)
 	}
@@ -252,6 +271,9 @@ func TestBadChanges(t *testing.T) {
 			t.Errorf("%s: the root moved", tc.name)
 		}
 	}
+
+	// The extremes are valid: an empty key, the longest value, and the longest key with the longest
+	// value that is stored in a leaf.
 	limits := []Change{{Key: nil, Value: nil}, {Key: []byte("z"), Value: make([]byte, MaxValueBytes)},
 		{Key: slices.Repeat([]byte{'z'}, MaxKeyBytes), Value: make([]byte, maxInlineBytes)}}
 	if err := tr.Apply(t.Context(), 6, slices.Values(limits)); err != nil {
@@ -274,6 +296,7 @@ func TestNothingChanges(t *testing.T) {
 	batches, _ := workload(1)
 	v := "v"
 	batches[0]["one"] = &v
+	// Leave out the values that need overflow pages.
 	for k := range maps.Clone(batches[0]) {
 		if s := batches[0][k]; s != nil && len(*s) > maxInlineBytes {
 			delete(batches[0], k)
@@ -282,6 +305,8 @@ func TestNothingChanges(t *testing.T) {
 	if err := tr.Apply(t.Context(), 1, sorted(batches[0])); err != nil {
 		t.Fatal(err)
 	}
+
+	// Delete a missing key, and put the value that "one" has already.
 	writtenBefore := tr.Stats().PagesWritten
 	if err := tr.Apply(t.Context(), 2, sorted(map[string]*string{"absent": nil, "one": &v})); err != nil {
 		t.Fatal(err)

@@ -42,8 +42,8 @@ const maxAhead = 32
 var errNotInMemory = fault.New(fault.Unavailable, "btree: a page is not in memory")
 
 // InMemory returns a view of the snapshot that reads no files. A read that needs a page from a file
-// fails, and notes the page in m. The view must not be released, and is valid as long as the
-// snapshot. Only one goroutine may use it.
+// fails, and records the page in m, so that m.Load can read it. The view must not be released, and
+// is valid as long as the snapshot. Only one goroutine may use it.
 func (s *Snapshot) InMemory(m *Missing) Snapshot {
 	m.g = s.g
 	return Snapshot{g: s.g, root: s.root, missing: m}
@@ -60,6 +60,8 @@ func (m *Missing) Load() error {
 		m.pages = make(map[PageID]*page)
 		m.values = make(map[overflow][]byte)
 	}
+
+	// Read concurrently. Each request has its own element for its result.
 	loaded := make([]struct {
 		pages []*page
 		value []byte
@@ -69,7 +71,9 @@ func (m *Missing) Load() error {
 		l := &loaded[i]
 		l.pages, l.value, l.err = m.g.fetch(fetches[i])
 	})
-	var first error
+
+	// Keep all that was read, even if some reads have failed.
+	var firstErr error
 	for i := range loaded {
 		for _, p := range loaded[i].pages {
 			m.pages[p.id] = p
@@ -77,21 +81,23 @@ func (m *Missing) Load() error {
 		if v := loaded[i].value; v != nil {
 			m.values[fetches[i].value] = v
 		}
-		if first == nil {
-			first = loaded[i].err
+		if firstErr == nil {
+			firstErr = loaded[i].err
 		}
 	}
-	return first
+	return firstErr
 }
 
-// fetch reads the pages of f, or its value.
+// fetch reads what f requests: either a long value, or a page and the pages below it on the way to
+// f.key.
 func (g *pager) fetch(f fetch) (pages []*page, value []byte, err error) {
 	if f.value.size > 0 {
 		value, err = g.overflow(f.value)
 		return nil, value, err
 	}
+	const keepInCache = true
 	for r, level := f.page, f.level; level >= 0; level-- {
-		p, err := g.get(r, kindAt(level), uint8(level), true)
+		p, err := g.get(r, kindAt(level), uint8(level), keepInCache)
 		if err != nil {
 			return pages, nil, err
 		}
@@ -103,7 +109,7 @@ func (g *pager) fetch(f fetch) (pages []*page, value []byte, err error) {
 	return pages, nil, nil
 }
 
-// get returns a page that Load has read or that is in the cache. Otherwise it notes the page for
+// get returns a page that Load has read or that is in the cache. Otherwise it requests the page for
 // the next Load, and fails.
 func (m *Missing) get(r ref, level int, key []byte) (*page, error) {
 	if p := m.pages[r.id]; p != nil && p.crc == r.crc {
@@ -116,8 +122,9 @@ func (m *Missing) get(r ref, level int, key []byte) (*page, error) {
 	return nil, errNotInMemory
 }
 
-// readAhead is called when get has just missed child i of p. It also notes the following children
-// for the next Load, because the cursor will need them soon. level is the level of the children.
+// readAhead is called when get has just missed child i of p. It requests the following children for
+// the next Load too, because the cursor will need them soon. Their number doubles with each call.
+// level is the level of the children.
 func (m *Missing) readAhead(p *page, i, level int) {
 	m.ahead = min(max(2*m.ahead, 1), maxAhead)
 	for j := i + 1; j < min(i+m.ahead, p.n); j++ {
@@ -127,8 +134,8 @@ func (m *Missing) readAhead(p *page, i, level int) {
 	}
 }
 
-// overflow returns a long value that Load has read. Otherwise it notes the value for the next Load,
-// and fails.
+// overflow returns a long value that Load has read. Otherwise it requests the value for the next
+// Load, and fails.
 func (m *Missing) overflow(o overflow) ([]byte, error) {
 	if v, ok := m.values[o]; ok {
 		return v, nil

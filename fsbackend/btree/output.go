@@ -19,6 +19,7 @@ type output struct {
 	written []fileKey // files that were written to, each once
 }
 
+// init attaches o to a run of Apply. It allocates the tree's write buffer on first use.
 func (o *output) init(a *applier) {
 	o.a = a
 	if cap(a.t.writeBuf) == 0 {
@@ -58,9 +59,11 @@ func (o *output) flush() error {
 	if err != nil {
 		return err
 	}
+	// Remember the file, so that it is synced before the root is written.
 	if !slices.Contains(o.written, k) {
 		o.written = append(o.written, k)
 	}
+	// Write in such a way that each page can be freed on its own later, even on btrfs.
 	err = fsbackend.WriteApart(f, fsbackend.File.WriteAt, t.writeBuf, o.start.Offset(), PageBytes)
 	t.writeBuf = t.writeBuf[:0]
 	if err != nil {
@@ -89,7 +92,8 @@ func (o *output) newFile() error {
 	t.pager.add(k, f)
 	t.space.addFile(k)
 	t.fileCount.Store(int64(len(t.space.files)))
-	// The flag is in the Tree, so that the next Apply syncs the directory if this one fails early.
+	// The new name is not durable yet. The Tree remembers that, so that the next Apply syncs the
+	// directory if this one fails before it does.
 	t.unsynced = true
 	return nil
 }
@@ -111,7 +115,7 @@ func (o *output) sync() error {
 			return fmt.Errorf("sync %s: %w", k.name(t.opts.Dir), err)
 		}
 	}
-	if t.unsynced {
+	if t.unsynced { // A new file's name is not durable yet.
 		gen := fsbackend.GenerationDir(t.opts.Dir, t.opts.Home)
 		if err := t.opts.FS.SyncDir(gen); err != nil {
 			o.a.fatal = true

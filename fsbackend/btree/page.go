@@ -19,8 +19,8 @@ type page struct {
 	level     uint8        // 0 for leaves
 	n         int          // number of entries
 	prefixLen int          // length of the prefix that all stored keys share; a branch does not store its first key
-	slots     int          // offset of the slot array
-	credit    atomic.Int32 // how many more passes of the cache's hand the page survives; see cache
+	slots     int          // where the array with the offsets of the entries begins
+	credit    atomic.Int32 // how many more rounds of the cache's CLOCK eviction the page survives
 }
 
 // decodePage verifies one page: its magic, checksum and address, and that every length and offset
@@ -31,6 +31,7 @@ func decodePage(b []byte, id PageID) (p *page, want, got string) {
 	if len(b) != PageBytes {
 		return nil, fmt.Sprintf("%d bytes", PageBytes), fmt.Sprintf("%d bytes", len(b))
 	}
+	// The offsets of the header's fields are those of putHeader and seal.
 	if m := le.Uint32(b); m != pageMagic {
 		return nil, fmt.Sprintf("magic %#x", uint32(pageMagic)), fmt.Sprintf("%#x", m)
 	}
@@ -61,10 +62,11 @@ func decodePage(b []byte, id PageID) (p *page, want, got string) {
 // when there is none.
 func (p *page) findOutOfBounds() string {
 	le := binary.LittleEndian
-	used := int(le.Uint16(p.buf[30:]))
+	used := int(le.Uint16(p.buf[30:])) // the header's count of used bytes
 	if used < pageHeaderBytes || used > PageBytes {
 		return fmt.Sprintf("%d bytes used", used)
 	}
+	// Only leaves and branches have entries of variable length, which are checked below.
 	switch p.kind {
 	case kindLeaf, kindBranch:
 	case kindOverflow, kindMap:
@@ -83,6 +85,9 @@ func (p *page) findOutOfBounds() string {
 		return fmt.Sprintf("a %s of level %d with %d entries and a prefix of %d bytes", kindNames[p.kind], p.level, p.n,
 			p.prefixLen)
 	}
+
+	// The page has an array of offsets, followed by a cell for each entry. Each cell must lie
+	// between that array and the end of the used bytes.
 	cells := p.slots + p.n*slotBytes
 	if cells > used {
 		return fmt.Sprintf("%d slots in %d bytes", p.n, used)
@@ -96,6 +101,7 @@ func (p *page) findOutOfBounds() string {
 		if off < cells || off+head > used {
 			return fmt.Sprintf("entry %d at %d", i, off)
 		}
+		// A cell begins with the length of its key. In a leaf, the length of the value follows.
 		end := off + head + int(le.Uint16(p.buf[off:]))
 		if p.kind == kindLeaf {
 			if v := int(le.Uint16(p.buf[off+2:])); v == overflowSentinel {
@@ -108,6 +114,7 @@ func (p *page) findOutOfBounds() string {
 			return fmt.Sprintf("entry %d to %d", i, end)
 		}
 		if p.kind == kindLeaf {
+			// Only a long value may be in overflow pages.
 			_, o := p.value(i)
 			isLong := o.size > maxInlineBytes && o.size <= MaxValueBytes
 			if o.ref.id != 0 && !isLong {
@@ -124,21 +131,24 @@ func (p *page) tx() TxID { return TxID(binary.LittleEndian.Uint64(p.buf[16:])) }
 // used returns how many bytes of the page are used, from its start.
 func (p *page) used() int { return int(binary.LittleEndian.Uint16(p.buf[30:])) }
 
+// prefix returns the prefix that all stored keys of the page share.
 func (p *page) prefix() []byte { return p.buf[pageHeaderBytes:p.slots:p.slots] }
 
-// cell returns the offset of entry i.
+// cell returns the offset in the page of the cell that stores entry i.
 func (p *page) cell(i int) int { return int(binary.LittleEndian.Uint16(p.buf[p.slots+i*slotBytes:])) }
 
-// leafSuffix returns the key of entry i of a leaf without the prefix.
+// leafSuffix returns the key of entry i of a leaf, without the page's common prefix.
 func (p *page) leafSuffix(i int) []byte {
+	// The cell's header begins with the length of the suffix. The suffix follows the header.
 	o := p.cell(i)
 	end := o + leafCellBytes + int(binary.LittleEndian.Uint16(p.buf[o:]))
 	return p.buf[o+leafCellBytes : end : end]
 }
 
-// branchSuffix returns the separator before child i of a branch without the prefix. i must be above
-// 0.
+// branchSuffix returns the key that separates child i of a branch from child i-1, without the
+// page's common prefix. i must be above 0.
 func (p *page) branchSuffix(i int) []byte {
+	// The cell's header begins with the length of the suffix. The suffix follows the header.
 	o := p.cell(i)
 	end := o + branchCellBytes + int(binary.LittleEndian.Uint16(p.buf[o:]))
 	return p.buf[o+branchCellBytes : end : end]
@@ -150,18 +160,22 @@ type overflow struct {
 	size int // length of the value in bytes
 }
 
+// pages returns the number of overflow pages that the value takes.
 func (o overflow) pages() int { return (o.size + overflowBytes - 1) / overflowBytes }
 
 // value returns the value of entry i of a leaf. For a long value, it returns the reference to its
 // overflow pages instead.
 func (p *page) value(i int) ([]byte, overflow) {
 	le := binary.LittleEndian
-	o := p.cell(i)
-	at := o + leafCellBytes + int(le.Uint16(p.buf[o:]))
-	v := int(le.Uint16(p.buf[o+2:]))
-	if v != overflowSentinel {
-		return p.buf[at : at+v : at+v], overflow{}
+	// A cell has the length of the key's suffix, the length of the value, the suffix, and the
+	// value.
+	cell := p.cell(i)
+	at := cell + leafCellBytes + int(le.Uint16(p.buf[cell:]))
+	length := int(le.Uint16(p.buf[cell+2:]))
+	if length != overflowSentinel {
+		return p.buf[at : at+length : at+length], overflow{}
 	}
+	// In place of a long value, the cell has its first page, its length and its checksum.
 	return nil, overflow{
 		ref:  ref{PageID(le.Uint64(p.buf[at:])), le.Uint32(p.buf[at+12:])},
 		size: int(le.Uint32(p.buf[at+8:])),
@@ -170,6 +184,8 @@ func (p *page) value(i int) ([]byte, overflow) {
 
 // child returns the reference to child i of a branch.
 func (p *page) child(i int) ref {
+	// A cell has 2 bytes for the length of its key, 8 for the child's address, and 4 for the
+	// child's checksum.
 	o := p.cell(i)
 	return ref{PageID(binary.LittleEndian.Uint64(p.buf[o+2:])), binary.LittleEndian.Uint32(p.buf[o+10:])}
 }
@@ -193,9 +209,10 @@ func (p *page) cut(key []byte) (rest []byte, side int) {
 	return key[p.prefixLen:], 0
 }
 
-// seek returns the first entry of a leaf at or after key, or p.n when there is none, and whether
-// its key equals key.
+// seek returns the index of the first entry of a leaf at or after key, or p.n when there is none.
+// found reports whether that entry's key equals key.
 func (p *page) seek(key []byte) (i int, found bool) {
+	// A key without the page's common prefix sorts before or after all entries.
 	rest, side := p.cut(key)
 	if side < 0 {
 		return 0, false
@@ -203,6 +220,8 @@ func (p *page) seek(key []byte) (i int, found bool) {
 	if side > 0 {
 		return p.n, false
 	}
+
+	// Do a binary search among the suffixes.
 	lo, hi := 0, p.n
 	for lo < hi {
 		m := int(uint(lo+hi) >> 1)
@@ -218,8 +237,9 @@ func (p *page) seek(key []byte) (i int, found bool) {
 	return lo, false
 }
 
-// route returns the child of a branch whose range contains key.
+// route returns the index of the child of a branch whose range contains key.
 func (p *page) route(key []byte) int {
+	// A key without the page's common prefix sorts before or after all separators.
 	rest, side := p.cut(key)
 	if side < 0 {
 		return 0
@@ -265,6 +285,7 @@ func (p *page) items(dst []item, low []byte) []item {
 			it.child = p.child(i)
 		}
 		if !leaf && i == 0 {
+			// A branch does not store the key of its first child.
 			it.key = low
 		} else if p.prefixLen > 0 {
 			start := len(arena)
@@ -276,7 +297,8 @@ func (p *page) items(dst []item, low []byte) []item {
 	return dst
 }
 
-// putHeader fills the header of a page except for the checksum, which seal computes.
+// putHeader fills the header of a page, except for the checksum, which the function seal adds. n is
+// the number of entries, and used is the number of used bytes, including the header.
 func putHeader(b []byte, id PageID, tx TxID, kind, level uint8, n, prefixLen, used int) {
 	le := binary.LittleEndian
 	le.PutUint32(b, pageMagic)

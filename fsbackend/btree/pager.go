@@ -19,7 +19,7 @@ import (
 type pager struct {
 	fs    fsbackend.FS
 	dir   string // service directory
-	home  uint64 // Files of this generation are opened for writing. noHome means none.
+	home  uint64 // Files of this generation are opened for writing. If it is noHome, no file is.
 	cache *cache
 
 	hits, misses atomic.Int64
@@ -47,6 +47,7 @@ func (g *pager) file(k fileKey) (fsbackend.File, error) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	// Check again, because another goroutine may have opened the file meanwhile.
 	if f := g.files[k]; f != nil {
 		return f, nil
 	}
@@ -94,9 +95,9 @@ func (g *pager) close() error {
 	return errors.Join(errs...)
 }
 
-// get returns the page that r points to. It returns a fault.Corruption when the page has another
-// kind or level than expected. keep says whether a page that was read from the file goes into the
-// cache.
+// get returns the page that r points to, from the cache or else from its file. It returns a
+// fault.Corruption when the page has another kind or level than expected. keep says whether a page
+// that was read from the file goes into the cache.
 func (g *pager) get(r ref, kind, level uint8, keep bool) (*page, error) {
 	if p := g.cached(r, int(level)); p != nil && p.kind == kind {
 		return p, nil
@@ -109,7 +110,8 @@ func (g *pager) get(r ref, kind, level uint8, keep bool) (*page, error) {
 	return p, err
 }
 
-// cached returns a page of a level if it is in the cache.
+// cached returns the leaf or branch that r points to if the cache has it at the expected level, and
+// otherwise nil.
 func (g *pager) cached(r ref, level int) *page {
 	p := g.cache.get(r)
 	if p == nil || p.kind != kindAt(level) || int(p.level) != level {
@@ -139,7 +141,8 @@ func (g *pager) read(r ref, kind, level uint8) (_ *page, err error) {
 	})
 }
 
-// noteRead remembers whether a page is damaged.
+// noteRead records the result of reading a page, for Stats.Damaged. The last damaged page is
+// remembered until it has been read intact.
 func (g *pager) noteRead(id PageID, err error) {
 	if err == nil {
 		g.damaged.CompareAndSwap(uint64(id), 0)
@@ -148,7 +151,8 @@ func (g *pager) noteRead(id PageID, err error) {
 	}
 }
 
-// load reads the page at an address and verifies it against its own header.
+// load reads the page at an address and verifies it against its own header. The page must be of the
+// given kind, unless kind is 0.
 func (g *pager) load(id PageID, kind uint8, readAt fsbackend.ReadFunc) (*page, error) {
 	f, err := g.file(id.file())
 	if err != nil {
@@ -195,7 +199,8 @@ func parallel(n int, read func(i int)) {
 // they are a page of a newer format.
 func (g *pager) undecodable(b []byte, id PageID, kind uint8, want, got string) error {
 	if isNewerPage(b) {
-		return fmt.Errorf("%s+%d: %w", id.file().name(g.dir), id.Offset(), fault.Newer("the page", b[3]-'0'))
+		version := b[3] - '0' // The fourth byte of the magic number is the format version, as a digit.
+		return fmt.Errorf("%s+%d: %w", id.file().name(g.dir), id.Offset(), fault.Newer("the page", version))
 	}
 	return g.corrupt(id, kind, want, got)
 }
@@ -213,6 +218,7 @@ func isNewerPage(b []byte) bool {
 	return hasMagic && isNewer && checksum.CRC32C(b[8:]) == le.Uint32(b[4:])
 }
 
+// corrupt returns the error for a damaged page. want and got say what was expected and found.
 func (g *pager) corrupt(id PageID, kind uint8, want, got string) error {
 	return &fault.Corruption{
 		File:   id.file().name(g.dir),
@@ -223,7 +229,8 @@ func (g *pager) corrupt(id PageID, kind uint8, want, got string) error {
 	}
 }
 
-// overflow reads a long value.
+// overflow reads a long value from its overflow pages, and verifies the checksum of the whole
+// value.
 func (g *pager) overflow(o overflow) (_ []byte, err error) {
 	defer func() { g.noteRead(o.ref.id, err) }()
 	return fsbackend.ReadVerified(func(readAt fsbackend.ReadFunc) ([]byte, error) {
@@ -233,6 +240,7 @@ func (g *pager) overflow(o overflow) (_ []byte, err error) {
 			if err != nil {
 				return nil, err
 			}
+			// The last page holds only the rest of the value.
 			out = append(out, p.buf[pageHeaderBytes:pageHeaderBytes+min(overflowBytes, o.size-len(out))]...)
 		}
 		if got := checksum.CRC32C(out); got != o.ref.crc {

@@ -44,7 +44,7 @@ func newReadAhead(g *pager, root Root, changes iter.Seq[Change]) *readAhead {
 // walk finds the leaf of each change, and starts one read for each of these leaves.
 func (r *readAhead) walk(g *pager, root Root, changes iter.Seq[Change]) {
 	cursor := (&Snapshot{g: g, root: root}).Cursor()
-	var last ref
+	var last ref // the leaf of the previous change
 	for c := range changes {
 		leaf, err := cursor.leaf(c.Key)
 		if err != nil {
@@ -54,6 +54,7 @@ func (r *readAhead) walk(g *pager, root Root, changes iter.Seq[Change]) {
 			continue
 		}
 		last = leaf
+		// Queue the leaf before reading it. A full queue keeps the walk from getting too far ahead.
 		l := &leafRead{ref: leaf, done: make(chan struct{})}
 		select {
 		case r.leaves <- l:
@@ -61,7 +62,8 @@ func (r *readAhead) walk(g *pager, root Root, changes iter.Seq[Change]) {
 			return
 		}
 		r.work.Go(func() {
-			l.page, l.err = g.get(leaf, kindLeaf, 0, false)
+			const level, keepInCache = 0, false
+			l.page, l.err = g.get(leaf, kindLeaf, level, keepInCache)
 			close(l.done)
 		})
 	}
@@ -71,7 +73,7 @@ func (r *readAhead) walk(g *pager, root Root, changes iter.Seq[Change]) {
 // stopped because of an error. The caller must then read the leaf itself.
 func (r *readAhead) next(want ref) (p *page, ok bool, err error) {
 	l := <-r.leaves
-	if l == nil {
+	if l == nil { // The channel is closed.
 		return nil, false, nil
 	}
 	invariant.Assert(l.ref == want, "btree: leaf %v was read ahead, Apply needs %v", l.ref.id, want.id)
@@ -85,22 +87,25 @@ func (r *readAhead) stop() {
 	r.work.Wait()
 }
 
-// warmBranches reads child i of p, which is a branch, into the cache unless it is there. If the
-// previous miss was a nearby child of p, it also reads the following children, concurrently.
+// warmBranches reads child i of p into the cache, unless it is there. The children of p must be
+// branches of the given level. If the previous cache miss was a nearby child of p, warmBranches
+// also reads the following children, concurrently.
 func (c *Cursor) warmBranches(p *page, i, level int) {
 	g := c.s.g
 	if g.cached(p.child(i), level) != nil {
 		return
 	}
+	// The number of pages doubles with each miss, and starts again at 1 after a jump.
 	if c.warmed != p.id || i > c.warmedTo+mostAhead/4 {
 		c.aheadCount = 0
 	}
 	c.aheadCount = min(max(2*c.aheadCount, 1), mostAhead)
 	c.warmed = p.id
 	c.warmedTo = min(i+c.aheadCount, p.n)
+	const keepInCache = true
 	parallel(c.warmedTo-i, func(k int) {
 		// Ignore errors. Cursor.load reads the page again, and reports the error.
-		_, _ = g.get(p.child(i+k), kindBranch, uint8(level), true)
+		_, _ = g.get(p.child(i+k), kindBranch, uint8(level), keepInCache)
 	})
 }
 
@@ -108,9 +113,12 @@ func (c *Cursor) warmBranches(p *page, i, level int) {
 // used for anything else.
 func (c *Cursor) leaf(key []byte) (ref, error) {
 	top := c.s.root.Height - 1
-	if top == 0 {
+	if top == 0 { // The root is the only leaf.
 		return c.s.root.page(), nil
 	}
+
+	// Descend from the root, or from the lowest branch of the current path that covers key. The
+	// children of a branch at level 1 are leaves.
 	level := top
 	if c.begun {
 		level = c.levelCovering(key)

@@ -22,8 +22,9 @@ type Slot struct {
 // transaction. ok is false when there is none, because no Apply of the generation has succeeded. It
 // writes nothing.
 //
-// It ignores an invalid slot, which is what an owner leaves that dies while it writes the slot. A
-// root of a newer ostor is an error, because the readable roots may then be outdated.
+// It ignores an invalid slot, because an owner that dies while it writes a slot leaves such a slot
+// behind. A root that a newer version of ostor has written is an error, because the readable roots
+// may then be outdated.
 func NewestRoot(fsys fsbackend.FS, dir string, generation uint64) (root Root, ok bool, err error) {
 	slots, err := ReadRing(fsys, dir, generation)
 	if err != nil {
@@ -57,7 +58,7 @@ func ReadRing(fsys fsbackend.FS, dir string, generation uint64) ([]Slot, error) 
 		return nil, fmt.Errorf("btree: open ring of roots: %w", err)
 	}
 	defer func() { _ = f.Close() }()
-	b, n, err := readRing(f, fsbackend.File.ReadUncachedAt)
+	stored, storedBytes, err := readRing(f, fsbackend.File.ReadUncachedAt)
 	if err != nil {
 		return nil, err
 	}
@@ -67,12 +68,13 @@ func ReadRing(fsys fsbackend.FS, dir string, generation uint64) ([]Slot, error) 
 	}
 	slots := make([]Slot, 0, RingSlots)
 	for i := range RingSlots {
-		s := decodeSlot(b[i*RingSlotBytes:][:RingSlotBytes], i, generation)
-		c := decodeSlot(cached[i*RingSlotBytes:][:RingSlotBytes], i, generation)
-		if c.Err == nil && c.Root.TxID > s.Root.TxID && !fault.IsNewer(s.Err) {
-			s = c
+		s := decodeSlot(stored[i*RingSlotBytes:][:RingSlotBytes], i, generation)
+		fromCache := decodeSlot(cached[i*RingSlotBytes:][:RingSlotBytes], i, generation)
+		// Prefer the later root, but do not hide a root that a newer version of ostor has written.
+		if fromCache.Err == nil && fromCache.Root.TxID > s.Root.TxID && !fault.IsNewer(s.Err) {
+			s = fromCache
 		}
-		isBeyondEnd := n < (i+1)*RingSlotBytes
+		isBeyondEnd := storedBytes < (i+1)*RingSlotBytes
 		if isBeyondEnd && s.Err == nil && s.Root.IsZero() {
 			break // The owner stopped while it created the ring.
 		}
@@ -96,15 +98,17 @@ func ringName(dir string, generation uint64) string {
 	return fsbackend.GenerationDir(dir, generation) + "/" + RootsName
 }
 
-// decodeSlot reads slot i of the ring of a generation.
+// decodeSlot decodes b, which is slot i in the ring of roots of a generation. A slot has two copies
+// of its root, and the valid copy with the later transaction counts.
 func decodeSlot(b []byte, i int, generation uint64) Slot {
 	s := Slot{Index: i, Offset: int64(i) * RingSlotBytes}
-	if zeroes(b) {
+	if zeroes(b) { // The slot was never written.
 		return s
 	}
 	for _, at := range [...]int{0, RingCopyOffset} {
 		r, err := DecodeRoot(b[at:])
 		if fault.IsNewer(err) {
+			// A newer version of ostor has written this copy, so the other one may be outdated.
 			return Slot{Index: i, Offset: s.Offset, Err: err}
 		}
 		belongsHere := r.Generation == generation && slotOf(r.TxID) == i
@@ -120,18 +124,21 @@ func decodeSlot(b []byte, i int, generation uint64) Slot {
 			s.Root = r
 		}
 	}
+	// One valid copy is enough.
 	if !s.Root.IsZero() {
 		s.Err = nil
 	}
 	return s
 }
 
+// slotOf returns the index of the slot in the ring of roots that holds the root of a transaction.
 func slotOf(tx TxID) int { return int(tx % RingSlots) }
 
-// encodeSlot returns the slot of a root: two copies in different sectors, in case one sector is
-// damaged.
+// encodeSlot returns the bytes of a slot in the ring of roots. They have two copies of the root in
+// different sectors, in case one sector is damaged.
 func encodeSlot(r Root) []byte {
 	b := make([]byte, RingSlotBytes)
+	// b has enough capacity, so both calls write into it.
 	r.Append(b[:0])
 	r.Append(b[:RingCopyOffset])
 	return b
@@ -154,6 +161,8 @@ func openRing(fsys fsbackend.FS, dir string, home uint64) (f fsbackend.File, cre
 	if err != nil {
 		return nil, false, fmt.Errorf("btree: open ring of roots: %w", err)
 	}
+
+	// Extend a short file with zeroes.
 	size, err := f.Size()
 	if err == nil && size < RingSlots*RingSlotBytes {
 		_, err = f.WriteAt(make([]byte, RingSlots*RingSlotBytes-size), size)
@@ -173,6 +182,7 @@ func openRing(fsys fsbackend.FS, dir string, home uint64) (f fsbackend.File, cre
 	return f, created, nil
 }
 
+// zeroes reports whether all bytes of b are zero.
 func zeroes(b []byte) bool {
 	for _, c := range b {
 		if c != 0 {

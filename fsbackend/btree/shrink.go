@@ -16,16 +16,18 @@ const headroomPages = 256
 // Shrink is a more thorough Trim, for a full file system. It also gives back single pages, and the
 // pages of older generations that were freed since Open. Each hole costs a call to the file system.
 func (t *Tree) Shrink(ctx context.Context) {
-	t.applying <- struct{}{}
+	t.applying <- struct{}{} // This channel is the tree's writer lock.
 	defer func() { <-t.applying }()
 	if t.failed != nil || t.noHoles {
 		return
 	}
+
+	// Release the pages that no root needs any more, and punch holes into each file.
 	err := t.reclaim()
 	t.updateStats()
+	// Some free pages keep their space for the next Apply. On a copy-on-write file system that is
+	// useless, because overwriting a page needs new space.
 	keep := headroomPages
-	// On a copy-on-write file system, headroom is useless, because overwriting a page needs new
-	// space.
 	if room, _ := fsbackend.SpaceOf(t.opts.FS); room.CopyOnWrite {
 		keep = 0
 	}
@@ -33,6 +35,7 @@ func (t *Tree) Shrink(ctx context.Context) {
 		if err != nil {
 			break
 		}
+		// With Options.Keep, another tree may still need the pages of older generations.
 		if f.home || !t.opts.Keep {
 			err = t.shrinkFile(ctx, f, &keep)
 		}
@@ -49,6 +52,7 @@ func (t *Tree) Shrink(ctx context.Context) {
 // spares the first *keep unused pages, and subtracts them from *keep.
 func (t *Tree) shrinkFile(ctx context.Context, f *fileSpace, keep *int) error {
 	if !f.home && f.unused == nil {
+		// No page of this older file has been freed since Open.
 		return nil
 	}
 	file, err := t.opts.FS.Open(f.key.name(t.opts.Dir))
@@ -91,7 +95,8 @@ func (t *Tree) shrinkFile(ctx context.Context, f *fileSpace, keep *int) error {
 	return nil
 }
 
-// wastes reports whether nobody needs page i, and Shrink has not punched it.
+// wastes reports whether page i of the file is unused, and Shrink has not punched a hole for it
+// yet.
 func (f *fileSpace) wastes(i int) bool {
 	if f.home {
 		return !f.busy.has(i) && !f.punched.has(i)
@@ -99,12 +104,13 @@ func (f *fileSpace) wastes(i int) bool {
 	return f.unused.has(i) && !f.punched.has(i)
 }
 
-// releaseOld notes pages of older generations that no root needs any more.
+// releaseOld records pages of older generations that no root needs any more, so that Shrink can
+// punch holes for them.
 func (s *space) releaseOld(ids []PageID) {
 	for _, id := range ids {
 		f := s.byKey[id.file()]
 		if f == nil { // The whole file has been removed.
-			continue // the whole file was removed
+			continue
 		}
 		if f.unused == nil {
 			f.unused = make(bitset, bitsetWords)

@@ -34,6 +34,7 @@ func (s *Snapshot) Traced(reads *trace.IO) *Snapshot {
 // afterwards. Values that they returned stay valid.
 func (s *Snapshot) Release() {
 	if s.t == nil {
+		// A view or an internal snapshot pins nothing.
 		return
 	}
 	t := s.t
@@ -48,7 +49,8 @@ func (s *Snapshot) Release() {
 	}
 }
 
-// oldestPin returns the oldest root that is in use: a snapshot's root, or the current one.
+// oldestPin returns the transaction of the oldest root that is in use: a snapshot's root, or the
+// current one.
 func (t *Tree) oldestPin() TxID {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -65,9 +67,11 @@ func (s *Snapshot) Root() Root { return s.root }
 // Get returns the value of key. The value stays valid after Release, and must not be modified. Get
 // returns a fault.Corruption when a page on the way is damaged.
 func (s *Snapshot) Get(key []byte) (value []byte, ok bool, err error) {
-	if s.root.Page == 0 {
+	if s.root.Page == 0 { // The tree is empty.
 		return nil, false, nil
 	}
+
+	// Descend through the branches to the leaf, which is at level 0.
 	r := s.root.page()
 	for level := s.root.Height - 1; level > 0; level-- {
 		p, err := s.page(r, level, key)
@@ -85,32 +89,36 @@ func (s *Snapshot) Get(key []byte) (value []byte, ok bool, err error) {
 		return nil, false, nil
 	}
 	v, big := p.value(i)
-	if big.size == 0 {
+	if big.size == 0 { // The value is in the leaf itself, and not in overflow pages.
 		return v, true, nil
 	}
 	v, err = s.overflow(big)
 	return v, err == nil, err
 }
 
-// page returns a page on the way to key.
+// page returns the leaf or branch that r points to. key is the key that the caller seeks. An
+// in-memory view uses it to request the pages below a missing page too.
 func (s *Snapshot) page(r ref, level int, key []byte) (*page, error) {
 	if s.missing != nil {
 		return s.missing.get(r, level, key)
 	}
 	if s.reads != nil {
+		// The view is traced. Count and time the read, unless the cache has the page.
 		if p := s.g.cached(r, level); p != nil {
 			return p, nil
 		}
 		defer s.reads.Add(s.reads.Now(), PageBytes)
 	}
-	return s.g.get(r, kindAt(level), uint8(level), true)
+	const keepInCache = true
+	return s.g.get(r, kindAt(level), uint8(level), keepInCache)
 }
 
-// overflow returns a long value.
+// overflow returns a long value, which is stored in overflow pages.
 func (s *Snapshot) overflow(o overflow) ([]byte, error) {
 	if s.missing != nil {
 		return s.missing.overflow(o)
 	}
+	// Count and time the read if the view is traced. A nil s.reads does nothing.
 	defer s.reads.Add(s.reads.Now(), o.size)
 	return s.g.overflow(o)
 }

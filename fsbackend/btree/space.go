@@ -42,20 +42,21 @@ const bitsetWords = (maxFilePages + 63) / 64
 // fileSpace says which pages of one file are in use.
 type fileSpace struct {
 	key     fileKey
-	home    bool
+	home    bool // The file belongs to the home generation.
 	leaving bool // A compaction is emptying the file, so it gets no new pages.
 
-	liveCount int
+	liveCount int // the number of the file's pages that the root reaches
 
-	// Only files of the home generation have busyCount and the three bitsets. The invariants above
-	// explain the words.
+	// Only files of the home generation have busyCount and the three bitsets. A page is live if the
+	// root reaches it, busy if it cannot be allocated, and fresh if the running transaction has
+	// allocated it.
 	busyCount         int
 	live, busy, fresh bitset
 
 	// mapPage refers to the file's map, or is zero. The files of older generations lose their maps
 	// in the first transaction after Open.
 	mapPage ref
-	dirty   bool // live has changed since the map was written.
+	dirty   bool // The bitset live has changed since the map was written.
 
 	// Trim uses these fields, in the home generation only. holes has one bit for each group of
 	// groupPages pages. The bit is set if the group takes no space in the file system, because it
@@ -68,7 +69,7 @@ type fileSpace struct {
 	// is nil if there are none.
 	inDoubt bitset
 
-	// Shrink uses these bitsets. They are nil until they are needed.
+	// Shrink uses the next two bitsets. They are nil until they are needed.
 	punched bitset // free pages for which Shrink has punched holes
 	unused  bitset // in a file of an older generation, the pages that were released since Open
 
@@ -95,6 +96,8 @@ type space struct {
 	changed bool // The running transaction has allocated or freed a page.
 }
 
+// newSpace returns a space without files. It adjusts the size of a file so that a file holds at
+// least two of the longest values, and no more pages than its map has bits.
 func newSpace(home uint64, fileBytes int64) *space {
 	per := int(min(max(fileBytes/PageBytes, 2*maxRunPages), maxFilePages))
 	return &space{home: home, perFile: per, byKey: make(map[fileKey]*fileSpace), next: 1}
@@ -107,6 +110,7 @@ func (s *space) addFile(k fileKey) *fileSpace {
 		f.live = make(bitset, bitsetWords)
 		f.busy = make(bitset, bitsetWords)
 		f.fresh = make(bitset, bitsetWords)
+		// holes has one bit for each group of 64 pages. In an empty file, every group is a hole.
 		f.holes = make(bitset, (bitsetWords+63)/64)
 		for g := range bitsetWords {
 			f.holes.set(g)
@@ -114,6 +118,8 @@ func (s *space) addFile(k fileKey) *fileSpace {
 		s.next = max(s.next, k.number()+1)
 	}
 	s.byKey[k] = f
+
+	// Keep the list sorted by key.
 	i, _ := slices.BinarySearchFunc(s.files, k, func(f *fileSpace, k fileKey) int {
 		if f.key < k {
 			return -1
@@ -128,11 +134,13 @@ func (s *space) addFile(k fileKey) *fileSpace {
 func (s *space) removeFile(k fileKey) {
 	delete(s.byKey, k)
 	s.files = slices.DeleteFunc(s.files, func(f *fileSpace) bool { return f.key == k })
+	// The indexes of the files have shifted, so restart the search for free pages.
 	s.at = 0
 	s.pos = 0
 }
 
-// begin starts a transaction.
+// begin starts a transaction. It restarts the search for free pages at the first file, and saves
+// the counts that abort restores.
 func (s *space) begin() {
 	s.at = 0
 	s.pos = 0
@@ -149,15 +157,20 @@ func (s *space) begin() {
 // take allocates n consecutive pages in one file, at most maxRunPages. ok is false when no file has
 // room for them.
 func (s *space) take(n int) (id PageID, ok bool) {
+	// Continue the search at file s.at and page s.pos.
 	for ; s.at < len(s.files); s.at, s.pos = s.at+1, 0 {
 		f := s.files[s.at]
+		// Skip files of older generations, files that a compaction is emptying, and full files.
 		if !f.home || f.leaving || f.busyCount+n > s.perFile {
 			continue
 		}
 		if i := f.find(s.pos, n, s.perFile); i >= 0 {
+			// The search for a longer run may have passed single free pages, so only the search for
+			// a single page advances the position.
 			if n == 1 {
 				s.pos = i + 1
 			}
+			// Mark the pages as allocated. They are about to be written, so they stop being holes.
 			for j := i; j < i+n; j++ {
 				f.busy.set(j)
 				f.live.set(j)
@@ -196,15 +209,16 @@ func (s *space) takeBeyond(n int) (PageID, bool) {
 	return id, ok
 }
 
-// find returns the first of n consecutive free pages at or after from, or -1.
+// find returns the index of the first of n consecutive free pages in [from, limit), or -1.
 func (f *fileSpace) find(from, n, limit int) int {
-	run := 0
+	run := 0 // the number of consecutive free pages just before page i
 	for i := from; i < limit; {
 		// Skip 64 busy pages at once.
 		if i&63 == 0 && run == 0 && f.busy[i>>6] == ^uint64(0) {
 			i += 64
 			continue
 		}
+		// A failed PunchHole may still erase a page that is in doubt.
 		inDoubt := f.inDoubt != nil && f.inDoubt.has(i)
 		if f.busy.has(i) || inDoubt {
 			run = 0
@@ -219,14 +233,15 @@ func (f *fileSpace) find(from, n, limit int) int {
 	return -1
 }
 
-// touched reports whether the directory must be written again: the running transaction changed
-// something, or files of older generations still have maps.
+// touched reports whether the directory of files must be written again. That is so if the running
+// transaction has allocated or freed a page, or if files of older generations still have map pages.
 func (s *space) touched() bool {
 	return s.changed || slices.ContainsFunc(s.files, func(f *fileSpace) bool { return !f.home && f.mapPage.id != 0 })
 }
 
-// free marks a page as not live. A page that the running transaction allocated can be reused at
-// once. Any other page stays busy until release is called for it.
+// free records that the new root does not reach a page. A page that the running transaction
+// allocated can be reused at once. Any other page cannot be allocated until release is called for
+// it.
 func (s *space) free(id PageID) {
 	f := s.byKey[id.file()]
 	invariant.Assert(f != nil && f.liveCount > 0, "free of %v in a file without live pages", id)
@@ -234,6 +249,7 @@ func (s *space) free(id PageID) {
 	s.live--
 	s.changed = true
 	if !f.home {
+		// The pages of older generations are never reused.
 		s.old = append(s.old, id)
 		return
 	}
@@ -242,6 +258,7 @@ func (s *space) free(id PageID) {
 	f.live.clear(i)
 	f.dirty = true
 	if f.fresh.has(i) {
+		// This transaction has allocated the page, so no root reaches it.
 		f.fresh.clear(i)
 		f.busy.clear(i)
 		f.busyCount--
@@ -263,8 +280,8 @@ func (s *space) fresh(id PageID) bool {
 	return f != nil && f.home && f.fresh.has(id.index())
 }
 
-// commit ends the transaction after its root became durable. It returns the pages that were freed.
-// They stay busy until release.
+// commit ends the transaction after its root became durable. It returns the pages that the
+// transaction freed. They cannot be allocated until release is called for them.
 func (s *space) commit() []PageID {
 	for _, f := range s.files {
 		if f.home {
@@ -299,6 +316,7 @@ func (s *space) abort(rootInDoubt bool) (retained []PageID) {
 				f.busyCount -= bits.OnesCount64(word)
 				continue
 			}
+			// List the page of each bit that is set. Each round clears the lowest bit.
 			for ; word != 0; word &= word - 1 {
 				retained = append(retained, f.key.page(w*64+bits.TrailingZeros64(word)))
 			}

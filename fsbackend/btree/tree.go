@@ -27,8 +27,8 @@ type Options struct {
 	FileBytes  int64 // largest size of a tree file, at most 508 MiB; may change between two Opens; 0 = 256 MiB
 
 	// Check is called before pages are reused and before files are removed, after the root that no
-	// longer needs them is durable. If it returns an error, nothing is reused or removed. If it is
-	// nil, reuse is always allowed.
+	// longer needs them is durable. If it returns an error, nothing is reused or removed. If Check
+	// is nil, reuse is always allowed.
 	Check func() error
 
 	// Keep prevents the removal of tree files that the root does not know, because another tree may
@@ -60,8 +60,8 @@ type Tree struct {
 	pager *pager
 	ring  fsbackend.File
 
-	// applying is a lock, which holds a token while it is taken. It serialises Apply with all other
-	// work on the space, and guards the fields from here to compaction.
+	// applying is the writer lock: a send locks it, and a receive unlocks it. It serialises Apply
+	// with all other work on the space, and guards the fields from here to compaction.
 	applying chan struct{}
 	space    *space
 	dirPages []PageID   // pages of the current root's directory
@@ -74,8 +74,8 @@ type Tree struct {
 	noHoles  bool   // The mount cannot punch holes.
 	writeBuf []byte // pages that the running Apply has not yet written to their file
 
-	// recentWritten estimates how many pages the next Apply will write. It is the number that the
-	// last Apply wrote, but falls by at most a quarter with each Apply.
+	// recentWritten estimates how many pages the next Apply will write. It follows the number that
+	// the last Apply wrote, but falls by at most a quarter with each Apply.
 	recentWritten int
 
 	compaction compaction
@@ -130,7 +130,7 @@ func Open(ctx context.Context, opts Options) (*Tree, error) {
 		ring:     ring,
 		applying: make(chan struct{}, 1),
 		space:    newSpace(opts.Home, opts.FileBytes),
-		cleaned:  opts.Keep,
+		cleaned:  opts.Keep, // This prevents the removal of files that the root does not know.
 		pins:     make(map[TxID]int),
 	}
 	if err := t.load(ctx, created); err != nil {
@@ -141,7 +141,8 @@ func Open(ctx context.Context, opts Options) (*Tree, error) {
 	return t, nil
 }
 
-// load finds the root to start from and reads its directory and maps.
+// load finds the root to start from, and reads its directory of files and their maps of live pages.
+// newRing says that the ring of roots was just created, and so has no root.
 func (t *Tree) load(ctx context.Context, newRing bool) (err error) {
 	var slots []Slot
 	if !newRing {
@@ -150,6 +151,8 @@ func (t *Tree) load(ctx context.Context, newRing bool) (err error) {
 			return err
 		}
 	}
+
+	// Start from the newest root in the ring, unless Options.Base is newer.
 	root := t.opts.Base
 	for _, s := range slots {
 		if s.Err != nil {
@@ -162,6 +165,8 @@ func (t *Tree) load(ctx context.Context, newRing bool) (err error) {
 	if err := root.validate(); err != nil {
 		return err
 	}
+
+	// Rebuild the record of used pages. Only files of the home generation need their maps.
 	entries, pages, err := t.pager.directory(root.directory())
 	if err != nil {
 		return fmt.Errorf("btree: read the directory of files: %w", err)
@@ -196,6 +201,8 @@ func (t *Tree) load(ctx context.Context, newRing bool) (err error) {
 	}
 	t.root = root
 	t.dirPages = pages
+
+	// Files without live pages are removed later.
 	for _, f := range t.space.files {
 		if f.liveCount == 0 {
 			t.dead = append(t.dead, deadFile{tx: root.TxID, key: f.key})
@@ -214,6 +221,8 @@ func (g *pager) directory(r ref) (entries []dirEntry, pages []PageID, err error)
 			return nil, nil, err
 		}
 		pages = append(pages, r.id)
+		// The body has the reference to the next page, followed by the entries. File numbers begin
+		// with 1.
 		body := p.buf[pageHeaderBytes:]
 		for i := range p.n {
 			e := decodeDirEntry(body[dirLinkBytes+i*dirEntryBytes:])
@@ -287,6 +296,7 @@ func (t *Tree) updateStats() {
 		if f.home {
 			busy += f.busyCount
 		} else {
+			// Files of older generations have no busyCount. Their live pages count as busy.
 			busy += f.liveCount
 		}
 	}
@@ -300,7 +310,7 @@ func (t *Tree) updateStats() {
 
 // Close closes the files. It waits for a running Apply. All snapshots must have been released.
 func (t *Tree) Close() error {
-	t.applying <- struct{}{}
+	t.applying <- struct{}{} // This channel is the tree's writer lock.
 	defer func() { <-t.applying }()
 	if t.closed {
 		return nil

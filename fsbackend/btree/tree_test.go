@@ -29,7 +29,8 @@ func newFS(t testing.TB) *memfs.FS {
 	return fs
 }
 
-// openTree opens a tree. At the end of the test, the tree is checked and closed.
+// openTree opens a tree in generation 1. edit changes the options first, unless it is nil. At the
+// end of the test, the tree is checked and closed, unless the test has closed it.
 func openTree(t testing.TB, fs fsbackend.FS, edit func(*Options)) *Tree {
 	t.Helper()
 	o := Options{FS: fs, Dir: testDir, Home: 1, CacheBytes: 1 << 20, FileBytes: 1 << 20}
@@ -41,7 +42,7 @@ func openTree(t testing.TB, fs fsbackend.FS, edit func(*Options)) *Tree {
 		t.Fatal(err)
 	}
 	cleanup.Register(t, func() {
-		tr.applying <- struct{}{}
+		tr.applying <- struct{}{} // This channel is the lock that guards tr.closed.
 		closed := tr.closed
 		<-tr.applying
 		if closed {
@@ -77,6 +78,7 @@ func sorted(edits map[string]*string) iter.Seq[Change] {
 	}
 }
 
+// edit applies edits to the model. A nil value deletes its key.
 func (m model) edit(edits map[string]*string) {
 	for k, v := range edits {
 		if v == nil {
@@ -94,6 +96,8 @@ func (m model) compare(t testing.TB, s *Snapshot, rng *rand.Rand) {
 	if got := s.Root().Entries; got != uint64(len(keys)) {
 		t.Fatalf("root counts %d entries, want %d", got, len(keys))
 	}
+
+	// A cursor must return all entries in order.
 	c := s.Cursor()
 	i := 0
 	for ok := c.First(); ok; ok = c.Next() {
@@ -108,6 +112,8 @@ func (m model) compare(t testing.TB, s *Snapshot, rng *rand.Rand) {
 	if c.Err() != nil || i != len(keys) {
 		t.Fatalf("cursor ended after %d of %d entries: %v", i, len(keys), c.Err())
 	}
+
+	// Look up random keys.
 	for range min(len(keys), 50) {
 		k := keys[rng.IntN(len(keys))]
 		if v, ok, err := s.Get([]byte(k)); !ok || err != nil || string(v) != m[k] {
@@ -144,10 +150,14 @@ func (m model) randomEdits(rng *rand.Rand) map[string]*string {
 	edits := make(map[string]*string)
 	keys := slices.Sorted(maps.Keys(m))
 	n := 1 + rng.IntN(300)
+
+	// All new keys of the batch share a prefix, which is sometimes long.
 	prefix := fmt.Sprintf("%c/", 'a'+rng.IntN(4))
 	if rng.IntN(3) == 0 {
 		prefix += string(bytes.Repeat([]byte{byte('p' + rng.IntN(3))}, rng.IntN(1500)))
 	}
+
+	// Choose the length of the longest value. A batch with long values has fewer keys.
 	maxValue := []int{10, 200, 2000, 9000, 65536}[min(rng.IntN(9), 4)]
 	if maxValue > 5000 {
 		n = min(n, 30)
@@ -167,7 +177,7 @@ func (m model) randomEdits(rng *rand.Rand) map[string]*string {
 			}
 			edits[prefix+"none"+strconv.Itoa(rng.IntN(99))] = nil
 		}
-	default:
+	default: // puts, a few of them with very long keys
 		for range n {
 			k := prefix + strconv.Itoa(rng.IntN(100000))
 			if rng.IntN(40) == 0 {
@@ -204,6 +214,8 @@ func TestRandomAgainstModel(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.edit(edits)
+
+		// At random, take a snapshot, or compare and release an old one.
 		if rng.IntN(6) == 0 {
 			snaps = append(snaps, openSnapshot{tr.Snapshot(), maps.Clone(m)})
 		}
@@ -213,6 +225,8 @@ func TestRandomAgainstModel(t *testing.T) {
 			snaps[i].s.Release()
 			snaps = slices.Delete(snaps, i, i+1)
 		}
+
+		// At random, check the current state.
 		if rng.IntN(10) == 0 {
 			s := tr.Snapshot()
 			m.compare(t, s, rng)
@@ -221,6 +235,8 @@ func TestRandomAgainstModel(t *testing.T) {
 				t.Fatalf("step %d: %v", step, err)
 			}
 		}
+
+		// At random, reopen the tree. All snapshots must be released first.
 		if rng.IntN(25) == 0 {
 			for _, h := range snaps {
 				h.m.compare(t, h.s, rng)
@@ -243,6 +259,8 @@ func TestRandomAgainstModel(t *testing.T) {
 	s := tr.Snapshot()
 	m.compare(t, s, rng)
 	s.Release()
+
+	// Delete all keys.
 	all := make(map[string]*string)
 	for k := range m {
 		all[k] = nil
@@ -259,6 +277,8 @@ func TestRandomAgainstModel(t *testing.T) {
 		t.Errorf("emptied tree of %d files: %+v, want no entries, a directory page, and a map for each file",
 			st.Files, r)
 	}
+
+	// Two more checkpoints move the directory and its map into one file.
 	v := "v"
 	for i, edits := range []map[string]*string{{"k": &v}, {"k": nil}} {
 		if err := tr.Apply(t.Context(), uint64(steps+1+i), sorted(edits)); err != nil {

@@ -24,7 +24,7 @@ const maxHoles = 64
 // recent calls of Apply have written. One call punches a limited number of holes, and reports
 // whether there is more to give back.
 func (t *Tree) Trim(idle bool) (more bool) {
-	t.applying <- struct{}{}
+	t.applying <- struct{}{} // This channel is the tree's writer lock.
 	defer func() { <-t.applying }()
 	if t.failed != nil || t.noHoles {
 		return false
@@ -49,6 +49,8 @@ func (t *Tree) punchHoles(idle bool) (more bool, err error) {
 	if err := t.findHoles(); err != nil {
 		return false, err
 	}
+
+	// Count the free pages that may be given back. A busy tree keeps enough for the next Apply.
 	spare := t.space.spare()
 	if !idle {
 		spare -= t.recentWritten
@@ -59,6 +61,8 @@ func (t *Tree) punchHoles(idle bool) (more bool, err error) {
 	if err := t.opts.Check(); err != nil {
 		return false, err
 	}
+
+	// Punch one hole for each run of free groups. first and n count groups, not pages.
 	for range maxHoles {
 		f, first, n := t.space.lastSpare(spare / groupPages)
 		if n == 0 {
@@ -95,8 +99,9 @@ func (f *fileSpace) punch(file fsbackend.File, first, n int) error {
 	return err
 }
 
-// findHoles initialises holes for each file of the home generation, from the file's length. An
-// earlier process may have written the file, so all groups up to its end are assumed to take space.
+// findHoles initialises the bitset holes of each file of the home generation, from the file's
+// length. An earlier process may have written the file, so all groups of pages up to its end are
+// assumed to take space.
 func (t *Tree) findHoles() error {
 	for _, f := range t.space.files {
 		if !f.home || f.holesKnown {
@@ -120,10 +125,11 @@ func (t *Tree) findHoles() error {
 	return nil
 }
 
-// spare returns the number of pages that Trim could give back. These are the pages of all groups
-// that are entirely free and still take space.
+// spare returns the number of pages that Trim could give back. These are the pages of all groups of
+// 64 that are entirely free and still take space.
 func (s *space) spare() (pages int) {
 	for _, f := range s.files {
+		// Each word of the bitset busy covers one group.
 		for g, busy := range f.busy {
 			if busy == 0 && !f.holes.has(g) {
 				pages += groupPages
@@ -133,16 +139,19 @@ func (s *space) spare() (pages int) {
 	return pages
 }
 
-// lastSpare returns the last run of at most limit groups that are entirely free and still take
-// space. It takes the last run, because Apply allocates from the start of the first file, and so
+// lastSpare finds the last run of page groups that are entirely free and still take space. It
+// returns the file, the index of the run's first group, and the number of groups, which is at most
+// limit. It takes the last run, because Apply allocates from the start of the first file, and so
 // needs the last pages least.
 func (s *space) lastSpare(limit int) (f *fileSpace, first, n int) {
 	for i := len(s.files) - 1; i >= 0 && limit > 0; i-- {
 		f := s.files[i]
+		// Each word of the bitset busy covers one group.
 		for g := len(f.busy) - 1; g >= 0; g-- {
 			if f.busy[g] != 0 || f.holes.has(g) {
 				continue
 			}
+			// Group g is free. Extend the run backwards.
 			n = 1
 			for n < min(limit, g+1) && f.busy[g-n] == 0 && !f.holes.has(g-n) {
 				n++

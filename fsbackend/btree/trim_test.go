@@ -25,10 +25,10 @@ func thinOut(t *testing.T, steps, keys int) (batches []map[string]*string, after
 		for i := range keys {
 			k := fmt.Sprintf("bucket/%04d", i)
 			switch {
-			case step%2 == 0:
+			case step%2 == 0: // Put all keys, with values that just fit into a leaf.
 				v := strings.Repeat(string(rune('a'+rng.IntN(26))), maxInlineBytes-rng.IntN(100))
 				edits[k] = &v
-			case rng.IntN(10) > 0:
+			case rng.IntN(10) > 0: // In the other steps, delete nine in ten keys.
 				edits[k] = nil
 			}
 		}
@@ -49,12 +49,15 @@ func TestTrim(t *testing.T) {
 	if err := tr.Apply(t.Context(), 1, sorted(batches[0])); err != nil {
 		t.Fatal(err)
 	}
+
+	// Delete most keys while a snapshot needs them. Trim must free nothing.
+	const idle, underLoad = true, false
 	snap := tr.Snapshot()
 	if err := tr.Apply(t.Context(), 2, sorted(batches[1])); err != nil {
 		t.Fatal(err)
 	}
 	full := fs.Used()
-	for tr.Trim(true) {
+	for tr.Trim(idle) {
 	}
 	if used := fs.Used(); used != full {
 		t.Errorf("%d KiB used, and %d before, although a snapshot needs them", used>>10, full>>10)
@@ -62,13 +65,16 @@ func TestTrim(t *testing.T) {
 	equal(t, snap, after[1])
 	snap.Release()
 
-	tr.Trim(false)
+	// Under load, Trim frees space but spares what the next Apply needs.
+	tr.Trim(underLoad)
 	needed := int64(tr.recentWritten) * PageBytes
 	if used := fs.Used(); used < needed || used >= full {
 		t.Errorf("%d KiB used after the release, want at least the %d that the next Apply needs, and less than %d",
 			used>>10, needed>>10, full>>10)
 	}
-	for tr.Trim(true) {
+
+	// When the tree is idle, only its live pages and a few partly used groups of pages remain.
+	for tr.Trim(idle) {
 	}
 	live := int64(tr.Root().Pages) * PageBytes
 	if used := fs.Used(); used > live+4*groupPages*PageBytes {
@@ -89,6 +95,8 @@ func TestTrimAfterRestart(t *testing.T) {
 	fs := newFS(t)
 	large := func(o *Options) { o.FileBytes = 64 << 20 }
 	tr := openTree(t, fs, large)
+
+	// Put keys and delete most of them, without a Trim.
 	batches, after := thinOut(t, 2, 2000)
 	for i, b := range batches {
 		if err := tr.Apply(t.Context(), uint64(i)+1, sorted(b)); err != nil {
@@ -98,9 +106,12 @@ func TestTrimAfterRestart(t *testing.T) {
 	if err := tr.Close(); err != nil {
 		t.Fatal(err)
 	}
+
+	// After the restart, Trim must give back at least half of the space.
 	full := fs.Used()
 	tr = openTree(t, fs, large)
-	for tr.Trim(true) {
+	const idle = true
+	for tr.Trim(idle) {
 	}
 	if used := fs.Used(); used > full/2 {
 		t.Errorf("%d KiB used, %d before", used>>10, full>>10)
@@ -119,12 +130,15 @@ func TestTrimNothing(t *testing.T) {
 	fs := faultfs.New(newFS(t), 1)
 	tr := openTree(t, fs, func(o *Options) { o.FileBytes = 64 << 20 })
 	batches, _ := thinOut(t, 2, 4000)
+	const idle, underLoad = true, false
+
+	// The first round puts all keys. Each later round overwrites up to 1000 random ones.
 	const rounds = 40
 	for lsn := range uint64(rounds) {
 		if err := tr.Apply(t.Context(), lsn, sorted(batches[0])); err != nil {
 			t.Fatal(err)
 		}
-		tr.Trim(false)
+		tr.Trim(underLoad)
 		clear(batches[0])
 		for range 1000 {
 			v := strings.Repeat("v", 1900+rng.IntN(100))
@@ -134,13 +148,15 @@ func TestTrimNothing(t *testing.T) {
 	if n := fs.Seen(faultfs.OpPunch); n > rounds/4 {
 		t.Errorf("%d holes in %d rounds of overwrites", n, rounds)
 	}
+
+	// Delete most keys, so that Trim has something to punch, and let the mount refuse that.
 	if err := tr.Apply(t.Context(), rounds, sorted(batches[1])); err != nil {
 		t.Fatal(err)
 	}
 	fs.Add(faultfs.Rule{Ops: faultfs.OpPunch, Err: fault.NotSupported})
 	before := fs.Seen(faultfs.OpPunch)
 	for range 3 {
-		if tr.Trim(true) {
+		if tr.Trim(idle) {
 			t.Error("there is more to give back on a mount that cannot punch holes")
 		}
 	}
@@ -161,7 +177,9 @@ func TestCrashAfterTrim(t *testing.T) {
 		t.Fatal(err)
 	}
 	fs := faultfs.New(mem, 1)
-	acked := 0
+	acked := 0 // the number of batches whose Apply has returned
+	// crash checks what a power failure at this moment could leave. The tree must have all
+	// acknowledged batches, and may have the one that is being applied.
 	crash := func(string, string) {
 		for _, keep := range []memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(rng.Uint64())} {
 			mustBe(t, mem.CrashClone(keep), after, acked, acked+1)
@@ -177,7 +195,7 @@ func TestCrashAfterTrim(t *testing.T) {
 		acked = i + 1
 		idle := i != 3 // One Trim spares pages for the next Apply.
 		tr.Trim(idle)
-		crash("", "")
+		crash("", "") // The hook ignores its arguments.
 	}
 	mem.OnSync(nil)
 	mem.BeforeSync(nil)

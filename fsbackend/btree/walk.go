@@ -48,7 +48,8 @@ type Pages struct {
 // directory and the maps. A nil bound is no limit. Unlike Inspect, it continues after damage and
 // reports it to Damage. It does not verify order, bounds and counts. It writes nothing.
 func Walk(ctx context.Context, fs fsbackend.FS, dir string, root Root, from, to []byte, fn Pages) error {
-	g := newPager(fs, dir, noHome, 1)
+	const cacheBytes = 1 // The walk does not use the cache.
+	g := newPager(fs, dir, noHome, cacheBytes)
 	defer func() { _ = g.close() }()
 	w := &walker{ctx: ctx, g: g, from: from, to: to, fn: fn}
 	if root.Page != 0 {
@@ -56,6 +57,8 @@ func Walk(ctx context.Context, fs fsbackend.FS, dir string, root Root, from, to 
 			return err
 		}
 	}
+
+	// The root also reaches the pages of the directory of files, and the map of each file.
 	files, pages, err := g.directory(root.directory())
 	if err != nil {
 		w.damage(err)
@@ -95,6 +98,9 @@ func (w *walker) reach(id PageID, n int) {
 	}
 }
 
+// walk reports the page r to the callbacks, and then its children that overlap the range of keys.
+// low is the lower bound of the page's keys. A damaged page is reported, and its subtree is
+// skipped.
 func (w *walker) walk(r ref, level int, low []byte) error {
 	if err := w.ctx.Err(); err != nil {
 		return err
@@ -137,6 +143,7 @@ func (g *pager) entries(p *page, items []item, reach func(PageID, int)) (list []
 	list = make([]PageEntry, len(items))
 	for i, it := range items {
 		list[i] = PageEntry{Key: it.key, Value: it.val, Child: it.child.id, Bytes: len(it.val)}
+		// Only a long value needs more work.
 		if p.kind != kindLeaf || it.big.size == 0 {
 			continue
 		}
@@ -159,7 +166,8 @@ func ScanFile(
 	ctx context.Context, fs fsbackend.FS, dir string, generation uint64, number uint32,
 	fn func(PageInfo, []PageEntry, error) error,
 ) error {
-	g := newPager(fs, dir, noHome, 1)
+	const cacheBytes = 1 // The scan does not use the cache.
+	g := newPager(fs, dir, noHome, cacheBytes)
 	defer func() { _ = g.close() }()
 	k := makeFileKey(generation, number)
 	f, err := g.file(k)
@@ -185,7 +193,8 @@ func ScanFile(
 		}
 		p, want, got := decodePage(b[:n], k.page(i))
 		if p == nil {
-			why := g.undecodable(b[:n], k.page(i), 0, want, got)
+			const unknownKind = 0
+			why := g.undecodable(b[:n], k.page(i), unknownKind, want, got)
 			if err := fn(PageInfo{ID: k.page(i)}, nil, why); err != nil {
 				return err
 			}
