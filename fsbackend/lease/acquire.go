@@ -23,7 +23,6 @@ const localDir = "lease" // directory of the lock files in Options.Local
 //
 //   - fault.Exists if a process on this host owns the service. The error describes it;
 //   - fault.Unavailable if an owner on another host may still be running and Takeover is not set,
-//   - fault.Unavailable if an owner on another host may still be running and Takeover is not set,
 //     if another process won the race for the same generation, or if the newest generation differs
 //     from Options.Over;
 //   - Options.NoTakeover or fault.NotSupported if a takeover is needed, and the mount is not safe
@@ -57,6 +56,7 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 	if err := o.Local.MkdirAll(localDir); err != nil {
 		return nil, err
 	}
+	// Check that the service's directory exists. Meanwhile, find out whether the mount is local.
 	err = together.Do(func() error {
 		_, err := o.FS.Stat(o.Dir)
 		return err
@@ -80,6 +80,8 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 		}
 		return l.handOut(ctx)
 	}
+
+	// Make the claim and begin to renew it. From then on, a failure must leave a release.
 	s, claimed, err := l.claimNext(ctx)
 	if err != nil {
 		return nil, err
@@ -123,8 +125,9 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 // A release proves that no more writes to that generation's files can arrive (rule 6).
 func (l *Lease) FollowsRelease(g uint64) bool { return l.afterRelease && g+1 == l.claim.generation }
 
-// handOut is the last step of Acquire. It returns the lease if that is valid, and enables OnLost.
-// If the ownership has ended meanwhile, it closes the lease and returns the reason.
+// handOut is the last step of Acquire. It returns the lease if that is valid, and enables the
+// callback Options.OnLost. If the ownership has ended meanwhile, it closes the lease and returns
+// the reason.
 func (l *Lease) handOut(ctx context.Context) (*Lease, error) {
 	err := l.await(ctx)
 	l.mu.Lock()
@@ -144,9 +147,9 @@ func (l *Lease) handOut(ctx context.Context) (*Lease, error) {
 	return l, nil
 }
 
-// readGenerations reads gen/. If the newest claim is unreadable, it reads again for up to N: its
-// writer may still be busy, or this host may not see its content yet. After that, the claim counts
-// as taken by an unknown owner.
+// readGenerations reads the claims in gen/. If the newest claim is unreadable, it tries again for
+// up to the time N, because the claim's writer may still be busy, or this host may not see its
+// content yet. After that, the claim counts as taken by an unknown owner.
 func (o *Options) readGenerations(ctx context.Context) (generations, error) {
 	until := o.Clock.Now() + o.Profile.N
 	for {
@@ -193,6 +196,7 @@ func (l *Lease) claimNext(ctx context.Context) (generations, time.Duration, erro
 		if !errors.Is(err, fs.ErrExist) {
 			return s, claimed, err
 		}
+		// Another process has claimed this generation first.
 		takeover = false
 	}
 }
@@ -204,6 +208,7 @@ func (l *Lease) claimNext(ctx context.Context) (generations, time.Duration, erro
 // older owners. So those older owners are no reason to refuse the new claim, even if the earlier
 // takeover failed before it served. The new owner still waits for them again.
 func (o *Options) checkPermitted(s generations, takeover bool) error {
+	// Go from the newest claim to the oldest.
 	for _, f := range slices.Backward(s.old) {
 		if f.readable && f.claim.host == o.Host {
 			takeover = true
@@ -228,15 +233,16 @@ func (o *Options) checkPermitted(s generations, takeover bool) error {
 }
 
 // wait returns how long former owners may still reply after a new claim is durable. That depends on
-// the largest N of these owners, because each owner computes its deadline with its own N. An
-// unreadable claim counts as having the N of own.Slowest(). The result is at least least.Wait().
+// the largest time unit N of these owners, because each owner computes its deadline with its own N.
+// An unreadable claim counts as having the N of own.Slowest(). The result is never shorter than the
+// wait of the profile in the parameter least.
 func (s generations) wait(least, own Profile) time.Duration {
 	p := least
 	for _, f := range s.old {
 		switch {
 		case f.readable:
 			p.N = max(p.N, f.claim.n)
-		case f.listed:
+		case f.listed: // The claim exists, but is unreadable.
 			p.N = max(p.N, own.Slowest().N)
 		}
 	}
@@ -291,7 +297,7 @@ func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 func (l *Lease) start(ctx context.Context) error {
 	ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	l.running = ctx
-	l.renewFrom.Store(notOnDemand)
+	l.renewFrom.Store(notOnDemand) // Check must not ask for a renewal yet.
 	l.mu.Lock()
 	l.renewed = l.moment()
 	// l.deadline stays zero, so no reply is permitted until the first renewal.
@@ -299,6 +305,7 @@ func (l *Lease) start(ctx context.Context) error {
 	l.watchdog = time.AfterFunc(l.opts.Profile.Validity(), l.watchDeadline)
 	l.mu.Unlock()
 	if err := l.renew(); err != nil {
+		// The renewal goroutine will not start, so Close must not wait for it.
 		close(l.done)
 		_ = l.Abandon(ctx, err)
 		return err
@@ -308,7 +315,8 @@ func (l *Lease) start(ctx context.Context) error {
 }
 
 // waitForFormerOwners waits until no former owner can reply any more: each one is proven to have
-// ended, or the wait since the claim is over (rule 2).
+// ended, or the wait since the claim is over (rule 2 in doc.go). claimed is the time at which this
+// owner's claim became durable.
 func (l *Lease) waitForFormerOwners(ctx context.Context, s generations, claimed time.Duration) error {
 	o := &l.opts
 	own := o.replyProfile()
@@ -316,13 +324,15 @@ func (l *Lease) waitForFormerOwners(ctx context.Context, s generations, claimed 
 	logged := false
 	alive := s.old
 	for {
+		// Drop the owners for whose end there is a proof.
 		var rest []formerOwner
 		for _, f := range alive {
 			p, err := o.findProof(f)
 			if err != nil {
 				return err
 			}
-			// Compare the numbers, because Options.After may have made this claim skip some.
+			// Remember a release of the generation just before this one. The last former owner need
+			// not have that number, because Options.After may have made this claim skip some.
 			if p == released && f.generation+1 == l.claim.generation {
 				l.afterRelease = true
 			}
@@ -333,6 +343,8 @@ func (l *Lease) waitForFormerOwners(ctx context.Context, s generations, claimed 
 			}
 		}
 		alive = rest
+
+		// Stop if this owner has lost its own lease meanwhile.
 		if err := l.await(ctx); err != nil {
 			return err
 		}

@@ -41,21 +41,26 @@ func RegisterBoot(fsys fsbackend.FS, hostDir string, last Boot) (Boot, error) {
 		return Boot{}, fmt.Errorf("lease: read the kernel's boot id: %w", err)
 	}
 	id = strings.TrimSpace(id)
-	k, err := registerBoot(fsys, hostDir, id, last)
+	number, err := registerBoot(fsys, hostDir, id, last)
 	if err != nil {
 		return Boot{}, fmt.Errorf("lease: register boot in %s: %w", hostDir, err)
 	}
-	return Boot{k, id}, nil
+	return Boot{number, id}, nil
 }
 
-// registerBoot registers the boot with the given id. The id is part of the file's name. So
-// processes that start at the same time create the same name, and the file needs no content that
-// could be half written. Two numbers for one boot would be dangerous: the higher one would prove
-// that processes with the lower one have ended, although they run.
+// registerBoot returns the number of the boot that has the given kernel boot id, and creates the
+// boot's file if it is missing.
+//
+// The id is part of the file's name. So processes that start at the same time create the same name,
+// and the file needs no content that could be half written. Two numbers for one boot would be
+// dangerous: the higher one would prove that processes with the lower one have ended, although they
+// run.
 func registerBoot(fsys fsbackend.FS, hostDir, id string, last Boot) (uint64, error) {
 	if id == "" || strings.ContainsAny(id, "/.") {
 		return 0, fault.New(fault.Invalid, "the kernel returned the unusable boot id %q", id)
 	}
+
+	// If the boot has a file already, its number counts.
 	names, err := fsys.List(hostDir)
 	if err != nil {
 		return 0, err
@@ -72,6 +77,8 @@ func registerBoot(fsys fsbackend.FS, hostDir, id string, last Boot) (uint64, err
 		}
 		highest = max(highest, number)
 	}
+
+	// Otherwise take a number above all that the mount or the host remembers.
 	next := max(highest, last.Number) + 1
 	// If this boot had a file that has been removed since, keep its number.
 	if last.ID == id && last.Number > highest {
@@ -103,7 +110,8 @@ func parseBoot(name string) (k uint64, id string, ok bool) {
 	return k, id, err == nil && k > 0
 }
 
-// newestBoot returns the number of a host's newest boot on the mount, 0 if there is none.
+// newestBoot returns the number of a host's newest boot on the mount. It returns 0 if there is
+// none, or if the host's directory cannot be listed.
 func newestBoot(fsys fsbackend.FS, hostsDir string, host uint64) uint64 {
 	names, err := fsys.List(path.Join(hostsDir, fmt.Sprintf("%016x", host)))
 	if err != nil {

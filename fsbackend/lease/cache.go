@@ -28,6 +28,8 @@ func (l *Lease) listPastCache() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// If the look-up finds the next claim, add it, because the listing may have missed it.
 	next := o.claimName(l.claim.generation + 1)
 	_, err = o.FS.Stat(next)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -58,7 +60,7 @@ func (l *Lease) changeDirectory() error {
 }
 
 // checkMountForTakeover checks that the mount shows new names at once, if the next claim would be a
-// takeover (rule 14). It returns fs.ErrExist if it finds a newer generation than s shows.
+// takeover (rule 14 in doc.go). It returns fs.ErrExist if it finds a newer generation than s shows.
 func (o *Options) checkMountForTakeover(s generations) error {
 	needed, err := o.needsTakeover(s)
 	if err != nil || !needed {
@@ -67,7 +69,8 @@ func (o *Options) checkMountForTakeover(s generations) error {
 	if o.NoTakeover != nil {
 		return o.NoTakeover
 	}
-	names, err := o.listWithNewName(fsbackend.GenerationName(s.highest) + "." + rand.Text() + awakeSuffix)
+	probeName := fsbackend.GenerationName(s.highest) + "." + rand.Text() + awakeSuffix
+	names, err := o.listWithNewName(probeName)
 	if err != nil {
 		return err
 	}
@@ -110,6 +113,8 @@ func (o *Options) listWithNewName(name string) ([]string, error) {
 	if err := h.Close(); err != nil {
 		return nil, err
 	}
+
+	// Both a listing and a look-up must show the new name.
 	names, err := o.FS.List(o.gen())
 	if err != nil {
 		return nil, err

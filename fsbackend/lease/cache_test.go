@@ -26,6 +26,7 @@ type cachingMount struct {
 	absent  []string
 }
 
+// List answers from the cached listing of gen/, which it reads only if there is none.
 func (m *cachingMount) List(name string) (names []string, err error) {
 	if name != dir+"/gen" {
 		return m.FS.List(name)
@@ -38,6 +39,7 @@ func (m *cachingMount) List(name string) (names []string, err error) {
 	return slices.Clone(m.listing), err
 }
 
+// Create creates the file, and drops or extends the cached listing as the mount's options say.
 func (m *cachingMount) Create(name string) (fsbackend.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -50,6 +52,7 @@ func (m *cachingMount) Create(name string) (fsbackend.File, error) {
 	return m.FS.Create(name)
 }
 
+// Stat looks a name up. With keepsAbsent, it remembers a missing name, and never asks for it again.
 func (m *cachingMount) Stat(name string) (fsbackend.Info, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -63,12 +66,14 @@ func (m *cachingMount) Stat(name string) (fsbackend.Info, error) {
 	return info, err
 }
 
+// takeoverOptions returns the options of a process that may take the service from another host.
 func (w *world) takeoverOptions(host uint64) Options {
 	o := w.options(host)
 	o.Takeover = true
 	return o
 }
 
+// wantInGen checks the names in gen/. want has them in order, separated by blanks.
 func (w *world) wantInGen(want string) {
 	w.t.Helper()
 	names, err := w.fs.List(dir + "/gen")
@@ -100,6 +105,7 @@ func TestOwnerSeesPastCache(t *testing.T) {
 				time.Sleep(time.Minute)
 				check(t, first, nil)
 
+				// Host 2 takes the service over, through a mount without caches.
 				second := w.acquire(w.takeoverOptions(2))
 				check(t, second, nil)
 				check(t, first, c.want)
@@ -146,6 +152,7 @@ func TestUnsafeTakeoverIsRefused(t *testing.T) {
 // Helm chart does.
 func TestNoTakeoverPermitsProvenEnd(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		// start makes a process on the host the owner, on a mount that forbids takeovers.
 		start := func(host uint64) *Lease {
 			o := w.takeoverOptions(host)
 			o.NoTakeover = errors.New("the mount is known to cache listings")
@@ -156,6 +163,7 @@ func TestNoTakeoverPermitsProvenEnd(t *testing.T) {
 		if err := start(1).Close(); err != nil { // Close without a release is like a kill.
 			t.Fatal(err)
 		}
+		// Host 1 has a proof of that exit. Its release is then a proof for host 2.
 		if err := start(1).Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -167,15 +175,19 @@ func TestNoTakeoverPermitsProvenEnd(t *testing.T) {
 // owns the service. The host must not claim generation 2.
 func TestTakeoverFromOldListing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		// Fill the cache while generation 1 is the newest.
 		w.acquire(w.options(1))
 		mount := &cachingMount{FS: w.fs}
 		if _, err := mount.List(dir + "/gen"); err != nil {
 			t.Fatal(err)
 		}
+
+		// Host 2 takes over as generation 6.
 		later := w.takeoverOptions(2)
 		later.After = 5
 		owner := w.acquire(later)
 
+		// Host 3 starts from the cached listing.
 		o := w.takeoverOptions(3)
 		o.FS = mount
 		if _, err := Acquire(t.Context(), o); !errors.Is(err, fault.Unavailable) {

@@ -33,7 +33,8 @@ func (c *oddClock) Now() time.Duration {
 
 func (c *oddClock) UpperBound() time.Duration { return c.Now() + c.bound }
 
-// acquireWith acquires a lease with a clock, and counts the calls of OnLost.
+// acquireWith acquires a lease on host 1 with the given clock and mount. lost counts the calls of
+// OnLost.
 func (w *world) acquireWith(c *oddClock, fsys fsbackend.FS) (l *Lease, lost *atomic.Int32) {
 	c.start = time.Now().Add(-time.Hour)
 	o := w.options(1)
@@ -67,6 +68,9 @@ func TestSlowClock(t *testing.T) {
 		f, freeze, thaw := w.freezable()
 		defer thaw()
 		l, lost := w.acquireWith(&oddClock{slow: true}, f)
+
+		// Without renewals, the deadline comes after twice the validity in timer time. Look a
+		// second before it and a second after it.
 		freeze()
 		time.Sleep(2*Default.Validity() - time.Second)
 		check(t, l, nil)
@@ -85,6 +89,8 @@ func TestUpperBoundIsNoDeadline(t *testing.T) {
 		f, freeze, thaw := w.freezable()
 		defer thaw()
 		l, _ := w.acquireWith(&oddClock{bound: time.Second}, f)
+
+		// Stop the renewals, and check just before the deadline and at it.
 		freeze()
 		time.Sleep(Default.Validity() - time.Nanosecond)
 		check(t, l, nil)
@@ -98,7 +104,7 @@ func TestUpperBoundIsNoDeadline(t *testing.T) {
 func TestLocalErrorProvesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
-		hit := faultfs.Each(faultfs.All, func() fsbackend.FS { return w.local[1] }, func(f *faultfs.FS, n int) {
+		failedRuns := faultfs.Each(faultfs.All, func() fsbackend.FS { return w.local[1] }, func(f *faultfs.FS, n int) {
 			o := w.options(1)
 			o.Local = f
 			o.Takeover = true
@@ -107,8 +113,8 @@ func TestLocalErrorProvesNothing(t *testing.T) {
 				_ = second.Close()
 			}
 		})
-		if hit < 2 {
-			t.Errorf("only %d operations", hit)
+		if failedRuns < 2 {
+			t.Errorf("only %d operations", failedRuns)
 		}
 		time.Sleep(time.Minute)
 		check(t, l, nil)
@@ -120,6 +126,8 @@ func TestLocalErrorProvesNothing(t *testing.T) {
 // succeed.
 func TestLocalErrors(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		// fresh starts again with empty file systems, lets one owner run and end, and returns its
+		// host-local directory.
 		fresh := func() fsbackend.FS {
 			w.fs = memfs.New()
 			w.local[1] = memfs.New()
@@ -185,6 +193,8 @@ func TestOtherNames(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
+		// Two owners in a row must get the generations 1 and 2, and keep their leases.
 		for want := range uint64(2) {
 			l := w.acquire(w.options(1))
 			time.Sleep(time.Minute)
@@ -197,6 +207,8 @@ func TestOtherNames(t *testing.T) {
 	})
 }
 
+// TestDescribe checks that Describe decodes claims and releases, that IsClaim recognises them by
+// their magic number, and that both refuse other bytes.
 func TestDescribe(t *testing.T) {
 	t.Parallel()
 	for name, r := range goldenRecords() {
@@ -217,6 +229,7 @@ func TestDescribe(t *testing.T) {
 // TestDecodeRefuses checks that decode refuses invalid records even if their checksum is right.
 func TestDecodeRefuses(t *testing.T) {
 	t.Parallel()
+	// The version is at offset 8, and the length of the info at the offsets 12 to 15.
 	for name, change := range map[string]func(r *record, b []byte){
 		"kind":          func(r *record, _ []byte) { r.kind = 3 },
 		"generation":    func(r *record, _ []byte) { r.generation = 0 },
@@ -228,7 +241,7 @@ func TestDecodeRefuses(t *testing.T) {
 		"longer length": func(_ *record, b []byte) { b[15]++ },
 	} {
 		r := goldenRecords()["claim"]
-		r.n = time.Hour
+		r.n = time.Hour // This is the largest valid N.
 		if _, err := decode(r.encode()); err != nil {
 			t.Errorf("an N of an hour: %v", err)
 		}

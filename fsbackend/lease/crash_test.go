@@ -36,10 +36,13 @@ func TestCrashAtEverySync(t *testing.T) {
 		}
 		opts := Options{FS: fsys, Dir: dir, Host: 1, Boot: 1, Local: local,
 			Clock: upForAnHour()}
-		served := uint64(0) // the last generation that has served
-		releasing := false  // That generation has begun or finished its release.
-		points := 0
-		lock := make(chan struct{}, 1) // serialises the crashes, because directories are synced concurrently
+		served := uint64(0)            // the last generation that has served
+		releasing := false             // That generation has begun or finished its release.
+		points := 0                    // the number of moments at which the power was cut
+		lock := make(chan struct{}, 1) // a mutex for crash, because directories are synced concurrently
+
+		// crash starts a new owner, in the host's next boot, on several states that a power cut at
+		// this moment could leave.
 		crash := func(string, string) {
 			lock <- struct{}{}
 			defer func() { <-lock }()
@@ -74,6 +77,8 @@ func TestCrashAtEverySync(t *testing.T) {
 		}
 		fsys.BeforeSync(crash)
 		fsys.OnSync(crash)
+
+		// Run the three owners.
 		for range 3 {
 			releasing = served > 0 // The former owner has left a release.
 			o := opts
@@ -110,8 +115,9 @@ func TestCrashAtEverySync(t *testing.T) {
 // succeed, and if a change or a listing fails, Acquire or Release must return an error.
 func TestNthIOFails(t *testing.T) {
 	t.Parallel()
-	t.Run("all", func(t *testing.T) { nthIOFails(t, faultfs.All, false) })
-	t.Run("changes", func(t *testing.T) { nthIOFails(t, faultfs.Changes|faultfs.OpList, true) })
+	const mustReport, mayIgnore = true, false
+	t.Run("all", func(t *testing.T) { nthIOFails(t, faultfs.All, mayIgnore) })
+	t.Run("changes", func(t *testing.T) { nthIOFails(t, faultfs.Changes|faultfs.OpList, mustReport) })
 }
 
 // nthIOFails lets each operation of the kinds ops fail in turn. If mustReport is set, every failure
@@ -121,6 +127,7 @@ func nthIOFails(t *testing.T, ops faultfs.Op, mustReport bool) {
 		clock := upForAnHour()
 		var under, local *memfs.FS
 		hit := faultfs.Each(ops, func() fsbackend.FS {
+			// Each run begins after a first owner that has stopped cleanly.
 			under = memfs.New()
 			local = memfs.New()
 			if err := under.MkdirAll(dir); err != nil {
@@ -137,6 +144,7 @@ func nthIOFails(t *testing.T, ops faultfs.Op, mustReport bool) {
 			}
 			return under
 		}, func(f *faultfs.FS, n int) {
+			// The second owner acquires and releases the service, while its operation n fails.
 			o := Options{FS: f, Dir: dir, Host: 1, Boot: 1, Local: local, Clock: clock}
 			l, err := Acquire(t.Context(), o)
 			clean := false
@@ -190,6 +198,8 @@ func TestNeverTwoOwners(t *testing.T) {
 	}
 }
 
+// neverTwoOwners runs 400 random steps on three hosts, and checks before each step that at most one
+// of them may reply.
 func neverTwoOwners(t *testing.T, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 3))
 	fsys := memfs.New()
@@ -226,8 +236,9 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 		h *host
 		l *Lease
 	}
-	results := make(chan result, 100)
+	results := make(chan result, 100) // the outcomes of the calls of Acquire
 	for range 400 {
+		// Let time pass, and collect the calls of Acquire that have returned.
 		time.Sleep(time.Duration(r.IntN(4000)) * time.Millisecond)
 		synctest.Wait()
 		for len(results) > 0 {
@@ -260,7 +271,7 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 				}
 				results <- result{h, l}
 			}()
-		case action == 2:
+		case action == 2: // The host's listings hang until it is thawed.
 			h.f.Add(faultfs.Rule{Ops: faultfs.OpList, Stuck: h.stuck})
 		case action == 3:
 			thaw(h)
@@ -322,6 +333,8 @@ func TestKilledProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// Start the child, and wait until it owns the service.
 	cmd := exec.Command(os.Args[0], "-test.run=^TestKilledProcess$")
 	cmd.Env = append(os.Environ(), "OSTOR_LEASE_CHILD="+root)
 	out, err := cmd.StdoutPipe()
@@ -336,10 +349,14 @@ func TestKilledProcess(t *testing.T) {
 	if err != nil || !strings.HasPrefix(string(b[:n]), "acquired") {
 		t.Fatalf("child printed %q, %v", b[:n], err)
 	}
+
+	// While the child lives, a claim is refused with the child's description.
 	o := realOptions(t, root)
 	if _, err := Acquire(t.Context(), o); !errors.Is(err, fault.Exists) || !strings.Contains(err.Error(), "a test") {
 		t.Errorf("while the child lives: %v, want fault.Exists", err)
 	}
+
+	// After the kill, the next owner does not wait, and inherits nothing.
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -359,6 +376,7 @@ func TestKilledProcess(t *testing.T) {
 	}
 }
 
+// realOptions returns options for the real directories "mount" and "local" below root.
 func realOptions(t *testing.T, root string) Options {
 	mount, err := fsbackend.NewOS(filepath.Join(root, "mount"))
 	if err != nil {

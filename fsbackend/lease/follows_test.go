@@ -6,6 +6,8 @@ import "testing"
 // enough: writes of that process may still arrive.
 func TestFollowsRelease(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		// Each step is one generation. follows says that its predecessor has left a release, and
+		// releases that it leaves one itself.
 		steps := []struct{ follows, releases bool }{
 			{follows: false, releases: true},
 			{follows: true, releases: false},

@@ -29,6 +29,7 @@ const (
 	kindRelease uint16 = 2
 )
 
+// nonce is a random value that tells a claim from any other claim with the same name.
 type nonce [16]byte
 
 // record is the content of a claim or release. See FORMAT.md.
@@ -63,7 +64,8 @@ func (r *record) encode() []byte {
 	return binary.LittleEndian.AppendUint32(b, checksum.CRC32C(b))
 }
 
-// decode reads a record. Its errors do not contain the name of the file.
+// decode decodes and verifies a claim or release. FORMAT.md has the offsets of the fields. The
+// errors do not contain the name of the file.
 func decode(b []byte) (record, error) {
 	if len(b) < headerBytes+crcBytes {
 		return record{}, fmt.Errorf("%d bytes, want at least %d", len(b), headerBytes+crcBytes)
@@ -100,6 +102,7 @@ func decode(b []byte) (record, error) {
 	return r, r.validate()
 }
 
+// validate checks that the fields of a decoded record have possible values.
 func (r *record) validate() error {
 	switch {
 	case r.kind != kindClaim && r.kind != kindRelease:
@@ -112,7 +115,8 @@ func (r *record) validate() error {
 	return nil
 }
 
-// serviceID returns the id in the last part of a service directory's name, 0 if it is not an id.
+// serviceID returns the service's id, which is the last part of its directory's name in
+// hexadecimal. It returns 0 if that part is not an id.
 func serviceID(dir string) uint64 {
 	id, _ := strconv.ParseUint(path.Base(dir), 16, 64)
 	return id
@@ -123,6 +127,7 @@ func serviceID(dir string) uint64 {
 // is unreadable or another record.
 func readRecord(fsys fsbackend.FS, name string, kind uint16, service, generation uint64) (record, error) {
 	b, err := fsbackend.ReadFile(fsys, name, maxRecordBytes)
+	// ReadFile reports a file that is too long as corrupt. Then b is empty, and decode fails below.
 	if err != nil && !errors.Is(err, fault.Corrupt) {
 		return record{}, err
 	}
@@ -156,6 +161,7 @@ func writeRecord(fsys fsbackend.FS, name string, r *record) (fsbackend.File, err
 	}
 	_, err = h.WriteAt(b, 0)
 	if errors.Is(err, fault.NoSpace) {
+		// Tell the caller that the file exists without its content.
 		err = fault.Wrap(fault.NoSpace, fmt.Errorf("%w: %w", errEmptyRecord, err), "")
 	} else if err == nil {
 		err = h.Sync()

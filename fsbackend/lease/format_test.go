@@ -21,6 +21,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files of the current version")
 
+// goldenRecords returns the records of the golden files, by file name.
 func goldenRecords() map[string]record {
 	claim := record{kind: kindClaim, service: 0x0800000000000001, generation: 42, host: 0x1122334455667788, boot: 7,
 		nonce: nonce{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}, n: 2500 * time.Millisecond,
@@ -32,6 +33,7 @@ func goldenRecords() map[string]record {
 	return map[string]record{"claim": claim, "release": release, "claim-without-info": bare}
 }
 
+// TestGolden checks that the records still encode to the golden files, and decode from them.
 func TestGolden(t *testing.T) {
 	for name, r := range goldenRecords() {
 		file := filepath.Join("testdata", "golden", "v1", name)
@@ -57,6 +59,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
+// TestDecodeRefusesDamage checks that decode refuses a record with any flipped bit or a wrong
+// length, and that the info cannot exceed its limit.
 func TestDecodeRefusesDamage(t *testing.T) {
 	r := goldenRecords()["claim"]
 	b := r.encode()
@@ -75,6 +79,8 @@ func TestDecodeRefusesDamage(t *testing.T) {
 	if _, err := decode(append(bytes.Clone(b), 0)); err == nil {
 		t.Error("one extra byte: no error")
 	}
+
+	// encode truncates an info that is too long.
 	long := r
 	long.info = strings.Repeat("x", 5000)
 	b = long.encode()
@@ -83,7 +89,7 @@ func TestDecodeRefusesDamage(t *testing.T) {
 	}
 	// Make the info one byte longer than allowed, with a valid checksum.
 	b = append(b[:len(b)-crcBytes], 'x')
-	binary.LittleEndian.PutUint32(b[12:], maxInfoBytes+1)
+	binary.LittleEndian.PutUint32(b[12:], maxInfoBytes+1) // The info's length is at offset 12.
 	if _, err := decode(binary.LittleEndian.AppendUint32(b, checksum.CRC32C(b))); err == nil {
 		t.Error("an info that is too long: no error")
 	}
@@ -119,6 +125,7 @@ func TestMisplacedRecord(t *testing.T) {
 	}
 }
 
+// FuzzDecode checks that each record that decode accepts encodes to the same bytes again.
 func FuzzDecode(f *testing.F) {
 	for _, r := range goldenRecords() {
 		f.Add(r.encode())
@@ -147,8 +154,8 @@ func TestRegisterBoot(t *testing.T) {
 		}
 	}
 
-	// registerBoot does not sync the name of the directory h. That is the duty of whoever creates
-	// h.
+	// registerBoot does not sync the name of the host's directory, because that is the duty of its
+	// creator. Once that name is durable, the three boots must be too.
 	g := f.CrashClone(memfs.Nothing)
 	if names, err := g.List(""); err != nil || len(names) != 0 {
 		t.Errorf("names %q, %v", names, err)
@@ -159,6 +166,8 @@ func TestRegisterBoot(t *testing.T) {
 	if got, _ := f.CrashClone(memfs.Nothing).List("h"); len(got) != 3 {
 		t.Errorf("durable boots: %q", got)
 	}
+
+	// These ids cannot be part of a boot's file name.
 	for _, id := range []string{"", "a/b", "a.b"} {
 		if _, err := registerBoot(f, "h", id, Boot{}); err == nil {
 			t.Errorf("id %q: no error", id)
@@ -171,6 +180,8 @@ func TestRegisterBoot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// The real boot id of this machine is new here, so it gets the number 4, both times.
 	k1, err1 := RegisterBoot(f, "h", Boot{})
 	k2, err2 := RegisterBoot(f, "h", Boot{})
 	if err1 != nil || err2 != nil || k1.Number != 4 || k2 != k1 {
@@ -185,6 +196,7 @@ func TestRegisterBoot(t *testing.T) {
 // must keep its number, and a new boot must get a higher one.
 func TestBootOfForgottenHost(t *testing.T) {
 	t.Parallel()
+	// The host remembers that its last boot had the number 7 and the id "same".
 	for id, want := range map[string]uint64{"same": 7, "next": 8} {
 		f := memfs.New()
 		if err := f.MkdirAll("h"); err != nil {
@@ -231,6 +243,8 @@ func TestRegisterBootTogether(t *testing.T) {
 	if err := f.MkdirAll("h"); err != nil {
 		t.Fatal(err)
 	}
+
+	// The first process registers the boot just after the second has listed the empty directory.
 	var first uint64
 	slow := faultfs.New(f, 1, faultfs.Rule{Ops: faultfs.OpList, Delay: time.Nanosecond, Then: func() {
 		var err error

@@ -20,13 +20,14 @@ import (
 const (
 	claimSuffix   = ".claim"
 	releaseSuffix = ".release"
-	awakeSuffix   = ".awake"
+	awakeSuffix   = ".awake" // for a temporary file that gets a listing past the mount's cache
 
 	maxRemovedLocks = 64 // the number of claims that one call of removeOldLocks examines at most
 )
 
-// generationOf returns the generation in a name of gen/, which is a claim, a release or a
-// directory. Each of them shows that the number is used. Names in another format are ignored.
+// generationOf returns the generation that a name in gen/ belongs to. The name may be that of a
+// claim, a release or a directory: each of them shows that the number is used. ok is false for a
+// name in another format.
 func generationOf(name string) (g uint64, ok bool) {
 	digits, _, _ := strings.Cut(name, ".")
 	g, err := strconv.ParseUint(digits, 10, 64)
@@ -48,11 +49,11 @@ type formerOwner struct {
 
 // generations is the content of gen/ at one time.
 type generations struct {
-	highest  uint64
+	highest  uint64 // the highest generation that has any name in gen/
 	manifest uint64 // newest generation with a manifest, 0 if there is none
 
-	// old has every generation from manifest (or 1) to highest in ascending order, even those
-	// without a claim.
+	// old has the former owners in ascending order, even those without a claim. It begins with the
+	// generation in the field manifest, or with 1 if that is 0, and ends with highest.
 	old []formerOwner
 }
 
@@ -102,6 +103,7 @@ func (o *Options) readFormerOwner(names []string, g uint64) (formerOwner, error)
 	f := formerOwner{generation: g, listed: slices.Contains(names, path.Base(o.claimName(g)))}
 	var release record
 	releaseErr := fs.ErrNotExist
+	// Read the claim, and at the same time the release if the listing has one.
 	err := together.Do(func() (err error) {
 		f.claim, err = readRecord(o.FS, o.claimName(g), kindClaim, serviceID(o.Dir), g)
 		return err
@@ -171,6 +173,8 @@ func (o *Options) findProof(f formerOwner) (proof, error) {
 		return released, nil
 	}
 	if f.claim.host == o.Host {
+		// The owner ran on this host. Its process keeps a host-local file locked for as long as it
+		// runs.
 		locked, exists, err := o.tryLock(lockName(f.claim.nonce))
 		switch {
 		case err != nil:
@@ -187,11 +191,14 @@ func (o *Options) findProof(f formerOwner) (proof, error) {
 		}
 		return unproven, nil
 	}
+
+	// The owner ran on another host. Without a release, only a later boot of that host proves its
+	// end.
 	if boot := newestBoot(o.FS, o.Hosts, f.claim.host); boot > f.claim.boot {
 		// Read the claim again. A process of the later boot may have resumed the generation
 		// meanwhile, and written its boot into the claim.
-		now, err := readRecord(o.FS, o.claimName(f.generation), kindClaim, serviceID(o.Dir), f.generation)
-		if err == nil && boot > now.boot {
+		reread, err := readRecord(o.FS, o.claimName(f.generation), kindClaim, serviceID(o.Dir), f.generation)
+		if err == nil && boot > reread.boot {
 			return rebooted, nil
 		}
 	}
@@ -207,7 +214,8 @@ func (o *Options) wasReleased(f formerOwner) bool {
 // lockName returns the name of the host-local file that the process with this claim keeps locked.
 func lockName(n nonce) string { return localDir + "/" + hex.EncodeToString(n[:]) + ".lock" }
 
-// tryLock reports whether a host-local file is locked, and whether it exists.
+// tryLock reports whether a host-local file is locked, and whether it exists. It finds out by
+// taking the lock, and releases the lock again at once.
 func (o *Options) tryLock(name string) (locked, exists bool, err error) {
 	h, err := o.Local.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -218,9 +226,10 @@ func (o *Options) tryLock(name string) (locked, exists bool, err error) {
 	}
 	err = h.Lock()
 	_ = h.Close()
-	if errors.Is(err, fault.Exists) {
+	if errors.Is(err, fault.Exists) { // Somebody else holds the lock.
 		return true, true, nil
 	}
+	// The lock was free, or Lock has failed for another reason.
 	return false, err == nil, err
 }
 
@@ -229,7 +238,7 @@ func (o *Options) tryLock(name string) (locked, exists bool, err error) {
 // newest such claim. It stops at the first claim whose file is missing or still locked, or after
 // maxRemovedLocks claims.
 func (o *Options) removeOldLocks(s generations) {
-	for g, n := s.manifest, 0; g > 1 && n < maxRemovedLocks; n++ {
+	for g, examined := s.manifest, 0; g > 1 && examined < maxRemovedLocks; examined++ {
 		g--
 		c, err := readRecord(o.FS, o.claimName(g), kindClaim, serviceID(o.Dir), g)
 		if err != nil || c.host != o.Host {

@@ -20,6 +20,8 @@ func TestManifestDisappears(t *testing.T) {
 				t.Error(err)
 			}
 		}
+		// The removal shows either as ESTALE from the sync, as on NFS, or as a missing directory
+		// after the manifest was opened.
 		for _, rule := range []faultfs.Rule{
 			{Ops: faultfs.OpSync, Name: fsbackend.ManifestName, Err: syscall.ESTALE},
 			{Ops: faultfs.OpOpen, Name: fsbackend.ManifestName, Delay: 1, Then: remove},

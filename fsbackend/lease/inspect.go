@@ -87,6 +87,9 @@ func ReadStatus(fsys fsbackend.FS, dir string, known Status) (Status, error) {
 	if s.Generation == 0 {
 		return s, nil
 	}
+
+	// Read the claim, unless the earlier result describes the same state. An unreadable claim is no
+	// error, and leaves the host 0.
 	if known.Host != 0 && known.Generation == s.Generation && known.Released == released {
 		return known, nil
 	}
@@ -99,8 +102,8 @@ func ReadStatus(fsys fsbackend.FS, dir string, known Status) (Status, error) {
 	return s, nil
 }
 
-// FindNewer returns an error if a newer ostor has written the newest claim of the service in dir,
-// or its release. Then this program cannot own the service.
+// FindNewer returns an error if a newer version of ostor has written the newest claim of the
+// service in dir, or its release. Then this program cannot own the service.
 func FindNewer(fsys fsbackend.FS, dir string) error {
 	// After an error, s.Generation is 0. That generation has no files, so the result is nil.
 	s, _ := ReadStatus(fsys, dir, Status{})

@@ -15,6 +15,7 @@ import (
 func TestReadStatus(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var known Status
+		// wantStatus reads the status both without an earlier result and with the previous one.
 		wantStatus := func(when string, want Status) {
 			t.Helper()
 			for _, k := range []Status{{}, known} {
@@ -27,6 +28,9 @@ func TestReadStatus(t *testing.T) {
 		if _, err := ReadStatus(memfs.New(), dir, Status{}); !errors.Is(err, fault.NotFound) {
 			t.Errorf("missing service: got %v, want fault.NotFound", err)
 		}
+
+		// The fields of a status are the generation, the host, whether it is released, and the
+		// profile.
 		wantStatus("never claimed", Status{})
 		l := w.acquire(w.options(1))
 		wantStatus("claimed", Status{1, 1, false, Default})
@@ -48,6 +52,8 @@ func TestReadStatus(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantStatus("complete claim", Status{3, 3, false, Profile{1}})
+
+		// While the known status is still true, no file is read.
 		f := faultfs.New(w.fs, 1)
 		if got, err := ReadStatus(f, dir, known); err != nil || got != known || f.Seen(faultfs.OpRead) != 0 {
 			t.Errorf("with the known status: got %+v, %v, and %d reads", got, err, f.Seen(faultfs.OpRead))
@@ -112,6 +118,9 @@ func TestAfter(t *testing.T) {
 		if err := errors.Join(first.Release(t.Context()), first.Close()); err != nil {
 			t.Fatal(err)
 		}
+
+		// With After = 7, the next generation is 8. It does not follow generation 1 directly, so it
+		// inherits nothing.
 		o := w.options(1)
 		o.After = 7
 		second := w.acquire(o)
@@ -122,6 +131,8 @@ func TestAfter(t *testing.T) {
 		if err := errors.Join(second.Release(t.Context()), second.Close()); err != nil {
 			t.Fatal(err)
 		}
+
+		// After has no effect once gen/ shows a higher generation. So generation 9 inherits from 8.
 		third := w.acquire(o)
 		if prior, ok := third.Inherits(); third.Generation() != 9 || prior != 8 || !ok {
 			t.Errorf("generation %d, inherits %d, %v", third.Generation(), prior, ok)

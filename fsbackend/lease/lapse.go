@@ -24,6 +24,7 @@ func (l *Lease) await(ctx context.Context) error {
 	for {
 		decided, err := l.nextDecision()
 		if decided == nil {
+			// There is nothing to wait for. err is nil if the lease is valid.
 			return err
 		}
 		select {
@@ -36,7 +37,8 @@ func (l *Lease) await(ctx context.Context) error {
 }
 
 // nextDecision returns a channel that is closed after the next renewal or at the end of the
-// ownership. It returns no channel if the lease is valid now, or has ended.
+// ownership. If there is no need to wait, it returns no channel: with a nil error if the lease is
+// valid, and with the reason if the ownership has ended.
 func (l *Lease) nextDecision() (<-chan struct{}, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -92,7 +94,8 @@ func (l *Lease) noticeDeadlineLocked() {
 		return
 	}
 	if !l.opts.MayLapse {
-		l.endLocked(l.errExpired(), true)
+		const notify = true
+		l.endLocked(l.errExpired(), notify)
 		return
 	}
 	l.lapse = &lapse{}
@@ -134,30 +137,39 @@ func (l *Lease) watchDeadline() {
 	case l.ended != nil:
 		// There is nothing left to watch.
 	case l.lapse == nil:
+		// The lease has not lapsed. Fire again when it would.
 		l.watchdog.Reset(max(l.lapseAt-now, time.Millisecond))
 	case !l.hurried:
 		// Without Hurry, the watchdog sets no limit to a lapse.
 	case now < l.lapse.giveUpAt:
+		// The lease has lapsed, and the process wants to stop. Fire again at the lapse's time
+		// limit.
 		l.watchdog.Reset(max(l.lapse.giveUpAt-now, time.Millisecond))
 	default:
-		l.endLocked(l.errExpired(), true)
+		const notify = true
+		l.endLocked(l.errExpired(), notify)
 	}
 }
 
-// confirmClaim checks that the name of the claim leads to the file that this owner has written
-// (rule 10). It returns fault.Stale if it does not.
+// confirmClaim checks that the name of the claim still leads to the file that this owner has
+// written (rule 10 in doc.go). It returns fault.Stale if it does not.
 func (l *Lease) confirmClaim() error {
 	o := &l.opts
 	g := l.claim.generation
+
+	// The claim must have the content that this owner has written.
 	found, err := readRecord(o.FS, o.claimName(g), kindClaim, l.claim.service, g)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return l.errClaimGone()
 	case err != nil && !errors.Is(err, fault.Corrupt) && !fault.IsNewer(err):
+		// The read has failed, which says nothing about the claim.
 		return err
 	case err != nil || !bytes.Equal(found.encode(), l.claim.encode()):
 		return fault.New(fault.Stale, "lease: the claim of generation %d of %s was replaced by another", g, o.Dir)
 	}
+
+	// A copy has the same content, so the claim must also be the file that this owner has open.
 	h, err := o.FS.OpenRead(o.claimName(g))
 	if err != nil {
 		return err

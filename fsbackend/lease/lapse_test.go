@@ -20,7 +20,8 @@ import (
 var pauses = []time.Duration{time.Second, 20*time.Second - 1, 20 * time.Second, wait - 1, wait, wait + time.Second,
 	time.Minute, 3 * time.Hour}
 
-// sleeper is an owner on host 1 whose lease may lapse, and whose machine can sleep.
+// sleeper is an owner on host 1 whose lease may lapse, and whose machine can sleep. The channel
+// lost gets the errors of OnLost.
 type sleeper struct {
 	*Lease
 	fs    *faultfs.FS
@@ -28,6 +29,7 @@ type sleeper struct {
 	lost  chan error
 }
 
+// newSleeper acquires the service for an owner whose machine can sleep, and writes its manifest.
 func (w *world) newSleeper() *sleeper {
 	s := &sleeper{fs: faultfs.New(w.fs, 1), clock: &oddClock{start: time.Now().Add(-time.Hour)},
 		lost: make(chan error, 2)}
@@ -100,6 +102,7 @@ func TestSleepIsAPause(t *testing.T) {
 		if err := s.Release(t.Context()); err != nil || len(s.lost) > 0 {
 			t.Errorf("Release: %v; OnLost was called %d times", err, len(s.lost))
 		}
+		// A renewal after a sleep creates this file, and must remove it again.
 		if w.exists(dir + "/gen/0000000001.awake") {
 			t.Error("a renewal has left its file")
 		}
@@ -123,6 +126,8 @@ func TestStallIsAPause(t *testing.T) {
 		if err := <-result; err != nil || len(s.lost) > 0 {
 			t.Errorf("Check: %v; OnLost was called %d times", err, len(s.lost))
 		}
+
+		// A minute later, a lapse shows only in a window that reaches further back than that.
 		time.Sleep(time.Minute)
 		if s.LapsedWithin(time.Minute) || s.LapsedWithin(2*time.Minute) != wantLapse {
 			t.Error("LapsedWithin is wrong a minute after the stall")
@@ -139,6 +144,9 @@ func TestSuccessorDuringAStall(t *testing.T) {
 		o.FS = mount
 		o.MayLapse = true
 		l := w.acquire(o)
+
+		// The answer to the next renewal is delayed. Just after that renewal has begun, host 2
+		// takes over.
 		mount.delay <- pause
 		time.Sleep(Default.Renewal() + 1)
 		o = w.options(2)
@@ -194,6 +202,8 @@ func TestCachedListingAfterASleep(t *testing.T) {
 		o.Clock = clock
 		o.MayLapse = true
 		l := w.acquire(o)
+
+		// Another process makes a claim, which the cached listing does not show.
 		w.put(dir+"/gen/0000000002.claim", nil)
 		clock.suspended.Add(int64(time.Hour))
 		check(t, l, fault.Stale)
@@ -218,6 +228,7 @@ func (w *world) put(name string, content []byte) {
 // Each change must end the ownership, with the right reason.
 func TestDirectoryChangesDuringASleep(t *testing.T) {
 	const claim = dir + "/gen/0000000001.claim"
+	// overwrite returns a change that modifies the owner's claim in place.
 	overwrite := func(change func(*record)) func(*world, record) {
 		return func(w *world, c record) {
 			change(&c)
@@ -233,7 +244,7 @@ func TestDirectoryChangesDuringASleep(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		change func(w *world, own record)
-		want   string
+		want   string // a part of the error that OnLost must get
 	}{
 		"a successor died while it claimed": {func(w *world, _ record) { w.put(dir+"/gen/0000000002.claim", nil) },
 			"superseded by generation 2"},
@@ -261,8 +272,12 @@ func TestDirectoryChangesDuringASleep(t *testing.T) {
 func TestPausedOwnerStillRuns(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		s := w.newSleeper()
+
+		// Let the mount hang until the lease has lapsed.
 		end := s.stall()
 		time.Sleep(time.Hour)
+
+		// Try to claim the service, and then to resume generation 1.
 		for _, resume := range []func() uint64{nil, func() uint64 { return 1 }} {
 			o := w.options(1)
 			o.Takeover = true
@@ -284,6 +299,8 @@ func TestErrorsAreNoPause(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				s := w.newSleeper()
 				s.fs.Add(faultfs.Rule{Err: errno})
+
+				// The lease is valid until a nanosecond before its deadline, and then ends.
 				time.Sleep(Default.Validity() - 1)
 				check(t, s.Lease, nil)
 				time.Sleep(time.Nanosecond)
@@ -322,6 +339,8 @@ func TestErrorsAfterASleep(t *testing.T) {
 	}
 }
 
+// TestSleepOnAFullDisk checks that an owner goes on after a sleep, although a full disk refuses the
+// changes of gen/ that the next renewal makes.
 func TestSleepOnAFullDisk(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		s := w.newSleeper()
@@ -341,6 +360,8 @@ func TestStopDuringAStall(t *testing.T) {
 		stop  func(*Lease)
 		want  time.Duration // the time from the stop to the end of the lease
 	}{
+		// The lease lapses 20 s after the stall has begun. After Hurry, a lapse may last for 5 s,
+		// which is one renewal interval.
 		"Hurry before the deadline": {time.Second, (*Lease).Hurry, 24 * time.Second},
 		"Hurry":                     {time.Hour, (*Lease).Hurry, 5 * time.Second},
 		"Release":                   {time.Hour, release, 5 * time.Second},
@@ -350,7 +371,8 @@ func TestStopDuringAStall(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				s := w.newSleeper()
-				defer s.stall()()
+				endStall := s.stall()
+				defer endStall()
 				time.Sleep(test.after)
 				begin := time.Now()
 				go test.stop(s.Lease)
@@ -381,6 +403,7 @@ func TestStopAfterASleep(t *testing.T) {
 }
 
 // TestStallWhileAcquiring lets the lease of a successor lapse while it waits for the former owner.
+// Acquire must succeed when the mount answers again, and must return if it is cancelled instead.
 func TestStallWhileAcquiring(t *testing.T) {
 	for _, cancelled := range []bool{false, true} {
 		t.Run(fmt.Sprint("cancelled=", cancelled), func(t *testing.T) {
@@ -395,6 +418,9 @@ func TestStallWhileAcquiring(t *testing.T) {
 				o.MayLapse = true
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
+
+				// The successor's listings hang after a second. After a minute, either the stall
+				// ends or Acquire is cancelled.
 				stall := faultfs.Rule{Ops: faultfs.OpList, Name: "gen", Stuck: stuck}
 				time.AfterFunc(time.Second, func() { f.Add(stall) })
 				time.AfterFunc(time.Minute, func() {
@@ -406,6 +432,7 @@ func TestStallWhileAcquiring(t *testing.T) {
 					stuck.Release()
 				})
 				l, err := Acquire(ctx, o)
+				// ctx.Err() is nil unless the test has cancelled Acquire.
 				if !errors.Is(err, ctx.Err()) {
 					t.Fatalf("got %v, want %v", err, ctx.Err())
 				}

@@ -57,7 +57,7 @@ type Options struct {
 	Host uint64       // id of this host
 	Boot uint64       // number of this boot, from RegisterBoot
 
-	Local   fsbackend.FS // host-local directory. Its file locks must work between processes
+	Local   fsbackend.FS // a host-local directory, whose file locks must work between processes
 	Hosts   string       // directory on the mount with the boots of all hosts; default control/hosts
 	Profile Profile      // The default is Default.
 	Clock   Clock        // The default is CLOCK_BOOTTIME.
@@ -146,10 +146,15 @@ func (o *Options) validate() error {
 	return nil
 }
 
+// gen returns the path of the service's directory gen/, which holds its claims and releases.
 func (o *Options) gen() string { return o.Dir + "/" + fsbackend.GenDir }
+
+// claimName returns the path of the claim of generation g.
 func (o *Options) claimName(g uint64) string {
 	return o.gen() + "/" + fsbackend.GenerationName(g) + claimSuffix
 }
+
+// releaseName returns the path of the release of generation g.
 func (o *Options) releaseName(g uint64) string {
 	return o.gen() + "/" + fsbackend.GenerationName(g) + releaseSuffix
 }
@@ -159,8 +164,8 @@ type Lease struct {
 	opts      Options
 	claim     record
 	claimFile fsbackend.File // the open claim; it is also in files
-	inherits  bool
-	local     bool // The mount is a local file system; see fsbackend.Space.Local.
+	inherits  bool           // The previous generation's files may be continued (rule 5 in doc.go).
+	local     bool           // The mount is a local file system; see fsbackend.Space.Local.
 
 	// afterRelease says that the generation before this one has left a release.
 	afterRelease bool
@@ -169,8 +174,8 @@ type Lease struct {
 	// generation (rule 8). It is 0 if the owner has made its own claim.
 	resumedFrom uint64
 
-	// deadline is the time on Clock before which the owner may reply. It is endedAt once the
-	// ownership has ended.
+	// deadline is the time on Clock before which the owner may reply. Once the ownership has ended,
+	// it is the constant endedAt, which is before every time.
 	deadline atomic.Int64
 
 	// renewFrom is the time on Clock from which Check asks for an early renewal of a short lease
@@ -181,16 +186,16 @@ type Lease struct {
 	removeAtRelease atomic.Uint64
 
 	mu           sync.Mutex
-	ended        error         // why the ownership has ended; nil while it lasts
-	lapseAt      time.Duration // when the lease lapses, on Clock; later than deadline only for a short lease
-	renewed      moment        // the start of the last renewal that has extended the lease
-	decided      chan struct{} // closed at the next renewal or when the ownership ends; nil if nobody waits
-	lapse        *lapse        // not nil while the lease has lapsed
-	lapseEndedAt time.Duration // when the last lapse ended, on Clock; 0 if there was none
-	hurried      bool          // Hurry has been called.
-	watchdog     *time.Timer   // calls watchDeadline
-	onLost       func(error)   // nil until Acquire succeeds
-	files        []fsbackend.File
+	ended        error            // why the ownership has ended; nil while it lasts
+	lapseAt      time.Duration    // when the lease lapses, on Clock; later than deadline only for a short lease
+	renewed      moment           // the start of the last renewal that has extended the lease
+	decided      chan struct{}    // closed at the next renewal or when the ownership ends; nil if nobody waits
+	lapse        *lapse           // not nil while the lease has lapsed
+	lapseEndedAt time.Duration    // when the last lapse ended, on Clock; 0 if there was none
+	hurried      bool             // Hurry has been called.
+	watchdog     *time.Timer      // calls watchDeadline
+	onLost       func(error)      // nil until Acquire succeeds
+	files        []fsbackend.File // the host-local lock file and the claim, which stay open until Close
 	closed       bool
 
 	renewNow chan struct{}   // wakes the renewal goroutine early
@@ -273,7 +278,8 @@ func (l *Lease) lose(reason error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ended == nil {
-		l.endLocked(reason, true)
+		const notify = true
+		l.endLocked(reason, notify)
 	}
 }
 
@@ -296,9 +302,10 @@ func (l *Lease) endLocked(err error, notify bool) {
 	}
 }
 
-// renew renews the lease once (rule 1). It returns fault.Stale if the ownership has ended. After
-// any other error gen/ could not be read, and the deadline stays as it is.
+// renew renews the lease once (rule 1 in doc.go). It returns fault.Stale if the ownership has
+// ended. Any other error means that gen/ could not be read. The deadline then stays as it is.
 func (l *Lease) renew() error {
+	// The new deadline will count from t0, the time before the listing.
 	t0 := l.moment()
 	l.mu.Lock()
 	l.noticeDeadlineLocked()
@@ -308,11 +315,14 @@ func (l *Lease) renew() error {
 	if err != nil {
 		return err
 	}
+
+	// Do the I/O without the lock.
 	err = l.lookForSuccessor(afterPause)
 	if errors.Is(err, fault.Stale) {
 		l.lose(err)
 	}
 
+	// The ownership may have ended during the I/O.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.noticeDeadlineLocked()
@@ -328,6 +338,8 @@ func (l *Lease) renew() error {
 		// once.
 		return nil
 	}
+
+	// Extend the lease, which also ends a lapse.
 	lapsedFor := now - l.lapseAt
 	l.extendLocked(t0.total)
 	l.renewed = t0
@@ -363,6 +375,8 @@ func (l *Lease) lookForSuccessor(afterPause bool) error {
 	if err != nil {
 		return err
 	}
+
+	// The listing must show this owner's generation, and no higher one.
 	highest := uint64(0)
 	ownIsListed := false
 	for _, name := range names {
@@ -389,6 +403,7 @@ func (l *Lease) renewUntilEnd(ctx context.Context) {
 	failing := false
 	failingSince := time.Duration(0)
 	for {
+		// Wait until a renewal is due, or somebody asks for one.
 		timer := time.NewTimer(next)
 		select {
 		case <-ctx.Done():
@@ -398,6 +413,8 @@ func (l *Lease) renewUntilEnd(ctx context.Context) {
 			timer.Stop()
 		case <-timer.C:
 		}
+
+		// Renew, and keep track of how long renewals have been failing.
 		begin := l.opts.Clock.Now()
 		err := l.renew()
 		now := l.opts.Clock.Now()
@@ -412,13 +429,13 @@ func (l *Lease) renewUntilEnd(ctx context.Context) {
 			return
 		case keepsFailing && l.Lapsed():
 			// A mount that keeps answering with errors has usually lost its client for good (rule
-			// 11).
+			// 11 in doc.go).
 			l.lose(fault.Wrap(fault.Stale, err, "lease: the deadline has passed, and renewals keep failing"))
 			return
 		case failing:
 			l.opts.Logger.Warn("renewal failed, will try again",
 				logkey.Generation, l.claim.generation, logkey.Error, err)
-			next = p.N / 2
+			next = p.N / 2 // Retry sooner than usual.
 		}
 		// The interval counts from the start of this renewal.
 		next = max(next-(now-begin), 0)
@@ -445,12 +462,15 @@ func (l *Lease) Release(ctx context.Context) error {
 	if err := l.await(ctx); err != nil {
 		return err
 	}
+
+	// End the ownership before the release is written. A clean end does not call OnLost.
 	l.mu.Lock()
 	if l.ended != nil {
 		defer l.mu.Unlock()
 		return l.ended
 	}
-	l.endLocked(errReleased, false)
+	const notify = false
+	l.endLocked(errReleased, notify)
 	l.mu.Unlock()
 
 	if l.resumedFrom != 0 && l.resumedFrom != l.claim.generation {
@@ -458,19 +478,21 @@ func (l *Lease) Release(ctx context.Context) error {
 		// nothing from it.
 		return nil
 	}
-	note := l.claim
-	note.kind = kindRelease
-	note.wall = time.Now()
-	h, err := writeRecord(l.opts.FS, l.opts.releaseName(note.generation), &note)
+
+	// A release is a copy of the claim, with another kind and time.
+	release := l.claim
+	release.kind = kindRelease
+	release.wall = time.Now()
+	h, err := writeRecord(l.opts.FS, l.opts.releaseName(release.generation), &release)
 	if errors.Is(err, fault.NoSpace) {
 		l.opts.Logger.Warn("the storage is full: no release, so another host has to wait for its takeover",
-			logkey.Generation, note.generation, logkey.Error, err)
+			logkey.Generation, release.generation, logkey.Error, err)
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("lease: release generation %d of %s: %w", note.generation, l.opts.Dir, err)
+		return fmt.Errorf("lease: release generation %d of %s: %w", release.generation, l.opts.Dir, err)
 	}
-	l.opts.Logger.Info("ownership released", logkey.Generation, note.generation)
+	l.opts.Logger.Info("ownership released", logkey.Generation, release.generation)
 	return h.Close()
 }
 
@@ -486,6 +508,7 @@ func (l *Lease) Abandon(ctx context.Context, cause error) (err error) {
 	if l.resumedFrom == 0 && !errors.Is(cause, fault.NoSpace) {
 		err = l.Release(context.WithoutCancel(ctx))
 		if errors.Is(err, fault.Stale) {
+			// The ownership has ended already, so no release is due.
 			err = nil
 		}
 	}
@@ -504,12 +527,14 @@ func (l *Lease) Close() error {
 	}
 	l.closed = true
 	if l.ended == nil {
-		l.endLocked(errClosed, false)
+		const notify = false
+		l.endLocked(errClosed, notify)
 	}
 	files := l.files
 	l.files = nil
 	l.mu.Unlock()
 
+	// Stop the goroutine that renews and the one that removes old files, and wait for both.
 	l.cancel()
 	var err error
 	limit := time.After(l.opts.Profile.Validity())

@@ -20,6 +20,7 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
+// dir is the directory of the service in all tests.
 const dir = "services/0800000000000001"
 
 // upForAnHour returns the clock of a host that has booted an hour ago.
@@ -50,6 +51,7 @@ func inWorld(t *testing.T, run func(t *testing.T, w *world)) {
 	})
 }
 
+// options returns the options of a process on host 1, 2 or 3, in the host's first boot.
 func (w *world) options(host uint64) Options {
 	return Options{FS: w.fs, Dir: dir, Host: host, Boot: 1, Local: w.local[host], Clock: w.clock,
 		Info: fmt.Sprintf("ostor-ns pid %d on h%d", host*100, host)}
@@ -126,6 +128,8 @@ func (w *world) freezable() (f *faultfs.FS, freeze, thaw func()) {
 // wait is how long a successor waits with the default profile: 8N*1.05+N.
 const wait = 23500 * time.Millisecond
 
+// TestFirstOwner checks that the first owner of a service starts at once, stays valid for as long
+// as it renews, and ends with Close.
 func TestFirstOwner(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l, took := w.timeAcquire(w.options(1))
@@ -196,6 +200,8 @@ func (w *world) race(hosts ...uint64) (valid int) {
 		})
 	}
 	wg.Wait()
+
+	// Give superseded owners time to notice that, and count the rest.
 	time.Sleep(Default.Wait())
 	synctest.Wait()
 	for _, l := range leases {
@@ -211,6 +217,7 @@ func (w *world) race(hosts ...uint64) (valid int) {
 
 func TestClaimRaceHasOneWinner(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		// The hosts 1, 2 and 3 race with one process each.
 		if n := w.race(1, 2, 3); n != 1 {
 			t.Errorf("%d of three hosts are owners, want 1", n)
 		}
@@ -219,6 +226,7 @@ func TestClaimRaceHasOneWinner(t *testing.T) {
 
 func TestClaimRaceOfOneHost(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		// Four processes race, all on host 1.
 		if n := w.race(1, 1, 1, 1); n != 1 {
 			t.Errorf("%d of four processes are owners, want 1", n)
 		}
@@ -249,6 +257,8 @@ func TestHalfWrittenClaim(t *testing.T) {
 func TestLostClaim(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var other *Lease
+
+		// Host 2 makes its claim just after host 1 has listed gen/.
 		f := faultfs.New(w.fs, 1)
 		f.Add(faultfs.Rule{Ops: faultfs.OpList, Name: "gen", Count: 1, Delay: time.Nanosecond,
 			Then: func() { other = w.acquire(w.options(2)) }})
@@ -264,6 +274,8 @@ func TestLostClaim(t *testing.T) {
 	})
 }
 
+// TestRenewalSeesHigherClaim lets another host take the service over. The first owner must notice
+// that at a renewal, call OnLost, and be unable to write a release.
 func TestRenewalSeesHigherClaim(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := w.options(1)
@@ -304,6 +316,8 @@ func TestDeadline(t *testing.T) {
 		l := w.acquire(o)
 		time.Sleep(5 * time.Second) // One renewal happens, at 2N.
 		synctest.Wait()
+
+		// Without further renewals, the lease ends exactly 8N (20 s) after that one.
 		freeze()
 		time.Sleep(20*time.Second - 1)
 		check(t, l, nil)
@@ -330,18 +344,24 @@ func TestRenewalFails(t *testing.T) {
 		o := w.options(1)
 		o.FS = f
 		l := w.acquire(o)
+
+		// Five failures end before the deadline, and must not cause a flood of retries.
 		f.Add(faultfs.Rule{Ops: faultfs.OpList, Count: 5})
 		time.Sleep(time.Minute)
 		check(t, l, nil)
 		if n := f.Seen(faultfs.OpList); f.Fired() != 5 || n > 20 {
 			t.Errorf("%d renewals failed, want 5; %d were tried in a minute", f.Fired(), n)
 		}
+
+		// If all listings fail, the lease ends within its validity of 20 s.
 		f.Add(faultfs.Rule{Ops: faultfs.OpList})
 		time.Sleep(20 * time.Second)
 		check(t, l, fault.Stale)
 	})
 }
 
+// TestOptions checks that Acquire refuses invalid options and a missing service directory, and
+// accepts the largest N.
 func TestOptions(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		for name, spoil := range map[string]func(*Options){
@@ -401,6 +421,7 @@ func TestEndDuringRenewal(t *testing.T) {
 		w.acquire(o)
 		thaw()
 		synctest.Wait()
+		// The reason must still be the error of Fail, and not the higher claim.
 		check(t, l, syscall.EIO)
 	})
 }
@@ -440,6 +461,8 @@ func TestCleanEnd(t *testing.T) {
 		if err := errors.Join(l.Release(t.Context()), l.Close()); err != nil {
 			t.Error(err)
 		}
+
+		// The second owner ends with Close alone. Then wait for any late call of OnLost.
 		_ = w.acquire(o).Close()
 		time.Sleep(time.Minute)
 	})
@@ -473,6 +496,8 @@ func TestCancelledAcquire(t *testing.T) {
 				if took := time.Since(begin); !errors.Is(err, context.DeadlineExceeded) || took != tc.after {
 					t.Errorf("got %v after %v", err, took)
 				}
+
+				// Only a claim leaves a host-local file, and that file must be unlocked.
 				names, err := w.local[2].List(localDir)
 				if (len(names) > 0) != tc.claims || err != nil {
 					t.Errorf("host-local files %q, %v", names, err)
@@ -492,6 +517,7 @@ func TestCancelledAcquire(t *testing.T) {
 // remain.
 func TestLostRaceForFreeService(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		// Just after host 1 has listed gen/, host 2 claims generation 1 and stops cleanly.
 		f := faultfs.New(w.fs, 1)
 		f.Add(faultfs.Rule{Ops: faultfs.OpList, Name: "gen", Count: 1, Delay: time.Nanosecond, Then: func() {
 			other := w.acquire(w.options(2))

@@ -20,12 +20,13 @@ const foreignClaims = 6
 func (l *Lease) RemoveOldClaims() { pause.Wake(l.opened) }
 
 // tidy removes the lock files, claims and releases of the owners before the generation s.manifest
-// (rule 12 in doc.go).
+// (rule 12 in doc.go). It removes the lock files at once, and the rest only after RemoveOldClaims
+// has been called.
 func (l *Lease) tidy(ctx context.Context, s generations) {
 	o := &l.opts
 	o.removeOldLocks(s)
 	select {
-	case <-l.opened:
+	case <-l.opened: // RemoveOldClaims has been called.
 	case <-ctx.Done():
 		return
 	}
@@ -53,6 +54,7 @@ func (l *Lease) canWaitForRelease() bool {
 		return false
 	}
 	names, err := l.opts.FS.List(l.opts.gen())
+	// After an error, postpone too.
 	return err != nil || len(names) <= maxWaitingNames
 }
 
@@ -61,7 +63,7 @@ func (l *Lease) canWaitForRelease() bool {
 // would never return.
 func (l *Lease) removePostponedClaims(ctx context.Context) error {
 	end := l.removeAtRelease.Load()
-	if end == 0 {
+	if end == 0 { // Nothing was postponed.
 		return nil
 	}
 	if err := l.await(ctx); err != nil {
@@ -97,6 +99,7 @@ func (l *Lease) removeClaims(ctx context.Context, end uint64) error {
 		if isRecentClaim && !o.claimedHere(g, g+1) {
 			return nil
 		}
+		// Remove only while the lease is valid.
 		if err := errors.Join(ctx.Err(), l.await(ctx)); err != nil {
 			return err
 		}

@@ -32,7 +32,8 @@ func (f localFS) List(dir string) ([]string, error) {
 	return names, err
 }
 
-// serve acquires the service, owns it for the time d, and stops cleanly.
+// serve acquires the service, owns it for the time d, and stops cleanly. It fails the test if
+// Acquire has to wait.
 func (w *world) serve(o Options, d time.Duration) {
 	w.t.Helper()
 	l, took := w.timeAcquire(o)
@@ -48,6 +49,7 @@ func (w *world) serve(o Options, d time.Duration) {
 func (w *world) wantRecords(n int) {
 	w.t.Helper()
 	names, err := w.fs.List(dir + "/gen")
+	// The names without a dot are the directories of generations.
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(name, ".") })
 	if len(names) != n || err != nil {
 		w.t.Errorf("want %d claims and releases, got %v, %v", n, names, err)
@@ -61,9 +63,9 @@ func TestOldClaims(t *testing.T) {
 		for range 10 {
 			w.serve(w.options(1), Safe.Wait()-time.Second)
 		}
-		w.wantRecords(20)
+		w.wantRecords(20) // Each owner has left a claim and a release.
 		w.serve(w.options(1), Safe.Wait()+time.Second)
-		w.wantRecords(4)
+		w.wantRecords(4) // Only the files of the last two owners remain.
 
 		// On a local file system, each owner removes them at once.
 		local := w.options(1)
@@ -91,6 +93,8 @@ func TestOldClaims(t *testing.T) {
 func TestRemovedClaimIsMadeAgain(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.serve(w.options(1), time.Minute)
+
+		// Host 2 wants to claim generation 2, but its Create takes an hour.
 		o := w.options(2)
 		o.FS = faultfs.New(w.fs, 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "*.claim", Delay: time.Hour})
 		result := make(chan error, 1)
@@ -99,6 +103,8 @@ func TestRemovedClaimIsMadeAgain(t *testing.T) {
 			result <- err
 		}()
 		synctest.Wait()
+
+		// Meanwhile, host 1 uses generation 2 and later ones, and removes the old claims.
 		for range 4 {
 			w.serve(w.options(1), time.Minute)
 		}
@@ -121,6 +127,7 @@ func TestListingMissesHigherClaims(t *testing.T) {
 		o := w.options(1)
 		begin := time.Now()
 		o.FS = localFS{w.fs, func(names []string) []string {
+			// Time passes only after Acquire, so this affects only later renewals.
 			if time.Since(begin) > 0 {
 				_ = w.fs.Remove(o.claimName(1))
 			}
@@ -139,17 +146,22 @@ func TestOldClaimsWaitForNoLostHost(t *testing.T) {
 		for range 3 {
 			w.serve(w.options(1), time.Second)
 		}
+
+		// An owner on CephFS starts, and may remove the claims of its predecessors.
 		ceph := cephlike.New(w.fs)
 		o := w.shortOptions(1)
 		o.FS = ceph.Mount()
 		l := w.acquire(o)
 		w.writeManifest(l)
 		l.RemoveOldClaims()
+
+		// Another client lists gen/ and is lost. Changes of gen/ wait for it from then on.
 		lost := ceph.Mount()
 		_, err := lost.List(o.gen())
 		must.Succeed(t, err)
 		lost.Lose()
 
+		// Wait well beyond the time at which the removal would be due. Check must not block.
 		time.Sleep(2 * Safe.Wait())
 		checked := (&sleeper{Lease: l}).beginCheck()
 		synctest.Wait()
@@ -157,6 +169,7 @@ func TestOldClaimsWaitForNoLostHost(t *testing.T) {
 			t.Error("Check waits for the lost host")
 		}
 
+		// Once the lost client is evicted, Release removes the old claims.
 		lost.Evict()
 		must.Succeed(t, <-checked)
 		must.Succeed(t, l.Release(t.Context()))
@@ -176,10 +189,14 @@ func TestOldClaimsDoNotDelayAStopOnAHungMount(t *testing.T) {
 		l := w.acquire(o)
 		w.writeManifest(l)
 		l.RemoveOldClaims()
+
+		// Wait until the removal has been postponed. Then let the mount hang until the lease has
+		// lapsed.
 		time.Sleep(2 * Safe.Wait())
 		mount.Lose()
 		time.Sleep(2 * Default.Validity())
 
+		// Release may wait for one renewal interval.
 		released := make(chan error, 1)
 		go func() { released <- l.Release(t.Context()) }()
 		time.Sleep(2 * Default.Renewal())
@@ -213,6 +230,7 @@ func TestOldClaimsStayFewWithoutReleases(t *testing.T) {
 			l := w.acquire(o)
 			w.writeManifest(l)
 			l.RemoveOldClaims()
+			// Stay long enough for the removal to be due, and end without a release.
 			time.Sleep(Safe.Wait() + time.Second)
 			must.Succeed(t, l.Close())
 		}

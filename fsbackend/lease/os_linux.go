@@ -72,6 +72,8 @@ func (c *bootClock) Now() time.Duration { return c.boot() }
 // the duration of one read.
 func (c *bootClock) UpperBound() time.Duration {
 	day, monotonic := c.read()
+	// Extrapolate from the anchor, the last reading of all clocks, if that is recent and nothing
+	// suggests a suspension since.
 	if a := c.anchor.Load(); a != nil {
 		passed := monotonic - a.monotonic
 		step := day - a.day - passed // how much further the time of day advanced
@@ -81,6 +83,8 @@ func (c *bootClock) UpperBound() time.Duration {
 			return a.boot + passed + anchorSlack
 		}
 	}
+
+	// Read boot time, and make this reading the new anchor.
 	now := c.boot()
 	c.anchor.Store(&anchor{day, monotonic, now})
 	return now + anchorSlack

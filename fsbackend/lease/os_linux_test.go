@@ -27,8 +27,9 @@ func TestUpperBound(t *testing.T) {
 		},
 	}
 	day = 50 * 365 * 24 * time.Hour
-	steps := 0
+	steps := 0 // the number of suspensions and changes of the time of day
 	for range 200_000 {
+		// Let up to 2 ms pass on all clocks. In 4 of 1000 rounds, something unusual happens too.
 		d := time.Duration(rng.Int64N(int64(2 * time.Millisecond)))
 		day += d
 		monotonic += d
@@ -59,6 +60,9 @@ func TestUpperBound(t *testing.T) {
 			t.Fatalf("upper bound is %v, boot time %v", got, boot)
 		}
 	}
+
+	// Expect one read of boot time whenever the last one is too old, and one for each step. Allow a
+	// fifth more.
 	if limit := int(monotonic/anchorMaxAge) + steps + 10; reads > limit+limit/5 {
 		t.Errorf("%d reads of boot time in %v with %d steps", reads, monotonic, steps)
 	}
@@ -89,6 +93,8 @@ func TestUpperBoundAfterSteps(t *testing.T) {
 				return boot
 			},
 		}
+
+		// The first call reads boot time and remembers it. The second call comes after the change.
 		c.UpperBound()
 		day = tc.passed + tc.asleep + tc.set
 		monotonic = tc.passed
@@ -108,11 +114,14 @@ func TestBootTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	up := time.Duration(info.Uptime) * time.Second
+	// Sysinfo reports whole seconds, so allow a margin.
 	if after := bootTime(); up < before-2*time.Second || up > after+2*time.Second {
 		t.Errorf("boot time is %v to %v, the kernel says %v", before, after, up)
 	}
 }
 
+// TestUpperBoundOfRealClock checks on the machine's clocks that UpperBound is never less than an
+// earlier result of Now.
 func TestUpperBoundOfRealClock(t *testing.T) {
 	t.Parallel()
 	c := newBootClock()

@@ -18,6 +18,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestProvenExitNeedsNoWait checks that after an owner has exited without a release, the next owner
+// on its host starts at once, but inherits nothing.
 func TestProvenExitNeedsNoWait(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
@@ -31,6 +33,8 @@ func TestProvenExitNeedsNoWait(t *testing.T) {
 	})
 }
 
+// TestReleaseOnTheSameHostInherits checks that the next owner on the same host starts at once after
+// a release, and inherits the files.
 func TestReleaseOnTheSameHostInherits(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
@@ -56,6 +60,8 @@ func TestReleaseOnTheSameHostInherits(t *testing.T) {
 	})
 }
 
+// TestReleaseOnAnotherHostOnlyShortensTheWait checks that after a release, an owner on another host
+// starts at once, but inherits nothing.
 func TestReleaseOnAnotherHostOnlyShortensTheWait(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
@@ -72,6 +78,8 @@ func TestReleaseOnAnotherHostOnlyShortensTheWait(t *testing.T) {
 	})
 }
 
+// TestInheritNeedsTheManifest checks that nothing is inherited from an owner that has left a
+// release but no manifest.
 func TestInheritNeedsTheManifest(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
@@ -83,6 +91,8 @@ func TestInheritNeedsTheManifest(t *testing.T) {
 	})
 }
 
+// TestOtherHostWithoutProof checks that a host without a proof of the owner's end is refused,
+// unless it sets Takeover. Then it must wait in full.
 func TestOtherHostWithoutProof(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
@@ -112,6 +122,7 @@ func TestReleaseDuringTheWait(t *testing.T) {
 		time.AfterFunc(4*time.Second, func() { _ = l.Release(context.Background()) })
 		o := w.options(2)
 		o.Takeover = true
+		// The waiting owner looks for proofs at intervals of N.
 		if _, took := w.timeAcquire(o); took < 4*time.Second || took > 4*time.Second+Default.N {
 			t.Errorf("took %v, want 4 s and at most N more", took)
 		}
@@ -126,6 +137,8 @@ func TestStopDuringTheWait(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				former := w.acquire(w.options(1))
 				w.writeManifest(former)
+
+				// Host 2 makes its claim, and gives up after a second.
 				o := w.options(2)
 				o.Takeover = true
 				ctx, stop := context.WithTimeout(t.Context(), time.Second)
@@ -133,6 +146,8 @@ func TestStopDuringTheWait(t *testing.T) {
 				if _, err := Acquire(ctx, o); !errors.Is(err, context.DeadlineExceeded) {
 					t.Fatal(err)
 				}
+
+				// The wait of host 3 depends only on the former owner.
 				want := wait
 				if formerEnds {
 					want = 0
@@ -150,6 +165,8 @@ func TestStopDuringTheWait(t *testing.T) {
 	}
 }
 
+// TestWaitFollowsTheLargestN checks that a successor with a quick profile waits as long as the
+// former owner's slow profile demands. That is 47 s for the profile Safe.
 func TestWaitFollowsTheLargestN(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := w.options(1)
@@ -164,6 +181,8 @@ func TestWaitFollowsTheLargestN(t *testing.T) {
 	})
 }
 
+// TestUnreadableClaimCountsAsTaken checks that a new owner skips the number of an empty or torn
+// claim, and waits for its unknown owner.
 func TestUnreadableClaimCountsAsTaken(t *testing.T) {
 	for name, content := range map[string]string{"empty": "", "torn": "OSTLEASE\x01\x00\x01\x00"} {
 		t.Run(name, func(t *testing.T) {
@@ -185,8 +204,8 @@ func TestUnreadableClaimCountsAsTaken(t *testing.T) {
 					t.Fatal(err)
 				}
 				l, took := w.timeAcquire(w.options(1))
-				// Acquire retries the read for N, and then assumes the slowest profile for that
-				// claim.
+				// Acquire retries the read for the time N. Then it waits as for an owner with the
+				// slowest profile.
 				want := Safe.Wait() + Default.N
 				if l.Generation() != 8 || took != want {
 					t.Errorf("generation %d after %v, want 8 after %v", l.Generation(), took, want)
@@ -196,6 +215,8 @@ func TestUnreadableClaimCountsAsTaken(t *testing.T) {
 	}
 }
 
+// TestFailedOwnerLeavesNoRelease checks that Fail ends the ownership with its error, calls OnLost
+// only once, and prevents a release.
 func TestFailedOwnerLeavesNoRelease(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := w.options(1)
@@ -228,10 +249,10 @@ func TestReleaseOfAnotherNonce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
 		w.writeManifest(l)
-		note := l.claim
-		note.kind = kindRelease
-		note.nonce = nonce{1}
-		if _, err := writeRecord(w.fs, dir+"/gen/0000000001.release", &note); err != nil {
+		release := l.claim
+		release.kind = kindRelease
+		release.nonce = nonce{1}
+		if _, err := writeRecord(w.fs, dir+"/gen/0000000001.release", &release); err != nil {
 			t.Fatal(err)
 		}
 		o := w.options(2)
@@ -241,6 +262,8 @@ func TestReleaseOfAnotherNonce(t *testing.T) {
 	})
 }
 
+// TestMissingLockFileProvesNothing checks that a new owner waits in full if the former owner's
+// host-local file is gone.
 func TestMissingLockFileProvesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
@@ -253,11 +276,14 @@ func TestMissingLockFileProvesNothing(t *testing.T) {
 	})
 }
 
+// TestLaterBootIsProof checks that a later boot of the owner's host proves that the owner has
+// ended, both to other hosts and to the host itself.
 func TestLaterBootIsProof(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		if err := w.fs.MkdirAll("control/hosts/0000000000000001"); err != nil {
 			t.Fatal(err)
 		}
+		// boot registers a boot of host 1, and returns its number.
 		boot := func(id string) uint64 {
 			k, err := registerBoot(w.fs, "control/hosts/0000000000000001", id, Boot{})
 			if err != nil {
@@ -277,7 +303,7 @@ func TestLaterBootIsProof(t *testing.T) {
 		}
 
 		// Another host takes the later boot as a proof.
-		k := boot("two")
+		secondBoot := boot("two")
 		l2, took := w.timeAcquire(w.options(2))
 		if took != 0 {
 			t.Errorf("took %v, want no wait", took)
@@ -293,7 +319,7 @@ func TestLaterBootIsProof(t *testing.T) {
 		_ = l3.Close()
 		w.local[1] = memfs.New()
 		o = w.options(1)
-		o.Boot = k
+		o.Boot = secondBoot
 		l4, took := w.timeAcquire(o)
 		if took != 0 {
 			t.Errorf("took %v, want no wait", took)
@@ -308,6 +334,8 @@ func TestProofCoversEveryGeneration(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		f, freeze, thaw := w.freezable()
 		defer thaw()
+
+		// The mount of generation 1 hangs, so its process may still be running.
 		o := w.options(1)
 		o.FS = f
 		w.writeManifest(w.acquire(o))
@@ -345,9 +373,13 @@ func TestTakeoverFailsOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		lost := w.acquire(w.options(1))
 		w.writeManifest(lost)
+
+		// Host 2 takes over, but ends before it has a manifest.
 		o := w.options(2)
 		o.Takeover = true
 		_ = w.acquire(o).Close()
+
+		// Its second try needs no permission, but waits for host 1 again.
 		o.Takeover = false
 		l, took := w.timeAcquire(o)
 		if took != wait || l.Generation() != 3 {
@@ -361,6 +393,8 @@ func TestTakeoverFailsOnce(t *testing.T) {
 	})
 }
 
+// TestHigherClaimEndsTheWait lets host 3 make a claim while host 2 still waits for the former
+// owner. Host 2 must give up within two renewals, and host 3 must wait in full.
 func TestHigherClaimEndsTheWait(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.writeManifest(w.acquire(w.options(1)))
@@ -391,6 +425,8 @@ func TestHigherClaimEndsTheWait(t *testing.T) {
 	})
 }
 
+// TestVanishedClaimEndsTheOwner checks that an owner whose claim has been removed ends at its next
+// renewal, although there is no higher claim.
 func TestVanishedClaimEndsTheOwner(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		_ = w.acquire(w.options(1)).Close()
@@ -412,15 +448,17 @@ func TestDirectoryWithoutClaimCountsAsTaken(t *testing.T) {
 			t.Fatal(err)
 		}
 		l, took := w.timeAcquire(w.options(1))
+		// Acquire first tries for the time N to read the missing claim, and then waits in full.
 		if l.Generation() != 5 || took != wait+Default.N {
 			t.Errorf("generation %d after %v", l.Generation(), took)
 		}
 	})
 }
 
+// TestOldLockFilesAreRemoved checks that host-local lock files do not pile up over many owners.
 func TestOldLockFilesAreRemoved(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		// Hosts 1 and 2 alternate, with three owners each.
+		// Hosts 1 and 2 alternate, with three owners each. Only the third owner writes a manifest.
 		for i := range uint64(25) {
 			l := w.acquire(w.options(1 + i/3%2))
 			if i%3 == 2 {
@@ -442,6 +480,8 @@ func TestOldLockFilesAreRemoved(t *testing.T) {
 func TestManifestIsDurable(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		_ = w.acquire(w.options(1)).Close()
+
+		// Create the manifest, without syncing it or its directory.
 		name := fsbackend.GenerationDir(dir, 1) + "/" + fsbackend.ManifestName
 		if err := errors.Join(w.fs.SyncDir(""), w.fs.SyncDir("services"), w.fs.MkdirAll(path.Dir(name))); err != nil {
 			t.Fatal(err)
@@ -494,6 +534,7 @@ func TestLockedDuringTheWait(t *testing.T) {
 			}
 			time.AfterFunc(time.Second, func() { _ = h.Close() })
 		}})
+		// The claim is delayed by a nanosecond, and the next search for proofs comes N later.
 		if _, took := w.timeAcquire(o); took != Default.N+1 {
 			t.Errorf("took %v, want %v", took, Default.N+1)
 		}
@@ -534,6 +575,6 @@ func TestSupersededBeforeTheEnd(t *testing.T) {
 		if _, err := Acquire(t.Context(), o); !errors.Is(err, fault.Stale) {
 			t.Errorf("got %v, want fault.Stale", err)
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // Let the Acquire of host 2 finish.
 	})
 }

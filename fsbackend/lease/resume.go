@@ -18,8 +18,9 @@ import (
 var ErrCannotResume error = fault.New(fault.Precondition, "lease: the newest generation cannot be resumed")
 
 // Resumed returns 0 if this owner has made its own claim. Otherwise this owner has resumed the
-// generation of a process that has ended (rule 8), and the result is higher than in every earlier
-// process of that generation. So it tells apart counters that each of these processes starts at 0.
+// generation of a process that has ended (rule 8 in doc.go), and the result is higher than in every
+// earlier process of that generation. Together with a counter that each process starts at 0, the
+// result makes a number that is unique within the generation.
 func (l *Lease) Resumed() uint32 {
 	if l.resumedFrom == 0 {
 		return 0
@@ -31,6 +32,8 @@ func (l *Lease) Resumed() uint32 {
 // space on the mount.
 func (l *Lease) resume(ctx context.Context) error {
 	o := &l.opts
+
+	// Check that the newest generation may be resumed at all.
 	s, err := o.readGenerations(ctx)
 	if err != nil {
 		return err
@@ -53,6 +56,7 @@ func (l *Lease) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// from is the newest generation with a valid manifest, whose files this process will continue.
 	from := o.Resume()
 	if from == 0 || from > s.highest || !o.claimedHere(from, s.manifest) {
 		return ErrCannotResume
@@ -115,7 +119,7 @@ func (o *Options) checkEndedHere(s generations) error {
 }
 
 // claimedHere reports whether this host has made the claims of all generations from first to end-1.
-// resume needs that when the newest manifest, which is of generation end, is torn.
+// An unreadable claim counts as that of another host.
 func (o *Options) claimedHere(first, end uint64) bool {
 	for g := first; g < end; g++ {
 		c, err := readRecord(o.FS, o.claimName(g), kindClaim, serviceID(o.Dir), g)
@@ -126,7 +130,8 @@ func (o *Options) claimedHere(first, end uint64) bool {
 	return true
 }
 
-// lockAgain locks the host-local file of a claim and the claim itself, and adds both to l.files.
+// lockAgain locks the host-local file of an earlier process's claim and the claim itself, and adds
+// both to l.files. It returns ErrCannotResume if another process holds one of the locks.
 func (l *Lease) lockAgain(c record) (claim fsbackend.File, err error) {
 	o := &l.opts
 	local, err := o.Local.Open(lockName(c.nonce))

@@ -21,7 +21,8 @@ func (w *world) resuming(host uint64) Options {
 	return o
 }
 
-// TestResume resumes a generation many times in the same second, after kills and clean stops.
+// TestResume resumes a generation many times in the same second, after kills and clean stops. Each
+// process must start at once, continue the files, and get a higher result from Resumed.
 func TestResume(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
@@ -35,7 +36,7 @@ func TestResume(t *testing.T) {
 			}
 			l.Close()
 			o := w.resuming(1)
-			o.Info = strings.Repeat("x", i)
+			o.Info = strings.Repeat("x", i) // The claim must keep its length, whatever the info.
 			next, took := w.timeAcquire(o)
 			l = next
 			if l.Generation() != 1 || l.Resumed() <= last || took != 0 {
@@ -55,6 +56,8 @@ func TestResumeWithdrawsProofs(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		first := w.acquire(w.options(1))
 		w.writeManifest(first)
+
+		// Release generation 1, and register a second boot of its host.
 		const hostDir = "control/hosts/0000000000000001"
 		err := errors.Join(first.Release(t.Context()), first.Close(), w.fs.MkdirAll(hostDir))
 		boot, bootErr := registerBoot(w.fs, hostDir, "second", Boot{1, "first"})
@@ -62,10 +65,15 @@ func TestResumeWithdrawsProofs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
+		// Resume the generation in that boot.
 		o := w.resuming(1)
 		o.Boot = boot
 		resumed := w.acquire(o)
-		w.fs.SetCapacity(0)
+
+		// With room on the disk again, host 2 takes over. It must wait in full.
+		const unlimited = 0
+		w.fs.SetCapacity(unlimited)
 		o = w.options(2)
 		o.Takeover = true
 		if _, took := w.timeAcquire(o); took < Default.Wait() {
@@ -102,6 +110,7 @@ func TestCannotResume(t *testing.T) {
 // TestBootWithoutRoom checks that a boot gets its number even if the disk is too full for its file.
 func TestBootWithoutRoom(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		// The host's last boot had the number 4. The mount of w.resuming refuses new files.
 		if k, err := registerBoot(w.resuming(1).FS, dir, "new", Boot{4, "old"}); k != 5 || err != nil {
 			t.Errorf("boot %d, %v; want 5", k, err)
 		}

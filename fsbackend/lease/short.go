@@ -35,11 +35,12 @@ func (l *Lease) validity() time.Duration {
 }
 
 // extendLocked sets the deadline for replies and the time of the lapse, after a renewal that began
-// at t0 (rules 1 and 15).
+// at t0 (rules 1 and 15 in doc.go).
 func (l *Lease) extendLocked(t0 time.Duration) {
 	l.deadline.Store(int64(t0 + l.validity()))
 	l.lapseAt = t0 + l.opts.Profile.Validity()
 	if l.opts.Short {
+		// Check will ask for the next renewal when half of the validity is over.
 		l.renewFrom.Store(int64(t0 + l.validity()/2))
 	}
 }
@@ -74,6 +75,8 @@ type moment struct {
 // host.
 type awakeClock interface{ Awake() time.Time }
 
+// moment returns the current time on two clocks: one that counts sleeps of the machine, and one
+// that does not.
 func (l *Lease) moment() moment {
 	total := l.opts.Clock.Now()
 	if c, ok := l.opts.Clock.(awakeClock); ok {
@@ -87,5 +90,6 @@ func (l *Lease) moment() moment {
 func (l *Lease) sleptBetween(from, to moment) bool {
 	total := to.total - from.total
 	asleep := total - to.awake.Sub(from.awake)
+	// The tenth of the elapsed time is the allowance for different rates.
 	return asleep > l.opts.Profile.Short().N+total/10
 }

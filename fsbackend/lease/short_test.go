@@ -11,6 +11,7 @@ import (
 	"ostor/internal/testkit/cephlike"
 )
 
+// short has the times of a short lease with the default profile.
 var short = Default.Short()
 
 // shortOptions returns the options of a process in a cluster with short leases.
@@ -22,7 +23,8 @@ func (w *world) shortOptions(host uint64) Options {
 	return o
 }
 
-// sleeperOn acquires the service through the given mount, and returns its owner as a sleeper.
+// sleeperOn acquires the service through the given mount, and returns its owner as a sleeper, whose
+// machine and mount the test can pause.
 func (w *world) sleeperOn(mount fsbackend.FS, o Options) *sleeper {
 	s := &sleeper{fs: faultfs.New(mount, 1), clock: &oddClock{start: time.Now().Add(-time.Hour)}}
 	o.FS = s.fs
@@ -32,6 +34,8 @@ func (w *world) sleeperOn(mount fsbackend.FS, o Options) *sleeper {
 	return s
 }
 
+// TestWaitFollowsTheLongerLease checks that a takeover is quick only if both the owner and its
+// successor have short leases.
 func TestWaitFollowsTheLongerLease(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -60,6 +64,8 @@ func TestWaitFollowsTheLongerLease(t *testing.T) {
 	}
 }
 
+// TestShortSuccessorWaitsLongForAnUnreadableClaim checks that even a successor with a short lease
+// assumes the slowest profile for the owner of an empty claim.
 func TestShortSuccessorWaitsLongForAnUnreadableClaim(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.writeManifest(w.acquire(w.shortOptions(1)))
@@ -70,12 +76,15 @@ func TestShortSuccessorWaitsLongForAnUnreadableClaim(t *testing.T) {
 	})
 }
 
+// TestShortLeaseIsRenewedOnDemand checks that an idle owner renews a short lease no more often than
+// a long one, and that a busy owner renews it early enough never to wait.
 func TestShortLeaseIsRenewedOnDemand(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := w.shortOptions(1)
 		counted, count := fsbackend.Count(w.fs)
 		o.FS = counted
 		l := w.acquire(o)
+		// listingsIn counts the listings, and so the renewals, while a function runs.
 		listingsIn := func(during func()) int64 {
 			before := count.Lists.Load()
 			during()
@@ -85,6 +94,8 @@ func TestShortLeaseIsRenewedOnDemand(t *testing.T) {
 		if n := listingsIn(func() { time.Sleep(10 * Default.Renewal()) }); n != 10 {
 			t.Errorf("an idle owner has listed %d times, want 10 as with a long lease", n)
 		}
+
+		// Call Check 100 times in each validity of the short lease, for 10 validities.
 		busy := listingsIn(func() {
 			for range 1000 {
 				time.Sleep(short.Validity() / 100)
@@ -107,6 +118,8 @@ func TestHiccupDelaysRepliesAndWritesNothing(t *testing.T) {
 		counted, count := fsbackend.Count(w.fs)
 		s := w.sleeperOn(counted, w.shortOptions(1))
 		opens := count.Opens.Load()
+
+		// Call Check when the short lease has expired, and look at it again before the lapse.
 		end := s.stall()
 		time.Sleep(short.Validity())
 		checked := s.beginCheck()
@@ -130,6 +143,9 @@ func TestSlowListingGivesAShortLeaseNoTime(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		slow := &slowAnswers{FS: w.fs, delay: make(chan time.Duration, 1)}
 		s := w.sleeperOn(slow, w.shortOptions(1))
+
+		// When the short lease has expired, Check asks for a renewal. Its listing is read before
+		// the successor's claim, and returns after the successor's wait.
 		time.Sleep(short.Validity())
 		slow.delay <- 2 * short.Wait()
 		checked := s.beginCheck()
@@ -140,6 +156,8 @@ func TestSlowListingGivesAShortLeaseNoTime(t *testing.T) {
 	})
 }
 
+// TestShortSleepDropsACachedListing lets the owner's machine sleep for as long as the successor of
+// a short lease waits. The next renewal must get past the cached listing, and find the new claim.
 func TestShortSleepDropsACachedListing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		s := w.sleeperOn(&cachedListings{FS: w.fs}, w.shortOptions(1))
