@@ -14,12 +14,14 @@ import (
 
 var benchDelay = flag.Duration("bench-delay", 0, "MaxDelay of the benchmarks; 0 = default, negative = none")
 
+// cpuTime returns the user and system time that this process has used so far.
 func cpuTime() time.Duration {
 	var ru syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &ru)
 	return time.Duration(ru.Utime.Nano() + ru.Stime.Nano())
 }
 
+// benchLog opens a log on the local disk, and closes it at the end of the benchmark.
 func benchLog(b *testing.B) *Log {
 	fsys, err := fsbackend.NewOS(b.TempDir())
 	if err != nil {
@@ -39,8 +41,9 @@ func benchLog(b *testing.B) *Log {
 
 // appendWait appends a record and waits until it is durable. Now and then it recycles old segments.
 func (l *Log) appendWait(b *testing.B, p Payload) {
+	const lazy = false
 	l.mu.Lock()
-	lsn, err := l.Append(p, false)
+	lsn, err := l.Append(p, lazy)
 	l.mu.Unlock()
 	if err == nil {
 		err = l.Wait(context.Background(), lsn)
@@ -114,6 +117,7 @@ func measure(b *testing.B, writers int, logs []*Log, op func(i int)) {
 	b.ReportMetric(float64((cpuTime()-cpu).Microseconds())/float64(b.N), "cpu-µs/op")
 }
 
+// commits returns the total number of commits of the logs.
 func commits(logs []*Log) (n uint64) {
 	for _, l := range logs {
 		n += l.Stats().Commits

@@ -20,7 +20,7 @@ import (
 const (
 	hurryBytes   = 1 << 20 // A group of this size starts a commit, even if all its records are lazy.
 	keepBufBytes = 8 << 20 // the total size of the buffers that are kept for reuse
-	probeEvery   = 8       // Every 8th plan waits for more writers than were seen; see gather.plan.
+	probeEvery   = 8       // Every 8th commit of many writers waits for twice as many; see gather.plan.
 
 	// minQuiet is the shortest time for which a commit waits for the next one of many writers.
 	minQuiet = 500 * time.Microsecond
@@ -31,7 +31,8 @@ const (
 )
 
 // gather decides when a commit starts, so that concurrent writers share it
-// (docs/design/storage.md). A "waiter" is a record that is not lazy. gather is guarded by Log.mu.
+// (docs/design/storage.md). A "waiter" is a record whose writer waits until it is durable, unlike a
+// lazy record. gather is guarded by Log.mu.
 type gather struct {
 	maxDelay  time.Duration
 	urgent    bool          // Somebody waits for a record in the queue.
@@ -40,9 +41,10 @@ type gather struct {
 	syncTime  time.Duration // average time of a write with its fdatasync
 	sleeping  bool          // The committer is waiting on Log.kick.
 	target    int           // the number of waiters for which the committer delays a commit; 0 if it does not
-	rounds    uint32        // number of plans made for three or more writers
+	rounds    uint32        // number of commits that were planned for three or more writers
 }
 
+// init takes the longest delay of a commit from the options. A negative one means no delay.
 func (a *gather) init(o *Options) { a.maxDelay = max(o.MaxDelay, 0) }
 
 // observe updates the estimates after a commit. waiters is the number of writers that the commit
@@ -55,6 +57,7 @@ func (a *gather) observe(waiters, queued int, took time.Duration) {
 	} else {
 		a.expect -= (a.expect - seen) / 4
 	}
+	// Keep a moving average of the time of a commit.
 	if a.syncTime == 0 {
 		a.syncTime = took
 	}
@@ -71,7 +74,7 @@ func (a *gather) plan() (target int, budget, quiet time.Duration) {
 	// For one or two writers, wait no longer than a commit of their own would take.
 	if a.expect < 3 {
 		budget = min(a.maxDelay, max(a.syncTime, 100*time.Microsecond))
-		return int(a.expect + 0.5), budget, budget
+		return int(a.expect + 0.5), budget, budget // Adding 0.5 rounds to the nearest number.
 	}
 	target = int(a.expect + 0.5)
 	a.rounds++
@@ -82,19 +85,19 @@ func (a *gather) plan() (target int, budget, quiet time.Duration) {
 }
 
 // gatherLocked delays a commit to wait for more writers. The wait ends when as many writers as
-// planned have arrived, when the budget is used up, or when no writer has arrived for the quiet
-// time. Mu is released during the wait. It returns false if the log has stopped.
+// planned have arrived, when the time budget is used up, or when no further writer has arrived for
+// a while. Mu is released during the wait. gatherLocked returns false if the log has stopped.
 func (l *Log) gatherLocked(timer *time.Timer) bool {
 	target, budget, quiet := l.gather.plan()
-	n := l.waitersLocked()
-	if target <= 1 || budget <= 0 || l.closing || n >= target {
+	waiters := l.waitersLocked()
+	if target <= 1 || budget <= 0 || l.closing || waiters >= target {
 		return true
 	}
 	l.gather.target = target
 	defer func() { l.gather.target = 0 }()
 	l.counters.delays.Add(1)
 	last := l.opts.now() // when the latest writer arrived
-	for end := last.Add(budget); n < target && !l.closing; {
+	for end := last.Add(budget); waiters < target && !l.closing; {
 		now := l.opts.now()
 		left := min(end.Sub(now), last.Add(quiet).Sub(now))
 		if left <= 0 {
@@ -103,8 +106,8 @@ func (l *Log) gatherLocked(timer *time.Timer) bool {
 		if !l.sleepLocked(timer, left) || l.err != nil {
 			return false
 		}
-		if m := l.waitersLocked(); m != n {
-			n = m
+		if current := l.waitersLocked(); current != waiters {
+			waiters = current
 			last = l.opts.now()
 		}
 	}
@@ -126,14 +129,15 @@ func (l *Log) hurryLocked() {
 	if !l.gather.sleeping {
 		return
 	}
+	// The committer sleeps either because it has nothing to do, or to collect target waiters.
 	isIdle := l.gather.target == 0
 	if isIdle || l.closing || l.waitersLocked() >= l.gather.target {
 		l.kickLocked()
 	}
 }
 
-// lazyLocked is called after a lazy record was added to g. It makes sure that a commit starts
-// within LazyDelay, or at once if g has become large.
+// lazyLocked is called after a lazy record, one for which nobody waits, was added to g. It makes
+// sure that a commit starts within LazyDelay, or at once if g has become large.
 func (l *Log) lazyLocked(g *group) {
 	if l.gather.lazyUntil.IsZero() {
 		l.gather.lazyUntil = l.opts.now().Add(l.opts.LazyDelay)
@@ -146,14 +150,16 @@ func (l *Log) lazyLocked(g *group) {
 	}
 }
 
+// kickLocked wakes the committer goroutine.
 func (l *Log) kickLocked() {
 	pause.Wake(l.kick)
 }
 
-// commitLoop is the committer goroutine.
+// commitLoop is the committer goroutine. It writes one group of records after the other, until the
+// log stops or a write fails.
 func (l *Log) commitLoop() {
 	defer l.wg.Done()
-	timer := time.NewTimer(time.Hour)
+	timer := time.NewTimer(time.Hour) // The duration does not matter, because sleepLocked resets the timer.
 	defer timer.Stop()
 	for {
 		g := l.nextGroup(timer)
@@ -171,8 +177,8 @@ func (l *Log) commitLoop() {
 	}
 }
 
-// sleepLocked waits until kick is signalled, d has passed (0 = for ever) or the log stops. Mu is
-// released during the wait. It returns false when the log stopped.
+// sleepLocked lets the committer sleep until it is woken, d has passed, or the log stops. A d of 0
+// means no time limit. Mu is released during the wait. It returns false if the log has stopped.
 func (l *Log) sleepLocked(timer *time.Timer, d time.Duration) bool {
 	var expired <-chan time.Time
 	if d > 0 {
@@ -211,7 +217,7 @@ func (l *Log) nextGroup(timer *time.Timer) *group {
 		if l.gather.urgent {
 			break
 		}
-		var d time.Duration
+		var d time.Duration // 0 means no time limit.
 		if !l.gather.lazyUntil.IsZero() {
 			d = l.gather.lazyUntil.Sub(l.opts.now())
 			if d <= 0 {
@@ -222,6 +228,8 @@ func (l *Log) nextGroup(timer *time.Timer) *group {
 			return nil
 		}
 	}
+
+	// Let more writers join. Then take the oldest group, and close it to further records.
 	if !l.gatherLocked(timer) {
 		return nil
 	}
@@ -239,9 +247,10 @@ func (l *Log) nextGroup(timer *time.Timer) *group {
 	return g
 }
 
-// write makes a group durable. While the storage is full, it keeps retrying. Each try writes the
-// same bytes to the same offset, so the result of an earlier try does not matter.
+// write makes a group of records durable. While the storage is full, it keeps retrying. Each try
+// writes the same bytes to the same offset, so the result of an earlier try does not matter.
 func (l *Log) write(g *group) error {
+	// Fill in the checksum of each record.
 	for b := g.buf[g.headerBytes:]; len(b) > 0; {
 		b = sealRecord(b, g.seg.seed)
 	}
@@ -273,8 +282,8 @@ func (l *Log) write(g *group) error {
 	return err
 }
 
-// noteFull makes Full return err. It reports whether the log should fail now instead of waiting for
-// room.
+// noteFull records that the storage is full, so that Full returns err. It reports whether the log
+// should fail now instead of waiting for room.
 func (l *Log) noteFull(err error) (fail bool) {
 	if l.full.Swap(&err) == nil {
 		l.log.Warn("the storage is full: records wait for room", logkey.Error, err)
@@ -326,6 +335,7 @@ func (l *Log) finish(g *group) {
 		return
 	}
 	l.inflight = nil
+	// Keep the group's buffer for reuse, unless too much memory is kept already.
 	if l.spareCap+cap(g.buf) <= keepBufBytes {
 		l.spareBuf = append(l.spareBuf, g.buf)
 		l.spareCap += cap(g.buf)

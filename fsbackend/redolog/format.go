@@ -30,7 +30,8 @@ const (
 
 var segmentMagic = [8]byte{'o', 's', 't', 'o', 'r', 'l', 'o', 'g'}
 
-// These lines compile only if the sizes fit together.
+// These lines compile only if SegmentHeaderBytes is 64, and RecordHeaderBytes is a multiple of
+// recordAlign. Otherwise a constant is negative, and cannot be converted to uint.
 const (
 	_ = uint(SegmentHeaderBytes - 64)
 	_ = uint(64 - SegmentHeaderBytes)
@@ -70,10 +71,11 @@ func (h *SegmentHeader) append(b []byte) []byte {
 	start := len(b)
 	b = append(b, segmentMagic[:]...)
 	b = binary.LittleEndian.AppendUint32(b, formatVersion)
-	b = binary.LittleEndian.AppendUint32(b, 0)
+	b = binary.LittleEndian.AppendUint32(b, 0) // room for the checksum
 	for _, v := range [...]uint64{h.Home, h.Number, h.Sequence, h.SizeBytes, h.Generation, h.First} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
+	// The checksum, at offset 12, covers the fields after it.
 	binary.LittleEndian.PutUint32(b[start+12:], checksum.CRC32C(b[start+16:]))
 	return b
 }
@@ -89,6 +91,7 @@ func DecodeSegmentHeader(b []byte) (SegmentHeader, error) {
 		return h, fault.New(fault.Corrupt, "segment header: wrong magic")
 	}
 	b = b[:SegmentHeaderBytes]
+	// After the magic come the version at offset 8, the checksum at 12, and the fields at 16.
 	if got, want := checksum.CRC32C(b[16:]), binary.LittleEndian.Uint32(b[12:]); got != want {
 		return h, fault.New(fault.Corrupt, "segment header: checksum %08x, want %08x", got, want)
 	}
@@ -101,8 +104,10 @@ func DecodeSegmentHeader(b []byte) (SegmentHeader, error) {
 	return h, h.validate()
 }
 
+// validate returns fault.Corrupt if a field of the header has an impossible value.
 func (h *SegmentHeader) validate() error {
-	isSizeValid := h.SizeBytes >= MinSegmentBytes && h.SizeBytes <= 1<<40
+	const maxSegmentBytes = 1 << 40
+	isSizeValid := h.SizeBytes >= MinSegmentBytes && h.SizeBytes <= maxSegmentBytes
 	if !isSizeValid || h.Sequence == 0 || h.First == 0 || h.Generation < h.Home {
 		return fault.New(fault.Corrupt, "segment header: impossible values %+v", *h)
 	}
@@ -130,7 +135,8 @@ type Record struct {
 
 const flagLazy = 1
 
-// RecordBytes returns the size of a record in its segment for a payload of n bytes.
+// RecordBytes returns the size of a record in its segment for a payload of n bytes. That includes
+// the record's header, and padding to a multiple of 8 bytes.
 func RecordBytes(n int) int {
 	return (RecordHeaderBytes + n + recordAlign - 1) &^ (recordAlign - 1)
 }
@@ -149,11 +155,14 @@ func putRecordHeader(b []byte, r *Record, payloadBytes int) {
 	binary.LittleEndian.PutUint64(b[32:], r.Durable)
 }
 
-// sealRecord sets the checksum of the first record in b and returns the bytes after that record.
+// sealRecord computes and stores the checksum of the first record in b, starting from the segment's
+// seed. It returns the bytes after that record.
 func sealRecord(b []byte, seed uint32) []byte {
-	n := int(binary.LittleEndian.Uint32(b[8:]))
-	binary.LittleEndian.PutUint32(b[4:], checksum.Update(seed, b[8:RecordHeaderBytes+n]))
-	return b[RecordBytes(n):]
+	// The payload's length is at offset 8. The checksum, at offset 4, covers the rest of the header
+	// and the payload.
+	payloadBytes := int(binary.LittleEndian.Uint32(b[8:]))
+	binary.LittleEndian.PutUint32(b[4:], checksum.Update(seed, b[8:RecordHeaderBytes+payloadBytes]))
+	return b[RecordBytes(payloadBytes):]
 }
 
 // PeekRecord returns the LSN and the generation in the header of a record, without any check of
@@ -165,13 +174,15 @@ func PeekRecord(b []byte) (lsn LSN, generation uint64, ok bool) {
 	return binary.LittleEndian.Uint64(b[16:]), binary.LittleEndian.Uint64(b[24:]), true
 }
 
-// decodeRecord decodes the first record in b, and returns its size. seed is the segment's seed.
-// The payload points into b. ok is false when there is no valid record, either because the log ends
-// here or because the record is damaged. Only the records after it can show which is the case.
+// decodeRecord decodes the first record in b, and returns its size. seed is the initial value of
+// the checksums in this segment. The payload points into b. ok is false when there is no valid
+// record, either because the log ends here or because the record is damaged. Only the records after
+// it can show which is the case.
 func decodeRecord(b []byte, seed uint32) (r Record, size int, ok bool) {
 	if len(b) < RecordHeaderBytes || binary.LittleEndian.Uint32(b) != recordMagic {
 		return r, 0, false
 	}
+	// The offsets are those of putRecordHeader. n is the length of the payload.
 	n := int64(binary.LittleEndian.Uint32(b[8:]))
 	flags := binary.LittleEndian.Uint32(b[12:])
 	if n > MaxRecordBytes || n > int64(len(b)-RecordHeaderBytes) || flags&^flagLazy != 0 {
@@ -190,5 +201,6 @@ func decodeRecord(b []byte, seed uint32) (r Record, size int, ok bool) {
 	if r.LSN == 0 || r.Durable >= r.LSN {
 		return r, 0, false
 	}
+	// b may end within the record's padding.
 	return r, min(RecordBytes(int(n)), len(b)), true
 }

@@ -22,6 +22,7 @@ func goldenSegment() []byte {
 	for i, p := range [][]byte{[]byte("first record"), []byte("second")} {
 		start := len(b)
 		b = append(b, make([]byte, RecordHeaderBytes)...)
+		// The second record is lazy.
 		putRecordHeader(b[start:], &Record{LSN: 41 + uint64(i), Generation: 2, Durable: 40, Lazy: i == 1}, len(p))
 		b = append(b, p...)
 		b = append(b, make([]byte, RecordBytes(len(p))-RecordHeaderBytes-len(p))...)
@@ -50,6 +51,8 @@ func TestGolden(t *testing.T) {
 	if got := goldenSegment(); !bytes.Equal(got, want) {
 		t.Errorf("the encoding changed: %d bytes, golden %d", len(got), len(want))
 	}
+
+	// Read the golden bytes back as segment 3 of generation 1.
 	fsys := newFS(t)
 	putSegment(t, fsys, 3, want, MinSegmentBytes)
 	var got []Record
@@ -102,6 +105,8 @@ func TestFlippedBits(t *testing.T) {
 		}
 		b := bytes.Clone(golden)
 		b[off] ^= 1 << (off % 8)
+
+		// Read the damaged bytes as segment 3 of generation 1, and count its records.
 		fsys := newFS(t)
 		putSegment(t, fsys, 3, b, MinSegmentBytes)
 		n := 0
@@ -113,7 +118,8 @@ func TestFlippedBits(t *testing.T) {
 			return nil
 		})
 
-		// No checksum covers the padding after a record.
+		// Damage to the segment's header or to a record must be noticed. Padding has no checksum,
+		// so damage there may go unnoticed.
 		within := func(start, length int) bool { return off >= start && off < start+length }
 		inHeader := off < SegmentHeaderBytes
 		inFirst := within(HeaderBytes, RecordHeaderBytes+len("first record"))
@@ -130,7 +136,10 @@ func TestFlippedBits(t *testing.T) {
 	}
 }
 
+// FuzzDecodeRecord checks that each record that decodeRecord accepts is plausible, and encodes to
+// the same bytes again.
 func FuzzDecodeRecord(f *testing.F) {
+	// The golden segment has the sequence number 7, the home generation 1 and the file number 3.
 	f.Add(goldenSegment()[HeaderBytes:], uint64(7))
 	f.Fuzz(func(t *testing.T, b []byte, sequence uint64) {
 		h := SegmentHeader{Home: 1, Number: 3, Sequence: sequence}
@@ -154,6 +163,8 @@ func FuzzDecodeRecord(f *testing.F) {
 	})
 }
 
+// FuzzSegment reads arbitrary bytes as a segment. Its records must have consecutive LSNs, and the
+// only errors may be damage or an unknown version.
 func FuzzSegment(f *testing.F) {
 	f.Add(goldenSegment())
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -19,7 +19,8 @@ func Inspect(fsys fsbackend.FS, dir, name string, home uint64, fn func(*Record) 
 	if err := s.readHeader(fsys, home); err != nil || !s.Valid {
 		return s, err
 	}
-	return s, s.Read(fsys, 0, 0, fn)
+	const noLimit, noneObsolete = 0, 0
+	return s, s.Read(fsys, noLimit, noneObsolete, fn)
 }
 
 // IsSegment reports whether a file that begins with b is a segment.

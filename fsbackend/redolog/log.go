@@ -48,8 +48,8 @@ type Options struct {
 
 	// The log calls the following functions. Each may be nil.
 
-	// OnGroupEnd is called with Mu held when a group takes no more records. last is the group's
-	// last record.
+	// OnGroupEnd is called with Mu held when a group, the records that one commit writes, takes no
+	// more records. last is the group's last record.
 	OnGroupEnd func(last LSN)
 
 	// OnDurable is called with Mu held when every record up to last is durable, before the waiters
@@ -77,6 +77,7 @@ func (o *Options) EnsureDefaults() {
 	if o.SegmentBytes == 0 {
 		o.SegmentBytes = 16 << 20
 	}
+	// Round down to a multiple of 4 KiB.
 	o.SegmentBytes = max(o.SegmentBytes&^4095, MinSegmentBytes)
 	if o.MaxSegments == 0 {
 		o.MaxSegments = 4
@@ -106,8 +107,8 @@ func (o *Options) EnsureDefaults() {
 type Log struct {
 	opts     Options
 	log      *slog.Logger
-	kick     chan struct{} // wakes the committer; capacity 1
-	prepare  chan struct{} // wakes the preparer; capacity 1
+	kick     chan struct{} // wakes the goroutine that writes records; capacity 1
+	prepare  chan struct{} // wakes the goroutine that creates segments; capacity 1
 	growing  chan struct{} // a lock, held while the preparer creates a segment and during PauseGrowth
 	stop     chan struct{} // closed by Close and by fail
 	stopOnce sync.Once
@@ -173,6 +174,8 @@ func Open(ctx context.Context, opts Options) (*Log, error) {
 	}
 	l.durable.Store(opts.Next - 1)
 	l.gather.init(&opts)
+
+	// Take over the existing segments, and make sure that one can take records.
 	if err := l.adopt(); err != nil {
 		l.closeFiles()
 		return nil, err
@@ -224,6 +227,9 @@ func (l *Log) Append(p Payload, lazy bool) (LSN, error) {
 	if err != nil {
 		return 0, err
 	}
+
+	// Encode the record into the group's buffer, and pad it with zeroes. Its checksum is added when
+	// the group is written.
 	r := Record{LSN: l.next, Generation: l.opts.Generation, Durable: l.durable.Load(), Lazy: lazy}
 	start := len(g.buf)
 	g.buf = append(g.buf, make([]byte, RecordHeaderBytes)...)
@@ -239,6 +245,8 @@ func (l *Log) Append(p Payload, lazy bool) (LSN, error) {
 	l.next++
 	l.counters.records.Add(1)
 	l.counters.recordBytes.Add(uint64(size))
+
+	// Schedule the commit.
 	if lazy {
 		l.lazyLocked(g)
 	} else {
@@ -252,6 +260,7 @@ func (l *Log) Append(p Payload, lazy bool) (LSN, error) {
 // segment when necessary.
 func (l *Log) openGroupLocked(size int) (*group, error) {
 	if l.cur == nil || l.tail+int64(size) > l.cur.sizeBytes {
+		// The record needs a new segment. The segment's first group begins with its header.
 		i := l.freeForLocked(size)
 		if i < 0 {
 			l.wakePreparer()
@@ -266,6 +275,8 @@ func (l *Log) openGroupLocked(size int) (*group, error) {
 		l.tail = HeaderBytes
 		return g, nil
 	}
+
+	// Join the last group in the queue, unless it is closed.
 	if n := len(l.queue); n > 0 && !l.queue[n-1].cut {
 		return l.queue[n-1], nil
 	}
@@ -302,7 +313,10 @@ func (l *Log) activateLocked(i int) {
 	l.wakePreparer()
 }
 
+// newGroupLocked adds an empty group to the queue, at the end of the current segment. It reuses the
+// buffer of a finished group if there is one.
 func (l *Log) newGroupLocked() *group {
+	// last is one below first while the group has no records.
 	g := &group{seg: l.cur, off: l.tail, first: l.next, last: l.next - 1, done: make(chan struct{})}
 	if n := len(l.spareBuf); n > 0 {
 		g.buf = l.spareBuf[n-1][:0]
@@ -343,13 +357,14 @@ func (l *Log) Wait(ctx context.Context, lsn LSN) error {
 		}
 		return err
 	}
+	// If the group is queued and nobody has asked for a commit yet, ask for one.
 	if g != l.inflight && !l.gather.urgent {
 		l.hurryLocked()
 	}
 	l.mu.Unlock()
 	span := trace.Of(ctx)
 	begin := span.Now()
-	if ctx.Done() == nil {
+	if ctx.Done() == nil { // ctx cannot be cancelled, so a plain receive is enough.
 		<-g.done
 	} else {
 		select {
@@ -410,17 +425,19 @@ func (l *Log) Err() error {
 // Mu must not be held.
 func (l *Log) fail(err error) {
 	l.mu.Lock()
-	first := l.err == nil
-	if first {
+	isFirstFailure := l.err == nil
+	if isFirstFailure {
 		l.err = err
 	}
 	l.mu.Unlock()
-	if !first {
+	if !isFirstFailure {
 		return
 	}
 	if l.opts.OnFail != nil {
 		l.opts.OnFail(err)
 	}
+
+	// Wake all who wait for a record or for a free segment, and stop the goroutines.
 	l.mu.Lock()
 	waiting := l.queue
 	if l.inflight != nil {

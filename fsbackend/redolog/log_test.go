@@ -25,6 +25,7 @@ func (p bytesPayload) AppendPayload(b []byte) []byte { return append(b, p...) }
 
 const testDir = "gen/0000000001"
 
+// newFS returns a file system in memory, in which testDir exists and is durable.
 func newFS(t testing.TB) *memfs.FS {
 	fsys := memfs.New()
 	if err := fsys.MkdirAll(testDir); err != nil {
@@ -38,6 +39,8 @@ func newFS(t testing.TB) *memfs.FS {
 	return fsys
 }
 
+// testOptions returns the options of a silent log of generation 1, with at most four small
+// segments.
 func testOptions(fsys fsbackend.FS) Options {
 	return Options{
 		FS:           fsys,
@@ -59,21 +62,22 @@ func mustOpen(t testing.TB, o Options) *Log {
 	return l
 }
 
-// add is Append with the log's lock.
+// add takes the log's lock, and appends a record with the payload p.
 func (l *Log) add(p []byte, lazy bool) (LSN, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.Append(bytesPayload(p), lazy)
 }
 
-// payload returns the content of record n in these tests.
+// payload returns the content of record n in these tests. Its length varies with n.
 func payload(n LSN) []byte { return fmt.Appendf(nil, "record %d %0*d", n, int(n*7%300), 0) }
 
 // readAllRecords reads and verifies the records with an LSN above after, as a new owner does. It
 // returns the LSN of the last one.
 func readAllRecords(t testing.TB, fsys fsbackend.FS, after LSN) (last LSN, err error) {
 	t.Helper()
-	all, err := List(fsys, testDir, 1)
+	const home = 1
+	all, err := List(fsys, testDir, home)
 	if err != nil {
 		return 0, err
 	}
@@ -83,7 +87,8 @@ func readAllRecords(t testing.TB, fsys fsbackend.FS, after LSN) (last LSN, err e
 	}
 	last = after
 	for i := range segs {
-		err := segs[i].Read(fsys, 0, after, func(r *Record) error {
+		const noLimit = 0
+		err := segs[i].Read(fsys, noLimit, after, func(r *Record) error {
 			if want := payload(r.LSN); string(r.Payload) != string(want) {
 				return fmt.Errorf("record %d: got %q, want %q", r.LSN, r.Payload, want)
 			}
@@ -93,12 +98,13 @@ func readAllRecords(t testing.TB, fsys fsbackend.FS, after LSN) (last LSN, err e
 		if err != nil {
 			return 0, err
 		}
+		// Each segment must begin where the previous one ends.
 		if i+1 < len(segs) && segs[i].Last+1 != segs[i+1].Header.First {
 			return 0, fmt.Errorf("%s ends at %d, the next begins at %d: %w", segs[i].Name(), segs[i].Last,
 				segs[i+1].Header.First, fault.Corrupt)
 		}
 	}
-	return last, CheckUnused(fsys, all, 1, last)
+	return last, CheckUnused(fsys, all, home, last)
 }
 
 // TestCrashAtEverySync cuts the power at each sync while segments are recycled. The log must then
@@ -111,11 +117,13 @@ func TestCrashAtEverySync(t *testing.T) {
 		fsys           *memfs.FS
 		durable, after LSN // the newest durable record and the newest recycled record, at the crash
 	}
-	var mu sync.Mutex
+	var mu sync.Mutex // guards crashes, l and recycled
 	var crashes []crash
 	var l *Log
 	var recycled LSN
-	// The log's goroutines call the OnSync hook, so it has its own random source, which mu guards.
+
+	// At each sync, save four states that a power cut could leave. The log's goroutines call this
+	// hook, so it has its own random source, which mu guards.
 	keep := rand.New(rand.NewPCG(r.Uint64(), 1))
 	fsys.OnSync(func(op, name string) {
 		mu.Lock()
@@ -124,7 +132,7 @@ func TestCrashAtEverySync(t *testing.T) {
 		other := memfs.Some(keep.Uint64())
 		for _, k := range []memfs.Keep{memfs.Nothing, memfs.Everything, some, other} {
 			var durable LSN
-			if l != nil {
+			if l != nil { // l is nil during Open.
 				durable = l.Durable()
 			}
 			crashes = append(crashes, crash{fsys.CrashClone(k), durable, recycled})
@@ -139,7 +147,8 @@ func TestCrashAtEverySync(t *testing.T) {
 	// Append records, and recycle all segments whenever the log is full.
 	var last LSN
 	for last < 600 {
-		lsn, err := l.add(payload(last+1), r.IntN(3) == 0)
+		lazy := r.IntN(3) == 0
+		lsn, err := l.add(payload(last+1), lazy)
 		if errors.Is(err, fault.NoSpace) {
 			if err := l.Wait(t.Context(), last); err != nil {
 				t.Fatal(err)
@@ -172,6 +181,8 @@ func TestCrashAtEverySync(t *testing.T) {
 	if got := l.Durable(); got != last {
 		t.Errorf("durable after close: got %d, want %d", got, last)
 	}
+
+	// Recover from each saved state.
 	fsys.OnSync(nil)
 	t.Logf("%d crashes, %+v", len(crashes), l.Stats())
 	for i, c := range crashes {
@@ -190,7 +201,8 @@ func waitRoom(t testing.TB, l *Log) {
 	t.Helper()
 	for {
 		l.mu.Lock()
-		ok := l.FitsLocked(0, 0) && len(l.free) > 0
+		const payloadBytes, keepFree = 0, 0
+		ok := l.FitsLocked(payloadBytes, keepFree) && len(l.free) > 0
 		room, _ := l.RoomLocked()
 		l.mu.Unlock()
 		if ok {
@@ -212,15 +224,18 @@ func TestLazyRidesWithNext(t *testing.T) {
 	o := testOptions(fsys)
 	o.LazyDelay = time.Hour
 	l := mustOpen(t, o)
+	const lazy, urgent = true, false
 	for range 5 {
-		if _, err := l.add([]byte("lazy"), true); err != nil {
+		if _, err := l.add([]byte("lazy"), lazy); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if s := l.Stats(); s.Commits != 0 || s.Durable != 0 {
 		t.Errorf("lazy records were committed: %+v", s)
 	}
-	lsn, err := l.add([]byte("urgent"), false)
+
+	// One record that is not lazy takes the five lazy ones along.
+	lsn, err := l.add([]byte("urgent"), urgent)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +245,7 @@ func TestLazyRidesWithNext(t *testing.T) {
 	if s := l.Stats(); s.Commits != 1 || s.Durable != 6 {
 		t.Errorf("got %+v, want one commit of 6 records", s)
 	}
-	lsn, err = l.add([]byte("lazy"), true)
+	lsn, err = l.add([]byte("lazy"), lazy)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -257,7 +272,8 @@ func TestLazyIsBounded(t *testing.T) {
 			synced <- struct{}{}
 		}
 	})
-	if _, err := l.add([]byte("lazy"), true); err != nil {
+	const lazy = true
+	if _, err := l.add([]byte("lazy"), lazy); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -270,17 +286,23 @@ func TestLazyIsBounded(t *testing.T) {
 	}
 }
 
+// TestAppendErrors checks the limit of a record's size, a cancelled Wait, and calls after Close.
 func TestAppendErrors(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
 	l := mustOpen(t, testOptions(fsys))
-	if _, err := l.add(make([]byte, 16<<10), false); !errors.Is(err, fault.TooLarge) {
+	const lazy = false
+
+	// A segment has 16 KiB, of which its header and the record's header take a part.
+	if _, err := l.add(make([]byte, 16<<10), lazy); !errors.Is(err, fault.TooLarge) {
 		t.Errorf("too large: got %v", err)
 	}
-	lsn, err := l.add(make([]byte, 16<<10-HeaderBytes-RecordHeaderBytes), false)
+	lsn, err := l.add(make([]byte, 16<<10-HeaderBytes-RecordHeaderBytes), lazy)
 	if err != nil || lsn != 1 {
 		t.Errorf("largest record: got %d, %v", lsn, err)
 	}
+
+	// A cancelled Wait may still succeed, if the record is durable by then.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := l.Wait(ctx, lsn); err != nil && !errors.Is(err, context.Canceled) {
@@ -289,7 +311,7 @@ func TestAppendErrors(t *testing.T) {
 	if err := l.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.add([]byte("x"), false); !errors.Is(err, fault.Unavailable) {
+	if _, err := l.add([]byte("x"), lazy); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("append after close: got %v", err)
 	}
 	if err := l.Wait(t.Context(), lsn); err != nil {
@@ -320,6 +342,8 @@ func manyWriters(t *testing.T) Stats {
 	fsys := newFS(t)
 	o := testOptions(fsys)
 	o.SegmentBytes = 1 << 20
+
+	// Record the last LSN of each group, once when the group is closed and once when it is durable.
 	var cuts, durables []LSN
 	o.OnGroupEnd = func(last LSN) { cuts = append(cuts, last) }
 	var l *Log
@@ -331,6 +355,7 @@ func manyWriters(t *testing.T) Stats {
 	}
 	l = mustOpen(t, o)
 	const writers, each = 16, 200
+	const lazy = false
 	var wg sync.WaitGroup
 	for range writers {
 		wg.Add(1)
@@ -338,7 +363,7 @@ func manyWriters(t *testing.T) Stats {
 			defer wg.Done()
 			for range each {
 				l.mu.Lock()
-				lsn, err := l.Append(bytesPayload(payload(l.LastLocked()+1)), false)
+				lsn, err := l.Append(bytesPayload(payload(l.LastLocked()+1)), lazy)
 				l.mu.Unlock()
 				if err == nil {
 					err = l.Wait(context.Background(), lsn)
@@ -353,6 +378,8 @@ func manyWriters(t *testing.T) Stats {
 	if err := l.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
+	// Both callbacks must have seen the same groups, and all records must be readable.
 	s := l.Stats()
 	if s.Records != writers*each {
 		t.Errorf("%d records by %d writers", s.Records, writers)

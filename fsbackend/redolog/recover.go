@@ -47,6 +47,8 @@ func List(fsys fsbackend.FS, dir string, home uint64) ([]Segment, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Sort the valid segments first, then by sequence number, then by file number.
 	slices.SortFunc(segs, func(a, b Segment) int {
 		switch {
 		case a.Valid != b.Valid:
@@ -109,6 +111,7 @@ func (s *Segment) readHeader(fsys fsbackend.FS, home uint64) error {
 	if err != nil {
 		return fault.Wrap(fault.Unavailable, err, "redolog: read %s", s.Name())
 	}
+	// The header must describe this very file.
 	if h.Home != home || h.Number != s.Number || h.SizeBytes != uint64(s.SizeBytes) {
 		return &fault.Corruption{
 			File: s.Name(),
@@ -131,12 +134,13 @@ func newestHeader(f fsbackend.File) (h SegmentHeader, err error) {
 		if _, err := readAt(f, b[:], 0); err != nil && !errors.Is(err, io.EOF) {
 			return h, err
 		}
-		found, derr := DecodeSegmentHeader(b[:])
+		// Sequence numbers begin with 1, so h.Sequence is 0 until a valid header has been found.
+		found, decodeErr := DecodeSegmentHeader(b[:])
 		switch {
-		case derr == nil && found.Sequence > h.Sequence:
+		case decodeErr == nil && found.Sequence > h.Sequence:
 			h = found
-		case derr != nil && h.Sequence == 0:
-			err = derr
+		case decodeErr != nil && h.Sequence == 0:
+			err = decodeErr
 		}
 	}
 	if h.Sequence > 0 {
@@ -145,19 +149,24 @@ func newestHeader(f fsbackend.File) (h SegmentHeader, err error) {
 	return h, err
 }
 
-// Relevant takes the result of List, and returns the segments that may have records with an LSN
-// above after, oldest first. It returns fault.Corrupt when such a segment is missing.
+// Relevant takes the result of List, and returns the segments that may have records whose LSN is
+// higher than the parameter after, oldest first. It returns fault.Corrupt when such a segment is
+// missing.
 func Relevant(segs []Segment, after LSN) ([]Segment, error) {
-	// Drop the unused segments, and those that end at or before the LSN after.
+	// Drop the unused segments, which come last.
 	for i := range segs {
 		if !segs[i].Valid {
 			segs = segs[:i]
 			break
 		}
 	}
+	// Drop the oldest segment as long as its successor begins early enough for the wanted records.
 	for len(segs) > 1 && segs[1].Header.First <= after+1 {
 		segs = segs[1:]
 	}
+
+	// The first segment must reach back to the first wanted record, and none may be missing after
+	// it.
 	for i := range segs {
 		switch s := &segs[i]; {
 		case i == 0 && s.Header.First > after+1:
@@ -190,6 +199,7 @@ func CheckUnused(fsys fsbackend.FS, segs []Segment, home uint64, last LSN) error
 // CheckUnusedDuring is CheckUnused for a caller that has yet to read the log. It calls readLog,
 // which must return the LSN of the newest record, and reads the unused segments at the same time.
 func CheckUnusedDuring(fsys fsbackend.FS, segs []Segment, home uint64, readLog func() (LSN, error)) error {
+	// Skip the segments with a valid header, and remember their highest sequence number.
 	var newest uint64
 	for ; len(segs) > 0 && segs[0].Valid; segs = segs[1:] {
 		newest = segs[0].Header.Sequence
@@ -197,6 +207,7 @@ func CheckUnusedDuring(fsys fsbackend.FS, segs []Segment, home uint64, readLog f
 	var last LSN
 	var logErr error
 	logRead := make(chan struct{}) // closed once last and logErr are set
+	// check reads unused segment i at once, but examines it only when the end of the log is known.
 	check := func(i int) error {
 		s := &segs[i]
 		b, free, err := readAll(fsys, s.Name(), s.SizeBytes)
@@ -223,8 +234,8 @@ func CheckUnusedDuring(fsys fsbackend.FS, segs []Segment, home uint64, readLog f
 	}, func() error { return together.Each(len(segs), wholeAtOnce, check) })
 }
 
-// findDurable looks in b[from:] for a valid record that was written when the LSN expect was durable
-// already.
+// findDurable looks in b[from:] for a valid record that was written when the record with the LSN
+// expect was durable already. seed is the initial value of the checksums in the segment.
 func findDurable(b []byte, from int, seed uint32, expect LSN) (off int, r Record, found bool) {
 	for off = from; off+RecordHeaderBytes <= len(b); off += recordAlign {
 		if binary.LittleEndian.Uint32(b[off:]) != recordMagic {
@@ -246,11 +257,13 @@ func readAll(fsys fsbackend.FS, name string, size int64) (_ []byte, free func(),
 	return readAllBy(fsbackend.File.ReadUncachedAt, fsys, name, size)
 }
 
-// readAllBy is readAll with a given read function.
+// readAllBy reads the first size bytes of a file with the function readAt, into a pooled buffer.
+// free releases the buffer.
 func readAllBy(
 	readAt fsbackend.ReadFunc, fsys fsbackend.FS, name string, size int64,
 ) (_ []byte, free func(), err error) {
-	if size > 1<<40 {
+	const maxSegmentBytes = 1 << 40
+	if size > maxSegmentBytes {
 		return nil, nil, fault.New(fault.Corrupt, "redolog: %s has %d bytes", name, size)
 	}
 	f, err := fsys.OpenRead(name)
@@ -285,6 +298,8 @@ func readPieces(readAt fsbackend.ReadFunc, f fsbackend.File, b []byte) (n int, e
 		}
 		return err
 	})
+
+	// The file ends with the first piece that is short.
 	for _, bytes := range got {
 		n += bytes
 		if bytes < pieceBytes {
@@ -297,8 +312,8 @@ func readPieces(readAt fsbackend.ReadFunc, f fsbackend.File, b []byte) (n int, e
 // secondView checks whether the log really ends at off, by reading there again through this host's
 // cache. On some mounts, one way of reading shows a write later than the other. b has the bytes
 // that came directly from the storage. If the cached read shows the next record at off, secondView
-// replaces b[off:] with what it has read. ReadUncachedAt has just dropped the file from the cache,
-// so this read fetches the bytes anew.
+// replaces b[off:] with what it has read. The cached read fetches the bytes anew, because the
+// uncached read of b has dropped them from the cache.
 func (s *Segment) secondView(fsys fsbackend.FS, b []byte, off int) error {
 	if off+RecordHeaderBytes > len(b) {
 		return nil
@@ -308,6 +323,8 @@ func (s *Segment) secondView(fsys fsbackend.FS, b []byte, off int) error {
 		return fault.Wrap(fault.Unavailable, err, "redolog: open %s", s.Name())
 	}
 	defer f.Close()
+
+	// Look at the first bytes only. Usually no record begins there.
 	var magic [4]byte
 	if _, err := f.ReadAt(magic[:], int64(off)); err != nil && !errors.Is(err, io.EOF) {
 		return fault.Wrap(fault.Unavailable, err, "redolog: read %s", s.Name())
@@ -315,6 +332,8 @@ func (s *Segment) secondView(fsys fsbackend.FS, b []byte, off int) error {
 	if binary.LittleEndian.Uint32(magic[:]) != recordMagic {
 		return nil
 	}
+
+	// Read the whole segment, and use it if it has the record that comes next.
 	other, free, err := readAllBy(fsbackend.File.ReadAt, fsys, s.Name(), int64(len(b)))
 	if err != nil {
 		return err
@@ -366,7 +385,8 @@ func (s *Segment) Read(fsys fsbackend.FS, limit int64, obsolete LSN, fn func(*Re
 	return s.read(fsys, b, obsolete, fn)
 }
 
-// read reads the records in b, the content of the segment.
+// read reads the records in b, the content of the segment, and sets s.End, s.Last and s.CRC. See
+// Read for obsolete, fn and the errors.
 func (s *Segment) read(fsys fsbackend.FS, b []byte, obsolete LSN, fn func(*Record) error) error {
 	s.End = HeaderBytes
 	s.Last = s.Header.First - 1
@@ -425,15 +445,15 @@ func (s *Segment) read(fsys fsbackend.FS, b []byte, obsolete LSN, fn func(*Recor
 	return nil
 }
 
-// ReadSealed reads a segment whose End, Last and CRC are known. It returns fault.Corrupt when the
-// bytes have changed. It reads from the storage first, and tries this host's cache if the checksum
-// does not match.
+// ReadSealed reads a segment whose End, Last and CRC are known from a manifest. It returns
+// fault.Corrupt when the bytes have changed. It reads from the storage first, and tries this host's
+// cache if the checksum does not match.
 func (s *Segment) ReadSealed(fsys fsbackend.FS, fn func(*Record) error) error {
 	b, free, err := readAll(fsys, s.Name(), s.End)
 	if err != nil {
 		return err
 	}
-	defer func() { free() }()
+	defer func() { free() }() // The closure is needed because free may be replaced below.
 	if int64(len(b)) != s.End || checksum.CRC32C(b) != s.CRC {
 		other, freeOther, err := readAllBy(fsbackend.File.ReadAt, fsys, s.Name(), s.End)
 		if err != nil {
@@ -449,8 +469,11 @@ func (s *Segment) ReadSealed(fsys fsbackend.FS, fn func(*Record) error) error {
 		b = other
 		free = freeOther
 	}
+
+	// Reading sets End, Last and CRC again. They must come out the same.
 	was := *s
-	if err := s.read(fsys, b, 0, fn); err != nil {
+	const noneObsolete = 0
+	if err := s.read(fsys, b, noneObsolete, fn); err != nil {
 		return err
 	}
 	if s.End != was.End || s.Last != was.Last || s.CRC != was.CRC {

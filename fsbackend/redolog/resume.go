@@ -16,6 +16,8 @@ import (
 func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 	o := &l.opts
 	rest = slices.Clone(o.Existing)
+
+	// Find the segment with the highest sequence number.
 	newest := -1
 	sequence := uint64(0)
 	for i, e := range rest {
@@ -38,19 +40,25 @@ func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 			return nil, nil, err
 		}
 	}
-	if newest < 0 {
+	if newest < 0 { // No segment has been in use.
 		return rest, nil, nil
 	}
+
+	// Find the end of the records in the newest segment.
 	e := rest[newest]
-	if err := e.Read(o.FS, 0, o.Obsolete, nil); err != nil {
+	const noLimit = 0
+	if err := e.Read(o.FS, noLimit, o.Obsolete, nil); err != nil {
 		return nil, nil, err
 	}
 	if e.Last != o.Next-1 {
 		// The newest segment does not end where the log does, so it cannot be continued. Its
-		// records are in the tree already, and a torn reuse has damaged them.
+		// records are not needed any more, and an interrupted reuse of the segment has damaged
+		// them.
 		next := SegmentHeader{Home: o.Home, Number: e.Number, Sequence: sequence + 1}
 		return rest, nil, l.eraseRecords(&e, HeaderBytes, next.seed())
 	}
+
+	// Erase any stale records after that end, and continue there.
 	if err := l.eraseRecords(&e, e.End, e.Header.seed()); err != nil {
 		return nil, nil, err
 	}
@@ -72,7 +80,8 @@ func (l *Log) eraseRecords(e *Segment, from int64, seed uint32) error {
 	if err != nil {
 		return err
 	}
-	_, _, found := findDurable(b, int(from), seed, 0)
+	const anyLSN = 0 // Every valid record counts, however far the log was durable.
+	_, _, found := findDurable(b, int(from), seed, anyLSN)
 	free()
 	if !found {
 		return nil

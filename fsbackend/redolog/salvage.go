@@ -10,7 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// maxGuesses is how many sequence numbers are tried for a segment with a damaged header.
+// maxGuesses is the largest number of sequence numbers that are tried for a segment with a damaged
+// header.
 const maxGuesses = 1 << 12
 
 // Salvage calls fn for every valid record in the segments of generation home, also after damage.
@@ -29,6 +30,8 @@ func Salvage(fsys fsbackend.FS, dir string, home uint64, fn func(*Record) error)
 		}
 		return 0, fault.Wrap(fault.Unavailable, err, "redolog: list %s", dir)
 	}
+
+	// Read the headers, and collect the sequence numbers of the valid ones.
 	var segs []Segment
 	used := map[uint64]bool{}
 	newest := uint64(0)
@@ -86,6 +89,8 @@ func (s *Segment) salvage(
 		}
 		return lost, nil
 	}
+
+	// Try each aligned offset, so that the records after a damaged one are found too.
 	seed := s.Header.seed()
 	for off := HeaderBytes; off+RecordHeaderBytes <= len(b); {
 		r, size, ok := decodeRecord(b[off:], seed)
@@ -100,25 +105,28 @@ func (s *Segment) salvage(
 			return lost, err
 		}
 		off += max(size, recordAlign)
-		off = (off + recordAlign - 1) &^ (recordAlign - 1)
+		off = (off + recordAlign - 1) &^ (recordAlign - 1) // Round up to the alignment.
 	}
 	return lost, nil
 }
 
-// guessHeader reconstructs a damaged header in s.Header. It tries sequence numbers from newest
-// downwards, until one of the segment's first records is valid. It reports whether it has found
-// one.
+// guessHeader reconstructs a damaged header in s.Header. b is the segment's content. A record's
+// checksum depends on the sequence number, so guessHeader tries these numbers from newest
+// downwards, until one of the segment's first records is valid. It does not accept a number that
+// another segment has. It reports whether it has found a number.
 func (s *Segment) guessHeader(b []byte, home, newest uint64, used map[uint64]bool) bool {
-	var at []int
-	for off := HeaderBytes; off+RecordHeaderBytes <= len(b) && len(at) < 4; off += recordAlign {
+	// Find the first few offsets that look like records.
+	const maxCandidates = 4
+	var candidates []int
+	for off := HeaderBytes; off+RecordHeaderBytes <= len(b) && len(candidates) < maxCandidates; off += recordAlign {
 		if binary.LittleEndian.Uint32(b[off:]) == recordMagic {
-			at = append(at, off)
+			candidates = append(candidates, off)
 		}
 	}
 	for tries := 0; newest > 0 && tries < maxGuesses; newest, tries = newest-1, tries+1 {
 		h := SegmentHeader{Home: home, Number: s.Number, Sequence: newest}
 		seed := h.seed()
-		for _, off := range at {
+		for _, off := range candidates {
 			if _, _, ok := decodeRecord(b[off:], seed); ok && !used[newest] {
 				s.Header = h
 				return true

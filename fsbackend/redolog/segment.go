@@ -20,8 +20,8 @@ type segment struct {
 	sizeBytes int64
 	file      fsbackend.File // nil for a segment of an earlier owner, until it is reused
 	header    SegmentHeader  // header of the current use
-	seed      uint32
-	last      LSN // LSN of the segment's newest record; only reliable once the segment is not the current one
+	seed      uint32         // the initial value of the records' checksums in the current use
+	last      LSN            // LSN of the segment's newest record; may be outdated in the current segment
 }
 
 // counters are read by Stats.
@@ -39,10 +39,12 @@ const CommitClasses = 20
 // class has no limit.
 func CommitLimit(class int) time.Duration { return 64 * time.Microsecond << class }
 
-// countCommit counts a commit in the class of its time.
+// countCommit counts a commit, and adds its duration to the histogram.
 func (c *counters) countCommit(took time.Duration) {
 	took = max(took, 0)
 	c.commits.Add(1)
+	// The limit doubles with each class, so the class is the bit length of the time in units of the
+	// first limit.
 	c.commitTimes[min(bits.Len64(uint64(took/CommitLimit(0))), CommitClasses-1)].Add(1)
 	c.commitNanos.Add(int64(took))
 }
@@ -107,6 +109,7 @@ func (l *Log) adopt() (err error) {
 	}
 	for i := range existing {
 		e := &existing[i]
+		// New file numbers and sequence numbers must be higher than all existing ones.
 		l.number = max(l.number, e.Number+1)
 		l.sequence = max(l.sequence, e.Header.Sequence+1)
 		l.files++
@@ -125,6 +128,7 @@ func (l *Log) adopt() (err error) {
 // freeSegment makes an unneeded segment available for reuse. If its size is not SegmentBytes, it
 // removes the file instead.
 func (l *Log) freeSegment(s *segment) error {
+	// The caller's Check may forbid destroying the segment's records.
 	if l.opts.Check != nil {
 		if err := l.opts.Check(); err != nil {
 			return err
@@ -145,6 +149,7 @@ func (l *Log) freeSegment(s *segment) error {
 		return nil
 	}
 	if s.file == nil {
+		// The segment is from an earlier owner, and has not been opened yet.
 		f, err := l.opts.FS.Open(name)
 		if err != nil {
 			return fault.Wrap(fault.Unavailable, err, "redolog: reuse %s", name)
@@ -197,8 +202,8 @@ func (l *Log) UsedBytesLocked() (n int64) {
 	return n
 }
 
-// FitsLocked reports whether a record with n bytes of payload can be appended now without using the
-// last keep free segments. Mu must be held.
+// FitsLocked reports whether a record with n bytes of payload can be appended now. keep is the
+// number of free segments that the record must leave untouched. Mu must be held.
 func (l *Log) FitsLocked(n, keep int) bool {
 	size := RecordBytes(n)
 	if l.cur != nil && l.tail+int64(size) <= l.cur.sizeBytes {
@@ -217,11 +222,13 @@ func (l *Log) GrowsLocked() bool {
 	return l.err == nil && l.noSpace == nil && len(l.free) < readySegments && l.files < l.opts.MaxSegments
 }
 
+// signalRoomLocked wakes all callers that wait on the channel from RoomLocked.
 func (l *Log) signalRoomLocked() {
 	close(l.room)
 	l.room = make(chan struct{})
 }
 
+// wakePreparer wakes the goroutine that creates segments.
 func (l *Log) wakePreparer() {
 	pause.Wake(l.prepare)
 }
@@ -233,11 +240,11 @@ const retryDelay = 250 * time.Millisecond
 // records. The caller may reserve the second one for batches that free space (see FitsLocked).
 const readySegments = 2
 
-// prepareLoop is the preparer goroutine. It keeps readySegments segments ready, as long as there
-// are no more than MaxSegments.
+// prepareLoop is the goroutine that creates segments in advance. It keeps readySegments segments
+// free, as long as the log has fewer than MaxSegments files.
 func (l *Log) prepareLoop() {
 	defer l.wg.Done()
-	timer := time.NewTimer(time.Hour)
+	timer := time.NewTimer(time.Hour) // The timer is reset for a retry. A needless wake-up does no harm.
 	defer timer.Stop()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -280,6 +287,7 @@ func (l *Log) PauseGrowth() (resume func()) {
 
 // prepareOne creates one more free segment, if one is needed and allowed.
 func (l *Log) prepareOne(ctx context.Context) error {
+	// The channel is a lock, which PauseGrowth may hold.
 	select {
 	case l.growing <- struct{}{}:
 		defer func() { <-l.growing }()
@@ -295,6 +303,7 @@ func (l *Log) prepareOne(ctx context.Context) error {
 		l.mu.Unlock()
 		return nil
 	}
+	// Reserve the file's number and count the file, so that it can be created without the lock.
 	number := l.number
 	l.number++ // Each number is used once, so a leftover of a failed attempt does no harm.
 	l.files++
@@ -321,6 +330,7 @@ func (l *Log) prepareOne(ctx context.Context) error {
 	return err
 }
 
+// zeroes is the source from which segments are filled and erased. It is never modified.
 var zeroes [1 << 20]byte
 
 // zeroPieceBytes is the size of the extents of a new segment on btrfs. btrfs writes records to new
@@ -371,6 +381,7 @@ func kindOf(err error) fault.Kind {
 	return fault.Unavailable
 }
 
+// closeFiles closes the files of all segments, used or free.
 func (l *Log) closeFiles() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

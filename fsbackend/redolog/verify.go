@@ -13,7 +13,7 @@ import (
 // written is the durable part of a segment in use.
 type written struct {
 	header SegmentHeader
-	last   LSN
+	last   LSN   // the segment's last durable record
 	end    int64 // no durable record reaches beyond this offset
 }
 
@@ -25,6 +25,7 @@ func (l *Log) writtenSegments() (all []written) {
 	for _, s := range l.used {
 		w := written{header: s.header, last: min(s.last, durable), end: s.sizeBytes}
 		if s == l.cur {
+			// The current segment is still growing, so s.last may be outdated.
 			w.last = durable
 			w.end = l.tail
 		}
@@ -40,6 +41,7 @@ func (l *Log) writtenSegments() (all []written) {
 func (l *Log) hasOnlyOldUses() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Sequence numbers begin with 1, so a higher one shows that a segment has been used.
 	return len(l.used) == 0 && l.sequence > 1
 }
 
@@ -99,6 +101,8 @@ func (l *Log) Verify(records bool) error {
 	return nil
 }
 
+// verifySegment checks that the segment w is among those found on disk, with the same header. If
+// records is set, it also checks that all its durable records can be read.
 func (l *Log) verifySegment(w written, found []Segment, records bool) error {
 	name := l.opts.Dir + "/" + SegmentName(w.header.Number)
 	i := slices.IndexFunc(found, func(s Segment) bool { return s.Number == w.header.Number })
@@ -115,7 +119,8 @@ func (l *Log) verifySegment(w written, found []Segment, records bool) error {
 	}
 	// Ignore the damage that Read reports, because records that are being written can look damaged.
 	// It only matters that the valid records reach the last durable one.
-	if err := seg.Read(l.opts.FS, w.end, 0, nil); err != nil && !errors.Is(err, fault.Corrupt) {
+	const noneObsolete = 0
+	if err := seg.Read(l.opts.FS, w.end, noneObsolete, nil); err != nil && !errors.Is(err, fault.Corrupt) {
 		return err
 	}
 	if seg.Last < w.last {
