@@ -22,10 +22,10 @@ import (
 // fault hits. It uploads to buckets whose keys are on the other hosts. After the fault it also
 // reads each upload back, because only then is the object certain not to be on the victim.
 type bystander struct {
-	afterFault atomic.Bool
-	cancel     context.CancelFunc
-	working    sync.WaitGroup
-	report     workload.Report // complete once stop has returned
+	afterFault atomic.Bool        // set once the fault has happened
+	cancel     context.CancelFunc // ends the loop of requests
+	working    sync.WaitGroup     // waits for the goroutine that sends the requests
+	report     workload.Report    // counts the requests; read it only after stop has returned
 }
 
 // bystanderBytes is the size of the bystander's objects. They are too large for a name server to
@@ -43,7 +43,10 @@ func (x *Trial) startBystander(row Row) *bystander {
 	body := strings.Repeat("b", bystanderBytes)
 	b.working.Go(func() {
 		for i := 0; pause.For(ctx, 100*time.Millisecond) == nil; i++ {
-			path := fmt.Sprintf("/%s/%d", buckets[i%len(buckets)], i%10)
+			const keysPerBucket = 10
+			path := fmt.Sprintf("/%s/%d", buckets[i%len(buckets)], i%keysPerBucket)
+			// An upload that began before the fault may have put its bytes on the victim, so it is
+			// not read back.
 			avoidsVictim := b.afterFault.Load()
 			b.send(client, harness.Request{Method: http.MethodPut, URL: path, Body: body})
 			if avoidsVictim {
@@ -63,6 +66,7 @@ func (b *bystander) after(cause func(*Trial)) func(*Trial) {
 	}
 }
 
+// send sends a request that should get the status 200, and counts it in the bystander's report.
 func (b *bystander) send(client rig.Client, q harness.Request) {
 	begin := time.Now()
 	_, err := client.Try(http.StatusOK, q)
@@ -82,6 +86,7 @@ func (b *bystander) stop() {
 // other hosts than the victim. The records of the buckets themselves may be on the victim, because
 // each record has a second copy.
 func (x *Trial) bucketsBesideVictim(row Row) (names []string) {
+	// Read the newest version of the volume's file, which has the slot table.
 	newest := x.observer.Run("cd " + rig.Quote(x.observer.Dir()) + "/volumes/*; cat $(ls -d 0* | tail -n 1)")
 	volume, err := discovery.DecodeVolume([]byte(strings.TrimSpace(newest) + "\n"))
 	must.Succeed(x.t, err)
@@ -99,15 +104,16 @@ func (x *Trial) bucketsBesideVictim(row Row) (names []string) {
 		}
 	}
 
-	// The slot of a key depends on the id of its bucket, so create buckets until enough of them
-	// fit.
+	// All top-level keys of a bucket have one slot, which depends on the id of the bucket. So
+	// create buckets until four of them have a slot that the victim does not serve.
 	for i := 0; len(names) < 4; i++ {
 		name := fmt.Sprintf("bystander-%s-%d", row.Name, i)
 		x.observer.Client().Put("/"+name, "")
 		printed := x.observer.Run("ostor-s3-admin query-bucket-info --json -b " + name)
 		id, err := cluster.ParseID(harness.Decode[struct{ ID string }](x.t, printed).ID)
 		must.Succeed(x.t, err)
-		if !lost.Has(volume.BucketSlots.SlotOf(cluster.BucketID(id), "")) {
+		const topLevelKey = ""
+		if !lost.Has(volume.BucketSlots.SlotOf(cluster.BucketID(id), topLevelKey)) {
 			names = append(names, name)
 		}
 	}

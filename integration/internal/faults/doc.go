@@ -1,7 +1,7 @@
 // Package faults has the table of the faults of a cluster. integration/faults runs it on the
 // simulator, and integration/clusterfs on real file systems.
 //
-// [Site.Try] takes a row through these steps:
+// Each fault is a [Row] of the table. [Site.Try] takes a row through these steps:
 //
 //  1. It chooses the busiest host as the victim, and starts the clients of package workload.
 //  2. It causes the fault.

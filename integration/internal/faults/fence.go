@@ -26,7 +26,11 @@ func (s *Site) allowFencing() {
 // there again without further help.
 func (x *Trial) returnAfterFence() {
 	const advice = "umount -l"
+	// Wait until the observer's status names the fence and gives the advice. tr joins the wrapped
+	// lines of the output.
 	x.observer.Await("{ ostor status || true; } | tr -s '\\n ' ' ' | grep 'have fenced it.*" + advice + "'")
+
+	// Wake the victim's mount and its processes. Hosts count from 1, and mounts from 0.
 	must.Succeed(x.t, x.storage().Thaw(x.victim.Number-1))
 	x.victim.Signal(syscall.SIGCONT)
 	x.Poll.Until(x.t, "the advice on the fenced host", func() bool {

@@ -24,6 +24,7 @@ func (x *Trial) victimID() cluster.HostID {
 	return cluster.HostID(id)
 }
 
+// cutPower cuts the victim's power, and checks that the very next ostor status notices the loss.
 func (x *Trial) cutPower() {
 	x.victim.CutPower(x.options.Seed)
 	x.checkNotWell()
@@ -63,13 +64,15 @@ func (x *Trial) awaitReturn() {
 	}
 }
 
-// addHost adds a host without a gateway, which must get its share of the servers.
+// addHost adds a host without a gateway to the cluster, and waits until that host has its share of
+// the servers.
 func (x *Trial) addHost() {
 	added := x.AddHost()
 	added.Gateway = ""
 	added.Set("profile", x.options.Profile)
 	added.Set("garbage-delay", garbageDelay)
 	added.Set("metrics", harness.FreeAddress(x.t))
+	// The role OBJ lets the host run name servers and object servers.
 	added.Run("ostor ctl add-host --roles OBJ --hostname " + added.Name)
 	added.StartAgent()
 	x.AwaitBalance()

@@ -15,10 +15,15 @@ import (
 
 // checkCutOff checks that the victim's gateway answers load balancers and clients with 503, so that
 // they go elsewhere. It lists the buckets of the workload in turn, which together need all name
-// servers. These listings may succeed for some time, but the gateway must not hold them.
+// servers, until a listing fails. The listings may succeed for some time, but the gateway must not
+// keep them waiting.
 func (x *Trial) checkCutOff() {
 	x.victim.AwaitReadiness(http.StatusServiceUnavailable)
+
+	// The gateways of a site may hold a request for 3 minutes. The client gives up after half of
+	// that time, so a held request shows as a timeout instead of a 503.
 	const halfOfHold = 90 * time.Second
+	// Connect from the victim's own network, because the fault may have cut it off from all others.
 	client := x.victim.Client().SDK(harness.NoRetries, harness.Over(rig.TransportOf(x.victim.Isolated.Pid), halfOfHold))
 	tries := 0
 	rig.Wait.Until(x.t, "a 503 from the gateway that is cut off", func() bool {
@@ -36,7 +41,8 @@ func (x *Trial) checkCutOff() {
 // runs, and that ostor status on the victim reports the lost network.
 func (x *Trial) repairNetwork() {
 	x.advised("repair its network")
-	x.observer.AwaitActive(3 * len(x.Hosts)) // two servers and a gateway for each host
+	const servicesPerHost = 3 // two servers and a gateway
+	x.observer.AwaitActive(servicesPerHost * len(x.Hosts))
 	x.victim.Await("{ ostor status --json || true; } | grep 'is cut off from the network'")
 	x.victim.Isolated.Connect()
 }
@@ -49,6 +55,7 @@ func (x *Trial) breakLink() {
 	x.undo = func() { x.victim.Isolated.IP("route del " + route) }
 }
 
+// nameServerPort finds the port of each name server in the output of `ostor ctl agent-status`.
 var nameServerPort = regexp.MustCompile(`(?m)^NS .*:(\d+)$`)
 
 // blockReports keeps the victim's gateway from reporting a running download to the name servers. It
@@ -59,12 +66,17 @@ func (x *Trial) blockReports() {
 	// can't reach, and the new process would listen on a port that is not blocked.
 	x.drain()
 	x.watch.Well()
+
+	// Start a download that is too large for the buffers of the sockets.
 	client := x.victim.Client()
 	client.Put("/long", "")
 	client.Put("/long/download", string(make([]byte, 32<<20)))
 	download, err := client.SDK().GetObject(x.t.Context(),
 		&awss3.GetObjectInput{Bucket: new("long"), Key: new("download")})
 	must.Succeed(x.t, err)
+
+	// Drop the victim's packets to the name servers. All these rules get the priority 50, by which
+	// the repair finds and deletes them.
 	for _, match := range nameServerPort.FindAllStringSubmatch(x.observer.Run("ostor ctl agent-status"), -1) {
 		x.victim.Isolated.IP("rule add pref 50 ipproto tcp dport " + match[1] + " blackhole")
 	}

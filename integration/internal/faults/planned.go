@@ -35,11 +35,13 @@ func (x *Trial) pollStatus() (stop func()) {
 }
 
 // stopForGood simulates an agent that was stopped cleanly and has not come back. At first, ostor
-// status only notes such a stop, because the host may be rebooting. The function then backdates the
-// last heartbeat, so that the test need not wait until the time for a reboot has passed.
+// status shows such a stop only as a note and not as a problem, because the host may be rebooting.
+// The function then backdates the last heartbeat, so that the test need not wait until the time for
+// a reboot has passed.
 func (x *Trial) stopForGood() {
 	x.victim.StopAgent()
 	x.AwaitTakeover(x.victim)
+	// The status must be "All is well", with a note from this check.
 	x.watch.Quiet("host-restarts")
 
 	fsys := x.observersVolume()
@@ -54,6 +56,7 @@ func (x *Trial) stopForGood() {
 // maintenance.
 func (x *Trial) killInMaintenance() {
 	x.observer.Run("ostor cluster maintenance " + x.victim.Name + " --for 1h")
+	// Each call of Quiet waits for the status "All is well", with a note from the named check.
 	x.watch.Quiet("host-maintenance")
 	x.victim.Kill()
 	// The victim's servers are unavailable until the takeover, even during maintenance.

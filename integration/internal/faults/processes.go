@@ -6,7 +6,8 @@ import (
 	"syscall"
 )
 
-// killServices kills processes of the victim. Its agent starts them again.
+// killServices kills the given processes of the victim, and waits until they have exited. The
+// victim's agent then starts the services again.
 func (x *Trial) killServices(pids []int) {
 	if len(pids) == 0 {
 		x.t.Fatalf("%s has no process to kill", x.victim.Name)

@@ -22,15 +22,20 @@ const (
 // file systems refuse every write, even an overwrite.
 func (x *Trial) fillQuota() {
 	for n := range quotaDeletes + quotaReads {
-		size := 1000 + (n%2)*10_000 // a name server embeds every second object
+		// The objects have 1,000 and 11,000 bytes in turn. A name server embeds the smaller ones,
+		// and an object server stores the others.
+		size := 1000 + (n%2)*10_000
 		must.Succeed(x.t, x.Load.Put(x.t.Context(), n%len(x.Hosts), quotaKey(n), size))
 	}
+
+	// Set a quota that leaves little room, and fill that room.
 	dir := x.victim.Dir()
 	used, err := x.storage().Used(dir)
 	must.Succeed(x.t, err)
 	must.Succeed(x.t, x.storage().SetQuota(dir, used+quotaRoom))
 	x.writeUntilFull()
 
+	// All deletes together must succeed within a minute.
 	end := time.Now().Add(time.Minute)
 	for n := range quotaDeletes {
 		x.retryOnGateways("a delete on a full quota", time.Until(end), func(ctx context.Context, gateway int) error {
@@ -38,7 +43,9 @@ func (x *Trial) fillQuota() {
 		})
 	}
 
-	must.Succeed(x.t, x.storage().SetQuota(dir, 1))
+	// Read the remaining objects while the quota is far exceeded.
+	const oneByte, noLimit = 1, 0
+	must.Succeed(x.t, x.storage().SetQuota(dir, oneByte))
 	end = time.Now().Add(30 * time.Second)
 	for n := 0; time.Now().Before(end); n++ {
 		x.retryOnGateways("a read on an exceeded quota", 10*time.Second, func(ctx context.Context, gateway int) error {
@@ -46,14 +53,15 @@ func (x *Trial) fillQuota() {
 		})
 		time.Sleep(200 * time.Millisecond)
 	}
-	must.Succeed(x.t, x.storage().SetQuota(dir, 0))
+	must.Succeed(x.t, x.storage().SetQuota(dir, noLimit))
 }
 
 func quotaKey(n int) string { return fmt.Sprintf("quota%d/key", n) }
 
 // writeUntilFull uploads objects of 1 MiB until a gateway answers 507 Insufficient Storage.
 func (x *Trial) writeUntilFull() {
-	for n := range 1 << 10 {
+	const mostUploads = 1024
+	for n := range mostUploads {
 		full := false
 		x.retryOnGateways("a write, or its refusal", rig.Timeout, func(ctx context.Context, gateway int) error {
 			err := x.Load.Put(ctx, gateway, fmt.Sprint("quota/fill", n), 1<<20)

@@ -8,7 +8,8 @@ import (
 	"ostor/integration/internal/promise"
 )
 
-// Row is a fault, what it may do to a cluster, and its repair.
+// Row is an entry in the table of faults. It says how to cause a fault, what the fault may do to a
+// cluster, and how to repair it.
 type Row struct {
 	Name   string // selects the row on a command line
 	Fault  string // describes the fault in reports and in the manual
@@ -20,9 +21,9 @@ type Row struct {
 	// from Fault.
 	Status promise.Row
 
-	Prepare func(*Site) // runs before the victim is chosen; may be nil
-	Cause   func(*Trial)
-	Repair  func(*Trial) // nil if the cluster recovers without help
+	Prepare func(*Site)  // sets the cluster up before the victim is chosen; may be nil
+	Cause   func(*Trial) // causes the fault
+	Repair  func(*Trial) // ends the fault; nil if the cluster recovers without help
 
 	Balanced    bool // wait until no server moves between hosts before causing the fault
 	Bystander   bool // add a client that measures requests which do not depend on the victim
@@ -33,8 +34,8 @@ type Row struct {
 	MayFail     bool // requests may fail at all gateways, not only at the victim's
 	Final       bool // the fault adds or removes a host, so the cluster can't be used for another row
 
-	// Then is a second fault that follows this one, because it needs the state that this one
-	// leaves.
+	// Then is a second fault that is tried right after this row, because it needs the state that
+	// this row leaves behind. It may be nil.
 	Then *Row
 }
 
@@ -42,10 +43,12 @@ type Row struct {
 type Kind string
 
 const (
-	// Simulated is three isolated hosts on the simulator, with the configuration service. The
-	// simulator has a spare mount for a fourth host.
+	// Simulated is a site of three hosts that have namespaces of their own, and run the
+	// configuration service. They share the simulated file system, which has a spare mount for a
+	// fourth host.
 	Simulated Kind = "the simulator"
-	// Real is three plain hosts on a [Storage].
+	// Real is a site of three hosts without namespaces of their own, which share a real cluster
+	// file system.
 	Real Kind = "a real file system"
 )
 
@@ -85,7 +88,8 @@ func Choose(kind Kind, names string) ([]Row, error) {
 	return slices.DeleteFunc(rows, func(row Row) bool { return !slices.Contains(wanted, row.Name) }), nil
 }
 
-// Manual returns the rows of the table in docs/reference/status.md.
+// Manual returns the rows that docs/reference/status.md shows for the faults of a cluster. The
+// manual calls the victim host3.
 func Manual() (rows []promise.Row) {
 	for _, row := range table {
 		if row.Status.State != "" {
@@ -99,6 +103,7 @@ func Manual() (rows []promise.Row) {
 func (r Row) statusFor(victim string) promise.Row {
 	status := r.Status
 	status.Fault = r.Fault
+	// A single fault must show as a single problem.
 	status.Alone = true
 	status.Says = strings.ReplaceAll(status.Says, "host3", victim)
 	return status

@@ -21,8 +21,8 @@ type Site struct {
 
 	t        rig.T
 	options  Options
-	unit     time.Duration  // the lease profile's unit of time, N; a silent host is suspected after 4N
-	watch    *promise.Watch // checks what ostor reports; nil with Options.Slow
+	unit     time.Duration  // N, the unit of time of the lease profile
+	watch    *promise.Watch // checks ostor status, the console and the alerts; nil if Options.Slow is set
 	observer *rig.Host      // the host on which the operator runs commands
 }
 
@@ -55,12 +55,16 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 	// client for 120 s, and on a busy machine any takeover can outlast the default. The reports say
 	// how long requests have really waited.
 	c.Set("hold-for", "3m")
+
+	// In both cases below, the store gets one name server and one object server for each host. Slow
+	// hosts only get a small load.
 	if o.Slow {
 		c.Start(len(c.Hosts), len(c.Hosts))
 		s.Load = c.LoadWith(workload.Options{Seed: o.Seed, Sharers: 1, Rest: 2 * time.Second})
 		return s
 	}
 
+	// Give each host a console and metrics, which the watch reads.
 	s.watch = &promise.Watch{T: t, Status: s.status, JSON: s.statusJSON,
 		Targets: map[string]func() (string, error){}}
 	consoles := map[*rig.Host]string{}
@@ -69,12 +73,17 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 		h.Set("console", consoles[h])
 		s.watch.Targets[h.Name] = s.serveMetrics(h, harness.FreeAddress(t))
 		if h.Isolated != nil {
+			// The fault "gateway" takes the permissions from this directory, so that the gateway
+			// can't start.
 			h.Run("mkdir -m 777 " + accessLogs)
 			h.Set("access-log", accessLogs+"/access")
 		}
 	}
+
+	// Start the cluster, and let the watch sign in to the observer's console as the operator.
 	c.Start(len(c.Hosts), len(c.Hosts))
-	operator := c.CreateUser("operator@example.com", "-S")
+	const systemAccount = "-S"
+	operator := c.CreateUser("operator@example.com", systemAccount)
 	s.watch.Console = func() (string, harness.Keys) { return "http://" + consoles[s.observer], operator.Keys }
 	s.watch.Transport = &http.Transport{DialContext: s.dialFromObserver, DisableKeepAlives: true}
 	s.Load = c.Load(o.Seed)
@@ -86,8 +95,11 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 // lease of the former owner has expired.
 func (s *Site) leastTakeover() time.Duration {
 	if s.options.Profile == "auto" {
+		// With this profile, the former owner may have had a short lease.
 		return lease.Profile{N: s.unit}.Short().Wait()
 	}
+	// With the other profiles, a new owner waits for more than eight units. Half of that is a safe
+	// bound.
 	return 4 * s.unit
 }
 
@@ -106,6 +118,7 @@ func (s *Site) dialFromObserver(ctx context.Context, network, address string) (n
 	return s.observer.Dial(ctx, network, address)
 }
 
+// status runs ostor status on the observer, and returns both of its outputs and its exit code.
 func (s *Site) status() (printed string, exitCode int) {
 	printed, err := s.observer.Try("ostor status 2>&1")
 	return printed, harness.ExitCode(err)

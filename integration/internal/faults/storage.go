@@ -12,7 +12,8 @@ import (
 // Storage is a real cluster file system.
 type Storage interface {
 	rig.FaultyFileSystem
-	// LoseServer kills a storage server, and ReturnServer starts it again.
+	// LoseServer kills one of the file system's own storage servers, and ReturnServer starts that
+	// server again.
 	LoseServer() error
 	ReturnServer() error
 	// Used returns the bytes that count against the quota of a directory: the lowest quota that
@@ -28,6 +29,8 @@ type Storage interface {
 // ErrStorage is a failure of the file system itself, which says nothing about ostor.
 var ErrStorage = errors.New("the file system itself failed")
 
+// storage returns the site's file system. It fails the test unless that is a real cluster file
+// system.
 func (s *Site) storage() Storage {
 	storage, ok := s.FS.(Storage)
 	if !ok {
@@ -40,6 +43,7 @@ func (s *Site) storage() Storage {
 // x.undo ends the stall, and checks that no process has exited and no service has changed its
 // owner.
 func (x *Trial) stall() {
+	// owners returns a text that changes when a process ends, or a service gets a new claim.
 	owners := func() string {
 		const newestClaims = `/services; for d in */gen; do ls $d/*.claim | tail -n 1; done`
 		return x.describeProcesses() + x.observer.Run("cd "+rig.Quote(x.observer.Dir())+newestClaims)
@@ -51,8 +55,8 @@ func (x *Trial) stall() {
 	x.undo = func() {
 		time.Sleep(time.Until(end))
 		x.EndStall()
-		// Agents suspect a silent host after four units, so a wrong takeover would have begun after
-		// five.
+		// Wait for five units of the lease profile before comparing. Agents suspect a silent host
+		// after four units, so a wrong takeover would have begun by then.
 		time.Sleep(5 * x.unit)
 		if after := owners(); after != before {
 			x.t.Errorf("the processes and claims were\n%s\nand are after the stall\n%s", before, after)
@@ -60,6 +64,7 @@ func (x *Trial) stall() {
 	}
 }
 
+// loseStorageServer takes one of the file system's own storage servers away for 20 s.
 func (x *Trial) loseStorageServer() {
 	must.Succeed(x.t, x.storage().LoseServer())
 	time.Sleep(20 * time.Second)
@@ -83,6 +88,7 @@ done >/dev/null 2>&1 &`
 // startReaders makes each host read all files of all services in a loop, as a backup does. That
 // puts the files into the page cache of each host. The readers keep running during all later rows.
 func (x *Trial) startReaders() {
+	// next is the shell command that each reader runs after a round.
 	next := "sleep 1"
 	if x.options.Slow {
 		// Read only once, because a loop would take most of the CPU of a slow host.
@@ -92,6 +98,8 @@ func (x *Trial) startReaders() {
 	for _, h := range x.Hosts {
 		h.Run(fmt.Sprintf(readAllFiles, rig.Quote(h.Dir()), doneFile(h), next))
 	}
+
+	// Wait until each host has finished its first round.
 	for _, h := range x.Hosts {
 		hasRead := func() bool {
 			_, err := h.Try("test -e " + doneFile(h))

@@ -7,7 +7,7 @@ import (
 	"ostor/integration/internal/promise"
 )
 
-// table has all faults. The rows with Final come last, because they change the cluster's hosts.
+// table has all faults. The rows with the field Final come last, because they add or remove a host.
 var table = []Row{
 	// Faults of single processes.
 	{
@@ -120,9 +120,9 @@ var table = []Row{
 		},
 	},
 
-	// The power cuts must come before the row "reader", whose readers keep running. If a host is
-	// lost while it reads the files of all servers, it blocks all these servers, so the bystander
-	// would have no request that is independent of the victim.
+	// The two power cuts must come before the row "reader", which starts readers that keep running.
+	// If a host is lost while it reads the files of all servers, it blocks all these servers. The
+	// power cuts could then not measure requests that are independent of the victim.
 	{
 		Name: "power", Fault: "a host loses power, and boots again", Effect: HostLost, Balanced: true, Bystander: true,
 		Status: silent("OstorHostDown"),
@@ -291,6 +291,7 @@ var successorRestarts = Row{
 	Repair: func(x *Trial) { x.victim.Start() },
 }
 
+// cutOff is the status that is expected when the victim has lost its network.
 var cutOff = degraded("host-cut-off", "host host3 is cut off from the network", 90*time.Second, "OstorHostCutOff")
 
 // silent returns the status that is expected when the victim sends no heartbeats.
@@ -298,9 +299,15 @@ func silent(alert string) promise.Row {
 	return degraded("host-silent", "host host3 sends no heartbeats", 90*time.Second, alert)
 }
 
+// degraded returns the expectation that ostor status reports DEGRADED within the given time, and
+// that the alert fires. check is the id of the problem, and says has words of its text.
 func degraded(check, says string, within time.Duration, alert string) promise.Row {
 	return promise.Row{State: promise.Degraded, Check: check, Says: says, Within: within, Alert: alert}
 }
 
-// mended returns the status that is expected for a fault that ostor repairs by itself.
-func mended(alert string) promise.Row { return promise.Mended("", alert) }
+// mended returns the status that is expected for a fault that ostor repairs by itself. alert is the
+// alert that must fire meanwhile, or "" for none.
+func mended(alert string) promise.Row {
+	const fault = "" // Row.statusFor fills the description in
+	return promise.Mended(fault, alert)
+}

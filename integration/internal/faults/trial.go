@@ -22,7 +22,8 @@ type Trial struct {
 	formerOwners []int // the process ids of the servers that the victim loses
 }
 
-// Try causes the fault of a row, repairs it, and checks all that the package comment lists.
+// Try causes the fault of a row, checks how ostor reports and survives it, repairs it, and checks
+// that all is well again. The package comment lists the steps.
 func (s *Site) Try(row Row) {
 	s.t.Helper()
 	s.Load.MayFail = row.MayFail
@@ -33,6 +34,9 @@ func (s *Site) Try(row Row) {
 	if row.Balanced {
 		s.AwaitBalance()
 	}
+
+	// Start with the busiest host as the victim. With EachHost, the observer of each round is the
+	// victim of the next.
 	victim := s.Busiest()
 	rounds := 1
 	if row.EachHost {
@@ -45,6 +49,7 @@ func (s *Site) Try(row Row) {
 		victim = s.observer
 	}
 
+	// All must be well again, and the data and the bucket's counters must be right.
 	if s.watch != nil {
 		s.watch.Well(row.Status.Alert)
 	}
@@ -57,7 +62,7 @@ func (s *Site) Try(row Row) {
 	}
 }
 
-// nextGateway returns the next host that has a gateway, and thus a console.
+// nextGateway returns the first host after h that has a gateway, and thus a console.
 func (s *Site) nextGateway(h *rig.Host) *rig.Host {
 	next := s.After(h)
 	for next.Gateway == "" {
@@ -66,6 +71,8 @@ func (s *Site) nextGateway(h *rig.Host) *rig.Host {
 	return next
 }
 
+// run causes and repairs the fault of a row once. Clients send requests meanwhile, unless the row
+// is Idle.
 func (x *Trial) run(row Row) {
 	x.t.Logf("%s: %s; the victim is %s", row.Name, row.Fault, x.victim.Name)
 	if row.Effect == HostLost {
@@ -77,6 +84,7 @@ func (x *Trial) run(row Row) {
 		x.repair(row)
 		return
 	}
+	// doomed is the host at whose gateway requests may fail, or nil if none may fail.
 	var doomed *rig.Host
 	if row.Effect == GatewayLost {
 		doomed = x.victim
@@ -91,6 +99,8 @@ func (x *Trial) run(row Row) {
 // during the fault and during the repair. In between it verifies all data while the victim is still
 // down.
 func (x *Trial) loseHost(row Row) {
+	// Cause the fault, and wait for the takeover. others is the extra client whose requests do not
+	// depend on the victim, if the row has one.
 	var others *bystander
 	report := x.Load.Under(row.Name+": "+row.Fault, x.victim, func() {
 		if row.Bystander {
@@ -108,10 +118,14 @@ func (x *Trial) loseHost(row Row) {
 	if others != nil {
 		x.Load.Add(others.report)
 	}
+
+	// Some request must have waited for the victim's leases to expire. Otherwise the takeover came
+	// too early.
 	if report.Longest < x.leastTakeover() && !x.options.Slow {
 		x.t.Errorf("the longest wait is %v, want at least %v: nobody has waited for the former owners",
 			report.Longest, x.leastTakeover())
 	}
+	// Verify all data through all gateways but the victim's.
 	x.Load.Verify(x.victim)
 
 	x.Load.NoTransfers = true
@@ -123,6 +137,7 @@ func (x *Trial) loseHost(row Row) {
 func (x *Trial) cause(row Row) {
 	begin := time.Now()
 	if row.Planned && x.watch != nil {
+		// Poll the status from here until this function returns.
 		defer x.pollStatus()()
 	}
 	row.Cause(x)
@@ -132,6 +147,7 @@ func (x *Trial) cause(row Row) {
 	}
 }
 
+// repair runs the row's repair, if it has one, and waits until the victim serves again.
 func (x *Trial) repair(row Row) {
 	if row.Repair != nil {
 		row.Repair(x)
@@ -156,6 +172,8 @@ func (x *Trial) runAdvisedSystemctl() { x.victim.Run(x.advice.Command("systemctl
 func (x *Trial) checkNotWell() {
 	x.t.Helper()
 	out, code := x.status()
+	// The status has a line for the hosts, such as "3 of 3 work", right above the line for the name
+	// servers.
 	allHostsWork := strings.Contains(out, fmt.Sprintf("%d of %[1]d work\nname", len(x.Hosts)))
 	if code == 0 || allHostsWork {
 		x.t.Errorf("right after the fault, ostor status misses no host, and has the exit code %d:\n%s", code, out)
