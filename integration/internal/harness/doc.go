@@ -12,9 +12,9 @@
 //	listing.go   list a whole bucket, and count it
 //	proc.go      the children and the memory of a process
 //
-// A function that takes a [T] ends the test when it fails, so only the goroutine of the test
-// may call it. All other functions return errors, and serve programs such as integration/bench too.
-// Callers choose every time limit. Package rig builds stores and clusters from these parts.
+// A function that takes a [T] ends the test when it fails, so only the goroutine of the test may
+// call it. All other functions return errors, so programs such as integration/bench can use them
+// too. Callers choose every time limit. Package rig builds stores and clusters from these parts.
 //
 // # Goroutines
 //

@@ -17,6 +17,8 @@ const timeout = time.Minute
 
 func shell(script string) *exec.Cmd { return exec.Command("sh", "-c", script) }
 
+// Ready matches only whole lines, even if a line is printed in two pieces. After a timeout, the
+// error of WaitLine shows what the process has printed.
 func TestReady(t *testing.T) {
 	t.Parallel()
 	p := Start(t, shell(`echo starting; printf 'ready 1'; echo 23; exec sleep 600`), syscall.SIGTERM)
@@ -28,6 +30,8 @@ func TestReady(t *testing.T) {
 	}
 }
 
+// A process that has exited keeps its exit code and its output. A wait for a line that it has not
+// printed fails at once, with the log in the error.
 func TestEarlyEnd(t *testing.T) {
 	t.Parallel()
 	p := Start(t, shell(`echo last; echo the reason >&2; exit 3`), syscall.SIGTERM)
@@ -53,6 +57,7 @@ func TestLateOutput(t *testing.T) {
 	}
 }
 
+// Stop kills a process that ignores the signal, and returns ErrStuck.
 func TestStuckProcess(t *testing.T) {
 	t.Parallel()
 	p := Start(t, shell(`trap '' TERM; echo ready; exec sleep 600`), syscall.SIGTERM)
@@ -75,19 +80,23 @@ func TestProcessGroup(t *testing.T) {
 	}
 }
 
+// Output returns the standard output of a failed command, and has the standard error in its error.
 func TestOutput(t *testing.T) {
 	t.Parallel()
+	// tr makes the standard error differ from the command line, which the error contains too.
 	out, err := Output(shell(`echo one; echo two | tr a-z A-Z >&2; exit 2`))
 	if out != "one\n" || ExitCode(err) != 2 || !strings.Contains(err.Error(), "TWO") {
 		t.Errorf("got %q, %v", out, err)
 	}
 }
 
+// Retry stops at a success, at a final error, or one try after the timeout, and returns the result
+// of its last try.
 func TestRetry(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		timeout time.Duration
-		results []error
+		results []error // what each try returns; Retry must make exactly these tries
 	}{
 		"success":       {timeout, []error{io.EOF, io.EOF, nil}},
 		"a final error": {timeout, []error{io.EOF, Final(io.ErrClosedPipe)}},
@@ -131,8 +140,11 @@ func TestParseUser(t *testing.T) {
 	}
 }
 
+// Send keeps the Host header and the escaping of the path, signs only if the request has keys, and
+// returns any status without an error.
 func TestRequest(t *testing.T) {
 	t.Parallel()
+	// The server answers with the host, the path, and whether the access key "key" has signed.
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusTeapot)
 		fmt.Fprint(w, r.Host, " ", r.RequestURI, " ", strings.Contains(r.Header.Get("Authorization"), "=key/"))

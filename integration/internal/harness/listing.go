@@ -44,6 +44,8 @@ type Upload struct {
 // ListAll lists the versions, delete markers, uploads and parts of a bucket.
 func ListAll(ctx context.Context, c *awss3.Client, bucket string, pageSize int32) (Listing, error) {
 	l := Listing{}
+
+	// List the versions and the delete markers.
 	versions := awss3.NewListObjectVersionsPaginator(c,
 		&awss3.ListObjectVersionsInput{Bucket: &bucket, MaxKeys: &pageSize})
 	for versions.HasMorePages() {
@@ -58,6 +60,8 @@ func ListAll(ctx context.Context, c *awss3.Client, bucket string, pageSize int32
 			l.Of(*m.Key).Markers = append(l.Of(*m.Key).Markers, m)
 		}
 	}
+
+	// List the unfinished uploads, each with its parts.
 	uploads := awss3.NewListMultipartUploadsPaginator(c,
 		&awss3.ListMultipartUploadsInput{Bucket: &bucket, MaxUploads: &pageSize})
 	for uploads.HasMorePages() {
@@ -84,8 +88,8 @@ func (l Listing) Of(key string) *Entry {
 	return l[key]
 }
 
-// Count returns the usage that the bucket's counters must show, and the current versions, sorted by
-// key.
+// Count returns the usage that the bucket's counters must show for this listing. It also returns
+// the current version of each object, sorted by key.
 func (l Listing) Count() (n admin.ClassUsage, current []types.ObjectVersion) {
 	for _, key := range slices.Sorted(maps.Keys(l)) {
 		e := l[key]

@@ -20,23 +20,24 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// FindPort chooses from these ports. They are below the kernel's ephemeral range, so that no
-// outgoing connection takes a port while its server starts. They are above the ports that browsers
-// refuse.
+// FindPort chooses among the portCount ports that start at firstPort. They are below the kernel's
+// ephemeral range, so that no outgoing connection takes a port while its server starts. They are
+// above the ports that browsers refuse.
 const firstPort, portCount = 11000, 9000
 
 // A test program takes consecutive ports, starting at a random one, so it gets no port twice.
 var (
 	portOffset = rand.IntN(portCount)
 	portsTaken atomic.Int64
-	// reservations has the listeners of reserve, by port. It keeps the garbage collector from
-	// closing them.
+	// reservations has the listening unix socket that locks each reserved port. Keeping the
+	// listeners here stops the garbage collector from closing them.
 	reservations sync.Map
 )
 
 // reserve keeps other test programs away from a port until this program exits, and reports whether
 // it got the port. An abstract unix socket with the port's number serves as the lock. The TCP port
-// itself can't, because it is free before its server starts, and while the server restarts.
+// itself can't be the lock, because it is free before its server starts, and while the server
+// restarts.
 func reserve(port int) bool {
 	if runtime.GOOS != "linux" { // only Linux has abstract sockets
 		return true
@@ -64,7 +65,7 @@ func FindPort() (int, error) {
 	return 0, errors.New("no port of 127.0.0.1 is free")
 }
 
-// FreePort is [FindPort] for a test.
+// FreePort returns a free port of 127.0.0.1, or fails the test. See [FindPort].
 func FreePort(t T) int {
 	t.Helper()
 	port, err := FindPort()
@@ -109,7 +110,8 @@ func UnixTransport(socket string) *http.Transport {
 
 // Metrics returns the text that a program serves with --metrics unix:SOCKET.
 func Metrics(socket string) (string, error) {
-	// The timeout is longer than the 10 s after which the program itself gives up.
+	// The program gives up gathering its metrics after 10 s. Wait longer than that, to get its own
+	// error.
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	reply, err := Request{Method: http.MethodGet, URL: "http://localhost/metrics"}.Send(ctx, UnixTransport(socket))

@@ -15,7 +15,8 @@ type Served struct {
 	Keys              // the keys of the first user
 }
 
-// Served is [Process.WaitServed] for a test.
+// Served waits until `ostor serve --json` is ready, and returns what it has printed. The test fails
+// after the timeout.
 func (p *Process) Served(t T, timeout time.Duration) Served {
 	t.Helper()
 	s, err := p.WaitServed(timeout)
@@ -25,12 +26,12 @@ func (p *Process) Served(t T, timeout time.Duration) Served {
 
 // WaitServed waits until `ostor serve --json` is ready.
 func (p *Process) WaitServed(timeout time.Duration) (s Served, err error) {
-	line, err := p.WaitLine(AnyLine, timeout)
+	match, err := p.WaitLine(AnyLine, timeout)
 	if err != nil {
 		return s, err
 	}
-	if err := json.Unmarshal([]byte(line[0]), &s); err != nil {
-		return s, fmt.Errorf("%s printed %q: %w", p, line[0], err)
+	if err := json.Unmarshal([]byte(match[0]), &s); err != nil {
+		return s, fmt.Errorf("%s printed %q: %w", p, match[0], err)
 	}
 	return s, nil
 }
@@ -56,7 +57,8 @@ type User struct {
 	Keys
 }
 
-// UserIn is [ParseUser] for a test.
+// UserIn returns the user in the output of a command that has created one, or fails the test. See
+// [ParseUser].
 func UserIn(t T, output string) User {
 	t.Helper()
 	u, err := ParseUser(output)
@@ -64,6 +66,8 @@ func UserIn(t T, output string) User {
 	return u
 }
 
+// printedKeys finds the access key and the secret key in the text that `ostor-s3-admin create-user`
+// or `ostor account create` prints.
 var printedKeys = regexp.MustCompile(
 	`(?s)(?:S3AccessKeyId:|access key  +)(\S+)\s.*?(?:S3SecretAccessKey:|secret key  +)(\S+)`)
 
@@ -73,6 +77,8 @@ func ParseUser(output string) (User, error) {
 	if m := printedKeys.FindStringSubmatch(output); m != nil {
 		return User{AccessKey: m[1], SecretKey: m[2]}, nil
 	}
+
+	// The output is not one of the texts, so it must be JSON.
 	var made struct {
 		UserID        string
 		AWSAccessKeys []struct{ AWSAccessKeyID, AWSSecretAccessKey string }

@@ -54,7 +54,8 @@ func isStoppedOrGone(statFile string) bool {
 	if len(stat) == 0 {
 		return true // the file vanishes with its thread
 	}
-	// The state follows the name of the program, which is in parentheses and may contain some.
+	// The state follows the name of the program. That name is in parentheses, and may itself
+	// contain parentheses. The state T means stopped.
 	nameEnd := bytes.LastIndexByte(stat, ')')
 	return nameEnd > 0 && bytes.HasPrefix(stat[nameEnd:], []byte(") T"))
 }
@@ -70,13 +71,15 @@ func (p *Process) PeakMemory() (int64, error) {
 
 // ResetPeakMemory lowers the [PeakMemory] of a process to its current resident memory.
 func ResetPeakMemory(pid int) error {
-	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0o600)
+	const resetPeakRSS = "5" // see clear_refs in proc(5)
+	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte(resetPeakRSS), 0o600)
 }
 
 // PeakMemory returns the most resident memory that a process has had, in bytes. It needs the
 // /proc of Linux.
 func PeakMemory(pid int) (int64, error) {
-	// The file vanishes with the process. The missing field then reports that below.
+	// Ignore the error of the read. If the process has ended, its file is gone, and the check for
+	// the field VmHWM below reports that.
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	_, rest, ok := strings.Cut(string(status), "VmHWM:")
 	if !ok {

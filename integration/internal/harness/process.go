@@ -29,12 +29,13 @@ type Process struct {
 	Cmd *exec.Cmd // Cmd.ProcessState is valid once the process has ended
 
 	stdout, stderr output
-	ended          chan struct{}
-	exit           error // the result of Cmd.Wait; valid once ended is closed
+	ended          chan struct{} // closed when Cmd.Wait has returned
+	exit           error         // the result of Cmd.Wait; read it only after the channel ended is closed
 }
 
-// Start is [Launch] for a test. At the end of the test it sends the signal stop to the process,
-// which must exit within a minute. A failed test shows the end of the process's log.
+// Start starts a command in the background, as [Launch] does, or fails the test. stop is the signal
+// that the process gets at the end of the test, after which it must exit within a minute. A failed
+// test shows the end of the process's log.
 func Start(t T, cmd *exec.Cmd, stop syscall.Signal) *Process {
 	t.Helper()
 	p, err := Launch(cmd)
@@ -79,7 +80,8 @@ func Launch(cmd *exec.Cmd) (*Process, error) {
 // of ostor print their first line when they are ready.
 const AnyLine = `.+`
 
-// Ready is [Process.WaitLine] for a test.
+// Ready waits until the process prints a line that matches a pattern, and returns the submatches.
+// It fails the test where [Process.WaitLine] returns an error.
 func (p *Process) Ready(t T, pattern string, timeout time.Duration) []string {
 	t.Helper()
 	match, err := p.WaitLine(pattern, timeout)
@@ -122,7 +124,7 @@ func (p *Process) outputTails() string { return Tail(p.Printed(), logTail) + Tai
 // Signal sends a signal, unless the process has ended. If the process leads a process group, the
 // whole group gets the signal.
 func (p *Process) Signal(sig syscall.Signal) {
-	// Both calls fail only if the process has just ended.
+	// The errors are ignored, because sending the signal fails only if the process has just ended.
 	if attr := p.Cmd.SysProcAttr; attr != nil && attr.Setpgid && p.Running() {
 		_ = syscall.Kill(-p.Pid(), sig)
 	} else {

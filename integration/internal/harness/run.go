@@ -9,7 +9,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// Run is [Output] for a command that must succeed.
+// Run runs a command to its end, and returns its standard output. The test fails if the command
+// fails.
 func Run(t T, cmd *exec.Cmd) string {
 	t.Helper()
 	out, err := Output(cmd)

@@ -23,10 +23,11 @@ import (
 	"ostor/internal/s3client"
 )
 
-// Keys sign requests.
+// Keys are the credentials with which requests are signed.
 type Keys = s3client.Keys
 
-// SDK returns a client of Amazon's SDK with its default settings, and the bucket in the path.
+// SDK returns a client of Amazon's SDK that names the bucket in the path of the URL. Its other
+// settings are the defaults, unless options change them.
 func SDK(endpoint string, k Keys, options ...func(*awss3.Options)) *awss3.Client {
 	return awss3.New(awss3.Options{BaseEndpoint: &endpoint, Region: sigv4.DefaultRegion, UsePathStyle: true,
 		Credentials: credentials.NewStaticCredentialsProvider(k.AccessKey, k.SecretKey, k.SessionToken)}, options...)
@@ -52,7 +53,7 @@ func Status(err error) int {
 
 // Request is one request, for tests that must control its bytes, or see the whole reply.
 type Request struct {
-	Method, URL string   // the URL is sent and signed as it is escaped
+	Method, URL string   // the URL must be escaped already; it is sent and signed unchanged
 	Header      []string // each is "Name: value"
 	Body        string
 	Keys        Keys   // the request is anonymous without keys
@@ -108,6 +109,8 @@ func (q Request) SignedForSTS(ctx context.Context) (*http.Request, error) {
 // the body.
 func (q Request) SignedFor(ctx context.Context, service string) (*http.Request, error) {
 	q.SignBody = true
+	// Signed builds the request and sets the hash of its body. The signature for S3 that it adds is
+	// replaced below.
 	r, err := q.Signed(ctx)
 	if err != nil || q.Keys.AccessKey == "" {
 		return r, err

@@ -13,7 +13,8 @@ type Wait struct {
 	// Timeout is the time after which the condition counts as never reached. It must be enough for
 	// a very busy machine.
 	Timeout time.Duration
-	// Pause is the time between two checks. The first three pauses are shorter.
+	// Pause is the time between two checks. The first pause is an eighth of that, and the pauses
+	// double until they reach it.
 	Pause time.Duration
 }
 
@@ -57,6 +58,8 @@ func (w Wait) For(t T, what string, try func() error) {
 func (w Wait) Retry(ctx context.Context, try func() error) error {
 	end := time.Now().Add(w.Timeout)
 	isLast := w.Timeout <= 0
+
+	// The pause starts short, so that a condition that holds soon is noticed soon.
 	for rest := w.Pause / 8; ; rest = min(2*rest, w.Pause) {
 		err := try()
 		if err == nil || IsFinal(err) || isLast {
@@ -84,6 +87,7 @@ func IsFinal(err error) bool {
 	return ok
 }
 
+// final wraps an error after which Wait.Retry must not try again.
 type final struct{ error }
 
 func (f final) Unwrap() error { return f.error }
