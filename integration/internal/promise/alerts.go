@@ -49,21 +49,24 @@ func (w *Watch) scrape() samples {
 		}
 		all["up{"+target+"}"] = 1
 		for _, m := range sampleLine.FindAllStringSubmatch(text, -1) {
-			value, err := strconv.ParseFloat(m[3], 64)
+			metric, labels, printed := m[1], m[2], m[3]
+			value, err := strconv.ParseFloat(printed, 64)
 			must.Succeed(w.T, err)
-			isTimestamp := strings.HasSuffix(m[1], "_seconds") && value > now/2
+			// A number of seconds that is this large is a Unix time, and not a duration.
+			isTimestamp := strings.HasSuffix(metric, "_seconds") && value > now/2
 			if isTimestamp {
 				value -= now
 			}
-			all[m[1]+"{"+target+","+m[2]+"}"] = value
+			all[metric+"{"+target+","+labels+"}"] = value
 		}
 	}
 	return all
 }
 
-// fires lets promtool evaluate the rules of contrib/monitoring. Each series starts with its healthy
-// value, and then keeps its present value for AlertWithin minutes. If want is true, one of the
-// named alerts must fire at the end. Otherwise none of them may fire.
+// fires lets promtool evaluate the alerting rules of contrib/monitoring, and returns an error
+// unless the result is as wanted. Each series starts with its value from before the fault, and then
+// keeps its present value for AlertWithin minutes. If want is true, one of the named alerts must
+// fire at the end. Otherwise none of them may fire.
 func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 	rules, err := filepath.Abs(monitoring())
 	must.Succeed(w.T, err)
@@ -79,6 +82,8 @@ func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 		if !mayUse(chosen+excuses, series) {
 			continue
 		}
+		// In promtool's notation, "_" is a missing sample, and "V+0xN" repeats the value V N more
+		// times.
 		first := "_"
 		if before, found := w.healthy[series]; found {
 			first = fmt.Sprintf("%f", before)
@@ -92,6 +97,8 @@ func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 			fmt.Fprintf(&b, "      - {series: %q, values: '1 stale'}\n", series)
 		}
 	}
+
+	// End the unit test with a query that yields one sample if any of the alerts fires, and run it.
 	expected := ""
 	if want {
 		expected = "{value: 1}"
@@ -104,8 +111,9 @@ func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 	return err
 }
 
-// excuses names the metrics that the alerts use only through a recording rule, so that they do not
-// appear in the text of the alerts.
+// excuses names the metrics that say which hosts are excused from alerts because of planned work.
+// The alerts use them through a recording rule, so a search in the text of the alerts could miss
+// them.
 const excuses = " ostor_host_info ostor_host_excused"
 
 // rulesOf returns the text of ostor.alerts.yml with only the named alerts. promtool would be slow
@@ -129,10 +137,10 @@ func (w *Watch) rulesOf(alerts []string) string {
 	return string(text)
 }
 
-// mayUse reports whether the text of some rules may refer to a series. It ignores the prefixes of
-// name servers and object servers, because a rule can match both with one pattern. It leaves out
-// the buckets of histograms, because only the alerts about speed use them, and no fault expects
-// such an alert.
+// mayUse reports whether the text of some rules may refer to a series. It ignores the prefixes
+// ostor_ns_ and ostor_os_ of the series, because a rule can match both with one pattern. It returns
+// false for the buckets of histograms, because only the alerts about speed use them, and no fault
+// expects such an alert.
 func mayUse(rules, series string) bool {
 	name, _, _ := strings.Cut(series, "{")
 	stem := strings.TrimPrefix(strings.TrimPrefix(name, "ostor_ns_"), "ostor_os_")

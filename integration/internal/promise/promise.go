@@ -1,6 +1,7 @@
-// Package promise checks that "All is well" is a promise. After a test has caused a fault,
-// [Watch.Notice] waits until ostor status, its exit code, the console and an alert say so. The test
-// then follows the printed advice, and [Watch.Well] waits until all four report no problem again.
+// Package promise checks that ostor status says "All is well" only when that is true. After a test
+// has caused a fault, [Watch.Notice] waits until ostor status, its exit code, the console and an
+// alert report the fault. The test then follows the printed advice, and [Watch.Well] waits until
+// all four report no problem again.
 //
 // The faults of one host are in integration/worstday, and those of a cluster in package faults.
 // Their tables are in docs/reference/status.md. The package has no goroutines.
@@ -98,32 +99,36 @@ type Watch struct {
 	// Targets has a function for each target of Prometheus, which returns its metrics.
 	Targets map[string]func() (string, error)
 
-	browser *http.Client
-	healthy samples // the metrics at the last call of Well
+	browser *http.Client // keeps the session of the console; nil until the first request
+	healthy samples      // the metrics from the last time that all was well
 }
 
 // recovery is how long a store may take to become well again, on a very busy machine.
 const recovery = 5 * time.Minute
 
-// Well waits until status and the console say that all is well, without a note. It then waits until
-// neither the named alerts would fire, nor the general ones: OstorDown, OstorDegraded and
-// OstorHostDown.
+// Well waits until ostor status and the console say that all is well, and the status mentions no
+// planned work. It then waits until neither the named alerts would fire, nor the general ones:
+// OstorDown, OstorDegraded and OstorHostDown.
 func (w *Watch) Well(alerts ...string) {
 	w.T.Helper()
 	wait := harness.Within(recovery).Every(time.Second)
 	wait.For(w.T, "a status that is well", func() error {
+		// With notes about planned work, the headline would go on after a comma instead of a full
+		// stop.
 		_, err := w.status(Well, string(Well)+".")
 		return err
 	})
-	wait.For(w.T, "a console that is well", func() error { return w.console(Well, "") })
+	const anyWords, wantFiring = "", false
+	wait.For(w.T, "a console that is well", func() error { return w.console(Well, anyWords) })
 	wait.For(w.T, "the end of the alerts", func() error {
 		w.healthy = w.scrape()
-		return w.fires(w.healthy, false, append(alerts, "OstorDown", "OstorDegraded", "OstorHostDown")...)
+		return w.fires(w.healthy, wantFiring, append(alerts, "OstorDown", "OstorDegraded", "OstorHostDown")...)
 	})
 }
 
-// Notice waits until a fault is reported as its row says, and returns the advice of status. Call
-// Well before the fault.
+// Notice waits until ostor status, the console and the alert report a fault as its row says, and
+// returns the advice that the status gives. Call Well before the fault, because it records the
+// healthy metrics.
 func (w *Watch) Notice(r Row) Advice {
 	w.T.Helper()
 	var advice Advice
@@ -140,14 +145,15 @@ func (w *Watch) Notice(r Row) Advice {
 			func() error { return w.console(r.State, r.Says) })
 	}
 	if r.Alert != "" {
+		const wantFiring = true
 		w.await(time.Minute, "the alert after: "+r.Fault,
-			func() error { return w.fires(w.scrape(), true, r.Alert) })
+			func() error { return w.fires(w.scrape(), wantFiring, r.Alert) })
 	}
 	return advice
 }
 
-// Quiet waits until status says that all is well, with a note from the named check. It then waits
-// until none of the general alerts would fire.
+// Quiet waits until ostor status says that all is well, and the named check has added a note, which
+// is a remark about planned work. It then waits until none of the general alerts would fire.
 func (w *Watch) Quiet(check string) {
 	w.T.Helper()
 	wait := harness.Within(recovery).Every(time.Second)
@@ -163,7 +169,8 @@ func (w *Watch) Quiet(check string) {
 		return nil
 	})
 	wait.For(w.T, "alerts that keep quiet", func() error {
-		return w.fires(w.scrape(), false, "OstorDown", "OstorDegraded", "OstorHostDown")
+		const wantFiring = false
+		return w.fires(w.scrape(), wantFiring, "OstorDown", "OstorDegraded", "OstorHostDown")
 	})
 }
 
@@ -173,8 +180,10 @@ type report struct {
 	Problems, Notes []entry
 }
 
+// entry is a problem or a note in the output of ostor status --json.
 type entry struct{ ID, What string }
 
+// report runs ostor status --json, and decodes its output.
 func (w *Watch) report() (r report, err error) {
 	printed := w.JSON()
 	if err := json.Unmarshal([]byte(printed), &r); err != nil {
@@ -208,6 +217,7 @@ func (w *Watch) await(promised time.Duration, what string, try func() error) {
 	harness.Within(promised+recovery).Every(2*time.Second).For(w.T, what, func() error {
 		stretch = max(stretch, loadPerProcessor())
 		if time.Since(begun).Seconds() > stretch*promised.Seconds() {
+			// The time is up, so this try is the last one.
 			return harness.Final(try())
 		}
 		return try()
@@ -228,15 +238,17 @@ func loadPerProcessor() float64 {
 	return load / float64(runtime.NumCPU())
 }
 
-// consoleLag is the least time that the console gets to report a fault. It is first asked after
-// ostor status, which may have used up the promised time.
+// consoleLag is the least time that the console gets to report a fault. The console is asked only
+// after ostor status has reported the fault, and by then the promised time may be used up.
 const consoleLag = 20 * time.Second
 
-// status runs ostor status, and returns an error unless it prints the wanted state and the words in
-// says. The advice is the line below these words.
+// status runs ostor status, and returns an error unless its headline and exit code are those of the
+// wanted state, and its output contains the text says. The returned advice is the line below that
+// text.
 func (w *Watch) status(want State, says string) (Advice, error) {
 	out, code := w.Status()
-	// If status can't read the store, it may print only an error, without a headline.
+	// If ostor status can't read the store, it may print only an error. Such output has no
+	// headline, and so no empty line.
 	onlyError := want == Unknown && !strings.Contains(out, "\n\n")
 	hasState := code == exitCodes[want] && (onlyError || strings.Contains(out, string(want)))
 	if !hasState || !strings.Contains(out, says) {
@@ -252,8 +264,8 @@ func (w *Watch) status(want State, says string) (Advice, error) {
 
 var headline = regexp.MustCompile(`<h1>cluster <span class="state (\w+)">`)
 
-// console returns an error unless the console's page "Cluster" shows the wanted state and the words
-// in says. It signs in if necessary.
+// console returns an error unless the console's page "Cluster" shows the wanted state, and contains
+// the text says. It signs in if necessary.
 func (w *Watch) console(want State, says string) error {
 	address, keys := w.Console()
 	if w.browser == nil {
@@ -265,6 +277,7 @@ func (w *Watch) console(want State, says string) error {
 	}
 	page, err := text(w.browser.Get(address + clusterPage)) //nolint:bodyclose // text does
 	if err == nil && strings.Contains(page, `name="secret-key"`) {
+		// The console has shown the form for signing in instead of the page.
 		page, err = text(w.browser.PostForm(address+"/login", //nolint:bodyclose // text does
 			url.Values{"access-key": {keys.AccessKey}, "secret-key": {keys.SecretKey}, "next": {clusterPage}}))
 	}
