@@ -6,8 +6,9 @@ import (
 )
 
 // moved maps the path of a package in a release to its path today. It has only the packages that
-// tests compare with releases: those with flags, JSON fields, formats or golden files. The records
-// in integration/compat use today's paths, so run make record RELEASE=all after adding a row.
+// tests compare with releases: those with flags, JSON fields, formats or golden files. After adding
+// an entry, run `make record RELEASE=all`, because the recorded interfaces in integration/compat
+// use today's paths.
 var moved = map[string]string{
 	"fsbackend/fusesim":    "fsbackend/fstest/fusesim",
 	"internal/apply":       "cmd/internal/apply",
@@ -35,6 +36,7 @@ var moved = map[string]string{
 
 // Today returns the path that a file or folder of a release has in today's source.
 func Today(name string) string {
+	// Look the path up, and then each of its parents, so that the longest match wins.
 	for dir := name; dir != "." && dir != "/"; dir = path.Dir(dir) {
 		if to, ok := moved[dir]; ok {
 			return to + strings.TrimPrefix(name, dir)

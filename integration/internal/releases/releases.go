@@ -35,7 +35,7 @@ func All(t testing.TB) []Release {
 	for line := range strings.Lines(string(list)) {
 		line, _, _ = strings.Cut(line, "#")
 		switch words := strings.Fields(line); len(words) {
-		case 0:
+		case 0: // the line is empty, or has only a comment
 		case 2:
 			all = append(all, Release{Version: words[0], Commit: words[1]})
 		default:
@@ -62,7 +62,8 @@ func Since(t testing.TB, version string) []Release {
 
 // Sample is [Since] for a test that takes long with each release. It returns the newest release,
 // and an older one that the test's seed chooses, so a new release does not make the test longer.
-// With OSTOR_UPGRADES=all, as under `make upgrades`, it returns all of them.
+// With OSTOR_UPGRADES=all, as under `make upgrades`, it returns all releases since the given
+// version.
 func Sample(t testing.TB, version string) []Release {
 	t.Helper()
 	all := Since(t, version)
@@ -115,7 +116,8 @@ func (r Release) Bin(t testing.TB) string {
 	return r.part(t, "bin")
 }
 
-// Dist returns a directory with the deb and the image of the release. 0.1.0 has neither.
+// Dist returns a directory with the Debian package and the container image of the release. Release
+// 0.1.0 has neither.
 func (r Release) Dist(t testing.TB) string {
 	t.Helper()
 	return r.part(t, "dist")
@@ -128,6 +130,7 @@ func (r Release) Build(t testing.TB, file string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Given the path of a Go file, build.sh compiles it into the program "main".
 	return filepath.Join(r.part(t, file), "main")
 }
 
