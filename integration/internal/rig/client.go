@@ -28,7 +28,8 @@ func NewClient(t T, endpoint string, keys harness.Keys) Client {
 	return Client{Endpoint: endpoint, Keys: keys, Transport: transport, t: t}
 }
 
-// As returns the client of another user. Without keys it is anonymous.
+// As returns a copy of the client that signs with other keys. With empty keys, its requests are
+// anonymous.
 func (c Client) As(keys harness.Keys) Client {
 	c.Keys = keys
 	return c
@@ -36,7 +37,8 @@ func (c Client) As(keys harness.Keys) Client {
 
 // SDK returns a client of Amazon's SDK with the same endpoint, keys and connections.
 func (c Client) SDK(options ...func(*awss3.Options)) *awss3.Client {
-	options = append([]func(*awss3.Options){harness.Over(c.Transport, 0)}, options...)
+	const noTimeout = 0
+	options = append([]func(*awss3.Options){harness.Over(c.Transport, noTimeout)}, options...)
 	return harness.SDK(c.Endpoint, c.Keys, options...)
 }
 
@@ -50,7 +52,8 @@ func (c Client) Send(q harness.Request) (harness.Reply, error) {
 	return q.Send(ctx, c.Transport)
 }
 
-// Try is [Client.Send], and also returns an error if the reply has another status.
+// Try sends a request as [Client.Send] does, and also returns an error unless the reply has the
+// given status.
 func (c Client) Try(status int, q harness.Request) (harness.Reply, error) {
 	reply, err := c.Send(q)
 	if err == nil && reply.Status != status {
@@ -59,7 +62,7 @@ func (c Client) Try(status int, q harness.Request) (harness.Reply, error) {
 	return reply, err
 }
 
-// Want is [Client.Try], but fails the test if the reply has another status, or does not come.
+// Want sends a request, and fails the test unless it gets a reply with the given status.
 func (c Client) Want(status int, q harness.Request) harness.Reply {
 	c.t.Helper()
 	reply, err := c.Try(status, q)

@@ -16,10 +16,10 @@ type Cluster struct {
 	Hosts    []*Host
 	FS       FileSystem
 	Programs Programs
-	Network  *Network     // nil if the hosts are plain
+	Network  *Network     // connects isolated hosts; nil if the hosts share this machine's network
 	Dial     Dialer       // connects clients to the gateways
 	Keys     harness.Keys // the keys with which clients sign; Start sets them
-	Poll     harness.Wait // a slower Wait, for conditions whose check runs a command
+	Poll     harness.Wait // waits with pauses of a second, for conditions whose check runs a command
 
 	t T
 }
@@ -28,7 +28,7 @@ func newCluster(t T, p Programs, fs FileSystem) *Cluster {
 	return &Cluster{FS: fs, Programs: p, Dial: new(net.Dialer).DialContext, Poll: Wait.Every(time.Second), t: t}
 }
 
-// Set is [Host.Set] for all hosts.
+// Set changes a setting of ostor on all hosts, for the programs that start later.
 func (c *Cluster) Set(name, value string) {
 	c.t.Helper()
 	for _, h := range c.Hosts {
@@ -41,6 +41,7 @@ func (c *Cluster) Set(name, value string) {
 func (c *Cluster) Start(nameServers, objectServers int) {
 	c.t.Helper()
 	if c.Network != nil {
+		// Only isolated hosts have a network, and only they run the configuration service.
 		c.configure(nameServers, objectServers)
 	} else {
 		first := c.Hosts[0]
@@ -84,7 +85,8 @@ func (c *Cluster) CheckServing() error {
 	}
 	first := c.Hosts[0]
 	if first.Plain != nil && first.Plain.Alone {
-		// `ostor serve` has no agent, and so no table of services.
+		// The host runs `ostor serve` instead of an agent, so there is no table of services to
+		// check.
 		return nil
 	}
 	_, err := first.checkServices(func(all ServiceTable) bool {

@@ -44,8 +44,8 @@ func (h *Host) AwaitActive(count int) {
 	})
 }
 
-// checkServices reads the table of services once, and returns an error unless the table satisfies
-// ok.
+// checkServices reads the table of services once, and returns an error unless the function ok
+// accepts the table.
 func (h *Host) checkServices(ok func(ServiceTable) bool) (ServiceTable, error) {
 	out, err := h.Try("ostor-ctl agent-status " + Quote(h.Dir()) + " --json")
 	if err != nil {

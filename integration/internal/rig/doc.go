@@ -40,7 +40,8 @@
 //     process is a [Service], which a test can stop, kill, freeze and start again. A [Supervisor]
 //     starts processes again by itself.
 //   - A [Cluster] has an agent on each [Host]. A [PlainHost] has only directories of its own. An
-//     [IsolatedHost] also has namespaces, and a [Network] connects it to the others.
+//     [IsolatedHost] also has Linux namespaces of its own, and a [Network] connects it to the
+//     others.
 //   - The hosts share a [FileSystem]: a directory, a real cluster file system, or the [Simulator],
 //     whose FUSE mounts can hang, fail and lose power.
 //   - A [Machine] is a Debian with systemd, for tests of the packages. A [Rack] connects several.

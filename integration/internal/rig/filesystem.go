@@ -9,8 +9,8 @@ type FileSystem interface {
 	Mounts() []string
 }
 
-// FaultyFileSystem is a file system whose mounts can fail. Each parameter mount is an index into
-// the result of Mounts.
+// FaultyFileSystem is a file system whose mounts can fail. The argument mount of its methods is an
+// index into the result of Mounts.
 type FaultyFileSystem interface {
 	FileSystem
 	// Freeze stops the file system's client for one mount. Calls on that mount block, and take
@@ -26,14 +26,15 @@ type FaultyFileSystem interface {
 	EndStall() error
 }
 
-// Directories is a file system that is mounted already.
+// Directories is a file system that is mounted already. It lists the directory in which each host
+// sees the file system.
 type Directories []string
 
 // Mounts implements [FileSystem].
 func (d Directories) Mounts() []string { return d }
 
-// SharedDirectory returns a new directory as a file system for the given number of hosts. It needs
-// no root.
+// SharedDirectory returns one new directory as the file system of the given number of hosts. It
+// needs no root privileges.
 func SharedDirectory(t T, hosts int) Directories {
 	t.Helper()
 	return slices.Repeat(Directories{t.TempDir()}, hosts)

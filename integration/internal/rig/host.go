@@ -25,17 +25,18 @@ type Host struct {
 	Gateway string // the address of the host's gateway; "" if it has none
 	Dial    Dialer // opens connections from this host
 
-	// A host is either plain or isolated, and the other field is nil.
+	// Exactly one of these two fields is set, depending on whether the host has namespaces of its
+	// own.
 	Plain    *PlainHost
 	Isolated *IsolatedHost
 
 	t       T
 	cluster *Cluster
 	system  hostSystem
-	id      string
+	id      string // caches the result of ID
 }
 
-// hostSystem is what plain and isolated hosts do in different ways.
+// hostSystem has the operations that a PlainHost and an IsolatedHost implement in different ways.
 type hostSystem interface {
 	shell(script string) *exec.Cmd
 	storeDir() string
@@ -43,7 +44,7 @@ type hostSystem interface {
 	set(name, value string)
 	startAgent()
 	stopAgent()
-	start() // starts all that runs after a boot
+	start() // starts all programs of ostor that would start after a boot
 	kill()
 	signal(sig syscall.Signal)
 	log() (string, error)
@@ -62,6 +63,7 @@ func (h *Host) Dir() string { return h.system.storeDir() }
 // ID returns the id that the host has in a [ServiceTable]. Its agent must have run.
 func (h *Host) ID() string {
 	h.t.Helper()
+	// The first call waits until the agent has written the id to the host's local directory.
 	if h.id == "" {
 		file := Quote(h.system.localDir() + "/host-id")
 		h.Await("test -s " + file)
@@ -91,7 +93,8 @@ func (h *Host) showLogAfterFailure() {
 	if !h.t.Failed() {
 		return
 	}
-	if log, err := h.system.log(); err == nil && log != "" { // its agent may never have run
+	// The log is missing if the host's agent has never run, so an error is not reported.
+	if log, err := h.system.log(); err == nil && log != "" {
 		h.t.Logf("the log of %s:\n%s", h.Name, harness.Tail(log, shownBytes))
 	}
 }
@@ -113,6 +116,8 @@ func (h *Host) AwaitReadiness(status int) {
 	Wait.For(h.t, "the gateway of "+h.Name, func() error { return h.checkReadiness(status) })
 }
 
+// checkReadiness asks the host's gateway for /-/ready once, and returns an error unless the reply
+// has the wanted status.
 func (h *Host) checkReadiness(want int) error {
 	ctx, cancel := context.WithTimeout(h.t.Context(), time.Minute)
 	defer cancel()
@@ -127,16 +132,19 @@ func (h *Host) checkReadiness(want int) error {
 	return nil
 }
 
-// Pids returns the running processes of some programs on the host, in ascending order. The ids are
-// valid in the host's shell.
+// Pids returns the ids of the host's processes that run one of the named programs, in ascending
+// order. The ids are those that the host's own shell sees.
 func (h *Host) Pids(programs ...string) (pids []int) {
 	h.t.Helper()
+	// With COLUMNS set, ps would cut long command lines. Each line has a process id, the program,
+	// and its arguments.
 	for line := range strings.Lines(h.Run("unset COLUMNS; ps -A -o pid,args")) {
 		words := strings.Fields(line)
 		if len(words) < 2 || !slices.Contains(programs, path.Base(words[1])) {
 			continue
 		}
-		// With --dry-run, the agent only tests whether a service could start.
+		// Skip a process with --dry-run. The agent starts it only to test whether a service could
+		// start.
 		if slices.Contains(words, "--dry-run") {
 			continue
 		}

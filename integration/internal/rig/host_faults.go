@@ -30,6 +30,7 @@ func (h *Host) CutPower(seed uint64) {
 		h.Freeze()
 		return
 	}
+	// With "--keep some", a random part of the unsynced writes survives.
 	simulator.Ctl(fmt.Sprintf("power --host %d --keep some --seed %d", h.mount(), seed))
 	if h.Isolated != nil {
 		h.Isolated.Disconnect()
@@ -43,6 +44,8 @@ func (h *Host) Boot() {
 	if simulator, isSimulated := h.cluster.FS.(*Simulator); isSimulated {
 		simulator.Ctl(fmt.Sprint("boot --host ", h.mount()))
 	} else {
+		// On a real file system, CutPower has only frozen the host. Replace its mount, as a boot
+		// would, and then kill its old processes.
 		h.BreakMount()
 		must.Succeed(h.t, h.cluster.faultyFS().Mend(h.mount()))
 		h.Kill()

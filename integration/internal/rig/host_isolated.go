@@ -15,14 +15,15 @@ import (
 )
 
 // IsolatedHost is a host with namespaces of its own for the network, the processes and the mounts.
-// It looks as the manual expects: the file system is on /mnt/cluster, the settings are in
-// /etc/ostor, and a small systemctl starts the units of contrib as the user ostor.
+// It looks as the manual expects: the file system is on /mnt/cluster, and the settings are in
+// /etc/ostor. A small script stands in for systemctl, and starts the systemd units in the folder
+// contrib as the user ostor.
 type IsolatedHost struct {
 	*Link
 	Env []string // additional environment variables for the host's commands
 
 	host  *Host
-	pid   int    // the host's first process, with the id that it has outside of the namespace
+	pid   int    // the id of the host's first process, as seen from outside the host's PID namespace
 	files string // the directory with the host's own systemctl, passwd and group
 }
 
@@ -44,12 +45,15 @@ func IsolatedCluster(t T, fs FileSystem, hosts int) *Cluster {
 	return c
 }
 
-// AddHost makes one more isolated host, on the next mount. ostor does not know it yet.
+// AddHost makes one more isolated host, which uses the next mount of the file system. It does not
+// add the host to ostor's configuration.
 func (c *Cluster) AddHost() *Host {
 	c.t.Helper()
 	h := c.newHost()
 	link := c.Network.Join(h.Number)
 	files := writeHostFiles(c.t)
+	// The keeper is a process that keeps the host's namespaces alive. It is outside the new PID
+	// namespace, whose first process is the keeper's only child.
 	keeper := keepNamespaces(c.t, "nsenter", "--net="+link.Path(),
 		"unshare", "--mount", "--uts", "--pid", "--fork", "--kill-child")
 	h.Isolated = &IsolatedHost{Link: link, host: h, pid: harness.Children(keeper)[0], files: files}
@@ -57,6 +61,7 @@ func (c *Cluster) AddHost() *Host {
 	h.Gateway = link.Address + ":9000"
 	h.Dial = DialerOf(link.Pid)
 
+	// Set up the host's mounts: its own files, and the shared file system.
 	units, err := filepath.Abs("../../contrib") // tests run in a folder of integration
 	must.Succeed(c.t, err)
 	h.Run(fmt.Sprintf(mountHostFiles, Quote(string(c.Programs)), Quote(units), Quote(files)))
@@ -68,6 +73,8 @@ func (c *Cluster) AddHost() *Host {
 	return h
 }
 
+// writeHostFiles returns a new directory with the script that stands in for systemctl, and with
+// copies of passwd and group that also have the user ostor.
 func writeHostFiles(t T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -122,6 +129,7 @@ func (i *IsolatedHost) localDir() string { return "/var/lib/ostor/local" }
 func (i *IsolatedHost) startAgent()      { i.host.Run("systemctl start ostor-agentd") }
 func (i *IsolatedHost) stopAgent()       { i.host.Run("systemctl stop ostor-agentd") }
 
+// set replaces the line of a setting in the host's ostor.yaml, or adds such a line.
 func (i *IsolatedHost) set(name, value string) {
 	i.host.Run(fmt.Sprintf("cd /etc/ostor; touch ostor.yaml; sed -i '/^%s:/d' ostor.yaml; echo %s >>ostor.yaml",
 		name, Quote(name+": "+value)))
@@ -130,15 +138,17 @@ func (i *IsolatedHost) set(name, value string) {
 // start starts the agent, and before it the configuration service if that has ever run on this
 // host.
 func (i *IsolatedHost) start() {
+	// The configuration service has a log only if it has run here.
 	i.host.Run("[ ! -e /var/lib/ostor/ostor-cfgd.service.log ] || systemctl start ostor-cfgd")
 	i.startAgent()
 }
 
+// kill kills all processes of the host, and waits until those of ostor have closed their files.
 func (i *IsolatedHost) kill() {
 	i.signal(syscall.SIGKILL)
 	Wait.Until(i.host.t, "the end of the processes of "+i.host.Name, func() bool {
-		// Wait for all threads. A process has closed its files only when nothing is left of it but
-		// its first thread, as a zombie.
+		// Wait until ps lists no thread of ostor other than zombies, which have the state Z. A
+		// process has closed its files only when all its threads have exited.
 		return i.host.Run("ps -A -L -o stat=,comm= | grep '^[^Z].* ostor' || true") == ""
 	})
 }
@@ -155,15 +165,21 @@ func (i *IsolatedHost) log() (string, error) {
 	return i.host.Try("cat /var/lib/ostor/ostor-agentd.service*.log")
 }
 
-// configure takes the steps of docs/reference/cluster-by-hand.md up to the start of the agents.
-// Each host gets a replica of the configuration.
+// configure sets a cluster of isolated hosts up, with the steps of
+// docs/reference/cluster-by-hand.md that come before the start of the agents. Each host gets a
+// replica of the configuration.
 func (c *Cluster) configure(nameServers, objectServers int) {
 	c.t.Helper()
 	first := c.Hosts[0]
+
+	// Start the configuration service on the first host, which has the address 10.0.0.1, and let
+	// the others join.
 	first.Run("ostor ctl create -r /var/lib/ostor/configuration -n 10.0.0.1; systemctl start ostor-cfgd")
 	for _, h := range c.Hosts[1:] {
 		h.Run("ostor ctl join -n 10.0.0.1 -a " + h.Isolated.Address + "; systemctl start ostor-cfgd")
 	}
+
+	// Register the storage, the hosts, a volume and the gateways.
 	first.Run("ostor ctl init-storage -n 10.0.0.1 -s /mnt/cluster")
 	for _, h := range c.Hosts {
 		h.Run("ostor ctl add-host --roles OBJ --hostname " + h.Name)

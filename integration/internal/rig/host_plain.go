@@ -26,7 +26,9 @@ type PlainHost struct {
 	Restart    bool // start the agent again if it fails by itself, as systemd does
 	Alone      bool // run `ostor serve` instead of an agent
 
-	Agent *harness.Process // the agent's latest process; with Restart, the shell that supervises the agent
+	// Agent is the latest process of the agent. With Restart, it is the shell that restarts the
+	// agent.
+	Agent *harness.Process
 
 	host *Host
 }
@@ -34,13 +36,15 @@ type PlainHost struct {
 // ErrUnkillable says that a process has survived kill -9, so its file system does not answer.
 var ErrUnkillable = errors.New("a process hangs on the mount and cannot be killed")
 
-// PlainCluster is [Programs.PlainCluster] with today's programs.
+// PlainCluster returns a cluster with a [PlainHost] for each mount of a file system, and with the
+// programs of the working tree. It starts nothing.
 func PlainCluster(t T, fs FileSystem) *Cluster {
 	t.Helper()
 	return Today(t).PlainCluster(t, fs)
 }
 
-// PlainCluster returns a [PlainHost] for each mount of a file system. It starts nothing.
+// PlainCluster returns a cluster with a [PlainHost] for each mount of a file system. It starts
+// nothing.
 func (p Programs) PlainCluster(t T, fs FileSystem) *Cluster {
 	t.Helper()
 	c := newCluster(t, p, fs)
@@ -61,6 +65,8 @@ func (p *PlainHost) storeDir() string              { return p.Dir }
 func (p *PlainHost) localDir() string              { return p.LocalDir }
 func (p *PlainHost) start()                        { p.startAgent() }
 
+// set passes a setting to later commands as an environment variable: hold-for becomes
+// OSTOR_HOLD_FOR.
 func (p *PlainHost) set(name, value string) {
 	p.Env = append(p.Env, "OSTOR_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+"="+value)
 }
@@ -90,6 +96,8 @@ const supervise = `until %s; do
 	sleep 1
 done`
 
+// agentCommand returns the shell command that runs the host's agent, or `ostor serve` if Alone is
+// set.
 func (p *PlainHost) agentCommand() string {
 	words := []string{p.Programs.Path("ostor-agentd"), p.Dir}
 	if p.Alone {
@@ -101,6 +109,7 @@ func (p *PlainHost) agentCommand() string {
 	return Quote(slices.Concat(words, []string{"--local-dir", p.LocalDir}, p.AgentFlags)...)
 }
 
+// agentPids returns the process ids of the host's agent, or of the `ostor serve` that runs instead.
 func (p *PlainHost) agentPids() []int { return p.host.Pids("ostor-agentd", "ostor") }
 
 func (p *PlainHost) stopAgent() {
@@ -116,15 +125,19 @@ func (p *PlainHost) signal(sig syscall.Signal) {
 	agents := p.agentPids()
 	p.host.SignalPids(syscall.SIGSTOP, agents...)
 	p.host.SignalPids(sig, append(p.host.ServicePids(), agents...)...)
+	// Resume the agent, unless the signal was meant to suspend or kill it.
 	if sig != syscall.SIGSTOP && sig != syscall.SIGKILL {
 		p.host.SignalPids(syscall.SIGCONT, agents...)
 	}
 }
 
+// kill kills the agent and all services, and waits until the agent has ended. The test fails with
+// ErrUnkillable if that takes more than a minute.
 func (p *PlainHost) kill() {
 	p.t.Helper()
 	ended := harness.Within(time.Minute).Reached(func() bool {
-		// Repeat the signal at each poll, because the restart of a process may have been under way.
+		// Repeat the signal at each poll, because a process that was just being restarted may have
+		// missed it.
 		p.signal(syscall.SIGKILL)
 		return p.Agent == nil || !p.Agent.Running()
 	})

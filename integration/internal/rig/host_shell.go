@@ -23,6 +23,7 @@ func (h *Host) Run(script string) string {
 
 // Try is [Host.Run] for a script that may fail. The error has all that the script has printed.
 func (h *Host) Try(script string) (string, error) {
+	// A script may itself wait for as long as Timeout, so it gets twice that time.
 	out, err := OutputWithin(2*Timeout, h.system.shell(script))
 	if err != nil {
 		return out, fmt.Errorf("%s# %s: %w", h.Name, script, err)
@@ -78,6 +79,8 @@ func OutputWithin(timeout time.Duration, cmd *exec.Cmd) (string, error) {
 // shownBytes is how much of an output or a log a failure shows.
 const shownBytes = 8000
 
+// runWithin runs a command to its end. After the timeout it kills the command, and returns without
+// waiting for its exit.
 func runWithin(timeout time.Duration, cmd *exec.Cmd) error {
 	p, err := harness.Launch(cmd)
 	if err != nil {

@@ -21,7 +21,8 @@ type Load struct {
 	gateways []*Host // the host of each gateway, by its number in the workload
 }
 
-// Load is [Cluster.LoadWith] with a load that leaves most of a processor to other tests.
+// Load creates a light load, which leaves most of a processor to other tests. See
+// [Cluster.LoadWith].
 func (c *Cluster) Load(seed uint64) *Load {
 	c.t.Helper()
 	return c.LoadWith(workload.Options{Seed: seed, Sharers: 3, Transfers: 2, Rest: 400 * time.Millisecond})
@@ -41,8 +42,8 @@ func (c *Cluster) LoadWith(o workload.Options) *Load {
 	return &Load{Workload: w, cluster: c, gateways: c.Gateways()}
 }
 
-// Under calls f while the clients send requests. Only requests to the victim's gateway may fail.
-// The victim may be nil.
+// Under calls f while the clients send requests, and returns their report, which gets the title
+// what. Only requests to the victim's gateway may fail. If victim is nil, no request may fail.
 func (l *Load) Under(what string, victim *Host, f func()) workload.Report {
 	t := l.cluster.t
 	t.Helper()
@@ -69,13 +70,14 @@ func (l *Load) Add(report workload.Report) {
 }
 
 // Verify reads all that the clients have ever written, and checks that the history of each key is
-// linearizable. It uses all gateways but those of the hosts in away, which are down.
-func (l *Load) Verify(away ...*Host) {
+// linearizable. It uses all gateways but those of the given hosts, which are down.
+func (l *Load) Verify(down ...*Host) {
 	t := l.cluster.t
 	t.Helper()
 	var gateways []int
 	for i, h := range l.gateways {
-		if slices.Contains(l.cluster.Hosts, h) && !slices.Contains(away, h) {
+		// A fault may have removed the host from the cluster.
+		if slices.Contains(l.cluster.Hosts, h) && !slices.Contains(down, h) {
 			gateways = append(gateways, i)
 		}
 	}
@@ -89,7 +91,8 @@ func (h *Host) CheckUsage(bucket string) {
 	type usage struct{ Objects, TotalBytes int64 }
 	printed := h.Run("ostor-s3-admin query-bucket-info --json -b " + bucket)
 	got := harness.Decode[struct{ Usage usage }](h.t, printed).Usage
-	listed, err := harness.ListAll(h.t.Context(), h.Client().SDK(), bucket, 1000)
+	const pageSize = 1000
+	listed, err := harness.ListAll(h.t.Context(), h.Client().SDK(), bucket, pageSize)
 	must.Succeed(h.t, err)
 	count, _ := listed.Count()
 	if want := (usage{count.Objects, count.Bytes + count.UploadBytes}); got != want {

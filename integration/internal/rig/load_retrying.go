@@ -32,13 +32,14 @@ type RetryingLoad struct {
 
 	mu      sync.Mutex
 	stored  []string             // the keys of all acknowledged objects
-	steps   [retryingClients]int // how many steps each client has completed
-	longest time.Duration        // see LongestWait
+	steps   [retryingClients]int // how often each client has stored one object and read another
+	longest time.Duration        // the longest duration of an operation since the last call of LongestWait
 }
 
 const retryingClients = 16
 
-// RetryingLoad creates a bucket, and starts the clients. Their keys are directoryN/objectM.
+// RetryingLoad creates a bucket, and starts the clients. Client N stores objects with the keys
+// directoryN/object0, directoryN/object1 and so on.
 func (c *Cluster) RetryingLoad(bucket string) *RetryingLoad {
 	c.t.Helper()
 	ctx, stop := context.WithCancel(c.t.Context())
@@ -121,7 +122,8 @@ func (l *RetryingLoad) Verify() {
 	l.t.Logf("all %d objects were read", len(l.stored))
 }
 
-// step stores an object, and reads one that was stored before.
+// step stores the n-th object of a client. It then reads a random object of those that all clients
+// have stored.
 func (l *RetryingLoad) step(ctx context.Context, client, n int) {
 	key := fmt.Sprintf("directory%d/object%d", client, n)
 	stored := l.retry(ctx, "PUT "+key, func(ctx context.Context, s3 *awss3.Client) error {
@@ -142,10 +144,11 @@ func (l *RetryingLoad) step(ctx context.Context, client, n int) {
 	l.mu.Unlock()
 }
 
-// contentOf returns the bytes of the object with this key. If the length of the key is even, the
-// object is so small that a name server embeds it.
+// contentOf returns the bytes of the object with this key. A key of even length is its own content,
+// which is so small that a name server embeds it. A key of odd length is repeated 1,001 times.
 func contentOf(key string) string { return strings.Repeat(key, 1+(len(key)%2)*1000) }
 
+// read downloads an object, with retries, and fails the test if its bytes are wrong.
 func (l *RetryingLoad) read(ctx context.Context, key string) {
 	l.retry(ctx, "GET "+key, func(ctx context.Context, s3 *awss3.Client) error {
 		reply, err := s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: &l.bucket, Key: &key})
@@ -162,6 +165,7 @@ func (l *RetryingLoad) read(ctx context.Context, key string) {
 }
 
 // retry repeats a request, with the next gateway each time, and reports whether it has succeeded.
+// The test fails if the key does not exist, or if the request still fails after Timeout.
 func (l *RetryingLoad) retry(ctx context.Context, what string, send func(context.Context, *awss3.Client) error) bool {
 	begin := time.Now()
 	gateway := rand.IntN(len(l.Gateways))

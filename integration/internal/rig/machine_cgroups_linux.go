@@ -20,14 +20,15 @@ func makeControlGroups(t T, name string) (groups []string) {
 	own, err := os.ReadFile("/proc/self/cgroup")
 	must.Succeed(t, err)
 	for _, hierarchy := range []struct {
-		mount, controllers string
-		magic              int64
+		mount, controllers string // controllers is "" for version 2 of control groups
+		magic              int64  // the type of file system that statfs must report for the mount
 	}{
 		{"/sys/fs/cgroup", "", unix.CGROUP2_SUPER_MAGIC},
 		{"/sys/fs/cgroup/unified", "", unix.CGROUP2_SUPER_MAGIC},
 		{"/sys/fs/cgroup/systemd", "name=systemd", unix.CGROUP_SUPER_MAGIC},
 	} {
 		var mounted unix.Statfs_t
+		// Each line of /proc/self/cgroup has the form ID:CONTROLLERS:PATH.
 		path := regexp.MustCompile(`(?m)^\d+:` + hierarchy.controllers + `:(.*)$`).FindSubmatch(own)
 		if path == nil {
 			continue // this process is not in the hierarchy
@@ -57,6 +58,7 @@ func removeControlGroups(t T, groups []string) {
 			return err
 		})
 	}
+	// Only a group without subgroups can be removed, so begin with the deepest ones.
 	for _, dir := range slices.Backward(dirs) {
 		if err := os.Remove(dir); err != nil {
 			t.Log(err) // a group that stays behind does no harm

@@ -18,13 +18,14 @@ import (
 )
 
 // Machine is a host with systemd: a fresh Debian in systemd-nspawn, on which a test installs
-// packages. It needs root, and the archive of `make debian` in the variable OSTOR_DEBIAN.
+// packages. It needs root. The environment variable OSTOR_DEBIAN must name the archive that `make
+// debian` builds.
 type Machine struct {
 	Dir string   // the machine's root directory
 	Env []string // additional environment variables for the machine's commands
 	Pid int      // the process id of the machine's systemd, or 0 while the machine is off
 
-	// Only the machines of a [Rack] have these fields.
+	// These two fields are set only if the machine is in a [Rack].
 	Hostname string
 	Link     *Link
 
@@ -44,6 +45,8 @@ func NewMachine(t T, files ...string) *Machine {
 	return m
 }
 
+// unpackMachine unpacks Debian into a new directory, and copies the files into it. The machine is
+// still off. If it is on at the end of the test, it is shut down.
 func unpackMachine(t T, files []string) *Machine {
 	t.Helper()
 	dir, err := os.MkdirTemp(t.TempDir(), "ostor-test-")
@@ -86,6 +89,8 @@ func (m *Machine) Boot() {
 	if m.Link != nil {
 		m.Link.Connect()
 	}
+
+	// Listen for the notification with which nspawn reports that the machine has booted.
 	name := filepath.Base(m.Dir) // unique, because the directory has a random name
 	notifications, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: "@" + name, Net: "unixgram"})
 	must.Succeed(m.t, err)
@@ -137,7 +142,8 @@ func awaitSystemd(notifications net.Conn) (int, error) {
 
 // PowerOff shuts the machine down cleanly.
 func (m *Machine) PowerOff() {
-	// Ignore the exit code, because nspawn fails after a power cut or a failed boot.
+	// Ignore the exit code, because systemd-nspawn exits with an error after a power cut or a
+	// failed boot.
 	_ = m.nspawn.Stop(syscall.SIGTERM, Timeout)
 	m.Pid = 0
 	removeControlGroups(m.t, m.groups)
@@ -154,7 +160,9 @@ func (m *Machine) Reboot() {
 // even a refused connection. Unlike in a real power cut, unsynced writes are not lost.
 func (m *Machine) CutPower() {
 	m.t.Helper()
-	if m.Pid == 0 { // a signal to process 0 would kill the test's own process group
+	// Without this check, the kill below would go to process 0, which means the test's own process
+	// group.
+	if m.Pid == 0 {
 		m.t.Fatal("the machine is off already")
 	}
 	if m.Link != nil {
@@ -164,7 +172,8 @@ func (m *Machine) CutPower() {
 	m.PowerOff()
 }
 
-// Try runs a script in a shell of root, and returns both of its outputs.
+// Try runs a script on the machine as root, and returns its standard output mixed with its standard
+// error.
 func (m *Machine) Try(script string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 	defer cancel()

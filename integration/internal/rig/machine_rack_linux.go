@@ -8,7 +8,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// Rack is a network of machines that share /mnt/cluster, and /backup for their backups.
+// Rack is a network of machines. They all share the directory /mnt/cluster for the store, and
+// /backup for its backups.
 type Rack struct {
 	// Mounts has the directories that new machines see as /mnt/cluster. Each new machine gets the
 	// next one, round robin.
@@ -16,8 +17,8 @@ type Rack struct {
 
 	t        T
 	network  *Network
-	backups  string
-	machines int
+	backups  string // the directory that the machines see as /backup
+	machines int    // how many machines were added
 }
 
 // NewRack returns a rack without machines. Its machines will share a new directory on the cluster
@@ -28,6 +29,9 @@ func NewRack(t T, mounts ...string) *Rack {
 		mounts = []string{t.TempDir()}
 	}
 	r := &Rack{t: t, network: NewNetwork(t), backups: publicDir(t, t.TempDir())}
+
+	// Create the shared directory through the first mount. All other mounts show it under the same
+	// name.
 	name := filepath.Base(publicDir(t, mounts[0]))
 	for _, mount := range mounts {
 		r.Mounts = append(r.Mounts, filepath.Join(mount, name))
@@ -35,7 +39,8 @@ func NewRack(t T, mounts ...string) *Rack {
 	return r
 }
 
-// AddMachine is [NewMachine] for the next machine of the rack. The first is host1 at 10.0.0.1.
+// AddMachine boots one more machine in the rack's network, and copies the given files into its root
+// directory. The first machine is host1 at 10.0.0.1.
 func (r *Rack) AddMachine(files ...string) *Machine {
 	r.t.Helper()
 	mount := r.Mounts[r.machines%len(r.Mounts)]

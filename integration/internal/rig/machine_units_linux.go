@@ -27,6 +27,7 @@ func (m *Machine) AwaitUnit(unit string, properties ...string) {
 	Wait.Every(time.Second).For(m.t, unit, func() error { return m.compareUnit(unit, properties) })
 }
 
+// compareUnit returns an error unless a unit has all the properties, which are given as NAME=VALUE.
 func (m *Machine) compareUnit(unit string, properties []string) error {
 	m.t.Helper()
 	script := "systemctl show " + unit

@@ -40,11 +40,13 @@ func MetricsIn(t T, text string) Metrics {
 	return metrics
 }
 
-// Sum adds the series of a metric that have all the labels. A label looks like `code="200"`.
+// Sum adds up those series of a metric that have all the given labels. A label looks like
+// `code="200"`.
 func (m Metrics) Sum(name string, labels ...string) float64 {
 	var sum float64
 	for series, value := range m {
 		seriesName, seriesLabels, _ := strings.Cut(series, "{")
+		// The leading comma keeps the label code="200" from matching opcode="200".
 		lacks := func(label string) bool { return !strings.Contains(","+seriesLabels, ","+label) }
 		if seriesName == name && !slices.ContainsFunc(labels, lacks) {
 			sum += value

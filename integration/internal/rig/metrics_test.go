@@ -4,6 +4,8 @@ import (
 	"testing"
 )
 
+// Sum adds only the series with exactly this name and with all given labels. Neither requests_total
+// nor the label opcode may match.
 func TestMetricsSum(t *testing.T) {
 	metrics := MetricsIn(t, `# HELP requests How many.
 requests{code="200",op="get object"} 1

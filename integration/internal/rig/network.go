@@ -16,8 +16,8 @@ import (
 // Network is a switch for the addresses 10.0.0.0/24. It is in a namespace of its own, so each test
 // can have one, and none reaches beyond this machine. It needs root.
 type Network struct {
-	// Pid is a process in the namespace of the switch. Clients that connect from there have the
-	// address 10.0.0.253, and no fault of a host affects them.
+	// Pid is the id of a process in the namespace of the switch. Clients that connect from that
+	// namespace have the address 10.0.0.253, and no fault of a host affects them.
 	Pid int
 
 	t T
@@ -42,7 +42,7 @@ func (n *Network) IP(commands ...string) {
 // Link is the network namespace of one host, with the device eth0 and its cable to the switch.
 type Link struct {
 	Address string // 10.0.0.N
-	Pid     int    // a process in the namespace
+	Pid     int    // the id of a process in the host's network namespace
 
 	network *Network
 	port    string // the name of the veth device at the switch's end of the cable
@@ -57,13 +57,15 @@ func (n *Network) Join(number int) *Link {
 		network: n,
 		port:    fmt.Sprint("h", number),
 	}
+	// The cable is a pair of veth devices, with one end in the switch and the other in the new
+	// namespace.
 	n.IP(fmt.Sprintf("link add %s type veth peer name eth0 netns %d", l.port, l.Pid))
 	l.Connect()
 	l.IP("addr add "+l.Address+"/24 dev eth0", "link set eth0 up", "link set lo up")
 	return l
 }
 
-// Path returns the file of the namespace.
+// Path returns the file in /proc through which other programs can enter the network namespace.
 func (l *Link) Path() string { return fmt.Sprintf("/proc/%d/ns/net", l.Pid) }
 
 // IP runs commands of ip(8) in the namespace.
@@ -90,6 +92,7 @@ func (n *Network) Isolate(hosts ...*Host) {
 	n.IP(commands...)
 }
 
+// runIP runs commands of ip(8) in the network namespace of a process.
 func runIP(t T, pid int, commands []string) {
 	t.Helper()
 	cmd := exec.Command("nsenter", "--target", strconv.Itoa(pid), "--net", "ip", "-batch", "-")

@@ -29,8 +29,9 @@ func InNetworkOf(pid int, f func() error) error {
 		return fmt.Errorf("enter the network of process %d: %w", pid, err)
 	}
 	result := f()
-	// Switch back to our own namespace, so that the thread can be reused. If Go discarded the
-	// thread, that would kill the processes that it has started with harness.EndWithParent.
+	// Switch back to our own namespace, so that the thread can be unlocked and reused. Go would end
+	// a thread that stays locked, and that would kill the processes that the thread has started
+	// with harness.EndWithParent.
 	if err := unix.Setns(int(ours.Fd()), unix.CLONE_NEWNET); err != nil {
 		return errors.Join(result, fmt.Errorf("leave the network of process %d: %w", pid, err))
 	}

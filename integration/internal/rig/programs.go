@@ -20,8 +20,8 @@ import (
 type Programs string
 
 // Main runs the tests of a package that calls [Today], and removes the programs afterwards. Call it
-// in TestMain. If the tests wait most of the time, parallel says how many run at once, whatever
-// the number of processors is. With 0, go test decides.
+// in TestMain. parallel is the number of tests that run at once, whatever the number of processors
+// is, which suits tests that wait most of the time. With 0, go test decides.
 func Main(m *testing.M, parallel int) {
 	if parallel == 0 {
 		programs.Main(m)
@@ -44,9 +44,10 @@ func Today(t T) Programs {
 	return Programs(dir)
 }
 
-// TodayWithFUSE is [Today] with ostor-fuse, the simulator of a shared file system.
+// TodayWithFUSE is like [Today], but also builds ostor-fuse, the simulator of a shared file system.
 func TodayWithFUSE(t T) Programs {
 	t.Helper()
+	// All programs are built into one directory, which Today returns.
 	_, err := buildFUSE()
 	must.Succeed(t, err)
 	return Today(t)

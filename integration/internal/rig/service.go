@@ -11,8 +11,8 @@ import (
 // Service is a program that runs in the background, and that a test can start again. It is killed
 // at the end of the test. A failed test shows the log of each of its processes.
 type Service struct {
-	*harness.Process        // the process of the latest start
-	Address          string // the word that the program has printed after "ready", if any
+	*harness.Process        // the process that was started last
+	Address          string // the address that the program has printed after "ready", if any
 	MetricsSocket    string // the unix socket with the metrics; only the services of a Store have one
 
 	t       T
@@ -33,6 +33,8 @@ func (s *Service) Start() {
 	s.t.Helper()
 	s.Process = harness.Start(s.t, s.command(), syscall.SIGKILL)
 	line := s.Ready(s.t, harness.AnyLine, Timeout)[0]
+	// A server prints "ready ADDRESS", perhaps with more words. Other first lines leave Address
+	// empty.
 	_, rest, _ := strings.Cut(line, "ready ")
 	s.Address, _, _ = strings.Cut(rest, " ")
 }

@@ -35,8 +35,8 @@ type SimulatorOptions struct {
 
 // WeakMount has the flags that give the simulator the weaknesses of real file systems.
 //
-// It lacks --stale-overwrite, which hides new bytes even from reads past the cache. Such a mount
-// does not meet ostor's requirements: see "Mounts that hide overwrites" in
+// The flag --stale-overwrite is left out. It hides new bytes even from reads that bypass the cache,
+// and such a mount does not meet ostor's requirements: see "Mounts that hide overwrites" in
 // docs/design/ownership.md.
 var WeakMount = []string{"--stale-rename", "5s", "--lost-append", "--local-locks", "--no-fallocate", "--no-punch-hole"}
 
@@ -109,7 +109,7 @@ func (s *Simulator) Ctl(request string) string {
 	return harness.Run(s.t, s.CtlCommand(request))
 }
 
-// CtlCommand returns the command of [Simulator.Ctl].
+// CtlCommand returns the command `ostor-fuse ctl` for a request, without running it.
 func (s *Simulator) CtlCommand(request string) *exec.Cmd {
 	args := append([]string{"ctl", "--control", s.Options.Control}, strings.Fields(request)...)
 	return exec.Command(s.Options.Program, args...)
@@ -136,6 +136,8 @@ func (s *Simulator) Stall() error { return s.ctl("freeze --host all") }
 // EndStall implements [FaultyFileSystem].
 func (s *Simulator) EndStall() error { return s.ctl("heal --host all") }
 
+// ctl formats a request and runs `ostor-fuse ctl` with it. Unlike Ctl, it returns a failure instead
+// of ending the test.
 func (s *Simulator) ctl(format string, args ...any) error {
 	_, err := harness.Output(s.CtlCommand(fmt.Sprintf(format, args...)))
 	return err

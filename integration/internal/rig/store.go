@@ -20,10 +20,10 @@ type Store struct {
 
 	// A test may change these fields at any time. They apply to the commands that it makes later.
 	Programs Programs
-	Home     string          // has all files of the host; the path is short enough for unix sockets
+	Home     string          // the directory with all files of the host; short enough for unix sockets
 	Dir      string          // the directory of the store, which does not exist at first
-	LocalDir string          // --local-dir
-	RunDir   string          // --run-dir
+	LocalDir string          // the value of the setting local-dir for all commands
+	RunDir   string          // the value of the setting run-dir for all commands
 	Env      []string        // additional variables for all commands; the last value of a name wins
 	Flags    []string        // additional flags of `ostor serve`
 	Prepare  func(*exec.Cmd) // changes each command before it starts, for example its user; may be nil
@@ -39,7 +39,8 @@ type Store struct {
 	listen string // the address of `ostor serve`, which stays the same after a restart
 }
 
-// NewStore is [Programs.NewStore] with today's programs.
+// NewStore chooses the directories of a store that runs the programs of the working tree. It starts
+// nothing. See [Programs.NewStore].
 func NewStore(t T, env ...string) *Store {
 	t.Helper()
 	return Today(t).NewStore(t, env...)
@@ -57,8 +58,9 @@ func NewSmallStore(t T, env ...string) *Store {
 func (p Programs) NewStore(t T, env ...string) *Store {
 	t.Helper()
 	home := shortdir.New(t)
+	const noEndpoint = "" // Serve or StartGateway sets the endpoint and the keys
 	return &Store{
-		Client:   NewClient(t, "", harness.Keys{}),
+		Client:   NewClient(t, noEndpoint, harness.Keys{}),
 		Programs: p,
 		Home:     home,
 		Dir:      filepath.Join(home, "store"),
@@ -82,8 +84,8 @@ func (s *Store) OnAnotherHost() *Store {
 	return other
 }
 
-// For returns a copy for a subtest. Its commands and requests fail the subtest, and the processes
-// that it starts end with the subtest.
+// For returns a copy of s for a subtest. If a command or a request of the copy fails, the subtest
+// fails. The processes that the copy starts end with the subtest.
 func (s *Store) For(t T) *Store {
 	sub := *s
 	sub.t = t
@@ -93,7 +95,8 @@ func (s *Store) For(t T) *Store {
 }
 
 // Serve starts `ostor serve`, waits until it is ready, and returns s. The first call creates the
-// store. If the client has keys already, it keeps them.
+// store. The embedded client gets the endpoint, and also the keys of the first user unless it has
+// keys already.
 func (s *Store) Serve(flags ...string) *Store {
 	s.t.Helper()
 	s.Server = s.startService(func() *exec.Cmd { return s.ServeCommand(flags...) })
@@ -140,6 +143,7 @@ func (s *Store) StartServers(flags ...string) {
 	s.NameServers = s.startEach("ostor-ns", s.Volume.NameServers, flags)
 }
 
+// startEach starts the program once for each service id, and waits until each is ready.
 func (s *Store) startEach(program string, ids, flags []string) []*Service {
 	s.t.Helper()
 	var services []*Service

@@ -32,8 +32,9 @@ type Supervisor struct {
 	allBlocked bool
 }
 
-// Supervise keeps the commands running that wanted returns. The keys of its map are the names of
-// the processes. Supervise calls wanted several times a second, so the set may grow.
+// Supervise keeps a set of commands running. The function wanted returns these commands, each under
+// the name of its process. It is called several times a second, so the set may grow. The standard
+// error of all processes goes to the file logPath.
 func Supervise(t T, logPath string, wanted func() map[string]*exec.Cmd) *Supervisor {
 	t.Helper()
 	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
@@ -50,6 +51,7 @@ func Supervise(t T, logPath string, wanted func() map[string]*exec.Cmd) *Supervi
 	return s
 }
 
+// startMissing starts each wanted process that does not run, unless End or EndAll has blocked it.
 func (s *Supervisor) startMissing() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,7 +86,8 @@ func (s *Supervisor) Signal(name string, sig syscall.Signal) {
 	}
 }
 
-// End ends a process with a signal. It stays down until [Supervisor.Start].
+// End sends a signal to the named process, and waits until it has exited. The process stays down
+// until [Supervisor.Start] is called.
 func (s *Supervisor) End(name string, sig syscall.Signal) {
 	s.mu.Lock()
 	s.blocked[name] = true
@@ -136,7 +139,8 @@ func (s *Supervisor) StartAll() {
 func (s *Supervisor) LastWarnings() string {
 	lines := slices.Collect(strings.Lines(s.readLog()))
 	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, "level=INFO") })
-	return "the last warnings and commands:\n" + strings.Join(lines[max(0, len(lines)-60):], "")
+	const shownLines = 60
+	return "the last warnings and commands:\n" + strings.Join(lines[max(0, len(lines)-shownLines):], "")
 }
 
 // reviewLog fails the test if a process has crashed, and shows the end of the log after a failure.

@@ -28,12 +28,12 @@ var Wait = harness.Within(Timeout)
 // skip counts as a failure, because the program has not done its work.
 func Run(ctx context.Context, f func(t T)) error {
 	scope := NewScope(ctx)
-	_ = scope.Do(f) // Close returns these failures too
+	_ = scope.Do(f) // the error is dropped, because Close returns the same failures
 	return scope.Close()
 }
 
-// Scope is like [Run], but lets the caller decide when the cleanups run. It is for processes whose
-// lifetimes overlap.
+// Scope is like [Run], but lets the caller decide when the cleanups run. Use it for processes whose
+// lifetimes overlap without being nested.
 type Scope struct {
 	t      *programT
 	cancel context.CancelFunc
@@ -60,7 +60,8 @@ func (s *Scope) Close() error {
 	return s.Do(func(T) { s.t.cleanUp() })
 }
 
-// programT is the T of a Scope.
+// programT implements T for a program that is no test. It collects the failures and the cleanups of
+// a Scope.
 type programT struct {
 	ctx context.Context
 
@@ -120,6 +121,7 @@ func (t *programT) Cleanup(f func()) {
 // cleanUp calls the cleanups, the last one first. It goes on if one of them calls Fatal.
 func (t *programT) cleanUp() {
 	if f := t.popCleanup(); f != nil {
+		// The remaining cleanups are deferred, so that they also run if f ends the goroutine.
 		defer t.cleanUp()
 		f()
 	}

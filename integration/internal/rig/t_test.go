@@ -8,6 +8,8 @@ import (
 	"testing"
 )
 
+// After Fatal, Run calls all cleanups in reverse order, even if one of them calls Fatal too. The
+// context is cancelled by then, and Run returns both failures.
 func TestRunCleansUpAfterFatal(t *testing.T) {
 	var steps []string
 	err := Run(t.Context(), func(t T) {
