@@ -40,12 +40,15 @@ func (s Site) MinIO(ctx context.Context, program string, flags ...string) *exec.
 // GarageKeys are keys in the format that Garage demands.
 var GarageKeys = harness.Keys{AccessKey: "GK" + strings.Repeat("1", 24), SecretKey: strings.Repeat("2", 64)}
 
-// Garage returns the command of a single node. Call [Site.SetUpGarage] after its start.
+// Garage writes the configuration of a single node of Garage, and returns the command that runs it.
+// engine names Garage's database, such as "lmdb". Call [Site.SetUpGarage] after the node has
+// started.
 func (s Site) Garage(ctx context.Context, program, region, engine string) (*exec.Cmd, error) {
 	port, err := harness.FindPort()
 	if err != nil {
 		return nil, err
 	}
+	rpcSecret := strings.Repeat("3", 64) // Garage accepts any 64 hexadecimal digits
 	err = s.write("garage.toml", `metadata_dir = "meta"
 data_dir = "data"
 db_engine = %q
@@ -56,7 +59,7 @@ rpc_secret = %q
 [s3_api]
 s3_region = %q
 api_bind_addr = %q
-`, engine, harness.Loopback(port), strings.Repeat("3", 64), region, s.Address)
+`, engine, harness.Loopback(port), rpcSecret, region, s.Address)
 	return s.Command(ctx, []string{"RUST_LOG=warn"}, program, "-c", "garage.toml", "server"), err
 }
 
@@ -74,6 +77,9 @@ func (s Site) SetUpGarage(ctx context.Context, server *harness.Process) error {
 	}); err != nil {
 		return err
 	}
+
+	// The command prints ID@ADDRESS. Give the node with that id a zone and a capacity, and then
+	// import the keys.
 	id, err := garage("node id -q")
 	if err != nil {
 		return err
@@ -92,9 +98,9 @@ func (s Site) SetUpGarage(ctx context.Context, server *harness.Process) error {
 // "shared".
 var SeaweedFSReader = harness.Keys{AccessKey: "reader", SecretKey: "reader-secret"}
 
-// SeaweedFS returns the command of a process with master, volume server, filer and S3 gateway.
-// Call clean after the process has exited. It removes the sockets in /tmp, which no flag of
-// SeaweedFS can move into s.Dir.
+// SeaweedFS returns the command of a process with master, volume server, filer and S3 gateway. Call
+// the returned function clean after the process has exited. It removes the sockets that SeaweedFS
+// has made in /tmp, which no flag can move into s.Dir.
 func (s Site) SeaweedFS(ctx context.Context, program string, flags ...string) (cmd *exec.Cmd, clean func(), err error) {
 	if err := s.write("s3.json", `{"identities": [
 {"name": "root", "credentials": [{"accessKey": %q, "secretKey": %q}], "actions": ["Admin"]},
@@ -109,6 +115,8 @@ func (s Site) SeaweedFS(ctx context.Context, program string, flags ...string) (c
 	args := strings.Fields("server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -volume.max=100 " +
 		"-volume.minFreeSpace=0 -filer.localSocket=filer.sock -s3 -s3.config=s3.json " +
 		"-s3.localSocket=s3.sock -s3.port.iceberg=0 -s3.port=" + s3Port)
+
+	// Give each part free ports. For each gRPC port, SeaweedFS also makes a socket in /tmp.
 	var sockets []string
 	for _, flag := range []string{"master.port", "volume.port", "filer.port",
 		"master.port.grpc", "volume.port.grpc", "filer.port.grpc", "s3.port.grpc"} {
@@ -128,6 +136,7 @@ func (s Site) SeaweedFS(ctx context.Context, program string, flags ...string) (c
 	}, nil
 }
 
+// write formats a text, and writes it to the named file in s.Dir.
 func (s Site) write(name, format string, args ...any) error {
 	return os.WriteFile(filepath.Join(s.Dir, name), fmt.Appendf(nil, format, args...), 0o600)
 }
