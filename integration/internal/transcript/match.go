@@ -17,7 +17,8 @@ var changing = []string{
 const (
 	// random matches long words. A word that has a digit counts as an id or a key, which may differ
 	// from run to run.
-	random  = `\b[0-9A-Za-z]{16,}\b`
+	random = `\b[0-9A-Za-z]{16,}\b`
+	// version matches a version number of ostor.
 	version = `\b0\.\d+\.\d+\b`
 )
 
@@ -27,12 +28,15 @@ const (
 // durations, ids, keys and the width of columns may differ, and so may all that matches one of the
 // patterns in vary. If nothing is shown, nothing must be printed.
 //
-// values maps each id, key and time in shown to the text that was really printed in its place.
+// The result values maps each id, key and time that the manual shows to the text that was really
+// printed in its place.
 func Match(shown, printed string, vary ...string) (values map[string]string, ok bool) {
 	shown = tidy(shown)
 	var pattern strings.Builder
 	var examples []string // the shown text for each group in pattern
-	// The caller's patterns come first, because their matches can contain a match of a built-in
+
+	// finder finds the parts of shown that may differ, with one group for each kind of part. The
+	// caller's patterns come first, because their matches can contain a match of a built-in
 	// pattern.
 	kinds := slices.Concat(vary, []string{`(?m:^\.\.\.\n)`, `\.\.\.`, random, version}, changing)
 	finder := regexp.MustCompile("(" + strings.Join(kinds, ")|(") + ")")
@@ -45,7 +49,8 @@ func Match(shown, printed string, vary ...string) (values map[string]string, ok 
 	for _, at := range finder.FindAllStringSubmatchIndex(shown, -1) {
 		pattern.WriteString(regexp.QuoteMeta(shown[end:at[0]]))
 		end = at[1]
-		// Group k+1 of finder belongs to kinds[k], and starts at -1 if it has not matched.
+		// Find the kind that has matched. Group k+1 of finder belongs to kinds[k], and its start is
+		// -1 if it has not matched.
 		kind := 0
 		for at[2*(kind+1)] < 0 {
 			kind++
@@ -62,8 +67,10 @@ func Match(shown, printed string, vary ...string) (values map[string]string, ok 
 	}
 	values = map[string]string{}
 	for i, example := range examples {
-		// Shorter texts, such as durations, are too ambiguous to be replaced in later commands.
-		if len(example) >= 16 && found[i+1] != example {
+		// Return only long texts. Shorter ones, such as durations, are too ambiguous to be replaced
+		// in later commands.
+		const leastLength = 16
+		if len(example) >= leastLength && found[i+1] != example {
 			values[example] = found[i+1]
 		}
 	}
@@ -79,8 +86,10 @@ func patternFor(kind, example string) string {
 	case example == "...":
 		return `.*`
 	case kind == version:
+		// A development build of the same version matches too.
 		return regexp.QuoteMeta(example) + `(?:-dev[\w.+-]*)?`
 	case kind == random && !strings.ContainsAny(example, "0123456789"):
+		// A long word without digits is no id, so it must be printed exactly.
 		return example
 	case kind == random:
 		return fmt.Sprintf(`[0-9A-Za-z]{%d}`, len(example))

@@ -31,9 +31,10 @@ type Section struct {
 }
 
 var (
-	// part matches a heading, a block between fences, or an indented block.
+	// part matches a heading, a block between fences, or an indented block. Its three groups have
+	// their texts, in this order.
 	part = regexp.MustCompile("(?m:^#+ (.*)$)|(?ms:^```\\w*\n(.*?)^```$)|(?m:^\n((?:    .*\n)+))")
-	// typed matches a prompt and its command.
+	// typed matches a prompt and its command, with continuation lines and a here-document.
 	typed = regexp.MustCompile(`(?m)^((?:host\d|each)?#|\$) ((?:.*\\\n)*(?:.*<<'END'.*\n(?s:.*?)^END$|.*))\n?`)
 )
 
@@ -50,6 +51,8 @@ func Sections(t testing.TB, page string) (all []Section) {
 			all = append(all, Section{Title: m[1]})
 			continue
 		}
+
+		// The match is a block of code, which belongs to the latest heading.
 		last := &all[len(all)-1]
 		// The block is either fenced or indented, so one of these two texts is empty.
 		fenced := m[2]
@@ -83,6 +86,8 @@ func Read(t testing.TB, page, title string) [][]Step {
 
 // Parse returns the steps of a block, or nil if it is no transcript.
 func Parse(block string) (steps []Step) {
+	// The texts between the commands are their outputs. shown[0] is the text before the first
+	// command, which a transcript does not have.
 	shown := typed.Split(block, -1)
 	if shown[0] != "" {
 		return nil

@@ -18,8 +18,8 @@ type Reader struct {
 	t       testing.TB
 	run     func(Step) (printed string, err error)
 	values  map[string]string // maps a text of the manual to what the reader types instead
-	vary    []string          // see Vary
-	failing []string          // see MayFail
+	vary    []string          // patterns for output that may differ from the manual
+	failing []string          // a command that contains one of these texts may fail
 }
 
 // NewReader returns a reader that runs each command with run, which must return both output
@@ -66,8 +66,8 @@ func (r *Reader) Follow(page, title string) string {
 	return r.Type(slices.Concat(Read(r.t, page, title)...)...)
 }
 
-// Type runs steps, and returns what they print. The test goes on after a wrong output, so that one
-// run shows all of them.
+// Type runs steps, and returns what they print. If an output differs from the manual, the test
+// fails but goes on, so that one run shows all differences. A command that fails ends the test.
 func (r *Reader) Type(steps ...Step) (printed string) {
 	r.t.Helper()
 	for _, s := range steps {
@@ -100,9 +100,11 @@ var errOtherOutput = errors.New("the manual shows another output")
 // times in the output for later steps.
 func (r *Reader) try(s Step) (string, error) {
 	mayFail := slices.ContainsFunc(r.failing, func(part string) bool { return strings.Contains(s.Command, part) })
+
+	// Replace the manual's texts with the real values. The Replacer prefers earlier pairs, so add
+	// them in descending order. A text then comes before its own prefixes, and the longest match
+	// wins.
 	var pairs []string
-	// The Replacer prefers earlier pairs. In reverse order, a text comes before its own prefixes,
-	// so the longest one wins.
 	for _, shown := range slices.Backward(slices.Sorted(maps.Keys(r.values))) {
 		pairs = append(pairs, shown, r.values[shown])
 	}
@@ -121,8 +123,8 @@ func (r *Reader) try(s Step) (string, error) {
 }
 
 // InSession returns a script for bash -e that runs a command as if it were typed into the shell
-// that has run the earlier ones. The file state keeps that shell's variables, functions and
-// directory.
+// that has run the earlier commands. state is the path of a file that keeps that shell's variables,
+// functions and directory between the commands.
 func InSession(state, command string) string {
 	return fmt.Sprintf(`[ ! -e %[1]q ] || . %[1]q
 trap '{ export -p; declare -f; printf "cd %%q\n" "$PWD"; } >%[1]q' EXIT

@@ -8,6 +8,8 @@ import (
 	"testing"
 )
 
+// Parse splits a block into prompts, commands and outputs. A command continues after a backslash
+// and through a here-document. A block that does not start with a prompt has no steps.
 func TestParse(t *testing.T) {
 	t.Parallel()
 	got := Parse("host2# a \\\n  b\none\n\ntwo\n# cat <<'END'\n# no prompt\nEND\n$ c\n")
@@ -60,6 +62,9 @@ func TestReader(t *testing.T) {
 		out, err := exec.Command("bash", "-ec", InSession(state, s.Command)).CombinedOutput()
 		return string(out), err
 	})
+
+	// The third command really prints 0000000000000007, where the transcript shows an id of ones.
+	// The last command prints 8 only if the reader types the real value.
 	out := r.Fill("NAME", "ada").MayFail("false").Type(Parse(`$ cd /; who=NAME; greet() { echo "$who" in "$PWD"; }
 $ greet; false
 ada in /
