@@ -13,9 +13,10 @@ import (
 // ErrInvented says that a gateway has delivered something that nobody wrote.
 var ErrInvented = errors.New("a reply is wrong")
 
-// Audit is like [Workload.Check], but goes on after a loss. It returns an error for each key that
-// has lost an acknowledged change, or cannot be read. Such a key counts in all later audits too.
-// err is [ErrInvented], or says why the audit could not be completed.
+// Audit is like [Workload.Check], but goes on after it has found lost data. lost has an error for
+// each key that has lost an acknowledged change, or cannot be read. Such a key counts in all later
+// audits too. err is [ErrInvented] if a reply had data that nobody wrote, or else says why the
+// audit could not be completed.
 func (w *Workload) Audit(ctx context.Context, gateway int) (lost []error, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*timeout)
 	defer cancel()
@@ -25,8 +26,9 @@ func (w *Workload) Audit(ctx context.Context, gateway int) (lost []error, err er
 		return nil, err
 	}
 	err = together.Each(len(all), readers, func(i int) error {
-		c := w.client(gateway, 0)
-		// The gateway itself waits for servers that are not back yet.
+		const anyStream = 0 // reads need no random numbers
+		c := w.client(gateway, anyStream)
+		// Retry only briefly, because the gateway itself waits for servers that are not back yet.
 		err := harness.Within(time.Second).Every(time.Second).Retry(ctx, func() error { return c.get(ctx, all[i]) })
 		if ctx.Err() != nil {
 			return fmt.Errorf("read all keys: %w", ctx.Err())
@@ -42,14 +44,15 @@ func (w *Workload) Audit(ctx context.Context, gateway int) (lost []error, err er
 	return w.history.losses(versions)
 }
 
+// cannotRead records that an audit has failed to read a key, which then counts as lost.
 func (h *history) cannotRead(o object, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.of(o).unreadable = err
 }
 
-// losses returns the result of an audit. versions has the complete listings of the versioned
-// buckets.
+// losses returns an error for each key whose history is wrong, or ErrInvented if a reply had data
+// that nobody wrote. versions has the complete listings of the versioned buckets.
 func (h *history) losses(versions map[string]harness.Listing) (lost []error, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -74,6 +77,7 @@ func (w *Workload) Acknowledged() (writes, deletions int) {
 			if s.kind == read || operation.Output != done {
 				continue
 			}
+			// A deletion is recorded as a write of the empty value.
 			if s.value == "" {
 				deletions++
 			} else {

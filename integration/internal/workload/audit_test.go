@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// An audit counts each key that has lost an acknowledged change or can't be read. Bytes that nobody
+// wrote are an error of their own.
 func TestAuditCounts(t *testing.T) {
 	t.Parallel()
 	h := newHistory()
@@ -13,6 +15,9 @@ func TestAuditCounts(t *testing.T) {
 		h.changed(object{Bucket, key}, h.now(), step{put, value, ""}, out, nil)
 	}
 	see := func(key, value string) { h.saw(object{Bucket, key}, h.now(), value) }
+
+	// Each key is named after what the audit will find. Writing "" deletes a key, and seeing ""
+	// means that it does not exist.
 	write("kept", "a", done)
 	write("missing", "a", done)
 	write("unreadable", "a", done)
@@ -24,7 +29,10 @@ func TestAuditCounts(t *testing.T) {
 	write("old", "b", done)
 	write("deleted", "", done)
 	write("back", "", done)
-	h.begin = h.begin.Add(-1)
+	h.begin = h.begin.Add(-1) // the reads must come strictly after the writes
+
+	// Four keys are lost: "missing", "unreadable", "old" and "back". The write of "unanswered" was
+	// never acknowledged, so it may be absent.
 	see("kept", "a")
 	see("missing", "")
 	h.cannotRead(object{Bucket, "unreadable"}, errors.New("status 500"))

@@ -16,8 +16,8 @@ import (
 // over with a new bucket. It always uses the same gateway, because other gateways may have stale
 // buckets in their caches.
 func (r *Run) bucketSteps(ctx context.Context, gateway int) func(*client) error {
-	made := 0
-	next := 0
+	made := 0 // how many buckets the client has begun before the current one
+	next := 0 // the index of the next request for the current bucket
 	return func(c *client) error {
 		name := fmt.Sprintf("%s%d-%d", r.prefix, gateway, made)
 		life := c.bucketLife(ctx, name)
@@ -33,6 +33,8 @@ func (r *Run) bucketSteps(ctx context.Context, gateway int) func(*client) error 
 
 // bucketLife returns the requests from the creation of a bucket to its deletion.
 func (c *client) bucketLife(ctx context.Context, name string) []func() error {
+	// listed lists all buckets, and records a wrong answer unless the bucket's presence is as
+	// wanted.
 	listed := func(want bool) error {
 		out, err := c.s3.ListBuckets(ctx, &awss3.ListBucketsInput{})
 		named := func(b types.Bucket) bool { return *b.Name == name }
@@ -41,6 +43,7 @@ func (c *client) bucketLife(ctx context.Context, name string) []func() error {
 		}
 		return err
 	}
+	const present, absent = true, false
 	return []func() error{
 		func() error {
 			_, err := c.s3.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name})
@@ -61,12 +64,12 @@ func (c *client) bucketLife(ctx context.Context, name string) []func() error {
 			}
 			return nil
 		},
-		func() error { return listed(true) },
+		func() error { return listed(present) },
 		func() error {
 			_, err := c.s3.DeleteBucket(ctx, &awss3.DeleteBucketInput{Bucket: &name})
 			return err
 		},
-		func() error { return listed(false) },
+		func() error { return listed(absent) },
 	}
 }
 

@@ -21,13 +21,13 @@ import (
 // partBytes is the smallest size of a part that is not the last one.
 const partBytes = 5 << 20
 
-// client sends one request at a time to a gateway, and notes it in the history.
+// client sends one request at a time to a gateway, and records each request in the history.
 type client struct {
 	s3      *awss3.Client
 	gateway int
 	history *history
 	run     *Run // the run whose report counts the requests; may be nil
-	slow    bool // the requests are slow on purpose, so their duration is not reported
+	slow    bool // if true, the client's requests are slow on purpose, and their duration is not reported
 	source  *rand.ChaCha8
 	rng     *rand.Rand
 	known   map[object]string // the last ETag that this client has seen for each key
@@ -44,10 +44,11 @@ func (w *Workload) client(gateway int, stream uint64) *client {
 		rng: rand.New(source), known: map[object]string{}}
 }
 
-// useKey sends a random operation for the key in a slot: a read, a listing, a deletion, a multipart
-// upload or a PUT.
-func (c *client) useKey(ctx context.Context, r *Run, slot int) error {
-	o := r.key(slot)
+// useKey sends a random operation for one of the keys that a run has in use: a read, a listing, a
+// deletion, a multipart upload or a PUT. position says which key; see Run.key.
+func (c *client) useKey(ctx context.Context, r *Run, position int) error {
+	o := r.key(position)
+	// Of 100 operations, 30 are reads, 4 listings, 14 deletions, 6 multipart uploads and 46 PUTs.
 	switch pick := c.rng.IntN(100); {
 	case pick < 30:
 		return c.get(ctx, o)
@@ -64,12 +65,14 @@ func (c *client) useKey(ctx context.Context, r *Run, slot int) error {
 // write chooses the condition of a write at random: none, If-Match with the last known ETag, or
 // If-None-Match.
 func (c *client) write(o object) step {
+	// Three writes in ten have no condition. Six expect the last ETag, if the client knows one.
 	switch tag, pick := c.known[o], c.rng.IntN(10); {
 	case pick < 3:
 		return step{kind: put}
 	case pick < 9 && tag != "":
 		return step{kind: putIf, want: tag}
 	}
+	// A conditional write without an expected ETag demands that the key does not exist.
 	return step{kind: putIf}
 }
 
@@ -79,6 +82,7 @@ func (c *client) write(o object) step {
 func (c *client) body() []byte {
 	const embedded = cluster.MaxEmbeddedBytes
 	if c.rng.IntN(25) == 0 {
+		// One body in 25 is a little larger than 1 MiB.
 		return c.random(1<<20 + c.rng.IntN(200<<10))
 	}
 	return c.random([]int{16, embedded, embedded + 1, 4 << 10, 30 << 10, 100 << 10}[c.rng.IntN(6)])
@@ -98,6 +102,7 @@ func (c *client) send(what string, request func() error) error {
 		err = fmt.Errorf("gateway %d: %s: %w", c.gateway, what, err)
 	}
 	if c.slow {
+		// Count no waiting time for a request that is slow on purpose.
 		begin = time.Now()
 	}
 	if c.run != nil {
@@ -109,10 +114,11 @@ func (c *client) send(what string, request func() error) error {
 // get downloads an object, adds the read to the history, and checks the bytes against the ETag.
 func (c *client) get(ctx context.Context, o object, options ...func(*awss3.Options)) error {
 	return c.send("GET "+o.String(), func() error {
-		call := c.history.now()
+		call := c.history.now() // when the request begins
 		out, err := c.s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: &o.bucket, Key: &o.key}, options...)
 		if hasCode(err, "NoSuchKey") {
-			c.history.saw(o, call, "")
+			const noObject = ""
+			c.history.saw(o, call, noObject)
 			delete(c.known, o)
 			return nil
 		}
@@ -134,7 +140,7 @@ func (c *client) get(ctx context.Context, o object, options ...func(*awss3.Optio
 // list lists a prefix of a bucket. For each of keys that belongs to this bucket, it adds the listed
 // ETag, or the absence of the key, to the history as a read.
 func (c *client) list(ctx context.Context, bucket, prefix string, keys []object) error {
-	call := c.history.now()
+	call := c.history.now() // when the listing begins
 	listed := map[object]string{}
 	in := &awss3.ListObjectsV2Input{Bucket: &bucket, Prefix: &prefix, MaxKeys: new(int32(100))}
 	for pages := awss3.NewListObjectsV2Paginator(c.s3, in); pages.HasMorePages(); {
@@ -155,6 +161,8 @@ func (c *client) list(ctx context.Context, bucket, prefix string, keys []object)
 			return err
 		}
 	}
+
+	// A key that was not listed has the empty ETag here, which stands for no object.
 	for _, o := range keys {
 		if o.bucket == bucket {
 			c.history.saw(o, call, listed[o])
@@ -163,6 +171,7 @@ func (c *client) list(ctx context.Context, bucket, prefix string, keys []object)
 	return nil
 }
 
+// delete deletes an object. The history records that as a write of the empty value.
 func (c *client) delete(ctx context.Context, o object) error {
 	return c.change("DELETE", o, step{kind: put}, func() (*string, error) {
 		out, err := c.s3.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &o.bucket, Key: &o.key})
@@ -173,6 +182,8 @@ func (c *client) delete(ctx context.Context, o object) error {
 	})
 }
 
+// put uploads an object with one request, and adds the write to the history. s has the condition of
+// the write, and put fills its value in, which is the ETag of the body.
 func (c *client) put(ctx context.Context, o object, body []byte, s step, options ...func(*awss3.Options)) error {
 	sum := md5.Sum(body)
 	s.value = fmt.Sprintf(`"%x"`, sum)
@@ -188,9 +199,10 @@ func (c *client) put(ctx context.Context, o object, body []byte, s step, options
 	})
 }
 
-// putParts writes an object with a multipart upload. It aborts the upload if the gateway refuses
-// the completion because the condition of s is false.
+// putParts writes an object with a multipart upload. s has the condition of the write. If the
+// gateway refuses the completion because that condition is false, putParts aborts the upload.
 func (c *client) putParts(ctx context.Context, o object, s step) error {
+	// Most uploads have a single part. One in ten has a large part before it.
 	parts := [][]byte{c.body()}
 	if c.rng.IntN(10) == 0 {
 		parts = [][]byte{c.random(partBytes), parts[0]}
@@ -205,6 +217,8 @@ func (c *client) putParts(ctx context.Context, o object, s step) error {
 	}); err != nil {
 		return err
 	}
+
+	// Upload the parts, and list them in the request that completes the upload.
 	in := &awss3.CompleteMultipartUploadInput{Bucket: &o.bucket, Key: &o.key, UploadId: id,
 		MultipartUpload: &types.CompletedMultipartUpload{}}
 	in.IfMatch, in.IfNoneMatch = s.conditions()
@@ -223,6 +237,8 @@ func (c *client) putParts(ctx context.Context, o object, s step) error {
 		in.MultipartUpload.Parts = append(in.MultipartUpload.Parts,
 			types.CompletedPart{PartNumber: &number, ETag: new(fmt.Sprintf(`"%x"`, sum))})
 	}
+
+	// Tell the history which ETag and bytes to expect, and then complete the upload.
 	s.value = fmt.Sprintf(`"%x-%d"`, md5.Sum(sums), len(parts))
 	c.history.offer(o, s.value, md5.Sum(bytes.Join(parts, nil)))
 	err := c.change("complete an upload", o, s, func() (*string, error) {
@@ -235,8 +251,11 @@ func (c *client) putParts(ctx context.Context, o object, s step) error {
 	if err != nil {
 		return err
 	}
+
+	// change has stored the new ETag in c.known only if the upload was completed. Otherwise the
+	// condition was false, and the upload still exists.
 	if c.known[o] == s.value {
-		return nil // the condition was true, so the upload is complete
+		return nil
 	}
 	return c.send("abort an upload of "+o.String(), func() error {
 		_, err := c.s3.AbortMultipartUpload(ctx,
@@ -249,7 +268,7 @@ func (c *client) putParts(ctx context.Context, o object, s step) error {
 // of a false condition does not count as an error.
 func (c *client) change(what string, o object, s step, request func() (version *string, err error)) error {
 	return c.send(fmt.Sprintf("%s, %s", what, o), func() error {
-		call := c.history.now()
+		call := c.history.now() // when the request begins
 		version, err := request()
 		switch {
 		case err == nil:

@@ -23,7 +23,7 @@ type history struct {
 
 	mu    sync.Mutex
 	keys  map[object]*register
-	wrong []error // the answers that are wrong in any order of the requests
+	wrong []error // the answers that no order of the requests could explain, such as bytes that nobody wrote
 }
 
 type object struct{ bucket, key string }
@@ -39,7 +39,8 @@ type register struct {
 	unreadable error                     // why an audit could not read the key
 }
 
-// step is a request for a key. A deletion writes the value "".
+// step describes a request for one key to the linearizability checker. A deletion is a write of the
+// value "".
 type step struct {
 	kind  kind
 	value string // the ETag that was read, or that is written
@@ -81,16 +82,20 @@ var model = porcupine.Model{
 		s := input.(step)
 		switch {
 		case s.kind == read:
+			// A read must return the current value.
 			return s.value == state, state
 		case s.kind == putIf && s.want != state:
+			// A write whose condition is false must not succeed, and changes nothing.
 			return output != done, state
 		}
+		// Any other write must not be refused, and sets the value.
 		return output != refused, s.value
 	},
 }
 
 func newHistory() *history { return &history{begin: time.Now(), keys: map[object]*register{}} }
 
+// now returns the nanoseconds since the history began.
 func (h *history) now() int64 { return int64(time.Since(h.begin)) }
 
 // of returns the register of a key. The caller holds the lock.
@@ -101,15 +106,16 @@ func (h *history) of(o object) *register {
 	return h.keys[o]
 }
 
-// offer records that a client is about to write a value, with the MD5 of its body. It comes before
-// the request, because a reader may see the value before the writer gets its answer.
+// offer records that a client is about to write an object with this ETag and this MD5 of its body.
+// Call it before the request, because a reader may see the object before the writer gets its
+// answer.
 func (h *history) offer(o object, value string, sum [md5.Size]byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.of(o).sums[value] = sum
 }
 
-// wrote reports whether any client has tried to write this value to the key.
+// wrote reports whether any client has tried to write an object with this ETag to the key.
 func (h *history) wrote(o object, value string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -134,13 +140,15 @@ func (h *history) reject(format string, args ...any) {
 	h.wrong = append(h.wrong, fmt.Errorf(format, args...))
 }
 
-// saw adds a read to the history. The read began at the time call, and has just returned.
-func (h *history) saw(o object, call int64, value string) {
-	h.changed(o, call, step{kind: read, value: value}, done, nil)
+// saw adds a read to the history, which has just returned. value is the ETag that it has seen, or
+// "" for no object.
+func (h *history) saw(o object, began int64, value string) {
+	h.changed(o, began, step{kind: read, value: value}, done, nil)
 }
 
-// changed adds a request to the history. The request began at the time call, and has just returned.
-func (h *history) changed(o object, call int64, s step, out outcome, version *string) {
+// changed adds a request to the history, which has just returned. version is the version id in the
+// reply to a successful change, and may be nil.
+func (h *history) changed(o object, began int64, s step, out outcome, version *string) {
 	end := h.now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -148,15 +156,16 @@ func (h *history) changed(o object, call int64, s step, out outcome, version *st
 	switch {
 	case out == unknown:
 		r.unknown++
+		// A failed request may still take effect at any later time, so it never ends.
 		end = math.MaxInt64
 	case out == done && s.kind != read:
 		r.versions = append(r.versions, aws.ToString(version))
 	}
-	r.operations = append(r.operations, porcupine.Operation{Input: s, Call: call, Output: out, Return: end})
+	r.operations = append(r.operations, porcupine.Operation{Input: s, Call: began, Output: out, Return: end})
 }
 
-// isUsedUp reports whether clients should stop using a key, because its history has reached the
-// limit of keyLength or keyUnknown.
+// isUsedUp reports whether clients should stop using a key, because it has had keyLength requests,
+// or keyUnknown changes with an unknown outcome.
 func (h *history) isUsedUp(o object) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -164,6 +173,7 @@ func (h *history) isUsedUp(o object) bool {
 	return len(r.operations) >= keyLength || r.unknown >= keyUnknown
 }
 
+// objects returns all keys that have a history.
 func (h *history) objects() []object {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -215,16 +225,22 @@ func (r *register) explains(e *harness.Entry) bool {
 	for _, m := range e.Markers {
 		ids[*m.VersionId] = true
 	}
+
+	// Cross off the versions of the acknowledged changes. Those that remain in ids must come from
+	// changes with an unknown outcome.
 	for _, id := range r.versions {
 		if !ids[id] {
 			return false
 		}
 		delete(ids, id)
 	}
+	// Each write has different bytes, so two versions with one ETag are a write that was made
+	// twice.
 	hasNoDuplicates := len(values) == len(e.Versions)
 	return len(ids) <= r.unknown && hasNoDuplicates
 }
 
+// describe returns a line for each request to a key, in the order in which the requests began.
 func (h *history) describe(r *register) string {
 	clock := func(t int64) string {
 		if t == math.MaxInt64 {

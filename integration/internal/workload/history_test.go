@@ -11,16 +11,21 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// TestModel checks that the checker finds wrong histories.
+// The linearizability checker accepts the histories that a correct store can produce, and rejects
+// the others.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	type operations = []porcupine.Operation
+	// change returns a request that lasts from the time call to the time end.
 	change := func(call, end int64, s step, out outcome) porcupine.Operation {
 		return porcupine.Operation{Input: s, Call: call, Return: end, Output: out}
 	}
+	// saw returns a short read that finds an ETag, or no object if value is "".
 	saw := func(at int64, value string) porcupine.Operation {
 		return change(at, at+1, step{read, value, ""}, done)
 	}
+
+	// A step has its kind, the ETag that it writes, and the ETag that its condition expects.
 	putA := step{put, "a", ""}
 	putB := step{put, "b", ""}
 	remove := step{put, "", ""}
@@ -72,6 +77,8 @@ func TestVersions(t *testing.T) {
 		h := newHistory()
 		o := object{"versions", "key"}
 		listing := harness.Listing{}
+
+		// The write has made version "1", and the deletion has made the delete marker "2".
 		h.changed(o, h.now(), step{put, "a", ""}, done, new("1"))
 		h.changed(o, h.now(), step{put, "", ""}, done, new("2"))
 		if tc.unanswered {
@@ -90,10 +97,14 @@ func TestVersions(t *testing.T) {
 	}
 }
 
+// A download counts as wrong if its bytes differ from those that were written with its ETag.
 func TestWrongBytes(t *testing.T) {
 	t.Parallel()
 	h := newHistory()
 	o := object{Bucket, "key"}
+
+	// The ETag "a" is written with the body "a". Of the two downloads, only the second has other
+	// bytes.
 	h.offer(o, "a", md5.Sum([]byte("a")))
 	h.compare(o, "a", md5.Sum([]byte("a")))
 	h.compare(o, "a", md5.Sum([]byte("b")))

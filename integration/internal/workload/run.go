@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// sharedSlots is how many keys the clients of all gateways share at a time. A slot is a
-	// position for one key in use.
+	// sharedSlots is how many keys the clients of all gateways share at a time. A run keeps its
+	// keys at numbered positions, called slots here. They have nothing to do with the slots of a
+	// volume.
 	sharedSlots = 8
 
 	// keyLength is the number of requests after which a key is replaced by a new one. The old key
@@ -24,7 +25,8 @@ const (
 	// Each such change doubles the work of the linearizability checker.
 	keyUnknown = 2
 
-	// proofSteps is how many steps each client takes before the fault, and again after it.
+	// proofSteps is how many steps each client takes before the fault, and again after it, to show
+	// that its gateway serves. A step is one operation on a key or a bucket.
 	proofSteps = 5
 )
 
@@ -32,13 +34,13 @@ const (
 type Run struct {
 	workload *Workload
 	prefix   string             // starts the keys and the bucket names of this run
-	abandon  context.CancelFunc // cancels the requests to doomed gateways
+	abandon  context.CancelFunc // cancels the requests to the gateways that the fault hits
 	stopping chan struct{}      // closed by Stop
-	working  sync.WaitGroup     // waits for the clients of surviving gateways
-	doomed   sync.WaitGroup     // waits for the clients of doomed gateways
+	working  sync.WaitGroup     // waits for the clients of the gateways that the fault spares
+	doomed   sync.WaitGroup     // waits for the clients of the gateways that the fault hits
 
 	mu     sync.Mutex
-	slots  map[int]object // the key that is in use in each slot
+	slots  map[int]object // the keys in use, by their positions
 	made   int            // how many keys the run has made so far
 	report Report
 }
@@ -52,18 +54,21 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 		slots: map[int]object{}, report: Report{Fault: fault}}
 	doomedCtx, abandon := context.WithCancel(ctx)
 	r.abandon = abandon
-	var begun sync.WaitGroup
+	var begun sync.WaitGroup // waits until the clients are at work
 	clients := uint64(0)
 	newClient := func(gateway int) *client {
 		clients++
+		// Each client of each run gets its own stream of random numbers.
 		c := w.client(gateway, uint64(w.runs)<<16|clients)
+		// Only the clients of surviving gateways count in the report.
 		if !slices.Contains(doomed, gateway) {
 			c.run = r
 		}
 		return c
 	}
 
-	// Start the clients of each gateway. The package comment describes them.
+	// Start the clients of each gateway: some for the shared keys, one for keys of its own, and one
+	// for buckets.
 	var survivors []int
 	for g := range w.gateways {
 		ctx := ctx
@@ -72,6 +77,7 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 			ctx = doomedCtx
 			group = &r.doomed
 		}
+		// begin starts a client of this gateway that calls step in a loop.
 		begin := func(step func(c *client) error) {
 			c := newClient(g)
 			// Start does not wait for the clients of a doomed gateway, which may be frozen already.
@@ -85,7 +91,7 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 		for range w.options.Sharers {
 			begin(func(c *client) error { return c.useKey(ctx, r, c.rng.IntN(sharedSlots)) })
 		}
-		// Each gateway has two private slots after the shared ones.
+		// Each gateway has two keys of its own, at the positions after those of the shared keys.
 		begin(func(c *client) error { return c.useKey(ctx, r, sharedSlots+2*g+c.rng.IntN(2)) })
 		if !slices.Contains(doomed, g) {
 			survivors = append(survivors, g)
@@ -105,6 +111,7 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 		down := newClient(survivors[(i+1)%len(survivors)])
 		run := w.uploads
 		begun.Add(2)
+		// Every second upload is a short one, which can end while the fault lasts.
 		short := i%2 == 1
 		r.working.Go(func() { up.uploadSlowly(ctx, largeKey(i, run), short, begun.Done) })
 		r.working.Go(func() { down.downloadSlowly(ctx, largeKey(i, run-1), begun.Done) })
@@ -113,11 +120,15 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 	return r
 }
 
-// work is the loop of one client. It calls begun after the first proofSteps steps. Once the run
-// stops, it takes proofSteps more steps, unless one of them fails.
+// work is the loop of one client, which calls step again and again with random pauses. It calls
+// begun after the first proofSteps steps. Once the run is stopping, it takes proofSteps more steps,
+// unless one of them fails.
 func (r *Run) work(ctx context.Context, c *client, step func(*client) error, begun func()) {
 	begun = sync.OnceFunc(begun)
 	defer begun()
+
+	// done counts the steps including the current one. left starts to fall only when the run is
+	// stopping.
 	for done, left := 1, proofSteps; left > 0; done++ {
 		rest := time.Duration(c.rng.Int64N(int64(r.workload.options.Rest)))
 		err := step(c)
@@ -141,7 +152,9 @@ func (r *Run) work(ctx context.Context, c *client, step func(*client) error, beg
 	}
 }
 
-// Stop waits until the surviving gateways have answered all requests, and some new ones.
+// Stop ends the run, and returns its report. It waits until the surviving gateways have answered
+// all pending requests, and a few more from each client. It then cancels the requests to the
+// gateways that the fault has hit.
 func (r *Run) Stop() Report {
 	close(r.stopping)
 	r.working.Wait()
@@ -150,11 +163,11 @@ func (r *Run) Stop() Report {
 	return r.report
 }
 
-// key returns the key in a slot. It puts a new key there if the slot is empty, or its key has had
-// enough requests. The slots are spread over all buckets.
-func (r *Run) key(slot int) object {
+// key returns the key that is in use at a position. It puts a new key there if the position has
+// none, or if its key has had enough requests. The positions are spread over all buckets.
+func (r *Run) key(position int) object {
 	r.mu.Lock()
-	o, ok := r.slots[slot]
+	o, ok := r.slots[position]
 	r.mu.Unlock()
 	if ok && !r.workload.history.isUsedUp(o) {
 		return o
@@ -162,14 +175,14 @@ func (r *Run) key(slot int) object {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	// Another client may have replaced the key while the lock was released.
-	if r.slots[slot] == o {
+	if r.slots[position] == o {
 		r.made++
-		r.slots[slot] = object{Buckets[slot%len(Buckets)], fmt.Sprintf("%s%d/%d", r.prefix, slot, r.made)}
+		r.slots[position] = object{Buckets[position%len(Buckets)], fmt.Sprintf("%s%d/%d", r.prefix, position, r.made)}
 	}
-	return r.slots[slot]
+	return r.slots[position]
 }
 
-// keys returns the keys in all slots.
+// keys returns all keys that the run has in use.
 func (r *Run) keys() (all []object) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

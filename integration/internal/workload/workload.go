@@ -45,7 +45,7 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// Bucket is the first of the buckets. It has the large objects too.
+// Bucket is the name of the workload's first bucket. It has the objects of the slow transfers too.
 const Bucket = "workload"
 
 // Buckets has the names of the workload's buckets. The keys of a small bucket are mostly on one
@@ -78,7 +78,8 @@ type Options struct {
 	Rest      time.Duration // the longest pause between two requests; pauses leave CPU time to the servers
 }
 
-// Workload is the buckets and their history. It has one [Run] at a time.
+// Workload has a set of buckets, and the history of all requests to their keys. It has one [Run] at
+// a time.
 type Workload struct {
 	// NoTransfers leaves the large uploads and downloads out of the next runs. They cost most of
 	// the processor time of a short run.
@@ -104,13 +105,18 @@ func New(ctx context.Context, o Options) (*Workload, error) {
 				o.DisableLogOutputChecksumValidationSkipped = true
 			}))
 	}
+
+	// Make the buckets through every gateway, which also waits until that gateway serves.
 	for _, s3 := range w.gateways {
 		if err := harness.Within(timeout).Retry(ctx, func() error { return makeBuckets(ctx, s3) }); err != nil {
 			return nil, fmt.Errorf("make the buckets: %w", err)
 		}
 	}
+
+	// Upload the objects that the first run will download.
+	const firstGateway, beforeFirstRun = 0, 0
 	for i := range o.Transfers {
-		if err := w.Put(ctx, 0, largeKey(i, 0), largeBytes); err != nil {
+		if err := w.Put(ctx, firstGateway, largeKey(i, beforeFirstRun), largeBytes); err != nil {
 			return nil, err
 		}
 	}
@@ -136,7 +142,8 @@ func makeBuckets(ctx context.Context, s3 *awss3.Client) error {
 	return nil
 }
 
-// Gateway returns a client for requests that change no key of the workload.
+// Gateway returns a client of the gateway with this number. Its requests are not in the history, so
+// they must change no key of the workload.
 func (w *Workload) Gateway(number int) *awss3.Client { return w.gateways[number] }
 
 // Put stores random bytes in [Bucket] with one request. The request counts in the history, but in
@@ -146,14 +153,16 @@ func (w *Workload) Put(ctx context.Context, gateway int, key string, size int) e
 	return c.put(ctx, object{Bucket, key}, c.random(size), step{kind: put})
 }
 
-// Get is like [Workload.Put] for a read.
+// Get reads an object of [Bucket]. The request counts in the history, but in no [Report].
 func (w *Workload) Get(ctx context.Context, gateway int, key string) error {
-	return w.client(gateway, 0).get(ctx, object{Bucket, key})
+	const anyStream = 0 // a read needs no random numbers
+	return w.client(gateway, anyStream).get(ctx, object{Bucket, key})
 }
 
-// Delete is like [Workload.Put] for a deletion.
+// Delete deletes an object of [Bucket]. The request counts in the history, but in no [Report].
 func (w *Workload) Delete(ctx context.Context, gateway int, key string) error {
-	return w.client(gateway, 0).delete(ctx, object{Bucket, key})
+	const anyStream = 0 // a deletion needs no random numbers
+	return w.client(gateway, anyStream).delete(ctx, object{Bucket, key})
 }
 
 // Check lists the buckets through each of the given gateways, reads every key that any run has
@@ -163,6 +172,9 @@ func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	all := w.history.objects()
+
+	// The listings of all gateways go into the history. The versions are judged by the last
+	// gateway's.
 	var versions map[string]harness.Listing
 	for _, g := range gateways {
 		var err error
@@ -171,10 +183,13 @@ func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 			return err
 		}
 	}
+
+	// Read all keys. Each reader takes its share of them, and stops at its first failure.
+	const anyStream = 0 // reads need no random numbers
 	failed := make([]error, readers)
 	var reading sync.WaitGroup
 	for r := range readers {
-		c := w.client(gateways[r%len(gateways)], 0)
+		c := w.client(gateways[r%len(gateways)], anyStream)
 		reading.Go(func() {
 			for i := r; i < len(all) && failed[r] == nil; i += readers {
 				failed[r] = readRetries.Retry(ctx, func() error { return c.get(ctx, all[i]) })
@@ -188,17 +203,19 @@ func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 // listBuckets lists all buckets through one gateway, and adds what it sees of the given keys to the
 // history. It returns the complete listings of the versioned buckets.
 func (w *Workload) listBuckets(ctx context.Context, gateway int, keys []object) (map[string]harness.Listing, error) {
-	c := w.client(gateway, 0)
+	const anyStream = 0 // listings need no random numbers
+	const noPrefix, pageSize = "", 1000
+	c := w.client(gateway, anyStream)
 	versions := map[string]harness.Listing{}
 	err := readRetries.Retry(ctx, func() error {
 		for _, bucket := range Buckets {
-			if err := c.list(ctx, bucket, "", keys); err != nil {
+			if err := c.list(ctx, bucket, noPrefix, keys); err != nil {
 				return err
 			}
 			if !isVersioned(bucket) {
 				continue
 			}
-			listing, err := harness.ListAll(ctx, c.s3, bucket, 1000)
+			listing, err := harness.ListAll(ctx, c.s3, bucket, pageSize)
 			if err != nil {
 				return err
 			}

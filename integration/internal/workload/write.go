@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 )
 
-// Write lets some clients of each gateway write, overwrite and delete objects without a pause. As
-// soon as the given number of changes is acknowledged, the client that got the last answer calls
-// cut, while the other clients go on. If a request fails before that, Write returns its error and
-// does not call cut.
+// Write lets the given number of clients for each gateway write, overwrite and delete objects
+// without a pause. As soon as the given number of changes is acknowledged, the client that got the
+// last answer calls cut, which should cut the power. The other clients go on meanwhile. If a
+// request fails before that, Write returns its error and does not call cut.
 func (w *Workload) Write(ctx context.Context, clients, changes int, cut func()) error {
 	w.runs++
 	clients *= len(w.gateways)
@@ -20,10 +20,11 @@ func (w *Workload) Write(ctx context.Context, clients, changes int, cut func()) 
 	ctx, abandon := context.WithCancel(ctx)
 	defer abandon()
 	var result error
-	var ending sync.Once
+	var ending sync.Once // runs whichever comes first: the cut, or the recording of a failure
 	var acknowledged atomic.Int64
 	var working sync.WaitGroup
 	for n := range clients {
+		// Each client of each run gets its own stream of random numbers.
 		c := w.client(n%len(w.gateways), uint64(w.runs)<<16|uint64(n))
 		working.Go(func() {
 			var err error
@@ -34,7 +35,8 @@ func (w *Workload) Write(ctx context.Context, clients, changes int, cut func()) 
 					break
 				}
 			}
-			// This does nothing after the cut, when requests are expected to fail.
+			// Record the error only if it came before the cut. After the cut, requests are expected
+			// to fail.
 			ending.Do(func() { result = err })
 			abandon()
 		})
@@ -44,7 +46,9 @@ func (w *Workload) Write(ctx context.Context, clients, changes int, cut func()) 
 }
 
 // changeOne writes a new key, or overwrites or deletes one of the keys that this client has used.
+// number identifies the client in the names of its keys, and new keys are appended to keys.
 func (c *client) changeOne(ctx context.Context, number int, keys *[]object) error {
+	// Of 100 changes, 60 write a new key, 20 overwrite an old one, and 20 delete an old one.
 	pick := c.rng.IntN(100)
 	if pick < 60 || len(*keys) == 0 {
 		o := object{Buckets[c.rng.IntN(len(Buckets))], fmt.Sprintf("writer%d/%d", number, len(*keys))}
@@ -61,6 +65,7 @@ func (c *client) changeOne(ctx context.Context, number int, keys *[]object) erro
 // putAnySize writes an object with one request, or in parts. A few objects are so large that an
 // object server gets them in several pieces.
 func (c *client) putAnySize(ctx context.Context, o object) error {
+	// Of 100 objects, 10 are uploaded in parts, and one has between 8 and 16 MiB.
 	switch pick := c.rng.IntN(100); {
 	case pick < 10:
 		return c.putParts(ctx, o, step{kind: put})
