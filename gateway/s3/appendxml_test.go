@@ -64,11 +64,13 @@ func TestURLEncodeDecodes(t *testing.T) {
 	}
 }
 
+// TestAppendTime compares AppendTime with package time, for random times in random zones.
 func TestAppendTime(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for range 1000 {
+		// The time is between 1970 and 2242, and its zone is up to 12 hours from UTC.
 		at := time.Unix(rng.Int64N(1<<33), rng.Int64N(1e9)).In(time.FixedZone("x", rng.IntN(86400)-43200))
 		if got, want := string(AppendTime(nil, at)), at.UTC().Format("2006-01-02T15:04:05.000Z"); got != want {
 			t.Fatalf("seed %d: got %s, want %s", seed, got, want)
@@ -76,6 +78,7 @@ func TestAppendTime(t *testing.T) {
 	}
 }
 
+// BenchmarkList1000 measures how long it takes to write a listing of 1000 objects.
 func BenchmarkList1000(b *testing.B) {
 	var x XML
 	o := ListedObject{Key: "photos/2026/11/23/image-000001.jpg", Modified: time.Now(),
@@ -87,7 +90,8 @@ func BenchmarkList1000(b *testing.B) {
 		x.Reset(nil)
 		h.Begin(&x)
 		for range 1000 {
-			x.Object(&o, true)
+			const urlEncode = true
+			x.Object(&o, urlEncode)
 		}
 		x.Close("ListBucketResult")
 	}

@@ -21,7 +21,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// put returns a request with a body and headers, as net/http passes it to a server.
+// put returns a PUT request with the body text, as net/http passes it to a server. headers has
+// names and values in turn.
 func put(text string, headers ...string) *http.Request {
 	r := &http.Request{Method: "PUT", Header: http.Header{}, ContentLength: int64(len(text)),
 		Body: io.NopCloser(strings.NewReader(text))}
@@ -33,12 +34,15 @@ func put(text string, headers ...string) *http.Request {
 
 func b64(b []byte) string { return base64.StdEncoding.EncodeToString(b) }
 
+// TestBody opens and reads anonymous requests with valid and invalid digests, checksums and
+// trailers. Each must give the expected error, or else the right size and ETag.
 func TestBody(t *testing.T) {
 	t.Parallel()
 	const text = "Welcome to Amazon S3."
 	const shaText = "44ce7dd67c959e0d3524ffac1771dfbba87d2b6b4b4e99e42034a8b803f8b072"
 	sum := md5.Sum([]byte(text))
 	crc := SumChecksum(ChecksumCRC32, []byte(text)).Text(0)
+	// chunked returns an unsigned aws-chunked body with one chunk of text, and the given trailer.
 	chunked := func(text, trailer string) string {
 		return fmt.Sprintf("%x\r\n%s\r\n0\r\n%s\r\n", len(text), text, trailer)
 	}
@@ -92,6 +96,8 @@ func TestBody(t *testing.T) {
 			ErrNotImplemented},
 		{"too large", strings.Repeat("x", 1<<20+1), nil, ErrEntityTooLarge},
 
+		// These bodies are aws-chunked. The argument of unsigned is the decoded length, and text
+		// has 21 bytes.
 		{"trailer", chunked(text, "x-amz-checksum-crc32:"+crc+"\r\n"), unsigned("21"), nil},
 		{"trailer in capitals and with space", chunked(text, "X-Amz-Checksum-CRC32 : "+crc+"\t\r\n"), unsigned("21"),
 			nil},
@@ -137,7 +143,8 @@ func TestBody(t *testing.T) {
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			b, err := OpenBody(put(tc.body, tc.headers...), nil, 1<<20)
+			const maxBytes = 1 << 20
+			b, err := OpenBody(put(tc.body, tc.headers...), nil, maxBytes)
 			var got []byte
 			if err == nil {
 				got, err = io.ReadAll(b)
@@ -146,6 +153,7 @@ func TestBody(t *testing.T) {
 				t.Fatalf("read %q, error %v, want %v", got, err, tc.want)
 			}
 			if err != nil {
+				// If Read has failed, and not OpenBody, the next Read must fail in the same way.
 				if b != nil {
 					if _, again := b.Read(make([]byte, 1)); !errors.Is(again, tc.want) {
 						t.Errorf("the next Read returned %v, want the same error", again)
@@ -160,9 +168,9 @@ func TestBody(t *testing.T) {
 	}
 }
 
-// unsigned returns the headers of a STREAMING-UNSIGNED-PAYLOAD-TRAILER request, as names and
-// values. Tests cut the list: the first 2 items give the payload mode, and the first 4 also give
-// the decoded length. The last 2 announce a CRC32 in the trailer.
+// unsigned returns the headers of a STREAMING-UNSIGNED-PAYLOAD-TRAILER request, as names and values
+// in turn. The three headers give the payload mode, the decoded length, and the announcement of a
+// CRC32 in the trailer. Tests slice the list to leave out the last headers.
 func unsigned(decoded string) []string {
 	return []string{"X-Amz-Content-Sha256", StreamingUnsigned, "X-Amz-Decoded-Content-Length", decoded, "X-Amz-Trailer",
 		"x-amz-checksum-crc32"}
@@ -178,8 +186,9 @@ func hexMD5(b []byte) string {
 func TestChunkGrammar(t *testing.T) {
 	t.Parallel()
 	const incomplete = "IncompleteBody"
+	// end is all that follows the data in a valid body: the last chunk and the trailer.
 	end := "\r\n0\r\nx-amz-checksum-crc32:" + SumChecksum(ChecksumCRC32, []byte("0123456789")).Text(0) + "\r\n\r\n"
-	// want is a part of the error's text, or empty for a valid body.
+	// In the table, want is a part of the error's text, or empty for a valid body.
 	for _, tc := range []struct{ name, body, want string }{
 		{"one chunk", "a\r\n0123456789" + end, ""},
 		{"capitals", "A\r\n0123456789" + end, ""},
@@ -219,6 +228,8 @@ func TestChunkGrammar(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
+			// The result must not depend on how the reader divides the bytes, and when it reports
+			// EOF.
 			sources := map[string]io.Reader{
 				"whole":               strings.NewReader(tc.body),
 				"byte by byte":        iotest.OneByteReader(strings.NewReader(tc.body)),
@@ -320,7 +331,7 @@ func TestBodyCut(t *testing.T) {
 			src := io.MultiReader(strings.NewReader(wire[:at]), iotest.ErrReader(cause))
 			b := NewBody(src, BodyOptions{Size: 10, Payload: PayloadUnsignedTrailer, Trailer: ChecksumCRC32})
 			_, err := io.ReadAll(b)
-			if at == len(wire) && cause == io.EOF {
+			if at == len(wire) && cause == io.EOF { // the body is complete
 				if err != nil {
 					t.Errorf("whole: %v", err)
 				}
@@ -350,6 +361,8 @@ func TestBodyProperty(t *testing.T) {
 		for j := range text {
 			text[j] = byte(rnd.Uint32())
 		}
+
+		// Send a random checksum either in a trailer, or in a header together with a Content-MD5.
 		a := ChecksumAlgorithm(rnd.IntN(len(checksums)))
 		sum := SumChecksum(a, text)
 		o := BodyOptions{Size: int64(len(text))}
@@ -363,6 +376,8 @@ func TestBodyProperty(t *testing.T) {
 			digest := md5.Sum(text)
 			o.MD5 = digest[:]
 		}
+
+		// The undamaged body must give the content, its ETag and its checksum.
 		b := NewBody(&pieces{rnd: rnd, b: wire}, o)
 		got, err := b.ReadAll(make([]byte, 0, len(text)+1))
 		if err != nil || !bytes.Equal(got, text) || b.ETag() != hexMD5(text) ||
@@ -372,6 +387,9 @@ func TestBodyProperty(t *testing.T) {
 		if len(wire) == 0 {
 			continue
 		}
+
+		// With a flipped bit, the body must fail. It may succeed only if the content is still
+		// right, as when a hex digit in a chunk's size changes its case.
 		damaged := bytes.Clone(wire)
 		damaged[rnd.IntN(len(damaged))] ^= 1 << rnd.IntN(8)
 		b = NewBody(&pieces{rnd: rnd, b: damaged}, o)
@@ -412,6 +430,7 @@ func (p *pieces) Read(q []byte) (int, error) {
 // checksum of the client.
 func TestCompute(t *testing.T) {
 	t.Parallel()
+	// The client has sent no checksum, so the body computes the one that is asked for.
 	b := NewBody(strings.NewReader("x"), BodyOptions{Size: 1})
 	if err := b.Compute(ChecksumSHA256); err != nil {
 		t.Fatal(err)
@@ -425,16 +444,20 @@ func TestCompute(t *testing.T) {
 	if got, want := b.Checksum().Text(0), SumChecksum(ChecksumSHA256, []byte("x")).Text(0); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+
+	// The client has sent a CRC32, so Compute accepts that algorithm and no other.
 	b = NewBody(strings.NewReader("x"), BodyOptions{Size: 1, Checksum: SumChecksum(ChecksumCRC32, []byte("x"))})
 	if !b.Digested() || b.Compute(ChecksumCRC32) != nil || !errors.Is(b.Compute(ChecksumSHA1), ErrInvalidRequest) {
 		t.Error("Compute replaces the checksum of the client")
 	}
 }
 
-// TestRandomETag checks that each body gets another ETag, which is no MD5, unless the client has
-// sent an MD5. MultipartETag must accept such ETags.
+// TestRandomETag checks that RandomETag gives each body a different ETag that does not look like an
+// MD5, and that MultipartETag accepts such ETags. If the client has sent an MD5, that MD5 must stay
+// the ETag.
 func TestRandomETag(t *testing.T) {
 	t.Parallel()
+	// read reads a body of one byte after calling RandomETag, and returns its ETag.
 	read := func(o BodyOptions) string {
 		o.Size = 1
 		b := NewBody(strings.NewReader("x"), o)
@@ -453,7 +476,9 @@ func TestRandomETag(t *testing.T) {
 	if one == two || IsMD5(one) || IsMD5(two) {
 		t.Errorf("got %s and %s", one, two)
 	}
-	if got, err := MultipartETag([]string{one, two}); err != nil || len(got) != 34 || !strings.HasSuffix(got, "-2") {
+	const wantLen = 2*md5.Size + len("-2")
+	if got, err := MultipartETag([]string{one, two}); err != nil || len(got) != wantLen ||
+		!strings.HasSuffix(got, "-2") {
 		t.Errorf("got %s, %v", got, err)
 	}
 	sum := md5.Sum([]byte("x"))
@@ -465,6 +490,8 @@ func TestRandomETag(t *testing.T) {
 	}
 }
 
+// TestContentEncoding checks that aws-chunked is removed from the encodings, and all others are
+// kept.
 func TestContentEncoding(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -496,11 +523,13 @@ func (acceptAll) VerifyChunk(*[sha256.Size]byte, []byte) bool   { return true }
 func (acceptAll) VerifyTrailer(*[sha256.Size]byte, []byte) bool { return true }
 
 // TestSmallSignedChunks checks that a signed chunk below 8192 bytes is refused if another chunk
-// follows it. The limit exists because each signature takes as long as the hash of many bytes.
+// with data follows it. The limit exists because verifying a signature takes as long as hashing
+// many bytes.
 func TestSmallSignedChunks(t *testing.T) {
 	t.Parallel()
 	sig := ";chunk-signature=" + strings.Repeat("0", 64)
 	for size, want := range map[int]error{1: ErrInvalidChunkSize, 8191: ErrInvalidChunkSize, 8192: nil} {
+		// The body has a chunk of size bytes, a chunk of one byte, and the empty last chunk.
 		wire := fmt.Sprintf("%x%s\r\n%s\r\n1%s\r\na\r\n0%s\r\n\r\n", size, sig, strings.Repeat("a", size), sig, sig)
 		b := NewBody(strings.NewReader(wire), BodyOptions{Size: int64(size) + 1, Payload: PayloadChunked,
 			Chunks: acceptAll{}})
@@ -515,10 +544,11 @@ func TestSmallSignedChunks(t *testing.T) {
 }
 
 // FuzzChunks reads any bytes in every form of aws-chunked. An accepted body must have the announced
-// length and checksum. Reading it in other pieces must give the same result.
+// length and checksum. The result must not depend on the size of the reads.
 func FuzzChunks(f *testing.F) {
 	sig := ";chunk-signature=" + strings.Repeat("0", 64)
 	modes := []PayloadMode{PayloadUnsignedTrailer, PayloadChunked, PayloadChunkedTrailer}
+	// A seed has the body, its decoded length, the size of each read, and an index into modes.
 	f.Add([]byte("a\r\n0123456789\r\n0\r\nx-amz-checksum-crc32:poTDaQ==\r\n\r\n"), int64(10), 7, byte(0))
 	f.Add([]byte("ffffffffffffffff\r\n"), int64(-1), 1, byte(0))
 	f.Add([]byte("0\r\n\r\n"), int64(0), 4096, byte(0))
@@ -537,6 +567,8 @@ func FuzzChunks(f *testing.F) {
 		if o.Payload != PayloadUnsignedTrailer {
 			o.Chunks = acceptAll{}
 		}
+		// read reads the body with a buffer of piece bytes. Its error is io.EOF for an accepted
+		// body.
 		read := func(src io.Reader, piece int) ([]byte, *Body, error) {
 			b := NewBody(src, o)
 			var got []byte
@@ -569,6 +601,7 @@ func FuzzChunks(f *testing.F) {
 	})
 }
 
+// benchmarkBody measures how fast a Body with the options o reads and hashes size bytes.
 func benchmarkBody(b *testing.B, size int, o BodyOptions) {
 	text := make([]byte, size)
 	o.Size = int64(size)

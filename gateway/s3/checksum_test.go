@@ -64,6 +64,8 @@ func TestCombine(t *testing.T) {
 		for j := range whole {
 			whole[j] = byte(rnd.Uint32())
 		}
+
+		// Cut the content into parts of random lengths.
 		var cuts [][]byte
 		for rest := whole; len(rest) > 0 || len(cuts) == 0; { // even empty content has one part
 			n := rnd.IntN(len(rest) + 1)
@@ -78,7 +80,9 @@ func TestCombine(t *testing.T) {
 				parts = append(parts, PartChecksum{Value: v, Size: int64(len(c))})
 				all = append(all, v...)
 			}
-			got, err := CombineChecksums(a, false, parts)
+			// Only the CRCs can be combined into the checksum of the whole content.
+			const fullObject, composite = false, true
+			got, err := CombineChecksums(a, fullObject, parts)
 			if a.FullObject() {
 				if err != nil || got.Composite || string(got.Value) != string(SumChecksum(a, whole).Value) {
 					t.Fatalf("round %d, %v in %d parts: got %x, %v", i, a, len(parts), got.Value, err)
@@ -86,7 +90,9 @@ func TestCombine(t *testing.T) {
 			} else if !errors.Is(err, ErrInvalidRequest) {
 				t.Fatalf("%v: FULL_OBJECT gave %v", a, err)
 			}
-			got, err = CombineChecksums(a, true, parts)
+
+			// Every algorithm but CRC64NVME has a composite checksum.
+			got, err = CombineChecksums(a, composite, parts)
 			if a == ChecksumCRC64NVME {
 				if !errors.Is(err, ErrInvalidRequest) {
 					t.Fatalf("%v: COMPOSITE gave %v", a, err)
@@ -97,8 +103,8 @@ func TestCombine(t *testing.T) {
 		}
 	}
 
-	// Test huge lengths with a terabyte of zeros, whose CRC is computed by doubling. One more block
-	// of zeros must give the same CRC before the terabyte as after it.
+	// Test huge lengths with a terabyte of zeros, whose CRC is computed by doubling. Appending one
+	// more block of zeros must give the same CRC as prepending it.
 	f := newCRCField(uint64(nvmePolynomial))
 	const block = 1 << 20
 	one := crc64Of(make([]byte, block))
@@ -110,12 +116,14 @@ func TestCombine(t *testing.T) {
 		t.Errorf("a terabyte and a block: %x against %x", got, f.combine(one, doubled, 1<<40))
 	}
 
+	// A part without a checksum is refused.
 	_, err := CombineChecksums(ChecksumCRC32, false, []PartChecksum{{Value: nil, Size: 1}})
 	if !errors.Is(err, ErrInvalidRequest) {
 		t.Errorf("a part without a value: %v", err)
 	}
 }
 
+// crc64Of returns the CRC-64/NVME of b as a number.
 func crc64Of(b []byte) uint64 {
 	var n uint64
 	for _, c := range SumChecksum(ChecksumCRC64NVME, b).Value {
@@ -124,6 +132,8 @@ func crc64Of(b []byte) uint64 {
 	return n
 }
 
+// TestParseChecksum checks that a composite checksum is read with its number of parts, and that
+// malformed checksums are refused.
 func TestParseChecksum(t *testing.T) {
 	t.Parallel()
 	v := base64.StdEncoding.EncodeToString([]byte{1, 2, 3, 4})
@@ -142,6 +152,8 @@ func TestParseChecksum(t *testing.T) {
 	}
 }
 
+// TestMultipartETag checks the ETag of an object with two parts, the refusal of malformed ETags of
+// parts, and how TrimETag removes quotes.
 func TestMultipartETag(t *testing.T) {
 	t.Parallel()
 	// These are the MD5s of two parts with the contents "a" and "b".

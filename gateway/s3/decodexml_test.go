@@ -8,6 +8,8 @@ import (
 	"testing/iotest"
 )
 
+// TestDecodeXML checks which documents DecodeXML accepts, and that it enforces its limits and
+// passes on the errors of its reader.
 func TestDecodeXML(t *testing.T) {
 	t.Parallel()
 	const good = `<Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Quiet>true</Quiet><Object><Key>a&amp;b</Key></Object></Delete>`
@@ -55,7 +57,8 @@ func TestDecodeXML(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			var d Delete
-			err := DecodeXML(strings.NewReader(tc.text), 400000, &d)
+			const maxBytes = 400000
+			err := DecodeXML(strings.NewReader(tc.text), maxBytes, &d)
 			if !errors.Is(err, tc.want) {
 				t.Fatalf("got %v, want %v", err, tc.want)
 			}
@@ -82,6 +85,7 @@ func TestDecodeXML(t *testing.T) {
 			t.Errorf("a million %s: %v", name, err)
 		}
 	}
+	// The largest valid list of parts is within the limit.
 	most := "<CompleteMultipartUpload>" + strings.Repeat("<Part><PartNumber>1</PartNumber><ETag>a</ETag>"+
 		"<ChecksumCRC32>a</ChecksumCRC32><ChecksumSHA256>a</ChecksumSHA256></Part>", 10_000) +
 		"</CompleteMultipartUpload>"
@@ -98,6 +102,8 @@ func TestDecodeXML(t *testing.T) {
 	if err := DecodeXML(b, 1000, new(Delete)); !errors.Is(err, ErrBadDigest) {
 		t.Errorf("a document with a wrong Content-MD5: %v", err)
 	}
+
+	// A document may have exactly maxBytes, but not one byte more.
 	if err := DecodeXML(strings.NewReader(good), int64(len(good)), new(Delete)); err != nil {
 		t.Errorf("of exactly the limit: %v", err)
 	}
@@ -152,6 +158,8 @@ func FuzzDecodeXML(f *testing.F) {
 				}
 			}
 		}
+
+		// If the text is a valid ACL, each grant must name exactly one grantee.
 		a, err := ParseACL([]byte(text))
 		if err != nil {
 			return

@@ -17,6 +17,8 @@ const formStart = "preamble\r\n--b\r\nContent-Disposition: form-data; " +
 	"name=\"Key\"\r\n\r\na\r\nb\r\n--b\r\nContent-Disposition: form-data; name=empty\r\nX: y\r\n\r\n\r\n" +
 	"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"d/x.txt\"\r\nContent-Type: a/b\r\n\r\n"
 
+// openForm opens a form with the boundary "b", which arrives in short reads. small is passed to
+// OpenForm: if it is -1, no file counts as small, so the form has a Size.
 func openForm(body string, small int64) (*Form, error) {
 	return OpenForm("multipart/form-data; boundary=b", int64(len(body)), iotest.HalfReader(strings.NewReader(body)),
 		small)
@@ -25,8 +27,10 @@ func openForm(body string, small int64) (*Form, error) {
 // TestForm reads a form with ReadFile and with File. Some files contain the start of the delimiter.
 func TestForm(t *testing.T) {
 	t.Parallel()
+	const allSmall, noneSmall = 1 << 20, -1 // values for the parameter small of OpenForm
 	for _, file := range []string{"", "x", "\r\n--", "\r\n-\r\n--a\r\n--", strings.Repeat("\r\n--\r\n--x", 9999)} {
-		f, err := openForm(formStart+file+"\r\n--b--\r\n", 1<<20)
+		// A small file has the Size -1, and is read at once.
+		f, err := openForm(formStart+file+"\r\n--b--\r\n", allSmall)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,7 +40,9 @@ func TestForm(t *testing.T) {
 		if b, err := f.ReadFile(); err != nil || string(b) != file {
 			t.Errorf("%d bytes of %d: %v", len(b), len(file), err)
 		}
-		f, err = openForm(formStart+file+"\r\n--b--\r\n", -1)
+
+		// Any other file has its Size, and is streamed.
+		f, err = openForm(formStart+file+"\r\n--b--\r\n", noneSmall)
 		if err != nil || f.Size != int64(len(file)) {
 			t.Fatalf("size %d, %v", f.Size, err)
 		}
@@ -50,9 +56,10 @@ func TestForm(t *testing.T) {
 // boundary right after the file. ReadFile also accepts more fields.
 func TestFormEnd(t *testing.T) {
 	t.Parallel()
+	const allSmall, noneSmall = 1 << 10, -1 // values for the parameter small of OpenForm
 	for _, tc := range []struct {
 		end            string
-		read, streamed error
+		read, streamed error // the expected errors of ReadFile and of File
 	}{
 		{"\r\n--b--\r\n", nil, nil},
 		{"\r\n--b--", nil, ErrMalformedPOSTRequest},
@@ -62,7 +69,7 @@ func TestFormEnd(t *testing.T) {
 		{"\r\n--a--\r\n", ErrMalformedPOSTRequest, ErrMalformedPOSTRequest},
 	} {
 		for piece := 1; piece < 12; piece++ {
-			f, err := openForm(formStart+"file"+tc.end, -1)
+			f, err := openForm(formStart+"file"+tc.end, noneSmall)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -74,7 +81,7 @@ func TestFormEnd(t *testing.T) {
 				t.Errorf("%q, streamed in pieces of %d: the file is %q", tc.end, piece, b)
 			}
 		}
-		f, err := openForm(formStart+"file"+tc.end, 1<<10)
+		f, err := openForm(formStart+"file"+tc.end, allSmall)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -104,11 +111,12 @@ func TestFormCut(t *testing.T) {
 		os.ErrDeadlineExceeded: ErrRequestTimeout, io.ErrUnexpectedEOF: ErrIncompleteBody, io.EOF: ErrIncompleteBody,
 	} {
 		for at := range text {
+			// With small set to -1 the file is streamed, and otherwise it is read at once.
 			for _, small := range []int64{-1, 1 << 10} {
 				body := io.MultiReader(strings.NewReader(text[:at]), iotest.ErrReader(cause))
 				f, err := OpenForm("multipart/form-data; boundary=b", int64(len(text)), body, small)
 				switch {
-				case err != nil && cause == io.EOF:
+				case err != nil && cause == io.EOF: // an EOF within the fields makes the form malformed
 					if !errors.Is(err, ErrMalformedPOSTRequest) {
 						t.Errorf("the fields end after %d bytes: %v", at, err)
 					}
@@ -178,16 +186,17 @@ func TestOpenForm(t *testing.T) {
 	t.Parallel()
 	const typ = "multipart/form-data; boundary="
 	const end = "\r\n--b--"
-	most := typ + "b; x="
-	most += strings.Repeat("a", 1024-len(most))
+	// longestType is a Content-Type of exactly the 1024 bytes that are allowed.
+	longestType := typ + "b; x="
+	longestType += strings.Repeat("a", 1024-len(longestType))
 	for _, tc := range []struct {
 		name, typ string
 		length    int // added to the real length of the body
 		want      error
 	}{
 		{"good", typ + "b", 0, nil},
-		{"long type", most, 0, nil},
-		{"type too long", most + "a", 0, ErrRequestIsNotMultiPartContent},
+		{"long type", longestType, 0, nil},
+		{"type too long", longestType + "a", 0, ErrRequestIsNotMultiPartContent},
 		{"another type", "multipart/mixed; boundary=b", 0, ErrRequestIsNotMultiPartContent},
 		{"no boundary", "multipart/form-data", 0, ErrRequestIsNotMultiPartContent},
 		{"long boundary", typ + strings.Repeat("b", 200), 0, ErrMalformedPOSTRequest}, // valid, but not in the body
@@ -197,11 +206,14 @@ func TestOpenForm(t *testing.T) {
 		{"length without the end", typ + "b", -1, ErrMalformedPOSTRequest},
 	} {
 		body := formStart + end
-		_, err := OpenForm(tc.typ, int64(len(body)+tc.length), strings.NewReader(body), 9)
+		const small = 9
+		_, err := OpenForm(tc.typ, int64(len(body)+tc.length), strings.NewReader(body), small)
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
 	}
+
+	// A file of 4 bytes has a Size only if it is larger than small.
 	for small, want := range map[int64]int64{3: 4, 4: -1} {
 		if f, err := openForm(formStart+"file"+end+"\r\n", small); err != nil || f.Size != want {
 			t.Errorf("a file of 4 bytes, small are %d: size %d, %v, want %d", small, f.Size, err, want)
@@ -228,6 +240,8 @@ func TestExpandFileName(t *testing.T) {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
 	}
+
+	// The two fields count as size bytes together, and the limit is 20 KiB.
 	for size, want := range map[int]error{20 << 10: nil, 20<<10 + 1: ErrMaxPostPreDataLengthExceeded} {
 		f := &Form{FileName: strings.Repeat("a", 1000), Fields: []FormField{
 			{"a", "${filename}"}, {"b", strings.Repeat("b", size-1000-len("${filename}"))},
@@ -244,7 +258,9 @@ func TestEndlessForm(t *testing.T) {
 	t.Parallel()
 	for _, start := range []string{"", "--b\r\nContent-Disposition: form-data; name=a\r\n\r\n"} {
 		body := strings.NewReader(start + strings.Repeat("a\r\n", 1<<20))
-		_, err := OpenForm("multipart/form-data; boundary=b", 1<<40, body, 1<<20)
+		const length, small = 1 << 40, 1 << 20
+		_, err := OpenForm("multipart/form-data; boundary=b", length, body, small)
+		// OpenForm may read the 20 KiB that are allowed for fields, and one buffer of 4 KiB more.
 		if read := body.Size() - int64(body.Len()); !errors.Is(err, ErrMaxPostPreDataLengthExceeded) || read > 25_000 {
 			t.Errorf("%q: got %v after %d bytes", start, err, read)
 		}
@@ -258,8 +274,9 @@ func FuzzForm(f *testing.F) {
 	f.Add([]byte(formStart + "content\r\n--b\r\nContent-Disposition: form-data; name=x\r\n\r\ny\r\n--b--\r\n"))
 	f.Add([]byte("--b--\r\n"))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		whole, err := openForm(string(body), 1<<30)
-		stream, err2 := openForm(string(body), -1)
+		const allSmall, noneSmall = 1 << 30, -1 // values for the parameter small of OpenForm
+		whole, err := openForm(string(body), allSmall)
+		stream, err2 := openForm(string(body), noneSmall)
 		if (err == nil) != (err2 == nil) {
 			t.Fatalf("%v, but %v", err, err2)
 		}
@@ -280,7 +297,8 @@ func FuzzForm(f *testing.F) {
 	})
 }
 
-// TestPostPolicyContentType checks starts-with conditions. Only Content-Type is a list of values.
+// TestPostPolicyContentType checks starts-with conditions. A Content-Type is read as a list, in
+// which each value must have the prefix. Any other field is one value.
 func TestPostPolicyContentType(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -315,13 +333,15 @@ func TestPostPolicyContentType(t *testing.T) {
 
 // FuzzPostPolicy checks that no policy allows a negative size, or a file above the server's limit.
 func FuzzPostPolicy(f *testing.F) {
+	// The seed is a policy in base64, with the condition ["eq", "$key", "a"].
 	f.Add("eyJleHBpcmF0aW9uIjogIjIwMzAtMDEtMDFUMDA6MDA6MDBaIiwgImNvbmRpdGlvbnMiOiBbWyJlcSIsICIka2V5IiwgImEiXV19")
 	f.Fuzz(func(t *testing.T, text string) {
-		p, err := ParsePostPolicy(text, 100)
+		const maxBytes = 100
+		p, err := ParsePostPolicy(text, maxBytes)
 		if err != nil {
 			return
 		}
-		if p.max > 100 || p.min < 0 {
+		if p.max > maxBytes || p.min < 0 {
 			t.Fatalf("a range of %d to %d", p.min, p.max)
 		}
 	})

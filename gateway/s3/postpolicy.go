@@ -97,8 +97,8 @@ func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 		return nil, badPolicy("not base64.")
 	}
 
-	// Turn the policy into standard JSON and decode it. ParseJSON runs first, because its error
-	// says what is wrong.
+	// Turn the policy into standard JSON and decode it. ParseJSON runs first, because it refuses
+	// repeated names, and says where a mistake is.
 	var doc map[string]json.RawMessage
 	text = strictJSON(parse.Text(text))
 	if _, err := parse.ParseJSON(text); err != nil {

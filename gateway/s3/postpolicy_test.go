@@ -8,8 +8,11 @@ import (
 	"time"
 )
 
+// parsePostPolicy parses a policy that is given as JSON, for a server that allows files of 100
+// bytes.
 func parsePostPolicy(text string) (*PostPolicy, error) {
-	return ParsePostPolicy(base64.StdEncoding.EncodeToString([]byte(text)), 100)
+	const maxBytes = 100
+	return ParsePostPolicy(base64.StdEncoding.EncodeToString([]byte(text)), maxBytes)
 }
 
 // TestPostPolicy checks the fields of forms against conditions, and the text of each error. Every
@@ -59,6 +62,8 @@ func TestPostPolicy(t *testing.T) {
 				fields = append(fields, FormField{name, value})
 			}
 		}
+
+		// Check the form in the last moment in which the policy is valid.
 		err = p.Check(fields, expires.Add(-time.Nanosecond))
 		var wantErr error
 		if tc.want != "" {
@@ -70,12 +75,15 @@ func TestPostPolicy(t *testing.T) {
 		if err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s with %s: got %v, want %q", tc.conditions, tc.fields, err, tc.want)
 		}
+		// At the time of its expiration, the policy refuses every form.
 		if err := p.Check(fields, expires); !errors.Is(err, ErrAccessDenied) {
 			t.Errorf("%s: after it has expired: %v", tc.conditions, err)
 		}
 	}
 }
 
+// TestPostPolicyErrors checks that policies with malformed conditions, a malformed document, or
+// invalid base64 are refused.
 func TestPostPolicyErrors(t *testing.T) {
 	t.Parallel()
 	for _, conditions := range []string{`{}`, `{"a":"b","c":"d"}`, `{"a":1}`, `[]`, `["eq","$key"]`,
@@ -112,7 +120,7 @@ func TestPostPolicyErrors(t *testing.T) {
 }
 
 // TestPostPolicySize checks that a file must fit all content-length-range conditions of a policy,
-// and also the limit of the server.
+// and also the limit of the server, which is 100 bytes here.
 func TestPostPolicySize(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -131,7 +139,8 @@ func TestPostPolicySize(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := p.Check(nil, time.Time{}); err != nil { // the range is not a condition on a field
+		// Check looks only at the fields of a form, so a range must not make it fail.
+		if err := p.Check(nil, time.Time{}); err != nil {
 			t.Errorf("%s: %v", tc.conditions, err)
 		}
 		for size, want := range map[int64]error{

@@ -8,9 +8,11 @@ import (
 	"time"
 )
 
+// TestParseRange checks which Range headers select a part of an object, which are ignored, and
+// which are errors. It also checks the stricter ranges of copies.
 func TestParseRange(t *testing.T) {
 	t.Parallel()
-	whole := Range{-1, -1}
+	whole := Range{-1, -1} // stands for a reply with the whole object
 	for _, tc := range []struct {
 		header string
 		size   int64
@@ -52,6 +54,7 @@ func TestParseRange(t *testing.T) {
 		{"items=0-1", 10, whole, nil},
 	} {
 		got, ok, err := ParseRange(tc.header, tc.size)
+		// Bring a result without a range into the form that the table uses.
 		if !ok {
 			got = whole
 			if tc.err != nil {
@@ -65,6 +68,8 @@ func TestParseRange(t *testing.T) {
 			t.Errorf("%q of %d: got a range together with the error %v", tc.header, tc.size, err)
 		}
 	}
+
+	// The range of a copy needs both offsets, and must lie within the source of 10 bytes.
 	for _, tc := range []struct {
 		header string
 		want   Range
@@ -150,6 +155,8 @@ func TestConditions(t *testing.T) {
 		if err := c.EvaluateRead(etag, modified); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
+
+		// For the source of a copy, every failed condition is PreconditionFailed.
 		c = ParseCopyConditions(copyHeaders)
 		want := tc.want
 		if want != nil {
@@ -158,12 +165,14 @@ func TestConditions(t *testing.T) {
 		if err := c.EvaluateCopy(etag, modified); !errors.Is(err, want) {
 			t.Errorf("copy, %s: got %v, want %v", tc.name, err, want)
 		}
+		// Headers whose dates cannot be read count as no condition.
 		if c.IsZero() != (tc.headers == nil || tc.name == "no date") {
 			t.Errorf("%s: IsZero = %v", tc.name, c.IsZero())
 		}
 	}
 }
 
+// TestNames checks which bucket names and keys are valid.
 func TestNames(t *testing.T) {
 	t.Parallel()
 	for name, ok := range map[string]bool{
@@ -208,6 +217,8 @@ func TestNames(t *testing.T) {
 	}
 }
 
+// TestErrors checks that With keeps the code and the status, and leaves the shared error unchanged.
+// It also checks that an *Error is found among joined errors.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	special := ErrNoSuchKey.With("another message")

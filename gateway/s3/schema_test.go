@@ -20,6 +20,7 @@ type schemaOnly struct{ root string }
 
 func (d *schemaOnly) XMLRoot() string { return d.root }
 
+// checkSchema checks the document text against the schema whose root element is named root.
 func checkSchema(root, text string) error {
 	return DecodeXML(strings.NewReader(text), 1<<20, &schemaOnly{root})
 }
@@ -35,6 +36,7 @@ func ruleWith(filter, action string) string {
 func TestMistakesAreNamed(t *testing.T) {
 	t.Parallel()
 	const logs, month = "<Filter><Prefix>logs/</Prefix></Filter>", "<Expiration><Days>30</Days></Expiration>"
+	// filter and expire return a document with the given content in its Filter or its Expiration.
 	filter := func(f string) string { return ruleWith("<Filter>"+f+"</Filter>", month) }
 	expire := func(e string) string { return ruleWith(logs, "<Expiration>"+e+"</Expiration>") }
 	good := ruleWith(logs, month)
@@ -99,6 +101,8 @@ func TestSpellingsOfXML(t *testing.T) {
 	const date = "2030-01-31T00:00:00.000Z"
 	good := ruleWith("<Filter><Prefix> a&amp;b</Prefix></Filter>",
 		"<Transition><Days>30</Days></Transition><Expiration><Date>"+date+"</Date></Expiration>")
+	// with returns the good document after replacements, which are given as pairs of old and new
+	// text.
 	with := func(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(good) }
 	const root = "<LifecycleConfiguration"
 	for _, text := range []string{
@@ -123,6 +127,7 @@ func TestSpellingsOfXML(t *testing.T) {
 	}
 }
 
+// TestNamesOfRoots checks under which other names the root element of a document is accepted.
 func TestNamesOfRoots(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -152,8 +157,9 @@ func TestDocumentsOfMinIO(t *testing.T) {
 		return &lifecycle.Configuration{Rules: []lifecycle.Rule{r}}
 	}
 	month := lifecycle.Expiration{Days: 30}
-	tagged, _ := tags.NewTags(map[string]string{"a": ""}, true)
-	untagged, _ := tags.NewTags(nil, true)
+	const ofObject = true
+	tagged, _ := tags.NewTags(map[string]string{"a": ""}, ofObject)
+	untagged, _ := tags.NewTags(nil, ofObject)
 	events := notification.NewConfig(notification.NewArn("aws", "sqs", "", "1", "queue"))
 	events.AddEvents(notification.ObjectCreatedAll)
 	var queue notification.Configuration
@@ -163,7 +169,7 @@ func TestDocumentsOfMinIO(t *testing.T) {
 	restore.SetGlacierJobParameters(minio.GlacierJobParameters{Tier: minio.TierBulk})
 	for _, tc := range []struct {
 		doc     any
-		refused string
+		refused string // the element that the error must name; empty if the document is valid
 	}{
 		{doc: rule(lifecycle.Rule{Expiration: month})},
 		{doc: rule(lifecycle.Rule{Prefix: "a", Expiration: lifecycle.Expiration{DeleteMarker: true}})},
@@ -186,6 +192,7 @@ func TestDocumentsOfMinIO(t *testing.T) {
 		{minio.BucketVersioningConfiguration{Status: "Enabled",
 			ExcludedPrefixes: []minio.ExcludedPrefix{{Prefix: "a"}}}, "ExcludedPrefixes"},
 	} {
+		// Encode the document as minio-go does, and read the name of its root to select the schema.
 		text, err := xml.Marshal(tc.doc)
 		var root struct{ XMLName xml.Name }
 		if err := errors.Join(err, xml.Unmarshal(text, &root)); err != nil {
@@ -205,6 +212,9 @@ func TestDocumentsOfMinIO(t *testing.T) {
 	}
 }
 
+// TestOriginsAsPeopleWriteThem checks that an AllowedOrigin of CORS may have capitals, the default
+// port or a final slash, and still matches only that origin. A pattern with a path, a comma or
+// quotes is refused.
 func TestOriginsAsPeopleWriteThem(t *testing.T) {
 	t.Parallel()
 	const shop = "https://shop.example.com"

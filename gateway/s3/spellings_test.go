@@ -12,6 +12,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
+// TestSpellingsOfTimes checks that many spellings of one time are read as that time, and that
+// ambiguous or invalid times are refused.
 func TestSpellingsOfTimes(t *testing.T) {
 	t.Parallel()
 	want := time.Date(2030, 1, 5, 8, 0, 0, 0, time.UTC)
@@ -39,11 +41,14 @@ func TestSpellingsOfTimes(t *testing.T) {
 	}
 }
 
+// TestEncodingsOfXML checks which encodings and XML declarations a document may have. Each accepted
+// document must give the key "café".
 func TestEncodingsOfXML(t *testing.T) {
 	t.Parallel()
 	const doc = "<Delete><Object><Key>café</Key></Object></Delete>"
 	declared := func(name string) string { return `<?xml version="1.0" encoding="` + name + `"?>` }
-	latin := strings.Replace(doc, "é", "\xe9", 1)
+	latin := strings.Replace(doc, "é", "\xe9", 1) // the document in ISO-8859-1
+	// wide returns the document in UTF-16.
 	wide := func(order unicode.Endianness, mark unicode.BOMPolicy) string {
 		text, _ := unicode.UTF16(order, mark).NewEncoder().String(declared("UTF-16") + doc)
 		return text
@@ -85,6 +90,8 @@ func TestEncodingsOfXML(t *testing.T) {
 	}
 }
 
+// TestSpellingsOfETags checks that the ETag "ab" in a document is read with any number of quotes,
+// however they are escaped.
 func TestSpellingsOfETags(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
@@ -99,17 +106,22 @@ func TestSpellingsOfETags(t *testing.T) {
 			continue
 		}
 		etag := got.Objects[0].ETag
-		wantAB := strings.Contains(text, "b")
+		wantAB := strings.Contains(text, "b") // false for the empty ETags
 		if etag == "" || (TrimETag(etag) == "ab") != wantAB {
 			t.Errorf("%q: got the ETag %q", text, etag)
 		}
 	}
 }
 
+// TestSpellingsOfPostPolicies checks that a policy means the same with final commas, single quotes,
+// other spellings of its time, and variants of base64.
 func TestSpellingsOfPostPolicies(t *testing.T) {
 	t.Parallel()
+	// The key has quotes, and characters that the lenient parser could mistake for syntax.
 	const key = `it's "a",]$>>>???`
 	const good = `{"expiration":"2030-01-01T00:00:00Z","conditions":[["eq","$key","it's \"a\",]$>>>???"]]}`
+	// with returns the good policy after replacements, which are given as pairs of old and new
+	// text.
 	with := func(pairs ...string) []byte { return []byte(strings.NewReplacer(pairs...).Replace(good)) }
 	encode := base64.StdEncoding.EncodeToString
 	for i, encoded := range []string{
@@ -132,6 +144,8 @@ func TestSpellingsOfPostPolicies(t *testing.T) {
 			t.Errorf("%d is read as %+v", i, p)
 		}
 	}
+
+	// A comma without an item before it is still an error, and so are quotes that do not match.
 	for _, conditions := range []string{`[,]`, `[{"a":"b"},,]`, `[{"a":'b"}]`} {
 		_, err := parsePostPolicy(`{"expiration":"2030-01-01T00:00:00Z","conditions":` + conditions + `}`)
 		if !errors.Is(err, ErrInvalidPolicyDocument) {
@@ -140,13 +154,18 @@ func TestSpellingsOfPostPolicies(t *testing.T) {
 	}
 }
 
+// TestSpellingsOfForms checks that forms from sloppy clients give the same field and file: forms
+// with unquoted parameters, bare LFs, a preamble, or unusual file names.
 func TestSpellingsOfForms(t *testing.T) {
 	t.Parallel()
+	// The file has a line that begins like the boundary, and ends with a CR.
 	const file = "a\r\n--=_/bc\n\r"
 	const good = "--=_/b\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\nk\r\n--=_/b\r\n" +
 		"Content-Disposition: form-data; name=\"file\"; filename=\"a b.txt\"\r\n\r\nFILE\r\n--=_/b--\r\n"
+	// with returns the good form after replacements, which are given as pairs of old and new text.
 	with := func(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(good) }
 	const quoted = `multipart/form-data; boundary="=_/b"`
+	// Each case has the Content-Type, the body, and the expected name of the file.
 	for _, tc := range []struct{ kind, form, name string }{
 		{quoted, good, "a b.txt"},
 		{"Multipart/Form-Data; charset=utf-8; boundary==_/b", good, "a b.txt"},
@@ -160,7 +179,8 @@ func TestSpellingsOfForms(t *testing.T) {
 		{quoted, with(`filename="a b.txt"`, `filename=x; filename*=utf-8''%C3%A9`), "é"},
 	} {
 		form := strings.Replace(tc.form, "FILE", file, 1)
-		f, err := OpenForm(tc.kind, int64(len(form)), iotest.OneByteReader(strings.NewReader(form)), -1)
+		const noneSmall = -1 // no file counts as small, so the form has a Size
+		f, err := OpenForm(tc.kind, int64(len(form)), iotest.OneByteReader(strings.NewReader(form)), noneSmall)
 		if err != nil {
 			t.Errorf("%s %q: %v", tc.kind, form, err)
 			continue
@@ -179,12 +199,14 @@ func TestFormWithMixedLines(t *testing.T) {
 	t.Parallel()
 	const start = "--b\nContent-Disposition: form-data; name=key\n\nk\n" +
 		"--b\nContent-Disposition: form-data; name=file\n\n"
-	// An empty want means that the form is refused.
+	// The map goes from the rest of the form to the expected file. "" means that the form is
+	// refused.
 	for rest, want := range map[string]string{
 		"x\r\n--b--\r\n": "", "x\r\n--b\r\n\r\n\r\n--b--": "",
 		"x\r\n--b--\n": "x\r", "x\r\n--b--": "x\r", "x\n--b--\r\n": "x",
 	} {
-		f, err := OpenForm("multipart/form-data; boundary=b", -1, strings.NewReader(start+rest), 0)
+		const unknownLength, small = -1, 0
+		f, err := OpenForm("multipart/form-data; boundary=b", unknownLength, strings.NewReader(start+rest), small)
 		if err != nil {
 			t.Fatal(err)
 		}
