@@ -81,7 +81,8 @@ func isKnownAction(a string) bool {
 	if !strings.HasPrefix(a, "s3:") {
 		return false
 	}
-	p := compile(a, false)
+	const variables = false
+	p := compile(a, variables)
 	for name := range actions {
 		if p.match(name, nil) {
 			return true
@@ -109,8 +110,8 @@ var actionOfOperation = map[string]string{
 	"s3:deleteobjects": "s3:DeleteObject", "s3:listbuckets": ListBuckets, "s3:uploadpartcopy": "s3:PutObject",
 }
 
-// isOtherService reports whether the prefix of an action or a key looks like the name of another
-// AWS service. A misspelling of s3 does not count.
+// isOtherService reports whether the prefix of an action or a condition key, the part before the
+// colon, looks like the name of another AWS service. A misspelling of s3 does not count.
 func isOtherService(prefix string) bool {
 	if prefix == "" || prefix == "s3" || misspells(prefix, "s3") {
 		return false
@@ -119,13 +120,15 @@ func isOtherService(prefix string) bool {
 }
 
 // unchecked are actions of other services that ostor performs without consulting a policy. The
-// parser refuses a Deny of these actions, because it would protect nothing while its author relies
-// on it.
+// parser refuses a Deny of these actions, because that Deny would have no effect, although its
+// author relies on it.
 var unchecked = []string{"sts:AssumeRole", "sts:GetSessionToken", "kms:Decrypt", "kms:GenerateDataKey"}
 
 // applies reports whether the action pattern a matches an action that can work on one of the
 // resources. For example, s3:PutObject cannot work on a bucket's ARN without "/*".
 func applies(a pattern, resources []pattern, bucket string) bool {
+	// Find out whether the resources can name the bucket itself, and objects in it. A resource with
+	// variables may turn out to name either.
 	var bucketOK, objectOK bool
 	for _, r := range resources {
 		bucketOK = bucketOK || r.match(bucket, nil) || r.variables
@@ -140,14 +143,18 @@ func applies(a pattern, resources []pattern, bucket string) bool {
 	return false
 }
 
-// appliesAnywhere is like applies, for a user's policy, whose resources may be in any bucket.
+// appliesAnywhere reports whether the action pattern a matches an action that can work on one of
+// the resources of a user's policy, which may be in any bucket.
 func appliesAnywhere(a pattern, resources []*node) bool {
+	// Listing one's buckets is accepted with any resource.
 	if a.match(strings.ToLower(ListBuckets), nil) {
 		return true
 	}
 	for _, r := range resources {
 		fields := strings.SplitN(r.s, ":", arnFields)
 		name := fields[len(fields)-1]
+		// canName says which kinds of resource the last field of the ARN can name. It can name an
+		// object if it has a slash, or a wildcard or variable that may stand for one.
 		canName := [...]bool{
 			onBucket:  !strings.Contains(name, "/"),
 			onObject:  strings.ContainsAny(name, "/*?$"),

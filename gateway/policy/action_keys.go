@@ -24,13 +24,14 @@ const (
 const (
 	// GrantsKey has a value if the request sets an ACL that grants something to others.
 	GrantsKey = "s3:grants-to-others"
-	// Unlisted is put before a key if the statement may see that key although [ActionHasKey] says
-	// that the action does not have it. Only policies from MinIO see such keys.
+	// Unlisted is a prefix for a condition key. With it, a statement asks for a key that the action
+	// does not have according to [ActionHasKey]. Only policies from MinIO do that.
 	Unlisted = "s3:unlisted:"
-	// UploadsPrefix replaces s3:prefix in a statement that names s3:ListBucketMultipartUploads
-	// without a wildcard. At Amazon that action has no s3:prefix, and the same holds here for
-	// statements that match it only by a wildcard. But access keys that are limited to a folder
-	// have statements that name the action, and need the prefix to find their uploads.
+	// UploadsPrefix is the key under which a statement looks up the prefix of a
+	// ListMultipartUploads request. At Amazon, s3:ListBucketMultipartUploads has no s3:prefix. But
+	// an access key that is limited to a folder needs the prefix to find its uploads. So a
+	// statement that names this action without a wildcard sees s3:prefix, by way of this key. Other
+	// statements do not.
 	UploadsPrefix = "s3:prefix-of-uploads"
 )
 
@@ -115,9 +116,11 @@ var actionsOfKey = func() map[string][]string {
 // one. The action is spelled as in [ObjectActions] and [BucketActions], and the key is in lower
 // case. Actions of other services have only the global keys that are in every request.
 func ActionHasKey(action, key string) bool {
-	if actions, bound := actionsOfKey[keyFamily(key)]; bound {
+	if actions, onlyForSome := actionsOfKey[keyFamily(key)]; onlyForSome {
 		return slices.Contains(actions, action)
 	}
+	// The key is not tied to certain actions. Only an action of another service with a key of S3
+	// fails.
 	return strings.HasPrefix(action, "s3:") || !strings.HasPrefix(key, "s3:")
 }
 
@@ -128,7 +131,8 @@ func isTagKey(key string) bool {
 	return strings.HasSuffix(family, "/") && keys[family]
 }
 
-// keyFamily returns a key without the name of the tag at its end.
+// keyFamily returns a condition key without the name of the tag at its end:
+// s3:existingobjecttag/color becomes s3:existingobjecttag/. Other keys stay as they are.
 func keyFamily(key string) string {
 	if slash := strings.IndexByte(key, '/'); slash >= 0 {
 		return key[:slash+1]
@@ -144,9 +148,11 @@ func (p *Policy) MissingKeys() (sentences []string) {
 		s := &p.statements[i]
 		for _, key := range keyNames {
 			lower := strings.ToLower(key)
+			// Only keys that belong to certain actions can be missing.
 			if actionsOfKey[lower] == nil || !s.usesKey(lower) {
 				continue
 			}
+			// Keep the actions that the statement covers, and for which it cannot see the key.
 			lacking := slices.DeleteFunc(slices.Concat(BucketActions, ObjectActions), func(action string) bool {
 				name := strings.ToLower(action)
 				if !s.hasAction(name, nil) {
@@ -155,6 +161,7 @@ func (p *Policy) MissingKeys() (sentences []string) {
 				seesKey := ActionHasKey(action, lower) || s.askedKey(name, lower) != lower
 				return seesKey
 			})
+			// Shorten a long list to two names and a count.
 			if len(lacking) > 3 {
 				lacking = append(lacking[:2], fmt.Sprintf("%d other actions", len(lacking)-2))
 			}
@@ -172,7 +179,8 @@ func (s *statement) usesKey(key string) bool {
 	if slices.ContainsFunc(s.conditions, func(c condition) bool { return c.key == key }) {
 		return true
 	}
-	// The method uses compares prefixes, which finds variables and the names of tags. But it would
-	// also take s3:x-amz-grant-read-acp for s3:x-amz-grant-read.
+	// s.uses looks for keys that begin with key, which finds variables and keys with the name of a
+	// tag. The second call keeps a longer key, such as s3:x-amz-grant-read-acp, from counting as
+	// s3:x-amz-grant-read.
 	return s.uses(key) && !s.uses(key+"-")
 }

@@ -38,8 +38,8 @@ func TestAbsentKeys(t *testing.T) {
 	}
 }
 
-// TestStatementsForAmazon checks that what a policy says about other services, and about accounts
-// at Amazon, has no effect on a request to read an object.
+// TestStatementsForAmazon checks statements about other services, and about accounts at Amazon.
+// They must be accepted, and such names must never match a request to read an object.
 func TestStatementsForAmazon(t *testing.T) {
 	t.Parallel()
 	const read = `"Action":"s3:GetObject","Resource":"arn:aws:s3:::box/*"`
@@ -64,6 +64,8 @@ func TestStatementsForAmazon(t *testing.T) {
 		`"Effect":"Allow","Action":"*","Resource":"*","Condition":{"Null":{"ec2:ResourceTag/Owner":"true"}}`: Allow,
 	} {
 		doc := []byte(`{"Version":"2012-10-17","Statement":{` + statement + `}}`)
+		// A statement with a principal belongs to a bucket policy, and any other to a user's
+		// policy.
 		p, err := ParseIdentity(doc)
 		if strings.Contains(statement, "Principal") {
 			p, err = Parse(doc, "box")

@@ -17,7 +17,9 @@ type condition struct {
 	op       *operator
 	set      setOperator
 	ifExists bool
-	isNull   bool // the operator is Null; an operand whose yes is set demands that the key is missing
+	// isNull says that the operator is Null. The operand true then demands that the key is missing,
+	// and false that it is present.
+	isNull   bool
 	operands []operand
 }
 
@@ -38,7 +40,7 @@ type operand struct {
 	date   time.Time    // for the Date operators
 	prefix netip.Prefix // for IpAddress and NotIpAddress
 	bytes  string       // the decoded bytes for BinaryEquals, or the pattern for the Arn operators
-	yes    bool         // the value for Bool and Null; for the Arn operators, whether variables count
+	yes    bool         // the value for Bool and Null; for Arn operators, whether ${...} is a variable
 }
 
 // operator compares a value of the request with a value of the policy. Its function compare returns
@@ -100,12 +102,13 @@ func operatorHint(name string) string {
 	return hint(name, slices.Sorted(maps.Keys(operators)))
 }
 
-// conditions parses the Condition element of a statement, and adds a condition to s for each of its
-// keys.
+// conditions parses the Condition element n of a statement, and adds a condition to s for each of
+// its keys. variables says whether the policy's version has variables.
 func (p *parser) conditions(n *node, path string, variables bool, s *statement) error {
 	if n.kind != object {
 		return p.at(n, path, "Condition must be an object")
 	}
+	// Each member of the element is an operator with a block of keys.
 	for i, block := range n.items {
 		fullName := n.names[i]
 		c, name := splitOperator(fullName)
@@ -118,6 +121,7 @@ func (p *parser) conditions(n *node, path string, variables bool, s *statement) 
 			return p.at(block, blockPath, "an operator needs an object with condition keys")
 		}
 
+		// Each key of the block has one value, or an array of values.
 		for j, values := range block.items {
 			key := block.names[j]
 			c.key = strings.ToLower(key)
@@ -187,9 +191,11 @@ func (c *condition) holds(r *Request, deny bool) bool {
 		values = nil
 	}
 
+	// Null asks only whether the key is missing. o.yes is the answer that the policy wants.
 	if c.isNull {
 		return slices.ContainsFunc(c.operands, func(o operand) bool { return o.yes == (len(values) == 0) })
 	}
+	// If the request does not have the key, the kind of operator alone decides.
 	if len(values) == 0 {
 		switch {
 		case c.ifExists || c.set == forAllValues:
@@ -241,17 +247,21 @@ func (c *condition) holdsFor(value string, r *Request) bool {
 	return c.op.negated
 }
 
+// parseText parses the operand of a string comparison, in which * and ? are plain text.
 func parseText(s string, variables bool) (operand, bool) {
 	return operand{pat: compileText(s, variables)}, true
 }
 
+// equalText reports whether value equals the operand, after the operand's variables are replaced.
 func equalText(value string, o *operand, r *Request) bool {
 	s, ok := o.pat.text(r, len(value))
 	return ok && s == value
 }
 
+// equalFold reports whether value equals the operand, without regard to case.
 func equalFold(value string, o *operand, r *Request) bool {
-	// The same letter in another case may have more bytes, so allow for a longer text.
+	// The text method gives up on an operand that is longer than its limit. A letter may have more
+	// bytes in the other case, so the limit is higher than the length of value.
 	s, ok := o.pat.text(r, utf8.UTFMax*len(value))
 	return ok && strings.EqualFold(s, value)
 }
@@ -330,7 +340,8 @@ func parseBool(s string, _ bool) (operand, bool) {
 }
 
 func equalBool(value string, o *operand, _ *Request) bool {
-	v, ok := parseBool(value, false)
+	const variables = false
+	v, ok := parseBool(value, variables)
 	return ok && v.yes == o.yes
 }
 
@@ -363,6 +374,7 @@ func parsePrefix(s string, _ bool) (operand, bool) {
 	return operand{prefix: p.Masked()}, err == nil
 }
 
+// inPrefix reports whether value is an IP address in the operand's network.
 func inPrefix(value string, o *operand, _ *Request) bool {
 	a, _ := netip.ParseAddr(value) // a malformed address gives the zero Addr, which is in no network
 	return o.prefix.Contains(a.Unmap().WithZone(""))
@@ -372,6 +384,8 @@ func inPrefix(value string, o *operand, _ *Request) bool {
 // matches colons only in the last field.
 const arnFields = 6
 
+// parseARN parses the operand of an Arn operator, which must be an ARN or "*". The operand keeps
+// the text in its field bytes, and in its field yes whether the text may have variables.
 func parseARN(s string, variables bool) (operand, bool) {
 	isARN := strings.HasPrefix(s, "arn:") && strings.Count(s, ":") >= arnFields-1
 	return operand{bytes: s, yes: variables}, isARN || s == "*"

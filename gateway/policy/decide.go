@@ -28,12 +28,12 @@ type Request struct {
 	Condition func(key string) []string
 
 	// OnlyNamed makes the evaluation skip statements that do not name the service of the action:
-	// "iam:*" names it, but "*" and NotAction do not. The authors of such statements may never have
-	// heard of that service.
+	// "iam:*" names it, but "*" and NotAction do not. It is for services that the author of such a
+	// statement may not have thought of.
 	OnlyNamed bool
 
-	// Work, if not nil, is increased by roughly the number of bytes that the policies compare. A
-	// million bytes take up to a millisecond.
+	// Work, if not nil, counts the cost of decisions. Decide adds roughly the number of bytes that
+	// the policies compare. A million bytes take up to a millisecond.
 	Work *atomic.Int64
 	work int // the work of the current decision, which Decide adds to Work at its end
 
@@ -107,8 +107,9 @@ func (p *Policy) Decide(r *Request) Decision {
 	return out
 }
 
-// objectKeys are the prefixes of the condition keys whose values may differ between the objects, or
-// between the actions, of one request.
+// objectKeys are the condition keys whose values may differ between the objects, or between the
+// actions, of one request. For a key with the name of a tag, the list has the part before that
+// name.
 var objectKeys = slices.Collect(maps.Keys(actionsOfKey))
 
 // Narrow returns a smaller policy for a request that needs many decisions. It evaluates in advance
@@ -126,6 +127,8 @@ func (p *Policy) Narrow(r *Request) *Policy {
 		if !s.concerns(r.User, r.Owner) {
 			continue
 		}
+		// Keep the conditions that depend on the object, and evaluate the others. If one of those
+		// fails, the statement can never match, so it is dropped.
 		var undecided []condition
 		holds := true
 		for _, c := range s.conditions {
@@ -162,15 +165,16 @@ func (p *Policy) NamesInDeny(action string) bool {
 	})
 }
 
-// Which names the first matching statement with the effect d, for example "statement 2
-// (NoDeletes)". It returns "" when there is none.
+// Which returns the name of the first statement with the effect d that matches r, for example
+// "statement 2 (NoDeletes)". It returns "" when there is none.
 func (p *Policy) Which(r *Request, d Decision) string {
 	if p == nil {
 		return ""
 	}
 	for i := range p.statements {
 		s := &p.statements[i]
-		if s.deny != (d == Deny) || !s.matches(r, strings.ToLower(r.Action)) {
+		hasEffect := s.deny == (d == Deny)
+		if !hasEffect || !s.matches(r, strings.ToLower(r.Action)) {
 			continue
 		}
 		return Statement{s}.String()
@@ -198,7 +202,8 @@ func (s Statement) String() string {
 	return "statement " + strconv.Itoa(s.s.number) + " (" + s.s.sid + ")"
 }
 
-// OfCustomer reports whether the policy comes from [ParseCustomer].
+// OfCustomer reports whether a customer has written the policy, that is, whether it comes from
+// [ParseCustomer].
 func (p *Policy) OfCustomer() bool { return p.customer }
 
 // concerns reports whether the statement's principals include a user, either directly or through
@@ -219,6 +224,7 @@ func (s *statement) hasAction(lower string, r *Request) bool {
 
 // matches reports whether the statement applies to a request. action is r.Action in lower case.
 func (s *statement) matches(r *Request, action string) bool {
+	// While the statement is evaluated, r.values needs to know it and the action.
 	r.statement = s
 	r.lowerAction = action
 	defer func() { r.statement = nil }()
@@ -238,11 +244,13 @@ func (s *statement) matchesAsWritten(r *Request, action string) bool {
 			return false
 		}
 	}
+	// Matching the resources sets ambiguousTag if a variable stands for several tags.
 	r.ambiguousTag = false
 	coversResource := s.hasResource(r) != s.notResource
 	if !s.unlessAmbiguous(coversResource, r) {
 		return false
 	}
+	// An operator's policy allows an action of IAM or STS only if it names the service.
 	if r.forS3 && !s.deny && !s.namesService(action) {
 		return false
 	}
@@ -254,7 +262,8 @@ func (s *statement) matchesAsWritten(r *Request, action string) bool {
 	return true
 }
 
-// holds evaluates one condition of the statement.
+// holds evaluates one condition of the statement. If a variable in the condition stands for several
+// tags, the condition holds in a Deny, and fails in an Allow.
 func (s *statement) holds(c *condition, r *Request) bool {
 	r.ambiguousTag = false
 	return s.unlessAmbiguous(c.holds(r, s.deny), r)
@@ -298,17 +307,19 @@ const (
 // limitsCallers reports whether a condition limits a statement to fixed addresses, networks, users,
 // organisations or sources of services.
 func limitsCallers(c condition) bool {
+	// With IfExists, ForAllValues or a negated operator, a request without the key can match.
 	if c.ifExists || c.set == forAllValues || c.op.negated {
 		return false
 	}
+	// A request needs to match only one operand, so every operand must limit the callers.
 	return !slices.ContainsFunc(c.operands, func(o operand) bool { return !o.limitsCallers(c.key) })
 }
 
-// literal returns the text of an operand, or "" if it has wildcards or variables. An operand has
-// its text either in pat or in bytes.
+// literal returns the text of an operand, or "" if it has wildcards or variables. String operators
+// keep the text in o.pat, and Arn operators in o.bytes. The other field is empty.
 func (o *operand) literal() string {
 	if strings.ContainsAny(o.bytes, "*?$") {
-		return o.pat.literal
+		return o.pat.literal // empty, because the text is in o.bytes
 	}
 	return o.pat.literal + o.bytes
 }
@@ -321,7 +332,7 @@ func (o *operand) limitsCallers(key string) bool {
 		if o.prefix.Addr().Is6() {
 			return o.prefix.Bits() >= minIPv6Bits
 		}
-		return o.prefix.Bits() >= minIPv4Bits // -1 if the operator does not compare addresses
+		return o.prefix.Bits() >= minIPv4Bits // Bits is -1 if the operator does not compare addresses
 	case "aws:userid", "aws:principalaccount":
 		return value != "" && !strings.EqualFold(value, Anonymous)
 	case "aws:username", "aws:principalarn", "aws:principalorgid", "aws:principalservicename",
@@ -344,5 +355,6 @@ func (o *operand) fixedStart() string {
 	if parts := o.pat.parts; len(parts) > 0 && parts[0].kind == partText {
 		return parts[0].text
 	}
+	// An ARN is kept as text. The appended star makes sure that the search finds an end.
 	return o.bytes[:strings.IndexAny(o.bytes+"*", "*?$")]
 }

@@ -15,17 +15,19 @@ type Entity struct {
 	OrResource bool
 }
 
-// ParseCustomer is [ParseIdentity] for a policy that a customer gives to an IAM user. It may deny
-// sts:AssumeRole, and its action "*" includes IAM and STS.
+// ParseCustomer is like [ParseIdentity], for a policy that a customer gives to an IAM user. Such a
+// policy may deny sts:AssumeRole, and its action "*" includes IAM and STS.
 func ParseCustomer(doc []byte) (*Policy, error) {
 	p := parser{doc: doc, identity: true, customer: true}
-	return p.parse("")
+	const noBucket = ""
+	return p.parse(noBucket)
 }
 
 // entityPattern is a resource of a statement that can match an [Entity].
 type entityPattern struct{ account, resource pattern }
 
-// addEntity adds a resource to s.entities if it can match an Entity, which "*" and ARNs of IAM can.
+// addEntity adds the resource arn to s.entities if it can match a user, role or other [Entity] of
+// IAM. Only "*" and ARNs of IAM can.
 func (s *statement) addEntity(arn string, variables bool) {
 	if arn == "*" {
 		arn = "arn:aws:iam::*:*"
@@ -35,7 +37,7 @@ func (s *statement) addEntity(arn string, variables bool) {
 		return
 	}
 	service, region, account, resource := f[2], f[3], f[4], f[5]
-	if service == "iam" && Like(region, "") { // entities of IAM have no region
+	if service == "iam" && Like(region, "") { // entities of IAM have no region, so the pattern must match ""
 		s.entities = append(s.entities, entityPattern{compile(account, variables), compile(resource, variables)})
 	}
 }
@@ -55,6 +57,8 @@ func (s *statement) hasBucketOrObject(r *Request) bool {
 	return slices.ContainsFunc(s.resources, func(p pattern) bool { return p.match(r.Resource, r) })
 }
 
+// hasEntity reports whether one of the statement's resources matches a spelling of the ARN of
+// r.Entity, both in its account and in its last field.
 func (s *statement) hasEntity(r *Request) bool {
 	return slices.ContainsFunc(s.entities, func(p entityPattern) bool {
 		return slices.ContainsFunc(r.Entity.Accounts, func(a string) bool { return p.account.match(a, r) }) &&
@@ -67,6 +71,7 @@ func (s *statement) hasEntity(r *Request) bool {
 func (s *statement) namesService(action string) bool {
 	service, _, _ := strings.Cut(action, ":")
 	return slices.ContainsFunc(s.actions, func(p pattern) bool {
+		// The first part of the pattern is its text before any wildcard.
 		return p.match(action, nil) && strings.HasPrefix(p.parts[0].text, service+":")
 	})
 }
@@ -80,7 +85,8 @@ func (id *Identity) CustomerDenies(r *Request) bool {
 	})
 }
 
-// view returns the request as the policies of the layer see it: see [Layer.Username].
+// view returns the request as the policies of the layer see it. If the layer has a Username, that
+// is a copy of r in which aws:username has this value, and the aws:PrincipalTag keys have none.
 func (l *Layer) view(r *Request) *Request {
 	if l.Username == "" {
 		return r

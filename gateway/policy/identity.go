@@ -56,6 +56,8 @@ type Reason struct {
 // some layers do not allow the request. The result is then None if a bucket policy may allow it in
 // place of all these layers (see [Layer.Member] and [Layer.Boundary]), and Deny if not.
 func (id *Identity) Decide(r *Request) (Decision, Reason) {
+	// A layer without a matching statement does not end the loop, because a later layer may have a
+	// Deny, which is the better reason to report.
 	result := Allow
 	why := Reason{}
 	for i := range id.Layers {
@@ -71,7 +73,7 @@ func (id *Identity) Decide(r *Request) (Decision, Reason) {
 		case d == None && result != Deny:
 			result = None
 			why = Reason{Layer: l}
-		case result == Allow:
+		case result == Allow: // this layer allows the request, as did all before it
 			why = Reason{Layer: l, Policy: by}
 		}
 	}
@@ -83,6 +85,7 @@ func (l *Layer) yieldsToBucketPolicy(r *Request) bool {
 	if l.Member {
 		return true
 	}
+	// A request about an entity of IAM, such as a role, must always pass the boundary.
 	return l.Boundary && r.Entity == nil
 }
 
@@ -93,6 +96,8 @@ func (l *Layer) decide(r *Request) (Decision, *Named) {
 	var by *Named
 	for i := range l.Policies {
 		p := &l.Policies[i]
+		// For a request of IAM or STS, a policy that the operator has given to an IAM user allows
+		// only in statements that name the service.
 		r.forS3 = r.Entity != nil && l.Member && !p.Policy.customer
 		d := p.Policy.Decide(r)
 		r.forS3 = false
@@ -109,9 +114,10 @@ func (l *Layer) decide(r *Request) (Decision, *Named) {
 
 // CanAllow reports whether each layer can allow an action on some resource, under some conditions.
 func (id *Identity) CanAllow(action string) bool {
-	grants := func(n Named) bool { return n.Policy.Grants("", "", action) }
-	isSilent := func(l Layer) bool { return !slices.ContainsFunc(l.Policies, grants) }
-	return id == nil || !slices.ContainsFunc(id.Layers, isSilent)
+	const noUser, noOwner = "", "" // the policies of an identity name no principals
+	grants := func(n Named) bool { return n.Policy.Grants(noUser, noOwner, action) }
+	neverAllows := func(l Layer) bool { return !slices.ContainsFunc(l.Policies, grants) }
+	return id == nil || !slices.ContainsFunc(id.Layers, neverAllows)
 }
 
 // With returns the identity with one more layer.
@@ -124,7 +130,7 @@ func (id *Identity) With(l Layer) *Identity {
 	return out
 }
 
-// Narrow is [Policy.Narrow] for all policies.
+// Narrow returns a copy of the identity in which [Policy.Narrow] has been applied to each policy.
 func (id *Identity) Narrow(r *Request) *Identity {
 	if id == nil {
 		return nil
@@ -140,7 +146,8 @@ func (id *Identity) Narrow(r *Request) *Identity {
 	return out
 }
 
-// NeedsRequestTags is [Policy.NeedsRequestTags] for all policies.
+// NeedsRequestTags reports whether one of the identity's policies depends on the tags in the
+// request.
 func (id *Identity) NeedsRequestTags() bool {
 	return id != nil && slices.ContainsFunc(id.Layers, func(l Layer) bool {
 		return slices.ContainsFunc(l.Policies, func(n Named) bool { return n.Policy.NeedsRequestTags() })

@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// parseIdentity parses a user's policy with one statement, which is given without its braces.
 func parseIdentity(t *testing.T, statement string) *Policy {
 	t.Helper()
 	p, err := ParseIdentity([]byte(`{"Version":"2012-10-17","Statement":{` + statement + `}}`))
@@ -54,6 +55,7 @@ func TestIdentity(t *testing.T) {
 		{"member read, read", put, Deny, "read/"},
 		{"read, member read", put, Deny, "read/"},
 	} {
+		// Build the identity that tc.layers describes. Each layer is named after its description.
 		var id *Identity
 		for names := range strings.SplitSeq(tc.layers, ", ") {
 			l := Layer{Of: names}
@@ -96,6 +98,8 @@ func TestIdentityIsNotChanged(t *testing.T) {
 	if nobody.Narrow(&Request{}) != nil || nobody.NeedsRequestTags() {
 		t.Error("a caller without policies gets some")
 	}
+
+	// Adding a layer must leave the first identity with one layer, which needs no tags.
 	id := nobody.With(Layer{Policies: []Named{{"plain", plain}}})
 	more := id.With(Layer{Policies: []Named{{"plain", plain}, {"tags", tags}}})
 	if len(id.Layers) != 1 || len(more.Layers) != 2 {
@@ -104,12 +108,14 @@ func TestIdentityIsNotChanged(t *testing.T) {
 	if id.NeedsRequestTags() || !more.NeedsRequestTags() {
 		t.Error("the need of tags is not seen")
 	}
-	// The condition does not hold, so the narrowed policy has no statement.
+	// An empty request fails the condition on aws:Referer, so Narrow drops the statement that needs
+	// tags. The original identity must keep that statement.
 	if more.Narrow(&Request{}).NeedsRequestTags() || !more.NeedsRequestTags() {
 		t.Error("Narrow changes the identity itself, or nothing")
 	}
 }
 
+// TestParseIdentity checks which statements a user's policy may have, and what the errors say.
 func TestParseIdentity(t *testing.T) {
 	t.Parallel()
 	// want is a part of the error's text, or empty for a valid statement.
@@ -193,6 +199,8 @@ func TestGrantsAndWhich(t *testing.T) {
 			t.Errorf("%+v: got %q", tc, got)
 		}
 	}
+
+	// Which must pass over a matching Allow, and over a Deny that does not match.
 	both := mustParse(t, `{"Statement":[
 		{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"*"},
 		{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"*"},
@@ -200,6 +208,8 @@ func TestGrantsAndWhich(t *testing.T) {
 	if got := both.Which(&Request{Action: "s3:DeleteObject", Resource: "box/a"}, Deny); got != "statement 3" {
 		t.Errorf("the Deny is in %q", got)
 	}
+
+	// The methods must work on a nil policy.
 	var none *Policy
 	if got := none.Which(&Request{}, None); got != "" || none.Public() || none.NeedsObjectTags() {
 		t.Errorf("no policy: %q, public %v", got, none.Public())
@@ -210,6 +220,8 @@ func TestGrantsAndWhich(t *testing.T) {
 // somebody can write a policy that takes long to evaluate.
 func TestWork(t *testing.T) {
 	t.Parallel()
+	// document returns a policy with one condition, and many returns a JSON array of 100 equal
+	// values.
 	document := func(condition string) *Policy {
 		return mustParse(t, `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",
 			"Resource":"arn:aws:s3:::box/*","Condition":{`+condition+`}}}`)
@@ -218,7 +230,7 @@ func TestWork(t *testing.T) {
 	long := strings.Repeat("a", 10_000)
 	for _, tc := range []struct {
 		name, condition, agent string
-		least, most            int64
+		least, most            int64 // the bounds for the work of one decision
 	}{
 		{"one key", `"StringEquals":{"aws:UserAgent":"b"}`, "a", 160, 400},
 		{"100 texts", `"StringEquals":{"aws:UserAgent":` + many(`"b"`) + `}`, "a", 900, 1500},
@@ -248,6 +260,7 @@ func TestWork(t *testing.T) {
 // two tags whose names differ only in case.
 func TestVariableOfTwoTags(t *testing.T) {
 	t.Parallel()
+	// The request has the referer "red". Every other key, including the tag, has two values.
 	r := Request{Action: "s3:GetObject", Resource: "box/red", Condition: func(key string) []string {
 		if key == "aws:referer" {
 			return []string{"red"}
@@ -268,6 +281,8 @@ func TestVariableOfTwoTags(t *testing.T) {
 	}
 }
 
+// TestMissingKeys checks the warnings about condition keys that some actions of a statement do not
+// have. An empty text means no warning.
 func TestMissingKeys(t *testing.T) {
 	t.Parallel()
 	for statement, want := range map[string]string{
@@ -286,7 +301,7 @@ func TestMissingKeys(t *testing.T) {
 	}
 }
 
-// BenchmarkUnknownActions parses an Allow whose only real action comes last.
+// BenchmarkUnknownActions parses an Allow with 200 invented actions, followed by one real action.
 func BenchmarkUnknownActions(b *testing.B) {
 	doc := []byte(`{"Statement":{"Effect":"Allow","Resource":"*","Action":[` + strings.Repeat(`"s3:Fly",`, 200) +
 		`"s3:GetObject"]}}`)

@@ -93,10 +93,11 @@ func (p *parser) knowsKey(lower string) bool {
 	case p.trust && isTrustKey(lower):
 		return true
 	case !p.identity || name == "" || !isOtherService(service):
+		// Only a user's policy may have the keys of other services.
 		return false
-	case service == "aws": // keyKnown has all global keys
+	case service == "aws": // keyKnown has all global keys, so this one does not exist
 		return false
-	case misspells(service, "aws") && keyKnown("aws:"+name):
+	case misspells(service, "aws") && keyKnown("aws:"+name): // a global key with a typing mistake in "aws"
 		return false
 	}
 	// At MinIO, the keys jwt:* and ldap:* have values in S3 requests. Here they have none, so a
@@ -106,6 +107,7 @@ func (p *parser) knowsKey(lower string) bool {
 
 // keyHint suggests how to correct an unknown condition key, as [hint] does.
 func keyHint(key string) string {
+	// Compare without the name of a tag. If the rest is a known key, that name was missing.
 	if family, _, ok := strings.Cut(key, "/"); ok {
 		key = family + "/"
 	}
@@ -149,8 +151,9 @@ func (c *condition) uses(prefix string) bool {
 		if o.pat.uses(prefix) {
 			return true
 		}
-		// An ARN is not compiled in advance, so search its text if it may have variables.
-		return o.yes && strings.Contains(strings.ToLower(o.bytes), prefix)
+		// An Arn operator keeps its pattern as text, so search that text if it may have variables.
+		mayHaveVariables := o.yes
+		return mayHaveVariables && strings.Contains(strings.ToLower(o.bytes), prefix)
 	})
 }
 

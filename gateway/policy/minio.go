@@ -34,8 +34,8 @@ var minioActions = actionSet(`AbortMultipartUpload BypassGovernanceRetention Cre
 	PutObject PutObjectLegalHold PutObjectRetention PutObjectTagging PutObjectVersionTagging ReplicateDelete
 	ReplicateObject ReplicateTags RestoreObject`)
 
-// minioStandIns maps an action on a bucket to the actions that MinIO lacks and that it governs. For
-// example, whoever may get a bucket's policy may also get its ACL.
+// minioStandIns says which action on a bucket stands in for actions that MinIO lacks. It maps the
+// stand-in to these actions. For example, whoever may get a bucket's policy may also get its ACL.
 var minioStandIns = map[string]map[string]bool{
 	"s3:getbucketpolicy": actionSet(`GetAccelerateConfiguration GetAnalyticsConfiguration GetBucketAbac GetBucketAcl
 		GetBucketLogging GetBucketOwnershipControls GetBucketPublicAccessBlock GetBucketRequestPayment
@@ -76,10 +76,12 @@ func actionSet(names string) map[string]bool {
 	return set
 }
 
-// MinIOHas reports whether a wildcard in an Allow of a translated policy can match an action of S3.
+// MinIOHas reports whether an action of S3 exists at MinIO with the same meaning. Only such actions
+// can match a wildcard in an Allow of a policy that was translated from MinIO.
 func MinIOHas(action string) bool { return minioActions[strings.ToLower(action)] }
 
-// MinIOActionHasKey is [ActionHasKey] for a translated policy.
+// MinIOActionHasKey is like [ActionHasKey], for a policy that was translated from MinIO. Such a
+// policy also sees the keys that the action has only at MinIO.
 func MinIOActionHasKey(action, key string) bool {
 	return ActionHasKey(action, key) || minioKeys[key][strings.ToLower(action)]
 }
@@ -94,11 +96,13 @@ func (id *Identity) OfMinIO() bool {
 	})
 }
 
-// matchesAsAtMinIO applies the rules of [MinIOID]. action is in lower case.
+// matchesAsAtMinIO reports whether a statement from MinIO applies to a request, by the rules of
+// [MinIOID]. action is in lower case.
 func (s *statement) matchesAsAtMinIO(r *Request, action string) bool {
 	if !strings.HasPrefix(action, "s3:") {
 		return s.matchesAsWritten(r, action)
 	}
+	// The loop below may cut the resource down to its bucket, so restore it at the end.
 	defer func(resource string) { r.Resource = resource }(r.Resource)
 
 	// Rule 1 of MinIOID: a wildcard in an Allow covers only the actions that MinIO has.
@@ -112,6 +116,7 @@ func (s *statement) matchesAsAtMinIO(r *Request, action string) bool {
 		if !actions[action] {
 			continue
 		}
+		// A stand-in never allows an ACL that grants something to others.
 		if !s.deny && r.values(GrantsKey) != nil {
 			continue
 		}
@@ -132,7 +137,8 @@ func (s *statement) matchesWithEitherTags(r *Request, action string) bool {
 		return matches
 	}
 
-	// Evaluate again in MinIO's reading, which looks up one kind of tags in place of the other.
+	// Evaluate again in MinIO's reading. In a read, a key for the request's tags then looks up the
+	// tags of the object. In a write, it is the other way round.
 	from, to := requestTag, existingTag
 	if writesTags := ActionHasKey(r.Action, requestTag); writesTags {
 		from, to = to, from

@@ -17,7 +17,8 @@ const (
 	// another pass over a value of the request.
 	maxQuestionMarks = 32
 
-	// maxDepth limits the nesting of JSON values. The values of a condition are at depth 6.
+	// maxDepth limits the nesting of JSON values. A valid policy needs 6 levels, for the values of
+	// a condition.
 	maxDepth = 8
 )
 
@@ -83,8 +84,8 @@ func Parse(doc []byte, bucket string) (*Policy, error) {
 	return p.parse(bucket)
 }
 
-// ParseWithRoles is [Parse] for a policy whose principals may also be roles with a name: see
-// [Policy.NamedPrincipals].
+// ParseWithRoles is like [Parse], but also accepts principals whose ARN gives a role by its name
+// instead of its id: see [Policy.NamedPrincipals].
 func ParseWithRoles(doc []byte, bucket string) (*Policy, error) {
 	p := parser{doc: doc, roles: true}
 	return p.parse(bucket)
@@ -96,25 +97,27 @@ func ParseWithRoles(doc []byte, bucket string) (*Policy, error) {
 // IAM and STS have an effect.
 func ParseIdentity(doc []byte) (*Policy, error) {
 	p := parser{doc: doc, identity: true}
-	return p.parse("")
+	const noBucket = ""
+	return p.parse(noBucket)
 }
 
 // parse parses p.doc. bucket is the bucket of a bucket policy, and "" for other policies.
 func (p *parser) parse(bucket string) (*Policy, error) {
+	const noElement = "" // these errors concern the whole document
 	doc := p.doc
 	if len(doc) > MaxBytes {
-		return nil, p.fail("", MaxBytes, "the policy has more than %d bytes", MaxBytes)
+		return nil, p.fail(noElement, MaxBytes, "the policy has more than %d bytes", MaxBytes)
 	}
 	if !utf8.Valid(doc) {
 		offset, _, _ := parse.JSONMistake(doc)
-		return nil, p.fail("", offset, "the policy is not UTF-8")
+		return nil, p.fail(noElement, offset, "the policy is not UTF-8")
 	}
 	root, err := p.tree()
 	if err != nil {
 		return nil, err
 	}
 	if p.questionMarks > maxQuestionMarks {
-		return nil, p.fail("", 0, "the policy has more than %d question marks", maxQuestionMarks)
+		return nil, p.fail(noElement, 0, "the policy has more than %d question marks", maxQuestionMarks)
 	}
 	return p.policy(root, bucket)
 }
@@ -127,7 +130,7 @@ func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 	if err := p.only(root, "", "Version", "Id", "Statement"); err != nil {
 		return nil, err
 	}
-	variables := false
+	variables := false // only the newer version of the language has policy variables
 	if v := root.member("Version"); v != nil {
 		if v.s != version2008 && v.s != version2012 {
 			return nil, p.at(v, "Version", "the version must be %s or %s", version2012, version2008)
@@ -138,6 +141,8 @@ func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 	if id != nil && id.kind != text {
 		return nil, p.at(id, "Id", "Id must be a string")
 	}
+
+	// Statement is one object, or an array of them.
 	list := root.member("Statement")
 	if list == nil {
 		return nil, p.at(root, "", "the policy has no Statement")
@@ -199,6 +204,7 @@ func (p *parser) statement(n *node, path, bucket string, variables bool, s *stat
 	if err != nil {
 		return err
 	}
+	// A statement of a trust policy has no resources.
 	if p.trust {
 		return p.trustStatement(n, path, variables, s)
 	}
@@ -229,9 +235,9 @@ func (p *parser) statementActions(n *node, path string, s *statement) ([]*node, 
 		return nil, err
 	}
 
-	// An Allow in a user's policy may have unknown actions of S3, which grant nothing. Many manuals
-	// recommend such names, for example s3:HeadObject. But a statement with nothing but invented
-	// names is a mistake.
+	// An Allow in a user's policy may have unknown actions of S3, which grant nothing, because many
+	// manuals recommend such names, for example s3:HeadObject. But at least one action of the
+	// statement must be plausible: a statement with nothing but invented names is a mistake.
 	lenient := p.identity && !s.deny && !s.notAction && slices.ContainsFunc(actions, isPlausibleAction)
 	for _, a := range actions {
 		lower := strings.ToLower(a.s)
@@ -241,7 +247,8 @@ func (p *parser) statementActions(n *node, path string, s *statement) ([]*node, 
 				return nil, err
 			}
 		}
-		s.actions = append(s.actions, compile(lower, false))
+		const variables = false
+		s.actions = append(s.actions, compile(lower, variables))
 	}
 	return actions, nil
 }
@@ -265,6 +272,8 @@ func (p *parser) statementResources(n *node, path, bucket string, variables bool
 		if p.identity {
 			s.addEntity(r.s, variables)
 		}
+		// A resource that cannot match a bucket or an object is an error, unless it is in a user's
+		// policy and belongs to another service.
 		pat, ok := p.resource(r.s, bucket, variables)
 		switch {
 		case ok:
@@ -283,6 +292,7 @@ func (p *parser) statementResources(n *node, path, bucket string, variables bool
 // resources. Such a Deny protects nothing, so its author must hear about the mistake. The same
 // mistake in an Allow is harmless.
 func (p *parser) checkDenyApplies(s *statement, actions, resources []*node, path, bucket string) error {
+	// The check is skipped for NotAction, NotResource, and resources of other services.
 	hasForeignResources := len(s.resources) != len(resources)
 	if !s.deny || s.notAction || s.notResource || hasForeignResources {
 		return nil
@@ -303,6 +313,7 @@ func (p *parser) checkDenyApplies(s *statement, actions, resources []*node, path
 
 // statementPrincipals parses the Principal or NotPrincipal of the statement n into s.
 func (p *parser) statementPrincipals(n *node, path string, s *statement) error {
+	// A user's policy names no principals. Its statements apply to whoever has the policy.
 	if p.identity {
 		for _, name := range [...]string{"Principal", "NotPrincipal"} {
 			if v := n.member(name); v != nil {
@@ -325,7 +336,7 @@ func (p *parser) statementPrincipals(n *node, path string, s *statement) error {
 	return p.principals(who, path, not, &s.principals)
 }
 
-// action checks one action of a statement.
+// action returns an error if the statement s may not have the action a.
 func (p *parser) action(a *node, path string, s *statement) error {
 	lower := strings.ToLower(a.s)
 	service, name, _ := strings.Cut(lower, ":")
@@ -334,7 +345,7 @@ func (p *parser) action(a *node, path string, s *statement) error {
 	switch {
 	case p.trust:
 		return p.trustAction(a, path)
-	case p.customer && service == "sts" && name != "":
+	case p.customer && service == "sts" && name != "": // a customer's policy may name any action of STS
 		return nil
 	case isKnownAction(lower):
 		return nil
@@ -353,7 +364,7 @@ func (p *parser) action(a *node, path string, s *statement) error {
 		return notAnAction()
 	case s.deny && !isOtherService(service): // probably a misspelling of s3
 		return notAnAction()
-	case s.deny && !s.notAction && slices.ContainsFunc(unchecked, matches):
+	case s.deny && !s.notAction && slices.ContainsFunc(unchecked, matches): // ostor would not enforce this Deny
 		return p.at(a, path, "%q is not an action of S3, and policies cannot deny it here", a.s)
 	}
 	return nil
@@ -375,8 +386,8 @@ func notName(not bool, name string) string {
 	return name
 }
 
-// either returns the member with the given name or with Not in front of it. Exactly one of them
-// must exist.
+// either returns the member of the statement n with the given name, such as Action, or with Not in
+// front of it. The result not says which of them it is. Exactly one of the two must exist.
 func (p *parser) either(n *node, path, name string) (v *node, not bool, err error) {
 	plain := n.member(name)
 	negated := n.member("Not" + name)
@@ -422,6 +433,7 @@ const wantPrincipal = `a principal must be "*", {"AWS": ...}, {"CanonicalUser": 
 // out.ids.
 func (p *parser) principals(n *node, path string, not bool, out *principals) error {
 	path += "." + notName(not, "Principal")
+	// The only principal that is a plain string is "*", and NotPrincipal cannot have it.
 	if n.kind == text {
 		if n.s != "*" || not {
 			return p.at(n, path, wantPrincipal)
@@ -480,9 +492,10 @@ func (p *parser) principal(v *node, kind, path string, out *principals) error {
 		return nil // an account at Amazon matches nobody here
 	}
 
+	// The value names a user or a role of this store, by its id or by its name.
 	id, hasID := principalID(v.s)
 	named := isNamed(v.s)
-	mayLackID := named && p.roles // a role with a name has no id until it is bound
+	mayLackID := named && p.roles // a role with a name has no id until Policy.Bind gives it one
 	if !hasID && !mayLackID {
 		return p.at(v, path, "%q is not a user: use an id of 16 hex digits or arn:aws:iam::<id>:root", v.s)
 	}
@@ -507,13 +520,13 @@ func principalID(s string) (id string, ok bool) {
 		isUser := hasName && kind == "user"
 		isUserOrRole := kind == "user" || kind == "role"
 		switch {
-		case isUserOrRole && isID(account) && isID(name):
+		case isUserOrRole && isID(account) && isID(name): // arn:aws:iam::<account>:user/<id>
 			s = name
-		case resource == "root":
+		case resource == "root": // arn:aws:iam::<account>:root
 			s = account
-		case isUser && account != "":
+		case isUser && account != "": // arn:aws:iam::<account>:user/<name>
 			s = account
-		case isUser:
+		case isUser: // arn:aws:iam:::user/<id>
 			s = name
 		default:
 			return "", false
@@ -536,10 +549,11 @@ func isService(s string) bool {
 
 // foreignID reports whether s is the number of an account at Amazon, or its canonical id.
 func foreignID(s string) bool {
+	const accountDigits, canonicalDigits = 12, 64
 	switch len(s) {
-	case 12:
+	case accountDigits:
 		return strings.Trim(s, "0123456789") == ""
-	case 64:
+	case canonicalDigits:
 		return strings.Trim(s, "0123456789abcdefABCDEF") == ""
 	}
 	return false
@@ -554,6 +568,8 @@ func foreignARN(s string) bool {
 		rest, ok = strings.CutPrefix(s, "arn:aws:sts::")
 		kinds = []string{"assumed-role", "federated-user"}
 	}
+
+	// The account must be well-formed, and must not be an id of ostor.
 	account, name, _ := strings.Cut(rest, ":")
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 	if !ok || account == "" || len(account) > 64 || strings.Trim(account, letters) != "" {
@@ -562,6 +578,8 @@ func foreignARN(s string) bool {
 	if _, ours := principalID(account); ours {
 		return false
 	}
+
+	// The rest must be "root", or one of the kinds and a name without wildcards.
 	if name == "root" {
 		return true
 	}
@@ -593,6 +611,8 @@ func (p *parser) resource(arn, bucket string, variables bool) (pattern, bool) {
 		return pattern{}, false
 	}
 	pat := compile(path, variables)
+
+	// In a bucket policy, the part before the first slash must match the name of the bucket.
 	if bucket == "" {
 		return pat, true
 	}

@@ -19,7 +19,8 @@ func (p *Policy) Paths(r *Request) (paths []string) {
 			continue
 		}
 		// The caller may have access to the Resource of an Allow, and to the NotResource of a Deny.
-		if s.deny == s.notResource {
+		leavesResourcesOpen := s.deny == s.notResource
+		if leavesResourcesOpen {
 			paths = append(paths, s.resourcePaths(r)...)
 		}
 		if r.Resource != "" && s.hasResource(r) != s.notResource { // the statement covers the bucket
@@ -29,7 +30,7 @@ func (p *Policy) Paths(r *Request) (paths []string) {
 	return paths
 }
 
-// Paths is [Policy.Paths] for all policies.
+// Paths returns the folders that [Policy.Paths] finds in all policies of the identity.
 func (id *Identity) Paths(r *Request) (paths []string) {
 	if id == nil {
 		return nil
@@ -48,8 +49,8 @@ func (s *statement) resourcePaths(r *Request) (paths []string) {
 		start, whole, ok := resource.start(r)
 		inBucket := strings.Contains(start, "/")
 		switch {
-		case !ok:
-		case whole && !inBucket:
+		case !ok: // a variable has no value
+		case whole && !inBucket: // the resource is the name of a bucket
 			paths = append(paths, start+"/")
 		case inBucket && isFolder(start, whole):
 			paths = append(paths, start)
@@ -75,11 +76,12 @@ func (s *statement) prefixPaths(r *Request) (paths []string) {
 	return paths
 }
 
-// isFolder reports whether the results of [pattern.start] name a folder or prefix, and not a single
-// object.
+// isFolder reports whether a pattern names a folder or prefix, and not a single object. start is
+// the pattern's text before its first wildcard, and whole says that it has no wildcard.
 func isFolder(start string, whole bool) bool { return !whole || strings.HasSuffix(start, "/") }
 
-// maxPath is more than the name of a bucket and a key can have together.
+// maxPath limits a path after its variables are replaced. It is more bytes than the name of a
+// bucket and a key can have together.
 const maxPath = 2 << 10
 
 // start returns the text before the first wildcard, and whether that is the whole pattern. ok is

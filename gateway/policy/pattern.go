@@ -34,22 +34,29 @@ const (
 )
 
 // Like reports whether text matches a pattern with the wildcards * and ?.
-func Like(pattern, text string) bool { return compile(pattern, false).match(text, nil) }
+func Like(pattern, text string) bool {
+	const variables = false
+	return compile(pattern, variables).match(text, nil)
+}
 
 // compile compiles a pattern. With variables, it understands ${key}, ${key, 'fallback'}, ${*}, ${?}
 // and ${$} (IAM User Guide, "Policy variables"). Malformed variables are literal text.
 func compile(s string, variables bool) pattern {
-	return compileParts(s, variables, true)
+	const wildcards = true
+	return compileParts(s, variables, wildcards)
 }
 
 // compileText is like compile, but treats * and ? as plain text.
 func compileText(s string, variables bool) pattern {
-	return compileParts(s, variables, false)
+	const wildcards = false
+	return compileParts(s, variables, wildcards)
 }
 
+// compileParts splits s into literal texts, wildcards and variables. The two flags say whether
+// variables and wildcards are recognized, or are plain text.
 func compileParts(s string, variables, wildcards bool) pattern {
 	var p pattern
-	var lit strings.Builder
+	var lit strings.Builder // the literal text since the last wildcard or variable
 	flush := func() {
 		if lit.Len() > 0 {
 			p.parts = append(p.parts, part{kind: partText, text: lit.String()})
@@ -60,6 +67,7 @@ func compileParts(s string, variables, wildcards bool) pattern {
 		switch c := s[i]; {
 		case wildcards && c == '*':
 			flush()
+			// Several stars in a row mean the same as one.
 			if n := len(p.parts); n == 0 || p.parts[n-1].kind != partStar {
 				p.parts = append(p.parts, part{kind: partStar})
 			}
@@ -69,11 +77,12 @@ func compileParts(s string, variables, wildcards bool) pattern {
 			p.questionMarks++
 		case variables && strings.HasPrefix(s[i:], "${"):
 			inner, _, ok := strings.Cut(s[i+2:], "}")
-			if !ok {
+			if !ok { // without a closing brace, this is literal text
 				lit.WriteByte(c)
 				continue
 			}
-			i += len(inner) + 2
+			i += len(inner) + 2 // go to the closing brace
+			// ${*}, ${?} and ${$} stand for the character itself.
 			if inner == "*" || inner == "?" || inner == "$" {
 				lit.WriteString(inner)
 				continue
@@ -106,7 +115,8 @@ func variable(inner string) part {
 
 // knowsVariables reports whether all variables in s are condition keys.
 func (p *parser) knowsVariables(s string) bool {
-	for _, v := range compile(s, true).parts {
+	const variables = true
+	for _, v := range compile(s, variables).parts {
 		if v.kind == partVariable && !p.knowsKey(v.text) {
 			return false
 		}
@@ -123,7 +133,9 @@ func (p pattern) expand(r *Request, n int) (pattern, bool) {
 		return p, true
 	}
 	out := pattern{parts: make([]part, 0, len(p.parts))}
-	var texts []string // flush joins these, because matchParts takes no adjacent texts
+	// Adjacent texts and values are collected here and joined into one part, as matchParts needs
+	// it.
+	var texts []string
 	flush := func() {
 		if text := strings.Join(texts, ""); text != "" {
 			out.parts = append(out.parts, part{kind: partText, text: text})
@@ -152,7 +164,9 @@ func (p pattern) expand(r *Request, n int) (pattern, bool) {
 	return out, true
 }
 
-// value returns the value of a variable, or its fallback.
+// value returns the value of a variable in the request. If the request has no value or several, it
+// returns the variable's fallback, and false if there is none. For several tags whose names differ
+// only in case, it also sets r.ambiguousTag.
 func (v *part) value(r *Request) (string, bool) {
 	if r != nil {
 		r.work += workOfKey
@@ -167,10 +181,11 @@ func (v *part) value(r *Request) (string, bool) {
 	return v.fallback, v.hasFallback
 }
 
-// text returns the text of a pattern without wildcards. It returns false when that is longer than n
-// bytes, or when a variable has no value.
+// text returns the text of a pattern without wildcards, with its variables replaced. It returns
+// false when a variable has no value, or when the variables make the text longer than n bytes.
 func (p pattern) text(r *Request, n int) (string, bool) {
 	p, ok := p.expand(r, n)
+	// The expanded pattern has one part. It has none if the text is empty or expand has failed.
 	if len(p.parts) == 0 {
 		return "", ok
 	}
@@ -184,7 +199,8 @@ const (
 	workOfPattern = 8   // starting to match a pattern, or one part of it
 )
 
-// match reports whether the pattern matches all of s. r has the values of variables.
+// match reports whether the pattern matches all of s. r supplies the values of variables, and
+// counts the work. It may be nil.
 func (p pattern) match(s string, r *Request) bool {
 	if r != nil {
 		r.work += workOfPattern
@@ -203,6 +219,7 @@ func (p pattern) match(s string, r *Request) bool {
 // have variables.
 func (p pattern) matchPrefix(s string) bool {
 	for _, v := range p.parts {
+		// A star can match the rest of s, and so can a text that begins with that rest.
 		if v.kind == partStar || strings.HasPrefix(v.text, s) {
 			return true
 		}
@@ -224,6 +241,7 @@ func (p pattern) matchPrefix(s string) bool {
 // at most maxQuestionMarks.
 func matchParts(parts []part, s string) bool {
 	var ok bool
+	// Match the parts before the first star.
 	for len(parts) > 0 && parts[0].kind != partStar {
 		s, ok = parts[0].trimStart(s)
 		if !ok {
@@ -234,6 +252,8 @@ func matchParts(parts []part, s string) bool {
 	if len(parts) == 0 {
 		return s == ""
 	}
+
+	// Match the parts after the last star.
 	for last := len(parts) - 1; parts[last].kind != partStar; last-- {
 		s, ok = parts[last].trimEnd(s)
 		if !ok {
@@ -241,13 +261,15 @@ func matchParts(parts []part, s string) bool {
 		}
 		parts = parts[:last]
 	}
-	for len(parts) > 1 { // the first and the last part are stars
-		n := 1 + slices.IndexFunc(parts[1:], func(v part) bool { return v.kind == partStar })
-		s, ok = findPiece(parts[1:n], s)
+
+	// The first and the last part are stars. Find each piece between two stars in turn.
+	for len(parts) > 1 {
+		nextStar := 1 + slices.IndexFunc(parts[1:], func(v part) bool { return v.kind == partStar })
+		s, ok = findPiece(parts[1:nextStar], s)
 		if !ok {
 			return false
 		}
-		parts = parts[n:]
+		parts = parts[nextStar:]
 	}
 	return true
 }
@@ -255,7 +277,9 @@ func matchParts(parts []part, s string) bool {
 // findPiece finds the first position in s at which a piece without stars matches. It returns the
 // text after the match.
 func findPiece(piece []part, s string) (rest string, ok bool) {
-	for len(piece) > 0 && piece[0].kind == partAny { // "*?" means the same as "?*"
+	// A star precedes the piece, and "*?" means the same as "?*". So each leading "?" can take the
+	// next character at once.
+	for len(piece) > 0 && piece[0].kind == partAny {
 		s, ok = piece[0].trimStart(s)
 		if !ok {
 			return "", false
@@ -265,6 +289,8 @@ func findPiece(piece []part, s string) (rest string, ok bool) {
 	if len(piece) == 0 {
 		return s, true
 	}
+
+	// The piece begins with a text. Try each occurrence of that text, until the rest matches too.
 	for {
 		at := strings.Index(s, piece[0].text)
 		if at < 0 {

@@ -30,6 +30,7 @@ func (f facts) values(key string) []string {
 	return nil
 }
 
+// mustParse parses doc as the policy of the bucket "box".
 func mustParse(t *testing.T, doc string) *Policy {
 	t.Helper()
 	p, err := Parse([]byte(doc), "box")
@@ -39,8 +40,8 @@ func mustParse(t *testing.T, doc string) *Policy {
 	return p
 }
 
-// decide returns the decision of a policy. It also checks that the narrowed policy decides the
-// same.
+// decide returns the decision of a policy. It also checks that the result of [Policy.Narrow]
+// decides the same.
 func decide(t *testing.T, p *Policy, r *Request) Decision {
 	t.Helper()
 	got := p.Decide(r)
@@ -50,6 +51,8 @@ func decide(t *testing.T, p *Policy, r *Request) Decision {
 	return got
 }
 
+// TestDecide checks how principals, actions, resources, wildcards and variables match requests. An
+// empty user is an anonymous caller.
 func TestDecide(t *testing.T) {
 	t.Parallel()
 	type question struct {
@@ -252,6 +255,8 @@ func TestOperators(t *testing.T) {
 			t.Errorf("%s %s: a missing key gives %v", tc.op, tc.values, got)
 		}
 	}
+
+	// The table must cover every operator.
 	for name := range operators {
 		if !seen[name] {
 			t.Errorf("%s is not tested", name)
@@ -272,6 +277,8 @@ func TestConditionsTogether(t *testing.T) {
 	if got := ask(good); got != Allow {
 		t.Errorf("all hold: %s", got)
 	}
+
+	// A wrong value for any one key, or its absence, must make the statement fail.
 	for key, bad := range map[string]string{"s3:prefix": "even/x", "s3:delimiter": "-", "s3:max-keys": "101",
 		"aws:username": "eve"} {
 		f := maps.Clone(good)
@@ -284,6 +291,8 @@ func TestConditionsTogether(t *testing.T) {
 			t.Errorf("without %s: %s", key, got)
 		}
 	}
+
+	// Each known key must work in a condition. A key that ends with a slash gets the name of a tag.
 	for _, k := range keyNames {
 		k = strings.Replace(k, "/", "/team", 1)
 		p := mustParse(t, fmt.Sprintf(`{"Statement":
@@ -301,10 +310,10 @@ func TestConditionsTogether(t *testing.T) {
 // decision can depend on them.
 func TestNeedsTags(t *testing.T) {
 	t.Parallel()
-	const old, new = `"2008-10-17"`, `"2012-10-17"`
+	const old, new = `"2008-10-17"`, `"2012-10-17"` // only the new version has variables
 	for _, tc := range []struct {
 		version, resource, condition string
-		object, request              bool
+		object, request              bool // the expected results of NeedsObjectTags and NeedsRequestTags
 	}{
 		{old, "*", `"StringEquals":{"s3:ExistingObjectTag/a":"v"}`, true, false},
 		{old, "*", `"StringEquals":{"s3:RequestObjectTagKeys":"v"}`, false, true},
@@ -356,8 +365,10 @@ func TestActions(t *testing.T) {
 	}
 }
 
+// TestParseErrors checks that each invalid bucket policy gives an *Error that says what is wrong.
 func TestParseErrors(t *testing.T) {
 	t.Parallel()
+	// statement returns a policy whose only statement has the given members, and stands in line 2.
 	statement := func(members string) string {
 		return "{\"Statement\":[\n {" + members + "}]}"
 	}
@@ -365,6 +376,7 @@ func TestParseErrors(t *testing.T) {
 		readObjects = `"Action":"s3:GetObject","Resource":"arn:aws:s3:::box/*"`
 		rest        = `"Principal":"*",` + readObjects
 	)
+	// These helpers return an Allow with the given principal, action and resource, or condition.
 	readBy := func(principal string) string { return statement(`"Effect":"Allow",` + principal + "," + readObjects) }
 	everybody := func(members string) string { return statement(`"Effect":"Allow","Principal":"*",` + members) }
 	when := func(condition string) string {
@@ -515,6 +527,8 @@ func TestParseErrors(t *testing.T) {
 			t.Errorf("%s: %T", tc.name, err)
 		}
 	}
+
+	// A policy of exactly MaxBytes is still accepted.
 	const begin, end = `{"Id":"`, `","Statement":{"Effect":"Allow",` + rest + `}}`
 	longest := begin + strings.Repeat("a", MaxBytes-len(begin+end)) + end
 	if _, err := Parse([]byte(longest), "box"); err != nil || len(longest) != MaxBytes {
@@ -526,6 +540,7 @@ func TestParseErrors(t *testing.T) {
 func TestParse(t *testing.T) {
 	t.Parallel()
 	const rest = `"Action":"s3:GetObject","Resource":"arn:aws:s3:::box/*"}`
+	// by returns an Allow for the principal with the given ARN.
 	by := func(arn string) string { return `{"Effect":"Allow","Principal":{"AWS":"` + arn + `"},` + rest }
 	const allow = `"Effect":"Allow","Principal":"*",`
 	const both = `"Action":["s3:ListBucket","s3:GetObject"],"Resource":`
@@ -565,12 +580,16 @@ func TestParse(t *testing.T) {
 			t.Errorf("%s: %v", kind, got)
 		}
 	}
+
+	// Principals lists each user once.
 	p := mustParse(t, `{"Statement":[`+by(bob)+`,`+by(bob)+`,`+by(alice)+`]}`)
 	if got := p.Principals(); !slices.Equal(got, []string{bob, alice}) {
 		t.Errorf("with duplicates: %v", got)
 	}
 }
 
+// TestPublic checks which statements make a policy public: an Allow for everybody does, unless a
+// condition limits it to fixed callers.
 func TestPublic(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -627,6 +646,8 @@ func TestPublic(t *testing.T) {
 			t.Errorf("%s %s %s: got %v", tc.effect, tc.principal, tc.condition, got)
 		}
 	}
+
+	// A Deny for everybody but bob is not public, and bob counts as one of its principals.
 	p := mustParse(t, `{"Statement":{"Effect":"Deny","NotPrincipal":{"AWS":"`+bob+`"},"Action":"*","Resource":"*"}}`)
 	if p.Public() || !slices.Equal(p.Principals(), []string{bob}) {
 		t.Errorf("all but bob: %v, %v", p.Public(), p.Principals())
@@ -673,7 +694,7 @@ func TestServices(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		who, source               string
-		allow, deny, forEverybody Decision
+		allow, deny, forEverybody Decision // the expected decisions of the three policies
 	}{
 		{logs, "arn:aws:s3:::source", Allow, None, Allow}, {logs, "arn:aws:s3:::other", None, None, Allow},
 		{trail, "arn:aws:s3:::source", None, Deny, Allow}, {"", "arn:aws:s3:::source", None, Deny, Allow},
@@ -699,25 +720,30 @@ func TestAllowOfNothing(t *testing.T) {
 	}
 }
 
-// TestWildcardsAreBounded matches patterns that need much backtracking. Without the limit
-// maxQuestionMarks, a policy with 9,900 question marks would cost seconds of CPU for each request
-// with a long User-Agent.
+// TestWildcardsAreBounded matches patterns that would make a naive matcher backtrack a lot, and
+// checks the limit maxQuestionMarks. Without that limit, a policy with 9,900 question marks would
+// cost seconds of CPU for each request with a long User-Agent.
 func TestWildcardsAreBounded(t *testing.T) {
 	t.Parallel()
+	const withVariables, noVariables = true, false
+
+	// None of these patterns matches, because each ends with "b". The test only has to finish.
 	long := strings.Repeat("a", 30_000)
 	for _, pattern := range []string{strings.Repeat("*a", 5000) + "b", "*" + strings.Repeat("a", 10_000) + "b",
 		"*" + strings.Repeat("?a", 32) + "b", strings.Repeat("*?", 64) + "b"} {
-		p := compile(pattern, false)
+		p := compile(pattern, noVariables)
 		if p.match(long, nil) {
 			t.Errorf("%.20q matches", pattern)
 		}
 	}
-	p := compile("*"+strings.Repeat("${aws:useragent}", 1000)+"b", true)
+	p := compile("*"+strings.Repeat("${aws:useragent}", 1000)+"b", withVariables)
 	for _, agent := range []string{"a", long} {
 		if p.match(long, &Request{Condition: func(string) []string { return []string{agent} }}) {
 			t.Error("a pattern of many variables matches")
 		}
 	}
+
+	// A policy may have maxQuestionMarks, but not one more, even if they are escaped in JSON.
 	doc := func(marks string) string {
 		return `{"Statement":[
 			{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::box/*",
@@ -739,10 +765,11 @@ func TestWildcardsAreBounded(t *testing.T) {
 // the timeout, even on a busy machine.
 func TestLongTextIsReadOnce(t *testing.T) {
 	t.Parallel()
+	const variables = false
 	half := strings.Repeat("a", 16<<20)
 	for _, pattern := range []string{"*" + half, "*" + half + "b", "*b" + half + "*"} {
 		done := make(chan bool, 1)
-		go func() { done <- compile(pattern, false).match(half+half+"c", nil) }()
+		go func() { done <- compile(pattern, variables).match(half+half+"c", nil) }()
 		select {
 		case matched := <-done:
 			if matched {
@@ -758,9 +785,11 @@ func TestLongTextIsReadOnce(t *testing.T) {
 // its variables, not quadratically. The test does not run in parallel, because it reads the
 // allocations of the whole process.
 func TestVariablesAreBounded(t *testing.T) {
+	const withVariables = true
 	r := &Request{Condition: func(string) []string { return []string{"0123456789ab"} }}
+	// allocated returns the bytes that ten matches allocate for a pattern with that many variables.
 	allocated := func(variables int) uint64 {
-		p := compile("*"+strings.Repeat("${aws:useragent}", variables), true)
+		p := compile("*"+strings.Repeat("${aws:useragent}", variables), withVariables)
 		value := strings.Repeat("0123456789ab", variables+1)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -774,12 +803,14 @@ func TestVariablesAreBounded(t *testing.T) {
 	}
 	few := allocated(300)
 	many := allocated(1200)
+	// Four times the variables take 4 times the memory if it grows linearly, and 16 times if it
+	// grows quadratically.
 	if many > 8*few {
 		t.Errorf("300 variables take %d bytes, and four times as many take %d", few, many)
 	}
 
 	// The expansion stops as soon as the pattern is longer than the value.
-	p := compile(strings.Repeat("${aws:useragent}", 1200), true)
+	p := compile(strings.Repeat("${aws:useragent}", 1200), withVariables)
 	asked := 0
 	r.Condition = func(string) []string {
 		asked++
@@ -847,6 +878,7 @@ func TestWildcards(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
+	// word returns a random text of fewer than n of the given letters.
 	word := func(letters string, n int) string {
 		b := make([]byte, rng.IntN(n))
 		for i := range b {
@@ -858,7 +890,8 @@ func TestWildcards(t *testing.T) {
 	for range 20_000 {
 		pattern := word("ab*?", 9)
 		s := word("ab", 12)
-		p := compile(pattern, false)
+		const variables = false
+		p := compile(pattern, variables)
 		want := matchesNaively(pattern, s)
 		if got := Like(pattern, s); got != want {
 			t.Fatalf("seed %d: %q matches %q: %v", seed, pattern, s, got)
@@ -875,6 +908,7 @@ func TestWildcards(t *testing.T) {
 			t.Fatalf("seed %d: %q cannot begin with %q", seed, pattern, s)
 		}
 	}
+	// The comparison would prove little if almost no pair matched.
 	if matched < 1000 {
 		t.Errorf("only %d of the pairs match", matched)
 	}
@@ -908,6 +942,8 @@ func FuzzParse(f *testing.F) {
 		if again := p.Decide(r); again != first {
 			t.Fatalf("%s, then %s", first, again)
 		}
+
+		// Space around the document must change nothing, unless it makes the document too long.
 		padded := " " + doc + "\n"
 		again, err := Parse([]byte(padded), "box")
 		if err != nil {

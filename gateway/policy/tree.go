@@ -32,6 +32,7 @@ type node struct {
 	offset int
 }
 
+// member returns the member of an object with the given name, or nil.
 func (n *node) member(name string) *node {
 	if i := slices.Index(n.names, name); i >= 0 {
 		return n.items[i]
@@ -55,17 +56,18 @@ type parser struct {
 	dec           *json.Decoder
 	questionMarks int // number of question marks in all texts
 
-	identity bool // the policy belongs to a user, not to a bucket
+	identity bool // the policy belongs to a user, a group or a key, and not to a bucket
 }
 
-// fail returns an error about the element path, at a byte offset in the document.
+// fail returns an error at a byte offset in the document. path names the faulty element, and is ""
+// for the whole document.
 func (p *parser) fail(path string, offset int, format string, args ...any) *Error {
 	line := 1 + bytes.Count(p.doc[:offset], []byte{'\n'})
 	column := offset - bytes.LastIndexByte(p.doc[:offset], '\n')
 	return &Error{Path: path, Line: line, Column: column, Message: fmt.Sprintf(format, args...)}
 }
 
-// at returns an error about the element path, at the position of n.
+// at returns an error at the position of the JSON value n. path names the faulty element.
 func (p *parser) at(n *node, path, format string, args ...any) error {
 	return p.fail(path, n.offset, format, args...)
 }
@@ -85,7 +87,8 @@ func (p *parser) only(n *node, path string, names ...string) error {
 func (p *parser) tree() (*node, error) {
 	p.dec = json.NewDecoder(bytes.NewReader(p.doc))
 	p.dec.UseNumber()
-	root, err := p.value(0)
+	const rootDepth = 0
+	root, err := p.value(rootDepth)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +112,8 @@ func (p *parser) token() (json.Token, int, error) {
 	return t, end, nil
 }
 
-// start returns the offset of the next value.
+// start returns the offset at which the next value or name begins, after white space and
+// separators.
 func (p *parser) start() int {
 	i := int(p.dec.InputOffset())
 	for i < len(p.doc) && bytes.IndexByte([]byte(" \t\r\n,:"), p.doc[i]) >= 0 {

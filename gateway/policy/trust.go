@@ -11,7 +11,8 @@ import (
 // no resources. In a [Request], the User of a web identity is the ARN of its identity provider.
 func ParseTrust(doc []byte) (*Policy, error) {
 	p := parser{doc: doc, trust: true, roles: true}
-	return p.parse("")
+	const noBucket = ""
+	return p.parse(noBucket)
 }
 
 var trustActions = []string{"sts:AssumeRole", "sts:AssumeRoleWithSAML", "sts:AssumeRoleWithWebIdentity",
@@ -35,14 +36,17 @@ func (p *parser) trustStatement(n *node, path string, variables bool, s *stateme
 			return p.at(v, path+"."+name, "a trust policy cannot have this field")
 		}
 	}
-	s.addEntity("*", false)
+	// A trust policy applies to the role that has it, so the statement covers any entity.
+	const variablesInResource = false
+	s.addEntity("*", variablesInResource)
 	if cond := n.member("Condition"); cond != nil {
 		return p.conditions(cond, path+".Condition", variables, s)
 	}
 	return nil
 }
 
-// isTrustKey reports whether a key, in lower case, is a parameter of STS or any claim of a token.
+// isTrustKey reports whether a condition key in lower case is valid in a trust policy. It must be a
+// parameter of STS, or a claim of a web identity such as id.example.com:email.
 func isTrustKey(lower string) bool {
 	switch lower {
 	case "sts:externalid", "sts:rolesessionname", "sts:durationseconds", "sts:sourceidentity", "sts:transitivetagkeys":
@@ -92,8 +96,8 @@ func (p *Policy) MeansAccount(arn string) bool {
 	})
 }
 
-// Bind returns a copy of the policy in which named principals mean certain IAM users. ids maps the
-// ARN of a principal to the id of its user.
+// Bind returns a copy of the policy in which the principals that are given by name stand for
+// certain ids. ids maps the ARN of such a principal to the id of its user or role.
 func (p *Policy) Bind(ids map[string]string) *Policy {
 	out := *p
 	out.statements = slices.Clone(p.statements)
@@ -109,9 +113,9 @@ func (p *Policy) Bind(ids map[string]string) *Policy {
 	return &out
 }
 
-// Respell returns doc, the text of the policy, with each named principal replaced by what spell
-// returns. spell gets the principal's ARN and the id that it is bound to. That is the id of an IAM
-// user or an account, or the ARN itself if the principal means nobody.
+// Respell returns doc, the text of the policy, with the ARN of each principal that is given by name
+// replaced by what spell returns. spell gets the ARN and the id that it is bound to. That is the id
+// of an IAM user or an account, or the ARN itself if the principal means nobody.
 func (p *Policy) Respell(doc []byte, spell func(arn, id string) (string, error)) ([]byte, error) {
 	var out []byte
 	done := 0 // doc[:done] has been copied to out

@@ -13,7 +13,8 @@ func (p *Policy) AssumingWorst(prefixes []string) *Policy {
 		decidable := slices.DeleteFunc(slices.Clone(s.conditions), func(c condition) bool {
 			return slices.ContainsFunc(prefixes, c.uses)
 		})
-		if s.deny || len(decidable) == len(s.conditions) {
+		hasNoUnknownKey := len(decidable) == len(s.conditions)
+		if s.deny || hasNoUnknownKey {
 			s.conditions = decidable
 			out.statements = append(out.statements, s)
 		}
