@@ -137,6 +137,9 @@ func newestHeader(f fsbackend.File) (h SegmentHeader, err error) {
 		// Sequence numbers begin with 1, so h.Sequence is 0 until a valid header has been found.
 		found, decodeErr := DecodeSegmentHeader(b[:])
 		switch {
+		case fault.IsNewer(decodeErr) && h.Sequence == 0:
+			// A stale cache must not hide that a newer ostor has written the segment.
+			return h, decodeErr
 		case decodeErr == nil && found.Sequence > h.Sequence:
 			h = found
 		case decodeErr != nil && h.Sequence == 0:
