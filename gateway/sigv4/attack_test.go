@@ -42,7 +42,8 @@ func signed(t testing.TB, method, target, body string, edit func(*http.Request))
 	return arrive(t, r)
 }
 
-// presignedRequest returns a presigned request of the AWS SDK, as a server receives it.
+// presignedRequest returns a presigned request of the AWS SDK, as a server receives it. seconds is
+// the value of X-Amz-Expires. edit, if not nil, changes the request before it is signed.
 func presignedRequest(t testing.TB, method, target string, seconds string, edit func(*http.Request)) *http.Request {
 	t.Helper()
 	r, err := http.NewRequest(method, "http://bucket.example.com"+target, nil)
@@ -62,6 +63,8 @@ func presignedRequest(t testing.TB, method, target string, seconds string, edit 
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Build what the user of the URL sends: the link, and the headers that the SDK has signed.
 	u, err := url.Parse(link)
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +92,8 @@ func arrive(t testing.TB, r *http.Request) *http.Request {
 	return s
 }
 
-// TestSDKRequests verifies signatures of the AWS SDK for many unusual keys.
+// TestSDKRequests verifies signatures of the AWS SDK for many unusual object keys and queries, in
+// the header and presigned.
 func TestSDKRequests(t *testing.T) {
 	t.Parallel()
 	v := New(Options{})
@@ -134,6 +138,8 @@ func TestCanonical(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+
+	// An empty path means the same as "/".
 	r := signed(t, "GET", "/", "", edit)
 	r.URL.Path = ""
 	if _, err := New(Options{}).Verify(r, exampleTime, exampleLookup); err != nil {
@@ -148,6 +154,7 @@ func TestAttacksOnHeaders(t *testing.T) {
 	set := func(name, value string) func(*http.Request) {
 		return func(r *http.Request) { r.Header.Set(name, value) }
 	}
+	// auth returns a change that replaces a text in the Authorization header.
 	auth := func(old, new string) func(*http.Request) {
 		return func(r *http.Request) {
 			a := r.Header.Get("Authorization")
@@ -238,6 +245,7 @@ func TestAttacksOnHeaders(t *testing.T) {
 			s3.ErrSignatureDoesNotMatch},
 		{"513 signed headers", auth("SignedHeaders=", "SignedHeaders="+manyHeaders(513-signedHeaders)),
 			s3.ErrAuthorizationHeaderMalformed},
+		// With its scope, a key of 221 bytes just fits into maxCredential.
 		{"key of 221 bytes", auth(exampleKey, strings.Repeat("k", 221)), s3.ErrInvalidAccessKeyID},
 		{"key of 222 bytes", auth(exampleKey, strings.Repeat("k", 222)), s3.ErrAuthorizationHeaderMalformed},
 		{"signed headers empty", auth("SignedHeaders=", "SignedHeaders=;"), s3.ErrAuthorizationHeaderMalformed},
@@ -330,6 +338,7 @@ func TestSkew(t *testing.T) {
 // lifetime. Each case must give the expected error.
 func TestAttacksOnPresigned(t *testing.T) {
 	t.Parallel()
+	// query returns a change that sets a query parameter, or deletes it if the value is "".
 	query := func(name, value string) func(*http.Request) {
 		return func(r *http.Request) {
 			q := r.URL.Query()
@@ -411,6 +420,7 @@ func TestAttacksOnPresigned(t *testing.T) {
 		})
 	}
 
+	// A URL is valid from 15 minutes before its time, the allowed clock skew, until it expires.
 	for _, tc := range []struct {
 		seconds string
 		after   time.Duration
@@ -495,6 +505,7 @@ func TestPresignedPayload(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// Presign the request, and make a new request from the URL, as its user would.
 		link, _, err := sdkSigner.PresignHTTP(t.Context(), sdkCredentials, r, value, "s3", "us-east-1", exampleTime)
 		if err != nil {
 			t.Fatal(err)
@@ -510,12 +521,14 @@ func TestPresignedPayload(t *testing.T) {
 	}
 }
 
-// TestAttacksOnChunks changes Amazon's example of a chunked body in many ways.
+// TestAttacksOnChunks changes Amazon's examples of chunked bodies in many ways. Reading each body
+// must give the expected error.
 func TestAttacksOnChunks(t *testing.T) {
 	t.Parallel()
+	// c[0] and c[1] are the chunks with data, and c[2] is the empty last chunk.
 	c := exampleChunks
-	// tr[0] to tr[2] are the chunks, tr[3] is the checksum, tr[4] its signature, and tr[5] the
-	// empty line at the end.
+	// In the body with a trailer, tr[0] to tr[2] are the chunks, tr[3] is the checksum, tr[4] its
+	// signature, and tr[5] the empty line at the end.
 	tr := exampleTrailerChunks
 	zero := strings.Repeat("0", 64)
 	for _, tc := range []struct {
@@ -591,18 +604,23 @@ func TestUnsignedTrailerNeedsSignature(t *testing.T) {
 		r.Header.Set("X-Amz-Decoded-Content-Length", "4")
 	}
 	body := "4\r\nbody\r\n0\r\nx-amz-checksum-crc32:26gLsg==\r\n\r\n"
+
+	// With the right signature, the request is accepted and its body can be read.
 	r := signed(t, "PUT", "/key", body, edit)
 	sig, err := v.Verify(r, exampleTime, exampleLookup)
 	if err != nil || sig.Payload != s3.PayloadUnsignedTrailer || sig.Chunks != nil {
 		t.Fatalf("good request: %+v, %v", sig, err)
 	}
-	b, err := s3.OpenBody(r, sig, 1<<20)
+	const maxBytes = 1 << 20
+	b, err := s3.OpenBody(r, sig, maxBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got, err := io.ReadAll(b); err != nil || string(got) != "body" {
 		t.Errorf("got %q, %v", got, err)
 	}
+
+	// With zeros in place of the 64 digits of the signature, the same request is refused.
 	r = signed(t, "PUT", "/key", body, edit)
 	a := r.Header.Get("Authorization")
 	r.Header.Set("Authorization", a[:len(a)-64]+strings.Repeat("0", 64))
@@ -633,6 +651,7 @@ func TestOptions(t *testing.T) {
 func TestSTS(t *testing.T) {
 	t.Parallel()
 	const body = "Action=AssumeRole"
+	// The signature is always made for body. The verifier gets that body, or another one.
 	for sent, want := range map[string]error{body: nil, "Action=GetFederationToken": s3.ErrSignatureDoesNotMatch} {
 		r, err := http.NewRequest("POST", "http://sts.example.com/", strings.NewReader(body))
 		if err != nil {
@@ -658,6 +677,7 @@ func TestExplain(t *testing.T) {
 		"X-Amz-Meta-A": true, "Amz-Sdk-Request": true, "Content-Type": true, "If-Match": true, "Range": true,
 		"X-Forwarded-For": false, "Via": false, "Cookie": false,
 	} {
+		// The request lists the header as signed, and has a wrong signature.
 		r := signed(t, "GET", "/key", "", func(r *http.Request) { r.Header.Set("X-Amz-Meta-B", "b") })
 		r.Header.Set(header, "the value")
 		names := []string{"host", "x-amz-content-sha256", "x-amz-date", "x-amz-meta-b", strings.ToLower(header)}
@@ -675,6 +695,8 @@ func TestExplain(t *testing.T) {
 		if got := strings.Contains(details["CanonicalRequest"], ":the value\n"); got != shown {
 			t.Errorf("%s: the reply shows %q", header, details["CanonicalRequest"])
 		}
+
+		// An unknown access key must get as many details as a wrong signature.
 		r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), exampleKey, "unknown", 1))
 		_, unknown := New(Options{}).Verify(r, exampleTime, exampleLookup)
 		if !errors.Is(unknown, s3.ErrInvalidAccessKeyID) || len(s3.DetailsOf(unknown)) != len(s3.DetailsOf(err)) {
@@ -695,8 +717,8 @@ func TestInQuery(t *testing.T) {
 	}
 }
 
-// TestLookupErrors checks that an error of lookup is returned, and not reported as a wrong
-// signature.
+// TestLookupErrors checks that an error of the function that looks up access keys is returned, and
+// not reported as a wrong signature. It also checks that a changed secret takes effect at once.
 func TestLookupErrors(t *testing.T) {
 	t.Parallel()
 	down := errors.New("no answer")

@@ -80,6 +80,8 @@ func parseHeader(h http.Header) (a authorization, err error) {
 	if !ok {
 		return a, headerError("the algorithm is not " + Algorithm)
 	}
+
+	// Read the name=value pairs, and store each value in the variable for its name.
 	var credential, signed, signature string
 	for rest = strings.TrimLeft(rest, separators); rest != ""; rest = strings.TrimLeft(rest, separators) {
 		var name, value string
@@ -117,8 +119,8 @@ func cutValue(s string) (value, rest string) {
 	if end < 0 {
 		end = len(s)
 	}
-	// If a "=" follows a space, another field has begun. The value ends at the last space before
-	// that "=".
+	// A space that is followed by a "=" before the next comma means that another field has begun.
+	// The value then ends at the last space before that "=".
 	if space := strings.IndexAny(s[:end], " \t"); space >= 0 {
 		if equals := strings.IndexByte(s[space:end], '='); equals >= 0 {
 			end = strings.LastIndexAny(s[:space+equals], " \t")
@@ -166,6 +168,7 @@ func (c *scratch) parsePresigned() (a authorization, err error) {
 // parseFields reads the three fields that headers and queries have in common. fail turns a message
 // into the right error for a header or for a query.
 func (a *authorization) parseFields(credential, signed, signature string, fail func(string) error) error {
+	// Read the credential.
 	const form = `the credential must be of the form "<access key>/YYYYMMDD/region/s3/aws4_request"`
 	rest, ok := strings.CutSuffix(credential, "/"+terminator)
 	if !ok || len(credential) > maxCredential {
@@ -184,6 +187,8 @@ func (a *authorization) parseFields(credential, signed, signature string, fail f
 	if err := a.setSigned(signed, fail); err != nil {
 		return err
 	}
+
+	// Decode the signature. The copy cuts off a longer one, so its length is checked too.
 	var digits [2 * sha256.Size]byte
 	copy(digits[:], signature)
 	if _, err := hex.Decode(a.signature[:], digits[:]); err != nil || len(signature) != len(digits) {
@@ -201,9 +206,9 @@ const (
 	maxSigned = s3.MaxFields
 )
 
-// setSigned reads the list of signed headers. The list should be sorted and in lower case. An
-// irregular list is accepted too, if the signature covers either the list as it was sent or its
-// regular form.
+// setSigned reads the list of signed headers into a.signed. The list is regular if it is sorted and
+// in lower case. An irregular list is accepted too, and the signature may then cover either the
+// list as it was sent or its regular form. fail makes the error for a message.
 func (a *authorization) setSigned(list string, fail func(string) error) error {
 	n := strings.Count(list, ";") + 1
 	if n > maxSigned {
@@ -227,6 +232,7 @@ func (a *authorization) setSigned(list string, fail func(string) error) error {
 		return fail("the header 'host' must be signed")
 	}
 	if !regular {
+		// The client gets this error only if the signature turns out to be wrong.
 		a.suspect = fail("the signed headers must be sorted and in lower case")
 	}
 	return nil

@@ -23,8 +23,11 @@ type scratch struct {
 // param is a query parameter. Unless they were escaped, its strings share their memory with the
 // request.
 type param struct {
-	name, value     string // decoded
-	from, eq, until int    // text[from:eq] is the encoded name, text[eq:until] the encoded value
+	name, value string // decoded
+
+	// These are offsets into scratch.text: text[from:eq] is the encoded name, and text[eq:until] is
+	// the encoded value.
+	from, eq, until int
 }
 
 // These query parameters may be repeated. The order of their values means nothing.
@@ -66,8 +69,8 @@ func (c *scratch) release() {
 	}
 }
 
-// parseQuery splits and decodes the query. It returns s3.ErrInvalidURI for a malformed escape or
-// too many parameters, and s3.ErrInvalidArgument when a name is given twice.
+// parseQuery splits and decodes the query into c.params. It returns s3.ErrInvalidURI for a
+// malformed escape or too many parameters, and s3.ErrInvalidArgument when a name is given twice.
 func (c *scratch) parseQuery(u *url.URL) error {
 	c.params = c.params[:0]
 	c.text = c.text[:0]
@@ -97,10 +100,13 @@ func (c *scratch) parseQuery(u *url.URL) error {
 					" is given more than once.")
 			}
 		}
+
+		// Keep the name and the value also in the encoding of the canonical request.
+		const keepSlash = false
 		p.from = len(c.text)
-		c.text = appendEncoded(c.text, p.name, false)
+		c.text = appendEncoded(c.text, p.name, keepSlash)
 		p.eq = len(c.text)
-		c.text = appendEncoded(c.text, p.value, false)
+		c.text = appendEncoded(c.text, p.value, keepSlash)
 		p.until = len(c.text)
 		c.params = append(c.params, p)
 	}
@@ -145,7 +151,9 @@ func (c *scratch) hasSignature() bool {
 	return false
 }
 
-// canonical writes the canonical request to c.b.
+// canonical writes the canonical request to c.b: the method, the path, the query, the signed
+// headers with their values, their names, and the hash of the payload. s selects among the ways in
+// which clients write these parts.
 func (c *scratch) canonical(r *http.Request, a *authorization, s spelling) {
 	b := append(c.b[:0], r.Method...)
 	b = append(b, '\n')
@@ -155,7 +163,8 @@ func (c *scratch) canonical(r *http.Request, a *authorization, s spelling) {
 	case r.URL.Path == "":
 		b = append(b, '/')
 	default:
-		b = appendEncoded(b, r.URL.Path, true)
+		const keepSlash = true
+		b = appendEncoded(b, r.URL.Path, keepSlash)
 	}
 	b = append(b, '\n')
 	b = c.appendQuery(b, s)
@@ -188,8 +197,9 @@ func (c *scratch) appendQuery(b []byte, s spelling) []byte {
 		if order := bytes.Compare(c.text[p.from:p.eq], c.text[q.from:q.eq]); order != 0 {
 			return order
 		}
+		// The names are equal. Clients differ in how they order the values of a repeated parameter.
 		if s.unsorted {
-			return p.from - q.from
+			return p.from - q.from // keep the order of the request
 		}
 		if s.sortsDecoded {
 			return strings.Compare(p.value, q.value)
@@ -213,10 +223,11 @@ func (c *scratch) appendQuery(b []byte, s spelling) []byte {
 	return b
 }
 
-// appendHeader appends the canonical value of a header. Several values are joined by commas. Space
-// around a value is removed, and a run of spaces becomes one space.
+// appendHeader appends the canonical value of a header, whose name is in lower case. Several values
+// are joined by commas. Space around a value is removed, and a run of spaces becomes one space.
 func (c *scratch) appendHeader(b []byte, r *http.Request, name string, s spelling, presigned bool) []byte {
 	values := r.Header[string(c.canonicalName(name))]
+	// net/http keeps some headers outside of r.Header, and a proxy may have changed others.
 	switch name {
 	case "host":
 		return append(b, s.host...)
@@ -236,6 +247,7 @@ func (c *scratch) appendHeader(b []byte, r *http.Request, name string, s spellin
 		if v, ok := c.hoisted(name); ok && presigned {
 			return appendTrimmed(b, v)
 		}
+		// A proxy may have removed Expect or Transfer-Encoding. Each has only one possible value.
 		if s.consumed {
 			return append(b, consumedHeaders[name]...)
 		}
@@ -282,7 +294,7 @@ func (c *scratch) checkHeaders(h http.Header, a *authorization, presigned bool) 
 		}
 		inQuery, hoisted := c.hoisted(key)
 		switch {
-		case presigned && hoisted:
+		case presigned && hoisted: // the header must repeat the signed query parameter exactly
 			if len(values) != 1 || values[0] != inQuery {
 				return notSigned(key)
 			}

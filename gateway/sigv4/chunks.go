@@ -19,6 +19,8 @@ type chain struct {
 
 var _ s3.ChunkVerifier = (*chain)(nil)
 
+// newChain returns the verifier for the chunks of a request that was signed with key. It starts
+// from the signature of the request.
 func newChain(key [sha256.Size]byte, a *authorization) *chain {
 	b := make([]byte, 0, 96)
 	b = append(b, '\n')

@@ -8,7 +8,8 @@
 // A verified [s3.Signature] covers the method, the path, the query, the Host header and every
 // x-amz-* header of the request. A request fails when somebody added such a header after it was
 // signed. The package does not guess: a part that is missing, repeated or malformed is an error.
-// It accepts several spellings of a request (spelling.go), but no spelling with another meaning.
+// It accepts the different ways in which clients write the same canonical request (spelling.go),
+// but none that has another meaning.
 // An unknown access key causes the same work as a wrong signature, and signatures are compared in
 // constant time.
 //

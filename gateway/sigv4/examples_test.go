@@ -24,6 +24,7 @@ const (
 
 var exampleTime = time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC)
 
+// exampleLookup knows only the access key of Amazon's examples. It gives it the account id 7.
 func exampleLookup(_ context.Context, accessKey string) (s3.Credential, error) {
 	if accessKey != exampleKey {
 		return s3.Credential{}, s3.ErrInvalidAccessKeyID
@@ -31,8 +32,8 @@ func exampleLookup(_ context.Context, accessKey string) (s3.Credential, error) {
 	return s3.Credential{AccessKey: exampleKey, Secret: exampleSecret, UserID: 7}, nil
 }
 
-// request parses a request as net/http does. The lines of text end with LF, which request turns
-// into CRLF.
+// request parses a request as net/http does. text has the request line and the headers. Its lines
+// end with LF, which request turns into CRLF.
 func request(t testing.TB, text, body string) *http.Request {
 	t.Helper()
 	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(strings.ReplaceAll(text, "\n", "\r\n") + "\r\n" +
@@ -45,6 +46,7 @@ func request(t testing.TB, text, body string) *http.Request {
 
 const credential = "Credential=" + exampleKey + "/20130524/us-east-1/s3/aws4_request,"
 
+// TestPublishedExamples verifies the signed requests in Amazon's API reference.
 func TestPublishedExamples(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -98,7 +100,7 @@ Host: examplebucket.s3.amazonaws.com
 			if sig.Version != 4 || sig.Presigned != tc.presigned || sig.Payload != tc.payload {
 				t.Errorf("got %+v", sig)
 			}
-			if sig.Credential.UserID != 7 || sig.Credential.AccessKey != exampleKey {
+			if sig.Credential.UserID != 7 || sig.Credential.AccessKey != exampleKey { // as exampleLookup returns them
 				t.Errorf("got the credential %+v", sig.Credential)
 			}
 			if !sig.Time.Equal(exampleTime) {
@@ -161,27 +163,32 @@ var exampleTrailerChunks = []string{
 func send(t *testing.T, head, body string) ([]byte, error) {
 	t.Helper()
 	r := request(t, head, body)
-	// Content-Length is the same as in the example, but the body ends where the test ends it.
+	// Keep the signed Content-Length of the example, but let the reader return exactly the given
+	// body, even if that is shorter or longer.
 	r.Body = io.NopCloser(strings.NewReader(body))
 	sig, err := New(Options{}).Verify(r, exampleTime, exampleLookup)
 	if err != nil {
 		t.Fatalf("Verify: %v", err)
 	}
-	b, err := s3.OpenBody(r, sig, 5<<30)
+	const maxBytes = 5 << 30
+	b, err := s3.OpenBody(r, sig, maxBytes)
 	if err != nil {
 		t.Fatalf("OpenBody: %v", err)
 	}
 	return io.ReadAll(b)
 }
 
+// TestPublishedChunks reads Amazon's examples of bodies with signed chunks, without and with a
+// trailer.
 func TestPublishedChunks(t *testing.T) {
 	t.Parallel()
+	const decodedLength = 66560 // both examples consist of this many letters "a"
 	got, err := send(t, chunkedHead, strings.Join(exampleChunks, ""))
-	if err != nil || len(got) != 66560 || strings.Trim(string(got), "a") != "" {
+	if err != nil || len(got) != decodedLength || strings.Trim(string(got), "a") != "" {
 		t.Errorf("got %d bytes, %v", len(got), err)
 	}
 	got, err = send(t, trailerHead, strings.Join(exampleTrailerChunks, ""))
-	if err != nil || len(got) != 66560 {
+	if err != nil || len(got) != decodedLength {
 		t.Errorf("with trailer: got %d bytes, %v", len(got), err)
 	}
 }

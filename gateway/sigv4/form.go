@@ -40,6 +40,7 @@ func (v *Verifier) VerifyForm(ctx context.Context, form *s3.Form, now time.Time,
 		return nil, s3.ErrInvalidArgument.With("The scope of x-amz-credential is wrong; expecting " + v.region +
 			"/s3/" + terminator + ".")
 	}
+	// v.any says that every region is accepted.
 	if !v.any && region != v.region {
 		wrong := s3.ErrInvalidArgument.With("the region '" + region + "' is wrong; expecting '" + v.region + "'")
 		return nil, s3.Explain(&WrongRegion{region, wrong},
@@ -48,6 +49,7 @@ func (v *Verifier) VerifyForm(ctx context.Context, form *s3.Form, now time.Time,
 			s3.Detail{Name: "Region", Value: v.region})
 	}
 
+	// The form must be from the day of its credential, not from the future, and at most a week old.
 	at, err := time.Parse(timeFormat, form.Get("x-amz-date"))
 	if err != nil || at.Format("20060102") != date {
 		return nil, s3.ErrInvalidArgument.With("x-amz-date must be a date in ISO 8601 of the day in x-amz-credential.")
@@ -59,6 +61,7 @@ func (v *Verifier) VerifyForm(ctx context.Context, form *s3.Form, now time.Time,
 		return nil, s3.ErrRequestExpired
 	}
 
+	// The signature is the HMAC of the policy as it was sent, in base64.
 	given, err := hex.DecodeString(form.Get("x-amz-signature"))
 	if err != nil {
 		return nil, s3.ErrSignatureDoesNotMatch

@@ -17,6 +17,7 @@ func TestForm(t *testing.T) {
 	t.Parallel()
 	const scope = "/20130524/us-east-1/s3/aws4_request"
 	const day = 24 * time.Hour
+	// These two lookups replace exampleLookup in single cases.
 	unavailable := func(context.Context, string) (s3.Credential, error) {
 		return s3.Credential{}, s3.ErrServiceUnavailable
 	}
@@ -26,14 +27,16 @@ func TestForm(t *testing.T) {
 		}
 		return s3.Credential{Secret: exampleSecret}, nil
 	}
+
+	// The signature of a form is the HMAC of its policy.
 	key := signingKey(exampleSecret, "20130524", "us-east-1", serviceS3)
 	var mac [sha256.Size]byte
 	hmacSHA256(&mac, key[:], []byte("policy text"))
 	signature := fmt.Sprintf("%x", mac)
 	for _, tc := range []struct {
-		name, field, value string
+		name, field, value string // the form field to change, and its new value
 		options            Options
-		after              time.Duration
+		after              time.Duration // the time between signing and verifying
 		lookup             s3.Lookup
 		want               error
 	}{
@@ -86,6 +89,7 @@ func TestForm(t *testing.T) {
 		if (sig == nil) != (err != nil) {
 			t.Errorf("%s: a signature of %+v came with error %v", tc.name, sig, err)
 		}
+		// If the server has another region, the error must tell the client which.
 		if tc.options.Region != "" && err != nil &&
 			!slices.Contains(s3.DetailsOf(err), s3.Detail{Name: "Region", Value: tc.options.Region}) {
 			t.Errorf("%s: the error does not name the region: %v", tc.name, s3.DetailsOf(err))

@@ -67,6 +67,8 @@ func (k *keyCache) get(accessKey, secret, date, region, service string) *cachedK
 	if c != nil && c.secret == secret {
 		return c
 	}
+
+	// Take the key from the old generation, or derive it, and put it into the young generation.
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	c = k.old[id]

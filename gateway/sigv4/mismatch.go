@@ -18,7 +18,7 @@ type Mismatch struct {
 	r     *http.Request
 	a     authorization
 	key   *cachedKey
-	usual spelling
+	usual spelling // the way in which most clients would write the canonical request
 }
 
 // Unwrap returns the error for the client.
@@ -76,8 +76,9 @@ func (m *Mismatch) findOriginal(c *scratch, publicHost string) (guess, bool) {
 	if len(c.b) > maxGuessBytes {
 		return guess{}, false
 	}
-	// A proxy that has changed the host or path may also have removed or replaced the headers that
-	// the verifier tolerates. So try each guess in that spelling too.
+	// A proxy that has changed the host or path may also have removed Expect or Transfer-Encoding,
+	// and replaced Accept-Encoding. So try each guess also with the likely originals of these
+	// headers.
 	proxied := m.usual
 	proxied.consumed = true
 	proxied.encoding = encodingIdentity
@@ -97,6 +98,7 @@ func (m *Mismatch) findOriginal(c *scratch, publicHost string) (guess, bool) {
 
 // guesses returns likely originals of the request, the likeliest first.
 func (m *Mismatch) guesses(publicHost string) (all []guess) {
+	// add skips empty and repeated guesses, and enforces the limits.
 	add := func(g guess) {
 		if g == (guess{}) || slices.Contains(all, g) {
 			return
@@ -105,6 +107,7 @@ func (m *Mismatch) guesses(publicHost string) (all []guess) {
 			all = append(all, g)
 		}
 	}
+	// first returns the first value of a header that may be a list.
 	first := func(header string) string {
 		v, _, _ := strings.Cut(m.r.Header.Get(header), ",")
 		return strings.TrimSpace(v)
@@ -137,7 +140,8 @@ func (m *Mismatch) guesses(publicHost string) (all []guess) {
 	}
 
 	// Try the paths that proxies report.
-	addPath := func(path string) { add(guess{path: string(appendEncoded(nil, path, true))}) }
+	const keepSlash = true
+	addPath := func(path string) { add(guess{path: string(appendEncoded(nil, path, keepSlash))}) }
 	path := m.r.URL.Path
 	for _, header := range [...]string{"X-Original-Uri", "X-Forwarded-Uri"} {
 		if u, err := url.ParseRequestURI(m.r.Header.Get(header)); err == nil {

@@ -16,13 +16,18 @@ import (
 func Sign(r *http.Request, accessKey, secret, region string, now time.Time) error {
 	c := getScratch()
 	defer c.release()
-	r.URL.RawPath = string(appendEncoded(nil, r.URL.Path, true))
+
+	// Make the request send exactly the path, host and headers that are signed below.
+	const keepSlash = true
+	r.URL.RawPath = string(appendEncoded(nil, r.URL.Path, keepSlash))
 	r.Host = r.URL.Host
 	r.Header.Set("X-Amz-Content-Sha256", s3.UnsignedPayload)
 	r.Header.Set("X-Amz-Date", now.UTC().Format(timeFormat))
 	if err := c.parseQuery(r.URL); err != nil {
 		return err
 	}
+
+	// Collect the scope and the names of the signed headers.
 	a := authorization{accessKey: accessKey, region: region, service: serviceS3, time: r.Header.Get("X-Amz-Date"),
 		signed: []string{"host"}}
 	a.date = a.time[:len("20060102")]
@@ -33,6 +38,8 @@ func Sign(r *http.Request, accessKey, secret, region string, now time.Time) erro
 		}
 	}
 	slices.Sort(a.signed)
+
+	// These two calls leave the string to sign in c.b.
 	c.canonical(r, &a, spelling{host: r.Host, payload: s3.UnsignedPayload})
 	c.stringToSign(&a)
 	key := signingKey(secret, a.date, region, serviceS3)

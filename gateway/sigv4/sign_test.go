@@ -60,6 +60,7 @@ func TestSign(t *testing.T) {
 	}
 }
 
+// TestSignMalformed checks that Sign refuses a query with a malformed escape.
 func TestSignMalformed(t *testing.T) {
 	t.Parallel()
 	r := &http.Request{URL: &url.URL{Path: "/", RawQuery: "%zz"}, Header: http.Header{}}

@@ -15,11 +15,11 @@ type spelling struct {
 	path     string // the encoded path; if empty, the request's path is encoded as Amazon does
 	host     string
 	payload  string // the last line of the canonical request, which stands for the body
-	consumed bool   // the client has signed consumedHeaders, and a proxy has removed them
+	consumed bool   // the client has signed Expect or Transfer-Encoding, and a proxy has removed them
 	encoding encoding
 	regular  bool // the client has signed its list of headers sorted and in lower case, but sent it otherwise
 
-	sortsDecoded bool // the values of setParam are sorted before they are encoded, as in the SDK for Go
+	sortsDecoded bool // the values of tagKeys are sorted before they are encoded, as in the SDK for Go
 	unsorted     bool // the values of a repeated parameter keep their order, as in minio-go
 }
 
@@ -39,7 +39,8 @@ const (
 
 var encodings = [...]string{encodingIdentity: "identity", encodingGzip: "gzip"}
 
-// otherSpellings returns the spellings to try when the signature does not match the usual one.
+// otherSpellings returns the other ways in which the client may have written the canonical request.
+// They are tried when the signature does not match the usual one.
 func (c *scratch) otherSpellings(r *http.Request, a *authorization, usual spelling) []spelling {
 	all := []spelling{usual}
 	// vary applies a change to a copy of each spelling so far, so that all combinations are tried.
@@ -54,7 +55,9 @@ func (c *scratch) otherSpellings(r *http.Request, a *authorization, usual spelli
 
 	// Some clients sign the path in the encoding in which they send it. Both encodings name the
 	// same object.
-	if sent := cmp.Or(r.URL.RawPath, r.URL.EscapedPath()); sent != string(appendEncoded(nil, r.URL.Path, true)) {
+	const keepSlash = true
+	sent := cmp.Or(r.URL.RawPath, r.URL.EscapedPath())
+	if sent != string(appendEncoded(nil, r.URL.Path, keepSlash)) {
 		vary(func(s *spelling) { s.path = sent })
 	}
 	// Signers and HTTP libraries disagree on whether a default port belongs to the host. Behind a
@@ -68,6 +71,7 @@ func (c *scratch) otherSpellings(r *http.Request, a *authorization, usual spelli
 		vary(func(s *spelling) { s.host = r.Host + ":80" })
 		vary(func(s *spelling) { s.host = r.Host + ":443" })
 	}
+	// A proxy may have removed or replaced these signed headers.
 	if a.signs("expect") || a.signs("transfer-encoding") {
 		vary(func(s *spelling) { s.consumed = true })
 	}
@@ -79,6 +83,7 @@ func (c *scratch) otherSpellings(r *http.Request, a *authorization, usual spelli
 	if !slices.Equal(a.signed, regularNames(a.signed)) {
 		vary(func(s *spelling) { s.regular = true })
 	}
+	// Clients differ in how they order the values of a repeated parameter.
 	if c.get(setParam) != "" {
 		vary(func(s *spelling) { s.sortsDecoded = true })
 	} else if c.get(eventsParam) != "" || isMinIOAdmin(r.URL) {

@@ -22,7 +22,8 @@ func signatureOf(canonical, region string) string {
 }
 
 // TestSpellingsInHeaders checks which differences between the sent and the signed request are
-// tolerated. An empty field of a case stands for the usual spelling.
+// tolerated. By default a case is "GET /k" to the host h, and signs what it sends. Its fields say
+// how it differs from that.
 func TestSpellingsInHeaders(t *testing.T) {
 	t.Parallel()
 	const (
@@ -36,7 +37,7 @@ func TestSpellingsInHeaders(t *testing.T) {
 		name, region           string
 		target, signedTarget   string // signedTarget has one line for the path and one for the query
 		headers, signedHeaders string
-		fields                 string // the Authorization header, with $C, $H and $S in place of its values
+		fields                 string // the Authorization header; $C, $H, $S are credential, headers, signature
 		want                   error
 	}{
 		{name: "no spaces", fields: "Credential=$C,SignedHeaders=$H,Signature=$S"},
@@ -92,6 +93,7 @@ func TestSpellingsInHeaders(t *testing.T) {
 		{name: "plus for a space", target: "/a+b", signedTarget: "/a%20b\n", want: wrong},
 		{name: "semicolon for an ampersand", target: "/k?a=1;b=2", signedTarget: "/k\na=1&b=2", want: wrong},
 	} {
+		// Build the canonical request that the client has signed.
 		headers := cmp.Or(tc.headers, "host:h\n"+rest)
 		lines := cmp.Or(tc.signedHeaders, headers)
 		var names []string
@@ -101,6 +103,8 @@ func TestSpellingsInHeaders(t *testing.T) {
 		}
 		list := strings.Join(names, ";")
 		canonical := "GET\n" + cmp.Or(tc.signedTarget, "/k\n") + "\n" + lines + "\n" + list + "\nUNSIGNED-PAYLOAD"
+
+		// Build the request that arrives, with the signature of that canonical request.
 		values := strings.NewReplacer(
 			"$C", exampleKey+"/20130524/"+tc.region+"/s3/aws4_request",
 			"$H", list,
@@ -161,6 +165,8 @@ func TestEncodingBeforeChunks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// The result for the untouched request, including its verifier of chunks, is the reference.
 	want, err := New(Options{}).Verify(r, exampleTime, exampleLookup)
 	if err != nil || want.Chunks == nil {
 		t.Fatal(want, err)
@@ -206,6 +212,7 @@ func TestSpellingsInURLs(t *testing.T) {
 		{name: "hash claimed", params: hash, sent: "x-amz-content-sha256:" + emptyHash + "\n",
 			want: s3.ErrSignatureDoesNotMatch},
 	} {
+		// Build and sign the canonical request by hand. Then send the header line tc.sent.
 		list := "host"
 		if name, _, ok := strings.Cut(tc.signed, ":"); ok {
 			list += ";" + name

@@ -70,7 +70,7 @@ func (v *Verifier) VerifySTS(r *http.Request, body []byte, now time.Time, lookup
 	return v.verify(r, now, lookup, serviceSTS, body)
 }
 
-// VerifyIAM is [Verifier.VerifySTS] for a request to the IAM API.
+// VerifyIAM is like [Verifier.VerifySTS], for a request to the IAM API.
 func (v *Verifier) VerifyIAM(r *http.Request, body []byte, now time.Time, lookup s3.Lookup) (*s3.Signature, error) {
 	return v.verify(r, now, lookup, serviceIAM, body)
 }
@@ -93,6 +93,7 @@ func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, serv
 		return nil, err
 	}
 
+	// Determine the last line of the canonical request, which stands for the body.
 	var payload string
 	if service == serviceS3 {
 		payload, err = v.payloadHash(&a, r.Header, c, sig)
@@ -115,11 +116,13 @@ func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, serv
 		// Go on with a dummy secret, so that an unknown key takes as long as a wrong signature.
 		cred = s3.Credential{Secret: v.unknownSecret}
 	}
+
+	// Try the ways in which the client may have written the canonical request.
 	key := v.keys.get(cred.AccessKey, cred.Secret, a.date, a.region, service)
 	usual := spelling{host: r.Host, payload: payload}
 	signed, ok := c.findSpelling(r, &a, key, usual)
 	switch {
-	case !ok && a.suspect != nil:
+	case !ok && a.suspect != nil: // a tolerated irregularity is the likely cause
 		return nil, a.suspect
 	case keyErr != nil:
 		return nil, c.explain(keyErr, r, &a, usual)
@@ -127,6 +130,7 @@ func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, serv
 		return nil, &Mismatch{c.explain(s3.ErrSignatureDoesNotMatch, r, &a, usual), r, a, key, usual}
 	}
 
+	// The signature is right. Complete the result.
 	if signed.payload != payload { // the client has signed UNSIGNED-PAYLOAD instead
 		sig.Payload = s3.PayloadUnsigned
 		sig.SHA256 = [sha256.Size]byte{}
@@ -158,6 +162,7 @@ func (v *Verifier) readAuthorization(r *http.Request, c *scratch, sig *s3.Signat
 		return a, err
 	}
 
+	// The signature is in the query, so there must be no Authorization header of any kind.
 	if len(r.Header["Authorization"]) > 0 {
 		return a, s3.ErrInvalidArgument.With(both)
 	}
@@ -170,7 +175,8 @@ func (v *Verifier) readAuthorization(r *http.Request, c *scratch, sig *s3.Signat
 	return a, err
 }
 
-// findSpelling returns the spelling of the request that the client has signed, if there is one.
+// findSpelling returns the variant of the canonical request that the client has signed, if there is
+// one. It tries the usual variant first.
 func (c *scratch) findSpelling(r *http.Request, a *authorization, key *cachedKey, usual spelling) (spelling, bool) {
 	if c.matches(r, a, key, usual) {
 		return usual, true
@@ -187,6 +193,7 @@ func (c *scratch) findSpelling(r *http.Request, a *authorization, key *cachedKey
 func (c *scratch) matches(r *http.Request, a *authorization, key *cachedKey, s spelling) bool {
 	c.canonical(r, a, s)
 	c.stringToSign(a)
+	// Replace the string to sign in c.b by its signature.
 	c.b = key.sign(c.b[:0], c.b)
 	return subtle.ConstantTimeCompare(c.b, a.signature[:]) == 1
 }
@@ -218,7 +225,8 @@ func (c *scratch) explain(err error, r *http.Request, a *authorization, s spelli
 	return s3.Explain(err, s3.SignatureDetails(a.accessKey, hex.EncodeToString(a.signature[:]), c.b, canonical)...)
 }
 
-// mayBeFromProxy reports whether a proxy may have added a header. name is in lower case.
+// mayBeFromProxy reports whether a proxy may have added a header, that is, whether it is not one of
+// those that clients send. name is in lower case.
 func mayBeFromProxy(name string) bool {
 	switch name {
 	case "accept", "accept-encoding", "cache-control", "date", "expect", "host", "range", "user-agent":
@@ -229,7 +237,7 @@ func mayBeFromProxy(name string) bool {
 }
 
 // checkDate reads the time of a request that is signed in its header, from X-Amz-Date or else from
-// Date, and compares it with now.
+// Date, and compares it with now. It sets sig.Time and a.time.
 func (v *Verifier) checkDate(a *authorization, h http.Header, sig *s3.Signature, now time.Time) error {
 	var err error
 	switch d := h["X-Amz-Date"]; {
@@ -237,6 +245,7 @@ func (v *Verifier) checkDate(a *authorization, h http.Header, sig *s3.Signature,
 		return s3.ErrAccessDenied.With("X-Amz-Date is given more than once.")
 	case len(d) == 1:
 		sig.Time, err = parseAmzDate(d[0])
+		// The string to sign needs the time in timeFormat, so another format is converted.
 		if len(d[0]) == len(timeFormat) {
 			a.time = d[0]
 		} else {
@@ -298,14 +307,14 @@ func (v *Verifier) checkScope(a *authorization, sig *s3.Signature, service strin
 	case service != serviceS3 && isGlobalRegion:
 		// Clients sign requests to STS and IAM for Amazon's global endpoint, and never ask these
 		// services for their region. So the global region is always accepted.
-	case !v.any && a.region != v.region:
+	case !v.any && a.region != v.region: // v.any accepts every region
 		return &WrongRegion{a.region, fail("the region '" + a.region + "' is wrong; expecting '" + v.region + "'")}
 	}
 	return nil
 }
 
-// WrongRegion is the error, possibly wrapped, for a request that was signed for another region than
-// the verifier's.
+// WrongRegion is the error for a request that was signed for another region than the verifier's.
+// Callers may get it wrapped in another error.
 type WrongRegion struct {
 	Signed string // the region in the credential
 	reply  error
@@ -322,6 +331,7 @@ const payloadHeader = "X-Amz-Content-Sha256"
 // payloadHash returns the last line of the canonical request, which stands for the body. It sets
 // sig.Payload and sig.SHA256 to what that line means.
 func (v *Verifier) payloadHash(a *authorization, h http.Header, c *scratch, sig *s3.Signature) (string, error) {
+	// The value comes from the header. A presigned URL may have it in its query, or not at all.
 	values := h[payloadHeader]
 	var value string
 	switch {

@@ -20,16 +20,18 @@ import (
 	"ostor/gateway/s3"
 )
 
+// hashOf returns the SHA-256 of s in hex.
 func hashOf(s string) string {
 	sum := sha256.Sum256([]byte(s))
 	return hex.EncodeToString(sum[:])
 }
 
-// TestMinioRequests verifies all kinds of signatures of minio-go.
+// TestMinioRequests verifies each kind of signature that minio-go makes, and reads the signed body.
 func TestMinioRequests(t *testing.T) {
 	t.Parallel()
 	v := New(Options{Region: "eu-west-1"})
 	now := time.Now()
+	const noToken = "" // the requests have no session token
 	body := strings.Repeat("0123456789", 20000)
 	tests := []struct {
 		name string
@@ -37,29 +39,30 @@ func TestMinioRequests(t *testing.T) {
 	}{
 		{"header", func(r *http.Request) *http.Request {
 			r.Header.Set("X-Amz-Content-Sha256", hashOf(body))
-			return signer.SignV4(*r, exampleKey, exampleSecret, "", "eu-west-1")
+			return signer.SignV4(*r, exampleKey, exampleSecret, noToken, "eu-west-1")
 		}},
 		{"unsigned payload", func(r *http.Request) *http.Request {
 			r.Header.Set("X-Amz-Content-Sha256", s3.UnsignedPayload)
-			return signer.SignV4(*r, exampleKey, exampleSecret, "", "eu-west-1")
+			return signer.SignV4(*r, exampleKey, exampleSecret, noToken, "eu-west-1")
 		}},
 		{"presigned", func(r *http.Request) *http.Request {
-			return signer.PreSignV4(*r, exampleKey, exampleSecret, "", "eu-west-1", 600)
+			const validSeconds = 600
+			return signer.PreSignV4(*r, exampleKey, exampleSecret, noToken, "eu-west-1", validSeconds)
 		}},
 		{"signed chunks", func(r *http.Request) *http.Request {
-			return signer.StreamingSignV4(r, exampleKey, exampleSecret, "", "eu-west-1", int64(len(body)), now.UTC(),
-				newSHA256())
+			return signer.StreamingSignV4(r, exampleKey, exampleSecret, noToken, "eu-west-1", int64(len(body)),
+				now.UTC(), newSHA256())
 		}},
 		{"signed trailer", func(r *http.Request) *http.Request {
 			r.Trailer = http.Header{"X-Amz-Checksum-Crc32c": {s3.SumChecksum(s3.ChecksumCRC32C, []byte(body)).Text(0)}}
-			return signer.StreamingSignV4(r, exampleKey, exampleSecret, "", "eu-west-1", int64(len(body)), now.UTC(),
-				newSHA256())
+			return signer.StreamingSignV4(r, exampleKey, exampleSecret, noToken, "eu-west-1", int64(len(body)),
+				now.UTC(), newSHA256())
 		}},
 		{"unsigned trailer", func(r *http.Request) *http.Request {
 			r.Header.Set("X-Amz-Content-Sha256", s3.StreamingUnsigned)
 			trailer := http.Header{"X-Amz-Checksum-Crc64nvme": {s3.SumChecksum(s3.ChecksumCRC64NVME,
 				[]byte(body)).Text(0)}}
-			return signer.SignV4Trailer(*r, exampleKey, exampleSecret, "", "eu-west-1", trailer)
+			return signer.SignV4Trailer(*r, exampleKey, exampleSecret, noToken, "eu-west-1", trailer)
 		}},
 	}
 	for _, tc := range tests {
@@ -72,6 +75,7 @@ func TestMinioRequests(t *testing.T) {
 			}
 			signed := tc.sign(r)
 			signed.Trailer = nil // minio-go has already written the trailer into the body
+			// Encoding may have changed the length of the body, so read it and set the real length.
 			content, err := io.ReadAll(signed.Body)
 			if err != nil {
 				t.Fatal(err)
@@ -83,7 +87,8 @@ func TestMinioRequests(t *testing.T) {
 			if err != nil {
 				t.Fatalf("Verify: %v\n%v", err, got.Header)
 			}
-			b, err := s3.OpenBody(got, sig, 1<<30)
+			const maxBytes = 1 << 30
+			b, err := s3.OpenBody(got, sig, maxBytes)
 			if err != nil {
 				t.Fatalf("OpenBody: %v", err)
 			}
@@ -99,6 +104,7 @@ func TestPathStyles(t *testing.T) {
 	t.Parallel()
 	v := New(Options{})
 	for _, path := range []string{"/a%2Fb", "/a%2fb", "/caf%C3%a9", "/(x)%7E"} {
+		// Sign the path as it is sent, and then in Amazon's encoding, for which "" stands.
 		for _, canonical := range []string{path, ""} {
 			r, err := http.ReadRequest(bufio.NewReader(strings.NewReader("GET " + path +
 				" HTTP/1.1\r\nHost: h\r\nX-Amz-Date: 20130524T000000Z\r\n" +
@@ -107,7 +113,8 @@ func TestPathStyles(t *testing.T) {
 				t.Fatal(err)
 			}
 			if canonical == "" {
-				canonical = string(appendEncoded(nil, r.URL.Path, true))
+				const keepSlash = true
+				canonical = string(appendEncoded(nil, r.URL.Path, keepSlash))
 			}
 			signByHand(r, canonical)
 			if _, err := v.Verify(r, exampleTime, exampleLookup); err != nil {
@@ -115,6 +122,8 @@ func TestPathStyles(t *testing.T) {
 			}
 		}
 	}
+
+	// A signature over an empty path must not be valid for /key.
 	r := request(t, "GET /key HTTP/1.1\nHost: h\nX-Amz-Date: 20130524T000000Z\n"+
 		"X-Amz-Content-Sha256: UNSIGNED-PAYLOAD\n", "")
 	signByHand(r, "")
@@ -135,9 +144,9 @@ func TestNoBody(t *testing.T) {
 	}
 }
 
-// signByHand signs a request without a query. It builds the canonical request as Amazon's
-// documentation says, without the code under test. first are additional canonical headers, which
-// must sort before "host".
+// signByHand signs a request without a query, as if it had the given path. It builds the canonical
+// request as Amazon's documentation says, without the code under test. first has additional header
+// lines as "name:value", which must sort before "host".
 func signByHand(r *http.Request, path string, first ...string) {
 	headers := append(first, "host:"+r.Host, "x-amz-content-sha256:UNSIGNED-PAYLOAD", "x-amz-date:20130524T000000Z")
 	names := make([]string, len(headers))
@@ -165,6 +174,8 @@ func TestDateHeader(t *testing.T) {
 		"20130524T000000Z", "2013-05-24T00:00:00Z",
 	} {
 		r := request(t, "GET / HTTP/1.1\nHost: h\nDate: "+date+"\nX-Amz-Content-Sha256: UNSIGNED-PAYLOAD\n", "")
+		// The canonical request has the date as it is sent, but the string to sign always has the
+		// short form of ISO 8601.
 		text := strings.Join([]string{
 			"GET", "/", "", "date:" + date, "host:h", "x-amz-content-sha256:UNSIGNED-PAYLOAD", "",
 			"date;host;x-amz-content-sha256", "UNSIGNED-PAYLOAD",
@@ -180,6 +191,7 @@ func TestDateHeader(t *testing.T) {
 	}
 }
 
+// TestRegions checks which options accept a request that is signed for us-east-1.
 func TestRegions(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -199,6 +211,7 @@ func TestKeyCache(t *testing.T) {
 	t.Parallel()
 	var c keyCache
 	for i := range 3 * maxKeys {
+		// Cycle through one more key than the two generations can hold, so that keys are evicted.
 		id := fmt.Sprint(i % (2*maxKeys + 1))
 		want := signingKey("secret"+id, "20130524", "r", serviceS3)
 		if got := c.get(id, "secret"+id, "20130524", "r", serviceS3); got.key != want {
@@ -217,13 +230,17 @@ func TestKeyCacheKeeps(t *testing.T) {
 	var c keyCache
 	get := func(id, secret string) *cachedKey { return c.get(id, secret, "20130524", "r", serviceS3) }
 	first := get("a", "secret")
+
+	// The key "a" is used twice in each generation, while other keys turn the cache over twice.
 	for i := range 2 * maxKeys {
 		if i%(maxKeys/2) == 0 && get("a", "secret") != first {
 			t.Fatalf("the key was derived again after %d others", i)
 		}
 		get(fmt.Sprint(i), "")
 	}
-	for range maxKeys { // fill the cache until the key is in the old generation
+
+	// Fill the cache until "a" is only in the old generation. Then ask for it with another secret.
+	for range maxKeys {
 		if c.young[keyID{"a", "20130524", "r", serviceS3}] == nil {
 			break
 		}
@@ -325,6 +342,7 @@ func FuzzTamper(f *testing.F) {
 		if path != wantPath && !sameRawPath {
 			t.Errorf("accepted the path %q, %q for %q", path, rawPath, wantPath)
 		}
+		// No x-amz-* header may have been added or changed. First add the harmless ones to before.
 		for key, values := range r.Header {
 			for param := range wantQuery {
 				if presigned && strings.EqualFold(param, key) {
@@ -346,6 +364,8 @@ func FuzzTamper(f *testing.F) {
 // FuzzSignedChunks changes a body with signed chunks. If it is still accepted, its content must be
 // unchanged.
 func FuzzSignedChunks(f *testing.F) {
+	// A seed has the content, the size of its chunks, the offset of the change, the bits to flip,
+	// the number of bytes to drop, and whether the body has a trailer.
 	f.Add([]byte("some content"), 5, 3, byte(1), 0, true)
 	f.Add([]byte("some content"), 5, 40, byte(0), 20, false)
 	key := signingKey(exampleSecret, "20130524", "us-east-1", serviceS3)
@@ -354,6 +374,8 @@ func FuzzSignedChunks(f *testing.F) {
 		if step < 1 || at < 0 || drop < 0 || len(content) > 1<<12 {
 			t.Skip()
 		}
+
+		// Build a signed body. sign returns the first line of a chunk with the given data.
 		signer := newChain(key, &a)
 		sign := func(data []byte) string {
 			sum := sha256.Sum256(data)
@@ -368,14 +390,14 @@ func FuzzSignedChunks(f *testing.F) {
 			wire = append(wire, "\r\n"...)
 			rest = rest[n:]
 		}
-		wire = append(wire, sign(nil)...)
+		wire = append(wire, sign(nil)...) // the empty last chunk
 		o := s3.BodyOptions{Size: int64(len(content)), Payload: s3.PayloadChunked}
 		if trailer {
 			o.Payload = s3.PayloadChunkedTrailer
 			o.Trailer = s3.ChecksumCRC32
 			line := "x-amz-checksum-crc32:" + s3.SumChecksum(s3.ChecksumCRC32, content).Text(0)
 			sum := sha256.Sum256([]byte(line + "\n"))
-			signer.VerifyTrailer(&sum, nil)
+			signer.VerifyTrailer(&sum, nil) // also leaves the right signature in signer.last
 			wire = append(wire, fmt.Sprintf("%s\r\nx-amz-trailer-signature:%x\r\n", line, signer.last)...)
 		}
 		wire = append(wire, "\r\n"...)
@@ -386,6 +408,8 @@ func FuzzSignedChunks(f *testing.F) {
 			changed[at] ^= flip
 			changed = append(changed[:at], changed[min(len(changed), at+drop):]...)
 		}
+
+		// Read the changed body with a new verifier.
 		o.Chunks = newChain(key, &a)
 		got, err := io.ReadAll(s3.NewBody(bytes.NewReader(changed), o))
 		switch {
