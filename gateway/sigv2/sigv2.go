@@ -57,7 +57,7 @@ func InQuery(r *http.Request) bool {
 
 // request has the fields of a signature, and the query parameters.
 type request struct {
-	resource  string // the first parameter, if it begins with "ostor-" and so selects the management API
+	resource  string // the name of the first parameter, if its prefix "ostor-" selects the management API
 	accessKey string
 	signature []byte // decoded from base64
 	date      string // the line for Date or Expires in the string to sign
@@ -66,6 +66,7 @@ type request struct {
 
 type param struct{ name, value string }
 
+// get returns the decoded value of a query parameter, or "".
 func (q *request) get(name string) string {
 	for i := range q.params {
 		if q.params[i].name == name {
@@ -109,6 +110,8 @@ func Verify(r *http.Request, now time.Time, bucket string, lookup s3.Lookup) (*s
 	if err != nil {
 		return nil, err
 	}
+
+	// Collect the headers that the signature covers, and find out how it covers the body.
 	amz, err := q.amzHeaders(r.Header, sig.Presigned)
 	if err != nil {
 		return nil, err
@@ -148,8 +151,9 @@ func Verify(r *http.Request, now time.Time, bucket string, lookup s3.Lookup) (*s
 	return sig, nil
 }
 
-// matchesOtherSpelling reports whether the signature fits an unusual spelling of the request that
-// clients or proxies are known to cause. It may change q.date.
+// matchesOtherSpelling reports whether the signature fits one of the unusual ways in which clients
+// or proxies are known to write the path or the date. amz has the canonical lines of the x-amz-*
+// headers. The method may change q.date.
 func (q *request) matchesOtherSpelling(r *http.Request, amz []string, bucket, secret string) bool {
 	signedWith := func(path string) bool { return q.matches(q.stringToSign(r, amz, bucket, path), secret) }
 
@@ -210,6 +214,7 @@ func (q *request) parseQuery(raw string) error {
 		if subresources[name] && hasSubresource(value) {
 			return s3.ErrInvalidArgument.With("The value of query parameter " + name + " looks like another parameter.")
 		}
+		// A first parameter such as ostor-users makes this a request to the management API.
 		if len(q.params) == 0 && strings.HasPrefix(name, "ostor-") {
 			q.resource = name
 		}
@@ -218,10 +223,11 @@ func (q *request) parseQuery(raw string) error {
 	return nil
 }
 
-// hasSubresource reports whether a value looks like more signed parameters in the string to sign,
-// where values are not escaped. Without this check, the URL for one part of an upload
-// (partNumber=1&uploadId=x) could be used to write the object itself: partNumber=1%26uploadId%3Dx
-// has the same signature and no uploadId.
+// hasSubresource reports whether a value has a "&" that is followed by the name of a signed
+// parameter. The string to sign does not escape values, so such a value would look like several
+// parameters there. Without this check, the URL for one part of an upload (partNumber=1&uploadId=x)
+// could be used to write the object itself: partNumber=1%26uploadId%3Dx has the same signature and
+// no uploadId.
 func hasSubresource(value string) bool {
 	_, more, _ := strings.Cut(value, "&")
 	for part := range strings.SplitSeq(more, "&") {
@@ -238,6 +244,7 @@ const bothMechanisms = "Only one auth mechanism allowed; only the X-Amz-Algorith
 // readHeader reads the header "AWS <access key>:<signature>" and the date.
 func (q *request) readHeader(r *http.Request, sig *s3.Signature, now time.Time) error {
 	values := r.Header["Authorization"]
+	// The query must not have a signature too.
 	for i := range q.params {
 		switch q.params[i].name {
 		case "X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Signature", "Signature", "AWSAccessKeyId":
@@ -254,9 +261,11 @@ func (q *request) readHeader(r *http.Request, sig *s3.Signature, now time.Time) 
 	}
 	q.accessKey = rest[:i]
 
+	// x-amz-date has precedence over Date, even if it is empty. With x-amz-date, the line for Date
+	// in the string to sign, q.date, stays empty.
 	var text string
 	if amz := r.Header["X-Amz-Date"]; len(amz) > 0 {
-		text = amz[0] // x-amz-date wins even if it is empty; q.date then stays empty
+		text = amz[0]
 	} else {
 		text = r.Header.Get("Date")
 		q.date = text
@@ -287,7 +296,8 @@ func (q *request) readQuery(r *http.Request, sig *s3.Signature, now time.Time) e
 		return s3.ErrAccessDenied.With("Query-string authentication requires the Signature, Expires and " +
 			"AWSAccessKeyId parameters")
 	}
-	seconds, err := strconv.ParseUint(q.date, 10, 63)
+	const expiresBits = 63 // so that the number fits into an int64
+	seconds, err := strconv.ParseUint(q.date, 10, expiresBits)
 	if err != nil {
 		return s3.ErrAccessDenied.With("Invalid date (should be seconds since epoch): " + q.date)
 	}
@@ -311,6 +321,7 @@ func (q *request) setSignature(text string) bool {
 // s3.ErrInvalidArgument for a parameter that could pass for several lines, or for another header.
 func (q *request) amzHeaders(h http.Header, presigned bool) ([]string, error) {
 	var lines []string
+	// A query parameter counts only if the request has no header of the same name.
 	for i := range q.params {
 		p := &q.params[i]
 		name := strings.ToLower(p.name)
@@ -321,6 +332,7 @@ func (q *request) amzHeaders(h http.Header, presigned bool) ([]string, error) {
 			lines = append(lines, name+":"+strings.TrimSpace(p.value)+"\n")
 		}
 	}
+	// Several values of one header are joined by commas.
 	for key, values := range h {
 		if !strings.HasPrefix(key, "X-Amz-") {
 			continue
@@ -342,7 +354,8 @@ func (q *request) amzHeaders(h http.Header, presigned bool) ([]string, error) {
 	return lines, nil
 }
 
-// stringToSign returns the text that the client signed.
+// stringToSign returns the text that the client should have signed. amz has the canonical lines of
+// the x-amz-* headers, bucket is the bucket in the Host header or "", and path is already encoded.
 func (q *request) stringToSign(r *http.Request, amz []string, bucket, path string) []byte {
 	b := make([]byte, 0, 512)
 	b = append(b, r.Method...)
@@ -370,7 +383,7 @@ func (q *request) stringToSign(r *http.Request, amz []string, bucket, path strin
 // appendSubresources appends the parameters that version 2 signs, sorted by name, with decoded
 // values.
 func (q *request) appendSubresources(b []byte) []byte {
-	if q.resource != "" { // clients of the management API sign only their first parameter
+	if q.resource != "" { // for the management API, clients sign only the first parameter's name
 		b = append(b, '?')
 		return append(b, q.resource...)
 	}

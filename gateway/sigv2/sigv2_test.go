@@ -30,6 +30,7 @@ const (
 	exampleSecret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"
 )
 
+// exampleLookup knows only the access key of Amazon's examples. It gives it the account id 7.
 func exampleLookup(_ context.Context, accessKey string) (s3.Credential, error) {
 	if accessKey != exampleKey {
 		return s3.Credential{}, s3.ErrInvalidAccessKeyID
@@ -37,6 +38,7 @@ func exampleLookup(_ context.Context, accessKey string) (s3.Credential, error) {
 	return s3.Credential{Secret: exampleSecret, UserID: 7}, nil
 }
 
+// readRequest parses a request without a body. The lines of text end with LF.
 func readRequest(t testing.TB, text string) *http.Request {
 	t.Helper()
 	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(strings.ReplaceAll(text, "\n", "\r\n") + "\r\n")))
@@ -55,6 +57,7 @@ func date(t testing.TB, s string) time.Time {
 	return d
 }
 
+// TestPublishedExamples verifies the signed requests in Amazon's developer guide.
 func TestPublishedExamples(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, bucket, now, text string }{
@@ -121,7 +124,7 @@ Host: johnsmith.s3.amazonaws.com
 			if sig.Version != 2 || !sig.Time.Equal(date(t, tc.now)) {
 				t.Errorf("got %+v", sig)
 			}
-			if sig.Credential.UserID != 7 || sig.Credential.AccessKey != exampleKey {
+			if sig.Credential.UserID != 7 || sig.Credential.AccessKey != exampleKey { // as exampleLookup returns them
 				t.Errorf("got the credential %+v", sig.Credential)
 			}
 			presigned := tc.name == "query"
@@ -129,6 +132,7 @@ Host: johnsmith.s3.amazonaws.com
 				t.Errorf("Presigned = %v, InQuery = %v, InHeader = %v", sig.Presigned, InQuery(r), InHeader(r))
 			}
 
+			// The signature covers the bucket in the Host header.
 			_, err = Verify(r, date(t, tc.now), tc.bucket+"x", exampleLookup)
 			if !errors.Is(err, s3.ErrSignatureDoesNotMatch) {
 				t.Errorf("another bucket: %v", err)
@@ -139,7 +143,8 @@ Host: johnsmith.s3.amazonaws.com
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// sign returns a request that minio-go signed, as a server receives it.
+// sign returns a request that minio-go signed, as a server receives it. edit, if not nil, changes
+// the request before it is signed.
 func sign(t testing.TB, method, target string, edit func(*http.Request)) *http.Request {
 	t.Helper()
 	r, err := http.NewRequest(method, "http://s3.example.com"+target, nil)
@@ -150,7 +155,8 @@ func sign(t testing.TB, method, target string, edit func(*http.Request)) *http.R
 	if edit != nil {
 		edit(r)
 	}
-	return arrive(t, signer.SignV2(*r, exampleKey, exampleSecret, false))
+	const virtualHost = false
+	return arrive(t, signer.SignV2(*r, exampleKey, exampleSecret, virtualHost))
 }
 
 // arrive converts a request of a client into the request that the server gets.
@@ -167,8 +173,8 @@ func arrive(t testing.TB, r *http.Request) *http.Request {
 	return s
 }
 
-// TestResource checks which resource a client may sign for which URL. botocore signs "/bucket/" and
-// sends "/bucket".
+// TestResource checks which resource, the last part of the string to sign, a client may sign for
+// which URL. For example, botocore signs "/bucket/" and sends "/bucket".
 func TestResource(t *testing.T) {
 	t.Parallel()
 	const now = "Wed, 28 Mar 2007 01:49:49 +0000"
@@ -191,7 +197,8 @@ func TestResource(t *testing.T) {
 		fmt.Fprintf(h, "PUT\n\n\n%s\n%s", now, tc.signed)
 		r := readRequest(t, "PUT "+tc.sent+" HTTP/1.1\nHost: s3.example.com\nDate: "+now+
 			"\nAuthorization: AWS "+exampleKey+":"+base64.StdEncoding.EncodeToString(h.Sum(nil))+"\n")
-		_, err := Verify(r, date(t, now), "", exampleLookup)
+		const noHostBucket = "" // the bucket is in the path
+		_, err := Verify(r, date(t, now), noHostBucket, exampleLookup)
 		var want error
 		if !tc.ok {
 			want = s3.ErrSignatureDoesNotMatch
@@ -223,6 +230,8 @@ func TestSpellings(t *testing.T) {
 		return base64.StdEncoding.EncodeToString(mac.Sum(nil))
 	}
 	at := now.Format(http.TimeFormat)
+	// header returns a request that is signed in its header. text is the end of the string to sign,
+	// after the line for Date.
 	header := func(target, headers, text string) string {
 		return "GET " + target + " HTTP/1.1\nHost: h\nDate: " + at + "\n" + headers +
 			"Authorization: AWS " + exampleKey + ":" + signature("GET\n\n\n"+at+"\n"+text) + "\n"
@@ -234,6 +243,8 @@ func TestSpellings(t *testing.T) {
 		expires = strconv.FormatInt(now.Unix()+i, 10)
 		withPlus = signature("GET\n\n\n" + expires + "\n/b/k")
 	}
+	// The requests have raw characters in the path, a signed Date beside x-amz-date, a semicolon in
+	// a value, and the unescaped "+".
 	for _, text := range []string{
 		header("/b/{a|b}", "", "/b/{a|b}"),
 		header("/b/k", "X-Amz-Date: "+at+"\n", "x-amz-date:"+at+"\n/b/k"),
@@ -256,8 +267,11 @@ func parameters(n int) string {
 	return b.String()
 }
 
+// TestMinioRequests verifies signatures of minio-go for unusual paths and queries, in the header
+// and presigned.
 func TestMinioRequests(t *testing.T) {
 	t.Parallel()
+	const noHostBucket = "" // the bucket is in the path
 	for _, target := range []string{"/", "/b", "/b/k", "/b/a//b", "/b/a%20b+c", "/b/%C3%A4", "/b/k?acl", "/b?uploads",
 		"/b?prefix=x&delete", "/b/k?uploadId=a%2Fb&partNumber=2",
 		"/b/k?response-content-type=text%2Fplain&versionId=x"} {
@@ -265,15 +279,16 @@ func TestMinioRequests(t *testing.T) {
 			r.Header.Set("X-Amz-Meta-B", "two words")
 			r.Header.Set("X-Amz-Acl", "private")
 		}
-		if _, err := Verify(sign(t, "PUT", target, edit), now, "", exampleLookup); err != nil {
+		if _, err := Verify(sign(t, "PUT", target, edit), now, noHostBucket, exampleLookup); err != nil {
 			t.Errorf("header, %s: %v", target, err)
 		}
 		r, err := http.NewRequest("GET", "http://s3.example.com"+target, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		presigned := arrive(t, signer.PreSignV2(*r, exampleKey, exampleSecret, 600, false))
-		if _, err := Verify(presigned, time.Now(), "", exampleLookup); err != nil {
+		const validSeconds, virtualHost = 600, false
+		presigned := arrive(t, signer.PreSignV2(*r, exampleKey, exampleSecret, validSeconds, virtualHost))
+		if _, err := Verify(presigned, time.Now(), noHostBucket, exampleLookup); err != nil {
 			t.Errorf("query, %s: %v", target, err)
 		}
 	}
@@ -350,6 +365,7 @@ func TestAttacks(t *testing.T) {
 			t.Parallel()
 			r := sign(t, "PUT", "/b/k", nil)
 			tc.change(r)
+			// To simulate a client whose clock is ahead, set the server's clock back.
 			at := now
 			if skew := r.Header.Get("X-Test-Skew"); skew != "" {
 				s, err := strconv.Atoi(skew)
@@ -365,6 +381,7 @@ func TestAttacks(t *testing.T) {
 			if (sig == nil) != (err != nil) {
 				t.Errorf("a signature of %+v came with error %v", sig, err)
 			}
+			// Only the error about the clock tells the client how much skew is allowed.
 			skew := s3.Detail{Name: "MaxAllowedSkewMilliseconds", Value: "900000"}
 			if got := slices.Contains(s3.DetailsOf(err), skew); got != (tc.want == s3.ErrRequestTimeTooSkewed) {
 				t.Errorf("the details are %v", s3.DetailsOf(err))
@@ -382,10 +399,11 @@ func TestAttacksOnQuery(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := time.Now()
-	link := signer.PreSignV2(*base, exampleKey, exampleSecret, 600, false).URL.String()
+	const validSeconds, virtualHost = 600, false
+	link := signer.PreSignV2(*base, exampleKey, exampleSecret, validSeconds, virtualHost).URL.String()
 	for _, tc := range []struct {
 		name   string
-		after  time.Duration
+		after  time.Duration // the time between signing and verifying
 		change func(*http.Request, url.Values)
 		want   error
 	}{
@@ -435,6 +453,8 @@ func TestAttacksOnQuery(t *testing.T) {
 func TestPresignedReadsOneWay(t *testing.T) {
 	t.Parallel()
 	const sum = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"
+	// verify signs a string with the lines amz and the given resource. It sends that signature in a
+	// request with the given query and headers.
 	verify := func(amz, resource, query string, headers ...string) (*s3.Signature, error) {
 		expires := strconv.FormatInt(now.Unix()+60, 10)
 		mac := hmac.New(sha1.New, []byte(exampleSecret))
@@ -447,6 +467,7 @@ func TestPresignedReadsOneWay(t *testing.T) {
 		}
 		return Verify(r, now, "", exampleLookup)
 	}
+	// The queries good and bad give the same string to sign.
 	for _, tc := range []struct{ name, amz, resource, good, bad string }{
 		{"a header in the name of another", "x-amz-copy-source:/a/b\nx-amz-meta-c:d\n", "/b/k",
 			"x-amz-copy-source=/a/b&x-amz-meta-c=d", "x-amz-copy-source:/a/b%0ax-amz-meta-c=d"},
@@ -500,7 +521,8 @@ func TestKind(t *testing.T) {
 	}
 }
 
-// TestLookupErrors checks that an error of lookup is returned.
+// TestLookupErrors checks that an error of the function that looks up access keys is returned. Only
+// the error for an unknown key gets details about the signature.
 func TestLookupErrors(t *testing.T) {
 	t.Parallel()
 	down := errors.New("no answer")
@@ -556,6 +578,8 @@ func FuzzTamper(f *testing.F) {
 			}
 			return
 		}
+
+		// The changed request was accepted, so it must mean the same as the signed request.
 		if method != "GET" || path != "/b/k" {
 			t.Errorf("accepted %s %s", method, path)
 		}
