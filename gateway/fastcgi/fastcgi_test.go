@@ -19,11 +19,11 @@ import (
 // record encodes one record, with padding as web servers add it.
 func record(kind byte, id uint16, content string) []byte {
 	b := appendHeader(nil, kind, id, len(content))
-	b[6] = byte(-len(content) & 7)
+	b[6] = byte(-len(content) & 7) // the padding fills the content up to a multiple of 8
 	return append(append(b, content...), make([]byte, b[6])...)
 }
 
-// pairs encodes parameters.
+// pairs encodes parameters of the form NAME=value as FastCGI's name-value pairs.
 func pairs(list ...string) string {
 	var b []byte
 	for _, p := range list {
@@ -40,9 +40,11 @@ func pairs(list ...string) string {
 	return string(b)
 }
 
+// These are the contents of a beginRequest for a responder, without and with the flag keepConn.
 const begin, beginAndKeep = "\x00\x01\x00\x00\x00\x00\x00\x00", "\x00\x01\x01\x00\x00\x00\x00\x00"
 
-// ask encodes a request with a body in pieces.
+// ask encodes a request with the parameters in list, which it splits over two records. Each piece
+// of the body is a record too.
 func ask(id uint16, list []string, body ...string) []byte {
 	b := record(beginRequest, id, beginAndKeep)
 	p := pairs(list...)
@@ -56,7 +58,7 @@ func ask(id uint16, list []string, body ...string) []byte {
 }
 
 // answer reads the output of a request up to its endRequest, and returns the output and the
-// protocol status.
+// protocol status. For a record of another type, it returns that type and the quoted content.
 func answer(t *testing.T, r io.Reader) (out string, status byte) {
 	t.Helper()
 	for {
@@ -64,6 +66,8 @@ func answer(t *testing.T, r io.Reader) (out string, status byte) {
 		if _, err := io.ReadFull(r, h); err != nil {
 			t.Fatalf("no end of the request after %q: %v", out, err)
 		}
+		// The header has the type in byte 1, the size of the content from byte 4, and the padding
+		// in byte 6.
 		b := make([]byte, int(binary.BigEndian.Uint16(h[4:]))+int(h[6]))
 		if _, err := io.ReadFull(r, b); err != nil {
 			t.Fatal(err)
@@ -110,6 +114,7 @@ func echo(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// serve starts a server with the handler echo behind a Listener, and returns a connection to it.
 func serve(t *testing.T) net.Conn {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -128,7 +133,8 @@ func serve(t *testing.T) net.Conn {
 	return c
 }
 
-// TestRequests sends several requests on one connection.
+// TestRequests sends several FastCGI requests on one connection, and checks what the HTTP handler
+// sees of each and what comes back.
 func TestRequests(t *testing.T) {
 	t.Parallel()
 	c := serve(t)
@@ -185,6 +191,9 @@ func TestRequests(t *testing.T) {
 func TestProtocol(t *testing.T) {
 	t.Parallel()
 	c := serve(t)
+
+	// The numbers that are wanted are the record types getValuesResult and unknownType, and the
+	// statuses unknownRole and cannotMultiplex.
 	for _, tc := range []struct {
 		sent []byte
 		want string
@@ -205,7 +214,9 @@ func TestProtocol(t *testing.T) {
 			t.Errorf("got %s, want %s", got, tc.want)
 		}
 	}
-	// The first request goes on. Its connection is closed afterwards.
+
+	// The request with id 1 from the last case still runs. It has not asked to keep the connection,
+	// which must be closed after the reply.
 	rest := append(
 		record(params, 1, pairs("REQUEST_METHOD=GET", "REQUEST_URI=/", "HTTP_HOST=x")),
 		record(params, 1, "")...)
@@ -251,7 +262,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestCutReply: a reply that breaks off has no end, and resets the connection.
+// TestCutReply checks that a reply that breaks off gets no endRequest record, and that the
+// connection is reset.
 func TestCutReply(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{"/cut", "/cut-without-length"} {
@@ -281,7 +293,7 @@ func TestUnreadReplies(t *testing.T) {
 	}
 }
 
-// TestPlain: other connections are not translated.
+// TestPlain checks that a plain HTTP connection passes the Listener unchanged.
 func TestPlain(t *testing.T) {
 	t.Parallel()
 	c := serve(t)
