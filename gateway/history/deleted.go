@@ -11,7 +11,7 @@ import (
 
 const deletedDir = directory + "deleted/"
 
-// DeletedAccount keeps the address of a deleted account for as long as its history stays.
+// DeletedAccount keeps the e-mail address of a deleted account for as long as its history stays.
 type DeletedAccount struct {
 	ID      cluster.UserID `json:"id"`
 	Address string         `json:"address"`
@@ -44,7 +44,7 @@ func (r Reader) DeletedAccount(ctx context.Context, id cluster.UserID) (d Delete
 	if err != nil {
 		return d, err
 	}
-	if json.Unmarshal(record.Value, &d) != nil {
+	if json.Unmarshal(record.Value, &d) != nil { // also if there is no record, whose value is then empty
 		return d, fault.New(fault.NotFound, "no deleted account had the id %s", id)
 	}
 	return d, nil
@@ -77,8 +77,8 @@ func (r Reader) EachDeletedAccount(ctx context.Context, f func(DeletedAccount) e
 	}
 }
 
-// forgetAccounts removes the addresses of the accounts that were deleted more than keptFor hours
-// before hour.
+// forgetAccounts removes the DeletedAccount records of the accounts that were deleted more than
+// keptFor hours before hour.
 func (r *Recorder) forgetAccounts(ctx context.Context, hour int64) error {
 	return r.read.EachDeletedAccount(ctx, func(d DeletedAccount) error {
 		if d.Deleted.Unix()/3600 >= hour-keptFor {

@@ -1,10 +1,10 @@
 // Package history keeps how many bytes and objects the volume, each user and each bucket had, and
 // their requests and traffic, for charts and bills.
 //
-// The history of a subject is a [Series]: a point for each hour in which something has changed, for
-// two weeks, and then a point for each day, for 400 days. It is a record on the name servers
-// (FORMAT.md). So it is read with one call, survives a kill, and is in the backups of the name
-// servers.
+// The history of a subject (a bucket, a user or the volume) is a [Series]: a point for each hour in
+// which something has changed, for two weeks, and then a point for each day, for 400 days. It is a
+// record on the name servers (FORMAT.md). So it is read with one call, survives a kill, and is in
+// the backups of the name servers.
 //
 // # Who writes
 //

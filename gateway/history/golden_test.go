@@ -7,6 +7,8 @@ import (
 	"ostor/internal/testkit/goldentest"
 )
 
+// TestGoldenFields checks that the JSON of the stored records does not change. The state is checked
+// with a census, and without one, as a small volume writes it.
 func TestGoldenFields(t *testing.T) {
 	t.Parallel()
 	goldentest.CheckJSON[state](t, "state-0.5.0")

@@ -20,7 +20,7 @@ import (
 type day struct {
 	*store
 	clock   *fake.Clock
-	buckets cluster.BucketID
+	buckets cluster.BucketID // the id of the last bucket that was created
 }
 
 var midnight = time.Date(2026, 12, 21, 0, 0, 0, 0, time.UTC)
@@ -34,13 +34,15 @@ func newDay(t *testing.T) *day {
 	return &day{store: &store{Topology: c.Topology, t: t, fs: fs}, clock: clock}
 }
 
-// at sets the clock. Hours from 24 on are on later days.
+// at sets the clock to that many hours and minutes after the first midnight, and returns d. Both
+// arguments are plain counts, so hours from 24 on are on later days.
 func (d *day) at(hour, minute time.Duration) *day {
 	d.now = midnight.Add(hour*time.Hour + minute*time.Minute)
 	d.clock.Set(d.now)
 	return d
 }
 
+// record lets a new gateway record the last hour that has ended.
 func (d *day) record() { must.Succeed(d.t, d.recorder(d.Topology).Record(d.t.Context())) }
 
 func (d *day) create(name string, owner cluster.UserID) *cluster.Bucket {
@@ -52,23 +54,27 @@ func (d *day) create(name string, owner cluster.UserID) *cluster.Bucket {
 	return &b
 }
 
+// remove deletes a bucket with all its objects.
 func (d *day) remove(b *cluster.Bucket) {
 	ctx := d.t.Context()
 	must.Succeed(d.t, d.EachNameServer(func(n cluster.NameServer) error {
-		return n.SealBucket(ctx, b.ID, b.Epoch, true)
+		const force = true
+		return n.SealBucket(ctx, b.ID, b.Epoch, force)
 	}))
 	ns, err := d.NameServerOfBucket(b.Name)
 	must.Succeed(d.t, err)
 	must.Succeed(d.t, ns.DeleteBucket(ctx, b.Name, b.ID, b.Epoch))
 }
 
-// put stores an object, and counts the request.
+// put stores an object, and counts the request in the traffic as a gateway would.
 func (d *day) put(b *cluster.Bucket, key string, size int64) {
 	keys, err := d.KeysFor(b.ID, key)
 	must.Succeed(d.t, err)
 	_, err = keys.CreateEmbedded(d.t.Context(), cluster.CreateEntryRequest{Bucket: b.ID,
 		Entry: cluster.Entry{Key: key, Size: size, Modified: d.now, Owner: b.Owner}}, make([]byte, size))
 	must.Succeed(d.t, err)
+
+	// The sender, user 99, is not the owner, who must get the traffic. Close writes the count out.
 	count := traffic.Open(traffic.Options{FS: d.fs, Gateway: cluster.NewServiceID(cluster.TypeGateway, 1),
 		Period: 30 * time.Minute, On: func() bool { return true }, Now: d.clock.Now,
 		Keep: func() time.Duration { return 1000 * time.Hour }, Logger: slog.New(slog.DiscardHandler)})
@@ -77,9 +83,11 @@ func (d *day) put(b *cluster.Bucket, key string, size int64) {
 	count.Close()
 }
 
-// row is an hour of the day, with its bytes, objects and uploaded bytes.
+// row is an expected point: the hour since the first midnight, the bytes, the objects, and the
+// bytes uploaded in that hour.
 type row [4]int64
 
+// want checks that the series of a subject has exactly these points.
 func (d *day) want(of subject, want ...row) {
 	d.t.Helper()
 	s, _, err := Reader{d}.series(d.t.Context(), of)
@@ -93,6 +101,8 @@ func (d *day) want(of subject, want ...row) {
 	}
 }
 
+// wantAll checks that the series of the bucket, of its owner and of the volume all have exactly
+// these points.
 func (d *day) wantAll(b *cluster.Bucket, want ...row) {
 	d.t.Helper()
 	for _, of := range []subject{bucketSeries(b.Name), userSeries(b.Owner), volumeSeries} {
@@ -100,6 +110,8 @@ func (d *day) wantAll(b *cluster.Bucket, want ...row) {
 	}
 }
 
+// TestNothingBeforeItHappened checks that an upload at 20:28 appears in hour 20 once that has
+// ended, and that the pass for hour 19 records nothing of it.
 func TestNothingBeforeItHappened(t *testing.T) {
 	t.Parallel()
 	d := newDay(t)
@@ -113,7 +125,7 @@ func TestNothingBeforeItHappened(t *testing.T) {
 }
 
 // TestChangesBeforeThePass changes a bucket between the end of an hour and its recording, also at
-// midnight.
+// midnight. Each change must count for the hour in which it was made.
 func TestChangesBeforeThePass(t *testing.T) {
 	t.Parallel()
 	d := newDay(t)
@@ -128,8 +140,11 @@ func TestChangesBeforeThePass(t *testing.T) {
 	d.wantAll(b, row{22, 100, 1, 100}, row{23, 11, 2, 11}, row{24, 511, 3, 500})
 }
 
+// TestDowntime checks that changes count for their own hours if the next pass comes hours or days
+// later.
 func TestDowntime(t *testing.T) {
 	t.Parallel()
+	// back is the hour in which the gateways are back.
 	for _, back := range []time.Duration{9, 10 * 24} {
 		d := newDay(t)
 		d.at(1, 3).record()
@@ -147,6 +162,8 @@ func TestDowntime(t *testing.T) {
 	}
 }
 
+// TestDeletionBeforeDowntime checks that the deletion of a bucket counts for the hour of its last
+// request, although the pass comes much later.
 func TestDeletionBeforeDowntime(t *testing.T) {
 	t.Parallel()
 	d := newDay(t)
@@ -159,7 +176,8 @@ func TestDeletionBeforeDowntime(t *testing.T) {
 	d.want(userSeries(1), row{1, 100, 1, 100}, row{2, 0, 0, 1})
 }
 
-// TestNameOfDeletedBucket gives the name of a bucket to another account within an hour.
+// TestNameOfDeletedBucket gives the name of a deleted bucket to another account within an hour.
+// Each account must get only the traffic and the size of its own bucket.
 func TestNameOfDeletedBucket(t *testing.T) {
 	t.Parallel()
 	d := newDay(t)
@@ -174,11 +192,15 @@ func TestNameOfDeletedBucket(t *testing.T) {
 	d.want(volumeSeries, row{5, 7, 1, 107})
 }
 
+// TestNewOwnerAfterTheHour gives a bucket to another account between the end of an hour and its
+// recording. That hour must count for the former owner.
 func TestNewOwnerAfterTheHour(t *testing.T) {
 	t.Parallel()
 	d := newDay(t)
 	b := d.at(23, 10).create("box", 1)
 	d.put(b, "a", 100)
+
+	// The owner changes from 1 to 2 at one minute past midnight.
 	former := []access.FormerOwner{{User: 1, Until: d.at(24, 1).now.Add(access.OwnerMargin)}}
 	b.Owner = 2
 	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners(former))
@@ -192,6 +214,8 @@ func TestNewOwnerAfterTheHour(t *testing.T) {
 	d.want(userSeries(2), row{24, 100, 1, 0})
 }
 
+// TestAddressOfDeletedAccount checks that the address of a deleted account is kept for 400 days,
+// and then removed.
 func TestAddressOfDeletedAccount(t *testing.T) {
 	t.Parallel()
 	d := newDay(t)

@@ -44,16 +44,17 @@ type Options struct {
 }
 
 const (
-	interval    = 5 * time.Minute // how often a gateway checks whether a pass is due
-	outageRetry = 10 * time.Second
-	settleTime  = 2 * time.Minute // this long after an hour, all gateways have stored its traffic
-	atOnce      = 16              // how many calls to name servers run at the same time
-	firstHours  = 7 * 24          // how many hours the first pass of a volume looks back
-	maxLateness = 4 * interval    // a pass that is later than this does not record the size of the storage
+	interval    = 5 * time.Minute  // how often a gateway checks whether a pass is due
+	outageRetry = 10 * time.Second // the pause after a round that has met an outage
+	settleTime  = 2 * time.Minute  // this long after an hour, all gateways have stored its traffic
+	atOnce      = 16               // how many calls to name servers run at the same time
+	firstHours  = 7 * 24           // how many hours the first pass of a volume looks back
+	maxLateness = 4 * interval     // a pass that is later than this does not record the size of the storage
 )
 
-// A volume with more than censusFrom times Options.Small buckets keeps the census of its last full
-// pass. A smaller one is counted whenever somebody asks.
+// A volume with more than censusFrom times Options.Small buckets stores the census of its last full
+// pass: its totals, and its largest buckets and accounts. A smaller volume is counted whenever
+// somebody asks.
 const censusFrom = 10
 
 // Recorder writes the histories. [Recorder.Start] starts its job, and Close waits for it.
@@ -114,13 +115,14 @@ func (r *Recorder) Jobs() []worker.Status { return r.jobs.Status() }
 
 // sums are what a pass has found for users and for the volume.
 type sums struct {
-	first, last int64                       // the hours that the pass records
+	first, last int64                       // the first and the last hour that the pass records
 	full        bool                        // all buckets are read
 	users       map[cluster.UserID]*userSum // the sums of the buckets that were read, by owner
 	total       *userSum                    // the sum of all users
 	census      census.Counter
 }
 
+// userSum is what a pass has found for the buckets of one user, or of the whole volume.
 type userSum struct {
 	size    size           // at the end of the last hour
 	growth  map[int64]size // by hour
@@ -129,6 +131,7 @@ type userSum struct {
 
 func newUserSum() *userSum { return &userSum{growth: map[int64]size{}, traffic: hourly{}} }
 
+// of returns the sum of a user, and creates it if needed. The pass records every user who has one.
 func (s *sums) of(id cluster.UserID) *userSum {
 	if s.users[id] == nil {
 		s.users[id] = newUserSum()
@@ -136,7 +139,7 @@ func (s *sums) of(id cluster.UserID) *userSum {
 	return s.users[id]
 }
 
-// add adds a bucket to its owner and to the volume.
+// add adds the size of a bucket to the sums of its owner id and of the volume.
 func (s *sums) add(id cluster.UserID, bucket size) {
 	for _, u := range []*userSum{s.of(id), s.total} {
 		u.size = u.size.plus(bucket)
@@ -150,16 +153,18 @@ func (s *sums) grow(id cluster.UserID, hour int64, by size) {
 	}
 }
 
-// bucketTraffic is the traffic of the buckets that have had one name.
+// bucketTraffic is the traffic for one bucket name. Several buckets may have had that name, one
+// after the other.
 type bucketTraffic struct {
-	// byCreation has the traffic that is already added to the buckets' owners, by
-	// traffic.Key.Created.
+	// byCreation has the traffic of each bucket, by its creation time in Unix seconds. This traffic
+	// is already added to the buckets' owners.
 	byCreation map[int64]hourly
 	// unowned is traffic that gateways of release 0.5.0 have counted, which name no owner.
 	unowned hourly
 }
 
-// of returns the traffic of the bucket that has the name now.
+// of returns the traffic of b, the bucket that has the name at present. It includes the unowned
+// traffic.
 func (t bucketTraffic) of(b *cluster.Bucket) hourly {
 	sum := hourly{}
 	sum.addAll(t.unowned)
@@ -177,6 +182,7 @@ func (t bucketTraffic) lastHour() (last int64) {
 	return last
 }
 
+// addAll adds the traffic in o to t, hour by hour.
 func (t hourly) addAll(o hourly) {
 	for hour, n := range o {
 		sum := t[hour]
@@ -191,6 +197,8 @@ func (r *Recorder) Record(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// hour is the last one that has ended at least settleTime ago, counted from 1970.
 	hour := r.o.Clock().Add(-settleTime).Unix()/3600 - 1
 	if s.Done && s.Hour >= hour {
 		return nil
@@ -199,9 +207,12 @@ func (r *Recorder) Record(ctx context.Context) error {
 	if found && !s.Done && unchanged < 2*interval {
 		return nil
 	}
-	// After an unfinished pass, read all buckets. That pass may have recorded buckets, but not yet
-	// the sums of their owners.
+
+	// Read all buckets in a small volume, once a day, and after an unfinished pass. That pass may
+	// have recorded buckets, but not yet the sums of their owners.
 	full := !s.Done || s.Buckets <= r.o.Small || s.Day != hour/24
+
+	// Writing the state claims the pass for this gateway.
 	s.Hour = hour
 	s.Done = false
 	s.Gateway = r.o.Name
@@ -217,13 +228,15 @@ func (r *Recorder) Record(ctx context.Context) error {
 func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 	r.sum = &sums{first: min(s.Counted+1, s.Hour), last: s.Hour, full: full, users: map[cluster.UserID]*userSum{},
 		total: newUserSum()}
-	if s.Counted == 0 {
+	if s.Counted == 0 { // this is the first pass of the volume
 		r.sum.first = s.Hour - firstHours
 	}
 	used, err := r.readTraffic(max(s.Counted+1, r.sum.first), s.Hour)
 	if err != nil {
 		return err
 	}
+
+	// A full pass records every bucket, and does the daily chores.
 	if full {
 		next, err := r.o.Buckets()
 		if err != nil {
@@ -247,6 +260,8 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 			return err
 		}
 	}
+
+	// Record the buckets that are still in used. After a full pass, these are mostly deleted ones.
 	err = r.buckets(ctx, s, r.usedBuckets(used), used)
 	if err == nil {
 		err = r.users(ctx, s)
@@ -262,11 +277,13 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 	return r.election.Write(ctx, s)
 }
 
-// readTraffic returns the traffic of each bucket in some hours. It adds that traffic to the owners
-// of the buckets, and the traffic without a bucket to its senders.
+// readTraffic returns the traffic of each bucket name from the hour first to the hour last. It also
+// adds that traffic to the sums of the buckets' owners, and the traffic without a bucket to its
+// senders.
 func (r *Recorder) readTraffic(first, last int64) (map[string]bucketTraffic, error) {
 	used := map[string]bucketTraffic{}
 	err := r.o.Traffic.Each(time.Unix(first*3600, 0), time.Unix((last+1)*3600, 0), func(p *traffic.Period) {
+		// A period counts for the hour of its last second.
 		hour := (p.Start.Add(p.Length).Unix() - 1) / 3600
 		for _, i := range p.Items {
 			one := hourly{hour: {i.Get + i.Put + i.List + i.Delete + i.Other, i.In, i.Out}}
@@ -294,8 +311,8 @@ func (r *Recorder) readTraffic(first, last int64) (map[string]bucketTraffic, err
 	return used, err
 }
 
-// usedBuckets returns a function that returns the next bucket with traffic. A bucket that was
-// deleted has only a name.
+// usedBuckets returns an iterator over the buckets in used, which returns nil at the end. For a
+// deleted bucket it returns a record with only the name.
 func (r *Recorder) usedBuckets(used map[string]bucketTraffic) func(context.Context) (*cluster.Bucket, error) {
 	names := slices.Sorted(maps.Keys(used))
 	return func(ctx context.Context) (*cluster.Bucket, error) {
@@ -308,7 +325,8 @@ func (r *Recorder) usedBuckets(used map[string]bucketTraffic) func(context.Conte
 	}
 }
 
-// find returns a bucket, or one that has only a name when it does not exist.
+// find returns the record of a bucket. If the bucket does not exist, the record has only the name,
+// and the id 0.
 func (r *Recorder) find(ctx context.Context, name string) (*cluster.Bucket, error) {
 	ns, err := r.o.Topology.NameServerOfBucket(name)
 	if err != nil {
@@ -356,12 +374,16 @@ func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Cont
 	return nil
 }
 
-// bucket records a bucket, and adds it to the sums of its owner. A deleted bucket has no id.
+// bucket records the usage and traffic of a bucket in its series, and adds them to the sums of its
+// owner. b has the id 0 if the bucket is deleted.
 func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.Usage, traffic bucketTraffic) error {
 	last := r.sum.last
-	end := size{used.Closing.Bytes, used.Closing.Objects}
+	end := size{used.Closing.Bytes, used.Closing.Objects} // the size at the end of the last hour
+	// grown is the hour of the pass in which the bucket got that size.
 	grown := min(max(used.Closing.Changed, r.sum.first), last)
 	owner := ownerAt(b, time.Unix((last+1)*3600, 0))
+
+	// Update the bucket's own series.
 	var old Series    // what the owner's sum has for this bucket so far
 	var replaced bool // the series was about another bucket, or had another owner
 	err := r.change(ctx, bucketSeries(b.Name), func(s *Series) bool {
@@ -379,6 +401,8 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 	if err != nil {
 		return err
 	}
+
+	// In the sums, take the old size from the old owner, and give the new size to the present one.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -399,7 +423,7 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 	return nil
 }
 
-// ownerAt returns who owned a bucket at a recent time.
+// ownerAt returns who owned a bucket at the recent time t, according to its list of former owners.
 func ownerAt(b *cluster.Bucket, t time.Time) cluster.UserID {
 	if cluster.GetAttribute(b.Attrs, cluster.AttrOwners) == nil {
 		return b.Owner
@@ -417,7 +441,8 @@ func ownerAt(b *cluster.Bucket, t time.Time) cluster.UserID {
 }
 
 // findDeleted adds to used the deleted buckets that have a history but no traffic, so that the pass
-// removes their history. Each day it searches another one of the directories.
+// removes their history. Each day it searches only one of the subdirectories with the series of
+// buckets, in turn.
 func (r *Recorder) findDeleted(ctx context.Context, s *state, used map[string]bucketTraffic) error {
 	dir := fmt.Sprintf("%s%02x/", bucketsDir, s.Day%directories)
 	return r.each(ctx, dir, func(record string, _ *Series) error {
@@ -432,7 +457,8 @@ func (r *Recorder) findDeleted(ctx context.Context, s *state, used map[string]bu
 
 // users records all users whose sums have changed.
 func (r *Recorder) users(ctx context.Context, s *state) error {
-	if r.sum.full { // some users may have no buckets any more
+	// A full pass has found no buckets of some users, so look at all series of users.
+	if r.sum.full {
 		err := r.each(ctx, usersDir, func(name string, had *Series) error {
 			id, err := cluster.ParseID(name[strings.LastIndexByte(name, '/')+1:])
 			if err != nil {
@@ -441,8 +467,9 @@ func (r *Recorder) users(ctx context.Context, s *state) error {
 			last := had.last()
 			switch {
 			case last.Bytes != 0 || last.Objects != 0:
-				r.sum.of(cluster.UserID(id))
+				r.sum.of(cluster.UserID(id)) // creates an empty sum, so that the size drops to 0
 			case last.Hour < s.Hour-keptFor:
+				// The user has had nothing for keptFor. Emptying the series removes it.
 				return r.change(ctx, subject(name), func(s *Series) bool {
 					*s = Series{}
 					return true
@@ -471,6 +498,8 @@ func (r *Recorder) users(ctx context.Context, s *state) error {
 // add records the sum of a user or of the volume in its series.
 func (r *Recorder) add(ctx context.Context, to subject, hour int64, u *userSum) error {
 	return r.change(ctx, to, func(s *Series) bool {
+		// Only a full pass knows the whole size. Any other adds its growth to the last recorded
+		// size.
 		end := u.size
 		if !r.sum.full {
 			end = s.last().size()
@@ -496,12 +525,13 @@ func (r *Recorder) totals(ctx context.Context, s *state) error {
 		return err
 	}
 	return r.change(ctx, spaceSeries, func(s *Series) bool {
+		// In this series, the bytes are the used space, and the objects stand for the total space.
 		return s.record(hour, int64(size-min(free, size)), int64(size), nil)
 	})
 }
 
-// change changes a series. It removes the record when the series is empty. f returns false when it
-// has changed nothing.
+// change reads the series of a subject, lets f change it, and writes it back. f returns false if it
+// has changed nothing. change removes the record if the series has become empty.
 func (r *Recorder) change(ctx context.Context, of subject, f func(s *Series) bool) error {
 	s, epoch, err := r.read.series(ctx, of)
 	if errors.Is(err, fault.Corrupt) {
@@ -524,7 +554,8 @@ func (r *Recorder) change(ctx context.Context, of subject, f func(s *Series) boo
 	return ns.ApplyRecords(ctx, []cluster.RecordChange{c})
 }
 
-// each calls f for all series below a directory.
+// each calls f for all series below a directory, on all name servers. A damaged series is passed as
+// an empty one.
 func (r *Recorder) each(ctx context.Context, dir string, f func(name string, s *Series) error) error {
 	servers, err := r.o.Topology.RecordServers()
 	if err != nil {
@@ -533,7 +564,8 @@ func (r *Recorder) each(ctx context.Context, dir string, f func(name string, s *
 	for _, ns := range servers {
 		for after, more := "", true; more; {
 			var page []cluster.Record
-			page, more, err = ns.ListRecords(ctx, dir, after, 100)
+			const pageSize = 100
+			page, more, err = ns.ListRecords(ctx, dir, after, pageSize)
 			if err != nil {
 				return err
 			}

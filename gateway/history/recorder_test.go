@@ -19,12 +19,14 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// dying is the topology of a gateway that is killed after it has changed left records.
+// dying is the topology of a gateway that is killed in the middle of a pass. left counts how many
+// more changes of records succeed.
 type dying struct {
 	*discovery.Topology
 	left *atomic.Int64
 }
 
+// dyingServer is a name server as a dying gateway sees it.
 type dyingServer struct {
 	cluster.NameServer
 	left *atomic.Int64
@@ -57,8 +59,8 @@ func newStore(t *testing.T) *store {
 	return &store{Topology: c.Topology, t: t, fs: fs, now: time.Date(2026, 12, 21, 20, 0, 0, 0, time.UTC)}
 }
 
-// recorder returns the Recorder of a new gateway. It reads all buckets only once a day, or after
-// another gateway has died.
+// recorder returns the Recorder of a new gateway. Its Small is negative, so that it reads all
+// buckets only once a day, or after another gateway has died.
 func (s *store) recorder(t cluster.Topology) *Recorder {
 	return New(Options{Topology: t, Traffic: traffic.Periods{FS: s.fs}, Logger: slog.New(slog.DiscardHandler),
 		Clock: func() time.Time { return s.now }, Small: -1,
@@ -98,10 +100,11 @@ func TestRecorder(t *testing.T) {
 	}
 	buckets := map[string]*bucket{}
 	next := cluster.BucketID(0)
-	requests := int64(0)
+	requests := int64(0) // each request has 10 bytes
 	gateways := []*Recorder{s.recorder(s.Topology), s.recorder(s.Topology)}
 	recorded := 0
 	for hour := range 80 {
+		// Make up to four random changes in this hour, and count each as a request.
 		count := traffic.Open(traffic.Options{FS: s.fs,
 			Gateway: cluster.NewServiceID(cluster.TypeGateway, uint64(hour%2)),
 			Period:  30 * time.Minute, On: func() bool { return true }, Now: func() time.Time { return s.now },
@@ -124,7 +127,7 @@ func TestRecorder(t *testing.T) {
 				}))
 				must.Succeed(t, ns.DeleteBucket(ctx, name, b.ID, b.Epoch))
 				delete(buckets, name)
-			case r.IntN(6) == 0:
+			case r.IntN(6) == 0: // give the bucket to the next of the three users
 				b.Owner = b.Owner%3 + 1
 				b.Bucket, err = ns.UpdateBucket(ctx, b.Bucket)
 				must.Succeed(t, err)
@@ -150,6 +153,8 @@ func TestRecorder(t *testing.T) {
 				must.Succeed(t, traffic.Periods{FS: s.fs}.Delete(p.Name()))
 			}
 		}
+
+		// Three minutes after the hour, the gateways record it. Sometimes one is killed first.
 		s.now = s.now.Add(time.Hour + 3*time.Minute)
 		if r.IntN(3) == 0 {
 			left := &atomic.Int64{}
@@ -166,6 +171,8 @@ func TestRecorder(t *testing.T) {
 			continue // the other gateways still wait for the one that was killed
 		}
 		recorded++
+
+		// Compare the histories of the users, the buckets and the volume with the model.
 		var total Point
 		for user := range cluster.UserID(4) {
 			var want Point
@@ -204,6 +211,8 @@ func TestRecorder(t *testing.T) {
 	if recorded < 30 {
 		t.Errorf("only %d hours were recorded at once", recorded)
 	}
+
+	// The fake storage has 600 of 1000 bytes free. Objects stands for the total size.
 	storage, err := Reader{s}.Storage(ctx)
 	must.Succeed(t, err)
 	if p := storage.last(); p.Bytes != 400 || p.Objects != 1000 {
@@ -218,7 +227,8 @@ func TestRecorder(t *testing.T) {
 		must.Succeed(t, err)
 		must.Succeed(t, ns.DeleteBucket(ctx, name, b.ID, b.Epoch))
 	}
-	for _, days := range []int{1, 397, 4} { // the history expires in whole days
+	// The history must survive the first two steps, to day 398, and be gone after the last.
+	for _, days := range []int{1, 397, 4} {
 		s.now = s.now.AddDate(0, 0, days)
 		for range 2 { // the first call may still wait for a gateway that was killed
 			s.now = s.now.Add(time.Hour)
@@ -232,10 +242,12 @@ func TestRecorder(t *testing.T) {
 	}
 }
 
+// TestRoundAfterOutage checks that a round that meets an outage is repeated soon, and that the
+// usual interval applies again afterwards.
 func TestRoundAfterOutage(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)
-	var left atomic.Int64
+	var left atomic.Int64 // at 0, every change of a record fails
 	r := s.recorder(dying{s.Topology, &left})
 	if next, err := r.round(t.Context()); err == nil || next != 10*time.Second {
 		t.Errorf("in an outage: got %v, and the next round in %v", err, next)

@@ -29,7 +29,7 @@ func userSeries(id cluster.UserID) subject {
 }
 func bucketSeries(name string) subject { return subject(bucketsDir + shard(name) + name) }
 
-// shard returns one of the directories, with a slash.
+// shard returns the subdirectory for the series of a bucket or user, such as "3f/".
 func shard(name string) string {
 	return fmt.Sprintf("%02x/", checksum.CRC32C([]byte(name))%directories)
 }
@@ -41,7 +41,7 @@ type state struct {
 	Counted int64  `json:"counted"` // the last hour whose traffic is recorded
 	Day     int64  `json:"day"`     // the day of the last pass over all buckets, counted from 1970 UTC
 	Buckets int64  `json:"buckets"` // how many buckets the last full pass has found
-	Gateway string `json:"gateway"`
+	Gateway string `json:"gateway"` // the gateway that makes the pass, for people
 	census.Record
 }
 

@@ -17,7 +17,8 @@ const (
 	keptFor   = 400 * 24 // of older points, only the last known size is kept
 )
 
-// Point is what a subject had at the end of an hour, and its traffic since the point before.
+// Point is what a bucket, a user or the volume had at the end of an hour, and its traffic since the
+// point before.
 type Point struct {
 	Hour           int64 // counted from 1970 UTC
 	Bytes, Objects int64
@@ -34,8 +35,8 @@ func (t *Traffic) Add(o Traffic) {
 	t.Out += o.Out
 }
 
-// Series is the history of a subject. Hours in which nothing has changed have no point: the sizes
-// were the same as at the point before, and there was no traffic.
+// Series is the history of a bucket, a user or the volume. Hours in which nothing has changed have
+// no point: the sizes were the same as at the point before, and there was no traffic.
 type Series struct {
 	// Bucket and Owner identify a bucket and its owner. They are 0 for other subjects.
 	Bucket cluster.BucketID
@@ -54,10 +55,11 @@ func (s *Series) last() Point {
 // hourly is the traffic of a subject by hour.
 type hourly map[int64]Traffic
 
-// record adds the traffic of some hours, and the sizes at the end of the last one. It reports
-// whether that has changed anything. It is idempotent, because it adds no traffic to an hour that
-// has a point.
+// record adds points up to hour: the traffic of each hour, and bytes and objects as the sizes at
+// the end of hour. It reports whether that has changed anything. It is idempotent, because it adds
+// no traffic to an hour that has a point.
 func (s *Series) record(hour, bytes, objects int64, traffic hourly) (changed bool) {
+	// Earlier hours with traffic get points with the old sizes.
 	before := s.last()
 	for _, h := range slices.Sorted(maps.Keys(traffic)) {
 		if h > before.Hour && h < hour {
@@ -68,7 +70,7 @@ func (s *Series) record(hour, bytes, objects int64, traffic hourly) (changed boo
 	p := Point{hour, bytes, objects, traffic[hour]}
 	same := bytes == before.Bytes && objects == before.Objects
 	switch {
-	case before.Hour >= hour: // a pass is repeated
+	case before.Hour >= hour: // a pass is repeated, and may only correct the sizes
 		if same {
 			return false
 		}
@@ -95,6 +97,7 @@ func (p Point) size() size { return size{p.Bytes, p.Objects} }
 // recordHours is like record, but for all hours since the last pass. end is the size at the end of
 // the hour last, and growth says by how much the size has changed in each hour.
 func (s *Series) recordHours(last int64, end size, growth map[int64]size, traffic hourly) (changed bool) {
+	// Work back to the size before all growth, and then go forward hour by hour.
 	at := end
 	for _, g := range growth {
 		at = at.minus(g)
@@ -112,11 +115,12 @@ func (s *Series) recordHours(last int64, end size, growth map[int64]size, traffi
 }
 
 // condense merges the points of each day that is older than hourlyFor. Of the points that are older
-// than keptFor, it keeps only the last one.
+// than keptFor, it keeps only the last one. now is the present hour, counted from 1970.
 func (s *Series) condense(now int64) {
 	out := s.Points[:0]
 	for _, p := range s.Points {
 		if p.Hour/24 < (now-hourlyFor)/24 {
+			// Move the point to the last hour of its day, where it meets the day's other points.
 			p.Hour = p.Hour/24*24 + 23
 		}
 		isExpired := p.Hour <= now-keptFor
@@ -143,30 +147,35 @@ func (s *Series) Samples(from, to time.Time, step time.Duration, until int64) (a
 	if len(s.Points) == 0 {
 		return nil
 	}
-	size := int64(step / time.Hour)
-	begin := max(from.Unix()/3600, s.Points[0].Hour) / size * size
+	stepHours := int64(step / time.Hour)
+
+	// begin and end are hours since 1970. begin is rounded down to a whole step.
+	begin := max(from.Unix()/3600, s.Points[0].Hour) / stepHours * stepHours
 	end := min((to.Unix()+3599)/3600, until+1)
-	var now Point
+
+	// A sample has the sizes of the last point so far, and the traffic of the points in its step.
+	var sample Point
 	next := 0
-	for ; begin < end; begin += size {
-		now.Hour = begin + size - 1
-		now.Traffic = Traffic{}
-		for ; next < len(s.Points) && s.Points[next].Hour < begin+size; next++ {
+	for ; begin < end; begin += stepHours {
+		sample.Hour = begin + stepHours - 1
+		sample.Traffic = Traffic{}
+		for ; next < len(s.Points) && s.Points[next].Hour < begin+stepHours; next++ {
 			p := &s.Points[next]
-			now.Bytes = p.Bytes
-			now.Objects = p.Objects
+			sample.Bytes = p.Bytes
+			sample.Objects = p.Objects
 			if p.Hour >= begin {
-				now.Add(p.Traffic)
+				sample.Add(p.Traffic)
 			}
 		}
-		all = append(all, Sample{time.Unix(begin*3600, 0).UTC(), now})
+		all = append(all, Sample{time.Unix(begin*3600, 0).UTC(), sample})
 	}
 	return all
 }
 
 const formatVersion = 1
 
-// fields returns the fields of a point that are stored as differences, and the fields that are not.
+// fields returns pointers to the fields of a point, in their stored order. The sizes are stored as
+// differences to the point before, and the counts as they are.
 func (p *Point) fields() (sizes [2]*int64, counts [3]*int64) {
 	return [...]*int64{&p.Bytes, &p.Objects}, [...]*int64{&p.Requests, &p.In, &p.Out}
 }
@@ -192,6 +201,8 @@ func (s *Series) encode() []byte {
 	return binary.LittleEndian.AppendUint32(b, checksum.CRC32C(b))
 }
 
+// The head of an encoded series has the version, the bucket and the owner. Its tail is the
+// checksum.
 const headBytes, tailBytes = 1 + 8 + 8, 4
 
 // decode reads the output of encode.
@@ -206,6 +217,9 @@ func decode(b []byte) (s Series, err error) {
 	}
 	s.Bucket = cluster.BucketID(binary.LittleEndian.Uint64(b[1:]))
 	s.Owner = cluster.UserID(binary.LittleEndian.Uint64(b[9:]))
+
+	// Each point has its hour and its sizes as differences to the point before, and then its
+	// traffic.
 	var p Point
 	for b = b[headBytes:end]; len(b) > 0; {
 		bad := false
@@ -215,9 +229,9 @@ func decode(b []byte) (s Series, err error) {
 			b = b[max(n, 0):]
 			return int64(v)
 		}
-		after := unsigned()
-		bad = bad || after == 0
-		p.Hour += after
+		hoursLater := unsigned()
+		bad = bad || hoursLater == 0
+		p.Hour += hoursLater
 		sizes, counts := p.fields()
 		for _, x := range sizes {
 			v, n := binary.Varint(b)
@@ -236,11 +250,11 @@ func decode(b []byte) (s Series, err error) {
 	return s, nil
 }
 
-// FullAt estimates when the free bytes of a storage will be used up. It takes the median growth
-// rate between all pairs of samples of the last 28 days, so that a day on which much was stored or
-// deleted hardly counts. There is no estimate when less than two days are known, when the used
-// bytes have grown in less than three quarters of the pairs, or when it would take more than ten
-// years.
+// FullAt estimates when the free bytes of a storage will be used up, and by how many bytes its use
+// grows each day. It takes the median growth rate between all pairs of samples of the last 28 days,
+// so that a day on which much was stored or deleted hardly counts. There is no estimate when less
+// than two days are known, when the used bytes have grown in less than three quarters of the pairs,
+// or when it would take more than ten years.
 func (s *Series) FullAt(now time.Time, free int64) (full time.Time, perDay int64, found bool) {
 	const every, days = 6, 28 // a sample every 6 hours, for 28 days
 	all := s.Samples(now.Add(-days*24*time.Hour), now, time.Hour, now.Unix()/3600-1)

@@ -24,6 +24,8 @@ func goldenSeries() Series {
 	}}
 }
 
+// TestGolden checks that the encoding of a series does not change, and that damage to any byte is
+// noticed.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	s := goldenSeries()
@@ -51,6 +53,7 @@ func TestGolden(t *testing.T) {
 	}
 }
 
+// FuzzDecode checks that any series that can be decoded survives another encoding and decoding.
 func FuzzDecode(f *testing.F) {
 	s := goldenSeries()
 	f.Add(s.encode())
@@ -71,7 +74,7 @@ func FuzzDecode(f *testing.F) {
 func TestSeries(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(testseed.New(t), 0))
-	const first, hours = 495_000 / 24 * 24, 730 * 24
+	const first, hours = 495_000 / 24 * 24, 730 * 24 // first is a midnight, in hours since 1970
 	var s Series
 	all := make([]Point, hours)
 	now := Point{Bytes: 1 << 50, Objects: 1 << 40}
@@ -88,6 +91,8 @@ func TestSeries(t *testing.T) {
 			s.record(now.Hour, now.Bytes, now.Objects, hourly{now.Hour: now.Traffic})
 		}
 	}
+
+	// Two weeks of hours and 386 further days are about 722 points.
 	if n := len(s.encode()); len(s.Points) > 740 || n > 40_000 {
 		t.Errorf("%d points in %d bytes", len(s.Points), n)
 	}
@@ -97,6 +102,7 @@ func TestSeries(t *testing.T) {
 	}{{13, time.Hour}, {13, 24 * time.Hour}, {390, 24 * time.Hour}} {
 		end := now.Hour + 1
 		begin := end - tc.days*24
+		// The range reaches beyond the last recorded hour, which must not add samples.
 		got := s.Samples(time.Unix(begin*3600, 0), time.Unix(end*3600+5000, 0), tc.step, now.Hour)
 		size := int64(tc.step / time.Hour)
 		if int64(len(got)) != tc.days*24/size {
@@ -145,7 +151,7 @@ func TestFullAt(t *testing.T) {
 			s.record(last+1-tc.hours+h, tc.used(h), 1<<40, nil)
 		}
 		full, perDay, found := s.FullAt(now, 2400)
-		days := int(full.Sub(now).Hours()+12) / 24
+		days := int(full.Sub(now).Hours()+12) / 24 // rounded to the nearest day
 		isRight := days == tc.days && perDay >= 230 && perDay <= 250
 		if found != (tc.days > 0) || (found && !isRight) {
 			t.Errorf("%s: %v, %d days, %d bytes a day", tc.name, found, days, perDay)
