@@ -23,10 +23,10 @@ import (
 // the error is fault.Unavailable. It returns fault.Denied for a forced deletion if the bucket has
 // got object lock since b was read.
 //
-// If the request is held while a name server moves, and an attempt runs into [AttemptTimeout],
-// DeleteBucket makes another attempt.
+// If ctx belongs to a request that may wait while a name server moves (package hold), and an
+// attempt runs into [AttemptTimeout], DeleteBucket makes another attempt.
 func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool) error {
-	request := hold.Of(ctx)
+	request := hold.Of(ctx) // nil if the request may not wait for a move
 	if request == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, AttemptTimeout)
@@ -49,6 +49,8 @@ func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool
 		if mayBeDeleted && kind == fault.NoBucket { // the earlier attempt, or a Finisher, has deleted it
 			return nil
 		}
+
+		// Try again only after a timeout, and only for as long as the request may wait.
 		if !timedOut || !isUnanswered(err) {
 			return err
 		}
@@ -73,6 +75,9 @@ func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force 
 	if err != nil {
 		return false, err
 	}
+
+	// The intent is stored, so the deletion can begin. A forced deletion must not destroy objects
+	// whose bucket has got object lock meanwhile.
 	if force && !hasLock(&b) {
 		b, err = j.stillUnlocked(limited, b)
 		if errors.Is(err, errLockedMeanwhile) {
@@ -90,12 +95,14 @@ func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force 
 		if force {
 			return true, fault.Wrap(fault.Unavailable, err, "the deletion of bucket %s is not finished", b.Name)
 		}
-		var uerr error
-		deleted, uerr = j.reopen(ctx, b.Name, b.ID)
+
+		// Undo the deletion. That also shows whether the bucket's record was removed after all.
+		var reopenErr error
+		deleted, reopenErr = j.reopen(ctx, b.Name, b.ID)
 		switch {
-		case uerr != nil:
+		case reopenErr != nil:
 			j.log.Warn("bucket stays closed until its interrupted deletion is undone",
-				slog.String(logkey.Bucket, b.Name), slog.Any(logkey.Error, uerr))
+				slog.String(logkey.Bucket, b.Name), slog.Any(logkey.Error, reopenErr))
 			return true, err
 		case deleted && isUnanswered(err):
 			err = nil // the removal succeeded, and only its answer was lost
@@ -103,13 +110,15 @@ func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force 
 			err = fault.New(fault.NoBucket, "bucket %s was deleted by another request", b.Name)
 		}
 	}
-	// The cleanup does not wait for name servers that move, because a Finisher can do the rest.
+
+	// Clean up: abort the uploads of a deleted bucket, and remove the intent. This does not wait
+	// for name servers that move, because a Finisher can do the rest.
 	ctx, cancel := context.WithTimeout(hold.Without(ctx), AttemptTimeout)
 	defer cancel()
 	if deleted && !force {
-		if serr := j.sealDeleted(ctx, b.ID); serr != nil {
+		if sealErr := j.sealDeleted(ctx, b.ID); sealErr != nil {
 			j.log.Warn("cannot abort the uploads of a deleted bucket yet",
-				slog.String(logkey.Bucket, b.Name), slog.Any(logkey.Error, serr))
+				slog.String(logkey.Bucket, b.Name), slog.Any(logkey.Error, sealErr))
 			return false, err
 		}
 	}
@@ -121,7 +130,7 @@ var errLockedMeanwhile = fault.New(fault.Denied, "the bucket has just got object
 
 func hasLock(b *cluster.Bucket) bool { return cluster.GetAttribute(b.Attrs, cluster.AttrLock) != nil }
 
-// stillUnlocked checks that a bucket has no object lock, and gives its record a new epoch. A
+// stillUnlocked checks that a bucket has no object lock, and returns its record with a new epoch. A
 // request to enable object lock that asked [Journal.IsDoomed] before the deletion began then fails
 // with a stale epoch, and must ask again (invariant 5 in doc.go). After an error it returns b.
 func (j *Journal) stillUnlocked(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
@@ -137,7 +146,7 @@ func (j *Journal) stillUnlocked(ctx context.Context, b cluster.Bucket) (cluster.
 		if hasLock(&now) {
 			return b, errLockedMeanwhile
 		}
-		now, err = assigned.UpdateBucket(ctx, now)
+		now, err = assigned.UpdateBucket(ctx, now) // changes nothing but the epoch
 		if err == nil {
 			return now, nil
 		}
@@ -151,6 +160,7 @@ func (j *Journal) stillUnlocked(ctx context.Context, b cluster.Bucket) (cluster.
 // IsDoomed reports whether a forced deletion of a bucket has begun. Such a bucket must not get
 // object lock. Call it after reading the bucket record that is to be changed.
 func (j *Journal) IsDoomed(ctx context.Context, id cluster.BucketID) (bool, error) {
+	// Without an attempt, the record's name is the prefix of all intents for this bucket.
 	attempts, _, err := j.list(ctx, (&record{Bucket: id}).recordName(), "")
 	return slices.ContainsFunc(attempts, func(r listedRecord) bool { return r.Forced }), err
 }
@@ -176,14 +186,15 @@ func (j *Journal) checkEmpty(ctx context.Context, b *cluster.Bucket) error {
 	return nil
 }
 
-// sealDeleted seals a closed bucket on every name server. The bucket's record must be removed
-// already (invariant 4 in doc.go).
+// sealDeleted seals a closed bucket on every name server, which makes its deletion final there and
+// aborts its uploads. The bucket's record must be removed already (invariant 4 in doc.go).
 func (j *Journal) sealDeleted(ctx context.Context, id cluster.BucketID) error {
 	var errs []error
 	err := j.topology.EachNameServer(func(ns cluster.NameServer) error {
 		// A closed bucket can be sealed with any epoch. A name server that refuses has not closed
 		// the bucket, and needs no seal.
-		err := ns.SealBucket(ctx, id, 0, false)
+		const anyEpoch, force = 0, false
+		err := ns.SealBucket(ctx, id, anyEpoch, force)
 		if kind := fault.KindOf(err); kind != fault.Stale && kind != fault.NotEmpty {
 			errs = append(errs, err)
 		}
@@ -193,8 +204,7 @@ func (j *Journal) sealDeleted(ctx context.Context, id cluster.BucketID) error {
 }
 
 // remove closes the bucket on every name server, or seals it if force is set, and then removes its
-// record.
-// It starts over if the record has changed meanwhile.
+// record. It starts over if the record has changed meanwhile.
 func (j *Journal) remove(ctx context.Context, b cluster.Bucket, force bool) error {
 	assigned, err := j.topology.NameServerOfBucket(b.Name)
 	if err != nil {
@@ -203,7 +213,7 @@ func (j *Journal) remove(ctx context.Context, b cluster.Bucket, force bool) erro
 	for range maxTries {
 		err = j.topology.EachNameServer(func(ns cluster.NameServer) error {
 			if force {
-				return ns.SealBucket(ctx, b.ID, b.Epoch, true)
+				return ns.SealBucket(ctx, b.ID, b.Epoch, force)
 			}
 			return ns.HoldBucket(ctx, b.ID, b.Epoch)
 		})
@@ -246,6 +256,8 @@ func (j *Journal) reopen(ctx context.Context, name string, id cluster.BucketID) 
 				return false, err
 			}
 		}
+
+		// Then open the bucket on every name server.
 		var errs []error
 		err = j.topology.EachNameServer(func(ns cluster.NameServer) error {
 			errs = append(errs, ns.UnsealBucket(ctx, id, b.Epoch)) // go on even if one server is unavailable
@@ -273,7 +285,8 @@ func readBucket(ctx context.Context, assigned cluster.NameServer, name string, i
 	return b, err
 }
 
-// finish finishes or undoes the operation of another gateway.
+// finish takes over the intent r from another gateway. It completes a forced deletion, and undoes
+// any other one unless the bucket's record is already removed.
 func (j *Journal) finish(ctx context.Context, r storedRecord) error {
 	ctx, cancel := context.WithTimeout(ctx, AttemptTimeout)
 	defer cancel()
@@ -305,7 +318,8 @@ func (j *Journal) removeAgain(ctx context.Context, r storedRecord) error {
 	}
 	b, err := readBucket(ctx, assigned, r.Name, r.Bucket)
 	if err == nil {
-		err = j.remove(ctx, b, true)
+		const force = true
+		err = j.remove(ctx, b, force)
 	}
 	if fault.KindOf(err) == fault.NoBucket {
 		return nil

@@ -18,11 +18,11 @@ import (
 type moving struct {
 	cluster.Topology
 	cluster.NameServer
-	executed bool // the removal without an answer has happened
+	executed bool // the removal that gets no answer takes effect
 	away     int  // how many reads of the bucket fail afterwards
 	rival    bool // another request deletes the bucket when it is open again
 
-	tried, gone bool
+	tried, gone bool // the first removal was asked for; the bucket is deleted
 }
 
 func (m *moving) Shares(cluster.BucketID) ([]cluster.Share, error)                      { return nil, nil }
@@ -36,6 +36,7 @@ func (*moving) UpdateBucket(_ context.Context, b cluster.Bucket) (cluster.Bucket
 	return b, nil
 }
 
+// UnsealBucket opens the bucket again, which is when the rival deletes it.
 func (m *moving) UnsealBucket(context.Context, cluster.BucketID, cluster.Epoch) error {
 	m.gone = m.rival
 	return nil
@@ -52,6 +53,7 @@ func (m *moving) GetBucket(_ context.Context, name string) (cluster.Bucket, erro
 	return cluster.Bucket{Name: name}, nil
 }
 
+// DeleteBucket hangs until its context ends on the first call, and works on later ones.
 func (m *moving) DeleteBucket(ctx context.Context, _ string, _ cluster.BucketID, _ cluster.Epoch) error {
 	switch {
 	case !m.tried:
@@ -66,7 +68,9 @@ func (m *moving) DeleteBucket(ctx context.Context, _ string, _ cluster.BucketID,
 	return nil
 }
 
-// TestHeldDeletion checks that a request is not told that its own deletion found no bucket.
+// TestHeldDeletion lets the first attempt to delete a bucket time out, in a request that may wait
+// for a name server. The request must succeed, and may get NoBucket only if another request has
+// deleted the bucket.
 func TestHeldDeletion(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {

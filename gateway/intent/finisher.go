@@ -37,7 +37,7 @@ type Finisher struct {
 	finished  atomic.Int64
 
 	mu      sync.Mutex             // held during a pass
-	watched map[string]claim.Claim // records that were too young in the last pass, by name
+	watched map[string]claim.Claim // the intents that were too young in the last pass, by name
 }
 
 // NewFinisher returns a Finisher for a journal. A nil clock is time.Now. Only differences between
@@ -92,8 +92,8 @@ func (f *Finisher) unlessBrief(err error) error {
 	return err
 }
 
-// Pass reads all records once and finishes the operations whose records have not changed for
-// [TakeoverDelay]. It returns how many are left: they are too young, or have failed.
+// Pass reads all intents once, and finishes the operations whose records have not changed for
+// [TakeoverDelay]. It returns how many are left, because they are too young or have failed.
 func (f *Finisher) Pass(ctx context.Context) (left int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -107,6 +107,7 @@ func (f *Finisher) Pass(ctx context.Context) (left int, err error) {
 			return left, errors.Join(append(errs, err)...)
 		}
 		for _, r := range page {
+			// The claim remembers since when this gateway has seen the record with this epoch.
 			c := f.watched[r.recordName()]
 			if c.Observe(r.epoch, now) < TakeoverDelay {
 				watched[r.recordName()] = c

@@ -17,7 +17,7 @@ const (
 	maxBucketName = 255
 )
 
-// deleteBucket is the only operation of several steps.
+// deleteBucket is the only value of record.Operation, because no other operation has several steps.
 const deleteBucket = "delete-bucket"
 
 var intentKind = control.Kind{Name: "intent", Version: 1}
@@ -41,6 +41,7 @@ func (r *record) encode() []byte { return control.Append(nil, intentKind, r) }
 // decodeRecord reads the record that was found under name. It returns fault.NotSupported for a
 // version or an operation that this program does not know, and fault.Corrupt for a damaged record.
 func decodeRecord(name string, b []byte) (record, error) {
+	// A record from an older release is converted to the present format first.
 	b, err := format1.Translate(b)
 	if err != nil {
 		return record{}, fmt.Errorf("intent: record %s: %w", name, err)

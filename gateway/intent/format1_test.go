@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// TestRecordOfFormat1 checks that an intent in the format of older releases can still be read.
 func TestRecordOfFormat1(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile("../../internal/control/format1/testdata/golden/v1/delete-bucket")

@@ -23,6 +23,7 @@ func goldenRecord() record {
 		Attempt: "0000000000001234", Begun: time.UnixMilli(1700000000123).UTC(), Takeovers: 3}
 }
 
+// TestGolden checks that the encoding of an intent does not change.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	r := goldenRecord()
@@ -72,7 +73,8 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// FuzzDecodeRecord gives the decoder any content after a correct header.
+// FuzzDecodeRecord gives the decoder any content after a correct header. What it accepts must
+// survive another encoding and decoding.
 func FuzzDecodeRecord(f *testing.F) {
 	r := goldenRecord()
 	_, content, _ := strings.Cut(string(r.encode()), "\n")

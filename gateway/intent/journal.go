@@ -60,6 +60,7 @@ func (j *Journal) takeOver(ctx context.Context, r storedRecord) (storedRecord, e
 	return j.put(ctx, r)
 }
 
+// put writes a record under this gateway's claim, and returns it with the updated claim.
 func (j *Journal) put(ctx context.Context, r storedRecord) (storedRecord, error) {
 	err := r.claim.Write(ctx, j.topology, r.recordName(), r.encode(), time.Now)
 	return r, err
@@ -74,9 +75,9 @@ func (j *Journal) end(ctx context.Context, r storedRecord) {
 	}
 }
 
-// list returns one page of the records whose names have a prefix and sort after the name after.
-// next is where the following page begins, or "" at the end. list logs and skips records that it
-// cannot read.
+// list returns one page of the records whose names begin with prefix, starting behind the name
+// after. next is where the following page begins, or "" at the end. list logs and skips records
+// that it cannot read.
 func (j *Journal) list(ctx context.Context, prefix, after string) (all []listedRecord, next string, err error) {
 	ns, err := j.topology.NameServerOfRecord(directory)
 	if err != nil {
