@@ -13,7 +13,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// column is a column of an inventory. The columns are always in this order.
+// column is a column of an inventory. A file has its columns in the order of the variable columns.
 type column struct {
 	name     string
 	optional bool // the column is written only if the configuration names it
@@ -74,7 +74,7 @@ var columns = []column{
 		if v == nil {
 			return ""
 		}
-		if on, err := cluster.ParseLegalHold(v); on || err != nil {
+		if on, err := cluster.ParseLegalHold(v); on || err != nil { // a damaged legal hold counts as on
 			return "On"
 		}
 		return "Off"
@@ -133,6 +133,7 @@ func envelopeOf(e *cluster.Entry) (found sse.Envelope) {
 	return found
 }
 
+// retentionOf returns the retention of an object, and whether it has a readable one.
 func retentionOf(e *cluster.Entry) (cluster.Retention, bool) {
 	r, err := cluster.ParseRetention(cluster.GetAttribute(e.Attrs, cluster.AttrRetention))
 	return r, err == nil

@@ -45,6 +45,7 @@ var bucketARN = regexp.MustCompile(`^arn:[a-z0-9-]+:s3:::(.+)$`)
 // Check returns an error when the document is not valid for the id in the URL.
 func (c *Configuration) Check(id string) error {
 	d := &c.Destination
+	// What violates the schema is malformed XML.
 	if !slices.Contains([]string{"CSV", "ORC", "Parquet"}, d.Format) || c.Enabled == nil ||
 		!slices.Contains([]string{"Daily", weekly}, c.Frequency) ||
 		!slices.Contains([]string{allVersions, "Current"}, c.Versions) {
@@ -53,7 +54,7 @@ func (c *Configuration) Check(id string) error {
 	if c.Prefix != nil && *c.Prefix == "" {
 		return s3.MalformedXML("The Prefix of a Filter cannot be empty. Leave out the Filter for all objects.")
 	}
-	if e := d.Encryption; e != nil && (e.Managed == nil) == (e.KMS == nil) {
+	if e := d.Encryption; e != nil && (e.Managed == nil) == (e.KMS == nil) { // exactly one must be set
 		return s3.ErrMalformedXML
 	}
 	for _, name := range c.Fields {
@@ -79,7 +80,8 @@ func (c *Configuration) Check(id string) error {
 	return nil
 }
 
-// addedToKey is how many bytes the key of a file has at least, besides the prefix and the id.
+// addedToKey is the least number of bytes that the key of a data file has besides the destination's
+// prefix and the configuration's id. "abc" stands for the shortest bucket name.
 const addedToKey = len("abc//data/00000000-0000-0000-0000-000000000000.csv.gz")
 
 // Target returns the name of the bucket that gets the inventory.

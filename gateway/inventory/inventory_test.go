@@ -29,6 +29,7 @@ type world struct {
 
 const hour = time.Hour
 
+// Objects lists a single object for every bucket.
 func (w *world) Objects(_ context.Context, _ cluster.BucketID, _ string, after *cluster.Entry, _ bool) (
 	[]*cluster.Entry, error) {
 	if after != nil {
@@ -41,6 +42,8 @@ func (w *world) Expires(context.Context, *cluster.Bucket, *cluster.Entry) (time.
 	return time.Time{}, nil
 }
 
+// Put stores nothing, but records each inventory that is complete. It fails if the caller would not
+// wait for the time w.away.
 func (w *world) Put(ctx context.Context, source *cluster.Bucket, _ *Configuration, key, _ string, _ []byte) error {
 	r := hold.Of(ctx)
 	waitsLongEnough := r != nil && r.Limit() >= w.away
@@ -58,6 +61,8 @@ func (w *world) Put(ctx context.Context, source *cluster.Bucket, _ *Configuratio
 	return nil
 }
 
+// runner returns the Runner of a gateway that sees the buckets a, b and c, each with one inventory
+// of the given frequency.
 func (w *world) runner(name string, frequency string) *Runner {
 	on := true
 	return New(Options{
@@ -101,6 +106,8 @@ func TestTakeover(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.onPut = nil
+
+	// pass makes a pass, and checks which buckets get their inventories in it.
 	pass := func(r *Runner, want ...string) {
 		t.Helper()
 		w.written = nil
@@ -115,9 +122,13 @@ func TestTakeover(t *testing.T) {
 	pass(second, "b", "c")
 	pass(second)
 	pass(first)
+
+	// On the next day, one gateway writes all inventories.
 	w.now = w.now.Add(24 * hour)
 	pass(first, "a", "b", "c")
 	pass(second)
+
+	// A weekly inventory is written on only one of the next seven days.
 	weeks := w.runner("third", weekly)
 	for day := range 7 {
 		w.now = w.now.Add(24 * hour)
@@ -174,7 +185,8 @@ func TestDamagedConfigurations(t *testing.T) {
 	}
 }
 
-// TestFiles writes an inventory of several files.
+// TestFiles checks that an inventory is split into several files once a file reaches its size
+// limit.
 func TestFiles(t *testing.T) {
 	t.Parallel()
 	w := &world{}

@@ -28,8 +28,9 @@ type Writer interface {
 
 // Lister reads the objects of a bucket.
 type Lister interface {
-	// Objects returns the next page of the objects with a prefix, in order, beginning after the
-	// entry after. all includes old versions and delete markers. At the end the page is empty.
+	// Objects returns the next page of the objects with a prefix, in order. The page begins behind
+	// the entry after, or at the start if that is nil. all includes old versions and delete
+	// markers. At the end the page is empty.
 	Objects(ctx context.Context, bucket cluster.BucketID, prefix string, after *cluster.Entry, all bool) (
 		[]*cluster.Entry, error)
 	// Expires returns when a lifecycle rule removes a current object, the zero time for never.
@@ -69,6 +70,7 @@ type manifest struct {
 	Files   []file `json:"files"`
 }
 
+// newReport begins the inventory of the bucket source, with the columns that c asks for.
 func newReport(source *cluster.Bucket, c *Configuration, from Lister, to Writer) *report {
 	r := &report{source: source, config: c, from: from, to: to, limit: fileBytes,
 		folder: source.Name + "/" + c.ID + "/"}
@@ -88,7 +90,7 @@ func newReport(source *cluster.Bucket, c *Configuration, from Lister, to Writer)
 	return r
 }
 
-// add adds a row for each object.
+// add adds a CSV row for each object, and stores the current file once it is large enough.
 func (r *report) add(ctx context.Context, objects []*cluster.Entry) error {
 	var line []byte
 	for _, e := range objects {
@@ -119,7 +121,7 @@ func (r *report) add(ctx context.Context, objects []*cluster.Entry) error {
 	return r.endFile(ctx)
 }
 
-// endFile stores the rows since the last file.
+// endFile stores the rows since the last file as a new file, whose name looks like a UUID.
 func (r *report) endFile(ctx context.Context) error {
 	if err := r.rows.Close(); err != nil {
 		return err
@@ -147,11 +149,12 @@ func (r *report) end(ctx context.Context, now time.Time) error {
 	for i := range r.columns {
 		names[i] = r.columns[i].name
 	}
-	var links strings.Builder // for Apache Hive
+	var links strings.Builder // the content of symlink.txt, from which Apache Hive learns the files
 	for i := range r.files {
 		fmt.Fprintf(&links, "s3://%s/%s\n", r.config.Target(), r.files[i].Key)
 	}
-	text, err := json.MarshalIndent(manifest{r.source.Name, r.config.Destination.Bucket, "2016-11-30",
+	const manifestVersion = "2016-11-30"
+	text, err := json.MarshalIndent(manifest{r.source.Name, r.config.Destination.Bucket, manifestVersion,
 		fmt.Sprint(now.UnixMilli()), r.config.Destination.Format, strings.Join(names, ", "), r.files}, "", "  ")
 	if err != nil {
 		return err
@@ -169,6 +172,7 @@ func (r *report) end(ctx context.Context, now time.Time) error {
 	return nil
 }
 
+// sum returns the MD5 of b in hexadecimal.
 func sum(b []byte) string {
 	s := md5.Sum(b)
 	return hex.EncodeToString(s[:])

@@ -83,6 +83,7 @@ func (r *Runner) Close() { r.jobs.Stop() }
 // Jobs describes the background job.
 func (r *Runner) Jobs() []worker.Status { return r.jobs.Status() }
 
+// report returns the status of the job. A failed inventory counts as trouble only on its own day.
 func (r *Runner) report() worker.Report {
 	report := worker.Count(r.listed.Load(), "objects")
 	if m := r.missed.Load(); m != nil && m.day == r.today() {
@@ -94,7 +95,8 @@ func (r *Runner) report() worker.Report {
 // today returns the number of this day since 1970.
 func (r *Runner) today() int64 { return r.o.Clock().UnixNano() / int64(r.o.Day()) }
 
-// interval is how often the record is polled: every 5 minutes, unless a test has short days.
+// interval is how often a gateway checks whether inventories are due: every 5 minutes, which is
+// 1/288 of a day, unless a test has short days.
 func (r *Runner) interval() time.Duration { return max(r.o.Day()/288, time.Second) }
 
 // pass makes all inventories that are due, unless another gateway does. Its calls wait for services
@@ -115,6 +117,8 @@ func (r *Runner) pass(ctx context.Context) error {
 	case s.Day < today:
 		s = state{Day: today}
 	}
+
+	// Claim the day's work, and go on behind the last bucket that is done.
 	s.Runner = r.o.Name
 	if err := r.election.Write(ctx, &s); err != nil {
 		return leader.IgnoreLost(err)
@@ -138,7 +142,7 @@ func (r *Runner) pass(ctx context.Context) error {
 	}
 }
 
-// buckets begins a walk over the buckets after a name.
+// buckets returns an iterator over the buckets whose names sort behind after.
 func (r *Runner) buckets(after string) (next func(context.Context) (*cluster.Bucket, error), err error) {
 	if r.o.Buckets != nil {
 		return r.o.Buckets(after)
@@ -150,18 +154,21 @@ func (r *Runner) buckets(after string) (next func(context.Context) (*cluster.Buc
 	return walk.Next, nil
 }
 
-// startOf returns when a day begins.
+// startOf returns when the day with this number since 1970 begins, if a day has the given length.
 func startOf(day int64, length time.Duration) time.Time { return time.Unix(0, day*int64(length)).UTC() }
 
 // errPass marks an error that ends a pass. The next pass continues with the same bucket.
 var errPass = errors.New("inventory: a pass ended early")
 
-// bucket makes the inventories of a bucket that are due. It returns an error only if the pass must
-// end. It logs other errors, which concern the target, and skips that inventory for the day.
+// bucket makes the inventories of a bucket that are due, and records the progress in s. It returns
+// an error only if the pass must end. It logs other errors, which concern the destination bucket,
+// and skips that inventory for the day.
 func (r *Runner) bucket(ctx context.Context, b *cluster.Bucket, s *state, day time.Time) error {
 	if cluster.GetAttribute(b.Attrs, cluster.AttrInventory) == nil {
 		return nil
 	}
+
+	// Large configurations are stored outside of the bucket's record, so fetch them.
 	whole, err := overflow.Whole(ctx, r.o.Topology, b, cluster.AttrInventory)
 	switch kind := fault.KindOf(err); {
 	case kind == fault.NoBucket:
@@ -226,6 +233,8 @@ func (r *Runner) inventory(ctx context.Context, b *cluster.Bucket, c *Configurat
 		}
 		r.listed.Add(int64(len(page)))
 		last = page[len(page)-1]
+
+		// Rewrite the state from time to time, so that no other gateway takes over.
 		if err := r.election.Keep(ctx, s, r.interval()/2); err != nil {
 			return fmt.Errorf("%w: %w", errPass, err)
 		}
