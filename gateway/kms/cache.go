@@ -12,7 +12,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Limits of a Cache. A key that the service refuses from now on may still be used for keyTTL.
+// Limits of a Cache. A key may still be used for keyTTL after the service has begun to refuse it.
 const (
 	keyTTL  = 5 * time.Minute
 	maxKeys = 10_000
@@ -27,8 +27,8 @@ type Cache struct {
 	flight  singleflight.Group // one call for many requests that need the same key
 
 	mu     sync.Mutex
-	opened map[string]cached // by name and encrypted key
-	shared map[string]cached // by name and bucket
+	opened map[string]cached // the decrypted outer keys, by the service's key name and ciphertext
+	shared map[string]cached // the outer keys of buckets, by the service's key name and bucket
 }
 
 type cached struct {
@@ -41,7 +41,7 @@ func NewCache(s Service, now func() time.Time) *Cache {
 	return &Cache{service: s, now: now, opened: map[string]cached{}, shared: map[string]cached{}}
 }
 
-// NewKey returns a new outer key.
+// NewKey returns a new outer key, encrypted with the service's key of this name.
 func (c *Cache) NewKey(ctx context.Context, name string) (Outer, error) {
 	made, err := c.service.NewKey(ctx, name)
 	if err == nil { // cache the key, because new objects are often read soon
@@ -67,7 +67,8 @@ func (c *Cache) Open(ctx context.Context, name string, sealed []byte) (sse.Key, 
 	return found.Key, err
 }
 
-// get returns a remembered key, or calls load once for all who wait for it.
+// get returns the key with the given id from the cache m. If it is missing or expired, get calls
+// load once for all who wait for it.
 func (c *Cache) get(ctx context.Context, m map[string]cached, id string,
 	load func(context.Context) (Outer, error)) (Outer, error) {
 	c.mu.Lock()
@@ -93,6 +94,8 @@ func (c *Cache) get(ctx context.Context, m map[string]cached, id string,
 	}
 }
 
+// put adds a key to the cache m. If m is full, put removes the expired keys, or all keys if that is
+// not enough.
 func (c *Cache) put(m map[string]cached, id string, key Outer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

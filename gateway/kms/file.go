@@ -17,9 +17,10 @@ type File struct{ Path string }
 
 var _ Service = File{}
 
+// fileKeyUse separates this use of a key from all other uses of sse.SealKey.
 const fileKeyUse = "ostor kms key "
 
-// NewKey implements Service. The last key with the name encrypts.
+// NewKey implements Service. If the file has several keys with the name, the last one encrypts.
 func (f File) NewKey(_ context.Context, name string) (Outer, error) {
 	keys, err := f.read(name)
 	if err != nil {
@@ -30,7 +31,7 @@ func (f File) NewKey(_ context.Context, name string) (Outer, error) {
 	return Outer{key, sealed[:]}, nil
 }
 
-// Open implements Service. All keys with the name decrypt.
+// Open implements Service. It tries all keys with the name, so that older keys still decrypt.
 func (f File) Open(_ context.Context, name string, sealed []byte) (sse.Key, error) {
 	keys, err := f.read(name)
 	if err != nil {
@@ -47,13 +48,14 @@ func (f File) Open(_ context.Context, name string, sealed []byte) (sse.Key, erro
 		f.Path)
 }
 
-// Check returns fault.Invalid when the file cannot be used.
+// Check returns fault.Unavailable if the file cannot be read or has a malformed line.
 func (f File) Check() error {
 	_, err := f.read("")
 	return err
 }
 
-// read returns the keys with a name, in their order. With an empty name it only checks the file.
+// read returns the keys in the file that have the given name, in their order. With an empty name it
+// only checks the file.
 func (f File) read(name string) (keys [][]byte, err error) {
 	b, err := parse.TextFile(f.Path, parse.KMSLimit)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"ostor/internal/testkit/goldentest"
 )
 
-// TestGolden opens an outer key with a file of keys. The golden file has the key, and then the
-// encrypted one.
+// TestGolden checks that an outer key that an earlier release has encrypted with a file of keys can
+// still be decrypted. The golden file has the plain key, followed by the encrypted one.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	f := File{write(t, "keys", line("s3", 1))}

@@ -20,6 +20,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// write creates a temporary file with the text, and returns its path.
 func write(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -29,11 +30,14 @@ func write(t *testing.T, name, text string) string {
 	return path
 }
 
+// line returns a line for a file of keys. The key is the byte b, followed by zeros.
 func line(name string, b byte) string {
 	key := sse.Key{b}
 	return name + " " + base64.StdEncoding.EncodeToString(key[:]) + "\n"
 }
 
+// TestFile checks a file of keys: encrypting and decrypting, the rotation of a key, and malformed
+// lines.
 func TestFile(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
@@ -45,6 +49,8 @@ func TestFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// opens checks that decrypting o with the named key gives its plain key, or the error want.
 	opens := func(name string, o Outer, want error) {
 		t.Helper()
 		key, err := f.Open(ctx, name, o.Sealed)
@@ -69,6 +75,8 @@ func TestFile(t *testing.T) {
 	}
 	opens("s3", old, nil)
 	opens("s3", now, nil)
+
+	// Once the old key is removed, what it has encrypted is lost.
 	if err := os.WriteFile(f.Path, []byte(line("s3", 3)), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -118,6 +126,8 @@ func TestVaultErrors(t *testing.T) {
 				return err
 			},
 		} {
+			// The token must be sent without the file's byte order mark and line end, and be in no
+			// error.
 			if err := call(); !errors.Is(err, tc.want) || strings.Contains(err.Error(), "s3cr3t") || token != "s3cr3t" {
 				t.Errorf("%d %s: %s: %v with token %q, want %v", tc.status, tc.reply, name, err, token, tc.want)
 			}
@@ -142,18 +152,22 @@ func (c *counting) Open(ctx context.Context, name string, sealed []byte) (sse.Ke
 	return c.Service.Open(ctx, name, sealed)
 }
 
+// TestCache checks which requests reach the service behind a Cache, and that the cache is bounded.
 func TestCache(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	s := &counting{Service: File{write(t, "keys", line("s3", 1))}}
 	now := time.Now()
 	c := NewCache(s, func() time.Time { return now })
+	// calls checks how many calls the service has got since the last check.
 	calls := func(want int64, what string) {
 		t.Helper()
 		if got := s.calls.Swap(0); got != want {
 			t.Errorf("%s: %d calls, want %d", what, got, want)
 		}
 	}
+
+	// Concurrent requests for one bucket share a key.
 	var all sync.WaitGroup
 	for range 100 {
 		all.Go(func() {
@@ -192,6 +206,8 @@ func TestCache(t *testing.T) {
 		t.Errorf("a bucket keeps its key forever: %v", err)
 	}
 	calls(1, "a write after the key was forgotten")
+
+	// Errors are not cached.
 	for range 2 {
 		if _, err := c.BucketKey(ctx, "none", 1); !errors.Is(err, fault.NotFound) {
 			t.Error(err)
@@ -204,6 +220,8 @@ func TestCache(t *testing.T) {
 	if len(c.shared) > maxKeys {
 		t.Errorf("the cache has %d keys", len(c.shared))
 	}
+
+	// A cancelled request either gets the key in time, or fault.Unavailable.
 	gone, cancel := context.WithCancel(ctx)
 	cancel()
 	if _, err := c.BucketKey(gone, "s3", cluster.BucketID(9)); err != nil && !errors.Is(err, fault.Unavailable) {

@@ -12,15 +12,15 @@ import (
 
 // tokenData is what Vault says about a token. Times are seconds.
 type tokenData struct {
-	Left      int64 `json:"ttl"`
-	Life      int64 `json:"creation_ttl"` // what a renewal gives, up to the token's limit; 0 = for ever
+	Left      int64 `json:"ttl"`          // the remaining lifetime
+	Life      int64 `json:"creation_ttl"` // the full lifetime, which a renewal restores; 0 = for ever
 	Renewable bool  `json:"renewable"`
 }
 
 // endsSoon reports whether the token is about to expire, so that somebody must replace it. A token
 // that lives for two weeks or more is replaced by a person, who gets a week's notice. Vault's agent
-// replaces a shorter one when a tenth of its time is left, so a twentieth means that it has failed
-// to.
+// replaces a shorter one when a tenth of its time is left. If only a twentieth is left, the agent
+// has failed.
 func (t tokenData) endsSoon() bool {
 	const week = int64(7 * 24 * time.Hour / time.Second)
 	if t.Life >= 2*week {

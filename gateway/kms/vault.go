@@ -29,7 +29,7 @@ var _ Service = Vault{}
 const (
 	vaultTimeout      = 10 * time.Second
 	maxVaultReply     = 64 << 10
-	maxVaultIdle      = 64 // idle connections; many, because each upload without a bucket key is a call
+	maxVaultIdle      = 64 // idle connections; many, as an upload without a bucket key is a call
 	maxVaultRedirects = 3  // redirects to follow; a standby sends its callers to the active node
 )
 
@@ -84,6 +84,7 @@ func (v Vault) Open(ctx context.Context, name string, sealed []byte) (sse.Key, e
 	return reply.key()
 }
 
+// key returns the plain outer key in a reply.
 func (r *vaultReply) key() (sse.Key, error) {
 	b, err := base64.StdEncoding.DecodeString(r.Data.Plaintext)
 	if err != nil || len(b) != len(sse.Key{}) {
@@ -92,13 +93,16 @@ func (r *vaultReply) key() (sse.Key, error) {
 	return sse.Key(b), nil
 }
 
+// dataKey asks Vault for a new key, both plain and encrypted with its key of this name.
 func (v Vault) dataKey(ctx context.Context, name string) (*vaultReply, error) {
 	return v.transit(ctx, "datakey/plaintext", name, vaultRequest{Bits: 8 * len(sse.Key{})})
 }
 
-// transit calls an operation of the engine with a key.
+// transit calls an operation of the transit engine with Vault's key of this name.
 func (v Vault) transit(ctx context.Context, operation, name string, body vaultRequest) (*vaultReply, error) {
-	if strings.Trim(name, "-.") != name { // Vault would answer as if it had no engine here
+	// Vault refuses a name that begins or ends with "-" or ".", and would answer as if it had no
+	// engine here.
+	if strings.Trim(name, "-.") != name {
 		return nil, fault.New(fault.NotFound, "kms: no key of Vault can have the name %s", name)
 	}
 	return v.call(ctx, http.MethodPost, v.URL, operation+"/"+name, body)
@@ -154,6 +158,8 @@ func (v Vault) token() (string, error) {
 	return parse.Secret(b), nil
 }
 
+// vaultError turns an error reply of Vault into an error of the kind that Service documents. texts
+// are the reply's messages.
 func vaultError(status int, path string, texts []string) error {
 	text := strings.Join(strings.Fields(strings.Join(texts, "; ")), " ")
 	kind := fault.Unavailable // also 404: no transit engine has this URL
@@ -192,9 +198,9 @@ func (v Vault) blameToken(ctx context.Context, err error) error {
 		}
 		switch {
 		case errors.Is(refused, fault.Unavailable):
-			return refused
+			return refused // Vault has become unavailable meanwhile
 		case !errors.Is(refused, fault.Denied):
-			return err
+			return err // the token works, so a policy has denied the key
 		}
 	}
 	// Only the text is kept: the result must not be a fault.Denied too.

@@ -36,8 +36,8 @@ const (
 	deniedEvery    = 10 * time.Second       // between warnings about denied keys, which customers can cause
 )
 
-// Watch is a Service that knows whether the service behind it works, and logs when that changes. It
-// renews the token of a [Vault].
+// Watch is a Service that wraps another one, checks regularly whether that works, and logs when
+// this changes. It renews the token of a [Vault].
 //
 // The state comes only from the Watch's own checks. A failed request only makes the next check come
 // sooner, so no customer can cause a false alarm with the name of a key.
@@ -92,7 +92,8 @@ func (w *Watch) State() State {
 // Changed gets a value when the state has changed. It is for one reader.
 func (w *Watch) Changed() <-chan struct{} { return w.changed }
 
-// note records the result of a request, and triggers a check if the service was unavailable.
+// note records the result of a request with the key name. It triggers a check if the service was
+// unavailable, although the state does not say so yet.
 func (w *Watch) note(name string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -120,6 +121,7 @@ func (w *Watch) Jobs() []worker.Status { return w.jobs.Status() }
 // round makes a check when it is due, or sooner when a request has failed or the token was
 // replaced.
 func (w *Watch) round(ctx context.Context) (time.Duration, error) {
+	// Keep a distance between checks, however many requests fail.
 	if left := time.Until(w.earliest); left > 0 {
 		return left, nil
 	}
@@ -139,6 +141,7 @@ func (w *Watch) round(ctx context.Context) (time.Duration, error) {
 	return leastPause, w.report().Trouble
 }
 
+// report returns the status of the job, which has trouble unless the service works.
 func (w *Watch) report() (r worker.Report) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -167,7 +170,7 @@ type finding struct {
 	next  time.Duration // the pause until the next check
 }
 
-// check asks for a key as a request does, and renews the token.
+// check renews the token, and then tests the service by asking for a new key as a request does.
 func (w *Watch) check(ctx context.Context) finding {
 	w.mu.Lock()
 	name := w.key
@@ -178,7 +181,7 @@ func (w *Watch) check(ctx context.Context) finding {
 		token, err := v.renewToken(ctx)
 		f.cause = err
 		f.left = time.Duration(token.Left) * time.Second
-		if token.Life > 0 {
+		if token.Life > 0 { // check several times before the token expires
 			f.next = min(f.next, max(f.left, time.Second)/4)
 		}
 		if errors.Is(err, fault.Unavailable) {
@@ -188,6 +191,8 @@ func (w *Watch) check(ctx context.Context) finding {
 			f.state = TokenEnds
 		}
 	}
+
+	// A missing or denied key is no failure here: the service has answered.
 	if _, err := w.service.NewKey(ctx, name); errors.Is(err, fault.Unavailable) {
 		f.state = Away
 		f.cause = err

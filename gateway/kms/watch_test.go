@@ -22,23 +22,27 @@ import (
 
 const day = 24 * time.Hour
 
-// oldVault has one token, and answers 403 with one text for all causes, as OpenBao does.
+// oldVault is a fake Vault with one token. It answers 403 with the same text for all causes, as
+// OpenBao and older releases of Vault do.
 type oldVault struct {
 	sync.Mutex
 	token       string
 	life        time.Duration
-	ends, limit time.Time // limit is zero for a periodic token
+	ends, limit time.Time // when the token expires, and the latest time that a renewal gives, if any
 	noLookup    bool      // the token lacks the policy "default"
 	sealed      bool
 	renewals    int
 }
 
+// change runs f, which changes the fake, under its lock.
 func (v *oldVault) change(f func()) {
 	v.Lock()
 	defer v.Unlock()
 	f()
 }
 
+// RoundTrip answers the lookup and the renewal of the token, and gives a key of zeros for any other
+// call. The key "forbidden" is denied.
 func (v *oldVault) RoundTrip(r *http.Request) (*http.Response, error) {
 	v.Lock()
 	defer v.Unlock()
@@ -113,6 +117,8 @@ func (w *watched) after(d time.Duration, want State, line string) {
 	}
 }
 
+// request asks for a new outer key with the named key, and checks that this fails with the kind
+// want.
 func (w *watched) request(key string, want fault.Kind) {
 	w.Helper()
 	_, err := w.NewKey(w.Context(), key)
@@ -122,6 +128,8 @@ func (w *watched) request(key string, want fault.Kind) {
 	}
 }
 
+// TestTokenIsRenewed checks that a token stays valid for three of its lifetimes, without too many
+// renewals.
 func TestTokenIsRenewed(t *testing.T) {
 	for _, life := range []time.Duration{3 * time.Second, time.Minute, 20 * time.Minute} {
 		watch(t, life, func(w *watched) {
@@ -133,10 +141,13 @@ func TestTokenIsRenewed(t *testing.T) {
 	}
 }
 
+// TestTokenEnds lets a token reach the limit of its renewals. The Watch must warn shortly before,
+// report the expiry, and recover when the file gets a new token.
 func TestTokenEnds(t *testing.T) {
 	watch(t, 10*time.Minute, func(w *watched) {
 		w.vault.change(func() { w.vault.limit = time.Now().Add(20 * time.Minute) })
 		w.after(19*time.Minute, Works, "")
+		// The warning is due in the last 30 seconds, a twentieth of the token's lifetime.
 		w.after(55*time.Second, TokenEnds, "expires soon")
 		w.after(10*time.Second, TokenRefused, "has expired")
 		w.request("s3", fault.Unavailable)
@@ -170,6 +181,8 @@ func TestEndsSoon(t *testing.T) {
 	}
 }
 
+// TestRequestFindsOutage checks that a failed request makes the Watch check at once, instead of a
+// minute later.
 func TestRequestFindsOutage(t *testing.T) {
 	watch(t, day, func(w *watched) {
 		w.vault.change(func() { w.vault.sealed = true })
@@ -180,6 +193,9 @@ func TestRequestFindsOutage(t *testing.T) {
 	})
 }
 
+// TestCustomersCauseNoAlarm checks that requests with denied or impossible key names leave the
+// state at Works, and cause a single warning. That must also hold for a token that may not look
+// itself up.
 func TestCustomersCauseNoAlarm(t *testing.T) {
 	for _, noLookup := range []bool{false, true} {
 		watch(t, day, func(w *watched) {
@@ -193,6 +209,8 @@ func TestCustomersCauseNoAlarm(t *testing.T) {
 	}
 }
 
+// TestTokenStaysInTLS checks that a redirect from HTTPS to HTTP is not followed, because it would
+// expose the token.
 func TestTokenStaysInTLS(t *testing.T) {
 	plain := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		t.Error("the token was sent without TLS")
