@@ -38,8 +38,8 @@ var (
 		"bytesIn": nil}
 )
 
-// Names translates the kind and name that a limit has in commands and in the older API into its
-// name in Change.
+// Names translates the kind and the name that a limit has in commands and in the older API into its
+// name in Change. For example, Names["bandwidth"]["out"] is "bytesOut".
 var Names = map[string]map[string]string{
 	"ops":       {"default": "requests", "get": "get", "put": "put", "list": "list", "delete": "delete"},
 	"bandwidth": {"out": "bytesOut", "in": "bytesIn"},
@@ -88,6 +88,7 @@ func (l *Limits) Values(defaults *Limits) Values {
 	}
 }
 
+// value returns the own limit if it is set, or else the default one, or else 0 for no limit.
 func value[T int64 | float64](own, standard *T) T {
 	switch {
 	case own != nil:
@@ -120,6 +121,8 @@ func (l *Limits) Check() error {
 // impossible values.
 func (l *Limits) Changed(c Change) (Limits, error) {
 	out := *l
+
+	// These maps lead from the name of a limit to its field in out. Counts must be whole numbers.
 	counts := map[string]**int64{"quotabytes": &out.QuotaBytes, "quotaobjects": &out.QuotaObjects,
 		"bytesout": &out.BytesOut, "bytesin": &out.BytesIn}
 	rates := map[string]**float64{"requests": &out.Requests, "get": &out.Get, "put": &out.Put, "list": &out.List,

@@ -9,6 +9,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestEncode checks that limits survive encoding and decoding, and that malformed values count as
+// corrupt.
 func TestEncode(t *testing.T) {
 	t.Parallel()
 	for _, l := range []Limits{{}, {QuotaBytes: new(int64)}, {QuotaBytes: new(int64(1 << 60)), Requests: new(0.1)},
@@ -24,6 +26,8 @@ func TestEncode(t *testing.T) {
 	}
 }
 
+// TestChanged checks that a change sets and removes only the limits that it names, and that
+// impossible values are refused.
 func TestChanged(t *testing.T) {
 	t.Parallel()
 	before := Limits{QuotaBytes: new(int64(5)), Get: new(1.0)}
@@ -40,6 +44,7 @@ func TestChanged(t *testing.T) {
 	}
 }
 
+// TestDefaults checks that an own limit overrides the default, also if it is 0 for no limit.
 func TestDefaults(t *testing.T) {
 	t.Parallel()
 	defaults := Limits{QuotaBytes: new(int64(10)), QuotaObjects: new(int64(20)), Requests: new(5.0),

@@ -11,7 +11,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Set sets a limit that is named as in Names. A bandwidth without a unit counts kilobytes.
+// Set adds to the change a limit with the value that text says. kind and name are the two keys of
+// Names. A bandwidth without a unit counts kilobytes.
 func (c Change) Set(kind, name, text string) error {
 	field := Names[kind][name]
 	if field == "" {
@@ -21,9 +22,9 @@ func (c Change) Set(kind, name, text string) error {
 	return fault.Wrap(fault.Invalid, c.SetText(field, text, Kilobyte), "the limit %s", name)
 }
 
-// SetText sets a value of the change from what somebody has typed, such as 10GB, 500 KiB/s or 0.5.
-// A size without a unit is multiplied by bare. Only a zero or a word such as "none" gives 0, which
-// is no limit. The word "default" brings the default back.
+// SetText adds to the change the limit name, with a value that somebody has typed, such as 10GB,
+// 500 KiB/s or 0.5. A size without a unit is multiplied by bare. Only a zero or a word such as
+// "none" gives 0, which is no limit. The word "default" brings the default back.
 func (c Change) SetText(name, text string, bare int64) error {
 	switch {
 	case IsNoLimit(text):
@@ -46,7 +47,7 @@ func (c Change) SetText(name, text string, bare int64) error {
 	case "bytesout", "bytesin":
 		n, err = bandwidth(text, parse.Unit(bare))
 		v = float64(n)
-	default:
+	default: // all other limits are requests a second
 		v, err = parse.Decimal(ungrouped(perSecond.ReplaceAllString(text, "")))
 		if err == nil && (v < 0 || v > MaxRate) {
 			err = fault.New(fault.Invalid, "%q is not allowed; write a number from 0 to %.0f", text, MaxRate)
@@ -58,6 +59,8 @@ func (c Change) SetText(name, text string, bare int64) error {
 	return err
 }
 
+// The first three patterns match a unit at the end of a value. grouped matches a number such as
+// 1,000.
 var (
 	perSecond = regexp.MustCompile(`(ops)?/s\s*$`)
 	bits      = regexp.MustCompile(`([KMGT]b|(?i:bits?|bps))\s*$`)
@@ -79,7 +82,8 @@ func ungrouped(text string) string {
 	return strings.ReplaceAll(text, ",", "")
 }
 
-// bandwidth reads bytes a second.
+// bandwidth parses a bandwidth such as 10MB/s into bytes a second. bare is the unit of a plain
+// number. It refuses units that may mean bits.
 func bandwidth(text string, bare parse.Unit) (int64, error) {
 	size := perSecond.ReplaceAllString(strings.Replace(text, "kbs/s", "kB", 1), "") // commands print kbs/s
 	if bits.MatchString(size) {
