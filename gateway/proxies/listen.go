@@ -29,6 +29,7 @@ func (t *Trusted) Listen(l net.Listener) net.Listener {
 	return listener{&proxyproto.Listener{Listener: l, ConnPolicy: policy, ReadHeaderTimeout: headerTimeout}}
 }
 
+// listener wraps the connections of the PROXY protocol in conn.
 type listener struct{ *proxyproto.Listener }
 
 func (l listener) Accept() (net.Conn, error) {
@@ -39,6 +40,7 @@ func (l listener) Accept() (net.Conn, error) {
 	return c, err
 }
 
+// conn gives a connection of the PROXY protocol the TCP methods that the library hides.
 type conn struct{ *proxyproto.Conn }
 
 // SetLinger lets package fastcgi reset a connection.

@@ -8,10 +8,11 @@ import (
 	"testing"
 )
 
-// TestListen sends headers of the PROXY protocol to a server that trusts 127.0.0.1, or nobody.
+// TestListen sends headers of the PROXY protocol from 127.0.0.1, and checks which client address
+// the server sees. The server trusts the address in list.
 func TestListen(t *testing.T) {
 	t.Parallel()
-	const v2 = "\r\n\r\n\x00\r\nQUIT\n"
+	const v2 = "\r\n\r\n\x00\r\nQUIT\n" // the signature that begins a header of version 2
 	for _, tc := range []struct {
 		name, list, sent, want string
 	}{
@@ -49,6 +50,7 @@ func TestListen(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = c.Close() }()
+			// X-Forwarded-For must be ignored, because the server expects the PROXY protocol.
 			fmt.Fprintf(c, "%sGET / HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: 192.0.2.1\r\n\r\n", tc.sent)
 			got := "refused"
 			if resp, err := http.ReadResponse(bufio.NewReader(c), nil); err == nil && resp.StatusCode == 200 {

@@ -32,7 +32,8 @@ const (
 	ProxyProtocol Header = "PROXY"           // sent once, at the start of a connection: see Listen
 )
 
-// ThisHost is the name of the programs on the gateway's host in a list of trusted proxies.
+// ThisHost is the word that stands for all programs on the gateway's host in a list of trusted
+// proxies.
 const ThisHost = "this-host"
 
 // Trusted are the trusted proxies. The zero value trusts nobody.
@@ -43,7 +44,8 @@ type Trusted struct {
 	networks []netip.Prefix
 }
 
-// Parse reads a list of addresses, networks and ThisHost.
+// Parse reads a list of trusted proxies, which has addresses, networks and ThisHost. header names a
+// [Header] in any letter case, and "" means XForwardedFor.
 func Parse(list []string, header string) (t Trusted, err error) {
 	for _, h := range []Header{XForwardedFor, Forwarded, ProxyProtocol} {
 		if strings.EqualFold(header, string(h)) || header == "" {
@@ -60,6 +62,8 @@ func Parse(list []string, header string) (t Trusted, err error) {
 			t.ThisHost = true
 			continue
 		}
+
+		// A single address becomes a network of one.
 		network, err := netip.ParsePrefix(text)
 		if a, aerr := netip.ParseAddr(text); aerr == nil && a.Zone() == "" {
 			network = netip.PrefixFrom(a, a.BitLen())
@@ -84,6 +88,7 @@ func (t *Trusted) trustsPeer(peer, local netip.Addr) bool {
 	return t.trusts(peer)
 }
 
+// onThisHost reports whether a connection from peer to the local address comes from this host.
 func onThisHost(peer, local netip.Addr) bool {
 	return peer.IsLoopback() || (peer.IsValid() && peer == local)
 }
@@ -143,6 +148,8 @@ func (t *Trusted) Restore(r *http.Request) {
 			break
 		}
 	}
+
+	// Replace the address and the TLS state of the proxy's connection with the client's.
 	if header == XForwardedFor {
 		scheme = schemeAt(r.Header["X-Forwarded-Proto"], hops)
 	}
@@ -153,7 +160,7 @@ func (t *Trusted) Restore(r *http.Request) {
 		r.TLS = nil
 	}
 	if strings.EqualFold(scheme, "https") {
-		r.TLS = encrypted[""]
+		r.TLS = encrypted[""] // TLS of an unknown version
 		// Only the first proxy sees the client's connection, so the TLS version counts only after a
 		// single hop.
 		v := r.Header["X-Forwarded-Tls-Version"]

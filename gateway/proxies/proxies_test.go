@@ -103,7 +103,7 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// seen returns the address and the scheme of a request.
+// seen returns the address, the scheme and any known TLS version of a request.
 func seen(r *http.Request) string {
 	if r.TLS == nil {
 		return r.RemoteAddr + " http"
@@ -114,7 +114,8 @@ func seen(r *http.Request) string {
 	return r.RemoteAddr + " https " + strings.TrimPrefix(tls.VersionName(r.TLS.Version), "TLS ")
 }
 
-// TestThisHost trusts the programs of this host, which connect from its own addresses.
+// TestThisHost checks that ThisHost trusts connections from the host's own addresses, and no
+// others.
 func TestThisHost(t *testing.T) {
 	t.Parallel()
 	trusted, err := Parse([]string{ThisHost}, "")
@@ -131,6 +132,8 @@ func TestThisHost(t *testing.T) {
 			t.Errorf("from %s: got %s, want %s", peer, got, want)
 		}
 	}
+
+	// An address of this host in the header is a client, not another proxy.
 	local := request(t, "127.0.0.1:1", "X-Forwarded-For: 192.0.2.1, 127.0.0.1")
 	trusted.Restore(local)
 	if local.RemoteAddr != "127.0.0.1" {
@@ -144,7 +147,8 @@ func TestThisHost(t *testing.T) {
 	}
 }
 
-// TestNginx: the nginx of this host writes X-Forwarded-For, whatever other proxies write.
+// TestNginx checks that X-Forwarded-For is read from the nginx of this host, whichever header the
+// other proxies are set to write.
 func TestNginx(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"X-Forwarded-For", "Forwarded", "PROXY"} {
@@ -194,6 +198,7 @@ func TestAllocations(t *testing.T) {
 	}
 }
 
+// TestParse checks that malformed addresses and unknown headers are refused.
 func TestParse(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"", "10.0.0", "10.0.0.0/33", "localhost", "fe80::1%eth0", "::ffff:10.0.0.1"} {
