@@ -23,7 +23,8 @@ const (
 	contentBytes = chunkBytes - saltBytes - tagBytes // the content of a full chunk
 )
 
-// These constants do not compile when package cluster has another size.
+// These constants do not compile unless salt and tag together have the size
+// cluster.EncryptionBytes.
 const (
 	_ = uint(cluster.EncryptionBytes - saltBytes - tagBytes)
 	_ = uint(saltBytes + tagBytes - cluster.EncryptionBytes)
@@ -36,8 +37,9 @@ type Content struct {
 	Size int64 // the size of the plain content, at least 1
 }
 
-// newCipher returns the cipher for the chunks with a salt. Its key is derived from the object's
-// key, the part number and the size. So a chunk of another object, part or size does not open.
+// newCipher returns the cipher for the chunks that have this salt. Its key is derived from the
+// object's key, the part number and the size. So a chunk of another object, part or size fails to
+// decrypt.
 func (c *Content) newCipher(salt []byte) cipher.AEAD {
 	info := append(make([]byte, 0, 32), "ostor content "...)
 	info = binary.LittleEndian.AppendUint32(info, uint32(c.Part))
@@ -46,7 +48,7 @@ func (c *Content) newCipher(salt []byte) cipher.AEAD {
 }
 
 // deriveCipher returns AES-256-GCM with a key that it derives from a secret. The secret is a random
-// key already, so HKDF needs no first step (RFC 5869, 3.3).
+// key already, so HKDF's extract step is skipped (RFC 5869, 3.3).
 func deriveCipher(secret, salt []byte, info string) cipher.AEAD {
 	key, err := hkdf.Expand(sha256.New, secret, info+string(salt), keyBytes)
 	if err != nil {
@@ -66,12 +68,14 @@ func deriveCipher(secret, salt []byte, info string) cipher.AEAD {
 // nonce is the number of a chunk. That is unique enough, because each salt has its own cipher.
 type nonce [12]byte
 
+// of sets the nonce to the number of a chunk, and returns its bytes.
 func (n *nonce) of(chunk int64) []byte {
 	binary.LittleEndian.PutUint64(n[:], uint64(chunk))
 	return n[:]
 }
 
-// lengthOf returns how much content a chunk has.
+// lengthOf returns how many plain bytes the chunk with this number has. The result is 0 or less
+// behind the last chunk.
 func (c *Content) lengthOf(chunk int64) int { return int(min(c.Size-chunk*contentBytes, contentBytes)) }
 
 // Encrypt returns a reader of the stored form of body, which must have exactly c.Size bytes. The
@@ -84,6 +88,7 @@ func (c Content) Encrypt(body io.Reader) io.Reader {
 	return r
 }
 
+// encrypter is the reader that Content.Encrypt returns.
 type encrypter struct {
 	c    Content
 	body io.Reader
@@ -99,6 +104,7 @@ type encrypter struct {
 func (r *encrypter) Read(p []byte) (int, error) {
 	n := 0
 	for {
+		// First hand out what is left of the previous chunk.
 		m := copy(p[n:], r.rest)
 		r.rest = r.rest[m:]
 		n += m
@@ -114,6 +120,8 @@ func (r *encrypter) Read(p []byte) (int, error) {
 		}
 		r.rest = r.chunk(r.buf)
 	}
+
+	// An error waits for the next call if this one has bytes to return.
 	if n > 0 || len(p) == 0 {
 		return n, nil
 	}
@@ -134,6 +142,7 @@ func (r *encrypter) chunk(b []byte) []byte {
 	if r.err == io.EOF {
 		r.err = io.ErrUnexpectedEOF
 	}
+	// Before the last chunk is returned, the body must have ended without an error.
 	if r.err == nil && r.next*contentBytes+int64(length) == r.c.Size {
 		r.err = expectEnd(r.body)
 	}
@@ -150,6 +159,7 @@ var errLonger = errors.New("sse: the content is longer than announced")
 // expectEnd returns nil when body ends here.
 func expectEnd(body io.Reader) error {
 	var b [1]byte
+	// A reader may return no bytes and no error, so try several times.
 	for range 100 {
 		switch n, err := body.Read(b[:]); {
 		case n > 0:
@@ -163,7 +173,7 @@ func expectEnd(body io.Reader) error {
 	return io.ErrNoProgress
 }
 
-// Seal returns the stored form of a small content.
+// Seal returns the stored form of a content that fits into one chunk.
 func (c Content) Seal(content []byte) []byte {
 	b := make([]byte, 0, cluster.StoredBytes(c.Size))
 	b = b[:saltBytes]
@@ -172,8 +182,8 @@ func (c Content) Seal(content []byte) []byte {
 	return c.newCipher(b).Seal(b, n.of(0), content, nil)
 }
 
-// Stored returns which stored bytes are needed to read a range of the content, which must not be
-// empty.
+// Stored returns the position and the size of the stored chunks that are needed to read a range of
+// the plain content. The range must not be empty.
 func (c *Content) Stored(offset, length int64) (from, size int64) {
 	first := offset / contentBytes
 	last := (offset + length - 1) / contentBytes
@@ -187,6 +197,7 @@ func (c Content) Decrypt(w io.Writer, offset, length int64) io.Writer {
 	return &decrypter{c: c, w: w, next: offset / contentBytes, skip: int(offset % contentBytes), left: length}
 }
 
+// decrypter is the writer that Content.Decrypt returns.
 type decrypter struct {
 	c    Content
 	w    io.Writer
@@ -202,6 +213,7 @@ type decrypter struct {
 // buffers hold the content of a chunk until it is written.
 var buffers = sync.Pool{New: func() any { return new([contentBytes]byte) }}
 
+// Write cuts the stored bytes into chunks, and decrypts each one that is complete.
 func (d *decrypter) Write(p []byte) (int, error) {
 	buf := buffers.Get().(*[contentBytes]byte)
 	defer buffers.Put(buf)
@@ -210,6 +222,9 @@ func (d *decrypter) Write(p []byte) (int, error) {
 		if d.left == 0 || size <= saltBytes+tagBytes {
 			return 0, errors.New("sse: more bytes than the range needs")
 		}
+
+		// A chunk that arrives in pieces is collected in d.part. A whole one is used without a
+		// copy.
 		var chunk []byte
 		if len(d.part) > 0 || len(rest) < size {
 			if d.part == nil {
@@ -235,6 +250,7 @@ func (d *decrypter) Write(p []byte) (int, error) {
 
 // open decrypts a chunk into b, and writes what belongs to the range.
 func (d *decrypter) open(b, chunk []byte) error {
+	// The salt of the first chunk gives the cipher. All later chunks must have the same salt.
 	if salt := [saltBytes]byte(chunk); d.aead == nil || salt != d.salt {
 		if d.aead != nil {
 			return fault.New(fault.Corrupt, "sse: chunk %d belongs to other content", d.next)

@@ -27,10 +27,10 @@ const (
 // Envelope says how an object is encrypted, and has its key. It is the value of cluster.AttrSSE.
 type Envelope struct {
 	Method Method
-	Outer  KeyID  // with Managed: the key of the cluster
-	KMS    KMSKey // with KMS
+	Outer  KeyID  // with Managed: the id of the cluster key
+	KMS    KMSKey // with the method KMS: the encrypted outer key
 
-	sealedFor ObjectRef            // the object that the key was sealed for, if a restore has moved it
+	sealedFor ObjectRef            // the object's former name, if a restore has moved it
 	sealed    [SealedKeyBytes]byte // the encrypted key of the object
 }
 
@@ -102,8 +102,8 @@ func NewKey() (key Key) {
 
 const objectKeyUse = "ostor object key "
 
-// Seal creates a key for the object at, and stores it in the envelope, encrypted with the outer
-// key.
+// Seal creates a random key for the object at, and returns it. It stores the key in the envelope,
+// encrypted with the outer key.
 func (e *Envelope) Seal(outer []byte, at ObjectRef) Key {
 	key := NewKey()
 	e.SealAgain(key, outer, at)
@@ -116,26 +116,28 @@ func (e *Envelope) SealAgain(key Key, outer []byte, at ObjectRef) {
 	e.sealed = SealKey(outer, objectKeyUse, key, e.bound(at))
 }
 
-// Open returns the key of the object. It returns false if the envelope was sealed with another
-// outer key, or for another object.
+// Open decrypts and returns the key of the object at. It returns false if the key was encrypted
+// with another outer key, or for another object.
 func (e *Envelope) Open(outer []byte, at ObjectRef) (Key, bool) {
 	return OpenKey(outer, objectKeyUse, e.sealed, e.bound(cmp.Or(e.sealedFor, at)))
 }
 
-// MoveFrom records that the envelope was sealed for the object at, so that it opens under any other
-// name. A restore needs this, because it cannot seal the key again: it has neither the keys of
+// MoveFrom records that the envelope was made for the object at, so that Open works under any other
+// name. A restore needs this, because it cannot encrypt the key again: it has neither the keys of
 // customers nor those of a key management service.
 func (e *Envelope) MoveFrom(at ObjectRef) { e.sealedFor = cmp.Or(e.sealedFor, at) }
 
-// bound returns the authenticated data of an envelope: its fields and its object. So an envelope
-// does not open if a field was changed, or if it was copied to another object.
+// bound returns the data that the encryption of the key authenticates: the envelope's fields and
+// its object. So Open fails if a field was changed, or if the envelope was copied to another
+// object.
 func (e *Envelope) bound(at ObjectRef) []byte {
 	b := e.appendFields(make([]byte, 0, 128+len(at.Key)))
 	b = binary.LittleEndian.AppendUint64(b, uint64(at.Bucket))
 	return append(b, at.Key...)
 }
 
-// appendFields appends everything before the encrypted key.
+// appendFields appends the stored form of the envelope up to the encrypted key: the version, the
+// method, and the method's own fields.
 func (e *Envelope) appendFields(b []byte) []byte {
 	b = append(b, envelopeVersion, byte(e.Method))
 	switch e.Method {
@@ -161,7 +163,7 @@ const MaxKMSText = 8 << 10
 // Encode returns the value of cluster.AttrSSE.
 func (e *Envelope) Encode() []byte {
 	b := make([]byte, 0, 128)
-	if e.sealedFor != (ObjectRef{}) {
+	if e.sealedFor != (ObjectRef{}) { // a moved envelope begins with its former object
 		b = binary.LittleEndian.AppendUint64(append(b, movedVersion), uint64(e.sealedFor.Bucket))
 		b = append(binary.LittleEndian.AppendUint16(b, uint16(len(e.sealedFor.Key))), e.sealedFor.Key...)
 	}
@@ -175,6 +177,9 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 	if err := fault.CheckValue("sse: the envelope of the object", b, movedVersion); err != nil {
 		return nil, err
 	}
+
+	// The version and the method come first, and the encrypted key last. The fields between them
+	// depend on the method.
 	sealedFor, b := cutSealedFor(b)
 	if len(b) < 2+SealedKeyBytes || b[0] != envelopeVersion {
 		return nil, errEnvelope
@@ -196,6 +201,8 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 		}
 		e.KMS.BucketKey = fields[0] == 1
 		fields = fields[1:]
+
+		// Three texts follow, each after its length of 2 bytes.
 		var texts [3]string
 		for i := range texts {
 			if len(fields) < 2 {
@@ -221,10 +228,10 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 	return e, nil
 }
 
-// cutSealedFor removes what version 2 puts before an envelope. It leaves malformed bytes as they
-// are.
+// cutSealedFor splits off the former object with which a moved envelope (version 2) begins. It
+// returns any other bytes as they are, also malformed ones.
 func cutSealedFor(b []byte) (sealedFor ObjectRef, rest []byte) {
-	const keyOffset = 1 + 8 + 2
+	const keyOffset = 1 + 8 + 2 // the version, the bucket id, and the length of the key
 	if len(b) < keyOffset || b[0] != movedVersion {
 		return sealedFor, b
 	}

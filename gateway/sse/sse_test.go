@@ -28,6 +28,7 @@ func text(size int64) []byte {
 	return b
 }
 
+// sizes are content sizes around the boundaries of chunks.
 var sizes = []int64{1, 15, contentBytes - 1, contentBytes, contentBytes + 1, 3 * contentBytes, 3*contentBytes + 777}
 
 func encrypt(t *testing.T, c Content, plain []byte) []byte {
@@ -39,7 +40,8 @@ func encrypt(t *testing.T, c Content, plain []byte) []byte {
 	return stored
 }
 
-// decrypt reads a range as the gateway does.
+// decrypt reads a range as the gateway does. It writes the stored bytes to the decrypter in pieces
+// of the size pieces.
 func decrypt(c Content, stored []byte, offset, length int64, pieces int) ([]byte, error) {
 	var out bytes.Buffer
 	w := c.Decrypt(&out, offset, length)
@@ -52,6 +54,8 @@ func decrypt(c Content, stored []byte, offset, length int64, pieces int) ([]byte
 	return out.Bytes(), nil
 }
 
+// TestContent checks that any range of an encrypted content decrypts to its plain bytes, however
+// the bytes are cut into reads and writes.
 func TestContent(t *testing.T) {
 	t.Parallel()
 	for _, size := range sizes {
@@ -99,6 +103,8 @@ func TestWrongContent(t *testing.T) {
 	stored := encrypt(t, c, plain)
 	again := encrypt(t, c, plain)
 	chunk := func(b []byte, i int) []byte { return b[i*chunkBytes:][:chunkBytes] }
+
+	// Each case spoils the stored bytes, or claims that they belong to another content.
 	wrong := map[string]func(b []byte) (Content, []byte){
 		"one bit": func(b []byte) (Content, []byte) {
 			b[chunkBytes+500] ^= 1
@@ -136,7 +142,8 @@ func TestWrongContent(t *testing.T) {
 	}
 }
 
-// TestBodyErrors: the stored form is never complete when the body is not.
+// TestBodyErrors checks that a body that is too short or too long, or ends with an error, never
+// yields a complete stored form.
 func TestBodyErrors(t *testing.T) {
 	t.Parallel()
 	failed := errors.New("wrong digest")
@@ -160,6 +167,7 @@ func TestBodyErrors(t *testing.T) {
 	}
 }
 
+// envelopes returns an envelope of each kind, without a key yet.
 func envelopes() []Envelope {
 	return []Envelope{
 		{Method: Customer},
@@ -169,6 +177,8 @@ func envelopes() []Envelope {
 	}
 }
 
+// TestEnvelope checks that a stored envelope yields its key only with the right outer key, for the
+// right object, and if no byte is changed.
 func TestEnvelope(t *testing.T) {
 	t.Parallel()
 	outer := text(32)
@@ -187,12 +197,13 @@ func TestEnvelope(t *testing.T) {
 		if got, ok := read.Open(outer, at); !ok || got != key {
 			t.Errorf("method %d does not open", e.Method)
 		}
-		for name, ok := range map[string]func() (Key, bool){
+
+		for name, open := range map[string]func() (Key, bool){
 			"another outer key": func() (Key, bool) { return read.Open(text(33)[:32], at) },
 			"another bucket":    func() (Key, bool) { return read.Open(outer, ObjectRef{8, at.Key}) },
 			"another object":    func() (Key, bool) { return read.Open(outer, ObjectRef{at.Bucket, "a/c"}) },
 		} {
-			if _, opened := ok(); opened {
+			if _, opened := open(); opened {
 				t.Errorf("method %d opens with %s", e.Method, name)
 			}
 		}
@@ -250,6 +261,7 @@ func TestGolden(t *testing.T) {
 	}
 }
 
+// FuzzDecodeEnvelope checks that any envelope that can be decoded encodes to the same bytes again.
 func FuzzDecodeEnvelope(f *testing.F) {
 	for _, e := range envelopes() {
 		e.Seal(text(32), ObjectRef{})
@@ -266,7 +278,7 @@ func FuzzDecodeEnvelope(f *testing.F) {
 	})
 }
 
-// FuzzDecrypt writes any bytes as the stored form. None of them may open.
+// FuzzDecrypt gives the decrypter arbitrary bytes as the stored form. None of them may decrypt.
 func FuzzDecrypt(f *testing.F) {
 	f.Add([]byte("x"), int64(1), int64(0), int64(1))
 	f.Fuzz(func(t *testing.T, b []byte, size, offset, length int64) {
@@ -323,6 +335,8 @@ func BenchmarkEnvelope(b *testing.B) {
 	}
 }
 
+// TestMovedEnvelope checks that an envelope that a restore has moved opens under any name, and that
+// SealAgain binds it to one object again.
 func TestMovedEnvelope(t *testing.T) {
 	t.Parallel()
 	outer := text(32)
@@ -340,6 +354,8 @@ func TestMovedEnvelope(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// A second move must keep the first object, for which the key is encrypted.
 	e.MoveFrom(second)
 	if got, ok := e.Open(outer, third); !ok || got != key || !bytes.Equal(e.Encode(), stored) {
 		t.Error("an envelope that has moved twice does not open, or has changed")
