@@ -10,8 +10,8 @@ import (
 )
 
 // Each start of a gateway normally begins a new file, so many restarts would leave many files. Once
-// a period has crowdedFiles files, a gateway that stops pauses its log instead, and the next
-// gateway continues that log.
+// a period has crowdedFiles files, a gateway that stops does not end its log. It marks the log as
+// paused, and the next gateway with its id continues that log.
 
 const (
 	paused       = ".paused" // the extension of the empty file that marks a log as paused
@@ -26,10 +26,11 @@ func (l *Log) pause() {
 	}
 }
 
-// resume continues a paused log of the present period, and reports whether there was one.
+// resume continues a paused log of the present period, and reports whether there was one. It also
+// sets l.crowded if the period has many files.
 func (l *Log) resume(now time.Time) bool {
 	files, _ := list(l.o.FS, l.dir()) // after an error, a new log begins
-	running := 0
+	running := 0                      // the files of periods that are not over
 	for _, file := range files {
 		base := strings.TrimSuffix(file, path.Ext(file))
 		p, ok := parseFile(l.o.Gateway.String(), base)
@@ -45,6 +46,9 @@ func (l *Log) resume(now time.Time) bool {
 		if l.o.FS.Remove(p.file()+paused) != nil || !end.After(now) {
 			continue
 		}
+
+		// Continue only a log that ends with a whole line, and has not been summed up. The claim
+		// must be durable first.
 		b, err := fsbackend.ReadFile(l.o.FS, p.file()+".log", maxLogBytes)
 		isComplete := err == nil && bytes.HasSuffix(b, []byte("\n"))
 		if !isComplete || exists(l.o.FS, p.file()+".sum") {

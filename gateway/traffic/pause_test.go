@@ -30,6 +30,9 @@ func TestRestarts(t *testing.T) {
 		time.Sleep(time.Hour) // the last gateway ends the log that it has continued, and writes its sums
 		last.Close()
 		got, periods := totals(t, fsys)
+
+		// The first restarts leave crowdedFiles periods. After that, the two gateways keep
+		// continuing two logs.
 		if want := (Counts{Get: 200, Put: 200, List: 1}); got[key] != want || periods != crowdedFiles+2 {
 			t.Errorf("%+v in %d periods", got, periods)
 		}

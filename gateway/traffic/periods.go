@@ -20,7 +20,7 @@ func exists(fsys fsbackend.FS, name string) bool {
 	return err == nil
 }
 
-// Periods are the files of all gateways.
+// Periods gives access to the traffic files of all gateways.
 type Periods struct{ FS fsbackend.FS }
 
 // Period is the traffic of one gateway during some time.
@@ -54,23 +54,26 @@ func parseName(name string) (p Period, err error) {
 	return p, nil
 }
 
-// parseFile reads the name of a file without extension.
+// parseFile returns the period that a file in the directory of a gateway stands for. file is its
+// name without the extension: the start time, a hyphen, and the length in seconds.
 func parseFile(gateway, file string) (p Period, ok bool) {
 	id, err := cluster.ParseID(gateway)
 	start, seconds, _ := strings.Cut(file, "-")
-	t, terr := time.Parse(timeForm, start)
-	n, nerr := strconv.Atoi(seconds)
-	p = Period{Gateway: cluster.ServiceID(id), Start: t, Length: time.Duration(n) * time.Second}
-	p.Over = time.Since(t) > p.Length+overAfter
-	return p, errors.Join(err, terr, nerr) == nil && len(gateway) == 16 && n > 0
+	startTime, timeErr := time.Parse(timeForm, start)
+	length, lengthErr := strconv.Atoi(seconds)
+	p = Period{Gateway: cluster.ServiceID(id), Start: startTime, Length: time.Duration(length) * time.Second}
+	p.Over = time.Since(startTime) > p.Length+overAfter
+	const idDigits = 16
+	return p, errors.Join(err, timeErr, lengthErr) == nil && len(gateway) == idDigits && length > 0
 }
 
+// file returns the path of the period's files, without an extension.
 func (p *Period) file() string {
 	return path.Join(Dir, p.Gateway.String(), p.Start.UTC().Format(timeForm)+"-"+strconv.Itoa(int(p.Length.Seconds())))
 }
 
 // List returns up to limit periods (0: all) whose names are greater than after, ascending, and
-// whether there are more. With over it leaves out the periods that still grow.
+// whether there are more. If over is true, it leaves out the periods that still grow.
 func (s Periods) List(after string, limit int, over bool) (periods []Period, more bool, err error) {
 	gateways, err := list(s.FS, Dir)
 	if err != nil {
@@ -109,6 +112,8 @@ func (s Periods) List(after string, limit int, over bool) (periods []Period, mor
 	return periods, false, nil
 }
 
+// list returns the names in a directory, without those that the file system has put there. A
+// missing directory is empty.
 func list(fsys fsbackend.FS, dir string) ([]string, error) {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -120,7 +125,7 @@ func list(fsys fsbackend.FS, dir string) ([]string, error) {
 // maxFile bounds a file that is read. It leaves room for maxLogBytes and one more line.
 const maxFile = 256 << 20
 
-// Read returns a period with one item for each bucket and sender.
+// Read returns the period with the given name, with one item for each bucket and sender.
 func (s Periods) Read(name string) (Period, error) {
 	p, err := parseName(name)
 	if err != nil {
@@ -149,8 +154,8 @@ func withoutOwners(items []Item) (joined []Item) {
 	return joined
 }
 
-// readItems reads the items of a period from its first file that has them, trying the extensions in
-// order.
+// readItems sets the items of a period from the first of its files that has them, trying the
+// extensions in order. found is false if none of these files exists.
 func (s Periods) readItems(p *Period, extensions ...string) (found bool, err error) {
 	sum := map[Key]Counts{}
 	for _, extension := range extensions {
@@ -162,6 +167,8 @@ func (s Periods) readItems(p *Period, extensions ...string) (found bool, err err
 			return false, err
 		}
 		found = true
+		// Sums without a valid line may still be being written, so go on to the log. A log counts
+		// even if it is empty.
 		if decode(b, sum) > 0 || extension == ".log" {
 			p.Over = p.Over || extension == ".sum"
 			break
@@ -186,7 +193,7 @@ func (s Periods) Each(from, to time.Time, f func(*Period)) error {
 		if err != nil {
 			return err
 		}
-		last := ""
+		last := "" // a period can have several files, but counts once
 		for _, file := range files {
 			base := strings.TrimSuffix(file, path.Ext(file))
 			p, ok := parseFile(gateway, base)
@@ -194,6 +201,7 @@ func (s Periods) Each(from, to time.Time, f func(*Period)) error {
 				continue
 			}
 			last = base
+			// The sums come twice, because they may replace the log between the reads.
 			if _, err := s.readItems(&p, ".sum", ".log", deleted, ".sum"); err != nil {
 				return err
 			}
@@ -207,7 +215,8 @@ func (s Periods) Each(from, to time.Time, f func(*Period)) error {
 // history may need it.
 const deleted = ".deleted"
 
-// Delete removes a period. It returns fault.Denied while its gateway still adds to it.
+// Delete removes a period from List and Read, by renaming its file: see deleted. It returns
+// fault.Denied while the period's gateway still adds to it.
 func (s Periods) Delete(name string) error {
 	p, err := parseName(name)
 	if err != nil {

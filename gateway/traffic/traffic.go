@@ -31,7 +31,7 @@ const Dir = "usage"
 // one.
 const FlushEvery = 5 * time.Second
 
-// Key is what requests are counted for.
+// Key says whose requests to which bucket are counted together.
 type Key struct {
 	Bucket  string         `json:"bucket,omitempty"`
 	Created int64          `json:"created,omitempty"` // when the bucket was created, in seconds since 1970
@@ -92,12 +92,12 @@ type Log struct {
 	ended batch // unwritten counts of a period that has ended
 
 	// Only the job uses these fields.
-	collecting bool   // the job is waiting for FlushEvery after the first count
-	name       string // the file of the current period, without extension; "" = none
-	end        time.Time
+	collecting bool           // the job is waiting for FlushEvery after the first count
+	name       string         // the current period's file without extension, or ""
+	end        time.Time      // the end of the current period
 	crowded    bool           // Close leaves the log to the next gateway: see pause.go
 	file       fsbackend.File // the log of the current period; nil if it must be opened again
-	size       int64
+	size       int64          // the durable bytes in the log
 	total      map[Key]Counts // the sums of the period; nil if there are too many keys
 	line       []byte         // the line that is not durable yet; a retry writes it at the same offset
 	added      map[Key]Counts // the counts in line
@@ -134,10 +134,12 @@ const flushWarning = "cannot store the usage of users and buckets, will retry"
 // Jobs describes the background job.
 func (l *Log) Jobs() []worker.Status { return l.jobs.Status() }
 
-// Count adds a request.
+// Count adds the counts of a request to those of its key. It does no I/O.
 func (l *Log) Count(k Key, c Counts) {
 	l.mu.Lock()
 	now := l.o.Now()
+
+	// When a period has ended, keep its counts apart from the new ones.
 	if l.ended.counts == nil && !now.Before(l.new.end) {
 		l.ended = l.new
 		l.new = batch{}
@@ -154,6 +156,8 @@ func (l *Log) Count(k Key, c Counts) {
 	sum.Add(c)
 	l.new.counts[k] = sum
 	l.mu.Unlock()
+
+	// Wake the job for the first count, and again if the map threatens to overflow.
 	isHalfFull := n == maxKeys/2 && !known
 	if n == 0 || isHalfFull {
 		pause.Wake(l.wake)
@@ -203,7 +207,7 @@ func (l *Log) flush() error {
 			return err
 		}
 	}
-	for range 2 { // l.ended, and then l.new
+	for range 2 { // first l.ended, then l.new
 		b := l.take()
 		if len(b.counts) == 0 || !l.o.On() {
 			continue
@@ -211,6 +215,7 @@ func (l *Log) flush() error {
 		l.line = encode(b.counts)
 		l.added = b.counts
 		l.counted = b.first
+		// The line goes into a new file if it belongs to a later period, or if the log is full.
 		if !l.bookedAt().Before(l.end) || l.size >= maxLogBytes {
 			l.endPeriod()
 		}
@@ -224,7 +229,7 @@ func (l *Log) flush() error {
 	return nil
 }
 
-// take removes the oldest counts that wait.
+// take removes and returns the oldest batch of counts that waits for its write.
 func (l *Log) take() batch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -276,6 +281,8 @@ func (l *Log) write() error {
 		l.drop()
 		return err
 	}
+
+	// The line is durable, so add it to the sums of the period, unless they have too many keys.
 	l.size += int64(len(l.line))
 	if l.total != nil {
 		for k, c := range l.added {
@@ -292,6 +299,7 @@ func (l *Log) write() error {
 	return nil
 }
 
+// drop closes the file of the log, if it is open. The next write opens it again.
 func (l *Log) drop() {
 	if l.file != nil {
 		_ = l.file.Close()
@@ -301,10 +309,11 @@ func (l *Log) drop() {
 
 const timeForm = "20060102T150405Z"
 
+// dir returns the directory with this gateway's files.
 func (l *Log) dir() string { return Dir + "/" + l.o.Gateway.String() }
 
-// beginPeriod creates the next log, and removes old files. Periods begin at multiples of their
-// length.
+// beginPeriod continues a paused log, or else creates the next log and removes old files. A new
+// period begins with its first request, and ends at a multiple of Options.Period.
 func (l *Log) beginPeriod() error {
 	if err := l.makeDir(); err != nil {
 		return err
@@ -313,12 +322,14 @@ func (l *Log) beginPeriod() error {
 	if l.resume(now) {
 		return nil
 	}
+
+	// The name has the start time. If it is taken, try the next second, for up to a minute.
 	for start := now.Truncate(time.Second); ; start = start.Add(time.Second) {
 		end := l.endOf(start)
 		name := fmt.Sprintf("%s/%s-%d", l.dir(), start.Format(timeForm), int(end.Sub(start).Seconds()))
 		f, err := l.o.FS.Create(name + ".log")
-		// Another gateway with this id has used the name already, and has ended its period. Try the
-		// next second.
+		// Sums with this name mean that another gateway with this id has used it, and has ended its
+		// period.
 		if err == nil && exists(l.o.FS, name+".sum") {
 			err = errors.Join(f.Close(), l.o.FS.Remove(name+".log"), fs.ErrExist)
 		}
@@ -371,6 +382,8 @@ func (l *Log) endPeriod() {
 	}
 }
 
+// writeSums writes the totals of a period to name.sum, and removes name.log once the sums are
+// durable.
 func writeSums(fsys fsbackend.FS, name string, total map[Key]Counts) error {
 	if !exists(fsys, name+".log") {
 		return nil // somebody has read and deleted the period
@@ -397,7 +410,8 @@ func writeSums(fsys fsbackend.FS, name string, total map[Key]Counts) error {
 	return err
 }
 
-// encode returns a line with the counts.
+// encode returns a line with the counts: a checksum of 8 hexadecimal digits, a space, and the items
+// as JSON.
 func encode(counts map[Key]Counts) []byte {
 	items := make([]Item, 0, len(counts))
 	for k, c := range counts {
@@ -411,6 +425,7 @@ func encode(counts map[Key]Counts) []byte {
 	return fmt.Appendf(nil, "%08x %s\n", checksum.CRC32C(b), b)
 }
 
+// compare orders items by bucket name, creation time, sender and owner.
 func compare(a, b Item) int {
 	if c := strings.Compare(a.Bucket, b.Bucket); c != 0 {
 		return c
@@ -421,7 +436,8 @@ func compare(a, b Item) int {
 	return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Owner, b.Owner))
 }
 
-// decode adds the counts of all complete lines.
+// decode adds the counts of all complete lines in b to sum, and returns the number of valid lines.
+// Each line has a checksum of 8 digits, a space, and JSON.
 func decode(b []byte, sum map[Key]Counts) (lines int) {
 	for {
 		line, rest, complete := bytes.Cut(b, []byte("\n"))

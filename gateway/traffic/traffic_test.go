@@ -13,6 +13,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// open starts a Log with periods of an hour, which keeps its files for three hours. on says whether
+// it counts.
 func open(fsys fsbackend.FS, on func() bool) *Log {
 	return Open(Options{FS: fsys, Gateway: 0x8000000000000001, Period: time.Hour, On: on,
 		Keep: func() time.Duration { return 3 * time.Hour }, Logger: slog.New(slog.DiscardHandler)})
@@ -20,11 +22,12 @@ func open(fsys fsbackend.FS, on func() bool) *Log {
 
 func yes() bool { return true }
 
-// totals adds the counts of all periods.
+// totals returns the counts of all periods together, and the number of periods.
 func totals(t *testing.T, fsys fsbackend.FS) (sum map[Key]Counts, periods int) {
 	t.Helper()
 	sum = map[Key]Counts{}
-	all, more, err := Periods{fsys}.List("", 0, false)
+	const noLimit, onlyOver = 0, false
+	all, more, err := Periods{fsys}.List("", noLimit, onlyOver)
 	if err != nil || more {
 		t.Fatal(all, more, err)
 	}
@@ -42,6 +45,8 @@ func totals(t *testing.T, fsys fsbackend.FS) (sum map[Key]Counts, periods int) {
 	return sum, len(all)
 }
 
+// TestLog follows the counts of a gateway through two periods: when they are written, how periods
+// are listed and deleted, and when old files go.
 func TestLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -50,6 +55,8 @@ func TestLog(t *testing.T) {
 		l := open(fsys, func() bool { return !off.Load() })
 		a := Key{Bucket: "a", Created: 5, User: 7}
 		b := Key{Bucket: "b"}
+
+		// After 100 minutes the first period is over, and the second still grows.
 		for i := range 5 {
 			l.Count(a, Counts{Get: 1, Out: 10})
 			l.Count(b, Counts{Put: 1, In: int64(i)})
@@ -81,6 +88,8 @@ func TestLog(t *testing.T) {
 		if got, _ := totals(t, fsys); got[a].Get != 6 {
 			t.Errorf("after %v: %+v", FlushEvery, got)
 		}
+
+		// A request is not counted while counting is off. Close writes the last count.
 		off.Store(true)
 		l.Count(a, Counts{Get: 1})
 		time.Sleep(time.Minute)
@@ -90,6 +99,8 @@ func TestLog(t *testing.T) {
 		if got, _ := totals(t, fsys); got[a] != (Counts{Get: 6, List: 1, Out: 50}) {
 			t.Errorf("after the end: %+v", got)
 		}
+
+		// List the periods one at a time, and delete the first.
 		all, more, err := Periods{fsys}.List("", 1, false)
 		if err != nil || !more || len(all) != 1 {
 			t.Fatal(all, more, err)
@@ -134,6 +145,8 @@ func TestCrash(t *testing.T) {
 		}
 		l.Close()
 		fsys.OnSync(nil)
+
+		// From one sync to the next, the count may only stay or grow by one request.
 		last := int64(0)
 		for i, c := range crashes {
 			got, _ := totals(t, c)
