@@ -57,7 +57,7 @@ func (c *Client) PostWithID(ctx context.Context, id string, document []byte) err
 	}
 	reply, err := c.http.Do(r)
 	if err != nil {
-		if u, ok := errors.AsType[*url.Error](err); ok {
+		if u, ok := errors.AsType[*url.Error](err); ok { // unwrap the error, whose text has the URL
 			err = u.Err
 		}
 		return fault.Wrap(fault.Unavailable, err, "the webhook does not answer")

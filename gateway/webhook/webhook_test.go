@@ -10,9 +10,12 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestPost checks which replies of a webhook count as success, as a refusal for good, or as worth a
+// retry. No error may show the URL.
 func TestPost(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// The document chooses the status of the reply.
 		body, _ := io.ReadAll(r.Body)
 		status := map[string]int{"good": 204, "bad": 400, "moved": 302, "busy": 503, "locked": 403}[string(body)]
 		if r.Method != http.MethodPost || r.Header.Get("Authorization") != "Bearer t0ken" {
@@ -23,6 +26,7 @@ func TestPost(t *testing.T) {
 	}))
 	c := New(s.URL+"/s3cret", "t0ken")
 	defer c.Close()
+	// post sends a document, and checks the kind of the error. fault.Other stands for no error.
 	post := func(document string, want fault.Kind) {
 		t.Helper()
 		err := c.Post(t.Context(), []byte(document))
