@@ -18,6 +18,9 @@ import (
 // 4).
 func (v *Verifier) fetch(ctx context.Context, issuerURL string) ([]crypto.PublicKey, error) {
 	p := &Private{Issuer: issuerURL}
+
+	// The private issuer is trusted to be anywhere. All others go through the guarded transport, if
+	// there is one.
 	over := v.guarded
 	if SameIssuer(issuerURL, v.private.Issuer) {
 		p = &v.private
@@ -59,8 +62,9 @@ const (
 	maxKeyBytes = 2 << 10 // the JSON of one key; enough for RSA with 8192 bits
 )
 
-// signingKeys returns the public keys for signatures. Their certificates are not needed, and
-// go-jose would refuse a key whose certificate or thumbprint it can't read.
+// signingKeys returns the public keys for signatures in a JSON web key set, and skips all others.
+// It removes their certificates first: they are not needed, and go-jose would refuse a key whose
+// certificate or thumbprint it can't read.
 func signingKeys(set []json.RawMessage) (keys []crypto.PublicKey) {
 	for _, text := range set {
 		var fields map[string]json.RawMessage
@@ -83,8 +87,8 @@ func signingKeys(set []json.RawMessage) (keys []crypto.PublicKey) {
 	return keys
 }
 
-// get reads a JSON document. over replaces the transport, unless it is nil. Errors never quote the
-// document.
+// get decodes the JSON document at address into to. over replaces the transport, unless it is nil.
+// Errors never quote the document.
 func (p *Private) get(ctx context.Context, over http.RoundTripper, address string, to any) error {
 	how, err := p.request(address)
 	if err != nil {

@@ -42,8 +42,9 @@ func (p *Private) base() string { return canonical(cmp.Or(p.URL, p.Issuer)) }
 // configuration gives this path with the address that the server has in the network of the nodes.
 const kubernetesKeys = "/openid/v1/jwks"
 
-// keyURLs returns the addresses to try for the keys, whose address in the issuer's configuration is
-// named. The issuer's own address comes first, because only requests to it carry the token.
+// keyURLs returns the addresses to try for the issuer's keys. named is the address in the issuer's
+// configuration. The same path at p.URL comes first, because only requests to that server carry the
+// token.
 func (p *Private) keyURLs(named string) []string {
 	own := named
 	if path, ok := strings.CutPrefix(named, canonical(p.Issuer)+"/"); ok {
@@ -63,7 +64,8 @@ type request struct {
 	token  string // "" = none
 }
 
-// request reads the files that are needed to ask an address.
+// request returns the HTTP client and the bearer token for an address, from the present content of
+// CAFile and TokenFile. Only the issuer's own server gets the token.
 func (p *Private) request(address string) (r request, err error) {
 	own := sameOrigin(address, p.base())
 	if own && p.TokenFile != "" {

@@ -24,12 +24,15 @@ import (
 
 var testKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 
-// testKeys has the public part of testKey, with a certificate that nobody can read.
+// testKeys returns a JSON web key set with the public part of testKey, and with a malformed
+// certificate that must be ignored.
 func testKeys() string {
 	return `{"keys":[{"kty":"OKP","crv":"Ed25519","x5c":["AAAA"],"x5t":"?","x":"` +
 		encode(string(testKey.Public().(ed25519.PublicKey))) + `"}]}`
 }
 
+// sign returns a JWT that is signed with testKey. claims are the members of a JSON object, without
+// the braces.
 func sign(t *testing.T, claims string) string {
 	t.Helper()
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: testKey},
@@ -61,6 +64,7 @@ func TestTokensOfProviders(t *testing.T) {
 	t.Cleanup(server.Close)
 	v := New(func() time.Time { return time.Unix(1000, 0) }, slog.New(slog.DiscardHandler))
 	iss := `"iss":"` + server.URL + `/",`
+	// The clock stands at 1000, and the audience must be s3.
 	for claims, want := range map[string]error{
 		iss + `"exp":2000,"aud":"s3"`:                        nil,
 		iss + `"exp":2000,"aud":["api","s3"],"azp":"shop"`:   nil,
@@ -85,7 +89,9 @@ func TestTokensOfProviders(t *testing.T) {
 	}
 }
 
-// TestPrivateIssuer reads keys with a token that changes. No other server gets the token.
+// TestPrivateIssuer reads the keys of an issuer that wants a bearer token and has its own
+// certificate authority. No other server may get the token, and a new token in the file must be
+// used.
 func TestPrivateIssuer(t *testing.T) {
 	t.Parallel()
 	const issuer = "https://issuer.invalid"
@@ -98,6 +104,8 @@ func TestPrivateIssuer(t *testing.T) {
 		}
 	}))
 	t.Cleanup(stranger.Close)
+	// keysAt is the address of the keys in the issuer's configuration, and wanted is the bearer
+	// token that it accepts.
 	var keysAt, wanted atomic.Value
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -124,6 +132,10 @@ func TestPrivateIssuer(t *testing.T) {
 	full := Private{Issuer: issuer, URL: server.URL, TokenFile: write("token", []byte("first\n")),
 		CAFile: write("ca", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))}
 	token := sign(t, `"iss":"`+issuer+`","aud":"s3","exp":4000000000`)
+
+	// try verifies the token with a new Verifier, while the configuration names keys as the address
+	// of the keys. If logged is "", that must work. Otherwise it must fail, with this text in the
+	// log.
 	try := func(p Private, keys, logged string) {
 		t.Helper()
 		keysAt.Store(keys)

@@ -37,7 +37,7 @@ import (
 )
 
 const (
-	fetchEvery   = 5 * time.Second
+	fetchEvery   = 5 * time.Second // the least time between two reads of an issuer's keys
 	fetchTimeout = 5 * time.Second
 	maxAge       = time.Hour // older keys of an issuer are read again
 	maxReply     = 1 << 20
@@ -45,7 +45,7 @@ const (
 	maxIssuers   = 1024 // how many issuers have their keys cached
 )
 
-// algorithms are the signatures with public keys.
+// algorithms are the accepted signature algorithms. All of them use public keys.
 var algorithms = []string{"RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "PS256", "PS384", "PS512", "EdDSA"}
 
 // Verifier verifies tokens.
@@ -80,8 +80,8 @@ func NewWith(now func() time.Time, log *slog.Logger, private Private) *Verifier 
 	return &Verifier{now: now, log: log, private: private, issuers: map[string]issuer{}, waiting: map[string]int{}}
 }
 
-// NewGuarded is [NewWith] for issuers that customers name. Apart from the private issuer, it
-// connects to private addresses only while local returns true.
+// NewGuarded is [NewWith] for issuers that customers name. It connects to addresses of private
+// networks only while local returns true. The issuer in private is exempt from this.
 func NewGuarded(now func() time.Time, log *slog.Logger, private Private, local func() bool) *Verifier {
 	v := NewWith(now, log, private)
 	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
@@ -99,6 +99,8 @@ func NewGuarded(now func() time.Time, log *slog.Logger, private Private, local f
 // Entra end with a slash, which people leave out. Google may leave out the scheme.
 func SameIssuer(a, b string) bool { return a != "" && canonical(a) == canonical(b) }
 
+// canonical returns the name of an issuer without a final slash. It adds the scheme that Google
+// leaves out.
 func canonical(issuer string) string {
 	if issuer == "accounts.google.com" {
 		return "https://" + issuer
@@ -131,6 +133,7 @@ func IsFor(token, audience string) bool {
 	return claims.Audience.Contains(audience)
 }
 
+// addressing has the claims of a token that say who has issued it, and for whom.
 type addressing struct {
 	Issuer   string       `json:"iss"`
 	Audience jwt.Audience `json:"aud"`
@@ -139,6 +142,7 @@ type addressing struct {
 
 // unverified returns the issuer and the audience of a token, without checking its signature.
 func unverified(token string) (claims addressing) {
+	// A JWT is a header, the claims and a signature, with dots between them.
 	if parts := strings.Split(token, "."); len(parts) == 3 {
 		if b, err := base64.RawURLEncoding.DecodeString(parts[1]); err == nil {
 			_ = json.Unmarshal(b, &claims) // what is malformed stays empty
@@ -147,9 +151,10 @@ func unverified(token string) (claims addressing) {
 	return claims
 }
 
-// Verify returns the claims of a token from an issuer for an audience, which is in its claim aud,
-// or is the client in azp. It returns fault.Denied for a token that is not valid, fault.Unavailable
-// when the issuer does not answer, and fault.Busy when too many callers wait for it.
+// Verify checks a token and returns its claims. The token must come from the issuer issuerURL, and
+// have the audience in its claim aud or azp. Verify returns fault.Denied for a token that is not
+// valid, fault.Unavailable when the issuer does not answer, and fault.Busy when too many callers
+// wait for it.
 func (v *Verifier) Verify(ctx context.Context, token, issuerURL, audience string) (map[string]any, error) {
 	issuerURL = canonical(issuerURL)
 	i := v.known(issuerURL)
@@ -174,8 +179,11 @@ func (v *Verifier) Verify(ctx context.Context, token, issuerURL, audience string
 	return v.verify(ctx, token, issuerURL, audience, i.keys)
 }
 
+// verify is Verify with the given keys of the issuer. It sends no request.
 func (v *Verifier) verify(ctx context.Context, token, issuerURL, audience string, keys []crypto.PublicKey) (
 	map[string]any, error) {
+	// The library checks the signature and the times. Its checks of the issuer and the audience are
+	// too strict, and are made below instead.
 	t, err := oidc.NewVerifier(issuerURL, &oidc.StaticKeySet{PublicKeys: keys},
 		&oidc.Config{SkipClientIDCheck: true, SkipIssuerCheck: true, Now: v.now, SupportedSigningAlgs: algorithms},
 	).Verify(ctx, token)
@@ -197,6 +205,7 @@ func (v *Verifier) verify(ctx context.Context, token, issuerURL, audience string
 	return nil, fault.Wrap(fault.Denied, err, "the token is not valid")
 }
 
+// known returns what is cached about an issuer, or the zero value.
 func (v *Verifier) known(issuerURL string) issuer {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -206,10 +215,13 @@ func (v *Verifier) known(issuerURL string) issuer {
 // ask reads the keys of an issuer, unless that was just done. Old keys are used while the issuer
 // does not answer.
 func (v *Verifier) ask(ctx context.Context, issuerURL string) (issuer, error) {
+	// Count this caller as waiting until ask returns.
 	if !v.wait(issuerURL, 1) {
 		return issuer{}, fault.New(fault.Busy, "too many requests wait for issuer %s", issuerURL)
 	}
 	defer v.wait(issuerURL, -1)
+
+	// All callers share one read, which goes on even if the first of them gives up.
 	done := v.flight.DoChan(issuerURL, func() (any, error) {
 		i := v.known(issuerURL)
 		if !i.asked.IsZero() && v.now().Sub(i.asked) < fetchEvery {
@@ -250,7 +262,8 @@ func (v *Verifier) ask(ctx context.Context, issuerURL string) (issuer, error) {
 	}
 }
 
-// wait adds n to the callers that wait for an issuer. It returns false when there are too many.
+// wait adds n, which is 1 or -1, to the number of callers that wait for an issuer. It does not
+// block. It returns false, and adds nothing, if that would be too many.
 func (v *Verifier) wait(issuerURL string, n int) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

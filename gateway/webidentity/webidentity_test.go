@@ -38,7 +38,8 @@ func TestSeldom(t *testing.T) {
 	defer server.Close()
 	now := time.Date(2026, 12, 21, 0, 0, 0, 0, time.UTC)
 	v := New(func() time.Time { return now }, slog.New(slog.DiscardHandler))
-	// {"alg":"RS256","kid":"x"}.{"iss":...,"aud":"a","exp":...}.signature
+
+	// The token's header is {"alg":"RS256","kid":"x"}, and its signature is invented.
 	token := "eyJhbGciOiJSUzI1NiIsImtpZCI6IngifQ." + encode(
 		`{"iss":"`+server.URL+`","aud":"a","exp":4000000000}`,
 	) + ".AAAA"
@@ -62,6 +63,8 @@ func TestSeldom(t *testing.T) {
 	if asked != 4 {
 		t.Errorf("the issuer got %d requests, want 4: both again", asked)
 	}
+
+	// While the issuer is down, known keys are still used. Without any, it counts as unavailable.
 	server.Close()
 	now = now.Add(fetchEvery)
 	if _, err := v.Verify(t.Context(), token, server.URL, "a"); !errors.Is(err, fault.Denied) {
@@ -78,7 +81,8 @@ func TestSeldom(t *testing.T) {
 	}
 }
 
-// TestIssuerChangesKey signs tokens with the new key of an issuer.
+// TestIssuerChangesKey checks that a Verifier follows an issuer to its new signing key, and then
+// refuses the old one.
 func TestIssuerChangesKey(t *testing.T) {
 	t.Parallel()
 	keys := make([]*ecdsa.PrivateKey, 2)
@@ -89,7 +93,7 @@ func TestIssuerChangesKey(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	current := 0
+	current := 0 // the index of the key that the issuer publishes
 	var server *httptest.Server
 	server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var reply any = map[string]string{"issuer": server.URL, "jwks_uri": server.URL + "/keys"}
@@ -101,6 +105,8 @@ func TestIssuerChangesKey(t *testing.T) {
 	defer server.Close()
 	now := time.Date(2026, 12, 21, 0, 0, 0, 0, time.UTC)
 	v := New(func() time.Time { return now }, slog.New(slog.DiscardHandler))
+
+	// verify signs a token with the key of that index, and checks the result of verifying it.
 	verify := func(what string, key int, expires time.Time, want error) {
 		t.Helper()
 		signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: keys[key]}, nil)
