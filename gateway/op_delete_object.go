@@ -18,6 +18,9 @@ func (g *Gateway) deleteObject(c *call) error {
 	if from, ok := c.write.source.(*fromImport); ok {
 		return from.delete(c)
 	}
+
+	// Describe the deletion for the name server: the version, the bypass of a retention, and the
+	// conditions.
 	r := g.deleteRequest(c, c.key)
 	versioned := c.query.has("versionId")
 	if versioned {
@@ -33,22 +36,25 @@ func (g *Gateway) deleteObject(c *call) error {
 	if err := c.deleteCondition(&r.Condition); err != nil {
 		return err
 	}
+	// A name server cannot check If-Unmodified-Since. Check it here, and let the deletion depend on
+	// the ETag of the object that has met it.
 	if r.Condition.IfMatch == "" && c.hasDateCondition() {
 		r.Condition.IfMatch, err = c.checkedETag(r.LookupRequest)
 		if err != nil {
 			return err
 		}
-		// There is no object. Delete nothing, because an object that is created right now does not
-		// meet the condition.
+		// An empty condition means that there is no object. Delete nothing then, because an object
+		// that is created right now would not meet If-Unmodified-Since.
 		if r.Condition == (cluster.Condition{}) && !versioned {
 			return c.replyEmpty(http.StatusNoContent)
 		}
 	}
 
+	// Delete, and let the name server queue the change for events and replication.
 	r.Notes = c.notesForVersion(deletionEvent(&r), &r.LookupRequest)
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
-	d, err := c.deleteOrReplicate(ctx, r)
+	deleted, err := c.deleteOrReplicate(ctx, r)
 	if r.Condition.IfMatch == "*" && errors.Is(err, s3.ErrNoSuchKey) && c.isDeleteMarker(r.LookupRequest) {
 		return s3.ErrPreconditionFailed // S3 User Guide, "How to perform conditional deletes"
 	}
@@ -56,11 +62,12 @@ func (g *Gateway) deleteObject(c *call) error {
 		return c.explainBypass(err, c.key, c.query.get("versionId"))
 	}
 
-	if d.DeleteMarker {
+	// Say in the reply which version was removed, or which delete marker was added.
+	if deleted.DeleteMarker {
 		c.set("x-amz-delete-marker", "true")
 	}
-	id := deletedVersion(d)
-	if r.Imported != "" && d.Found {
+	id := deletedVersion(deleted)
+	if r.Imported != "" && deleted.Found { // clients know an imported version by its id in the other store
 		id = r.Imported
 	}
 	showsVersion := versioned || c.bkt.Versioning != cluster.Unversioned
@@ -102,7 +109,7 @@ func (g *Gateway) deleteEntry(ctx context.Context, r cluster.DeleteEntryRequest)
 	if fault.KindOf(err) == fault.NotFound { // only a conditional deletion fails for a missing key
 		return d, s3.ErrNoSuchKey
 	}
-	if err == nil && !d.Version.IsZero() {
+	if err == nil && !d.Version.IsZero() { // without a version, nothing has changed
 		g.wakeJobs(r.Notes, r.Bucket, r.Key)
 	}
 	return d, explainLock(err)

@@ -16,8 +16,9 @@ import (
 
 const (
 	maxDeleteKeys = 1000
-	// maxDeleteXML is enough for a thousand keys of 1024 bytes with versions and conditions, even
-	// if every byte is escaped as six.
+	// maxDeleteXML is the largest document of a DeleteObjects, in bytes. It is enough for a
+	// thousand keys of 1024 bytes with versions and conditions, even if every byte is escaped as
+	// six.
 	maxDeleteXML = 8 << 20
 	// deleteConcurrent is how many keys of one request are deleted in parallel. Parallel deletions
 	// share the disk syncs of the name servers.
@@ -43,6 +44,9 @@ func (g *Gateway) deleteObjects(c *call) error {
 	if slices.ContainsFunc(doc.Objects, func(o s3.DeleteObject) bool { return o.Key == "" }) {
 		return s3.ErrUserKeyMustBeSpecified
 	}
+
+	// Delete the keys in several goroutines, whose stacks count as memory of the request. The reply
+	// may begin meanwhile, so that the client does not time out.
 	if err := c.keepMemory(int64(min(len(doc.Objects), deleteConcurrent)) * stackBytes); err != nil {
 		return err
 	}
@@ -50,9 +54,9 @@ func (g *Gateway) deleteObjects(c *call) error {
 		c.record.deleted = g.deleteAll(c, doc.Objects)
 		return c.limits.bucketErr
 	})
-	// If the rate limit of the bucket has refused all keys, fail the whole request while that is
-	// still possible. Clients retry a failed request, but not single keys. Once they have the
-	// status 200, most of them look only at the errors of the keys.
+	// If the rate limit of the bucket has refused all keys, fail the whole request, unless the
+	// status 200 has been sent. Clients retry a failed request, but not single keys. After the
+	// status 200 most of them look only at the errors of the keys, so the result is sent then.
 	if err != nil && !c.w.begun() {
 		return err
 	}
@@ -62,7 +66,7 @@ func (g *Gateway) deleteObjects(c *call) error {
 // deleteAll deletes the objects in parallel, and returns the result for each.
 func (g *Gateway) deleteAll(c *call, objects []s3.DeleteObject) []s3.DeletedObject {
 	done := make([]s3.DeletedObject, len(objects))
-	var next atomic.Int64
+	var next atomic.Int64 // the index of the next object that no worker has taken
 	var workers sync.WaitGroup
 	for range min(len(done), deleteConcurrent) {
 		workers.Go(func() {
@@ -79,8 +83,9 @@ func (g *Gateway) deleteAll(c *call, objects []s3.DeleteObject) []s3.DeletedObje
 	return done
 }
 
-// The message that explains a refusal repeats the key. To save memory, a key of more than
-// shortKeyBytes gets that message only if it is among the first explainedKeys of the request.
+// The message that explains why a key of DeleteObjects was refused repeats that key. To save
+// memory, a key of more than shortKeyBytes gets such a message only if it is among the first
+// explainedKeys of the request.
 const (
 	explainedKeys = 100
 	shortKeyBytes = 128
@@ -98,9 +103,13 @@ func withoutKey(err error, key string) *s3.Error {
 	return s3.ErrAccessDenied
 }
 
-// deleteOne deletes the object with index i. Several goroutines call it at the same time.
+// deleteOne deletes o, the object with index i in a DeleteObjects, and returns its result. Several
+// goroutines call it at the same time.
 func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject {
 	out := s3.DeletedObject{Key: o.Key, VersionID: o.VersionID}
+
+	// fail returns the result with an error. It also records a refusal, and logs a failure of the
+	// server.
 	fail := func(err error) s3.DeletedObject {
 		out.Err = errorFor(err)
 		if i >= explainedKeys && len(o.Key) > shortKeyBytes {
@@ -116,6 +125,8 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 		}
 		return out
 	}
+
+	// Check and authorise the key as in a DeleteObject.
 	if err := s3.CheckKey(o.Key); err != nil {
 		return fail(err)
 	}
@@ -142,6 +153,8 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 	if err := bulkCondition(o, &r.Condition); err != nil {
 		return fail(err)
 	}
+
+	// Delete, and let the name server queue the change for events and replication.
 	r.Notes = c.notesForVersion(deletionEvent(&r), &r.LookupRequest)
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()

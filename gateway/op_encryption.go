@@ -15,7 +15,8 @@ func (c *call) bucketEncryption() (e bucketconf.Encryption, err error) {
 	if v := attr(c.bkt.Attrs, cluster.AttrEncryption); v != nil {
 		e, err = bucketconf.DecodeEncryption(v)
 	}
-	if e.Method == 0 && c.g.settings.encryptAll() {
+	const noEncryption = 0
+	if e.Method == noEncryption && c.g.settings.encryptAll() {
 		e.Method = sse.Managed
 	}
 	return e, err
@@ -48,6 +49,7 @@ func (g *Gateway) putBucketEncryption(c *call) error {
 	}
 	err = g.updateBucket(c, func(b *cluster.Bucket) error {
 		changed := e
+		// If the document does not say whether SSE-C is blocked, keep the old setting.
 		if v := attr(b.Attrs, cluster.AttrEncryption); v != nil && rule.Blocked == nil {
 			before, err := bucketconf.DecodeEncryption(v)
 			if err != nil {

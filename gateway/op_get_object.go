@@ -27,7 +27,7 @@ const readTries = 4
 func (g *Gateway) getObject(c *call) error { return g.lookupAndSend(c, nil) }
 
 // lookupAndSend replies with the object of the request. p says what a website does with the object,
-// and is nil for a request of S3.
+// and is nil for a request of the S3 API.
 //
 // It sends nothing before it has read and verified the first bytes. So it can start over if the
 // object was replaced in between, and a damaged object gives an error instead of a broken reply.
@@ -42,9 +42,10 @@ func (g *Gateway) lookupAndSend(c *call, p *page) error {
 		return err
 	}
 	ctx := c.r.Context()
-	var last cluster.VersionID
+	var last cluster.VersionID // the version of the previous attempt
 	for try := 1; ; try++ {
-		e, data, err := content.Lookup(ctx, ns, &r, c.r.Method == http.MethodGet)
+		withData := c.r.Method == http.MethodGet // also fetch the bytes of an embedded object
+		e, data, err := content.Lookup(ctx, ns, &r, withData)
 		if err != nil {
 			err = c.hideOwnMissing(missingKey(err, versioned))
 			if c.r.Method == http.MethodHead && errors.Is(err, s3.ErrNoSuchKey) {
@@ -68,7 +69,9 @@ func (g *Gateway) lookupAndSend(c *call, p *page) error {
 		if err == nil || fault.KindOf(err) != fault.NotFound {
 			return err
 		}
-		// The bytes are gone. Look again, unless the last attempt has failed on the same version.
+		// The bytes of this version are gone, probably because it was replaced. Look the key up
+		// again, unless the reply has begun, the tries are used up, or the same version has failed
+		// twice.
 		sameVersion := try > 1 && e.Version == last
 		if c.w.begun() || try == readTries || sameVersion {
 			return g.missingContent(ctx, c.bkt.ID, &e, err)
@@ -93,10 +96,11 @@ func (c *call) deleteMarker(e *cluster.Entry, byVersion bool) error {
 		s3.Detail{Name: "ResourceType", Value: "DeleteMarker"})
 }
 
-// sendObject replies with one version of an object. data are the bytes of an embedded object.
+// sendObject replies with one version of an object. data has the bytes if the object is embedded,
+// and is nil otherwise.
 func (g *Gateway) sendObject(ctx context.Context, c *call, e *cluster.Entry, data []byte) error {
 	c.record.size = e.Size
-	how, err := c.encryptionOf(c.bkt.ID, e, &objectkey.ObjectHeaders)
+	encryption, err := c.encryptionOf(c.bkt.ID, e, &objectkey.ObjectHeaders)
 	if err != nil {
 		return err
 	}
@@ -115,7 +119,7 @@ func (g *Gateway) sendObject(ctx context.Context, c *call, e *cluster.Entry, dat
 
 	// Describe the object in the headers, and send it.
 	c.objectHeaders(e)
-	c.encryptionHeaders(how)
+	c.encryptionHeaders(encryption)
 	if err := c.taggingHeader(e); err != nil {
 		return err
 	}
@@ -135,10 +139,11 @@ func (g *Gateway) sendObject(ctx context.Context, c *call, e *cluster.Entry, dat
 		c.set("Content-Range", contentRange(rng, e.Size))
 	}
 	c.describePart(e, &want)
-	return g.sendBytes(ctx, c, e, data, how.Cipher(), rng, status)
+	return g.sendBytes(ctx, c, e, data, encryption.Cipher(), rng, status)
 }
 
-// sendBytes sends the status and a range of the object.
+// sendBytes sends the status and a range of the object. data has the bytes if the object is
+// embedded, and key decrypts them if it is encrypted.
 func (g *Gateway) sendBytes(
 	ctx context.Context, c *call, e *cluster.Entry, data []byte, key *sse.Key, rng s3.Range, status int,
 ) error {
@@ -148,9 +153,11 @@ func (g *Gateway) sendBytes(
 		return nil
 	}
 	out := bodyWriter{c: c, status: status}
+	// If object servers will read ahead, measure how long the first bytes take: see bodyWriter.
 	if rng.Length > int64(readahead.Start) {
 		out.asked = time.Now()
 	}
+	// A long reply needs memory for streaming, and its writes may wait for the client.
 	if rng.Length > conn.ProgressBytes {
 		if err := c.reserveMemory(streamBytes); err != nil {
 			return err
@@ -177,11 +184,12 @@ func (c *call) describePart(e *cluster.Entry, want *wantedRange) {
 	}
 	switch {
 	case !c.showsChecksum(e):
-	case p != nil && p.Checksum.Algorithm == e.Checksum.Algorithm && len(p.Checksum.Value) > 0:
+	case p != nil && p.Checksum.Algorithm == e.Checksum.Algorithm && len(p.Checksum.Value) > 0: // a whole part
+		const noParts = 0 // the checksum of a single part is never composite
 		sum := shownChecksum(p.Checksum)
-		c.set(sum.Algorithm.Header(), sum.Text(0))
+		c.set(sum.Algorithm.Header(), sum.Text(noParts))
 		c.set("x-amz-checksum-type", checksumType(e.Checksum))
-	case want.Length == e.Size:
+	case want.Length == e.Size: // the whole object
 		c.checksumHeaders(e.Checksum, int(e.PartCount))
 	}
 }
@@ -192,10 +200,11 @@ func (c *call) showsChecksum(e *cluster.Entry) bool {
 }
 
 // boundUnsentIfBusy limits how many unsent bytes of the reply the kernel buffers, if many requests
-// are running. Some of their clients may be slow. Otherwise it lifts the limit.
+// are running, because some of their clients may be slow. With few requests it lifts the limit.
 func (c *call) boundUnsentIfBusy() {
 	a := &c.g.admission
-	conn.BoundUnsent(c.r, a.inFlight.Load()-a.held.Asleep() > conn.FewReplies)
+	running := a.inFlight.Load() - a.held.Asleep() // held requests do not count
+	conn.BoundUnsent(c.r, running > conn.FewReplies)
 }
 
 // bodyWriter writes the bytes of an object to the client. It sends the status before the first
@@ -211,9 +220,12 @@ type bodyWriter struct {
 	onTrial bool
 }
 
-// trialBytes is how many bytes a client of a bodyWriter gets while it is on trial.
+// trialBytes is how many bytes of a reply are sent with a small kernel buffer, to measure the speed
+// of the client: see bodyWriter.
 const trialBytes = 2 * int64(readahead.Start)
 
+// Write sends p, after the status if these are the first bytes. It also begins and ends the trial,
+// in which the kernel buffers little so that the speed of the client shows.
 func (b *bodyWriter) Write(p []byte) (int, error) {
 	c := b.c
 	switch {
@@ -221,7 +233,8 @@ func (b *bodyWriter) Write(p []byte) (int, error) {
 		c.w.WriteHeader(b.status)
 		b.onTrial = !b.asked.IsZero() && time.Since(b.asked) >= readahead.Slow
 		if b.onTrial {
-			conn.BoundUnsent(c.r, true)
+			const bound = true
+			conn.BoundUnsent(c.r, bound)
 		}
 	case b.onTrial && c.w.bytes >= trialBytes:
 		b.onTrial = false
@@ -230,8 +243,8 @@ func (b *bodyWriter) Write(p []byte) (int, error) {
 	return c.w.Write(p)
 }
 
-// readConditions evaluates the conditions of a read. For a 304 it adds the headers with which
-// caches refresh their copy.
+// readConditions evaluates the conditional headers of a read. It returns 304 and 412 as errors. For
+// a 304 it adds the headers with which caches refresh their copy.
 func (c *call) readConditions(e *cluster.Entry) error {
 	cond := s3.ParseConditions(c.r.Header)
 	if cond.IsZero() {
@@ -244,6 +257,8 @@ func (c *call) readConditions(e *cluster.Entry) error {
 	if errorFor(err).Status != http.StatusNotModified {
 		return err
 	}
+
+	// The reply is a 304, which is sent like an error and so gets only the error headers.
 	c.errorHeader("ETag", s3.QuoteETag(e.ETag))
 	c.errorHeader("Last-Modified", lastModified(e.Modified))
 	for _, h := range e.Headers {
@@ -294,8 +309,8 @@ func (g *Gateway) askedRange(ctx context.Context, c *call, e *cluster.Entry) (wa
 		case n != 1: // an object without parts counts as its own part 1
 			return wantedRange{}, errNoSuchPart
 		}
-		all.partial = e.Size > 0
-	case header != "" && s3.RangeHolds(c.r.Header, e.ETag, e.Modified):
+		all.partial = e.Size > 0 // part 1 is the whole object, but is sent with 206
+	case header != "" && s3.RangeHolds(c.r.Header, e.ETag, e.Modified): // If-Range is absent or holds
 		rng, partial, err := s3.ParseRange(header, e.Size)
 		switch {
 		case err != nil:
@@ -326,13 +341,16 @@ var errNoSuchPart = s3.ErrInvalidPart.With("The requested part number is not sat
 
 // parsePartNumber parses a part number from 1 to MaxParts.
 func parsePartNumber(v string) (int32, error) {
-	n, err := strconv.ParseUint(v, 10, 31)
+	const bits = 31 // the number must fit into an int32
+	n, err := strconv.ParseUint(v, 10, bits)
 	if err != nil || n < 1 || n > cluster.MaxParts {
 		return 0, badArgument("partNumber", v, "Part number must be an integer between 1 and 10000, inclusive")
 	}
 	return int32(n), nil
 }
 
+// contentRange returns the value of Content-Range for a range of an object, such as "bytes
+// 0-9/100".
 func contentRange(r s3.Range, size int64) string {
 	b := make([]byte, 0, 64)
 	b = append(b, "bytes "...)

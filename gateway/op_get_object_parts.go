@@ -23,10 +23,10 @@ func (g *Gateway) partRange(ctx context.Context, c *call, e *cluster.Entry, n in
 }
 
 // partOfRange returns the part that has exactly the bytes of a range, or nil. Clients that download
-// in the sizes of the upload verify each range with the checksum of its part.
+// an object in ranges of its part size verify each range with the checksum of that part.
 func (c *call) partOfRange(ctx context.Context, e *cluster.Entry, r s3.Range) (*cluster.Part, error) {
-	// Only the last part can be smaller than MinPartBytes. So a small read elsewhere matches no
-	// part, and costs no second call.
+	// Only the last part can be smaller than MinPartBytes. So a small range elsewhere matches no
+	// part, and the name server need not be asked.
 	tooSmall := r.Length < cluster.MinPartBytes && r.Offset+r.Length < e.Size
 	if e.PartCount == 0 || tooSmall {
 		return nil, nil
@@ -35,20 +35,22 @@ func (c *call) partOfRange(ctx context.Context, e *cluster.Entry, r s3.Range) (*
 	if err != nil {
 		return nil, err
 	}
-	parts, err := ns.Parts(ctx, c.bkt.ID, e.Key, e.Table, r.Offset, 1)
+	const limit = 1 // only the part that contains the offset
+	parts, err := ns.Parts(ctx, c.bkt.ID, e.Key, e.Table, r.Offset, limit)
 	if err != nil || len(parts) == 0 || parts[0].Offset != r.Offset || parts[0].Size != r.Length {
 		return nil, err
 	}
 	return &parts[0], nil
 }
 
-// findPart finds a part by its number. get returns the parts from an offset on, as
-// [cluster.NameServer.Parts] does. It returns errNoSuchPart when the part does not exist.
+// findPart finds the part with the number n in an object of size bytes. It returns errNoSuchPart
+// when the part does not exist. get returns up to limit parts, beginning with the one that contains
+// offset, as [cluster.NameServer.Parts] does.
 //
 // Numbers grow with offsets, and most parts have consecutive numbers and the same size. So findPart
 // alternates between a guess from the last part that it saw and a step of a binary search.
 func findPart(size int64, n int32, get func(offset int64, limit int) ([]cluster.Part, error)) (cluster.Part, error) {
-	at := int64(0)
+	at := int64(0)           // the offset to try next
 	lo, hi := int64(0), size // the part begins in [lo, hi)
 	for guess := true; lo < hi; guess = !guess {
 		parts, err := get(at, 1)
@@ -68,11 +70,12 @@ func findPart(size int64, n int32, get func(offset int64, limit int) ([]cluster.
 			hi = min(hi-1, p.Offset)
 		}
 		at = lo + (hi-lo)/2
-		if guess {
+		if guess { // assume that the parts in between have the size of p
 			at = min(max(p.Offset+int64(n-p.Number)*p.Size, lo), hi-1)
 		}
 	}
-	// The search misses an empty last part, because that contains no offset. Look at the end.
+	// The search misses an empty last part, because that contains no offset. So read the part with
+	// the last byte, and the one after it.
 	parts, err := get(max(size-1, 0), 2)
 	if err != nil {
 		return cluster.Part{}, err

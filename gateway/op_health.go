@@ -37,12 +37,14 @@ func isMinIOHealth(r *http.Request) bool {
 	if !reads || fromS3Client {
 		return false
 	}
+	// MinIO's checks have no parameters but these two.
 	others := r.URL.Query()
 	others.Del("maintenance")
 	others.Del("distributed")
 	return len(others) == 0
 }
 
+// serveMinIOHealth answers MinIO's health checks. All but "live" count as checks of readiness.
 func (g *Gateway) serveMinIOHealth(w http.ResponseWriter, r *http.Request) {
 	if g.settings.defaultCORS() { // let status pages in a browser read the answer
 		w.Header().Set(allowedOrigin, "*")

@@ -22,6 +22,7 @@ func (g *Gateway) putBucketLifecycle(c *call) error {
 	if err := c.readDocument(maxRulesXML, &conf); err != nil {
 		return err
 	}
+	// For a client of MinIO, add the filters that its SDK leaves out.
 	c.dialect().lifecycle(&conf)
 	if err := bucketconf.CheckLifecycle(&conf, g.topology, g.settings.anyClass()); err != nil {
 		return err

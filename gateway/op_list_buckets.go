@@ -32,8 +32,11 @@ func (g *Gateway) listBuckets(c *call) error {
 }
 
 // ownBuckets returns the page of the caller's buckets that the parameters of the request select,
-// and the token of the next page.
+// and the token of the next page. scope says whether the caller may know of all buckets of their
+// account.
 func (c *call) ownBuckets(scope bucketScope) (all []cluster.OwnedBucket, next string, err error) {
+	// count cuts a larger value down to its limit. Allow one more, so that such a value can be
+	// refused.
 	limit, err := c.query.count("max-buckets", maxListBuckets, maxListBuckets+1)
 	if err != nil {
 		return nil, "", err
@@ -57,8 +60,8 @@ func (c *call) ownBuckets(scope bucketScope) (all []cluster.OwnedBucket, next st
 }
 
 // selectBuckets returns up to r.Limit buckets that the caller may know of, and that match the
-// parameter bucket-region. It reads on to fill the page when it leaves buckets out. after is the
-// name after which the next page begins, or "" if none follows.
+// parameter bucket-region. When it leaves buckets out, it reads further ones to fill the page.
+// after is the name after which the next page begins, or "" if none follows.
 func (c *call) selectBuckets(r cluster.ListBucketsRequest, scope bucketScope) (
 	all []cluster.OwnedBucket, after string, err error) {
 	limit := r.Limit
@@ -86,7 +89,7 @@ func (c *call) selectBuckets(r cluster.ListBucketsRequest, scope bucketScope) (
 			if region != "" && region != c.g.regionOf(b.Location) {
 				continue
 			}
-			if len(all) == limit {
+			if len(all) == limit { // b no longer fits, so another page follows
 				return all, all[limit-1].Name, nil
 			}
 			all = append(all, b)
@@ -101,11 +104,12 @@ func (c *call) selectBuckets(r cluster.ListBucketsRequest, scope bucketScope) (
 		case len(all) == limit:
 			return all, r.After, nil
 		}
-		goOn, err := budget.GoesOn(len(all) == 0)
+		pageIsEmpty := len(all) == 0
+		goOn, err := budget.GoesOn(pageIsEmpty)
 		if !goOn {
 			return all, r.After, err
 		}
-		r.Limit = max(limit, listing.MaxItems)
+		r.Limit = max(limit, listing.MaxItems) // buckets are being left out, so read more at a time
 	}
 }
 
@@ -162,8 +166,8 @@ func (g *Gateway) getUsage(c *call) error {
 	return c.replyXML(result.Write)
 }
 
-// usageOf returns the usage of each bucket that the caller may list, by the name of the bucket. For
-// a caller with policies, the function lists decides whether they may.
+// usageOf returns the usage of each bucket that the caller may list, by the name of the bucket. If
+// policies restrict the caller, the parameter lists decides which buckets these are.
 func (c *call) usageOf(buckets []cluster.OwnedBucket, lists func(cluster.OwnedBucket) (bool, error)) (
 	map[string]cluster.ClassUsage, error) {
 	var ids []cluster.BucketID
@@ -189,8 +193,8 @@ func (c *call) usageOf(buckets []cluster.OwnedBucket, lists func(cluster.OwnedBu
 	return byName, err
 }
 
-// usageByBucket returns what is stored in the account's buckets that the caller may list, for
-// mc admin info.
+// usageByBucket returns what is stored in the account's buckets that the caller may list. MinIO's
+// command "mc admin info" shows it.
 func (c *call) usageByBucket() (map[string]cluster.ClassUsage, error) {
 	all := map[string]cluster.ClassUsage{}
 	c.query = nil // policies must not see a prefix that the client has sent
@@ -204,12 +208,12 @@ func (c *call) usageByBucket() (map[string]cluster.ClassUsage, error) {
 		if err != nil || next == "" {
 			return all, err
 		}
-		c.query = query{{"continuation-token", next}}
+		c.query = query{{"continuation-token", next}} // ownBuckets reads the token from the query
 	}
 }
 
-// maySeeUsage reports whether the caller may see the usage of a bucket in mc admin info. It decides
-// as for the HeadBucket with which mc stat begins, so the bucket's policy counts too.
+// maySeeUsage reports whether the caller may see the usage of a bucket in MinIO's "mc admin info".
+// It decides as for a HeadBucket, with which "mc stat" begins, so the bucket's policy counts too.
 func (c *call) maySeeUsage(own cluster.OwnedBucket) (bool, error) {
 	b, err := c.g.bucket(c.r.Context(), own.Name)
 	switch {
@@ -217,7 +221,7 @@ func (c *call) maySeeUsage(own cluster.OwnedBucket) (bool, error) {
 		return false, nil
 	case err != nil:
 		return false, err
-	case b.ID != own.ID: // a new bucket has the name
+	case b.ID != own.ID: // the bucket was deleted, and a new one has its name
 		return false, nil
 	}
 	t := target{bucket: b}

@@ -20,15 +20,17 @@ import (
 	"ostor/internal/text/encodedword"
 )
 
-// With the parameter metadata=true, MinIO adds metadata and tags to a listing, and mc find searches
-// them. A caller gets only what HeadObject and GetObjectTagging would show them.
+// With the parameter metadata=true, MinIO adds metadata and tags to a listing, and its command "mc
+// find" searches them. A caller gets only what HeadObject and GetObjectTagging would show them.
 
 // detailsAtOnce is how many objects of a listing are looked up at the same time.
 const detailsAtOnce = 16
 
-// listedDetails has the details of each entry of a page. It is nil if the request asks for none.
+// listedDetails has the metadata and the tags of each entry in a page of a listing. It is nil if
+// the request asks for none.
 type listedDetails []s3.ObjectDetails
 
+// at returns the details of the entry with index i, or nil if the request has asked for none.
 func (l listedDetails) at(i int) *s3.ObjectDetails {
 	if l == nil {
 		return nil
@@ -48,13 +50,16 @@ func (c *call) detailsOfPage(entries []*cluster.Entry) (listedDetails, error) {
 	if err := c.keepMemory(int64(min(len(entries), detailsAtOnce)) * stackBytes); err != nil {
 		return nil, err
 	}
+
+	// Look up the entries in batches, each entry in a goroutine of its own.
+	const noVersionID = "" // detailsOfVersion adds the id of a noncurrent version
 	all := make(listedDetails, len(entries))
 	for from := 0; from < len(entries); from += detailsAtOnce {
 		to := min(from+detailsAtOnce, len(entries))
 		lookups, ctx := errgroup.WithContext(c.r.Context())
 		for i := from; i < to; i++ {
 			lookups.Go(func() (err error) {
-				all[i], err = c.detailsOfVersion(ctx, c.targetKey(entries[i].Key, ""), entries[i].Version)
+				all[i], err = c.detailsOfVersion(ctx, c.targetKey(entries[i].Key, noVersionID), entries[i].Version)
 				return err
 			})
 		}
@@ -64,8 +69,8 @@ func (c *call) detailsOfPage(entries []*cluster.Entry) (listedDetails, error) {
 		if err := c.reserveMemory(all[from:to].bytes()); err != nil {
 			return nil, err
 		}
-		// Let other requests run. Because they get their turn, the policies get a new budget of
-		// work.
+		// Let other requests run between two batches. The limit on evaluating policies only
+		// protects those requests, so its count starts again.
 		c.admission.permit.Pause()
 		c.admission.permit.Resume()
 		c.rights.policyWork.Store(0)
@@ -75,10 +80,11 @@ func (c *call) detailsOfPage(entries []*cluster.Entry) (listedDetails, error) {
 
 // bytes estimates the memory of the details.
 func (l listedDetails) bytes() (n int64) {
+	const entryOverhead = 64 // the bytes that an entry of a map takes, besides its texts
 	for _, d := range l {
 		n += int64(len(d.Tags))
 		for name, value := range d.Metadata {
-			n += int64(64 + len(name) + len(value))
+			n += int64(entryOverhead + len(name) + len(value))
 		}
 	}
 	return n
@@ -99,6 +105,7 @@ func (c *call) detailsOfVersion(ctx context.Context, t target, version cluster.V
 	if err != nil || e.DeleteMarker {
 		return d, err
 	}
+	// A noncurrent version is authorised like a request with a version id.
 	if !e.Latest {
 		t.version = versionID(&e)
 		t.versioned = true
@@ -111,7 +118,8 @@ func (c *call) detailsOfVersion(ctx context.Context, t target, version cluster.V
 	return d, err
 }
 
-// mayDoOnVersion reports whether the caller may do an action on a version.
+// mayDoOnVersion reports whether the caller may do an action on the version e. It asks the
+// policies, and then the ACL of e if that has to decide.
 func (c *call) mayDoOnVersion(t *target, a access.Action, e *cluster.Entry) (bool, error) {
 	d, err := c.decide(t, a)
 	if err != nil || d.Effect == access.Denied {
@@ -122,7 +130,7 @@ func (c *call) mayDoOnVersion(t *target, a access.Action, e *cluster.Entry) (boo
 }
 
 // shownMetadata returns the metadata of a version for a listing, or nil if the caller may not read
-// it. It spells the names as MinIO does, because mc compares them exactly.
+// it. It spells the names as MinIO does, because MinIO's client mc compares them exactly.
 func (c *call) shownMetadata(t *target, e *cluster.Entry) (map[string]string, error) {
 	if ok, err := c.mayDoOnVersion(t, readObject, e); !ok {
 		return nil, err

@@ -20,9 +20,13 @@ func (g *Gateway) listObjects(c *call) error {
 		return g.listPage(c)
 	}
 	q := c.query
+
+	// Refuse MinIO's own reads of a bucket, whose clients would misread a listing.
 	if i := slices.IndexFunc(foreignReads, q.has); i >= 0 {
 		return notImplemented("MinIO's sub-resource " + foreignReads[i])
 	}
+
+	// Read the parameters. Most of them are repeated at the head of the reply.
 	head := s3.ListHead{
 		Bucket: c.bucket, Prefix: q.get("prefix"), Delimiter: q.get("delimiter"),
 		V2: q.get("list-type") == "2", // Amazon answers every other value with version 1
@@ -40,7 +44,7 @@ func (g *Gateway) listObjects(c *call) error {
 		// RestoreStatus is accepted and never shown, because no object is archived.
 		return badArgument("x-amz-optional-object-attributes", v, "The only optional attribute is RestoreStatus.")
 	}
-	var after string
+	var after string // the listing begins after this name
 	withOwner := true
 	if head.V2 {
 		head.StartAfter = q.get("start-after")
@@ -59,6 +63,7 @@ func (g *Gateway) listObjects(c *call) error {
 		after = head.Marker
 	}
 
+	// Fetch the page, and say where the next one begins.
 	if err := c.keepPage(head.MaxKeys); err != nil {
 		return err
 	}
@@ -89,6 +94,8 @@ func (g *Gateway) listObjects(c *call) error {
 	if err != nil {
 		return err
 	}
+
+	// Write the reply.
 	return c.replyXML(func(x *s3.XML) {
 		head.Begin(x)
 		var o s3.ListedObject
@@ -104,6 +111,7 @@ func (g *Gateway) listObjects(c *call) error {
 				o.ChecksumType = checksumType(e.Checksum)
 			}
 			if withOwner {
+				// Most objects have the same owner, so describe an owner only when it changes.
 				if id := c.ownerOf(e.Owner, e.Begun()); owner.ID == "" || ownerID != id {
 					ownerID = id
 					owner = c.shownUser(id)
@@ -119,14 +127,16 @@ func (g *Gateway) listObjects(c *call) error {
 	})
 }
 
-// listingBudget returns the time budget of a listing that begins now. Between its steps, the
-// listing lets the requests of other tenants run.
+// listingBudget returns the time budget of a listing that begins now. The budget bounds how long
+// the listing may skip what it does not show. Between its steps, the listing lets the requests of
+// other tenants run.
 func (c *call) listingBudget() listing.Budget {
 	begin := c.g.clock()
 	heldBefore, _ := c.admission.held.Total()
 	return listing.Budget{
 		Spent: func() time.Duration {
-			// The wait for a name server that moves must not use up the time of the search.
+			// Leave out the time for which the request was held, for example while a name server
+			// moved.
 			held, _ := c.admission.held.Total()
 			return c.g.clock().Sub(begin) - (held - heldBefore)
 		},
@@ -148,8 +158,8 @@ func (c *call) pageOfKeys(r cluster.ListRequest) (listing.Page, error) {
 // public bucket as a web page. SDKs and curl accept any type (*/*) and get XML. So do signed
 // requests, and requests with list-type or encoding-type, because only programs send them.
 //
-// Each link of the page repeats prefix, marker and delimiter, so they may not be longer than a key.
-// Longer ones match no key, and get an empty listing as XML.
+// Each link of the page repeats prefix, marker and delimiter, so none of these may be longer than a
+// key. A request with a longer one gets XML.
 func (c *call) wantsPage() bool {
 	if c.query.has("list-type") || !c.who.anonymous || c.query.has("encoding-type") {
 		return false
@@ -188,23 +198,26 @@ func (g *Gateway) listPage(c *call) (err error) {
 		}
 	}
 	h := c.w.Header()
+	// The reply depends on Accept. Copy Vary before adding to it, because replies share its value.
 	h["Vary"] = append(append([]string(nil), h["Vary"]...), "Accept")
 	h["Content-Security-Policy"] = pages.Policy
 	c.set("Content-Type", pages.ContentType)
 	return page.Write(c.w)
 }
 
-// tokenVersion is the first byte of a continuation token. The last returned name follows, and both
-// are encoded in base64. So the server keeps no state for a token.
+// tokenVersion is the first byte of a continuation token. The last returned name follows, and the
+// whole token is encoded in base64. So the server keeps no state for a token.
 const tokenVersion = '1'
 
+// encodeToken returns the continuation token for a page that ends with the name last.
 func encodeToken(last string) string {
 	return base64.RawURLEncoding.EncodeToString(append([]byte{tokenVersion}, last...))
 }
 
+// decodeToken returns the name after which the page of a continuation token begins.
 func decodeToken(token string) (string, error) {
 	b, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil || len(b) < 2 || b[0] != tokenVersion {
+	if err != nil || len(b) < 2 || b[0] != tokenVersion { // a token has its version byte and a name
 		return "", badArgument("continuation-token", token, "The continuation token provided is incorrect")
 	}
 	return string(b[1:]), nil

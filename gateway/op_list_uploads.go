@@ -21,7 +21,8 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 	if err != nil {
 		return err
 	}
-	result.MaxUploads, err = q.count("max-uploads", 1000, 1000)
+	const maxUploads = 1000 // both the default and the limit
+	result.MaxUploads, err = q.count("max-uploads", maxUploads, maxUploads)
 	if err != nil {
 		return err
 	}
@@ -38,6 +39,8 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 	if result.MaxUploads == 0 {
 		return c.replyXML(result.Write)
 	}
+
+	// Fetch the page, and describe its uploads.
 	if err := c.keepPage(r.Limit); err != nil {
 		return err
 	}
@@ -56,6 +59,8 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 			ChecksumType: checksumType(u.Template.Checksum),
 		})
 	}
+
+	// Say where the next page begins.
 	if page.More {
 		result.Truncated = true
 		result.NextKeyMarker = page.Last
@@ -71,14 +76,16 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 	return c.replyXML(result.Write)
 }
 
-// uploadMarker parses upload-id-marker. As at Amazon, it must be the id of an upload of the key.
-// That upload may have ended: clients abort the uploads of a page before they ask for the next.
+// uploadMarker parses upload-id-marker. As at Amazon, it must be the id of an upload of the given
+// key. That upload may have ended, because clients abort the uploads of a page before they ask for
+// the next.
 func (c *call) uploadMarker(key, marker string) (cluster.UploadID, error) {
 	invalid := badArgument("upload-id-marker", marker, "Invalid uploadId marker")
 	id, err := cluster.ParseUploadID(marker)
 	if err != nil {
 		return id, invalid
 	}
+	// The id itself hints at its key, so most markers are accepted without a call.
 	if !id.SeemsOfOtherKey(key) {
 		return id, nil
 	}

@@ -29,8 +29,8 @@ var (
 	listenToAccount = only("s3:ListenNotification")
 )
 
-// A watcher pauses between two rounds for watchPause, plus a little for each name server and each
-// bucket, because these make a round more costly.
+// A watcher, a request that streams events, pauses between two polls for watchPause. It adds a
+// little for each name server and each bucket, because these make a poll more costly.
 const (
 	watchPause     = 200 * time.Millisecond
 	pauseForServer = 20 * time.Millisecond
@@ -44,11 +44,12 @@ const (
 type watcher struct {
 	*call
 	events  watch.Filter
-	ping    time.Duration // after so long without a line, the client gets an empty one
-	cursor  watch.Cursor
-	buckets bucketNames // the buckets that were watched in the last round
+	ping    time.Duration // after so long without a line, the client gets one without an event
+	cursor  watch.Cursor  // how far the changes of each name server have been sent
+	buckets bucketNames   // the buckets that were watched in the last round
 
-	// visible caches the results of the method open until the next recheck.
+	// visible caches the results of watcher.open until the next recheck. The value is nil for a
+	// bucket whose events the caller may not see.
 	visible map[cluster.BucketID]*watchedBucket
 	checked time.Time // when recheck last read the key and the rights
 	sent    time.Time // when the last line was sent
@@ -57,16 +58,18 @@ type watcher struct {
 // watchedBucket is a bucket whose events the caller may see.
 type watchedBucket struct {
 	target
-	// gone says that the bucket was deleted. Its policy is gone too, and may have hidden the keys
-	// from an IAM user.
+	// gone says that the bucket was deleted. Its policy is gone too, so nobody can tell whether
+	// that policy hid some keys from an IAM user.
 	gone bool
 }
 
+// bucketNames has the names of buckets by their ids.
 type bucketNames map[cluster.BucketID]string
 
 // listen answers ListenBucketNotification and ListenNotification with a line of JSON for each
-// event. Unless the client leaves, it ends with an error that cuts the connection. After a clean
-// end, clients would reconnect without telling their users that they have missed events.
+// event. Unless the client leaves, the reply ends with an error that cuts the connection. That is
+// on purpose: after a clean end, clients would reconnect without telling their users that they have
+// missed events.
 func (g *Gateway) listen(c *call) error {
 	w, err := newWatcher(c)
 	if err != nil {
@@ -88,6 +91,8 @@ func (g *Gateway) listen(c *call) error {
 	if c.clientLeft() {
 		return nil
 	}
+
+	// Send the reason for the end as the last line.
 	err = cmp.Or(context.Cause(ctx), err)
 	if w.send(watch.Line{Error: errorFor(err).Error()}) == nil {
 		_ = w.flush() // the request ends with err in any case
@@ -95,6 +100,7 @@ func (g *Gateway) listen(c *call) error {
 	return err
 }
 
+// newWatcher reads the parameters of a request that streams events.
 func newWatcher(c *call) (*watcher, error) {
 	events, err := watch.ParseFilter(c.query.get(eventsParam))
 	if err != nil {
@@ -111,7 +117,7 @@ func newWatcher(c *call) (*watcher, error) {
 	return &watcher{call: c, events: events, ping: time.Duration(max(seconds, 1)) * time.Second}, err
 }
 
-// begin starts the reply. All later changes are reported.
+// begin starts the reply. The watcher reports all changes that are made from here on.
 func (w *watcher) begin(ctx context.Context) (err error) {
 	if err := w.recheck(ctx); err != nil {
 		return err
@@ -130,10 +136,12 @@ func (w *watcher) begin(ctx context.Context) (err error) {
 	// This header tells ostor migrate that events may be missing, so it must compare listings too.
 	// See cluster.Feed.
 	w.set("X-Ostor-Events", "partial")
-	w.w.long = true
-	// The usual check of the key would end the reply silently. recheck ends it with a line that
-	// says why.
+	w.w.long = true // w.w is the reply, whose writes may wait for the client
+	// Switch off the usual check of the access key, which would end the reply silently. The method
+	// recheck ends it with a line that says why.
 	w.w.guard = nil
+
+	// A first line without an event shows the client that the watch has begun.
 	return w.send(watch.Line{})
 }
 
@@ -143,9 +151,12 @@ func (w *watcher) awaitRound(ctx context.Context) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
-	d := watchPause + time.Duration(len(w.cursor))*pauseForServer + time.Duration(len(w.buckets))*pauseForBucket
+	nameServers := len(w.cursor)
+	delay := watchPause + time.Duration(nameServers)*pauseForServer + time.Duration(len(w.buckets))*pauseForBucket
+
+	// Pause, and enter the queue again. If the queue is full, pause once more.
 	for {
-		if err := pause.For(ctx, d); err != nil {
+		if err := pause.For(ctx, delay); err != nil {
 			return err
 		}
 		err := w.admission.permit.Enter(ctx, w.g.admission.queue, w.sender(), fair.Reads)
@@ -155,13 +166,14 @@ func (w *watcher) awaitRound(ctx context.Context) error {
 	}
 }
 
-// round sends the events since the last round, or an empty line if a ping is due.
+// round sends the events since the last round. If nothing was sent for the time w.ping, it sends a
+// line without an event.
 func (w *watcher) round(ctx context.Context) error {
 	if err := w.recheck(ctx); err != nil {
 		return err
 	}
-	// Find the end of the changes before listing the buckets. Then the list has the bucket of every
-	// change up to that end.
+	// Find where the changes of the name servers end at this moment, and only then list the
+	// buckets. So the list has the bucket of every change up to that end.
 	end, err := watch.End(ctx, w.g.topology)
 	if err != nil {
 		return err
@@ -187,6 +199,7 @@ func (w *watcher) round(ctx context.Context) error {
 	return w.send(watch.Line{})
 }
 
+// without returns the buckets of b that are not in others.
 func (b bucketNames) without(others bucketNames) bucketNames {
 	rest := bucketNames{}
 	for id, name := range b {
@@ -222,10 +235,10 @@ func (w *watcher) currentBuckets(ctx context.Context) (bucketNames, error) {
 	return all, nil
 }
 
-// recheck returns an error if the caller's key is no longer valid, or the caller may no longer
-// watch. It checks that at most once in recheckEvery.
+// recheck returns an error if the caller's access key is no longer valid, or the caller may no
+// longer watch. It checks that at most once in recheckEvery.
 func (w *watcher) recheck(ctx context.Context) error {
-	w.rights.policyWork.Store(0)
+	w.rights.policyWork.Store(0) // each check gets the full limit for evaluating policies
 	if time.Since(w.checked) < recheckEvery {
 		return ctx.Err()
 	}
@@ -234,6 +247,8 @@ func (w *watcher) recheck(ctx context.Context) error {
 	if err := w.renewKey(ctx); err != nil {
 		return err
 	}
+
+	// Authorise the request again. For a watcher of a whole account, that is all.
 	watched := w.bkt
 	if err := w.enterBucket(ctx); err != nil || watched == nil {
 		return err
@@ -241,6 +256,8 @@ func (w *watcher) recheck(ctx context.Context) error {
 	if w.bkt.ID != watched.ID { // the bucket was deleted, and a new one has its name
 		return s3.ErrNoSuchBucket
 	}
+
+	// The watcher of one bucket must also be allowed to list it.
 	t := w.target()
 	w.visible[watched.ID] = &watchedBucket{target: t}
 	return w.authorizeTarget(&t, listKeys)
@@ -265,9 +282,11 @@ func (c *call) renewKey(ctx context.Context) error {
 	return nil
 }
 
-// open returns a watched bucket, or nil if the caller may not see its events.
+// open returns a watched bucket with its access settings, or nil if the caller may not see its
+// events.
 func (w *watcher) open(ctx context.Context, id cluster.BucketID, name string) (*watchedBucket, error) {
-	if err := w.recheck(ctx); err != nil { // check within a round too, which a slow client can prolong
+	// Check the rights within a round too, because a slow client can prolong a round.
+	if err := w.recheck(ctx); err != nil {
 		return nil, err
 	}
 	if t, known := w.visible[id]; known {
@@ -276,7 +295,9 @@ func (w *watcher) open(ctx context.Context, id cluster.BucketID, name string) (*
 	b, err := w.g.freshBucket(ctx, name)
 	replaced := err == nil && b.ID != id
 	gone := replaced || errors.Is(err, fault.NoBucket)
-	if gone { // the bucket has no policy any more, so only the caller's own policies decide
+	// A deleted bucket has no policy. Use an empty record, so that only the caller's own policies
+	// decide.
+	if gone {
 		b = &cluster.Bucket{ID: id, Name: name, Owner: w.who.user}
 		err = nil
 	}
@@ -297,7 +318,7 @@ func (w *watcher) open(ctx context.Context, id cluster.BucketID, name string) (*
 }
 
 // seesEvents reports whether a watcher of a whole account gets the events of a bucket. The caller
-// must be allowed to list the bucket, and no policy may deny them to watch it.
+// must be allowed to list the bucket, and no policy may explicitly forbid them to watch it.
 func (w *watcher) seesEvents(t *target) (bool, error) {
 	if d, err := w.decide(t, listKeys); err != nil || d.Effect != access.Allowed {
 		return false, err
@@ -310,7 +331,8 @@ func (w *watcher) seesEvents(t *target) (bool, error) {
 			return false, nil
 		}
 	}
-	r.Caller.Identity = nil // ask only the bucket's policy: the caller's own need not allow the action
+	// Ask only the bucket's policy, because the caller's own policies need not allow the action.
+	r.Caller.Identity = nil
 	rule := access.Decide(&r).Rule
 	return rule != access.PolicyDenies && cond.err == nil, cond.err
 }
@@ -371,14 +393,14 @@ func (w *watcher) sendChanges(ctx context.Context, end watch.Cursor, buckets buc
 	})
 }
 
-// objectOf describes the object of a change, with its metadata. Two mirrors in opposite directions
-// need the metadata to recognise each other's copies.
+// objectOf describes the object of a change, with its metadata. Two clients that mirror a bucket in
+// opposite directions need the metadata to recognise each other's copies.
 func (w *watcher) objectOf(ctx context.Context, t target, change *cluster.FeedChange) (*watch.Object, error) {
 	o := &watch.Object{Key: change.Key, Sequencer: change.ID.String()}
 	if !change.Null {
 		o.Version = cmp.Or(change.Imported, change.Version.String())
 	}
-	if change.Kind == cluster.FeedRemoved || change.Kind == cluster.FeedHidden {
+	if change.Kind == cluster.FeedRemoved || change.Kind == cluster.FeedHidden { // a deletion has no details
 		return o, nil
 	}
 	t.key = change.Key
@@ -390,6 +412,7 @@ func (w *watcher) objectOf(ctx context.Context, t target, change *cluster.FeedCh
 	return o, err
 }
 
+// send writes one line of JSON to the client.
 func (w *watcher) send(line watch.Line) error {
 	w.sent = time.Now()
 	return json.NewEncoder(w.w).Encode(line)

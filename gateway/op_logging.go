@@ -17,6 +17,7 @@ import (
 func (g *Gateway) getBucketLogging(c *call) error {
 	v := attr(c.bkt.Attrs, cluster.AttrLogging)
 	if v == nil {
+		// A nil document is written as one without LoggingEnabled.
 		return c.replyXML((*s3.BucketLogging)(nil).Write)
 	}
 	t, err := bucketconf.DecodeLogTarget(v)
@@ -45,7 +46,8 @@ func (g *Gateway) putBucketLogging(c *call) error {
 	if len(grants) > 0 && c.who.anonymous { // the grants become the ACL of all later log objects
 		return errAnonymous
 	}
-	if len(grants) > acl.MaxGrants-2 { // service.newObject adds two grants of its own
+	// Leave room for the two grants that every log object has: see service.newObject.
+	if len(grants) > acl.MaxGrants-2 {
 		return s3.ErrMalformedXML
 	}
 	t := bucketconf.LogTarget{Bucket: given.Bucket, Prefix: given.Prefix, Format: given.KeyFormat}
@@ -57,6 +59,7 @@ func (g *Gateway) putBucketLogging(c *call) error {
 	if err != nil {
 		return err
 	}
+	// The target bucket must accept the grants as the ACL of an object.
 	if len(t.Grants) > 0 {
 		if to.settings.Ownership == access.BucketOwnerEnforced {
 			return s3.ErrAccessControlListNotSupported.With(

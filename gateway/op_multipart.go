@@ -18,13 +18,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// maxCompleteXML is enough for 10,000 parts with checksums, which need 2 MB.
+// maxCompleteXML is the largest document of a CompleteMultipartUpload, in bytes. It is enough for
+// 10,000 parts with checksums, which need 2 MB.
 const maxCompleteXML = 4 << 20
 
 // createMultipartUpload answers CreateMultipartUpload. The upload stores the metadata for the
 // object.
 func (g *Gateway) createMultipartUpload(c *call) error {
-	if c.who.anonymous { // parts take space, but no listing of objects shows them
+	// Refuse anonymous callers, because parts take space although no listing of objects shows them.
+	if c.who.anonymous {
 		return s3.ErrAccessDenied.With("Anonymous users cannot initiate multipart uploads. Please authenticate.")
 	}
 	m, err := c.writeMetadata()
@@ -35,7 +37,8 @@ func (g *Gateway) createMultipartUpload(c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := c.reserveQuota(0, 1); err != nil {
+	const newBytes, newObjects = 0, 1 // each part reserves its own bytes
+	if err := c.reserveQuota(newBytes, newObjects); err != nil {
 		return err
 	}
 	ns, err := c.nameServer()
@@ -45,12 +48,14 @@ func (g *Gateway) createMultipartUpload(c *call) error {
 	if err := c.checkUploadCondition(ns); err != nil {
 		return err
 	}
+
+	// Store the upload. Its template has the metadata of the future object.
 	u := cluster.Upload{
 		ID: cluster.NewUploadIDFor(c.key), Key: c.key, Initiated: g.modified(), Owner: c.who.user,
 		Template: m.entry(c.key),
 	}
 	u.Template.Checksum = sum
-	// Drop the notes for replication here. completeMultipartUpload makes them again.
+	// Keep only the attributes. Nothing is queued for replication before completeMultipartUpload.
 	u.Template.Attrs, _ = c.write.source.annotate(c, u.Template)
 	if err := ns.CreateUpload(c.r.Context(), c.bkt.ID, u); err != nil {
 		return err
@@ -64,8 +69,9 @@ func (g *Gateway) createMultipartUpload(c *call) error {
 	return c.replyXML(func(x *s3.XML) { s3.WriteInitiateMultipartUpload(x, c.bucket, c.key, u.ID.String()) })
 }
 
-// checkUploadCondition checks If-Match and If-None-Match when an upload begins. Some clients of
-// MinIO send them only here. Only the condition of CompleteMultipartUpload is atomic.
+// checkUploadCondition checks If-Match and If-None-Match when an upload begins, because some
+// clients of MinIO send them only here. This check is not atomic with the write, unlike that of
+// CompleteMultipartUpload.
 func (c *call) checkUploadCondition(ns cluster.Keys) error {
 	cond, err := c.writeCondition()
 	if err != nil || cond == (cluster.Condition{}) {
@@ -91,31 +97,34 @@ func (c *call) checkUploadCondition(ns cluster.Keys) error {
 // uploadChecksum reads the checksum algorithm and type of an upload. The default type is COMPOSITE,
 // except for CRC64NVME, which only has FULL_OBJECT.
 func (c *call) uploadChecksum() (cluster.Checksum, error) {
-	a, err := s3.ParseChecksumAlgorithm(c.header("X-Amz-Checksum-Algorithm"))
+	algorithm, err := s3.ParseChecksumAlgorithm(c.header("X-Amz-Checksum-Algorithm"))
 	if err != nil {
 		return cluster.Checksum{}, err
 	}
 	kind := strings.ToUpper(c.header("X-Amz-Checksum-Type"))
 	switch {
-	case a == s3.ChecksumNone && kind != "":
+	case algorithm == s3.ChecksumNone && kind != "":
 		return cluster.Checksum{}, invalidRequest(
 			"The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
 	case kind == "":
 		kind = s3.ChecksumComposite
-		if a == s3.ChecksumCRC64NVME {
+		if algorithm == s3.ChecksumCRC64NVME {
 			kind = s3.ChecksumFullObject
 		}
 	case kind != s3.ChecksumComposite && kind != s3.ChecksumFullObject:
 		return cluster.Checksum{}, invalidRequest("Value for x-amz-checksum-type header is invalid.")
 	}
-	lacksFullObject := kind == s3.ChecksumFullObject && a != s3.ChecksumNone && !a.FullObject()
-	lacksComposite := kind == s3.ChecksumComposite && a == s3.ChecksumCRC64NVME
+
+	// Not every algorithm has both types.
+	lacksFullObject := kind == s3.ChecksumFullObject && algorithm != s3.ChecksumNone && !algorithm.FullObject()
+	lacksComposite := kind == s3.ChecksumComposite && algorithm == s3.ChecksumCRC64NVME
 	if lacksFullObject || lacksComposite {
 		return cluster.Checksum{}, invalidRequest(
-			"The " + kind + " checksum type cannot be used with the " + a.String() + " checksum algorithm.")
+			"The " + kind + " checksum type cannot be used with the " + algorithm.String() + " checksum algorithm.")
 	}
 	return cluster.Checksum{
-		Algorithm: cluster.ChecksumAlgorithm(a), Composite: a != s3.ChecksumNone && kind == s3.ChecksumComposite,
+		Algorithm: cluster.ChecksumAlgorithm(algorithm),
+		Composite: algorithm != s3.ChecksumNone && kind == s3.ChecksumComposite,
 	}, nil
 }
 
@@ -126,8 +135,8 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	if err != nil {
 		return err
 	}
-	// A failed precondition counts only if the upload still exists. A repeated request would
-	// otherwise fail because of the object that its first attempt has created.
+	// Put off a failed precondition until the upload is known to exist. Otherwise a repeated
+	// request would fail because of the object that its first attempt has created.
 	cond, unmet := c.writeCondition()
 	if unmet != nil && !errors.Is(unmet, s3.ErrPreconditionFailed) {
 		return unmet
@@ -153,24 +162,26 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	if err != nil {
 		return c.explainBadPart(ctx, ns, id, parts, err)
 	}
-	etag = c.write.source.etag(etag)
+	etag = c.write.source.etag(etag) // an import may bring its own ETag
 	r := cluster.CompleteUploadRequest{
 		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Key: c.key, ID: id, Parts: parts, Modified: c.modified(),
 		ETag: etag, Condition: cond, Notes: c.notesFor(changes.ObjectCompleted, c.key),
 	}
 
 	// Check the request against the upload, and set the headers for a reply that begins early.
-	plan := plannedVersion{silent: true}
+	plan := plannedVersion{silent: true} // without the upload, the reply must not begin early
 	u, err := ns.GetUpload(ctx, c.bkt.ID, c.key, id)
 	switch {
-	case fault.KindOf(err) == fault.NoUpload: // it may be completed already, which the name server knows
+	// The upload may be completed already. Go on, because the name server recognises a repeated
+	// request.
+	case fault.KindOf(err) == fault.NoUpload:
 	case err != nil:
 		return err
 	case unmet != nil:
 		return unmet
 	default:
-		_, copies := c.write.source.annotate(c, u.Template)
-		r.Notes = append(r.Notes, copies...)
+		_, replicationNotes := c.write.source.annotate(c, u.Template)
+		r.Notes = append(r.Notes, replicationNotes...)
 		// The completion needs no SSE-C key, but one that is sent must be the right one.
 		if objectkey.ObjectHeaders.In(c.r.Header) {
 			if _, err := c.encryptionOfUpload(&u); err != nil {
@@ -199,15 +210,17 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		return err
 	})
 	if err != nil {
-		e, err = c.write.source.repeated(ctx, c, ns, -1, etag, explainLock(err))
+		const anySize = -1
+		e, err = c.write.source.repeated(ctx, c, ns, anySize, etag, explainLock(err))
 		if err == nil {
-			// An earlier import has created the version, so nobody needs this upload. It may be
-			// gone already.
+			// An earlier import has created the version, so nobody needs this upload. Ignore the
+			// error, because the upload may be gone already.
 			_ = ns.AbortUpload(ctx, c.bkt.ID, c.key, id)
 		}
 	}
 	if err != nil {
-		return c.explainBadPart(ctx, ns, id, parts, missingKey(err, false))
+		const namesVersion = false
+		return c.explainBadPart(ctx, ns, id, parts, missingKey(err, namesVersion))
 	}
 	g.wakeJobs(r.Notes, r.Bucket, r.Key)
 	c.record.size = e.Size
@@ -220,9 +233,10 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	return c.replyXML(result.Write)
 }
 
-// explainBadPart adds the number and the ETag of the wrong part to InvalidPart or EntityTooSmall,
-// because name servers do not say which part it is. It returns refused unchanged if that is another
-// error, or if the parts cannot be read.
+// explainBadPart adds the number and the ETag of the wrong part to the error refused, if that is
+// InvalidPart or EntityTooSmall. Name servers do not say which part it is, so explainBadPart
+// compares the parts that the client has asked for with the uploaded ones. It returns any other
+// error unchanged, and also refused if the parts cannot be read.
 func (c *call) explainBadPart(
 	ctx context.Context, ns cluster.Keys, id cluster.UploadID, asked []cluster.CompletePart, refused error,
 ) error {
@@ -230,14 +244,15 @@ func (c *call) explainBadPart(
 	if e != s3.ErrInvalidPart && e != s3.ErrEntityTooSmall {
 		return refused
 	}
-	var page []cluster.Part // a page of the uploaded parts, sorted by number as asked is
+	const defaultLimit = 0  // the name server chooses the size of its pages
+	var page []cluster.Part // a page of the uploaded parts, sorted by number like asked
 	more := true
 	for i := range asked {
 		want := &asked[i]
 		pastPage := len(page) == 0 || page[len(page)-1].Number < want.Number
 		if more && pastPage {
 			var err error
-			page, more, err = ns.ListParts(ctx, c.bkt.ID, c.key, id, want.Number-1, 0)
+			page, more, err = ns.ListParts(ctx, c.bkt.ID, c.key, id, want.Number-1, defaultLimit)
 			if err != nil {
 				return refused
 			}
@@ -285,7 +300,8 @@ func (c *call) objectURL() string {
 	return scheme + c.r.Host + "/" + c.bucket + "/" + s3.URLEncode(c.key)
 }
 
-// completedParts converts the parts of the document, and computes the ETag of the object.
+// completedParts checks and converts the parts that the document of a CompleteMultipartUpload
+// lists. It also returns the ETag of the object.
 func completedParts(doc *s3.CompleteMultipartUpload) ([]cluster.CompletePart, string, error) {
 	if len(doc.Parts) == 0 || len(doc.Parts) > cluster.MaxParts {
 		return nil, "", s3.ErrMalformedXML
@@ -343,18 +359,22 @@ func (g *Gateway) listParts(c *call) error {
 	if err != nil {
 		return err
 	}
-	result.MaxParts, err = c.query.count("max-parts", 1000, 1000)
+	const maxParts = 1000 // both the default and the limit
+	result.MaxParts, err = c.query.count("max-parts", maxParts, maxParts)
 	if err != nil {
 		return err
 	}
 	if v := c.query.get("part-number-marker"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 31)
+		const bits = 31 // the number must fit into an int32
+		n, err := strconv.ParseUint(v, 10, bits)
 		if err != nil {
 			return badArgument(
 				"part-number-marker", v, "Argument part-number-marker must be an integer between 0 and 2147483647")
 		}
 		result.Marker = int32(n)
 	}
+
+	// Describe the upload.
 	ns, err := c.nameServer()
 	if err != nil {
 		return err
@@ -377,6 +397,8 @@ func (g *Gateway) listParts(c *call) error {
 	result.StorageClass = storageClass(u.Template.StorageClass)
 	result.Algorithm = algorithmName(u.Template.Checksum.Algorithm)
 	result.ChecksumType = checksumType(u.Template.Checksum)
+
+	// Add one page of its parts.
 	if result.MaxParts > 0 {
 		if err := c.keepPage(result.MaxParts); err != nil {
 			return err
@@ -391,7 +413,8 @@ func (g *Gateway) listParts(c *call) error {
 			p := &parts[i]
 			result.Parts[i] = s3.ListedPart{Number: p.Number, Modified: p.Modified, ETag: p.ETag, Size: p.Size}
 			if showsChecksums {
-				result.Parts[i].Checksum = namedChecksum(p.Checksum, 0)
+				const noParts = 0 // the checksum of a single part is never composite
+				result.Parts[i].Checksum = namedChecksum(p.Checksum, noParts)
 			}
 			result.NextMarker = p.Number
 		}

@@ -13,8 +13,9 @@ import (
 )
 
 // completeChecksum computes the checksum and the size of a multipart object from what is stored
-// with its parts. It compares them with the checksum, type and size that the client sent. If a part
-// does not exist, it returns no checksum and no error, and leaves the refusal to the name server.
+// with its parts. It compares them with the checksum, type and size that the client sent; given is
+// that checksum. If a part does not exist, it returns no checksum and no error, and leaves the
+// refusal to the name server.
 func (c *call) completeChecksum(
 	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart, given s3.Checksum,
 ) (_ cluster.Checksum, size int64, _ error) {
@@ -31,12 +32,13 @@ func (c *call) completeChecksum(
 			" checksum, and the complete request has a " + given.Algorithm.String() + " checksum.")
 	}
 	if algorithm == s3.ChecksumNone && given.Algorithm > s3.ChecksumSHA256 {
-		// For an upload without an algorithm, Amazon accepts only the older algorithms.
+		// For an upload without an algorithm, Amazon accepts only the algorithms up to SHA-256,
+		// which are the older ones.
 		return cluster.Checksum{}, 0, invalidRequest("Checksum Type mismatch occurred, expected checksum Type: null, " +
 			"actual checksum Type: " + strings.ToLower(given.Algorithm.String()))
 	}
-	// Replicas and imports need no checksums of parts. ostor migrate sends the checksum of the
-	// whole object.
+	// The completion of a replica or an import need not repeat the checksums of its parts. The
+	// command ostor migrate sends the checksum of the whole object instead.
 	if composite && !c.hasOriginal() {
 		if err := requirePartChecksums(algorithm, parts); err != nil {
 			return cluster.Checksum{}, 0, err
@@ -44,7 +46,7 @@ func (c *call) completeChecksum(
 	}
 
 	// Add up what the name server has stored about the parts.
-	sums, ofParts, err := c.recordedChecksums(ctx, ns, u, parts)
+	sums, partAlgorithm, err := c.recordedChecksums(ctx, ns, u, parts)
 	if err != nil || len(sums) < len(parts) {
 		return cluster.Checksum{}, 0, err
 	}
@@ -62,14 +64,14 @@ func (c *call) completeChecksum(
 		// The upload has no algorithm. Use the algorithm of the parts, which is CRC64NVME unless
 		// the client sent other checksums with them. A checksum of another algorithm can't be
 		// verified, and is ignored, as at Amazon.
-		if given.Algorithm != ofParts {
+		if given.Algorithm != partAlgorithm {
 			given = s3.Checksum{}
 		}
-		if given.Algorithm == s3.ChecksumNone && !ofParts.FullObject() {
-			return cluster.Checksum{}, size, nil
+		if given.Algorithm == s3.ChecksumNone && !partAlgorithm.FullObject() {
+			return cluster.Checksum{}, size, nil // the object gets no checksum
 		}
-		algorithm = ofParts
-		composite = given.Composite || !ofParts.FullObject()
+		algorithm = partAlgorithm
+		composite = given.Composite || !partAlgorithm.FullObject()
 	}
 	sum, err := s3.CombineChecksums(algorithm, composite, sums)
 	if err != nil {
@@ -107,6 +109,7 @@ func requirePartChecksums(a s3.ChecksumAlgorithm, parts []cluster.CompletePart) 
 // would take it for the checksum of the body.
 func (c *call) takeChecksum() (s3.Checksum, error) {
 	var given s3.Checksum
+	// Work on a copy of the headers, which are shared with the request that net/http keeps.
 	h := maps.Clone(c.r.Header)
 	c.r.Header = h
 	for name, v := range h {
@@ -114,7 +117,7 @@ func (c *call) takeChecksum() (s3.Checksum, error) {
 			continue
 		}
 		a, ok := s3.ChecksumOfHeader(strings.ToLower(name))
-		if !ok {
+		if !ok { // a header such as x-amz-checksum-type has no checksum
 			continue
 		}
 		if given.Algorithm != s3.ChecksumNone || len(v) != 1 {
@@ -138,10 +141,14 @@ func (c *call) recordedChecksums(
 	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart,
 ) (sums []s3.PartChecksum, same s3.ChecksumAlgorithm, err error) {
 	sums = make([]s3.PartChecksum, 0, len(parts))
+
+	// Walk through the stored parts and the given ones together. Both are sorted by number, and
+	// parts[len(sums)] is the next one to find.
+	const defaultLimit = 0 // the name server chooses the size of its pages
 	after := parts[0].Number - 1
 	for more := true; more && len(sums) < len(parts); {
 		var page []cluster.Part
-		page, more, err = ns.ListParts(ctx, c.bkt.ID, c.key, u.ID, after, 0)
+		page, more, err = ns.ListParts(ctx, c.bkt.ID, c.key, u.ID, after, defaultLimit)
 		if err != nil {
 			return nil, s3.ChecksumNone, err
 		}

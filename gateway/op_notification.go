@@ -13,7 +13,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// maxNotificationXML is enough for 100 rules with the longest prefixes and suffixes.
+// maxNotificationXML is the largest notification configuration, in bytes. It is enough for 100
+// rules with the longest prefixes and suffixes.
 const maxNotificationXML = 1 << 20
 
 // putBucketNotification answers PutBucketNotificationConfiguration. A document without rules
@@ -45,6 +46,8 @@ func (g *Gateway) validateTargets(c *call, rules []notify.Rule) error {
 	if err != nil {
 		return err
 	}
+
+	// errs has one element for each rule. Describe each failure in the form that Amazon uses.
 	var details []s3.Detail
 	for i, err := range errs {
 		if err == nil {
@@ -63,7 +66,7 @@ func (g *Gateway) validateTargets(c *call, rules []notify.Rule) error {
 			reason = "Permissions on the destination " + string(r.Kind) +
 				" do not allow S3 to publish notifications from this bucket"
 		}
-		n := strconv.Itoa(len(details)/2 + 1) // each target has two details, which count from 1
+		n := strconv.Itoa(len(details)/2 + 1) // number the targets from 1; each adds two details
 		details = append(details, s3.Detail{Name: "ArgumentName" + n, Value: name},
 			s3.Detail{Name: "ArgumentValue" + n, Value: reason})
 	}

@@ -12,8 +12,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Handlers here only read and show locks. Name servers enforce them, in the transaction that
-// removes a version, or changes its retention or its key.
+// The handlers in this file only parse, store and show object locks. Name servers enforce the
+// locks, in the transaction that removes a version, or changes its retention or its encryption key.
 
 // requireObjectLock returns an error unless the bucket of the request has object lock.
 func (c *call) requireObjectLock() error {
@@ -33,8 +33,8 @@ func explainLock(err error) error {
 	return err
 }
 
-// parseRetention parses a mode and a date, which must be in the future except for an import or a
-// replica. name is the name of the date in error messages.
+// parseRetention parses a mode and a date, and returns the encoded retention. The date must be in
+// the future, except for an import or a replica. name is the name of the date in error messages.
 func (c *call) parseRetention(mode, until, name string) ([]byte, error) {
 	if mode != s3.Governance && mode != s3.Compliance {
 		return nil, badArgument("x-amz-object-lock-mode", mode, "Unknown wormMode directive.")
@@ -49,9 +49,9 @@ func (c *call) parseRetention(mode, until, name string) ([]byte, error) {
 	return cluster.Retention{Compliance: mode == s3.Compliance, Until: t}.Encode(), nil
 }
 
-// expiredRetention returns the expired retention of a replica's original, from
-// s3.ReplicaRetainedHeader. It returns nil if there is none, or if the caller may not set
-// retentions.
+// expiredRetention returns the encoded retention in s3.ReplicaRetainedHeader. A replica uses this
+// header if the retention of its original has expired. The result is nil if there is no such
+// header, or if the caller may not set retentions.
 func (c *call) expiredRetention() ([]byte, error) {
 	mode, until, given := strings.Cut(c.header(s3.ReplicaRetainedHeader), " ")
 	if !given || !c.isReplica() {
@@ -74,7 +74,7 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 	if mode == "" && until == "" && legalHold == "" && conf == nil {
 		return attrs, nil
 	}
-	if conf == nil {
+	if conf == nil { // the request asks for a lock, but the bucket has no object lock
 		return nil, c.requireObjectLock()
 	}
 	switch legalHold {
@@ -98,26 +98,26 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 
 	// The request has no retention, so the default of the bucket applies. An import gets only the
 	// retention that it has in the other store.
-	d, err := bucketconf.DecodeLock(conf)
-	if err != nil || d == nil || c.isImport() {
+	byDefault, err := bucketconf.DecodeLock(conf)
+	if err != nil || byDefault == nil || c.isImport() {
 		return attrs, err
 	}
-	t := c.g.modified()
-	if d.Days != nil {
-		t = t.AddDate(0, 0, int(*d.Days))
+	end := c.g.modified() // the period begins now
+	if byDefault.Days != nil {
+		end = end.AddDate(0, 0, int(*byDefault.Days))
 	} else {
-		t = t.AddDate(int(*d.Years), 0, 0)
+		end = end.AddDate(int(*byDefault.Years), 0, 0)
 	}
-	return cluster.SetAttribute(
-		attrs, cluster.AttrRetention, cluster.Retention{Compliance: d.Mode == s3.Compliance, Until: t}.Encode()), nil
+	retention := cluster.Retention{Compliance: byDefault.Mode == s3.Compliance, Until: end}
+	return cluster.SetAttribute(attrs, cluster.AttrRetention, retention.Encode()), nil
 }
 
 // lockHeaders sets the reply headers for the retention and the legal hold of an object. The caller
 // gets each only with the permission to read it.
 func (c *call) lockHeaders(e *cluster.Entry) error { return describeLocks(e, c.allows, c.set) }
 
-// describeLocks calls set with the headers for the retention and the legal hold of e, if allows
-// permits the action that reads them.
+// describeLocks calls set with the headers for the retention and the legal hold of e. It leaves out
+// each of the two unless the function allows permits the action that reads it.
 func describeLocks(e *cluster.Entry, allows func(access.Action) (bool, error), set func(name, value string)) error {
 	if v := attr(e.Attrs, cluster.AttrRetention); v != nil {
 		ok, err := allows(readRetention)
@@ -149,6 +149,7 @@ func describeLocks(e *cluster.Entry, allows func(access.Action) (bool, error), s
 	return nil
 }
 
+// legalHoldStatus returns "ON" or "OFF" for a stored legal hold.
 func legalHoldStatus(v []byte) (string, error) {
 	on, err := cluster.ParseLegalHold(v)
 	if on {
@@ -208,7 +209,7 @@ func (g *Gateway) putObjectLockConfiguration(c *call) error {
 // checkNotDoomed refuses to enable object lock on a bucket that the operator is deleting with all
 // its objects.
 func (c *call) checkNotDoomed(b *cluster.Bucket) error {
-	if attr(b.Attrs, cluster.AttrLock) != nil {
+	if attr(b.Attrs, cluster.AttrLock) != nil { // the bucket has object lock already
 		return nil
 	}
 	doomed, err := c.g.intents.IsDoomed(c.r.Context(), b.ID)
@@ -240,11 +241,13 @@ func (g *Gateway) putObjectRetention(c *call) error {
 	if err := c.readLockDocument(&doc); err != nil {
 		return err
 	}
-	passed, err := c.expiredRetention()
+
+	// An empty document sets no retention, unless a replica brings an expired one in a header.
+	expired, err := c.expiredRetention()
 	if err != nil {
 		return err
 	}
-	set := cluster.Attribute{ID: cluster.AttrRetention, Value: passed}
+	set := cluster.Attribute{ID: cluster.AttrRetention, Value: expired}
 	if doc != (s3.ObjectRetention{}) {
 		knownMode := doc.Mode == s3.Governance || doc.Mode == s3.Compliance
 		if !knownMode || doc.Until == "" {
@@ -261,7 +264,8 @@ func (g *Gateway) putObjectRetention(c *call) error {
 // readLockDocument reads the document with a retention or a legal hold. For an empty body it
 // returns MalformedXML, as Amazon does in these operations.
 func (c *call) readLockDocument(doc s3.Document) error {
-	// Keep the document, because policies may ask about it later, when they decide about a bypass.
+	// Keep the bytes of the document. Policies may ask about its values later, when they decide
+	// whether the caller may bypass a governance retention.
 	err := c.keepDocument()
 	if err == nil {
 		err = c.readDocument(maxSmallXML, doc)
@@ -274,7 +278,8 @@ func (c *call) readLockDocument(doc s3.Document) error {
 
 // setLock sets the retention or the legal hold of the version that the request names, and replies.
 func (g *Gateway) setLock(c *call, set cluster.Attribute) error {
-	e, err := g.updateEntry(c, "", set)
+	const noEvent = ""
+	e, err := g.updateEntry(c, noEvent, set)
 	if err != nil {
 		return err
 	}
@@ -282,8 +287,8 @@ func (g *Gateway) setLock(c *call, set cluster.Attribute) error {
 	return c.replyEmpty(http.StatusOK)
 }
 
-// lockOf returns the encoded retention or legal hold of the version that the request names. id says
-// which of them.
+// lockOf returns the encoded retention or legal hold of the version that the request names. id is
+// cluster.AttrRetention or cluster.AttrLegalHold.
 func (c *call) lockOf(id uint16) ([]byte, error) {
 	if err := c.requireObjectLock(); err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ func (c *call) versionRequest() (r cluster.LookupRequest, err error) {
 }
 
 // lookupVersion returns the version that the request names, or the current one. A delete marker is
-// an error.
+// an error. It also finishes the access decision, and for a write checks the conditional headers.
 func (c *call) lookupVersion() (cluster.Entry, error) {
 	r, err := c.versionRequest()
 	if err != nil {

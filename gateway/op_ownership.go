@@ -97,29 +97,34 @@ func (g *Gateway) deletePublicAccessBlock(c *call) error {
 	return g.setBucketAttr(c, cluster.AttrPublic, nil, http.StatusNoContent)
 }
 
-// newBucketAttrs returns the ownership and the ACL from the headers of CreateBucket.
+// newBucketAttrs returns the attributes for the ownership and the ACL that the headers of a
+// CreateBucket ask for.
 func (c *call) newBucketAttrs() ([]cluster.Attribute, error) {
 	var attrs []cluster.Attribute
-	o := access.ObjectWriter
+	ownership := access.ObjectWriter
 	if name := c.header("X-Amz-Object-Ownership"); name != "" {
 		var ok bool
-		o, ok = access.ParseOwnership(name)
+		ownership, ok = access.ParseOwnership(name)
 		if !ok {
 			return nil, badArgument("x-amz-object-ownership", name, "Invalid x-amz-object-ownership header: "+name)
 		}
-		attrs = cluster.SetAttribute(attrs, cluster.AttrOwnership, o.Encode())
+		attrs = cluster.SetAttribute(attrs, cluster.AttrOwnership, ownership.Encode())
 	}
+
+	// The private ACL is the default, and is not stored.
 	owner := uint64(c.who.user)
-	list, err := c.headerACL(func(name string) (acl.ACL, error) { return acl.CannedBucket(name, owner) })
-	if err != nil || list == nil || list.IsPrivate(owner) {
+	grants, err := c.headerACL(func(name string) (acl.ACL, error) { return acl.CannedBucket(name, owner) })
+	if err != nil || grants == nil || grants.IsPrivate(owner) {
 		return attrs, err
 	}
-	if o == access.BucketOwnerEnforced {
+	if ownership == access.BucketOwnerEnforced {
 		return nil, s3.ErrInvalidBucketACLWithOwnership
 	}
-	if list.Public() && c.g.settings.blockPublic() {
+	if grants.Public() && c.g.settings.blockPublic() {
 		return nil, c.refusePublic(access.BlockPublicACLs)
 	}
-	attrs = cluster.SetAttribute(attrs, cluster.AttrAddressees, c.addressees(list, nil))
-	return cluster.SetAttribute(attrs, cluster.AttrACL, list.Encode()), nil
+
+	// Also record the grantees that were named by e-mail address. A new bucket has no former ones.
+	attrs = cluster.SetAttribute(attrs, cluster.AttrAddressees, c.addressees(grants, nil))
+	return cluster.SetAttribute(attrs, cluster.AttrACL, grants.Encode()), nil
 }

@@ -39,8 +39,8 @@ func (g *Gateway) getBucketPolicy(c *call) (err error) {
 // maxPolicyText bounds the bytes of a bucket policy as it is sent, including its white space.
 const maxPolicyText = 128 << 10
 
-// fitPolicy removes the white space between the tokens of a policy that is too long with it. Amazon
-// does not count that space either. Any other policy is stored as it was sent.
+// fitPolicy removes the white space between the tokens of a policy that would otherwise be too
+// long. Amazon does not count that space either. It returns any other policy as it was sent.
 func fitPolicy(doc []byte) []byte {
 	var compact bytes.Buffer
 	if len(doc) <= policy.MaxBytes || json.Compact(&compact, doc) != nil {
@@ -49,9 +49,9 @@ func fitPolicy(doc []byte) []byte {
 	return compact.Bytes()
 }
 
-// putBucketPolicy answers PutBucketPolicy. It refuses a document that is not understood completely,
-// and says where the problem is. x-amz-confirm-remove-self-bucket-access is ignored, because an
-// owner can always replace the policy.
+// putBucketPolicy answers PutBucketPolicy. It refuses a document that it does not understand
+// completely, and says where the problem is. It ignores x-amz-confirm-remove-self-bucket-access,
+// because an owner can always replace the policy.
 func (g *Gateway) putBucketPolicy(c *call) error {
 	doc, err := c.wholeBody(maxPolicyText)
 	if err != nil {
@@ -60,6 +60,8 @@ func (g *Gateway) putBucketPolicy(c *call) error {
 	if len(doc) == 0 {
 		return s3.ErrMalformedPolicy.With("Policies must be valid JSON and the first byte must be '{'")
 	}
+
+	// Parse the policy. For a client of MinIO, first limit its resources to this bucket.
 	doc = fitPolicy(c.dialect().policy(parse.Text(doc), c.bucket))
 	p, err := policy.ParseWithRoles(doc, c.bucket)
 	if err != nil {
@@ -73,8 +75,8 @@ func (g *Gateway) putBucketPolicy(c *call) error {
 		return s3.ErrMalformedPolicy.With(e.Error() + ".")
 	}
 
-	// The users that the policy names must exist. A deleted user may stay if the old policy names
-	// them too.
+	// The users that the policy names must exist. Skip those that the old policy names too, so that
+	// a deleted user may stay.
 	for _, id := range slices.DeleteFunc(p.Principals(), c.settings.Policy.Names) {
 		_, known, err := g.knownUser(c.r.Context(), id)
 		if err != nil {
@@ -88,6 +90,8 @@ func (g *Gateway) putBucketPolicy(c *call) error {
 	if err != nil {
 		return err
 	}
+
+	// Store the policy, unless it is public and the newest record of the bucket blocks that.
 	public := p.Public()
 	err = g.updateBucket(c, func(b *cluster.Bucket) error {
 		s, err := g.settingsOf(b)
@@ -107,13 +111,15 @@ func (g *Gateway) putBucketPolicy(c *call) error {
 	return c.replyEmpty(http.StatusNoContent)
 }
 
-// namedPrincipals returns the value of cluster.AttrPrincipals for a policy.
+// namedPrincipals returns the value of cluster.AttrPrincipals for a policy: the ids of the IAM
+// users and roles that the policy refers to by name. doc is the text of the policy.
 func (g *Gateway) namedPrincipals(c *call, p *policy.Policy, doc []byte) ([]byte, error) {
 	if g.plane.IAM() == nil {
 		return nil, nil
 	}
 	ids, err := g.plane.IAM().Principals(c.r.Context(), p, c.settings.Policy)
 	if err == nil {
+		// Refuse the 12-digit number of the account as a principal, where it would match nobody.
 		err = iam.CheckNumber(c.bkt.Owner, string(doc))
 	}
 	if errors.Is(err, iam.ErrPrincipal) {

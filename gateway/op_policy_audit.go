@@ -14,34 +14,34 @@ import (
 )
 
 // policyLog admits the changes of customers to the audit log, such as a new policy or setting of a
-// bucket. It limits how much each account adds to the log, and how many changes wait for the log at
-// the same time, beside the changes of operators.
+// bucket. It limits how much each account adds to the log, and how many of these changes wait for
+// the log at the same time. The changes of operators do not count.
 //
-// A gateway has one policyLog for policies, users and keys, and a second one for the other settings
-// of buckets. So a flood of new tags cannot keep a customer from revoking a key.
+// A gateway has one policyLog for policies, users and access keys, and a second one for the other
+// settings of buckets. So a flood of new tags cannot keep a customer from revoking an access key.
 type policyLog struct {
 	semaphore chan struct{}
-	cost      float64       // what one change takes from an allowance
+	cost      float64       // how many tokens one change takes from the account's allowance
 	wait      time.Duration // how long a change waits for the semaphore
 
 	mu   sync.Mutex
 	left map[cluster.UserID]allowance
 }
 
-// allowance is a token bucket with the number of changes that a user may still make.
+// allowance is a token bucket. It has the number of audited changes that an account may still make.
 type allowance struct {
 	changes float64
-	at      time.Time // when changes was last computed
+	at      time.Time // when the field changes was last brought up to date
 }
 
 const (
 	policyConcurrency = 4    // changes that may wait for the audit log at the same time
 	policyBurst       = 5000 // changes that a user can make at once
-	policyRate        = 1    // changes a second that a user can make after the burst
+	policyRate        = 1    // changes per second that a user can make after the burst
 	maxAllowances     = 100_000
 
-	// settingCost is the cost of changing a setting other than the policy. It is low, because the
-	// entry in the audit log has no document.
+	// settingCost is what the change of a bucket's setting takes from the allowance, where a policy
+	// takes 1. It is low, because the entry in the audit log has no document.
 	settingCost = 0.1
 
 	// policyWait and settingWait are how long a change waits for the semaphore. Settings wait
@@ -49,8 +49,9 @@ const (
 	policyWait  = time.Second
 	settingWait = 20 * time.Second
 
-	// noticeWait is the least time that a request waits for the semaphore if requests can be held.
-	// In this time a change that hangs gets held, and gives the semaphore back.
+	// noticeWait is the least time that a request waits for the semaphore of a policyLog, if
+	// requests can be held. Within this time, a change that hangs on a service becomes held, and
+	// gives the semaphore back.
 	noticeWait = 3 * time.Second
 
 	// maxPolicy is the size in bytes up to which the audit log has a whole policy. For a longer
@@ -76,11 +77,14 @@ func (l *policyLog) take(user cluster.UserID, cost float64, now time.Time) (wait
 	defer l.mu.Unlock()
 	a, known := l.left[user]
 	if !known {
+		// Bound the memory by forgetting all users, who then start with a full allowance.
 		if len(l.left) >= maxAllowances {
 			clear(l.left)
 		}
 		a = allowance{policyBurst, now}
 	}
+
+	// Refill the allowance for the time that has passed.
 	a.changes = min(policyBurst, a.changes+now.Sub(a.at).Seconds()*policyRate)
 	a.at = now
 	if a.changes < cost {
@@ -98,33 +102,43 @@ func (l *policyLog) admit(c *call) (done func(), err error) {
 	if wait := l.take(c.who.user, l.cost, c.g.clock()); wait > 0 {
 		return nil, c.retryAfter(wait, errManyChanges)
 	}
+
+	// Choose how long to wait. If requests can be held, wait until a change that hangs has given
+	// the semaphore back.
 	wait := l.wait
 	if r := hold.Of(c.r.Context()); r != nil {
 		wait = max(wait, noticeWait)
-		if c.admission.held.IsAside() { // held requests wake up all at once, so the queue is long
+		// This request was held. Held requests wake up all at once, so many may be waiting.
+		if c.admission.held.IsAside() {
 			wait = max(wait, r.Limit())
 		}
 	}
+
+	// Take the semaphore by sending to it. Lend also gives it back if this request becomes held.
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
 	case l.semaphore <- struct{}{}:
 		return c.admission.held.Lend(func() { <-l.semaphore }), nil
 	case <-timer.C:
-		return nil, errAuditBusy // this is no limit of the user, so it does not use retryAfter
+		// The user has not reached a limit of their own, so do not use retryAfter.
+		return nil, errAuditBusy
 	case <-c.r.Context().Done():
 		return nil, c.r.Context().Err()
 	}
 }
 
 // auditedChange calls do, which changes the request's bucket, and writes one line of the audit log
-// before it and one after it. do returns what it has altered, or may have altered in spite of its
-// error.
+// before the change and one after it. do returns what it has altered, or may have altered in spite
+// of its error.
 func (g *Gateway) auditedChange(c *call, do func() ([]footprint.Effect, error)) error {
 	if c.g.plane.Manager == nil || c.g.plane.Manager.Audit == nil {
 		_, err := do()
 		return err
 	}
+
+	// The audit log shows a policy as it was before and after the change. For other settings it
+	// shows no document.
 	log := &g.settingLog
 	shown := func(*cluster.Bucket) any { return nil }
 	if c.op.name == "PutBucketPolicy" || c.op.name == "DeleteBucketPolicy" {

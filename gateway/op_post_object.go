@@ -25,9 +25,8 @@ type postForm struct {
 }
 
 // openForm authenticates a form, and checks its fields against its policy. After that, the request
-// looks like a PUT of the key, with the fields as its headers and the file as its body. The
-// original headers say nothing about the object. The request itself must not be signed, because a
-// request may have only one signature.
+// looks like a PUT of the key, with the fields as its headers and the file as its body. The HTTP
+// request itself must not be signed, because the form has the only signature.
 func (c *call) openForm() error {
 	if r := c.r; len(r.Header["Authorization"]) > 0 || sigv4.InQuery(r) || sigv2.InQuery(r) {
 		return invalidArgument("Only one auth mechanism allowed; a form is signed by its fields.")
@@ -52,6 +51,7 @@ func (c *call) openForm() error {
 	return c.formHeaders()
 }
 
+// missingField returns the error for a form that lacks a field, with Amazon's message.
 func missingField(name string) error {
 	return badArgument(
 		name, "",
@@ -64,8 +64,8 @@ var (
 	formFieldsV2 = []string{"AWSAccessKeyId", "Signature", "Policy"}
 )
 
-// signed reports whether a form has one of the given signature fields. A policy alone does not
-// count. If the form has some of the fields but not all, signed also returns an error.
+// signed reports whether a form has one of the given signature fields. The field Policy alone does
+// not count. If the form has some of the fields but not all, signed also returns an error.
 func (f *postForm) signed(fields []string) (bool, error) {
 	var missing error
 	hasAny := false
@@ -88,15 +88,15 @@ func (f *postForm) signed(fields []string) (bool, error) {
 // verifyForm checks the signature of a form. It returns nil for a form without one.
 func (c *call) verifyForm(now time.Time) (*s3.Signature, error) {
 	lookup := c.g.lookupWith(c.form.Get("x-amz-security-token"))
-	v4, err4 := c.form.signed(formFieldsV4)
-	v2, err2 := c.form.signed(formFieldsV2)
+	v4, missingV4 := c.form.signed(formFieldsV4)
+	v2, missingV2 := c.form.signed(formFieldsV2)
 	switch {
 	case v2 && v4:
 		return nil, invalidArgument("Only one auth mechanism allowed.")
-	case err4 != nil:
-		return nil, err4
-	case err2 != nil:
-		return nil, err2
+	case missingV4 != nil:
+		return nil, missingV4
+	case missingV2 != nil:
+		return nil, missingV2
 	case v2 && !c.g.settings.sigV2():
 		return nil, controlplane.ErrNoSigV2
 	case v4:
@@ -127,7 +127,8 @@ func (c *call) authenticateForm() error {
 		return err
 	}
 
-	// The policy sees the bucket of the URL, whatever a field of that name says.
+	// Check the fields against the policy. The policy sees the bucket of the URL, even if the form
+	// has a field "bucket" that says something else.
 	fields := make([]s3.FormField, 0, len(form.Fields)+1)
 	for _, f := range form.Fields {
 		if f.Name != "bucket" {
@@ -137,7 +138,8 @@ func (c *call) authenticateForm() error {
 	if err := form.policy.Check(append(fields, s3.FormField{Name: "bucket", Value: c.bucket}), now); err != nil {
 		return err
 	}
-	// Refuse a file that is too large for certain, before it is read.
+	// Before the file is read, refuse it if even its least possible size is too large. The error
+	// shows its probable size.
 	if errors.Is(form.policy.CheckSize(form.LeastSize()), s3.ErrEntityTooLarge) {
 		return form.policy.CheckSize(form.Size)
 	}
@@ -155,6 +157,8 @@ func (c *call) formHeaders() error {
 			h[name] = v
 		}
 	}
+
+	// Turn the fields into headers, and skip those that do not describe the object.
 	for _, f := range c.form.Fields {
 		switch f.Name {
 		case "cache-control", "content-disposition", "content-encoding", "content-language", "content-type",
@@ -172,7 +176,7 @@ func (c *call) formHeaders() error {
 			f.Name = "x-amz-tagging"
 			f.Value = tags
 		case "x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-signature", "x-amz-security-token",
-			"x-amz-content-sha256", "x-amz-trailer":
+			"x-amz-content-sha256", "x-amz-trailer": // these belong to the signature
 			continue
 		default:
 			_, known := writeHeaders[textproto.CanonicalMIMEHeaderKey(f.Name)]
@@ -183,11 +187,11 @@ func (c *call) formHeaders() error {
 		}
 		// The value of user metadata may have control characters, such as the line breaks of a
 		// <textarea>, because replies encode it.
-		literal := f.Name
+		checked := f.Name
 		if !strings.HasPrefix(f.Name, "x-amz-meta-") {
-			literal += f.Value
+			checked += f.Value
 		}
-		if strings.ContainsFunc(literal, isForbiddenInHeader) {
+		if strings.ContainsFunc(checked, isForbiddenInHeader) {
 			return invalidArgument("The field " + f.Name + " has control characters.")
 		}
 		h[textproto.CanonicalMIMEHeaderKey(f.Name)] = []string{strings.TrimSpace(f.Value)}
@@ -221,7 +225,7 @@ func formTags(doc string) (string, error) {
 // postObject answers PostObject. The fields success_action_redirect and success_action_status
 // select the reply.
 func (g *Gateway) postObject(c *call) error {
-	if c.body.opened == nil {
+	if c.body.opened == nil { // a second attempt of the request has opened the file already
 		if err := c.openFile(); err != nil {
 			return err
 		}

@@ -12,15 +12,18 @@ import (
 	"ostor/internal/cluster"
 )
 
-// openFile makes the file of the form the body of the request. A large file stays in c.form.large,
-// and the body is empty until storeFile extends it.
+// openFile makes the file of the form the body of the request, if the file is small. A large file
+// stays in c.form.large, and the body is empty until storeFile reads that file.
 func (c *call) openFile() error {
 	form := c.form
-	most := int64(content.SmallBytes)
+
+	// Account for the memory that reading the file needs. A form with a length has no Size only if
+	// its file is small.
+	smallLimit := int64(content.SmallBytes)
 	var err error
 	if knownSmall := form.Size < 0 && c.r.ContentLength >= 0; knownSmall {
-		most = min(most, c.r.ContentLength)
-		err = c.keepMemory(most)
+		smallLimit = min(smallLimit, c.r.ContentLength)
+		err = c.keepMemory(smallLimit)
 	} else {
 		err = c.reserveMemory(streamBytes + content.SmallBytes)
 	}
@@ -29,15 +32,15 @@ func (c *call) openFile() error {
 	}
 
 	// Read one byte more than a small file can have, to learn whether the file is small.
-	file := bufio.NewReaderSize(form.Content(), int(most)+1)
+	file := bufio.NewReaderSize(form.Content(), int(smallLimit)+1)
 	c.r.TransferEncoding = nil
-	switch small, err := file.Peek(int(most) + 1); err {
-	case nil:
+	switch small, err := file.Peek(int(smallLimit) + 1); err {
+	case nil: // the file is large
 		form.large = file
 		c.r.Body = http.NoBody
 		c.r.ContentLength = 0
 		return nil
-	case io.EOF:
+	case io.EOF: // the file is small, and was read completely
 		c.r.Body = io.NopCloser(bytes.NewReader(small))
 		c.r.ContentLength = int64(len(small))
 		return form.checkSize(c.r.ContentLength)
@@ -58,7 +61,7 @@ func (f *postForm) checkSize(size int64) error {
 }
 
 // admitFile returns an error if the policy of the form or a quota refuses a file of this size.
-// Unless the size is exact, the file may still grow.
+// If exact is false, size is only a lower bound, because more of the file may arrive.
 func (c *call) admitFile(size int64, exact bool) error {
 	if !exact {
 		size = max(size, c.form.LeastSize())
@@ -68,8 +71,11 @@ func (c *call) admitFile(size int64, exact bool) error {
 	if err != nil && !mayStillFit {
 		return err
 	}
+
+	// Replace the reservation for an earlier, smaller size.
 	c.cancelReservations()
-	return c.reserveQuota(size, 1)
+	const newObjects = 1
+	return c.reserveQuota(size, newObjects)
 }
 
 // storeFile stores the file of a form durably, as storeBody does with a body.
@@ -78,7 +84,9 @@ func (c *call) storeFile(to content.Target, body *s3.Body) (content.Stored, erro
 		return c.storeBody(to, body)
 	}
 	to.ETag.Prepare(body)
-	if body.Size() > 0 { // an earlier attempt has read the first bytes, which cannot be read again
+	// The body has a size only if an earlier attempt has read a part of the file. Those bytes
+	// cannot be read again.
+	if body.Size() > 0 {
 		return content.Stored{}, s3.ErrServiceUnavailable
 	}
 	file := content.Unsized{File: c.form.large, Body: body, Likely: c.form.Size, Admit: c.admitFile}

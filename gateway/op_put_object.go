@@ -42,7 +42,8 @@ func (g *Gateway) createObject(
 	if err != nil {
 		return e, err
 	}
-	if err := c.reserveQuota(body.Size(), 1); err != nil {
+	const newObjects = 1
+	if err := c.reserveQuota(body.Size(), newObjects); err != nil {
 		return e, err
 	}
 	ns, err := c.nameServer()
@@ -69,7 +70,8 @@ func (g *Gateway) createObject(
 	}
 
 	c.set("ETag", s3.QuoteETag(e.ETag))
-	c.checksumHeaders(e.Checksum, 0)
+	const noParts = 0 // the checksum is not composite
+	c.checksumHeaders(e.Checksum, noParts)
 	c.encryptionHeaders(m.encryption)
 	c.writtenVersionHeaders(&e)
 	return e, nil
@@ -82,7 +84,7 @@ func (c *call) openContent() (*s3.Body, error) {
 		return nil, err
 	}
 	if c.asksLock() && !body.Digested() {
-		// A locked object cannot be deleted, so its bytes must be the bytes that the client meant.
+		// Demand a digest, because a locked object with damaged bytes could not be deleted.
 		return nil, invalidRequest("Content-MD5 OR x-amz-checksum- HTTP header is required for " +
 			"Put Object requests with Object Lock parameters")
 	}
@@ -106,14 +108,15 @@ func (c *call) computeChecksum(body *s3.Body) error {
 }
 
 // contentTarget returns where the bytes of the request's object go, and how they are stored.
-func (c *call) contentTarget(ns cluster.Keys, class uint8, how *objectkey.Key) content.Target {
+// encryption is nil for an object that is not encrypted.
+func (c *call) contentTarget(ns cluster.Keys, class uint8, encryption *objectkey.Key) content.Target {
 	to := content.Target{Names: ns, Bucket: c.bkt.ID, Key: c.key, Class: class}
 	if c.randomETags() || c.isGivenETag() {
-		to.ETag = content.ETagCheap
+		to.ETag = content.ETagCheap // no MD5 is needed for the ETag
 	}
-	if how != nil {
-		to.Cipher = how.Cipher()
-		if how.Method != sse.Managed { // only with SSE-S3 is the ETag the MD5 of the content
+	if encryption != nil {
+		to.Cipher = encryption.Cipher()
+		if encryption.Method != sse.Managed { // with SSE-KMS and SSE-C, the ETag is random and not the MD5
 			to.ETag = content.ETagSecret
 		}
 	}
@@ -130,9 +133,11 @@ func (c *call) randomETags() bool {
 // storeBody stores a body durably, unless it is so small that the name server keeps it.
 //
 // A small body is read and verified first, so a bad one never reaches an object server. It is kept
-// for a second attempt of the request. A large body is streamed. It returns io.EOF only after it
-// was verified, and without io.EOF the object server creates no object. As long as nothing of a
-// large body has been read, another object server can take it.
+// for a second attempt of the request.
+//
+// A large body is streamed. Reading it returns io.EOF only after the body was verified, and without
+// io.EOF the object server creates no object. As long as nothing of it has been read, another
+// object server can take it.
 func (c *call) storeBody(to content.Target, body *s3.Body) (content.Stored, error) {
 	to.ETag.Prepare(body)
 	ctx := c.r.Context()

@@ -48,6 +48,7 @@ func (g *Gateway) getBucketReplication(c *call) error {
 		x.Text("Role", conf.Role)
 		for _, rule := range rules { // write the rules one by one, so that a long reply is sent in pieces
 			x.Open("Rule")
+			// Write the content of the marshalled rule, without its own tags.
 			x.Raw(string(rule[len("<Rule>") : len(rule)-len("</Rule>")]))
 			x.Close("Rule")
 		}
@@ -57,7 +58,8 @@ func (g *Gateway) getBucketReplication(c *call) error {
 
 // deleteBucketReplication answers DeleteBucketReplication.
 func (g *Gateway) deleteBucketReplication(c *call) error {
-	return g.setBucketAttr(c, cluster.AttrReplication, nil, c.dialect().deleteReplication)
+	status := c.dialect().deleteReplication // MinIO's clients expect another status than Amazon's
+	return g.setBucketAttr(c, cluster.AttrReplication, nil, status)
 }
 
 // putBucketReplication answers PutBucketReplication. Its x-amz-geo-* headers say that the
@@ -121,6 +123,9 @@ func (g *Gateway) putBucketReplication(c *call) error {
 		}
 		conf.Targets[name] = target
 	}
+
+	// Check the size of the configuration, ask other servers whether they can follow its rules, and
+	// store it.
 	value, err := conf.Encode()
 	if err != nil {
 		return err
@@ -173,7 +178,8 @@ func (g *Gateway) checkReplicaBucket(c *call, rule *replication.Rule) (cluster.U
 	return b.Owner, g.checkTakesReplicas(b, c.bkt, rule)
 }
 
-// checkTakesReplicas checks that a bucket can store the copies that a rule of the source makes.
+// checkTakesReplicas checks that the bucket b can store the copies that a replication rule of the
+// bucket source makes.
 func (g *Gateway) checkTakesReplicas(b, source *cluster.Bucket, rule *replication.Rule) error {
 	to := &rule.To
 	switch {
@@ -181,7 +187,7 @@ func (g *Gateway) checkTakesReplicas(b, source *cluster.Bucket, rule *replicatio
 		return invalidRequest("The account does not own the destination bucket.")
 	case b.Versioning != cluster.VersioningEnabled:
 		return errReplicaUnversioned
-	case !rule.IsEnabled():
+	case !rule.IsEnabled(): // a disabled rule makes no copies, so the rest does not matter
 		return nil
 	case hasDefaultRetention(source) && attr(b.Attrs, cluster.AttrLock) == nil:
 		return replication.ErrNoLock
@@ -206,7 +212,8 @@ func hasDefaultRetention(b *cluster.Bucket) bool {
 	return err != nil || retention != nil
 }
 
-// geoTarget reads the x-amz-geo-* headers. It returns nil when there are none.
+// geoTarget returns the other server that the x-amz-geo-* headers name as a destination of
+// replication, and its secret key. It returns nil when there are no such headers.
 func (c *call) geoTarget() (t *replication.Target, secret string, err error) {
 	endpoint := c.header("X-Amz-Geo-Endpoint")
 	key := c.header("X-Amz-Geo-Access-Key")

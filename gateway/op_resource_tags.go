@@ -22,9 +22,9 @@ var (
 	writeBucketTags = only("s3:PutBucketTagging")
 )
 
-// Condition keys about the tags that a request gives to a bucket, or takes from it.
+// These are the condition keys about the tags that a request gives to a bucket, or takes from it.
 const (
-	keyRequestTag = "aws:requesttag/" // the key of a tag follows
+	keyRequestTag = "aws:requesttag/" // a prefix, which is followed by the key of a tag
 	keyTagKeys    = "aws:tagkeys"
 )
 
@@ -102,26 +102,30 @@ func (g *Gateway) changeBucketTags(c *call, remove []string, add []s3.Tag) error
 }
 
 // admitControl makes the extra checks for the tag operations of S3 Control. It refuses signature
-// version 2, which would not cover tagKeys. It also refuses the request if a statement denies same,
-// the S3 action with the same effect. Such a statement may protect tags that give access to the
-// bucket (op_abac.go).
-func (c *call) admitControl(same access.Action) error {
+// version 2, which would not cover tagKeys. It also refuses the request if a statement denies the
+// action equivalent, which has the same effect in the S3 API. Such a statement may protect tags
+// that give access to the bucket (op_abac.go).
+func (c *call) admitControl(equivalent access.Action) error {
 	if c.sig != nil && c.sig.Version == 2 {
 		return controlplane.ErrNoSigV2
 	}
 	t := c.target()
 	cond := c.conditionsOf(&t, c.op.needs)
-	r := c.accessRequest(&t, same)
+	r := c.accessRequest(&t, equivalent)
 	r.Condition = cond.values
 	r.Work = &c.rights.policyWork
+
+	// Look for an explicit Deny in the caller's own policies.
 	if r.Caller.Identity != nil {
 		if d, why := r.AskIdentity(); isExplicitDeny(d, why) && cond.err == nil {
-			return c.refuseAs(c.notAuthorized(same.Name), &t, same, refusedByIdentity(why))
+			return c.refuseAs(c.notAuthorized(equivalent.Name), &t, equivalent, refusedByIdentity(why))
 		}
 	}
-	r.Caller.Identity = nil // ask only the bucket's policy: the caller's own need not allow same
+
+	// Then ask only the bucket's policy, because the caller's own need not allow the action.
+	r.Caller.Identity = nil
 	if d := cond.decide(&r); d.Rule == access.PolicyDenies && cond.err == nil {
-		return c.refuseAs(c.notAuthorized(same.Name), &t, same, d)
+		return c.refuseAs(c.notAuthorized(equivalent.Name), &t, equivalent, d)
 	}
 	return cond.err
 }
@@ -132,14 +136,14 @@ func isExplicitDeny(d policy.Decision, why policy.Reason) bool {
 	return d == policy.Deny && why.Policy != nil
 }
 
-// authorizeFirstTags authorizes the tags of a CreateBucket. Amazon asks for s3:TagResource.
-// Policies that allow s3:PutBucketTagging instead are enough too.
+// authorizeFirstTags authorizes the tags of a CreateBucket. Amazon demands s3:TagResource for them.
+// Here s3:PutBucketTagging is enough too, but neither of the two may be explicitly denied.
 func (c *call) authorizeFirstTags() error {
-	if c.who.identity == nil {
+	if c.who.identity == nil { // no policies restrict the caller
 		return nil
 	}
 	allowed := false
-	whyNot := policy.Reason{} // a refusal names s3:TagResource, so this is the reason for that action
+	whyNot := policy.Reason{} // why s3:TagResource is not allowed; the refusal names that action
 	for _, a := range [...]access.Action{tagResource, writeBucketTags} {
 		d, why, err := c.ownBucketConditions(c.bucket, tagResource).askAccount(a)
 		if err != nil {

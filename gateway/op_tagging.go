@@ -49,7 +49,8 @@ func (c *call) taggingHeader(e *cluster.Entry) error {
 	return nil
 }
 
-// readTags reads and checks a document with tags.
+// readTags reads a document with tags, and checks that they are valid and at most limit in number.
+// The tags of an import are not checked.
 func (c *call) readTags(limit int) (*s3.Tagging, error) {
 	doc := new(s3.Tagging)
 	if err := c.readDocument(maxSmallXML, doc); err != nil {
@@ -78,7 +79,7 @@ func (c *call) documentTags() ([]s3.Tag, error) {
 }
 
 // updateEntry sets an attribute of the version that the request names. event is the name of the S3
-// event, or "".
+// event that the change causes, or "" for none.
 func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (cluster.Entry, error) {
 	r, err := c.versionRequest()
 	if err != nil {
@@ -95,8 +96,8 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	update := cluster.UpdateEntryRequest{LookupRequest: r, Set: c.withStamp(set)}
-	// With conditions, change exactly the version that has met them, even if it is replaced
-	// meanwhile.
+	// If the request has conditions, change exactly the version that has met them, even if it is
+	// replaced meanwhile. lookupVersion checks them.
 	if cond := c.conditionsOfWrite(); !cond.IsZero() {
 		e, err := c.lookupVersion()
 		if err != nil {
@@ -104,6 +105,8 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 		}
 		update.LookupRequest = cluster.LookupRequest{Bucket: r.Bucket, Key: r.Key, Version: e.Version, Bypass: r.Bypass}
 	}
+
+	// Make the change, and let the name server queue it for events and replication.
 	if event != "" {
 		update.Notes = c.notesForVersion(event, &r)
 	}
@@ -134,6 +137,8 @@ func (g *Gateway) deleteObjectTagging(c *call) error {
 	return g.setObjectTags(c, changes.TagsDeleted, nil, http.StatusNoContent)
 }
 
+// setObjectTags replaces the tags of the version that the request names by the encoded tags in
+// value, and replies with status.
 func (g *Gateway) setObjectTags(c *call, event string, value []byte, status int) error {
 	e, err := g.updateEntry(c, event, cluster.Attribute{ID: cluster.AttrTags, Value: value})
 	if err != nil {
@@ -177,7 +182,8 @@ func (g *Gateway) putBucketTagging(c *call) error {
 	if err := bucketconf.CheckOwnTags(tags); err != nil {
 		return err
 	}
-	return g.setBucketAttr(c, cluster.AttrTags, bucketconf.EncodeTags(tags), c.dialect().putTagging)
+	status := c.dialect().putTagging // MinIO's clients expect another status than Amazon's
+	return g.setBucketAttr(c, cluster.AttrTags, bucketconf.EncodeTags(tags), status)
 }
 
 // deleteBucketTagging answers DeleteBucketTagging.
@@ -185,7 +191,8 @@ func (g *Gateway) deleteBucketTagging(c *call) error {
 	return g.setBucketAttr(c, cluster.AttrTags, nil, http.StatusNoContent)
 }
 
-// setBucketAttr sets or removes one attribute of the bucket, and replies with status.
+// setBucketAttr sets one attribute of the bucket, or removes it if value is nil. Then it replies
+// with status.
 func (g *Gateway) setBucketAttr(c *call, id uint16, value []byte, status int) error {
 	if err := c.admitSetting(id, value); err != nil {
 		return err

@@ -33,6 +33,8 @@ func (g *Gateway) traceForMinIO(c *call) error {
 	if err != nil {
 		return t.end(err)
 	}
+
+	// Poll outside of the fair queue. At the end, tell the gateways that nobody watches any more.
 	c.admission.permit.Leave()
 	defer requests.EndWatch(ctx, t.query.Watch, t.ask)
 	for err == nil {
@@ -84,7 +86,8 @@ func (t *minioTrace) ask(ctx context.Context, q *requests.Query) (requests.Answe
 	return t.g.plane.Manager.AskRequests(ctx, q, t.scope)
 }
 
-// round sends the requests that have ended since the last round, and a note if some are missing.
+// round sends the requests that have ended since the last round, and a message if some are missing.
+// It first checks the caller's access key and rights again.
 func (t *minioTrace) round(ctx context.Context) error {
 	if err := t.renewKey(ctx); err != nil {
 		return err
@@ -94,28 +97,30 @@ func (t *minioTrace) round(ctx context.Context) error {
 		return err
 	}
 	t.scope = scope
-	a, err := t.ask(ctx, &t.query)
+	answer, err := t.ask(ctx, &t.query)
 	if err != nil {
 		return err
 	}
 	t.setHeaders()
 	out := json.NewEncoder(t.w)
-	for _, note := range t.gaps.In(&a) {
-		if err := out.Encode(minioapi.TraceOfNote(note, t.g.clock(), t.r.Host)); err != nil {
+	for _, gap := range t.gaps.In(&answer) {
+		if err := out.Encode(minioapi.TraceOfNote(gap, t.g.clock(), t.r.Host)); err != nil {
 			return err
 		}
 	}
-	for i := range a.Requests {
-		if err := out.Encode(minioapi.TraceOf(&a.Requests[i], t.r.Host)); err != nil {
+	for i := range answer.Requests {
+		if err := out.Encode(minioapi.TraceOf(&answer.Requests[i], t.r.Host)); err != nil {
 			return err
 		}
 	}
-	if _, err := t.w.Write([]byte(" ")); err != nil { // proxies would close a silent connection
+	// Always send a space, because proxies would close a silent connection.
+	if _, err := t.w.Write([]byte(" ")); err != nil {
 		return err
 	}
 	return t.flush()
 }
 
+// setHeaders sets the headers of a streamed reply, unless the reply has begun.
 func (t *minioTrace) setHeaders() {
 	if !t.w.begun() {
 		t.set("Content-Type", "text/event-stream")
@@ -128,8 +133,8 @@ func (t *minioTrace) setHeaders() {
 // library gives up. After 429 or 503, the library would retry silently for minutes.
 var errTooManyTraces = &s3.Error{Code: "TooManyWatchers", Status: http.StatusConflict}
 
-// end returns the error with which a trace ends. mc does not show the message of an error of this
-// call. So end sends the message as the last line of the trace, before the error cuts the
+// end returns the error with which a trace ends. MinIO's client mc does not show the message of
+// such an error. So end sends the message as the last line of the trace, before the error cuts the
 // connection.
 func (t *minioTrace) end(err error) error {
 	switch {
@@ -138,6 +143,9 @@ func (t *minioTrace) end(err error) error {
 	case errors.Is(err, s3.ErrSlowDown):
 		err = errTooManyTraces.With(errorFor(err).Message)
 	}
+
+	// If the reply has not begun, send an ordinary error. But mc needs a line to show that too many
+	// traces run.
 	refusesMC := errors.Is(err, errTooManyTraces) && minioapi.IsMC(t.r)
 	if !t.w.begun() && !refusesMC {
 		return err

@@ -27,7 +27,7 @@ func (*objectEncryption) XMLRoot() string { return "ObjectEncryption" }
 // updateObjectEncryption answers UpdateObjectEncryption. It encrypts only the key of the object
 // again, with a key of the key management service. The content stays as it is.
 func (g *Gateway) updateObjectEncryption(c *call) error {
-	k, err := c.askedKMSKey()
+	kmsKey, err := c.askedKMSKey()
 	if err != nil {
 		return err
 	}
@@ -48,15 +48,19 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 			"encryption type DSSE-KMS or SSE-C." + only)
 	}
 	// Refuse a locked version. The name server checks that too, because a lock may be set
-	// meanwhile. But a name server of release 0.4.0 does not.
-	if err := cluster.CheckRemoval(e.Attrs, g.clock(), false); err != nil {
+	// meanwhile. But a name server of release 0.4.0 lacks that check.
+	const bypassesGovernance = false
+	if err := cluster.CheckRemoval(e.Attrs, g.clock(), bypassesGovernance); err != nil {
 		return explainLockedKey(err)
 	}
-	how, err := c.encryptionOf(c.bkt.ID, &e, &objectkey.ObjectHeaders)
+
+	// Decrypt the key of the object, encrypt it with the new KMS key, and store the result.
+	current, err := c.encryptionOf(c.bkt.ID, &e, &objectkey.ObjectHeaders)
 	if err != nil {
 		return err
 	}
-	changed, err := g.keys.Reseal(c.r.Context(), c.keyRequest(), sse.ObjectRef{Bucket: c.bkt.ID, Key: c.key}, how, *k)
+	changed, err := g.keys.Reseal(c.r.Context(), c.keyRequest(), sse.ObjectRef{Bucket: c.bkt.ID, Key: c.key},
+		current, *kmsKey)
 	if err != nil {
 		return err
 	}
@@ -71,7 +75,8 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 		Set:           []cluster.Attribute{{ID: cluster.AttrSSE, Value: changed.Encode()}},
 	})
 	if err != nil { // the object may have been replaced
-		return missingKey(explainLockedKey(err), false)
+		const namesVersion = false
+		return missingKey(explainLockedKey(err), namesVersion)
 	}
 	return c.replyEmpty(http.StatusOK)
 }
@@ -93,6 +98,8 @@ func (c *call) askedKMSKey() (*sse.KMSKey, error) {
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
 		return nil, err
 	}
+	// refuse puts one of Amazon's messages together. what continues the sentence right after
+	// "object".
 	refuse := func(what, hint string) (*sse.KMSKey, error) {
 		return nil, invalidRequest("Requests that modify an object" + what + " " + hint + ", and then try again.")
 	}

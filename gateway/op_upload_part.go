@@ -22,10 +22,13 @@ func (g *Gateway) uploadPart(c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := c.reserveQuota(body.Size(), 0); err != nil {
+	const newObjects = 0 // a part is no object of its own
+	if err := c.reserveQuota(body.Size(), newObjects); err != nil {
 		return err
 	}
-	to, how, checksum, err := c.partTarget(id, number)
+
+	// Store the bytes, and add the part to the upload.
+	to, encryption, checksum, err := c.partTarget(id, number)
 	if err != nil {
 		return err
 	}
@@ -43,11 +46,13 @@ func (g *Gateway) uploadPart(c *call) error {
 	if err := g.content.PutPart(c.r.Context(), to, id, p, kept); err != nil {
 		return err
 	}
-	c.encryptionHeaders(how)
+
+	c.encryptionHeaders(encryption)
 	c.set("ETag", s3.QuoteETag(p.ETag))
 	if p.Checksum.Algorithm != cluster.ChecksumNone {
+		const noParts = 0 // the checksum of a single part is never composite
 		s := shownChecksum(p.Checksum)
-		c.set(s.Algorithm.Header(), s.Text(0))
+		c.set(s.Algorithm.Header(), s.Text(noParts))
 	}
 	return c.replyEmpty(http.StatusOK)
 }
@@ -55,7 +60,7 @@ func (g *Gateway) uploadPart(c *call) error {
 // partTarget looks up an upload. It returns where the bytes of a part go, and the encryption key
 // and checksum algorithm of the upload.
 func (c *call) partTarget(id cluster.UploadID, number int32) (
-	to content.Target, how *objectkey.Key, checksum cluster.Checksum, err error) {
+	to content.Target, encryption *objectkey.Key, checksum cluster.Checksum, err error) {
 	ns, err := c.nameServer()
 	if err != nil {
 		return to, nil, checksum, err
@@ -64,13 +69,13 @@ func (c *call) partTarget(id cluster.UploadID, number int32) (
 	if err != nil {
 		return to, nil, checksum, err
 	}
-	how, err = c.encryptionOfUpload(&u)
+	encryption, err = c.encryptionOfUpload(&u)
 	if err != nil {
 		return to, nil, checksum, err
 	}
-	to = c.contentTarget(ns, u.Template.StorageClass, how)
+	to = c.contentTarget(ns, u.Template.StorageClass, encryption)
 	to.Part = number
-	return to, how, u.Template.Checksum, nil
+	return to, encryption, u.Template.Checksum, nil
 }
 
 // computePartChecksum makes the body of a part compute the kind of checksum that its upload has. An
@@ -79,6 +84,8 @@ func (c *call) computePartChecksum(body *s3.Body, upload cluster.Checksum) error
 	if upload.Algorithm == cluster.ChecksumNone {
 		return c.computeChecksum(body)
 	}
+	// Apply the algorithm in the header first, so that one that differs from the upload's is
+	// refused.
 	if c.header("X-Amz-Checksum-Algorithm") != "" {
 		if err := c.computeChecksum(body); err != nil {
 			return err

@@ -10,7 +10,8 @@ import (
 )
 
 // putBucketVersioning answers PutBucketVersioning. Once enabled, versioning can only be suspended.
-// Other gateways see the change within bucketTTL, where Amazon asks users to wait fifteen minutes.
+// Other gateways see the change within bucketTTL, whereas Amazon asks users to wait fifteen
+// minutes.
 func (g *Gateway) putBucketVersioning(c *call) error {
 	if c.header("X-Amz-Mfa") != "" {
 		return notImplemented("MFA delete")
@@ -55,9 +56,11 @@ func (g *Gateway) putBucketVersioning(c *call) error {
 }
 
 // listObjectVersions answers ListObjectVersions with versions and delete markers, ordered by key
-// and then from new to old. NextVersionIdMarker is the position of the last version, even if that
-// is a null version. So a listing continues at the right position when that version is replaced in
-// between. The marker "null" works too.
+// and then from new to old.
+//
+// If a page ends with a null version, NextVersionIdMarker has the internal id of that version, and
+// not "null". So the listing continues at the right position even if the version is replaced in
+// between. A client may still send "null" as the marker.
 func (g *Gateway) listObjectVersions(c *call) error {
 	q := c.query
 	r := cluster.ListVersionsRequest{
@@ -85,6 +88,8 @@ func (g *Gateway) listObjectVersions(c *call) error {
 			return err
 		}
 	}
+
+	// Fetch the page, and say where the next one begins.
 	if err := c.keepPage(head.MaxKeys); err != nil {
 		return err
 	}
@@ -107,11 +112,14 @@ func (g *Gateway) listObjectVersions(c *call) error {
 	if err != nil {
 		return err
 	}
+
+	// Write the reply.
 	return c.replyXML(func(x *s3.XML) {
 		head.Begin(x)
 		var owner s3.Owner
 		var ownerID cluster.UserID
 		for i, e := range page.Entries {
+			// Most versions have the same owner, so describe an owner only when it changes.
 			if id := c.ownerOf(e.Owner, e.Begun()); owner.ID == "" || ownerID != id {
 				ownerID = id
 				owner = c.shownUser(id)
@@ -147,10 +155,14 @@ func (g *Gateway) versionMarker(c *call, key, marker string) (cluster.VersionID,
 	case marker == "":
 		return cluster.VersionID{}, badArgument("version-id-marker", marker, "A version-id marker cannot be empty.")
 	}
+
+	// An id of ostor is a position itself, even if its version is gone.
 	id, err := cluster.ParseVersionID(marker)
 	if err == nil && !id.IsZero() && id.Generation <= cluster.MaxVersionGeneration {
 		return id, nil
 	}
+
+	// The position of the null version, or of an id from another store, must be looked up.
 	r := cluster.LookupRequest{Bucket: c.bkt.ID, Key: key}
 	if parseVersion(marker, &r) != nil {
 		return cluster.VersionID{}, badArgument("version-id-marker", marker, "Invalid version id specified")
@@ -164,7 +176,7 @@ func (g *Gateway) versionMarker(c *call, key, marker string) (cluster.VersionID,
 	}
 	e, err := ns.Lookup(c.r.Context(), r)
 	if fault.KindOf(err) == fault.NotFound {
-		return cluster.NoVersion, nil
+		return cluster.NoVersion, nil // this position comes before all versions of the key
 	}
 	return e.Version, err
 }

@@ -72,6 +72,7 @@ func redirectOf(headers []cluster.Header) string {
 // copiedHeaders returns the headers of a copy that keeps the metadata of its source. S3 does not
 // copy the redirect header, so the copy gets that header only from the request.
 func copiedHeaders(source, request []cluster.Header) []cluster.Header {
+	// A redirect is always the last of the headers.
 	if redirectOf(source) != "" {
 		source = source[:len(source)-1]
 	}

@@ -37,7 +37,7 @@ func (g *Gateway) serveWebsite(w http.ResponseWriter, r *http.Request, bucket st
 		if err != nil {
 			return err
 		}
-		if r.Method == http.MethodOptions && c.header("Origin") != "" {
+		if r.Method == http.MethodOptions && c.header("Origin") != "" { // a preflight request of CORS
 			if err := c.enter(); err != nil {
 				return err
 			}
@@ -68,7 +68,8 @@ func (g *Gateway) getWebsite(c *call) error {
 	if all := site.RedirectAllRequestsTo; all != nil {
 		return c.redirectTo(http.StatusMovedPermanently, all.Protocol, all.HostName, c.r.URL.EscapedPath())
 	}
-	if rule := site.Rule(asked, 0); rule != nil {
+	const noError = 0
+	if rule := site.Rule(asked, noError); rule != nil {
 		return c.follow(rule, asked)
 	}
 	err = g.getPage(c, site.IndexDocument.Suffix)
@@ -83,6 +84,8 @@ func (g *Gateway) getWebsite(c *call) error {
 	if e.Status < http.StatusBadRequest { // 304 Not Modified is no failure
 		return err
 	}
+
+	// The page cannot be sent. A routing rule or the error document may answer instead.
 	c.clearHeaders()
 	if rule := site.Rule(asked, e.Status); rule != nil {
 		c.logServerError(e, err)
@@ -95,8 +98,8 @@ func (g *Gateway) getWebsite(c *call) error {
 }
 
 // getPage sends the object that the path names. For a path that ends with a slash, it sends the
-// index document of that folder. If there is no such object but a folder of that name with an index
-// document, it redirects to the folder.
+// index document of that folder, whose name is index. If there is no such object but a folder of
+// that name with an index document, it redirects to the folder.
 func (g *Gateway) getPage(c *call, index string) error {
 	asked := c.key
 	if asked == "" || strings.HasSuffix(asked, "/") {
@@ -106,6 +109,8 @@ func (g *Gateway) getPage(c *call, index string) error {
 	if !errors.Is(err, s3.ErrNoSuchKey) && !errors.Is(err, errHidden) {
 		return err
 	}
+
+	// The object is missing, or seems so to the caller. Look for an index document below its name.
 	folder := "/" + s3.URLEncode(asked) + "/"
 	if strings.HasPrefix(folder, "//") { // browsers would take the first name after "//" for a host
 		folder = "/%2F" + folder[2:]
@@ -114,11 +119,14 @@ func (g *Gateway) getPage(c *call, index string) error {
 	if folderErr == nil || errorFor(folderErr).Status >= http.StatusInternalServerError {
 		return folderErr
 	}
+
+	// There is no such folder either, so the first error counts.
 	c.key = asked
 	return err
 }
 
-// getErrorDocument sends the error document of a website for err, whose S3 error is e.
+// getErrorDocument sends the object at key as the error document of a website. err is the failure
+// of the request, and e is its S3 error.
 func (g *Gateway) getErrorDocument(c *call, key string, e *s3.Error, err error) error {
 	asked := c.key
 	c.result.refused.err = err
@@ -133,8 +141,8 @@ func (g *Gateway) getErrorDocument(c *call, key string, e *s3.Error, err error) 
 
 // page says what a website does with an object that it has found. The zero value sends the object.
 type page struct {
-	folder string    // redirect to this path, because the object is the index document there
-	failed *s3.Error // send the object as the document of this error
+	folder string    // if set, redirect to this folder, whose index document the object is
+	failed *s3.Error // if set, send the object as the error document for this error
 }
 
 // sendPublic replies with the object at key, if everybody may read it.
@@ -171,18 +179,21 @@ func (g *Gateway) sendPage(ctx context.Context, c *call, p *page, e *cluster.Ent
 	case failed == nil:
 		return g.sendObject(ctx, c, e, data)
 	}
-	how, err := c.encryptionOf(c.bkt.ID, e, &objectkey.ObjectHeaders)
+
+	// Send the object as an error document: whole, and with the status of the error.
+	encryption, err := c.encryptionOf(c.bkt.ID, e, &objectkey.ObjectHeaders)
 	if err != nil {
 		return err
 	}
 	c.result.code = failed.Code
 	c.errorCode(failed)
 	c.objectHeaders(e)
-	c.encryptionHeaders(how)
-	return g.sendBytes(ctx, c, e, data, how.Cipher(), s3.Range{Length: e.Size}, failed.Status)
+	c.encryptionHeaders(encryption)
+	return g.sendBytes(ctx, c, e, data, encryption.Cipher(), s3.Range{Length: e.Size}, failed.Status)
 }
 
-// noErrorDocument is the error of a request whose error document could not be sent either.
+// noErrorDocument is the error of a request to a website whose error document could not be sent
+// either.
 type noErrorDocument struct {
 	error
 	second *s3.Error // why the error document could not be sent
@@ -229,6 +240,7 @@ func (c *call) redirect(status int, to string) error {
 	}
 	var b strings.Builder
 	for i := range len(to) {
+		// Escape control characters, spaces, bytes outside of ASCII, and some punctuation.
 		if ch := to[i]; ch <= ' ' || ch >= 0x7f || strings.IndexByte("\"<>\\^`{|}", ch) >= 0 {
 			fmt.Fprintf(&b, "%%%02X", ch)
 		} else {
@@ -239,8 +251,9 @@ func (c *call) redirect(status int, to string) error {
 	return c.replyEmpty(status)
 }
 
-// errorCode puts the code and the message of an error into the headers of the reply. The reply to a
-// HEAD has no body that could say them, and a website's own error document does not.
+// errorCode puts the code and the message of an error into the headers of the reply. They are
+// needed there, because the reply to a HEAD has no body, and a website's own error document does
+// not show them.
 func (c *call) errorCode(e *s3.Error) {
 	c.set("x-amz-error-code", e.Code)
 	c.set("x-amz-error-message", escape.ASCII(e.Message))
@@ -254,7 +267,7 @@ func (c *call) replyErrorPage(e *s3.Error, err error) error {
 	page.RequestID = c.id
 	page.HostID = c.g.ids.host
 	page.Details = c.detailsOf(e, err)
-	if none, ok := errors.AsType[*noErrorDocument](err); ok {
+	if none, ok := errors.AsType[*noErrorDocument](err); ok { // the error document has failed too
 		page.Second = none.second
 		page.Key = none.key
 	}

@@ -13,8 +13,8 @@ type operation struct {
 	name string
 	// request is the method and the form of the URL, for example "GET /bucket/key?tagging".
 	request string
-	// given tells operations with the same request apart. It names the header, or after a question
-	// mark the query parameter, whose presence selects this operation.
+	// given tells apart operations that have the same method and URL. It names the header whose
+	// presence selects this operation, or, if it begins with "?", the query parameter.
 	given string
 
 	class  class         // the group in which statistics and limits count the operation
@@ -30,7 +30,7 @@ type operation struct {
 	// have. Callers who are allowed to do it then get NotImplemented, and all others AccessDenied.
 	handle handler
 
-	number int // index in metrics, set by newRoutingTable
+	number int // the index of its metrics; newRoutingTable sets it
 }
 
 // handler carries out an operation after the request was authenticated and authorised. If it
@@ -53,14 +53,14 @@ const (
 var classNames = [classCount]string{"other", "get", "put", "list", "delete"}
 
 // recordUse says which bucket record an operation may start with. A cached record is up to
-// bucketTTL old. When it turns out to belong to a deleted bucket, the operation starts again, so
-// it must not have read a body that cannot be read again.
+// bucketTTL old. If that record turns out to belong to a deleted bucket, the operation starts
+// again. So an operation may use the cache only if it can read its body a second time.
 type recordUse uint8
 
 const (
 	freshRecord     recordUse = iota // read the bucket's record from the name server
 	cachedRecord                     // use the record in the cache
-	cachedSmallBody                  // cached when the body fits into memory, otherwise fresh
+	cachedSmallBody                  // use the cache only if the body fits into memory
 	noRecord                         // the operation is about the account, and needs no bucket record
 )
 
@@ -68,15 +68,17 @@ const (
 type auth uint8
 
 const (
-	// signedRequest has its signature in a header or in the query. Without one it is anonymous.
+	// A signedRequest has its signature in a header or in the query. Without one it is anonymous.
 	signedRequest auth = iota
-	// signedForm has its signature in the fields of a form. Without one it is anonymous.
+	// A signedForm has its signature in the fields of a form. Without one it is anonymous.
 	signedForm
-	// signedSTS is signed for the Security Token Service, or has a token in its form.
+	// signedSTS is a request that is signed for the Security Token Service, or has a token in its
+	// form.
 	signedSTS
-	// openToAll is not authenticated at all.
+	// openToAll is a request that is not authenticated at all.
 	openToAll
-	// neverSigned is anonymous even if it has a signature. Requests to websites are of this kind.
+	// neverSigned is a request that is anonymous even if it has a signature, as all requests to
+	// websites are.
 	neverSigned
 )
 
@@ -98,7 +100,8 @@ var (
 	writePublicBlock = access.Action{Name: "s3:PutBucketPublicAccessBlock", SignedOnly: true}
 )
 
-// only returns an action that no ACL allows.
+// only returns the action with this name, which only the owner's rights or a policy can allow, and
+// no ACL.
 func only(name string) access.Action { return access.Action{Name: name} }
 
 // operations has one row for each operation. Sources: API reference, "Actions"; S3 User Guide,
@@ -336,7 +339,7 @@ var operations = []operation{
 	{name: "ListParts", request: "GET /bucket/key?uploadId", class: classList, record: cachedRecord,
 		needs: access.Action{Name: "s3:ListMultipartUploadParts", Initiator: true}, handle: (*Gateway).listParts},
 
-	// Operations that this server does not have. To implement one, add a handler to its row.
+	// This server does not have these operations. To implement one, add a handler to its row.
 	{name: "GetBucketMetadataConfiguration", request: "GET /bucket?metadataConfiguration"},
 	{name: "CreateBucketMetadataConfiguration", request: "POST /bucket?metadataConfiguration"},
 	{name: "DeleteBucketMetadataConfiguration", request: "DELETE /bucket?metadataConfiguration"},

@@ -29,7 +29,7 @@ type Options struct {
 	Accounts  Accounts              // required
 	Domains   []string              // names under which buckets are virtual hosts (bucket.domain)
 	Websites  []string              // names under which buckets are websites
-	Proxies   proxies.Trusted       // proxies that may say who their client is
+	Proxies   proxies.Trusted       // proxies whose word about the client's address counts
 	Region    string                // the region of all signatures and buckets; "" = any is accepted
 	Clock     func() time.Time      // nil = time.Now
 	Limits    Limits                // zero values mean the defaults
@@ -39,8 +39,8 @@ type Options struct {
 	Tracer    *trace.Tracer         // traces requests; nil = none
 	ServiceID cluster.ServiceID     // the id of this gateway, and the first half of its request ids
 	// EmbedBytes is the size up to which name servers store the bytes of a new object with its
-	// name. 0 means cluster.MaxEmbeddedBytes, which is also the maximum. A negative value switches
-	// that off.
+	// name. 0 means cluster.MaxEmbeddedBytes, which is also the maximum. With a negative value, no
+	// object is embedded.
 	EmbedBytes int64
 	// SpoolDir is a directory on a local disk for copies of large uploads. The gateway sends such a
 	// copy again when an object server fails. If SpoolDir is "", only uploads that fit into
@@ -49,15 +49,15 @@ type Options struct {
 	// SpoolMemory bounds the copies of uploads in memory, in bytes. 0 means a quarter of
 	// Limits.Memory.
 	SpoolMemory int64
-	// SpoolUses is called with each change of the memory that copies of uploads use, in bytes, so
-	// that a cache can make room for them. It may be nil.
+	// SpoolUses is called whenever the memory for copies of uploads grows or shrinks, with the
+	// difference in bytes. So a cache can make room for them. It may be nil.
 	SpoolUses func(change int64)
 
 	// HoldFor is how long the request of a client waits for a service that moves or pauses, before
-	// it gets 503. It is at most ten minutes. 0 = no request is held.
+	// it gets 503. It is at most ten minutes. With 0, no request waits.
 	HoldFor time.Duration
 
-	TLS *tls.Config // nil = HTTP without TLS. NextProtos must not have HTTP/2
+	TLS *tls.Config // nil means HTTP without TLS; NextProtos must not offer HTTP/2
 
 	// Front returns the current domains and proxies. It is called for each request. If it is nil,
 	// Domains, Websites and Proxies always apply.
@@ -67,7 +67,8 @@ type Options struct {
 	// that move, so it is not ready. If MountLost is nil, the mount never counts as lost.
 	MountLost func() bool
 
-	// MinIONames lets clients create buckets with the prefixes and suffixes that Amazon reserves.
+	// MinIONames lets clients create buckets whose names have the prefixes and suffixes that Amazon
+	// reserves, as MinIO does.
 	MinIONames bool
 
 	// DefaultCORS and SigV2 are called whenever a request depends on them. nil means always true.
@@ -108,7 +109,7 @@ type Options struct {
 	// AccessLines gets the same records as AccessLog, at a fraction of the cost. It may be nil.
 	AccessLines *accesslog.Writer
 	// Unsigned allows signature version 2 for the older management API (?ostor-...), over TLS and
-	// from this host. That version does not sign the parameters. nil means false.
+	// from this host. That version leaves the parameters unsigned. nil means false.
 	Unsigned func() bool
 	// SelfService returns what customers may manage themselves. It needs Manage. nil means the
 	// defaults.
@@ -124,9 +125,9 @@ type Limits struct {
 	// requests wait, and get 503 SlowDown when that takes too long (see package fair). 0
 	// means 1024. Forms have limits of their own: see request_admit_forms.go.
 	Requests int
-	// Memory is what all running requests together may use, in bytes. 0 means 1 GiB. One user, or
-	// the anonymous readers of their buckets, get at most half of it. Further requests get 503
-	// SlowDown.
+	// Memory is what all running requests together may use, in bytes. 0 means 1 GiB. One user gets
+	// at most half of it, and so do the anonymous readers of one user's buckets. Further requests
+	// get 503 SlowDown.
 	//
 	// Connections without a request may use half of Memory in addition. Held requests
 	// (Options.HoldFor) may use as much as Memory again, but running and held requests together
@@ -147,7 +148,7 @@ type Accounts interface {
 	Email(ctx context.Context, id cluster.UserID) (string, error)
 	// Limits returns the limits of a user, and the default limits of their buckets.
 	Limits(ctx context.Context, id cluster.UserID) (account.Effective, error)
-	// Used notes that an access key was used.
+	// Used records that an access key was used.
 	Used(accessKey string)
 	// Session returns the credential of a temporary key, which comes with a token.
 	Session(ctx context.Context, accessKey, token string) (s3.Credential, error)
@@ -157,9 +158,9 @@ type Accounts interface {
 	CreateSession(ctx context.Context, n account.NewSession) (account.Temporary, error)
 	// Describe returns a user, or fault.NotFound.
 	Describe(ctx context.Context, id cluster.UserID) (account.User, error)
-	// ObjectKey returns the newest key that encrypts the keys of objects.
+	// ObjectKey returns the newest key for encrypting the encryption keys of objects, and its id.
 	ObjectKey() (account.ObjectKeyID, []byte)
-	// ObjectKeyOf returns the key with an id that ObjectKey has returned.
+	// ObjectKeyOf returns the key that has the given id, which ObjectKey has returned earlier.
 	ObjectKeyOf(ctx context.Context, id account.ObjectKeyID) ([]byte, error)
 	// Targets returns all targets for events.
 	Targets(ctx context.Context) ([]account.Target, error)

@@ -33,8 +33,8 @@ type admissionState struct {
 	permit    fair.Permit  // the request's permit of the fair queue
 	held      held.Request // lets the calls of a client's request wait for a service
 	entered   bool         // the request counts in admission.inFlight
-	endBulky  func()       // releases admission.bulky; nil unless the request has a bulky document
-	leaveSeat func()       // releases Gateway.watchers; nil unless the request is a watcher
+	endBulky  func()       // lets the tenant send its next bulky document; nil without one
+	leaveSeat func()       // frees a seat in Gateway.watchers; nil unless the request is a watcher
 }
 
 // enter waits in the fair queue before authentication. Only the client's address is known then, so
@@ -45,7 +45,8 @@ func (c *call) enter() error {
 		return nil
 	}
 	client := c.client()
-	c.admission.held.From(client, int64(headerBytes*len(c.r.Header)+len(c.r.RequestURI)))
+	headerMemory := int64(headerBytes*len(c.r.Header) + len(c.r.RequestURI)) // counts if the request is held
+	c.admission.held.From(client, headerMemory)
 	if err := c.enterQueue(fair.Sender{Client: client}, fair.Reads); err != nil {
 		return err
 	}
@@ -58,23 +59,25 @@ func (c *call) enter() error {
 // enterAsUser waits in the fair queue again after authentication, under the user who has sent the
 // request.
 func (c *call) enterAsUser() error {
-	// Writes mostly wait for the disk, so the queue runs more of them at once. DeleteObjects, which
-	// has no key, counts as a read because it needs the processor.
+	// Writes mostly wait for the disk, so the queue runs more of them at once. DeleteObjects has no
+	// key in its URL, and counts as a read, because it needs the processor.
 	kind := fair.Reads
 	deletesOne := c.op.class == classDelete && c.key != ""
 	if c.op.class == classPut || deletesOne {
 		kind = fair.Writes
 	}
-	s := c.sender()
-	c.admission.held.For(s.Number())
-	// Calls pass the user on, so that name servers can be fair too.
-	c.req = *c.r.WithContext(fair.WithUser(c.r.Context(), s.Number()))
-	if err := c.enterQueue(s, kind); err != nil {
+	sender := c.sender()
+	c.admission.held.For(sender.Number())
+	// Put the tenant into the context. Calls pass it on, so that name servers can be fair too.
+	c.req = *c.r.WithContext(fair.WithUser(c.r.Context(), sender.Number()))
+	if err := c.enterQueue(sender, kind); err != nil {
 		return err
 	}
 	return c.reserveRecord()
 }
 
+// enterQueue waits for the request's turn in the fair queue. It returns s3.ErrSlowDown if the queue
+// is too busy.
 func (c *call) enterQueue(s fair.Sender, k fair.Kind) error {
 	return c.slowWhenBusy(c.admission.permit.Enter(c.r.Context(), c.g.admission.queue, s, k))
 }
@@ -85,13 +88,14 @@ func (c *call) sender() fair.Sender {
 	s := fair.Sender{User: uint64(c.who.user), IAMUser: uint64(c.who.iamUser), Client: c.client()}
 	if c.bkt != nil {
 		s.Bucket = uint64(c.bkt.ID)
-		if s.User == 0 {
+		if s.User == 0 { // the request is anonymous
 			s.Public = uint64(c.bkt.Owner)
 		}
 	}
 	return s
 }
 
+// client returns the address under which the fair queue counts the client.
 func (c *call) client() netip.Addr { return fair.ClientOf(proxies.AddrOf(c.r.RemoteAddr)) }
 
 // These constants estimate the memory that large requests must reserve.
@@ -99,13 +103,16 @@ const (
 	// streamBytes is the memory for streaming a large object, as measured with hundreds of slow
 	// clients.
 	streamBytes = 256 << 10
-	// documentCopies is how many times its size a document takes, together with its decoded form.
+	// documentCopies is the memory of a document and its decoded form, as a multiple of the
+	// document's size.
 	documentCopies = 2
 )
 
 // reserveMemory reserves memory for the request in the fair queue. It returns s3.ErrSlowDown when
 // there is not enough for this user.
 func (c *call) reserveMemory(bytes int64) error {
+	// A request that is held, or has just woken, waits for memory within the bound for held
+	// requests.
 	if bytes > 0 && c.admission.held.IsAside() {
 		return c.slowWhenBusy(c.admission.held.Await(bytes))
 	}
@@ -130,13 +137,13 @@ func (c *call) acquireBulky() (err error) {
 	defer c.admission.permit.Resume()
 	sender := c.sender()
 	c.admission.endBulky, err = c.g.admission.bulky.Acquire(c.r.Context(), sender.Number())
-	c.body.Excuse()
+	c.body.Excuse() // restart the deadline for the body
 	return err
 }
 
-// admitWatcher admits a request that watches events or other requests, of which a gateway has only
-// a limited number. The request counts until leave is called. The returned context ends when the
-// server shuts down.
+// admitWatcher admits a watcher: a request that streams events or traces other requests. A gateway
+// allows only a limited number of them, and this one counts until call.leave runs. The returned
+// context ends when the server shuts down.
 func (c *call) admitWatcher() (context.Context, error) {
 	isOperator := c.sig != nil && c.sig.Credential.System
 	ctx, leave, err := c.g.watchers.Take(c.r.Context(), c.who.user, isOperator)
@@ -147,8 +154,8 @@ func (c *call) admitWatcher() (context.Context, error) {
 	return ctx, nil
 }
 
-// isWatcher reports whether the request watches events or other requests. Such a request does not
-// count as slow, and ostor trace does not show it.
+// isWatcher reports whether the request streams events or traces other requests. Such a request
+// does not count as slow, and ostor trace does not show it.
 func (c *call) isWatcher() bool {
 	if c.admission.leaveSeat != nil {
 		return true
@@ -156,8 +163,8 @@ func (c *call) isWatcher() bool {
 	return c.op == management && controlplane.AsksForRequests(c.r)
 }
 
-// slowWhenBusy turns fair.ErrBusy into s3.ErrSlowDown, and counts the request as shed. Other errors
-// stay as they are.
+// slowWhenBusy turns fair.ErrBusy into s3.ErrSlowDown, and counts that refusal in the metrics.
+// Other errors stay as they are.
 func (c *call) slowWhenBusy(err error) error {
 	if errors.Is(err, fair.ErrBusy) {
 		c.g.metrics.shed.Inc()
@@ -169,7 +176,8 @@ func (c *call) slowWhenBusy(err error) error {
 // leave gives back all that admission has given to the request.
 func (c *call) leave() {
 	const unavailable = http.StatusServiceUnavailable
-	c.admission.held.Finish(c.w.status == unavailable || c.result.status == unavailable, c.clientLeft())
+	got503 := c.w.status == unavailable || c.result.status == unavailable
+	c.admission.held.Finish(got503, c.clientLeft())
 	c.admission.permit.Leave()
 	if c.admission.endBulky != nil {
 		c.admission.endBulky()

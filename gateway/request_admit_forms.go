@@ -38,15 +38,15 @@ func (c *call) readSTS() error {
 // is not known yet.
 func (c *call) queueForm(read func() error) error {
 	cut, err := c.g.admission.forms.Read(c.w.ResponseWriter, read)
-	if err != nil && cut {
+	if err != nil && cut { // the form was cut off to make room for another one
 		c.g.metrics.shed.Inc()
 		return s3.ErrSlowDown.With("Too many forms are arriving at this gateway. Try again later.")
 	}
 	if err == nil {
 		c.body.Progress.Begin(c.w.ResponseWriter) // the rest of the body gets a new deadline
 		if !c.body.End.IsZero() {
-			// The body is complete, so end the deadline. It could otherwise pass while the request
-			// is held.
+			// The whole body has arrived, so clear the deadline again. It could otherwise pass
+			// while the request is held.
 			c.body.Progress.Received()
 		}
 	}
