@@ -40,22 +40,27 @@ const requestTimeout = 5 * time.Minute
 // Apply makes a store agree with the file. With an error, the report has the changes that the store
 // has confirmed.
 func (f *File) Apply(ctx context.Context, send admin.Sender, o Options) (Report, error) {
+	// call sends one account to the store, and returns the changes that were made or would be made.
 	call := func(a declared.Account, dryRun bool) (declared.Report, error) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
-		r, _, err := admin.Call[declared.Report](ctx, send, http.MethodPost, "/apply", "",
+		const anyETag = ""
+		r, _, err := admin.Call[declared.Report](ctx, send, http.MethodPost, "/apply", anyETag,
 			declared.Request{Account: a, DryRun: dryRun, CreateFirstUser: o.CreateFirstUser})
 		return r, err
 	}
 	report := Report{DryRun: o.DryRun, Changes: []declared.Change{}, Kept: []declared.Item{}}
 
-	// First a dry run of every account, so that a mistake anywhere in the file changes nothing.
-	var plans [][]declared.Change
+	// Make a dry run of every account first, so that a mistake anywhere in the file changes
+	// nothing.
+	var plans [][]declared.Change // the planned changes of each account
 	bar := progress.Start(o.Progress, "comparing accounts", progress.Items)
 	defer func() { bar.Finish() }()
-	bar.SetTotal(int64(len(f.accounts)), true)
+	const totalIsFinal = true
+	bar.SetTotal(int64(len(f.accounts)), totalIsFinal)
 	for _, a := range f.accounts {
-		plan, err := call(a, true)
+		const dryRun = true
+		plan, err := call(a, dryRun)
 		if err != nil {
 			return report, fmt.Errorf("%s: %w", f.name, err)
 		}
@@ -69,14 +74,14 @@ func (f *File) Apply(ctx context.Context, send admin.Sender, o Options) (Report,
 		return report, nil
 	}
 
-	// Then the changes. The store makes a batch of them in each request, and says whether more
+	// Make the changes. The store makes a batch of them in each request, and says whether more
 	// remain.
 	bar.Finish()
 	bar = progress.Start(o.Progress, "applying changes", progress.Items)
-	bar.SetTotal(int64(len(planned)), true)
+	bar.SetTotal(int64(len(planned)), totalIsFinal)
 	for i, a := range f.accounts {
-		// Far more changes than were planned mean that somebody undoes them, and the loop would
-		// never end.
+		// Limit the changes of an account. Far more than were planned mean that somebody else
+		// undoes them, and the loop would then never end.
 		maxChanges := 2*len(plans[i]) + declared.Batch
 		done := 0
 		for more := len(plans[i]) > 0; more; {
@@ -84,7 +89,8 @@ func (f *File) Apply(ctx context.Context, send admin.Sender, o Options) (Report,
 				return report, fault.New(fault.Busy, "%s: somebody undoes the changes: is another file being applied?",
 					f.name)
 			}
-			r, err := call(a, false)
+			const dryRun = false
+			r, err := call(a, dryRun)
 			if err != nil {
 				return report, fmt.Errorf("%s: %w; a part may be applied, and another run does the rest", f.name, err)
 			}
@@ -103,6 +109,7 @@ var signs = map[declared.Action]string{declared.Create: "+", declared.Update: "~
 func (r *Report) String() string {
 	var b strings.Builder
 	account := ""
+	// line prints an item, after a heading if its account differs from that of the previous line.
 	line := func(sign string, i declared.Item) {
 		if i.Account != account {
 			account = i.Account
@@ -127,6 +134,8 @@ func (r *Report) String() string {
 	for _, i := range r.Kept {
 		line("? kept, but not in the file:", i)
 	}
+
+	// End with a summary.
 	format := "%d created, %d changed, %d deleted.\n"
 	if r.DryRun {
 		format = "Dry run: %d to create, %d to change, %d to delete.\n"

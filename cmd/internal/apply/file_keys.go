@@ -11,6 +11,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
+// key reads an access key with its secret. Each of the two can also come from a file of its own.
 func (r *reader) key(n *yaml.Node) (k declared.Key) {
 	var keyInFile, secretInFile string
 	r.Object(n, r.entry(n, &k.Entry, "accessKey"), fields{"iam": value(r, &k.IAM, parse.Bool),
@@ -27,7 +28,8 @@ func (r *reader) key(n *yaml.Node) (k declared.Key) {
 	} else if secretInFile != "" {
 		r.Fail(n.Line, "write secretKey or secretFile, not both")
 	}
-	// A key with a placeholder may still be deleted, because the store may already have such a key.
+	// Refuse a key with an unfilled placeholder. Allow its deletion, because the store may already
+	// have such a key.
 	hasPlaceholder := parse.Unexpanded(keyInFile) || parse.Unexpanded(k.SecretKey)
 	if hasPlaceholder && !k.Delete {
 		r.Fail(n.Line, "a file or variable of this key has a placeholder such as ${NAME}, which everybody can guess")
@@ -63,6 +65,8 @@ func (r *reader) secretFile(to *string) func(*yaml.Node) {
 	}
 }
 
+// readSecret returns the only line of a file with a secret. The line counts towards
+// maxIncludedBytes.
 func (r *reader) readSecret(name string) (string, error) {
 	name, err := r.path(name)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 
 // document returns the readers of the fields policy and policyFile. Only one of the two may be set.
 func (r *reader) document(to *json.RawMessage) fields {
+	// once wraps a reader so that it records a mistake if the other field has set the policy.
 	once := func(read func(*yaml.Node)) func(*yaml.Node) {
 		return func(n *yaml.Node) {
 			if *to != nil {
@@ -30,6 +31,7 @@ func (r *reader) document(to *json.RawMessage) fields {
 		"policyFile": once(value(r, to, r.policyFile))}
 }
 
+// policyFile reads and checks the policy in a file, and returns it as compact JSON.
 func (r *reader) policyFile(name string) (json.RawMessage, error) {
 	name, err := r.path(name)
 	if err != nil {
@@ -62,9 +64,11 @@ func (r *reader) inlinePolicy(n *yaml.Node) json.RawMessage {
 		return nil
 	}
 	doc, line, err := r.checkPolicy(j.String())
+	// Convert the line of a mistake in the JSON to its line in the YAML file.
 	switch {
 	case err == nil:
 	case n.Style == yaml.LiteralStyle:
+		// The JSON is a block after "|", whose lines follow the line of the node.
 		r.Fail(n.Line+line, "%v", err)
 	default:
 		r.Fail(cmp.Or(j.lines[line], n.Line), "%v", err)
@@ -86,9 +90,12 @@ func (r *reader) checkPolicy(text string) (_ json.RawMessage, line int, err erro
 	}
 	doc, err := iam.CheckDocument(entity.Document{Text: expanded.String()})
 	if e, ok := errors.AsType[*policy.Error](err); ok {
+		// If the path is empty, TrimPrefix removes the separator.
 		return nil, e.Line, errors.New(strings.TrimPrefix(e.Path+": "+e.Message, ": "))
 	}
-	return json.RawMessage(doc.Text), 1, err
+	// Other errors have no position, and are reported at the first line.
+	const firstLine = 1
+	return json.RawMessage(doc.Text), firstLine, err
 }
 
 // jsonText converts YAML to JSON. Each YAML node begins a new line of JSON, so that the line of a
@@ -100,10 +107,12 @@ type jsonText struct {
 	lines map[int]int
 }
 
+// write appends a YAML node and all its children as JSON.
 func (j *jsonText) write(n *yaml.Node) {
 	if j.lines == nil {
 		j.lines = map[int]int{}
 	}
+	// Begin a new line for this node. Line 1 is empty, so the first node is in line 2.
 	j.lines[len(j.lines)+2] = n.Line
 	j.WriteByte('\n')
 	comma := func(i int) {
@@ -114,6 +123,7 @@ func (j *jsonText) write(n *yaml.Node) {
 	switch {
 	case n.Kind == yaml.MappingNode:
 		j.WriteByte('{')
+		// The content alternates between keys and values.
 		for i := 0; i < len(n.Content); i += 2 {
 			comma(i)
 			j.write(n.Content[i])

@@ -14,6 +14,8 @@ import (
 func read(t *testing.T, text string) (*File, error) {
 	t.Helper()
 	dir := t.TempDir()
+	// The files s and windows have the same secret, the latter in UTF-16. id has an access key. The
+	// others are mistakes that the tests refer to by name.
 	for name, content := range map[string]string{"f": text, "s": "hush-hush", "id": "web\n", "empty": "\n",
 		"windows": "\xff\xfeh\x00u\x00s\x00h\x00-\x00h\x00u\x00s\x00h\x00\r\x00\n\x00", "short": "hush",
 		"template": "${hush_hush}\n", "policy.json": `{"Statement": {"Effect": "Allow", "Action": "s3:*",` + "\n" +
@@ -35,6 +37,7 @@ func TestSpellings(t *testing.T) {
 	const policy = `{"Version": "2012-10-17", "Statement": {"Effect": "Deny", "Action": "*", "Resource": "*", ` +
 		`"Condition": {"Bool": {"aws:SecureTransport": "false"}}}}`
 	plain := "users:\n- name: 007\n  read: [box]\n  policy: " + policy + "\n  keys: [{accessKey: web, secretFile: s}]\n"
+	// with returns the plain text after replacing pairs of old and new strings.
 	with := func(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(plain) }
 	for _, text := range []string{
 		plain, "---\n" + plain + "---\n", "\ufeff" + with("\n", "\r\n", "File: s", "File: windows"),
@@ -50,6 +53,7 @@ func TestSpellings(t *testing.T) {
 			continue
 		}
 		got, err := json.Marshal(f.accounts)
+		// The line numbers depend on the spelling, so remove them.
 		got = regexp.MustCompile(`"line":\d+,`).ReplaceAll(got, nil)
 		if string(got) != want {
 			t.Errorf("%s\ngot %s, %v", text, got, err)
@@ -57,9 +61,11 @@ func TestSpellings(t *testing.T) {
 	}
 }
 
+// TestMistakes checks that each kind of mistake is refused with its line and a helpful message.
 func TestMistakes(t *testing.T) {
 	t.Parallel()
 	const user, key = "users:\n- name: a\n", "ownerKeys:\n- accessKey: abc\n"
+	// Each case has the text of a file, and a pattern for its error.
 	for _, tc := range [][2]string{
 		{"", "it declares nothing"},
 		{"users: []", "it declares nothing"},
@@ -110,11 +116,16 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
+// TestVariables checks that ${NAME} is replaced from the environment, and that unset variables and
+// the placeholders of other tools are refused.
 func TestVariables(t *testing.T) {
 	for name, value := range map[string]string{"APP": "web", "APP_SECRET": "hush-${A}\r\n", "APP_FILE": "s",
 		"APP_EMPTY": " ", "APP_LINES": "hush\nhush", "APP_AGAIN": "$(hush_hush)", "APP_QUOTE": `a"b`} {
 		t.Setenv(name, value)
 	}
+
+	// Variables are expanded in names, policies and secrets. The variables of IAM policies, and a
+	// ${A} inside a value, stay as they are.
 	f, err := read(t, `users:
 - name: ${APP}
   read: ["box/${APP}-1"]
@@ -138,11 +149,13 @@ func TestVariables(t *testing.T) {
 		t.Errorf("got %s, %v", got, err)
 	}
 
+	// A dollar sign in the middle of a name is no placeholder.
 	if _, err := read(t, "customers:\n- email: a$BC@x.y\n  ownerKeys:\n  - accessKey: ab$CD1\n"+
 		"    secretFile: s"); err != nil {
 		t.Errorf("a $ amid a name: %v", err)
 	}
 
+	// Each mistake has the text of a file, and a pattern for its error.
 	const user, key = "users:\n- name: a\n", "ownerKeys:\n- accessKey: abc\n"
 	mistakes := [][2]string{
 		{key + "  secretKey: ${APP_UNSET}", "line 3: the variable APP_UNSET is not set"},
@@ -162,6 +175,7 @@ func TestVariables(t *testing.T) {
 		{user + "  policy:\n    Statement:\n      Resource: ${APP_UNSET}", "line 5: the variable APP_UNSET"},
 		{user + "  policyFile: policy.json", "line 3: .*policy.json: line 2: the variable APP_UNSET"},
 	}
+	// The placeholders of other tools are refused as access keys.
 	for _, text := range []string{"$APP", "$app", "key-$APP_KEY", "${APP", "${APP:-x}", "${APP-x}", "${env:APP}",
 		"$(APP)", "${{APP}}", "{{app}}", "%APP%", "$env:APP", "<access-key>"} {
 		mistakes = append(mistakes, [2]string{"ownerKeys:\n- secretFile: s\n  accessKey: '" + text + "'",

@@ -11,13 +11,14 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// variable matches ${NAME}, and a shell's forms with a default, such as ${NAME:-x}. It matches no
-// variable of a policy: these are ${*}, ${?} and ${$}, or have a word after a colon.
+// variable matches ${NAME}, and a shell's forms with a default, such as ${NAME:-x}. It does not
+// match the variables of IAM policies, such as ${*}, ${?}, ${$} and ${aws:username}.
 var variable = regexp.MustCompile(`\$\{([A-Za-z_]\w*)(:?[-=?+][^}:]*|:[-=?+][^}]*)?\}`)
 
-// expand replaces each ${NAME} by the value of that environment variable, escaped by spell. A value
+// expand replaces each ${NAME} by the value of that environment variable, passed through escape. A
+// value
 // is not expanded again. Errors never show a value or a default, which may be secret.
-func (r *reader) expand(text string, spell func(string) string) (_ string, err error) {
+func (r *reader) expand(text string, escape func(string) string) (_ string, err error) {
 	if !strings.Contains(text, "${") {
 		return text, nil
 	}
@@ -40,11 +41,12 @@ func (r *reader) expand(text string, spell func(string) string) (_ string, err e
 		if err != nil {
 			return ""
 		}
-		return spell(value)
+		return escape(value)
 	})
 	return text, err
 }
 
+// asItIs is the escaping function for text that needs no escaping.
 func asItIs(value string) string { return value }
 
 // inJSON escapes a value so that it can stand inside a JSON string.
@@ -75,7 +77,8 @@ var foreign = regexp.MustCompile(`\$[{(]|\{\{|\{%|<%|^\$[A-Za-z_]|^<.+>$`)
 var errForeign = errors.New("nothing has filled in this variable or template; write ${NAME} for a variable of the " +
 	"environment")
 
-// word reads a name, an e-mail address or an access key.
+// word checks the text of a name, an e-mail address or an access key. It refuses a placeholder that
+// was not filled in.
 func word(text string) (string, error) {
 	if foreign.MatchString(text) || parse.Unexpanded(text) {
 		return "", errForeign
@@ -83,8 +86,8 @@ func word(text string) (string, error) {
 	return text, nil
 }
 
-// folder reads BUCKET or BUCKET/FOLDER. It need not check for $, because package declared refuses
-// every $ with a better message.
+// folder checks a text of the form BUCKET or BUCKET/FOLDER for the placeholder of a template. It
+// need not check for $, because package declared refuses every $ with a better message.
 func folder(text string) (string, error) {
 	if strings.Contains(text, "{{") {
 		return "", errForeign

@@ -14,9 +14,9 @@ import (
 // interval is the time between two retries, and between two polls of a file.
 const interval = time.Second
 
-// Wait retries try for at most longest while it fails with an error that may be temporary: the
-// store is unreachable, or does not have its volume or its first user yet. It calls waiting with
-// the error whenever the error's text changes.
+// Wait calls try until it succeeds, fails with a lasting error, or the duration longest has passed.
+// An error may be temporary if the store is unreachable, or does not have its volume or its first
+// user yet. Wait calls waiting with such an error whenever the error's text changes.
 func Wait(ctx context.Context, longest time.Duration, try func() error, waiting func(error)) error {
 	end := time.Now().Add(longest)
 	last := ""
@@ -63,29 +63,34 @@ func Watch(ctx context.Context, name string, apply func(context.Context, *File) 
 	return nil
 }
 
-// applyVersion applies what the file says now, and returns when it is time to read it again.
+// applyVersion applies the current content of the file. It returns when that content has changed,
+// when ctx is cancelled, or retryAfter after a failure.
 func applyVersion(ctx context.Context, name string, apply func(context.Context, *File) error,
 	failed func(error) error) error {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
-	current, outdated := context.WithCancel(ctx)
-	defer outdated()
+	versionCtx, endVersion := context.WithCancel(ctx)
+	defer endVersion()
+
+	// Read the file, and cancel versionCtx as soon as the file changes.
 	v := readVersion(name)
 	watcher.Go(func() {
-		defer outdated()
-		v.awaitChange(current, name)
+		defer endVersion()
+		v.awaitChange(versionCtx, name)
 	})
+
 	err := v.err
 	if err == nil {
-		err = apply(current, v.file)
+		err = apply(versionCtx, v.file)
 	}
-	if err != nil && current.Err() == nil {
+	// Report a failure unless the cancellation has caused it, and schedule the retry.
+	if err != nil && versionCtx.Err() == nil {
 		if err := failed(err); err != nil {
 			return err
 		}
-		defer time.AfterFunc(retryAfter, outdated).Stop()
+		defer time.AfterFunc(retryAfter, endVersion).Stop()
 	}
-	<-current.Done()
+	<-versionCtx.Done()
 	return nil
 }
 
