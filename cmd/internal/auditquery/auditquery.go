@@ -23,8 +23,8 @@ type Query struct {
 	Users     []string // selects the requests that one of these users has sent, by id
 	AccessKey string   // selects the requests signed with this key, or with a temporary key from it
 	// BothLines selects both lines that the log has for a change, its beginning and its end.
-	// Without BothLines, a beginning is only selected if the change has no end, and comes after all
-	// other entries.
+	// Without BothLines, a beginning is selected only if the change has no end. Such beginnings are
+	// delivered after all other entries.
 	BothLines bool
 }
 
@@ -43,12 +43,14 @@ func (q Query) Each(fsys fsbackend.FS, fn func(*audit.Entry) error) ([]*audit.Ch
 		delete(begun, e.ID)
 		return fn(e)
 	})
+	// Deliver the beginnings of the changes that have no end in the log.
 	for _, e := range begun {
 		err = errors.Join(err, fn(e))
 	}
 	return chains, err
 }
 
+// matches reports whether the query selects an entry.
 func (q Query) matches(e *audit.Entry) bool {
 	switch {
 	case e.Time.Before(q.Since):
@@ -65,8 +67,8 @@ func (q Query) matches(e *audit.Entry) bool {
 	})
 }
 
-// affects reports whether a user is among the effects of an entry. It is needed for large changes,
-// whose subject is shortened and may omit the user.
+// affects reports whether the user with this id is listed in the Effects of an entry. It is needed
+// for large changes, whose subject is shortened and may omit the user.
 func affects(e *audit.Entry, id string) bool {
 	for i := range e.Effects {
 		if e.Effects[i].ID == id {
@@ -81,6 +83,7 @@ func affects(e *audit.Entry, id string) bool {
 func hasARN(e *audit.Entry, w admin.Who) bool {
 	return slices.ContainsFunc(strings.Fields(e.Subject), func(arn string) bool {
 		resource, inAccount := strings.CutPrefix(arn, "arn:aws:iam::"+w.AccountID+":")
+		// An empty w.User stands for the account itself, whose ARN ends in ":root".
 		if !inAccount || w.User == "" {
 			return inAccount && resource == "root"
 		}

@@ -25,10 +25,13 @@ func TestEach(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// The change b stays unfinished.
 		if e.Action != "b" {
 			end(nil, map[string]string{"email": e.Action + "@example.com"}, nil)
 		}
 	}
+
+	// want lists the actions of the selected entries, in their order.
 	for q, want := range map[*Query]string{
 		{}: "acb", {BothLines: true}: "aabcc", {Users: []string{"1"}}: "a", {Subject: "box"}: "b",
 		{Subject: "C@example.com"}: "c", {Since: time.Now().AddDate(1, 0, 0)}: "",
