@@ -17,4 +17,5 @@ type renamed struct {
 	former string
 }
 
+// Set sets the flag under its former name, so that this flag counts as changed.
 func (r renamed) Set(text string) error { return r.flags.Set(r.former, text) }

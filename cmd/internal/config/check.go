@@ -27,13 +27,15 @@ const (
 var programs = map[string]settings.Programs{serveName: settings.Serve, serverName: settings.Serve,
 	agentName: settings.Agentd, gatewayName: settings.S3GW}
 
+// serverOf returns the name of the server that cmd runs, such as "agentd" for ostor-agentd.
 func serverOf(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.Name(), "ostor-") }
 
 // serverFor checks the name of a server. Without a name, it returns the server that the settings of
 // this host are meant for.
 func (r *reader) serverFor(name string, layers *layers) (string, error) {
 	if name == "" {
-		l, _ := r.load(layers) // The caller reads the settings again, and then gets the error.
+		// Ignore an error here. The caller reads the settings again, and then gets it.
+		l, _ := r.load(layers)
 		name = serveName
 		if len(l.config.Gateways) > 0 || isMember(&l.config) {
 			name = agentName
@@ -45,7 +47,8 @@ func (r *reader) serverFor(name string, layers *layers) (string, error) {
 	return name, nil
 }
 
-// loadFor reads the settings as a server does.
+// loadFor parses the settings as the named server would. It changes r.own to the settings that this
+// server uses.
 func (r *reader) loadFor(server string, layers *layers) (*loader, error) {
 	r.own = settings.Names(settings.UsedBy(programs[server]))
 	return r.load(layers)
@@ -61,10 +64,12 @@ func isMember(c *daemon.Config) bool {
 // dir is the ostor directory, or "" if it is not known. named is true if the server gets dir as an
 // argument on its command line.
 func checkStart(server string, c daemon.Config, dir string, named bool, log *slog.Logger) error {
+	// listens maps the names of settings to the addresses on which the server would listen.
 	listens := map[string][]string{"listen": {c.Listen}}
 	switch server {
 	case agentName:
 		listens = map[string][]string{"gateway": c.Gateways}
+		// On a host of a cluster, the agent replaces the default "unix" by the host's address.
 		if m, err := daemon.ReadMembership(c.Local); err == nil && c.RPC == "unix" {
 			c.RPC = m.Address
 		}
@@ -73,12 +78,14 @@ func checkStart(server string, c daemon.Config, dir string, named bool, log *slo
 		if err := c.CheckFirstSteps(); err != nil {
 			return err
 		}
-		// A drive of MinIO has foreign content, which is fine if the server will import the drive.
-		// ostor server does that, and so does ostor serve without arguments in the image.
+		// Refuse a directory with foreign files, unless it is a drive of MinIO that the server will
+		// import. ostor server imports drives. So does ostor serve in the container image, if it
+		// has no arguments.
 		mayImport := server == serverName || !named
 		imports := daemon.IsDrive(dir) && mayImport
 		if dir != "" && !imports {
-			err := c.CheckContent(dir, server == serverName)
+			allowBucketDirs := server == serverName
+			err := c.CheckContent(dir, allowBucketDirs)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
@@ -88,16 +95,21 @@ func checkStart(server string, c daemon.Config, dir string, named bool, log *slo
 			c.Console = "127.0.0.1:0"
 		}
 	}
+
+	// The console runs only beside a gateway, and an agent may have no gateway.
 	hasGateway := server != agentName || len(c.Gateways) > 0 || isMember(&c)
 	if hasGateway && c.Console != "" && c.Console != daemon.NoConsole {
 		listens["console"] = []string{c.Console}
 	}
+
+	// Check the schedule of backups, then what every server needs, then what a gateway needs.
 	if server != gatewayName {
 		if err := schedule.Check(c, dir); err != nil {
 			return err
 		}
 	}
-	if err := c.CheckHost(log, dir, server != gatewayName, listens); err != nil || !hasGateway {
+	runsStorageServices := server != gatewayName
+	if err := c.CheckHost(log, dir, runsStorageServices, listens); err != nil || !hasGateway {
 		return err
 	}
 	return c.CheckGateway(log, dir)

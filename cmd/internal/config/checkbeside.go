@@ -22,21 +22,25 @@ func AddCheckFlag(cmd *cobra.Command) {
 // checkBeside runs while another agent is still running. It returns the error with which this agent
 // would refuse to start once the other one has stopped.
 func checkBeside(cmd *cobra.Command, c daemon.Config, dir string, log *slog.Logger) error {
-	if err := checkStart(agentName, c, dir, true, log); err != nil {
+	const dirIsArgument = true
+	if err := checkStart(agentName, c, dir, dirIsArgument, log); err != nil {
 		return err
 	}
-	own, err := cmd.Flags().GetStringSlice(daemon.CheckFlag)
+
+	// Check that each port of this agent is free, or belongs to the running agent.
+	portsInUse, err := cmd.Flags().GetStringSlice(daemon.CheckFlag)
 	if err != nil {
 		return err
 	}
 	listens := map[string][]string{"rpc": {c.RPC}, "metrics": {c.Metrics}, "gateway": c.Gateways}
-	if gateways, _ := daemon.GatewaysOfHost(c, ""); len(gateways) > 0 {
+	const onlyVolume = ""
+	if gateways, _ := daemon.GatewaysOfHost(c, onlyVolume); len(gateways) > 0 {
 		listens["gateway"] = slices.Concat(gateways, c.Gateways)
 		listens["console"] = []string{c.Console}
 	}
 	for setting, addresses := range listens {
 		for _, address := range addresses {
-			if err := checkPortFree(cmd.Context(), address, own); err != nil {
+			if err := checkPortFree(cmd.Context(), address, portsInUse); err != nil {
 				return fault.Wrap(fault.Invalid, err, "--%s", setting)
 			}
 		}

@@ -28,7 +28,7 @@ var errMountHangs = fault.New(fault.Unavailable, "the storage has not answered f
 
 // withCluster chooses between the host's value of a setting and the cluster's value. The host's
 // value wins if the operator has set it. The cluster's value wins over defaults, and over values
-// that the package or ostor cluster has written on the host.
+// that the installation package or ostor cluster has written on the host.
 func (r *reader) withCluster(s *settings.Setting, ofHost value) value {
 	text, isSet := r.cluster[s.Name]
 	if !isSet || !s.IsShared() {
@@ -47,6 +47,7 @@ func (r *reader) readClusterOfCommand() error {
 	flags := r.cmd.Flags()
 	needsStore := flags.Lookup(cli.MountFlag) != nil
 	usesShared := slices.ContainsFunc(r.own, func(name string) bool { return settings.Get(name).IsShared() })
+	// A command that is sent to an endpoint does not work on a store of this host.
 	if flags.Changed("endpoint-url") {
 		return nil
 	}
@@ -54,6 +55,8 @@ func (r *reader) readClusterOfCommand() error {
 		return nil
 	}
 	err := r.awaitCluster(commandWait, func() (map[string]string, error) { return readForHosts(r.storeOfCommand()) })
+	// Only a hanging mount matters. It stops a command that needs the store, and causes a warning
+	// in any other.
 	switch {
 	case !errors.Is(err, errMountHangs):
 		return nil
@@ -77,7 +80,8 @@ func (r *reader) storeOfCommand() string {
 			return dir
 		}
 	}
-	dir, _ := DirArg(OrDefaultDir(nil)) // The command reports the error if it needs a store.
+	// Ignore the error. A command that needs a store reports it itself.
+	dir, _ := DirArg(OrDefaultDir(nil))
 	return dir
 }
 
@@ -94,7 +98,7 @@ func (r *reader) awaitCluster(limit time.Duration, read func() (map[string]strin
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	var late <-chan time.Time
+	var late <-chan time.Time // stays nil, and so never fires, if there is no limit
 	if limit > 0 {
 		late = time.After(limit)
 	}
@@ -111,7 +115,8 @@ func (r *reader) awaitCluster(limit time.Duration, read func() (map[string]strin
 	return err
 }
 
-// readForHosts returns the values that a store has for its hosts, or nil if dir is no store.
+// readForHosts returns the settings that the cluster in dir has made for all its hosts, or nil if
+// dir is no store.
 func readForHosts(dir string) (map[string]string, error) {
 	if dir == "" {
 		return nil, nil
@@ -124,7 +129,9 @@ func readForHosts(dir string) (map[string]string, error) {
 		return nil, err
 	}
 	s, err := discovery.LoadSettings(fsys)
-	if err != nil || s.Epoch == 0 { // The directory may be a mount point that is still empty.
+	// Epoch 0 means that no settings were found. Return nil then, because the directory may be a
+	// mount point that is still empty.
+	if err != nil || s.Epoch == 0 {
 		return nil, err
 	}
 	return s.ForHosts(), nil
@@ -142,7 +149,9 @@ func followCluster(ctx context.Context, dir string, adopt func(map[string]string
 	var seen cluster.Epoch
 	for pause.For(ctx, clusterEvery) == nil {
 		if fsys == nil {
-			fsys, _ = fsbackend.NewOS(dir) // The server may not have made the directory yet.
+			// After an error, the next poll tries again. The server may not have made the directory
+			// yet.
+			fsys, _ = fsbackend.NewOS(dir)
 		}
 		if fsys == nil {
 			continue

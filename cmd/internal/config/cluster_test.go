@@ -58,13 +58,19 @@ func TestClusterBetweenLayers(t *testing.T) {
 		mainFile: "region: own\nmemtable:"})
 	dir := newStore(t)
 	t.Setenv("OSTOR_CACHE", "7")
+
+	// After all these are set for the cluster, the host's file, variable and flag still win.
 	expectOutput(t, "set access-log-size=2GiB hold-for=1m region=eu cache=64 memtable=48 metrics=9110 log-size=32",
 		"^metrics is 9110", "when ostor starts again")
 	expectOutput(t, "--log-size=128", "^access-log-size +2048MiB +cluster$", "^hold-for +1m +cluster$",
 		"^region +own +/.*line 1$", "^cache +7MiB +OSTOR_CACHE$", "^memtable +48MiB +cluster$",
 		"^metrics +127.0.0.1:9110 +cluster$", "^log-size +128MiB +flag$")
+
+	// After unset, the value comes from the host's file of defaults, or is the built-in default.
 	expectOutput(t, "unset "+dir+" hold-for metrics", "^hold-for has its default, 50s", "^metrics is unset")
 	expectOutput(t, "", "^hold-for +3m +/.*"+clusterFile, "^metrics +default$")
+
+	// A setting that only the cluster has can be set by its short name. list shows both kinds.
 	expectOutput(t, "set sigv2 off", "^ostor.sigv2.enabled is false", "within seconds")
 	expectOutput(t, "list", "^region +eu +cluster$", "^ostor.sigv2.enabled +false +cluster$")
 	expectOutput(t, "list "+dir+" profile", "^profile +auto +default +how soon")
@@ -96,6 +102,8 @@ func TestMendMistakes(t *testing.T) {
 	newStore(t)
 	token := writeFile(t, "token", "a-token-that-is-long-enough")
 	expectOutput(t, "set metrics=9110 metrics-token="+token+" region=eu", "^metrics-token is")
+
+	// Without the token's file the host cannot start. Even so, any setting can be unset.
 	must.Succeed(t, os.Remove(token))
 	expectOutput(t, "", "^error: .*metrics-token in the settings of the cluster")
 	expectOutput(t, "unset region", "^region is unset")
@@ -106,10 +114,13 @@ func TestMendMistakes(t *testing.T) {
 // TestCommandsReadCluster checks from which store a command takes the settings of the cluster.
 func TestCommandsReadCluster(t *testing.T) {
 	asSystemDir(t, nil)
+	// The store that is made last is the store of this host.
 	other := newStore(t)
 	expectOutput(t, "set backup-dir=/other", "/other")
 	newStore(t)
 	expectOutput(t, "set backup-dir=/own", "/own")
+
+	// Each command line maps to the backup-dir that the command must get.
 	for line, want := range map[string]string{"": "/own", "bucket": "/own", other: "/other",
 		"--mount " + other: "/other", "--backup-dir=/flag": "/flag", "--endpoint-url=http://s3.example": ""} {
 		cmd := &cobra.Command{Use: "x [DIR]"}
@@ -127,6 +138,7 @@ func TestCommandsReadCluster(t *testing.T) {
 func TestServiceFollowsCluster(t *testing.T) {
 	system := asSystemDir(t, nil)
 	r, log := startService(t, Service{Program: settings.Agentd})
+	// Reading this broken file would make the reload fail.
 	must.Succeed(t, os.WriteFile(filepath.Join(system, mainFile), []byte("half an edit"), 0o600))
 	r.adopt(map[string]string{"log": "debug", "profile": "fast", "of-a-later-release": "1"})
 	if r.level.Level() != slog.LevelDebug || !strings.Contains(log.String(), "setting=profile source=cluster") {
@@ -139,10 +151,13 @@ func TestServiceFollowsCluster(t *testing.T) {
 func TestStoreAppearsLate(t *testing.T) {
 	asSystemDir(t, nil)
 	dir := newStore(t)
+	// The store has no settings yet when the server reads it, just like an empty mount point.
 	r := Service{Program: settings.Agentd, Store: DirArg}.newReloader(new(cobra.Command))
 	r.readStore(nil)
 	_, err := r.start()
 	must.Succeed(t, err)
+
+	// The settings appear before the server opens the store, which it must then refuse to do.
 	expectOutput(t, "set region=eu", "^region is eu")
 	if _, err := daemon.OpenEnv(r.running, dir, r.log); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("got %v, want fault.Unavailable", err)
@@ -153,6 +168,7 @@ func TestStoreAppearsLate(t *testing.T) {
 // after the agent's start, even for settings that are empty in the agent.
 func TestChildKeepsAgentsValues(t *testing.T) {
 	asSystemDir(t, map[string]string{mainFile: "region: edited\ndomain: [edited.example]"})
+	// These two variables mark the process as the child of an agent.
 	for _, variable := range []string{"_OSTOR_CHILD", settings.FromAgentVariable} {
 		t.Setenv(variable, "1")
 	}

@@ -69,18 +69,19 @@ type reader struct {
 	// has been read.
 	cluster map[string]string
 	// forced names the settings for which the cluster's value wins even over the operator's value
-	// on this host. It serves to try out a value.
+	// on this host. ostor config set uses it to check a new value before storing it.
 	forced []string
 }
 
+// newReader returns a reader for the named settings, and adds their flags and --config to cmd.
 func newReader(cmd *cobra.Command, names []string) *reader {
 	r := &reader{cmd: cmd, own: names}
 	for _, name := range names {
 		if s := settings.Get(name); s.HasFlag() {
 			addFlag(cmd.Flags(), s)
 		}
-		// The flag gets a second name, because to other commands --profile is a profile of the AWS
-		// tools.
+		// Give --profile the second name --lease-profile, because in other commands --profile names
+		// a profile of the AWS tools.
 		if name == "profile" {
 			Rename(cmd.Flags(), name, "lease-profile")
 		}
@@ -106,6 +107,8 @@ func (r *reader) loadUnless(layers *layers, err error) (*loader, error) {
 	return r.load(layers)
 }
 
+// layers reads the flags, the variables and the configuration files. With --config, it reads only
+// that file, and searches no directory.
 func (r *reader) layers() (*layers, error) {
 	if r.file != "" {
 		return r.layersFrom(nil, r.file)
@@ -113,6 +116,8 @@ func (r *reader) layers() (*layers, error) {
 	return r.layersFrom(searchDirs())
 }
 
+// layersFrom reads the flags, the variables, the configuration files in dirs, and then files. A
+// later file wins over an earlier one.
 func (r *reader) layersFrom(dirs []string, files ...string) (*layers, error) {
 	layers, err := newLayers(r.cmd.Flags())
 	if err != nil {
@@ -148,14 +153,15 @@ func (r *reader) load(layers *layers) (*loader, error) {
 		}
 		l.noteWritten(s.Name, v)
 	}
-	// The access-log-size that the package has set is meant for the package's own log. Ignore it if
-	// the operator has named another file: ostor must not delete lines from that file, and another
-	// program may rotate it.
+	// The access-log-size that the installation package has set is meant for the default log file.
+	// Ignore it if the operator has named another file: ostor must not delete lines from that file,
+	// and another program may rotate it.
 	if l.config.AccessLog != "" && isChosenForUser(l.sources["access-log-size"].File) {
 		l.config.AccessLogSize = 0
 		l.sources["access-log-size"] = source{Kind: fromDefault}
 	}
-	if err := l.config.Complete(r.cmd.Flags().Lookup("local-dir") != nil); err != nil {
+	usesLocalDir := r.cmd.Flags().Lookup("local-dir") != nil
+	if err := l.config.Complete(usesLocalDir); err != nil {
 		return l, l.locate(err)
 	}
 	return l, l.refusePortsAlone()
@@ -233,9 +239,10 @@ type warning struct{ message, where, advice string }
 
 var flagName = regexp.MustCompile(`--[a-z0-9-]+`)
 
-// locate adds to an error of Config.Complete where each setting in it was set, if that was not on
-// the command line. Complete names every setting as a flag, so locate searches the error's text for
-// flags, outside of quoted values. The names of flags never change.
+// locate extends an error of Config.Complete with the file, variable or cluster from which each
+// setting that it names has come. Complete names every setting as a flag, so locate searches the
+// error's text for flags, outside of quoted values. That is reliable, because the names of flags
+// never change.
 func (l *loader) locate(err error) error {
 	if err == nil {
 		return nil
@@ -261,6 +268,7 @@ func (l *loader) warn(cmd *cobra.Command) error {
 	}
 	process := nameOf(cmd, &l.config)
 	l.warnOfValues(log.With(logkey.Process, process))
+	// WarnOfVariables has put the warnings about unknown variables into the context.
 	if ctx := cmd.Context(); ctx != nil {
 		if unknown, ok := ctx.Value(unknownKey{}).(*unknownVariables); ok {
 			unknown.report(l.config, process)
@@ -269,6 +277,7 @@ func (l *loader) warn(cmd *cobra.Command) error {
 	return nil
 }
 
+// warnOfValues logs the warnings that were collected while the values were parsed.
 func (l *loader) warnOfValues(log *slog.Logger) {
 	for _, w := range l.warnings {
 		log.Warn(w.message, "setting", w.where, "advice", w.advice)

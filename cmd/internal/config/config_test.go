@@ -86,6 +86,7 @@ func TestSampleFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The sample has its settings in comments. Enable them all by removing the #.
 	setting := regexp.MustCompile(`(?m)^#([a-z-]+:)`)
 	file := filepath.Join(t.TempDir(), "ostor.yaml")
 	if err := os.WriteFile(file, setting.ReplaceAll(sample, []byte("$1")), 0o600); err != nil {
@@ -98,6 +99,8 @@ func TestSampleFile(t *testing.T) {
 	if c.RootUser != "admin" || len(c.DefaultBuckets) != 2 || len(setting.FindAll(sample, -1)) < 10 {
 		t.Errorf("got %+v", c)
 	}
+
+	// The unchanged sample is valid too, and sets no root user.
 	c, err = parseArgs(t, "--config", "../../../contrib/ostor.yaml")
 	if err != nil || c.RootUser != "" {
 		t.Errorf("the sample as it is: %v, %+v", err, c)
@@ -125,6 +128,8 @@ func TestComposeFile(t *testing.T) {
 	}
 }
 
+// TestConfigErrors checks that a bad file or flag gives fault.Invalid, with a message that names
+// the mistake.
 func TestConfigErrors(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -177,6 +182,7 @@ func TestRelativeRunDir(t *testing.T) {
 func TestParseService(t *testing.T) {
 	t.Parallel()
 	const want = "want the id of a NS, 16 hex digits beginning with 08"
+	// The last text is a well-formed id, but not that of a name server.
 	for _, text := range []string{"", "x", "1000000000000000"} {
 		if _, err := ParseService(text, cluster.TypeName); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)

@@ -7,7 +7,7 @@ import (
 	"ostor/internal/cli"
 )
 
-// DefaultDir is the store of an ostor serve that was given none.
+// DefaultDir is the directory of the store if ostor serve is started without one.
 const DefaultDir = "ostor-data"
 
 // DirArg is like cli.DirArg, but has two more fallbacks: the directory of the cluster that this

@@ -33,14 +33,16 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 	text := parse.Text(content)
 	entries, err := parseFile(filepath.Ext(file), text)
 	if err != nil {
-		// A no-break space gets into a file by pasting from a web page, and is invisible in an
-		// editor.
+		// Point out a no-break space as a likely cause. It gets into a file by pasting from a web
+		// page, and is invisible in an editor.
 		at := bytes.IndexRune(text, '\u00a0')
 		if at >= 0 && !errors.Is(err, yamldoc.ErrNoBreakSpace) {
 			err = fmt.Errorf("%w; line %d has a no-break space: type a normal one", err, lineAt(text, int64(at)))
 		}
 		return nil, fault.Wrap(fault.Invalid, err, "read the configuration file %s", file)
 	}
+
+	// Check each entry, and keep its value under the name of its setting.
 	values := map[string]value{}
 	for _, e := range entries {
 		e.source = source{Kind: fromFile, File: file, Line: e.line}
@@ -63,8 +65,8 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 			// true, would allow more requests.
 			e.text = "false"
 		case e.isNull && e.readings != nil && !twice:
-			// The parser has found no value, but the line looks as if it had one. Keep the entry,
-			// so that noteWritten can report the doubt.
+			// The parser has found no value, but the line looks as if it had one, as in "key:
+			// #abc". Keep the entry, so that noteWritten can warn of it.
 			e.isDefault = true
 		case e.isNull, isEmptyText && !takesText(name):
 			// Skip a key without a value, such as one in a template that was not filled in.

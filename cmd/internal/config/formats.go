@@ -21,8 +21,8 @@ import (
 	"ostor/internal/text/yamldoc"
 )
 
-// The parsers keep each value as it is written. The types of the formats would change it: for YAML,
-// 012345 is an octal number.
+// The parsers in this file keep each value as the text that was written. Converting it to a type of
+// the file format would change it: for YAML, 012345 is an octal number.
 
 // maxKeys limits the keys in a file to many times the number of settings. Without a limit, parsing
 // could take quadratic time, because the work for one key may grow with the whole text.
@@ -31,6 +31,7 @@ const maxKeys = 1000
 var errManyKeys = fault.New(fault.Invalid, "it has more than %d keys, the limit for settings; is it the right file?",
 	maxKeys)
 
+// parseYAML returns the entries of a YAML mapping, in the order of their lines.
 func parseYAML(text []byte) (entries []entry, err error) {
 	root, err := yamldoc.Parse(text)
 	if err != nil || root == nil {
@@ -40,18 +41,21 @@ func parseYAML(text []byte) (entries []entry, err error) {
 		return nil, fault.New(fault.Invalid, "line %d is not a setting; write lines such as region: eu, with a "+
 			"space after the colon", root.Line)
 	}
+	// The content alternates between keys and values.
 	if len(root.Content) > 2*maxKeys {
 		return nil, errManyKeys
 	}
 	for pair := range slices.Chunk(root.Content, 2) {
 		key := pair[0].Value
 		n := pair[1]
-		e, err := yamlEntry(yamldoc.Target(n), false)
+		const inList = false
+		e, err := yamlEntry(yamldoc.Target(n), inList)
 		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, err, "%.60q in line %d", key, n.Line)
 		}
 		e.key = key
 		e.line = n.Line
+		// For a secret, check whether YAML has dropped a part of the line, as it does after " #".
 		if s := settings.Find(settings.Spelled(key)); s != nil && s.Hide == settings.HideValue {
 			e.written = writtenYAML(text, n)
 		}
@@ -61,6 +65,8 @@ func parseYAML(text []byte) (entries []entry, err error) {
 	return entries, nil
 }
 
+// yamlEntry converts a YAML value to an entry without key and line. inList is true if the value is
+// an item of a list, where another list counts as nesting.
 func yamlEntry(n *yaml.Node, inList bool) (e entry, err error) {
 	switch tag := n.ShortTag(); {
 	case yamldoc.HasTag(n), tag == "!!null" && n.Anchor != "":
@@ -72,7 +78,8 @@ func yamlEntry(n *yaml.Node, inList bool) (e entry, err error) {
 	case n.Kind == yaml.SequenceNode:
 		e.isList = true
 		for _, child := range yamldoc.Items(n) {
-			item, err := yamlEntry(child, true)
+			const childInList = true
+			item, err := yamlEntry(child, childInList)
 			if err != nil {
 				return e, err
 			}
@@ -87,13 +94,16 @@ func yamlEntry(n *yaml.Node, inList bool) (e entry, err error) {
 	return e, err
 }
 
-// add appends an item to a list.
+// add appends an item to the list in e. If the item is itself a list or has keys, e counts as
+// nested.
 func (e *entry) add(item entry) {
 	e.items = append(e.items, item.text)
 	e.isSection = e.isSection || item.isSection || item.isList
 }
 
+// parseJSON returns the entries of a JSON object, including duplicate keys.
 func parseJSON(text []byte) (entries []entry, err error) {
+	// Decode the whole text first, only to find mistakes.
 	var syntax *json.SyntaxError
 	var object map[string]json.RawMessage
 	if err := json.Unmarshal(text, &object); errors.As(err, &syntax) {
@@ -105,6 +115,7 @@ func parseJSON(text []byte) (entries []entry, err error) {
 	// Decode again, key by key, because the map hides duplicate keys.
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
+	// Skip the opening brace.
 	if _, err := d.Token(); err != nil {
 		return nil, err
 	}
@@ -129,6 +140,7 @@ func parseJSON(text []byte) (entries []entry, err error) {
 	return entries, nil
 }
 
+// jsonEntry converts a decoded JSON value to an entry without key and line.
 func jsonEntry(v any) (e entry) {
 	switch v := v.(type) {
 	case nil:
@@ -152,6 +164,8 @@ func jsonEntry(v any) (e entry) {
 	return e
 }
 
+// parseTOML returns the entries of a TOML file. The header of a table becomes an entry with
+// isSection.
 func parseTOML(text []byte) (entries []entry, err error) {
 	var p unstable.Parser
 	keys := 0
@@ -163,6 +177,8 @@ func parseTOML(text []byte) (entries []entry, err error) {
 			return nil, errManyKeys
 		}
 	}
+
+	// Decode the whole text, only to find mistakes.
 	if err := toml.Unmarshal(text, new(map[string]any)); err != nil {
 		var syntax *toml.DecodeError
 		if !errors.As(err, &syntax) {
@@ -172,13 +188,15 @@ func parseTOML(text []byte) (entries []entry, err error) {
 		return nil, fault.New(fault.Invalid, `line %d: %s; write each key once, and its value in quotes, as in `+
 			`trash-for = "7d"`, line, tomlCause(syntax))
 	}
+
+	// Collect the entries from the syntax tree, which has each value as it was written.
 	for p.Reset(text); p.NextExpression(); {
 		n := p.Expression()
 		e := entry{isSection: true}
 		if n.Kind == unstable.KeyValue {
 			e = tomlEntry(n.Value())
-			// TOML reads a word such as 2026#winter as a number and a comment. Keep the whole word
-			// as another reading.
+			// TOML reads a word such as 2026#winter as a number and a comment. Also record the
+			// whole text, which the author may have meant.
 			if v := n.Value(); e.isNumber {
 				line, _, _ := bytes.Cut(text[v.Raw.Offset:], []byte("\n"))
 				if bytes.HasPrefix(line, []byte(e.text+"#")) {
@@ -216,6 +234,7 @@ func tomlCause(err error) string {
 	return cause
 }
 
+// tomlEntry converts a TOML value to an entry without key and line.
 func tomlEntry(n *unstable.Node) (e entry) {
 	switch n.Kind {
 	case unstable.InlineTable:
@@ -271,12 +290,14 @@ func checkVariables(text []byte) error {
 	}
 	copies := map[string]int{} // for each variable, how many other values are expanded into it
 	total := 0
-	for _, m := range keyAndValue.FindAllStringSubmatch(lineEnds.Replace(string(text)), -1) {
+	for _, assignment := range keyAndValue.FindAllStringSubmatch(lineEnds.Replace(string(text)), -1) {
+		name, assigned := assignment[1], assignment[2]
 		contained := 0
-		for _, used := range usedVariable.FindAllStringSubmatch(m[2], -1) {
-			contained += 1 + copies[used[1]]
+		for _, used := range usedVariable.FindAllStringSubmatch(assigned, -1) {
+			usedName := used[1]
+			contained += 1 + copies[usedName]
 		}
-		copies[m[1]] = contained
+		copies[name] = contained
 		total += 1 + contained
 		if total > maxKeys {
 			return fault.New(fault.Invalid, "it sets and uses variables more than %d times, the limit", maxKeys)

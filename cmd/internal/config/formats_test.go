@@ -9,6 +9,7 @@ import (
 // TestLargeFiles checks the limits on configuration files, with files that would otherwise take
 // minutes or gigabytes to parse.
 func TestLargeFiles(t *testing.T) {
+	// many repeats a line with a running number.
 	many := func(format string) string {
 		var b strings.Builder
 		for i := range 70_000 {
@@ -16,6 +17,8 @@ func TestLargeFiles(t *testing.T) {
 		}
 		return b.String()
 	}
+	// A want that begins with "!" lists the parts of an error. Any other is the value of the
+	// setting ns.
 	for _, tc := range []struct{ file, text, want string }{
 		{"c.yaml", many("k%d: 1\n"), "!c.yaml!more than 1000 keys"},
 		{"c.yaml", "log:\n" + many(" k%d: 1\n"), "!not nested"},

@@ -25,6 +25,7 @@ func (r *reader) warnOfIgnored(l *loader, server string, w io.Writer) error {
 		return err
 	}
 	log = log.With(logkey.Process, nameOf(r.cmd, &c))
+	// With --config, other files are not meant to be read, so they cause no warning.
 	if r.file == "" {
 		for _, f := range strayFiles() {
 			log.Warn("ignoring a configuration file", "file", f.where, "advice", f.advice)
@@ -46,13 +47,16 @@ func (r *reader) warnOfIgnored(l *loader, server string, w io.Writer) error {
 // say. All programs of a host share its files and variables, so whyIdle does not complain about a
 // setting in them that another program may use.
 func whyIdle(name string, s source, c *daemon.Config, server string) string {
+	// A standalone server, unlike one in a cluster, has a console by default.
 	alone := server == serveName || server == serverName
 	noConsole := c.Console == daemon.NoConsole || (c.Console == "" && !alone)
 	isFlag := s.Kind == fromFlag
 	isFirstStep := strings.HasPrefix(name, "root-") || name == "default-buckets"
 	switch {
 	case !alone && server != agentName && server != gatewayName:
+		// There is no advice for name servers and object servers.
 	case isChosenForUser(s.File), name == "listen" && slices.Contains(c.Gateways, c.Listen):
+		// The operator has not written the value, or a gateway listens on the address anyway.
 	case name == "listen" && server == agentName && isMember(c):
 		return "to move the gateway of this host, run ostor cluster join DIR --listen " + c.Listen
 	case name == "listen" && server == agentName:
@@ -85,6 +89,7 @@ func whyIdle(name string, s source, c *daemon.Config, server string) string {
 
 // strayFiles returns the files that look like settings of ostor, and are not read.
 func strayFiles() (found []warning) {
+	// add records a warning for each file that matches a pattern, except for hidden files.
 	add := func(advice string, patterns ...string) {
 		for _, pattern := range patterns {
 			files, _ := stall.Call(pattern, func() ([]string, error) { return filepath.Glob(pattern) })
@@ -95,6 +100,8 @@ func strayFiles() (found []warning) {
 			}
 		}
 	}
+
+	// Look for files with a wrong name or extension in the directories that are read.
 	read := searchDirs()
 	for _, dir := range read {
 		for _, name := range []string{"ostor.yml", "ostor.toml", "ostor.json", "ostor.conf",
@@ -105,6 +112,9 @@ func strayFiles() (found []warning) {
 			add("only files that end in .yaml or .yml are read here", filepath.Join(dir, dropInDir, "*."+extension))
 		}
 	}
+
+	// Look for files in directories that are not read: /etc, the working directory, and the user's
+	// directories of settings.
 	elsewhere := []string{filepath.Dir(systemDir)}
 	if dir, err := os.Getwd(); err == nil {
 		elsewhere = append(elsewhere, dir)

@@ -11,6 +11,7 @@ import (
 // TestNothingIsIgnoredWithoutAWord checks that ostor config warns of each file and setting that has
 // no effect, and of nothing else.
 func TestNothingIsIgnoredWithoutAWord(t *testing.T) {
+	// want is a part of the expected warning, or "" if there must be none.
 	for _, c := range []struct{ file, text, server, want string }{
 		{"ostor.yaml", "region: eu", "serve", ""},
 		{"ostor.yaml", "backup-keep: 30d", "serve", ""}, // The backup timer uses it.

@@ -27,7 +27,7 @@ type layers struct {
 // newLayers returns the layers without any file.
 func newLayers(flags *pflag.FlagSet) (*layers, error) {
 	l := &layers{viper: viper.New(), texts: map[string]source{}}
-	l.viper.AllowEmptyEnv(true) // variableOf decides whether a blank variable counts.
+	l.viper.AllowEmptyEnv(true) // variableOf, not viper, decides whether a blank variable counts.
 	for _, name := range hostNames {
 		l.viper.SetDefault(name, value{Kind: fromDefault, isDefault: true})
 		if variable, ok := variableOf(name); ok {
@@ -36,7 +36,8 @@ func newLayers(flags *pflag.FlagSet) (*layers, error) {
 			}
 			l.texts[name] = source{Kind: fromVariable, Variable: variable}
 		}
-		// The flag may also be one that the command has defined itself.
+		// Bind a flag that the command line has set, also one that the command has defined itself.
+		// Skip it if its annotation says that it only shares the setting's name.
 		if f := flags.Lookup(name); f != nil && f.Changed {
 			if _, other := f.Annotations[Other]; other {
 				continue
@@ -84,7 +85,8 @@ func (l *layers) mergeFile(file string) error {
 	for name, v := range values {
 		// A key without a value must not replace a value from an earlier file.
 		if !v.isDefault || !l.viper.InConfig(name) {
-			// viper merges a struct as a whole, so the value keeps its file and line.
+			// viper treats a struct as one value and does not merge its fields, so v keeps its file
+			// and line.
 			layer[name] = v
 		}
 	}
@@ -93,6 +95,8 @@ func (l *layers) mergeFile(file string) error {
 
 // get returns the value that wins.
 func (l *layers) get(name string) value {
+	// Flags and variables come back as plain text. Files and defaults were stored with the type
+	// value.
 	switch v := l.viper.Get(name).(type) {
 	case string:
 		return value{source: l.texts[name], text: v}
@@ -111,6 +115,7 @@ func (f typedFlag) Name() string        { return f.flag.Name }
 func (f typedFlag) HasChanged() bool    { return f.flag.Changed }
 func (f typedFlag) ValueString() string { return f.flag.Value.String() }
 
+// ValueType reports every flag as a string or a list of strings, so that viper converts nothing.
 func (f typedFlag) ValueType() string {
 	if _, isList := f.flag.Value.(pflag.SliceValue); isList {
 		return "stringSlice"

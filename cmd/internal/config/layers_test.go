@@ -12,7 +12,7 @@ import (
 	_ "ostor/internal/testkit/longtest" // hides the developer's own settings
 )
 
-// TestMain hides the settings of the host.
+// TestMain keeps the tests from reading /etc/ostor.
 func TestMain(m *testing.M) {
 	systemDir = "/nonexistent"
 	os.Exit(m.Run())
@@ -42,7 +42,10 @@ func asSystemDir(t *testing.T, files map[string]string) string {
 	return systemDir
 }
 
+// TestLayers sets values in files of the system and of the user, in variables and in flags, and
+// checks which source wins for each setting.
 func TestLayers(t *testing.T) {
+	// The files with the text "wrong" must not be read.
 	system := writeDir(t, map[string]string{
 		"ostor.yaml":        "region: main\nns: 2\nos: 2\ncache: 2\nmemtable: 2\ndomain: [a]\ngateway: a\nlog: warn",
 		"conf.d/10-a.yaml":  "os: 3\ncache: 3\ndomain: c\ngateway: [b:1]",
@@ -57,6 +60,7 @@ func TestLayers(t *testing.T) {
 	user := writeDir(t, map[string]string{"ostor.yaml": "os: 5", "conf.d/a.yaml": "memtable: 6\nprofile: fast"})
 	t.Setenv("OSTOR_NS", "7")
 	t.Setenv("OSTOR_PROFILE", "test")
+	// A variable that has only a line end counts as unset.
 	t.Setenv("OSTOR_LOG", "\r")
 	t.Setenv("OSTOR_ROOT_USER", "\r\n")
 	t.Setenv("MINIO_ROOT_USER", "007")
@@ -93,6 +97,8 @@ func TestLayers(t *testing.T) {
 	}
 }
 
+// TestMistakesInDirectory checks that an error in a file below /etc/ostor names that file and the
+// line. A want that begins with "!" lists the parts of the error.
 func TestMistakesInDirectory(t *testing.T) {
 	for _, tc := range []struct{ file, text, want string }{
 		{"ostor.yaml", "\nlissten: x", `!/ostor.yaml, line 2: unknown key "lissten"`},
@@ -101,7 +107,7 @@ func TestMistakesInDirectory(t *testing.T) {
 		{"conf.d/a.yaml", "\n\nlog: loud", "!want debug!log in !/conf.d/a.yaml, line 3"},
 		{"conf.d/a.yaml", "root-password: x", "!/conf.d/a.yaml, line 1!root-password-file"},
 		{"ostor.yaml/file", "", "!is a directory"},
-		{"conf.d", "not a directory", "1"},
+		{"conf.d", "not a directory", "1"}, // This is no error, and ns keeps its default.
 	} {
 		asSystemDir(t, map[string]string{tc.file: tc.text})
 		expect(t, tc.file, "ns", tc.want)
@@ -119,6 +125,8 @@ func TestUnreadableDirectory(t *testing.T) {
 	}
 }
 
+// TestNamedFileAlone checks that with --config only that file is read: neither /etc/ostor, nor a
+// conf.d beside the file. The default of ns is 1.
 func TestNamedFileAlone(t *testing.T) {
 	asSystemDir(t, map[string]string{"ostor.yaml": "ns: 2", "conf.d/a.yaml": "ns: 3"})
 	beside := writeDir(t, map[string]string{"ostor.yaml": "os: 2", "conf.d/a.yaml": "ns: 4"})
@@ -142,6 +150,8 @@ func pipeWith(t *testing.T, text string) string {
 	return fmt.Sprint("/dev/fd/", r.Fd())
 }
 
+// TestUserDir checks that ~/.config/ostor is read only if it exists and belongs to the user, and
+// never for root.
 func TestUserDir(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("HOME", home)
@@ -155,6 +165,7 @@ func TestUserDir(t *testing.T) {
 	if err := os.MkdirAll(want, 0o700); err != nil {
 		t.Fatal(err)
 	}
+	// none checks that the user gets no directory.
 	none := func(when string, uid int) {
 		if dir, ok := userDir(uid); ok {
 			t.Errorf("%s: got %s", when, dir)
@@ -162,6 +173,7 @@ func TestUserDir(t *testing.T) {
 	}
 	t.Setenv(noUserDir, "")
 	none("for root", 0)
+	// If the test runs as root, give the directory to some other user, and go on as that user.
 	if uid == 0 {
 		uid = 791
 		if err := os.Chown(want, uid, -1); err != nil {
@@ -181,8 +193,8 @@ func TestUserDir(t *testing.T) {
 	}
 }
 
-// TestSizeOfPackagesLog checks that the package's access-log-size does not apply to a log file that
-// the operator has named.
+// TestSizeOfPackagesLog checks that the access-log-size of the installation package does not apply
+// to a log file that the operator has named. The expected sizes are in MiB.
 func TestSizeOfPackagesLog(t *testing.T) {
 	for settings, want := range map[string]string{
 		"":                                 "1024",

@@ -14,6 +14,7 @@ import (
 	"ostor/internal/text/escape"
 )
 
+// listCommand returns ostor config list.
 func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [DIR] [NAME...]",
@@ -32,6 +33,7 @@ Exit codes: 0 done; 1 failed, the message says why; 2 wrong usage.`,
 	asJSON := cmd.Flags().Bool("json", false, `print {"settings": [{"name": ..., "value": ...}], "restart": [HOST]}`)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		dirArg, names := cutDir(args)
+		// Convert each name to the spelling that the table of settings has.
 		for i, name := range names {
 			row, err := stored.Find(name)
 			if err != nil {
@@ -47,6 +49,8 @@ Exit codes: 0 done; 1 failed, the message says why; 2 wrong usage.`,
 		if err != nil {
 			return err
 		}
+		// Show the named settings. Without names or --all, hide those that neither the cluster nor
+		// a host has set, unless a host still needs a restart for them.
 		config.Settings = slices.DeleteFunc(config.Settings, func(s admin.ConfigSetting) bool {
 			if len(names) > 0 {
 				return !slices.Contains(names, s.Name)
@@ -56,11 +60,14 @@ Exit codes: 0 done; 1 failed, the message says why; 2 wrong usage.`,
 		if *asJSON {
 			return printJSON(cmd.OutOrStdout(), config)
 		}
-		return printList(cmd.OutOrStdout(), config, *all || len(names) > 0, dirArg)
+		explain := *all || len(names) > 0
+		return printList(cmd.OutOrStdout(), config, explain, dirArg)
 	}
 	return cmd
 }
 
+// printList prints the settings of a cluster as a table. explain adds a column with their meanings.
+// dirArg has the DIR of the command line, if any, for the advice to restart.
 func printList(w io.Writer, config admin.Config, explain bool, dirArg []string) error {
 	if len(config.Settings) == 0 {
 		_, err := io.WriteString(w, "All settings have their defaults. ostor config list --all shows them.\n")
@@ -88,7 +95,8 @@ func printList(w io.Writer, config admin.Config, explain bool, dirArg []string) 
 	if len(config.Restart) > 0 {
 		b.WriteString("\n" + restartAdvice(config.Restart, dirArg))
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	const padding = 2
+	table := tabwriter.NewWriter(w, 0, 0, padding, ' ', 0)
 	if _, err := io.WriteString(table, b.String()); err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ const manualPage = "../../../docs/reference/configuration.md"
 
 var describedDefault = regexp.MustCompile(` \(default:? (.*)\)$`)
 
-// TestManualHostSettings checks the table of the settings that a host can make.
+// TestManualHostSettings checks the manual's table of the settings that a host can make.
 func TestManualHostSettings(t *testing.T) {
 	t.Parallel()
 	scopes := map[settings.Scope]string{settings.Host: "no", settings.Shared: "yes",
@@ -30,6 +30,7 @@ func TestManualHostSettings(t *testing.T) {
 		}
 		preset := s.DefaultValue().Text
 		text := s.Meaning()
+		// Move a "(default ...)" at the end of the meaning into the column of defaults.
 		if m := describedDefault.FindStringSubmatch(text); m != nil {
 			preset = cmp.Or(preset, m[1])
 			text = strings.TrimSuffix(text, m[0])
@@ -40,7 +41,8 @@ func TestManualHostSettings(t *testing.T) {
 	manualtest.Table(t, manualPage, "host-settings", rows)
 }
 
-// TestManualClusterSettings checks the table of the settings that only the whole cluster has.
+// TestManualClusterSettings checks the manual's table of the settings that only the whole cluster
+// has.
 func TestManualClusterSettings(t *testing.T) {
 	t.Parallel()
 	rows := [][]string{{"setting", "default", "range", "meaning"}}

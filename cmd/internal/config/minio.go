@@ -32,12 +32,13 @@ var usualFiles = map[string]string{"CONFIG_ENV": "config.env",
 	"KMS_SECRET_KEY": "kms_master_key", "KMS_MASTER_KEY": "kms_master_key", "SSE_MASTER_KEY": "sse_master_key"}
 
 // MinIOVariables reads the variables of MinIO that are not just another name of a setting. It
-// remembers them, so that it can warn of all others.
+// remembers which variables were read, so that it can warn of all others.
 type MinIOVariables struct {
 	used     []string // the variables that have an effect, without the prefix
 	fromFile []string // the variables that ReadFile has set
-	// UsualFileError says why ReadFile could not read the default config.env, which no variable
-	// names. ReadFile does not fail then, because a store that has served before must still start.
+	// UsualFileError says why ReadFile could not read the default file config.env, if no variable
+	// has named it. ReadFile does not fail then, because a store that has served before must still
+	// start.
 	UsualFileError error
 }
 
@@ -48,7 +49,8 @@ func (m *MinIOVariables) Get(name string) string {
 }
 
 // ReadFile copies MinIO's variables from the file MINIO_CONFIG_ENV_FILE into the environment. As in
-// MinIO, the file wins over the environment, and a dollar sign has no special meaning.
+// MinIO, the file wins over the environment, and a dollar sign has no special meaning. inImage is
+// true if ostor runs in its container image.
 func (m *MinIOVariables) ReadFile(inImage bool) error {
 	// MinIO's image sets the variables MINIO_*_FILE to names of files that need not exist, and
 	// people copy these variables. Unset each one whose file is missing.
@@ -60,6 +62,8 @@ func (m *MinIOVariables) ReadFile(inImage bool) error {
 			}
 		}
 	}
+
+	// If no variable names a file, only the image reads the default one.
 	file := m.Get("CONFIG_ENV_FILE")
 	if file == "" {
 		file = findFile("CONFIG_ENV")
@@ -86,6 +90,8 @@ func (m *MinIOVariables) readFile(file string) error {
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "MINIO_CONFIG_ENV_FILE")
 	}
+
+	// Parse all lines, and keep the variables with MinIO's prefix.
 	values := map[string]string{}
 	for i, line := range strings.Split(string(text), "\n") {
 		line = strings.TrimSpace(line)
@@ -100,6 +106,8 @@ func (m *MinIOVariables) readFile(file string) error {
 			values[name] = unquote(value)
 		}
 	}
+
+	// Copy them into the environment.
 	for name, value := range values {
 		m.fromFile = append(m.fromFile, name)
 		err := os.Setenv(minioPrefix+name, value)
@@ -132,6 +140,7 @@ func unquote(value string) string {
 func findFile(name string) string {
 	file := cmp.Or(parse.Line(os.Getenv(minioPrefix+name+"_FILE")), usualFiles[name])
 	paths := []string{filepath.Join(secretsDir, file), file, filepath.Join("/", file)}
+	// The file of variables is not searched in secretsDir.
 	if name == "CONFIG_ENV" {
 		paths = paths[1:]
 	}
@@ -141,7 +150,9 @@ func findFile(name string) string {
 	return ""
 }
 
-// KMSKey returns the keys with which MinIO may have encrypted its data, one key on each line.
+// KMSKey returns the keys with which MinIO may have encrypted its data, one key on each line. It
+// collects them from the variables and files that the releases of MinIO have used. An unreadable
+// file is an error only if no key is found at all.
 func (m *MinIOVariables) KMSKey(inImage bool) (string, error) {
 	var keys []string
 	var failed error
@@ -194,6 +205,8 @@ func (m *MinIOVariables) TakeOlderKeys(c *daemon.Config) {
 // image, such a file wins over a variable of the environment, but not over a variable in
 // MINIO_CONFIG_ENV_FILE.
 func (m *MinIOVariables) TakeKeyFiles(c *daemon.Config) {
+	// take chooses between the text and the file of one key. name is the variable of that key, and
+	// older is the one that earlier releases of MinIO used.
 	take := func(text, file *string, name, older string) {
 		found := cmp.Or(findFile(name), findFile(older))
 		if found != "" && !slices.Contains(m.fromFile, name) {
@@ -201,7 +214,9 @@ func (m *MinIOVariables) TakeKeyFiles(c *daemon.Config) {
 			*file = found
 			m.used = append(m.used, older+"_FILE")
 		} else if *text != "" {
-			*file = "" // MinIO ignores a missing file.
+			// There is a key as text. MinIO would ignore a file name that leads to no file, so drop
+			// it.
+			*file = ""
 		}
 	}
 	take(&c.RootUser, &c.RootUserFile, "ROOT_USER", "ACCESS_KEY")
@@ -220,8 +235,8 @@ func HasOwnKeys(c *daemon.Config) bool {
 	return false
 }
 
-// FindKeyFiles looks in /run/secrets, as MinIO's image does, for those files of the first user's
-// keys that do not exist under their relative names. It updates the names in c.
+// FindKeyFiles resolves the names of the files with the first user's keys, and updates them in c.
+// If no file has such a relative name, it looks in /run/secrets, as MinIO's image does.
 func FindKeyFiles(c *daemon.Config) {
 	c.RootUserFile = findSecret(c.RootUserFile)
 	c.RootPasswordFile = findSecret(c.RootPasswordFile)
@@ -246,10 +261,13 @@ func (m *MinIOVariables) MayChooseKeys() bool {
 	if hasUnreadEnvFile {
 		return true
 	}
+	// MinIO's image also reads a key from /run/secrets. If Stat fails otherwise, the file may
+	// exist.
 	_, err := os.Stat(filepath.Join(secretsDir, usualFiles["ROOT_USER"]))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
+// hasKeyVariable reports whether MINIO_name or MINIO_name_FILE has a value.
 func hasKeyVariable(name string) bool {
 	return parse.Line(os.Getenv(minioPrefix+name)+os.Getenv(minioPrefix+name+"_FILE")) != ""
 }
@@ -275,6 +293,7 @@ func (m *MinIOVariables) WarnOfOthers(log *slog.Logger) {
 	}
 }
 
+// adviceForMinIO says what to use instead of the variable MINIO_name.
 func adviceForMinIO(name string) string {
 	for _, a := range minioAdvice {
 		if regexp.MustCompile("^(" + a.names + ")$").MatchString(name) {

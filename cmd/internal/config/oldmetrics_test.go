@@ -5,6 +5,7 @@ import "testing"
 // TestOldMetricNames checks that old-metric-names is on by default, and that turning it off causes
 // no warning.
 func TestOldMetricNames(t *testing.T) {
+	// A nil pointer stands for the default, which is on.
 	if c, _, err := load(); err != nil || c.OldMetricNames != nil {
 		t.Errorf("by default: %v, %v", c.OldMetricNames, err)
 	}

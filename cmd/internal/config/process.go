@@ -27,6 +27,8 @@ func Process(cmd *cobra.Command, program settings.Programs,
 			if err != nil {
 				return err
 			}
+			// With this flag, the process only checks its settings for an agent that is still
+			// running.
 			if cmd.Flags().Changed(daemon.CheckFlag) {
 				return checkBeside(cmd, c, dir, log)
 			}
@@ -38,6 +40,7 @@ func Process(cmd *cobra.Command, program settings.Programs,
 // nameOf names a process in the log, for example ns/0800000000000000, s3gw/10.0.0.1:9000 or agentd.
 func nameOf(cmd *cobra.Command, c *daemon.Config) string {
 	name := strings.TrimPrefix(cmd.Name(), "ostor-")
+	// A command has the flag --service or --listen, or neither.
 	for setting, value := range map[string]string{"service": c.Service, "listen": c.Listen} {
 		if cmd.Flags().Lookup(setting) != nil && value != "" {
 			name += "/" + value

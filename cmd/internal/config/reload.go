@@ -50,7 +50,8 @@ func (s Service) Attach(cmd *cobra.Command) {
 		terminal := outputTerminal()
 		hangups := make(chan os.Signal, 1)
 		signal.Notify(hangups, syscall.SIGHUP)
-		if !loglevel.IsChild() { // A child has all its settings from its agent.
+		// A child process of an agent gets all its settings from that agent, and reads no store.
+		if !loglevel.IsChild() {
 			r.readStore(args)
 		}
 		log, err := r.start()
@@ -86,7 +87,7 @@ type reloader struct {
 	level   loglevel.Level
 	log     *slog.Logger // logs the result of a reload, whatever the log level is
 
-	mu   sync.Mutex // orders reloads, and guards reader.cluster and host
+	mu   sync.Mutex // serializes reloads, and protects the fields reader.cluster and host
 	host *layers    // the flags, variables and files of the last valid reading
 }
 
@@ -94,14 +95,16 @@ func (s Service) newReloader(cmd *cobra.Command) *reloader {
 	return &reloader{Service: s, reader: newReader(cmd, settings.Names(settings.UsedBy(s.Program)))}
 }
 
-// readStore reads the settings of the cluster. It ignores errors, because the start of the server
-// explains them better. The server does not run without these settings: see settings.Sources.
+// readStore finds the store from the arguments, and reads the cluster's settings from it. It
+// ignores errors, because the start of the server explains them better. If the settings stay
+// unread, start records that in Sources.Unread, so that the server cannot run without them.
 func (r *reloader) readStore(args []string) {
 	if r.Store == nil {
 		return
 	}
 	r.store, _ = r.Store(args)
-	_ = r.readCluster(r.store, 0)
+	const noTimeout = 0
+	_ = r.readCluster(r.store, noTimeout)
 }
 
 // start reads the settings for the first time, and returns the logger of the service.
@@ -109,8 +112,9 @@ func (r *reloader) start() (*slog.Logger, error) {
 	l, err := r.readHost()
 	var mistake error
 	if err != nil && loglevel.IsChild() {
-		// The agent passes on the settings with which it runs. A mistake that was made in a file
-		// since then must not prevent a restart or a takeover.
+		// In a child of an agent, read the settings again without any file. The agent has passed on
+		// the settings with which it runs, and a later mistake in a file must not prevent a restart
+		// or a takeover.
 		mistake = err
 		l, err = r.readFrom(nil)
 	}
@@ -134,6 +138,9 @@ func (r *reloader) start() (*slog.Logger, error) {
 	if err := r.level.Set(r.running.Log); err != nil {
 		return nil, err
 	}
+
+	// Create a logger with the fixed level info. Reloads are logged with it directly. The service
+	// gets it behind a filter, whose level a reload can change.
 	l.config.Log = "info"
 	log, err := l.config.Logger(r.cmd.ErrOrStderr())
 	if err != nil {
@@ -242,16 +249,17 @@ func (r *reloader) apply(l *loader, err error) {
 		return
 	}
 	l.warnOfValues(r.log)
-	waiting := 0
+	needRestart := 0
 	for _, s := range settings.UsedBy(r.Program) {
 		if name := s.Name; !s.Reloads && spell(&l.config, name) != spell(&r.running, name) {
 			r.log.Warn("a changed setting needs a restart", "setting", name, "source", l.sources[name].location())
-			waiting++
+			needRestart++
 		}
 	}
-	r.log.Info("reloaded the settings", "need_restart", waiting)
+	r.log.Info("reloaded the settings", "need_restart", needRestart)
 }
 
+// readAgain is readHost for a reload. It fails if --config does not name a regular file.
 func (r *reloader) readAgain() (*loader, error) {
 	// A pipe cannot be read twice. It would be empty, which would reset all settings to their
 	// defaults, or opening it would block.
@@ -267,6 +275,7 @@ var quoted = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 // withoutValues returns the text of an error with all quoted values hidden, for the log. A wrong
 // value may be a misplaced secret.
 func withoutValues(err error) string {
+	// This error quotes only a key, which is no secret.
 	if errors.Is(err, errUnknownKey) {
 		return err.Error()
 	}

@@ -29,6 +29,9 @@ func startService(t *testing.T, s Service, args ...string) (*reloader, *strings.
 	return r, log
 }
 
+// TestReload rewrites the configuration file of a running service several times, and checks the log
+// level and the log after each reload. The word hush stands for a secret, which must never be
+// logged.
 func TestReload(t *testing.T) {
 	file := filepath.Join(asSystemDir(t, map[string]string{mainFile: "log: error\nregion: eu"}), mainFile)
 	r, log := startService(t, Service{Program: settings.Serve}, "--profile=safe")
@@ -38,14 +41,16 @@ func TestReload(t *testing.T) {
 		want  []string // in the log, in this order
 	}{
 		{"log: error\nregion: eu", slog.LevelError, []string{"need_restart=0"}},
-		// Nothing needs a restart here: the values are only spelled differently, over is a setting
-		// of another program, and the flag wins over profile.
+		// Nothing needs a restart here: the values are only spelled differently, the setting "over"
+		// belongs to another program, and the flag --profile wins over the file.
 		{"log: debug\nregion: 'eu'\ncache: 32MiB\nsigv2: yes\nover: 3\nprofile: fast", slog.LevelDebug,
 			[]string{"need_restart=0"}},
 		{"log: error\naudit-token: hush\nroot-user: hush", slog.LevelError, []string{"setting=audit-token",
 			file + ", line 2", "setting=region source=default", "setting=root-user", "need_restart=3"}},
 		{"log: warn\nregion: hush", slog.LevelWarn, []string{"setting=region", "need_restart=1"}},
+		// A second reload of the same text repeats that a restart is needed.
 		{"log: warn\nregion: hush", slog.LevelWarn, []string{"setting=region", "need_restart=1"}},
+		// A file with a mistake changes nothing, not even the log level.
 		{"log: debug\ncache: hush", slog.LevelWarn, []string{"nothing has changed", file + ", line 2"}},
 		{"\nlog: hush", slog.LevelWarn, []string{"nothing has changed", file + ", line 2"}},
 		{"log: debug\naudit-token: *hush", slog.LevelWarn, []string{"nothing has changed", file}},
@@ -103,7 +108,8 @@ func TestReloadKeepsLevel(t *testing.T) {
 	}
 }
 
-// TestChildDespiteMistake checks that a mistake in a file does not stop the services of an agent.
+// TestChildDespiteMistake checks that a mistake in a file does not keep a child process of an agent
+// from starting. The child logs the mistake.
 func TestChildDespiteMistake(t *testing.T) {
 	asSystemDir(t, map[string]string{"conf.d/a.yaml": "lissten: x"})
 	t.Setenv("_OSTOR_CHILD", "1")

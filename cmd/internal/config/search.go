@@ -17,18 +17,19 @@ import (
 const (
 	mainFile  = "ostor.yaml"
 	dropInDir = "conf.d"
-	// clusterFile has what ostor cluster has chosen for this host. Edited files win over it.
+	// clusterFile has the settings that the command ostor cluster has chosen for this host. Files
+	// that the operator edits win over it.
 	clusterFile = "cluster-defaults.yaml"
-	// packageFile has what the package has chosen for a new installation. An upgrade does not write
-	// it, and all other files win over it.
+	// packageFile has the settings that the installation package has chosen for a new installation.
+	// An upgrade does not write it, and all other files win over it.
 	packageFile = "package-defaults.yaml"
 )
 
 // ClusterFile returns the file for the settings that ostor cluster chooses.
 func ClusterFile() string { return filepath.Join(systemDir, clusterFile) }
 
-// isChosenForUser reports whether a file was written by ostor cluster or the package, and not by
-// the operator.
+// isChosenForUser reports whether a file was written by ostor cluster or the installation package,
+// and not by the operator.
 func isChosenForUser(file string) bool {
 	return file == ClusterFile() || file == filepath.Join(systemDir, packageFile)
 }
@@ -68,7 +69,7 @@ func searchDirs() []string {
 
 // userDir returns a user's own directory of settings. The directory must belong to the user,
 // because after su or sudo, HOME can be somebody else's. ok is false for root, and if the directory
-// is out of reach: a service may have no home, or a sandbox that hides it.
+// is out of reach: a service may have no home directory, or a sandbox that hides it.
 func userDir(uid int) (dir string, ok bool) {
 	base, err := os.UserConfigDir()
 	if uid == 0 || err != nil || os.Getenv(noUserDir) != "" {

@@ -157,22 +157,26 @@ func (r *reader) change(dir string, fsys fsbackend.FS, change stored.Change) (*c
 	if err != nil {
 		return nil, err
 	}
+
+	// Check that this host's server could start with the new settings.
 	host, err := r.layers()
 	if err != nil {
 		return nil, cli.Usage(err)
 	}
-	server, err := r.serverFor("", host)
+	const serverOfThisHost = ""
+	server, err := r.serverFor(serverOfThisHost, host)
 	if err != nil {
 		return nil, err
 	}
-	// The audit log uses the settings from before the change, so that its webhook also learns of a
-	// change of the webhook itself. An error is ignored, because this change may be the one that
-	// fixes it.
+	// Load the settings from before the change for the audit log, so that the old webhook also
+	// learns that it is replaced. Ignore a mistake in these settings, because this change may be
+	// the one that fixes it.
 	before, _ := r.load(host)
 	if err := (trial{*r, server, dir, host}).checkChange(checked); err != nil {
 		return nil, cli.Usage(err)
 	}
 
+	// Make the change through the management API's own code, which writes the audit log.
 	log, end := before.config.CommandAudit(fsys)
 	defer end()
 	m := admin.New(admin.Options{Settings: daemon.ClusterSettings{FS: fsys}, Config: store, Audit: log})
@@ -180,6 +184,8 @@ func (r *reader) change(dir string, fsys fsbackend.FS, change stored.Change) (*c
 	if err := m.ChangeConfig(ctx, change); err != nil {
 		return nil, err
 	}
+
+	// Read the result back, and keep only the settings that the change names.
 	config, err := m.ReadConfig(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("the settings are changed, but cannot be shown: %w", err)
@@ -190,9 +196,11 @@ func (r *reader) change(dir string, fsys fsbackend.FS, change stored.Change) (*c
 	return &changed{config, server}, nil
 }
 
+// print shows the new value of each named setting, and says when the change applies. dirArg has the
+// DIR of the command line, if any, for the advice to restart.
 func (c *changed) print(w io.Writer, dirArg []string) error {
 	var b strings.Builder
-	reloads := true
+	reloads := true // true while all settings so far apply without a restart
 	for _, s := range c.config.Settings {
 		switch {
 		case s.IsSet:
@@ -208,6 +216,9 @@ func (c *changed) print(w io.Writer, dirArg []string) error {
 		}
 		reloads = reloads && s.Reloads
 	}
+
+	// Say when the change applies. Silent has the hosts that are stopped, or too old to take the
+	// cluster's settings.
 	switch {
 	case len(c.config.Restart) > 0:
 		b.WriteString(restartAdvice(c.config.Restart, dirArg))
@@ -225,6 +236,8 @@ func (c *changed) print(w io.Writer, dirArg []string) error {
 	return err
 }
 
+// restartAdvice returns the line that tells how to restart hosts. dirArg has the DIR to repeat in
+// that command, if any.
 func restartAdvice(hosts, dirArg []string) string {
 	command := "ostor cluster restart"
 	for _, dir := range dirArg {
@@ -233,6 +246,8 @@ func restartAdvice(hosts, dirArg []string) string {
 	return escape.Sprintf("To apply the settings on %s, run: %s\n", strings.Join(hosts, ", "), command)
 }
 
+// silentNote returns a line about the hosts that are stopped or too old to take the cluster's
+// settings, or "" if there are none.
 func silentNote(hosts []string) string {
 	if len(hosts) == 0 {
 		return ""
@@ -254,6 +269,8 @@ func printJSON(w io.Writer, config admin.Config) error {
 	return e.Encode(config)
 }
 
+// completeNames offers the names of the cluster's settings to the shell's completion. It adds no
+// space, because "=" may follow.
 func completeNames(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 	return settings.Names(settings.Where((*settings.Setting).OfCluster)), cobra.ShellCompDirectiveNoSpace
 }

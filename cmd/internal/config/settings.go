@@ -87,6 +87,7 @@ func (l *loader) parse(s *settings.Setting, v value) (settings.Value, error) {
 	} else {
 		parsed, err = s.Parse(v.text)
 	}
+	// For a setting that this command does not use, tolerate a bad list or text.
 	switch {
 	case err == nil || l.uses(s.Name):
 		return parsed, err
@@ -119,6 +120,7 @@ func (l *loader) warnOfDoubts(s *settings.Setting, v value, parsed settings.Valu
 		l.warnings = append(l.warnings, warning{"quotes are a part of the value", v.where(s.Name),
 			"remove them, unless you mean that; docker --env-file keeps quotes, and YAML knows only straight ones"})
 	}
+	// d means something only for the settings that are durations.
 	d := time.Duration(parsed.Number)
 	switch {
 	case s.Name == "trash-for" && d == 0:
@@ -135,14 +137,15 @@ func (l *loader) warnOfDoubts(s *settings.Setting, v value, parsed settings.Valu
 	}
 }
 
+// isMinutes reports whether text is a duration of less than an hour, such as 6m.
 func isMinutes(text string) bool {
 	d, err := parse.Duration(text)
 	return err == nil && d < time.Hour
 }
 
-// refusePortsAlone refuses an S3 address that is only a port. In a cluster, the host's address has
-// been added by now. Outside of a cluster, nobody can tell whether the port is meant to be open to
-// the network.
+// refusePortsAlone refuses an S3 address that is only a port. Call it after Config.Complete, which
+// adds the host's address to a port in a cluster. Outside of a cluster, nobody can tell whether the
+// port is meant to be open to the network.
 func (l *loader) refusePortsAlone() error {
 	for name, addresses := range map[string][]string{"listen": {l.config.Listen}, "gateway": l.config.Gateways} {
 		if at := slices.IndexFunc(addresses, settings.IsPort); at >= 0 && l.uses(name) {

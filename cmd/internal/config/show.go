@@ -24,6 +24,8 @@ func Command() *cobra.Command { return newCommand(checkStart) }
 // checks nothing.
 type startCheck func(server string, c daemon.Config, dir string, named bool, log *slog.Logger) error
 
+// newCommand returns ostor config with its subcommands. checkStart makes the checks of a server's
+// start.
 func newCommand(checkStart startCheck) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config [DIR]",
@@ -54,6 +56,7 @@ Exit codes: 0 the settings are valid; 1 the output failed; 2 wrong usage, or a m
   ostor config >/dev/null && systemctl reload ostor     check the files, then apply them`,
 		Args: cobra.MaximumNArgs(1),
 	}
+	// The command accepts the flag of every setting, but hides these flags from its help.
 	r := newReader(cmd, hostNames)
 	for _, s := range settings.Where((*settings.Setting).HasFlag) {
 		cmd.Flags().Lookup(s.Name).Hidden = true
@@ -75,7 +78,8 @@ Exit codes: 0 the settings are valid; 1 the output failed; 2 wrong usage, or a m
 // check reads the settings as a server would, warns as that server would, and makes the checks of
 // its start.
 func (r *reader) check(server string, args []string, checkStart startCheck) (*loader, error) {
-	layers, err := r.layers() // A pipe can be read only once, so all readings share the layers.
+	// Read the files only once, and reuse them below, because --config may name a pipe.
+	layers, err := r.layers()
 	if err != nil {
 		return nil, cli.Usage(err)
 	}
@@ -83,6 +87,9 @@ func (r *reader) check(server string, args []string, checkStart startCheck) (*lo
 	if err != nil {
 		return nil, cli.Usage(err)
 	}
+
+	// Find the store, and read the cluster's settings from it. The check also works without a
+	// store.
 	dir, err := DirArg(args)
 	if err != nil && !errors.Is(err, cli.ErrNoDir) {
 		return nil, err
@@ -93,6 +100,8 @@ func (r *reader) check(server string, args []string, checkStart startCheck) (*lo
 	if err := r.readCluster(dir, commandWait); err != nil {
 		r.warnOfCluster(err)
 	}
+
+	// Parse the settings, and print the warnings that the server would print.
 	l, err := r.loadFor(server, layers)
 	if err != nil {
 		return nil, cli.Usage(err)
@@ -103,11 +112,14 @@ func (r *reader) check(server string, args []string, checkStart startCheck) (*lo
 	if err := r.warnOfIgnored(l, server, r.cmd.ErrOrStderr()); err != nil {
 		return nil, err
 	}
+
+	// Make the checks of the server's start.
 	log, err := l.config.Logger(r.cmd.ErrOrStderr())
 	if err != nil {
 		return nil, err
 	}
-	if err := checkStart(server, l.config, dir, len(args) > 0, log); err != nil {
+	dirIsArgument := len(args) > 0
+	if err := checkStart(server, l.config, dir, dirIsArgument, log); err != nil {
 		return nil, cli.Usage(fault.New(fault.Invalid, "ostor %s would not start: %v", server, l.locate(err)))
 	}
 	return l, nil
@@ -120,6 +132,8 @@ type shownSetting struct {
 	source
 }
 
+// print shows each setting of a host with its value and source, as a table or as JSON. It hides
+// secrets.
 func (l *loader) print(w io.Writer, asJSON bool) error {
 	var rows []shownSetting
 	for _, s := range hostSettings {
@@ -134,7 +148,8 @@ func (l *loader) print(w io.Writer, asJSON bool) error {
 	for _, row := range rows {
 		text += escape.Sprintf("%s\t%s\t%s\n", row.Name, row.Value, row.location())
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	const padding = 2
+	table := tabwriter.NewWriter(w, 0, 0, padding, ' ', 0)
 	if _, err := fmt.Fprint(table, text); err != nil {
 		return err
 	}

@@ -22,8 +22,10 @@ func withoutStart() *cobra.Command {
 	return newCommand(func(string, daemon.Config, string, bool, *slog.Logger) error { return nil })
 }
 
+// show runs ostor config without the checks of a start, and returns its output.
 func show(args ...string) (string, error) { return run(withoutStart(), args...) }
 
+// run executes a command, and returns what it has printed to stdout.
 func run(cmd *cobra.Command, args ...string) (string, error) {
 	var out strings.Builder
 	cmd.SetOut(&out)
@@ -33,6 +35,8 @@ func run(cmd *cobra.Command, args ...string) (string, error) {
 	return out.String(), err
 }
 
+// TestShow checks that ostor config prints each setting with its source, as a table and as JSON. It
+// must hide secrets, which are all "hush" here, and escape control characters.
 func TestShow(t *testing.T) {
 	file := writeFile(t, "c.yaml", "trash-for: 48h\naudit-token: hush\nregion: \"a\\e[31m\\n\\tb\"")
 	t.Setenv("MINIO_ROOT_PASSWORD", "hush")
@@ -69,12 +73,14 @@ func TestShow(t *testing.T) {
 		t.Errorf("a secret shows:\n%s%s", table, text)
 	}
 
+	// A mistake in a setting gives the exit code for wrong usage.
 	var coded interface{ ExitCode() int }
 	if _, err := show("--ns=0"); !errors.As(err, &coded) || coded.ExitCode() != cli.ExitUsage {
 		t.Errorf("with a mistake: %v", err)
 	}
 }
 
+// TestWithoutSecret checks that the shown form of a value hides secrets, also inside of URLs.
 func TestWithoutSecret(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, text, want string }{

@@ -24,6 +24,7 @@ type trial struct {
 // cluster's settings. It tries a new value even if this host overrides it, because other hosts get
 // that value.
 func (t trial) checkChange(change discovery.SettingsChange) error {
+	// Only the settings that hosts take from the cluster can keep a server from starting.
 	isShared := func(name string) bool { return settings.Get(name).IsShared() }
 	if !slices.ContainsFunc(stored.Names(change), isShared) {
 		return nil
@@ -34,6 +35,7 @@ func (t trial) checkChange(change discovery.SettingsChange) error {
 		return nil
 	}
 
+	// Put the changed values into this copy of the reader, and try the start with them.
 	after := map[string]string{}
 	maps.Copy(after, t.cluster)
 	maps.Copy(after, change.Set)
@@ -64,5 +66,6 @@ func (t trial) start(log *slog.Logger) error {
 		return err
 	}
 	l.warnOfValues(log)
-	return l.locate(checkStart(t.server, l.config, t.dir, true, log))
+	const dirIsArgument = true
+	return l.locate(checkStart(t.server, l.config, t.dir, dirIsArgument, log))
 }

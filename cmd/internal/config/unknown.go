@@ -35,6 +35,7 @@ func WarnOfVariables(root *cobra.Command) *cobra.Command {
 			unknown := &unknownVariables{w: cmd.ErrOrStderr(), warnings: findUnknown()}
 			cmd.SetContext(context.WithValue(cmd.Context(), unknownKey{}, unknown))
 			defaults := daemon.Defaults()
+			// A command without --config reads no settings, so warn at once.
 			if cmd.Flags().Lookup("config") == nil {
 				unknown.report(defaults, nameOf(cmd, &defaults))
 			}
@@ -76,6 +77,7 @@ func (u *unknownVariables) report(c daemon.Config, process string) {
 	_ = os.Setenv(ignoreVariable, strings.Join(names, ",")) // If this fails, the children just warn again.
 }
 
+// ignored returns the names that OSTOR_IGNORE_VARIABLES lists, separated by commas or spaces.
 func ignored() []string {
 	return strings.Fields(strings.ReplaceAll(os.Getenv(ignoreVariable), ",", " "))
 }
@@ -91,6 +93,8 @@ func findUnknown() (warnings []warning) {
 	others := ignored()
 	for _, pair := range slices.Sorted(slices.Values(os.Environ())) {
 		variable, _, _ := strings.Cut(pair, "=")
+		// A name in lower case, or with a byte order mark or a space around it, is meant for ostor
+		// too. It causes a warning, because only the exact name is read.
 		rest, ours := strings.CutPrefix(settings.Capitals(strings.Trim(variable, "\ufeff ")), prefix)
 		name := settings.Spelled(rest)
 		isRead := variable == prefix+rest && slices.Contains(known, name)

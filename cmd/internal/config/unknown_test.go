@@ -37,6 +37,7 @@ func onlyVariable(t *testing.T, name, value string) {
 	t.Setenv(ignoreVariable, "")
 	for _, pair := range os.Environ() {
 		if other, _, _ := strings.Cut(pair, "="); strings.HasPrefix(other, prefix) {
+			// Setenv makes the test restore the variable at its end.
 			t.Setenv(other, "")
 			os.Unsetenv(other)
 		}
@@ -44,6 +45,8 @@ func onlyVariable(t *testing.T, name, value string) {
 	t.Setenv(name, value)
 }
 
+// TestUnknownVariables checks that each kind of command warns once of an unknown OSTOR_ variable,
+// with advice and without its value. An empty want means that there must be no warning.
 func TestUnknownVariables(t *testing.T) {
 	for _, tc := range []struct{ variable, text, want string }{
 		{"OSTOR_GARBAGE_DELAI", "hidden", "did you mean OSTOR_GARBAGE_DELAY?"},
@@ -101,6 +104,8 @@ func TestUnknownVariableOnce(t *testing.T) {
 	if err != nil || line.Level != "WARN" || line.Variable != "OSTOR_COLOUR" {
 		t.Errorf("got %q, %v", log, err)
 	}
+
+	// The first run has added the variable to OSTOR_IGNORE_VARIABLES, which a child would inherit.
 	if log := stderrOf("with"); log != "" {
 		t.Errorf("with the environment of the first command: %s", log)
 	}

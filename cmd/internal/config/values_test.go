@@ -73,6 +73,7 @@ func fieldOf(c daemon.Config, name string) string {
 // TestValues checks that a text means the same in a flag, a variable and a file of each format.
 func TestValues(t *testing.T) {
 	t.Setenv("HOME", "/home/somebody")
+	// A want that begins with "!" lists the parts of an error.
 	for _, tc := range []struct{ name, text, want string }{
 		{"garbage-delay", "3600", "!has no unit; write 3600s"},
 		{"garbage-delay", "0", "0s"},
@@ -132,6 +133,8 @@ func TestValues(t *testing.T) {
 			if settings.Get(tc.name).HasFlag() {
 				expect(t, "flag", tc.name, at("--"+tc.name), "--"+tc.name+"="+tc.text)
 			}
+
+			// Try each file format, with and without quotes. A pair has a file's name and its text.
 			files := [][2]string{{"c.env", settings.Capitals(tc.name) + "='" + tc.text + "'"}}
 			for _, text := range []string{tc.text, strconv.Quote(tc.text)} {
 				files = append(files, [2]string{"c.yaml", tc.name + ": " + text},
@@ -146,6 +149,9 @@ func TestValues(t *testing.T) {
 				file := writeFile(t, f[0], f[1])
 				expect(t, f[1], tc.name, at(tc.name+" in "+file), "--config", file)
 			}
+
+			// Try a variable, with a stray carriage return. Expect only the parts of an error that
+			// come before the first quoted one.
 			t.Setenv(prefix+settings.Capitals(tc.name), tc.text+"\r")
 			want, _, _ := strings.Cut(at(prefix+settings.Capitals(tc.name)), `!"`)
 			expect(t, "variable", tc.name, want)
@@ -153,8 +159,11 @@ func TestValues(t *testing.T) {
 	}
 }
 
+// TestFiles checks how the syntax of each file format is read, and how its mistakes are reported.
+// name is the setting to look at. A want that begins with "!" lists the parts of an error.
 func TestFiles(t *testing.T) {
 	t.Parallel()
+	// wide is a file in UTF-16 with a byte order mark, as Windows writes it.
 	wide, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeffregion = 'eu'\r\n")))
 	for _, tc := range []struct{ file, text, name, want string }{
 		{"c.json", "\ufeff{\"region\": \"eu\"}", "region", "eu"},
@@ -217,6 +226,8 @@ func TestSettingsOfOthers(t *testing.T) {
 	}
 }
 
+// TestWarnings checks the warnings about values that work but are probably mistakes. want has the
+// level and a word of the warning, separated by ".*", or is empty for no warning.
 func TestWarnings(t *testing.T) {
 	for _, tc := range []struct{ variable, text, want string }{
 		{"OSTOR_TRASH_FOR", "1m", "WARN.*minutes"},
@@ -251,6 +262,7 @@ func TestWarnings(t *testing.T) {
 
 // TestGatewaySwitches checks the settings with which one gateway refuses what the cluster allows.
 func TestGatewaySwitches(t *testing.T) {
+	// A nil pointer stands for the default, which is on.
 	if c, _, err := load(); err != nil || c.SigV2 != nil || c.DefaultCORS != nil {
 		t.Errorf("by default: %v, %v, %v", c.SigV2, c.DefaultCORS, err)
 	}
@@ -272,7 +284,7 @@ func TestRootPassword(t *testing.T) {
 		{variable: "\ufeff with spaces \r", want: " with spaces "},
 		{file: "\ufeffcorrect-horse\r\n", want: "correct-horse"},
 		{file: "\xff\xfel\x00o\x00n\x00g\x00 \x00o\x00n\x00e\x00\r\x00\n\x00", want: "long one"},
-		{file: "root\ncorrect-horse\n"},
+		{file: "root\ncorrect-horse\n"}, // This file is refused, because it has two lines.
 	} {
 		t.Setenv("OSTOR_ROOT_PASSWORD", tc.variable)
 		if tc.file != "" {

@@ -29,6 +29,8 @@ func variableOf(name string) (variable string, ok bool) {
 	return "", false
 }
 
+// isPassedByAgent reports whether this process was started by an agent, and the setting is one that
+// agents pass on in variables.
 func isPassedByAgent(name string) bool {
 	return os.Getenv(settings.FromAgentVariable) != "" && settings.Get(name).UsedBy&settings.Agentd != 0
 }

@@ -20,17 +20,21 @@ import (
 type written struct {
 	// readings has what the author may have meant, the literal text first.
 	readings []string
-	// uncut is the value without its comment, if the parser has dropped a part of a word.
+	// uncut is set if the parser has cut the value at # or $. It is the whole value as written,
+	// without a comment that follows it.
 	uncut string
 }
 
-// noteWritten handles a value that the parser may have misread. Call it after loader.set.
+// noteWritten handles a value that the parser may have cut at # or $. For the backup passphrase, it
+// keeps all possible readings. For the audit token, it uses the uncut text. For other settings, it
+// adds a warning. Call it after loader.set.
 func (l *loader) noteWritten(name string, v value) {
 	switch {
 	case name == "backup-passphrase" && v.readings != nil:
 		// Only an attempt to open the repository can show which reading is right.
 		l.config.UnclearPassphrase = &daemon.Unclear{Where: v.where(name), Readings: v.readings}
 	case v.uncut == "":
+		// Nothing was cut.
 	case name == "audit-token" && !reference.MatchString(v.uncut):
 		// No receiver accepts a part of a token, so using the whole token cannot break anything.
 		l.config.AuditToken = v.uncut
@@ -48,9 +52,11 @@ var (
 	lineEnds      = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 )
 
-// writtenVariable checks the last line that sets key in a file of variables for other readings.
-// variables has the values that the parser has found.
+// writtenVariable compares the last line that sets key in a file of variables with the value that
+// the parser has found. If the author may have meant something else, it returns the other readings.
+// variables has the parser's values of all keys.
 func writtenVariable(text []byte, key string, variables map[string]string) (w written) {
+	// Find the text after the = of the key's last assignment.
 	file := lineEnds.Replace(string(text))
 	starts := regexp.MustCompile(`(?m)^\s*(export\s+)?`+regexp.QuoteMeta(key)+`(\s*=|:\s)`).FindAllStringIndex(file, -1)
 	if starts == nil {
@@ -59,6 +65,9 @@ func writtenVariable(text []byte, key string, variables map[string]string) (w wr
 	rest := file[starts[len(starts)-1][1]:]
 	line, _, _ := strings.Cut(rest, "\n")
 	line = parse.Trim(line)
+
+	// literal is that text as written, and word is the same without a comment. Both lose their
+	// enclosing quotes. Without quotes, the parser cuts the value at any #.
 	literal := line
 	word := comment.ReplaceAllString(line, "")
 	cut := strings.Contains(word, "#")
@@ -69,6 +78,8 @@ func writtenVariable(text []byte, key string, variables map[string]string) (w wr
 		cut = false
 	}
 
+	// There is no doubt if systemd would read the same value, if the value is just one variable
+	// that was expanded, or if it is empty.
 	parsed := parse.Trim(variables[key])
 	bySystemd := parse.Trim(asSystemdReads(rest))
 	isResolvedReference := parsed != "" && reference.MatchString(word)
@@ -106,6 +117,8 @@ func asSystemdReads(text string) string {
 		case quote != 0 && c == quote:
 			quote = 0
 		case c == '\\' && quote != '\'' && i+1 < len(text):
+			// A backslash escapes the next character. Within double quotes, the backslash stays
+			// unless that character is special. An escaped line end joins two lines.
 			i++
 			if quote == '"' && !strings.Contains("\"\\`$\n", text[i:i+1]) {
 				value = append(value, c)
@@ -132,16 +145,20 @@ func asSystemdReads(text string) string {
 // with &, and everything from " #" on.
 func writtenYAML(text []byte, n *yaml.Node) (w written) {
 	lines := strings.Split(lineEnds.Replace(string(text)), "\n")
+	// A style other than 0 means that the value is quoted, is a block, or has a tag.
 	if n.Kind != yaml.ScalarNode || n.Style != 0 || n.Line > len(lines) {
 		return w
 	}
-	signs := []rune(lines[n.Line-1])
-	line := parse.Trim(string(signs[min(n.Column-1, len(signs)):]))
+	// line is the rest of the line from where the value begins. after is what follows the value.
+	chars := []rune(lines[n.Line-1])
+	line := parse.Trim(string(chars[min(n.Column-1, len(chars)):]))
 	after, _ := strings.CutPrefix(line, n.Value)
 	switch isNull := n.ShortTag() == "!!null"; {
 	case n.Value == "" && len(line) > 1 && line[0] == '#' && line[1] != ' ':
+		// The value is a word such as #winter, which YAML has taken for a comment.
 		return written{readings: []string{line}, uncut: comment.ReplaceAllString(line, "")}
 	case n.Value == "":
+		// The key really has no value.
 	case isNull:
 		w.readings = []string{""} // The line says ~ or null.
 	case n.Anchor != "", strings.HasPrefix(parse.Trim(after), "#"):

@@ -9,6 +9,7 @@ import (
 // may have misread it, the literal text of the line must be kept as another reading.
 func TestPassphraseInFiles(t *testing.T) {
 	t.Setenv("SECRET", "from outside")
+	// The literal "(clear)" means that the parser's value is the only reading.
 	const variable, key, clear = "OSTOR_BACKUP_PASSPHRASE=", "backup-passphrase: ", "(clear)"
 	for _, tc := range []struct{ file, text, value, literal string }{
 		{"c.env", variable + "two words\r\n", "two words", clear},
@@ -82,9 +83,12 @@ func TestCutValues(t *testing.T) {
 			t.Errorf("%q is %q, %v; want %q\n%s", tc.text, got, err, tc.want, log)
 		}
 	}
+
+	// A root password that is not empty after the cut is refused in a configuration file.
 	expect(t, "a password", "", "!root-password-file", "--config", writeFile(t, "c.env", "OSTOR_ROOT_PASSWORD=a#b"))
 }
 
+// TestAsSystemdReads checks the rules of EnvironmentFile= for comments, quotes and backslashes.
 func TestAsSystemdReads(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
