@@ -16,12 +16,12 @@ func (r *run) adoptDefaults(ctx context.Context) error {
 		return err
 	}
 	expiry.Store = r.drive.Dir
-	ostor := r.server.As(r.server.Keys)
-	plan, err := miniodefaults.ForImport(ctx, ostor, expiry)
+	client := r.server.As(r.server.Keys)
+	plan, err := miniodefaults.ForImport(ctx, client, expiry)
 	if err != nil {
 		return err
 	}
-	if err := plan.Apply(ctx, ostor); err != nil {
+	if err := plan.Apply(ctx, client); err != nil {
 		return err
 	}
 	if plan.Set > 0 {

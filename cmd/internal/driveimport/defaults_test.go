@@ -34,6 +34,8 @@ func (s *site) wantsExpiry(seconds int, note string) {
 	}
 }
 
+// TestExpiryOfUploads checks that an import takes over MinIO's expiry of abandoned uploads: from
+// its variable, else from its stored configuration, else from the default of its release.
 func TestExpiryOfUploads(t *testing.T) {
 	t.Parallel()
 	const chosen = `{"api":{"_":[{"key":"stale_uploads_expiry","value":"90m"}]}}`
@@ -75,8 +77,11 @@ func TestExpiryOfUploads(t *testing.T) {
 func TestImportKeepsOperatorsExpiry(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withXL()
+	// The first run stops at a damaged object, and advises --import-skip.
 	s.damage("history/key")
 	s.stops("--import-skip")
+
+	// The operator turns the expiry off, and lets a second run finish.
 	must.Get(discovery.PutSettings(s.storeFS(), discovery.Setting{Key: discovery.SettingAbandonedUploads, Value: "0"}))
 	s.options.Skip = true
 	must.Succeed(t, s.start())

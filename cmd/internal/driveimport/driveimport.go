@@ -59,12 +59,12 @@ const (
 	earlierFile  = daemon.ImportDir + "/report-of-copies.txt"
 )
 
-// notes is what the store remembers of its import.
+// notes is the state of an import, which the store keeps in notes.json.
 type notes struct {
 	Version   int       `json:"version"`
 	LastWrite time.Time `json:"lastWrite"` // MinIO's last write before the import
 	Moved     bool      `json:"moved"`     // the drive may lack objects that the store has
-	Copied    bool      `json:"copied"`    // all is copied but the configurations of buckets
+	Copied    bool      `json:"copied"`    // everything is copied, except the configurations of buckets
 }
 
 const notesVersion = 1
@@ -124,6 +124,7 @@ func IsPending(dir string) bool {
 // Begin prepares the store in a drive for which IsPending is true. The caller must call Close.
 func Begin(dir string, o Options) (_ *Import, err error) {
 	i := &Import{options: o, Store: filepath.Join(DriveOf(dir), cli.DriveStore)}
+	// If an earlier run has begun to move objects, tell the drive's reader when that was.
 	if st, err := os.Stat(i.file(movingFile)); err == nil {
 		o.Drive.MovedSince = st.ModTime()
 	}
@@ -131,10 +132,13 @@ func Begin(dir string, o Options) (_ *Import, err error) {
 	if err != nil {
 		return nil, err
 	}
+	// Without MinIO's system directory, the drive looks like a plain folder.
 	if i.drive.Format == miniodrive.Folder {
 		return nil, fault.New(fault.NotFound, "the import into %s is not finished, but %s is gone: put it back",
 			i.Store, filepath.Join(i.drive.Dir, miniodrive.SystemDir))
 	}
+
+	// Lock the drive's directory, so that only one process imports it.
 	i.lock, err = os.Open(i.drive.Dir)
 	if err != nil {
 		return nil, err
@@ -144,8 +148,9 @@ func Begin(dir string, o Options) (_ *Import, err error) {
 			_ = i.lock.Close()
 		}
 	}()
-	// Other errors of Flock are ignored. On a file system without locks, the leases of the store
-	// still keep a second process out.
+	// Only EWOULDBLOCK from Flock is an error. On a file system without locks, the leases of the
+	// store still keep a second process out. IsPending is checked again, because another process
+	// may have finished the import just before the lock was taken.
 	err = syscall.Flock(int(i.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) || !IsPending(dir) {
 		return nil, fault.New(fault.Exists, "another ostor is importing %s", i.drive.Dir)
@@ -172,8 +177,11 @@ func (i *Import) prepare() (err error) {
 	hasMinIOWritten := last.After(i.notes.LastWrite)
 	switch {
 	case hasBegun && !hasMinIOWritten:
+		// Continue where the earlier run has stopped.
 		return nil
 	case i.notes.Moved:
+		// The store has the only copy of the moved objects, so keep it, and go over the drive
+		// again.
 		i.options.Log.Warn("MinIO has run since the import began", "advice", "what it has deleted stays in ostor")
 		if err := os.Remove(i.file(progressFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -190,6 +198,8 @@ func (i *Import) prepare() (err error) {
 		return fault.New(fault.Corrupt, "%s is missing, so %s may have the only copy of objects: restore that file",
 			i.file(notesFile), i.Store)
 	}
+
+	// Make a new store that is marked as unfinished, after removing any half-deleted one.
 	i.isEmpty = true
 	i.notes = notes{Version: notesVersion, LastWrite: last}
 	if err := os.RemoveAll(i.Store + discarded); err != nil {
@@ -215,6 +225,8 @@ func (i *Import) prepare() (err error) {
 // half-deleted store could look like a finished one.
 const discarded = ".old"
 
+// discard deletes the unfinished store. It first renames the store durably, so that a crash cannot
+// leave a part of it under its real name.
 func (i *Import) discard() error {
 	if err := os.RemoveAll(i.Store + discarded); err != nil {
 		return err
@@ -228,8 +240,8 @@ func (i *Import) discard() error {
 	return os.RemoveAll(i.Store + discarded)
 }
 
-// Close ends the import. Call it when the start has succeeded or failed. An import that has failed
-// before its first object leaves nothing behind.
+// Close releases the lock on the drive. Call it once the server has started, or has failed to. If
+// no object was copied yet, Close deletes the unfinished store.
 func (i *Import) Close() error {
 	defer i.lock.Close()
 	if i.isEmpty {
@@ -238,8 +250,10 @@ func (i *Import) Close() error {
 	return nil
 }
 
+// file returns the path of a file in the store.
 func (i *Import) file(name string) string { return filepath.Join(i.Store, name) }
 
+// save writes the import's state to notes.json, atomically.
 func (i *Import) save() error {
 	b, err := json.Marshal(i.notes)
 	if err != nil {
@@ -248,7 +262,8 @@ func (i *Import) save() error {
 	return atomicfile.Replace(i.file(notesFile), append(b, '\n'), 0o600)
 }
 
-// readNotes returns notes of version 0 if the store has none.
+// readNotes reads the import's state from notes.json. If the store has no such file, the result has
+// Version 0.
 func readNotes(store string) (n notes, err error) {
 	name := filepath.Join(store, notesFile)
 	b, err := parse.ReadFile(name, parse.StateLimit)
@@ -271,6 +286,7 @@ func readNotes(store string) (n notes, err error) {
 // drive was imported.
 func WarnOfWrites(store string, log *slog.Logger) {
 	dir := DriveOf(store)
+	// A store that is not inside a drive was not imported.
 	if dir == store {
 		return
 	}

@@ -46,6 +46,7 @@ type site struct {
 	server  *ostor.Server
 }
 
+// newSite returns an empty drive, with the root keys and the KMS key for the drives in these tests.
 func newSite(t testing.TB) *site {
 	s := &site{TB: t, dir: t.TempDir(), config: storetest.Config(t)}
 	s.config.New = true
@@ -66,6 +67,8 @@ func (s *site) withXL() *site {
 	return s
 }
 
+// write creates files on the drive, given by their names and contents. A name that ends in a slash
+// creates a directory.
 func (s *site) write(files map[string]string) *site {
 	for name, content := range files {
 		must.Succeed(s, os.MkdirAll(filepath.Dir(s.dir+"/"+name), 0o700))
@@ -124,6 +127,8 @@ func (s *site) get(keys s3client.Keys, path string, headers ...string) string {
 	return fmt.Sprintf("%s %.2000s", text, b)
 }
 
+// wants checks that the result of site.get for a path contains want. That result has the size of
+// the body, the values of the named headers and the body, separated by spaces.
 func (s *site) wants(keys s3client.Keys, path, want string, headers ...string) {
 	s.Helper()
 	if got := s.get(keys, path, headers...); !strings.Contains(got, want) {
@@ -131,7 +136,7 @@ func (s *site) wants(keys s3client.Keys, path, want string, headers ...string) {
 	}
 }
 
-// damage changes a byte of the first part of a key.
+// damage changes the last byte in the file with the first part of an object. key is BUCKET/KEY.
 func (s *site) damage(key string) {
 	files, err := filepath.Glob(s.dir + "/" + key + "/*/part.1")
 	must.Succeed(s, err)
@@ -141,6 +146,8 @@ func (s *site) damage(key string) {
 	must.Succeed(s, os.WriteFile(files[0], b, 0o600))
 }
 
+// TestImport imports a drive of a real MinIO, and checks its objects, their encryption and
+// metadata, and the rights of a user and of anonymous clients.
 func TestImport(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withXL()
@@ -154,14 +161,16 @@ func TestImport(t *testing.T) {
 	s.wants(reader, "/audit/a", "100 12 0123456789", "X-Amz-Meta-Room")
 	s.wants(reader, "/history/key", "AccessDenied")
 	s.wants(s3client.Keys{}, "/audit/dir/blocks", "2500000 ")
-	// The bucket is among the public default buckets, but it exists already, and so keeps its
-	// policy.
+	// The bucket history is configured as a public default bucket, but the import has created it
+	// first, and so it stays private.
 	s.wants(s3client.Keys{}, "/history/key", "AccessDenied")
 	if IsPending(s.dir) {
 		t.Error("the next start would import again")
 	}
 }
 
+// TestDamagedObject checks that a damaged object stops an import before anything is deleted. With
+// Skip, the import leaves out only that object, and reports it.
 func TestDamagedObject(t *testing.T) {
 	t.Parallel()
 	for _, move := range []bool{false, true} {
@@ -169,9 +178,11 @@ func TestDamagedObject(t *testing.T) {
 		s.options.Move = move
 		s.damage("history/key")
 		s.stops("history/key version", "bitrot hash", "1 item of", "--import-skip")
+		// All six keys at the top of the buckets audit and history must still be on the drive.
 		if all, _ := filepath.Glob(s.dir + "/[ah]*/*/xl.meta"); len(all) != 6 {
 			t.Fatalf("move %t: the drive has only %q", move, all)
 		}
+		// A refused move leaves no store. A refused copy leaves one that does not serve.
 		_, err := ostor.Start(t.Context(), ostor.Options{Dir: cli.StoreIn(s.dir), Config: &s.config})
 		if move && cli.StoreIn(s.dir) != s.dir {
 			t.Fatalf("the refused move has left half a store: %v", err)
@@ -180,9 +191,11 @@ func TestDamagedObject(t *testing.T) {
 			t.Fatalf("half a store: %v", err)
 		}
 
+		// With Skip the import succeeds. A move then leaves only the damaged key on the drive.
 		s.options.Skip = true
 		must.Succeed(t, s.start())
-		s.wants(root, "/history/key", "NoSuchKey") // No older version may take its place.
+		// The newest version is damaged, and no older version may be served in its place.
+		s.wants(root, "/history/key", "NoSuchKey")
 		s.wants(root, "/history?versions", "<Size>100</Size>")
 		s.wants(root, "/audit/dir/blocks", "2500000 ")
 		report, err := os.ReadFile(cli.StoreIn(s.dir) + "/" + reportFile)
@@ -197,6 +210,7 @@ func TestDamagedObject(t *testing.T) {
 // no store behind, and then succeeds with Skip.
 func TestRefusalLeavesNothing(t *testing.T) {
 	t.Parallel()
+	// Each change of the drive or the options is listed under a part of the refusal that it causes.
 	for want, change := range map[string]func(*site){
 		"all users":           func(s *site) { s.options.Drive.KMSKey = "" },
 		"does not begin with": func(s *site) { s.write(map[string]string{"audit/a/xl.meta": ""}) },
@@ -238,10 +252,13 @@ func TestMinIOInBetween(t *testing.T) {
 	s := newSite(t).withXL()
 	s.damage("history/key")
 	s.stops("bitrot")
-	later := time.Now().Add(-time.Minute)
+
+	// Act as MinIO: delete objects and a service account, and touch the directory whose time shows
+	// MinIO's last write.
+	minuteAgo := time.Now().Add(-time.Minute)
 	must.Succeed(t, errors.Join(os.RemoveAll(s.dir+"/history/key"), os.RemoveAll(s.dir+"/audit/a"),
 		os.RemoveAll(s.dir+"/.minio.sys/config/iam/service-accounts/reader"),
-		os.Chtimes(s.dir+"/.minio.sys/tmp", later, later.Add(time.Minute))))
+		os.Chtimes(s.dir+"/.minio.sys/tmp", minuteAgo, minuteAgo.Add(time.Minute))))
 	must.Succeed(t, s.start())
 	s.wants(root, "/audit/a", "NoSuchKey")
 	s.wants(s3client.Keys{AccessKey: "reader", SecretKey: "reader-secret"}, "/audit/a.b", "InvalidAccessKeyId")
@@ -252,6 +269,7 @@ func TestMinIOInBetween(t *testing.T) {
 func TestClosedMeanwhile(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
+	// Find a free port, because the probes need the address before Start returns.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must.Succeed(t, errors.Join(err, l.Close()))
 	var got []int
@@ -271,17 +289,20 @@ func TestClosedMeanwhile(t *testing.T) {
 	must.Succeed(t, err)
 	defer server.Close()
 	probe()
+	// The first five answers are from during the import, and the others from after it.
 	if fmt.Sprint(got) != "[200 200 503 503 503 200 200 200 200 404]" {
 		t.Error(got)
 	}
 }
 
-// withFS writes a drive as MinIO did until 2022.
+// withFS writes a drive in the format fs, which MinIO used until 2022. It has several kinds of
+// objects, a bucket policy, and the user bob with a policy.
 func (s *site) withFS() *site {
 	var packed bytes.Buffer
 	w := s2.NewWriter(&packed)
 	_, err := w.Write(bytes.Repeat([]byte("text"), 1000))
 	must.Succeed(s, errors.Join(err, w.Close()))
+	// sealed encrypts a file with the root keys, as MinIO does for its users and policies.
 	sealed := func(text string) string {
 		b, err := envelope.Seal(root.AccessKey+":"+root.SecretKey, []byte(text))
 		must.Succeed(s, err)
@@ -329,20 +350,25 @@ func (s *site) hasFS() {
 	s.wants(root, "/empty", "ListBucketResult")
 }
 
+// TestOlderFormat imports a drive in the format fs, both by copying and by moving.
 func TestOlderFormat(t *testing.T) {
 	t.Parallel()
 	for _, move := range []bool{false, true} {
 		s := newSite(t).withFS()
 		s.options.Move = move
+		// The import is refused while format.json is locked, as it is by a running MinIO.
 		format, err := os.Open(s.dir + "/.minio.sys/format.json")
 		must.Succeed(t, errors.Join(err, syscall.Flock(int(format.Fd()), syscall.LOCK_SH)))
 		s.stops("has locked the drive")
 		must.Succeed(t, syscall.Flock(int(format.Fd()), syscall.LOCK_UN))
 		must.Succeed(t, format.Close())
 
+		// It is also refused with root keys that cannot decrypt the users.
 		s.options.Drive.SecretKey = "another"
 		s.stops("other root keys")
 		s.options.Drive.SecretKey = root.SecretKey
+
+		// With the right keys, the objects and the user arrive. Only a move empties the bucket.
 		must.Succeed(t, s.start())
 		s.hasFS()
 		bob := s3client.Keys{AccessKey: "bob", SecretKey: "bob-secret"}
@@ -354,6 +380,8 @@ func TestOlderFormat(t *testing.T) {
 	}
 }
 
+// TestEditedFile checks a file whose content does not match its ETag. With an old modification time
+// it counts as damaged. With a new one it counts as edited by hand, and gets a new ETag.
 func TestEditedFile(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withFS().write(map[string]string{"local/a/file": "other"})
@@ -375,10 +403,14 @@ func TestToAnotherServer(t *testing.T) {
 	s.server, err = ostor.Start(t.Context(), ostor.Options{Dir: s.dir, Config: &s.config})
 	must.Succeed(t, err)
 	defer s.server.Close()
-	to, err := migrate.NewStore(s.server.Endpoint, "", func(context.Context) (migrate.Keys, error) {
+	const anyRegion = ""
+	to, err := migrate.NewStore(s.server.Endpoint, anyRegion, func(context.Context) (migrate.Keys, error) {
 		return migrate.Keys(root), nil
 	})
 	must.Succeed(t, err)
+
+	// Copy three sources twice each: a drive with one damaged object, a plain folder, and a drive
+	// in the format fs. failed is the number of versions that cannot be copied.
 	damaged := newSite(t).withXL()
 	folder := newSite(t).write(map[string]string{"top.txt": "top", "a/b": "below"})
 	damaged.damage("audit/dir/blocks")
@@ -403,6 +435,7 @@ func TestToAnotherServer(t *testing.T) {
 	s.wants(root, "/audit/sse-s3.txt?partNumber=2", "222784 ")
 }
 
+// TestGoldenNotes checks that the format of notes.json matches its golden file.
 func TestGoldenNotes(t *testing.T) {
 	t.Parallel()
 	goldentest.CheckJSON[notes](t, "notes")
@@ -411,6 +444,8 @@ func TestGoldenNotes(t *testing.T) {
 func TestEstimate(t *testing.T) {
 	t.Parallel()
 	gib := func(n int64) migrate.Amount { return migrate.Amount{Bytes: n << 30} }
+	// Of 10 GiB, earlier runs did 4, and this run did 2 in a minute. The other 4 take two minutes,
+	// plus one second from rounding up.
 	if percent, left := estimate(gib(10), gib(4), gib(2), time.Minute); percent != 60 || left != 121*time.Second {
 		t.Errorf("%d%%, %s", percent, left)
 	}

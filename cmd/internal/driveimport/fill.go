@@ -30,8 +30,8 @@ import (
 // DefaultKey is the access key and the secret key of a MinIO without settings.
 const DefaultKey = "minioadmin"
 
-// maxWorkers is how many keys are copied at a time. It is high to keep the redo logs busy with
-// small objects, many of which share one sync.
+// maxWorkers is how many object keys are copied at a time. It is high because many small objects
+// share one sync of a redo log, so that only many writers keep the log busy.
 const maxWorkers = 768
 
 // run is one attempt to finish an import.
@@ -43,8 +43,10 @@ type run struct {
 	report   *report
 }
 
-// Fill imports the drive into the running store. It is ostor.Options.Fill.
+// Fill imports the drive into the running store, through the S3 handler of that store. It is meant
+// for the field Fill of ostor.Options.
 func (i *Import) Fill(ctx context.Context, s *ostor.Server, handler http.Handler) (err error) {
+	// The source is the drive. The target is the handler, which is called without a network.
 	client := &http.Client{Transport: inprocess.Transport{Handler: handler, RemoteAddr: "127.0.0.1:0", Stream: true}}
 	root := migrate.Keys{AccessKey: cmp.Or(i.options.Drive.AccessKey, DefaultKey), SecretKey: i.options.Drive.SecretKey}
 	r := &run{Import: i, from: migrate.DriveStore(i.drive, root),
@@ -57,6 +59,8 @@ func (i *Import) Fill(ctx context.Context, s *ostor.Server, handler http.Handler
 		return err
 	}
 	defer r.report.close()
+
+	// The watch cancels ctx if MinIO writes to the drive during the import.
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	r.watch = i.startWatch(stop)
@@ -65,7 +69,7 @@ func (i *Import) Fill(ctx context.Context, s *ostor.Server, handler http.Handler
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(context.Cause(ctx), fault.Exists): // The watch has seen MinIO write.
+	case errors.Is(context.Cause(ctx), fault.Exists): // The import was cancelled because MinIO has written.
 		return context.Cause(ctx)
 	case ctx.Err() != nil:
 		i.options.Log.Info("the import was stopped, and continues at the next start")
@@ -86,6 +90,8 @@ func (r *run) finish(ctx context.Context) error {
 			return err
 		}
 	}
+
+	// Copy the configurations and quotas of the buckets, and adopt MinIO's defaults.
 	m := r.migration(maxWorkers)
 	m.Found = func(f migrate.Finding) {
 		// The copy has already reported the objects that were not copied.
@@ -102,13 +108,15 @@ func (r *run) finish(ctx context.Context) error {
 	if err := r.adoptDefaults(ctx); err != nil {
 		return err
 	}
+
+	// Make the report durable. Then remove the file that keeps the store from being served.
 	if err := r.report.sync(); err != nil {
 		return err
 	}
 	if err := os.Remove(r.file(daemon.UnfinishedFile)); err != nil {
 		return err
 	}
-	_ = os.Remove(r.file(earlierFile)) // The report contains all lines of this file.
+	_ = os.Remove(r.file(earlierFile)) // The report already has all lines of earlierFile.
 	if err := fsbackend.SyncHostDir(r.file(daemon.ImportDir)); err != nil {
 		return err
 	}
@@ -124,7 +132,9 @@ func (r *run) finish(ctx context.Context) error {
 // to stop show before the long copy begins. Before a move, the survey also reads all bytes (rule 5
 // in the package's documentation).
 func (r *run) copy(ctx context.Context) error {
-	m := r.migration(8)
+	// Survey the drive.
+	const surveyWorkers = 8
+	m := r.migration(surveyWorkers)
 	m.Found = func(f migrate.Finding) {
 		// With Skip, the copy will run and report the objects that it cannot copy. Do not report
 		// them twice.
@@ -132,6 +142,7 @@ func (r *run) copy(ctx context.Context) error {
 			r.report.add(f)
 		}
 	}
+	// The total is nil while the objects are still being counted.
 	r.watch.follow(m, nil)
 	survey, err := m.Survey(ctx, r.options.Move)
 	if err != nil {
@@ -139,6 +150,9 @@ func (r *run) copy(ctx context.Context) error {
 	}
 	r.options.Log.Info("found on the drive", "buckets", survey.Buckets, "versions", survey.Versions,
 		"size", parse.FormatTotal(survey.Bytes))
+
+	// Copy the users, and stop if something cannot be imported or the space does not suffice.
+	// lacking counts the users and objects that cannot be imported.
 	lacking, err := r.copyUsers(ctx)
 	if err != nil {
 		return err
@@ -159,15 +173,19 @@ func (r *run) copy(ctx context.Context) error {
 			return err
 		}
 	}
+
+	// Copy the objects. From here on, Close keeps the store for the next run.
 	r.isEmpty = false
 	m = r.migration(workers)
 	m.Found = r.report.addForGood
 	r.watch.follow(m, &survey)
 	copied, err := m.Import(ctx, migrate.Import{Skip: r.options.Skip, Move: r.options.Move})
-	r.watch.follow(nil, nil)
+	r.watch.follow(nil, nil) // This ends the logging of the progress.
 	if err != nil {
 		return err
 	}
+
+	// Check that the drive has not changed meanwhile, and that nothing is missing.
 	if seen := survey.Skipped.Versions + copied.Versions; seen != survey.Versions {
 		return fault.New(fault.Precondition, "%s had %d versions when they were counted, and %d when they were "+
 			"copied: stop what changes its files, delete %s, and start again", r.drive.Dir, survey.Versions, seen,
@@ -184,8 +202,8 @@ func (r *run) copy(ctx context.Context) error {
 		r.options.Log.Warn("serving without what cannot be imported", logkey.Count, lacking,
 			"report", r.file(reportFile))
 	}
-	// Sync the report before noting that the copy is done, because no later run would write these
-	// lines again.
+	// Sync the report before recording that the copy is done, because no later run would write the
+	// copy's findings again.
 	if err := r.report.sync(); err != nil {
 		return err
 	}
@@ -204,6 +222,8 @@ func (r *run) beginMove() error {
 	return r.save()
 }
 
+// migration returns a migration from the drive to the store, which keeps its progress in the store
+// and adds its findings to the report.
 func (r *run) migration(workers int) *migrate.Migration {
 	return &migrate.Migration{From: r.from, To: r.to, Workers: workers, NoKMS: r.options.NoKMS,
 		State: r.file(progressFile), Found: r.report.add, Check: gateway.CheckConfiguration}
@@ -215,12 +235,13 @@ func (r *run) copyUsers(ctx context.Context) (lacking int64, err error) {
 	export, err := usermove.OfDrive(ctx, r.drive)
 	if miniodrive.IsUnreadable(err) {
 		r.report.add(migrate.Finding{What: "all users", Reason: err.Error()})
-		return 1, nil
+		return 1, nil // All users together count as one item.
 	}
 	if err != nil || export == nil {
 		return 0, err
 	}
-	moved, err := usermove.Run(ctx, r.migration(1), usermove.Options{Ostor: r.server, Keys: r.server.Keys,
+	const workers = 1
+	moved, err := usermove.Run(ctx, r.migration(workers), usermove.Options{Ostor: r.server, Keys: r.server.Keys,
 		Export: export, Update: true, Note: func(string) {}})
 	if err != nil {
 		return 0, err

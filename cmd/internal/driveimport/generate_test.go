@@ -34,6 +34,7 @@ type stored struct {
 	damaged  bool
 }
 
+// numbers returns the numbers of the version's parts, in order.
 func (v *stored) numbers() []int { return slices.Sorted(maps.Keys(v.parts)) }
 
 func (v *stored) content() (b []byte) {
@@ -43,6 +44,7 @@ func (v *stored) content() (b []byte) {
 	return b
 }
 
+// uuid formats the id of a version as S3 shows it. The zero id is the version "null".
 func uuid(id [16]byte) string {
 	if id == [16]byte{} {
 		return "null"
@@ -50,6 +52,7 @@ func uuid(id [16]byte) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }
 
+// pack appends a value to b in MessagePack.
 func pack(b []byte, value any) []byte {
 	b, err := msgp.AppendIntf(b, value)
 	if err != nil {
@@ -60,6 +63,7 @@ func pack(b []byte, value any) []byte {
 
 // withHashes returns the content of a part's file: each block of 1 MiB follows its bitrot hash.
 func withHashes(b []byte) (file []byte) {
+	// MinIO uses this fixed key for all its bitrot hashes.
 	key, _ := hex.DecodeString("4be734fa8e238acd263e83e6bb968552040f935da39f441497e09d1322de36a0")
 	for block := range slices.Chunk(b, 1<<20) {
 		sum := highwayhash.Sum(block, key)
@@ -73,10 +77,13 @@ func (s *site) writeXL(path string, versions ...*stored) {
 	if strings.HasSuffix(path, "/") {
 		path = path[:len(path)-1] + "__XLDIR__"
 	}
+	// The list begins with the versions of its header and metadata formats, and the number of
+	// entries.
 	list := pack(pack(pack(nil, 3), 3), len(versions))
 	for i, v := range versions {
 		dir := [16]byte{0xdd, byte(i)}
 		fields := map[string]any{"ID": v.id[:], "MTime": v.modified.UnixNano()}
+		// Type 2 is a delete marker, and type 1 is an object, whose parts have files of their own.
 		record := map[string]any{"Type": 2, "DelObj": fields}
 		if !v.marker {
 			sizes := []int{}
@@ -92,8 +99,11 @@ func (s *site) writeXL(path string, versions ...*stored) {
 				"PartNums": v.numbers(), "PartSizes": sizes, "Size": len(v.content()), "MetaUsr": v.meta})
 			record = map[string]any{"Type": 1, "V2Obj": fields}
 		}
+		// Each entry has a header, which is left empty here, and the record.
 		list = pack(pack(list, []byte{}), pack(nil, record))
 	}
+	// The file has the magic with the format 1.3, the list, and the list's checksum. 0xce marks a
+	// uint32 in MessagePack.
 	file := append(pack([]byte("XL2 \x01\x00\x03\x00"), list), 0xce)
 	file = binary.BigEndian.AppendUint32(file, uint32(xxhash.Sum64(list)))
 	s.write(map[string]string{path + "/xl.meta": string(file)})
@@ -106,6 +116,7 @@ func (s *site) writeFS(path string, v *stored) {
 		Size   int `json:"size"`
 	}
 	var parts []part
+	// fs.json lists the parts only if there are several.
 	for _, n := range v.numbers() {
 		if len(v.parts) > 1 {
 			parts = append(parts, part{n, len(v.parts[n])})
@@ -124,6 +135,7 @@ func (s *site) writeFS(path string, v *stored) {
 // writeSettings writes the .metadata.bin of a bucket.
 func (s *site) writeSettings(bucket string, isXL bool, fields map[string]any) {
 	name := ".minio.sys/buckets/" + bucket + "/.metadata.bin"
+	// The first four bytes are the format and the version, both 1.
 	content := pack([]byte{1, 0, 1, 0}, fields)
 	s.write(map[string]string{bucket + "/": ""})
 	if isXL {
@@ -133,6 +145,7 @@ func (s *site) writeSettings(bucket string, isXL bool, fields map[string]any) {
 	}
 }
 
+// withFormat writes the format.json of an empty drive, in the format xl or else fs.
 func (s *site) withFormat(isXL bool) *site {
 	format := `{"version":"1","format":"fs","fs":{"version":"2"}}`
 	if isXL {
@@ -150,29 +163,34 @@ type oddities struct {
 
 func oneOf[T any](o oddities, values ...T) T { return values[o.IntN(len(values))] }
 
+// text returns a random value for a header: empty, very long, or with unusual characters.
 func (o oddities) text() string {
 	return oneOf(o, "plain", "", " spaces  around ", "tab\tinside", "line\r\nbreak", "\x00\x7f", "größe", "Latin \xe4",
 		"=?UTF-8?B?w6Q=?=", `<&>"'`, "a=b;c,d%", "aws-chunked", "true", strings.Repeat("long", 1500),
 		strings.Repeat("ü", 20000))
 }
 
+// key returns an object key that begins with the number n, and goes on with unusual characters.
 func (o oddities) key(n int) string {
 	key := fmt.Sprint(n)
 	for range o.IntN(4) {
 		key += oneOf(o, "a", " ", "+", "%2F", "?x=y#", `\`, "\x01", "\r\n", "ü", "\u2028", "/.minio.sys/b",
 			"/xl.meta/c", "/health/live", "/"+strings.Repeat("d", 200), "*", "...")
 	}
+	// Sometimes make the key invalid: not UTF-8, or longer than 1024 bytes.
 	if o.refusable && o.IntN(30) == 0 {
 		key += oneOf(o, "\xff", strings.Repeat("/"+strings.Repeat("e", 200), 6))
 	}
 	return key
 }
 
+// version returns a random version with an odd time, odd parts, an odd ETag and odd metadata.
 func (o oddities) version() *stored {
 	now := time.Now()
 	v := &stored{parts: map[int][]byte{}, meta: map[string]string{}, modified: oneOf(o, now.Add(-time.Hour),
 		now.Add(-time.Hour), now.Add(24*time.Hour), time.Unix(0, 0), time.Unix(-86400, 0), time.Unix(1<<32, 999_999))}
 	fill := func(n int) []byte { return bytes.Repeat([]byte{byte(o.Uint32())}, n) }
+	// Most versions have one part. A few have several, with gaps in their numbers.
 	switch o.IntN(40) {
 	case 0:
 		v.parts = map[int][]byte{oneOf(o, 0, 1, 3): fill(5 << 20), oneOf(o, 7, 10001): fill(oneOf(o, 0, 9))}
@@ -181,17 +199,23 @@ func (o oddities) version() *stored {
 	default:
 		v.parts[1] = fill(oneOf(o, 0, 1, 100, 200<<10))
 	}
+
+	// Choose an ETag: the right MD5, that of a multipart upload, or a malformed one.
 	sum := fmt.Sprintf("%x", md5.Sum(v.content()))
 	v.meta["etag"] = oneOf(o, sum, sum, sum, strings.ToUpper(sum), fmt.Sprint(sum, "-", len(v.parts)),
 		fmt.Sprint(sum, "-", len(v.parts)), sum+"-0", sum+"-20000", "W/weak", o.text())
 	if o.isXL && o.IntN(10) == 0 {
 		v.meta["etag"] = "00112233445566778899aabbccddeeff"
 	}
+
+	// Sometimes damage the content. The right ETag and an old time make the damage detectable.
 	if o.refusable && o.IntN(15) == 0 && len(v.parts) == 1 && len(v.content()) > 0 {
 		v.damaged = true
 		v.meta["etag"] = sum
 		v.modified = now.Add(-time.Hour)
 	}
+
+	// Add up to four odd headers.
 	for range o.IntN(5) {
 		maps.Copy(v.meta, oneOf(o, []map[string]string{
 			{oneOf(o, "content-type", "Content-Type", "content-disposition", "content-encoding", "expires"): o.text()},
@@ -212,6 +236,8 @@ func (o oddities) version() *stored {
 	return v
 }
 
+// settings returns the fields of a bucket's .metadata.bin, with a random choice of odd or malformed
+// configurations.
 func (o oddities) settings() map[string]any {
 	rule := func(body string) string { return "<Rule><Status>Enabled</Status>" + body + "</Rule>" }
 	fields := map[string]any{}
@@ -233,6 +259,7 @@ func (o oddities) settings() map[string]any {
 			fields[name] = []byte(oneOf(o, all[name]...))
 		}
 	}
+	// A versioning configuration that cannot be parsed makes the import refuse the drive.
 	if o.refusable && o.IntN(10) == 0 {
 		fields["VersioningConfigXML"] = []byte("<")
 	}
@@ -253,6 +280,9 @@ func (s *site) generate(o oddities) map[string][]*stored {
 				s.writeFS(path, versions[0])
 				continue
 			}
+
+			// In the format xl, a key can have more versions. Some are delete markers, and at most
+			// one keeps the zero id, as the version "null".
 			for range oneOf(o, 0, 0, 1, 3) {
 				versions = append(versions, o.version())
 			}
@@ -263,6 +293,7 @@ func (s *site) generate(o oddities) map[string][]*stored {
 					v.id = [16]byte{1, byte(i)}
 				}
 			}
+			// Two versions with the same id cannot be imported.
 			if o.refusable && len(versions) > 1 && o.IntN(10) == 0 {
 				versions[1].id = versions[0].id
 			}

@@ -37,6 +37,8 @@ func TestOddDrives(t *testing.T) {
 	for round := range rounds {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			t.Parallel()
+			// The rounds cycle through both formats, each with and without things that cannot be
+			// imported.
 			o := oddities{Rand: rand.New(rand.NewPCG(seed, uint64(round))), isXL: round%2 == 0, refusable: round%4 > 1}
 			s := newSite(t)
 			keys := s.generate(o)
@@ -59,6 +61,7 @@ func TestOddDrives(t *testing.T) {
 	}
 }
 
+// dryRun returns the totals and the findings of a dry run over the drive.
 func (s *site) dryRun() (plan migrate.Report, found []migrate.Finding) {
 	d, err := miniodrive.Open(s.dir, s.options.Drive)
 	must.Succeed(s, err)
@@ -69,7 +72,7 @@ func (s *site) dryRun() (plan migrate.Report, found []migrate.Finding) {
 	return plan, found
 }
 
-// files returns the files of MinIO.
+// files returns the relative names of MinIO's files on the drive, without those of the store.
 func (s *site) files() (all []string) {
 	must.Succeed(s, filepath.WalkDir(s.dir, func(name string, e fs.DirEntry, err error) error {
 		if err == nil && e.Name() == cli.DriveStore {
@@ -83,6 +86,7 @@ func (s *site) files() (all []string) {
 	return all
 }
 
+// report returns the text of the import's report.
 func (s *site) report() string {
 	b, err := os.ReadFile(cli.StoreIn(s.dir) + "/" + reportFile)
 	must.Succeed(s, err)
@@ -93,6 +97,7 @@ func (s *site) report() string {
 // compare their reasons, which may be worded differently.
 func (s *site) reportsTheSame(found []migrate.Finding) {
 	s.Helper()
+	// subjects cuts each line about an omission after the words that say so, and sorts the results.
 	subjects := func(lines []string) (all []string) {
 		for _, line := range lines {
 			for _, end := range []string{migrate.NotCopied, migrate.LeftBehind, "left out"} {
@@ -120,6 +125,8 @@ func (s *site) reportsTheSame(found []migrate.Finding) {
 // has its versions unless a finding says otherwise.
 func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding) {
 	found = slices.DeleteFunc(slices.Clone(found), func(f migrate.Finding) bool { return f.Bucket+"/"+f.Key != path })
+
+	// Find the file that represents the key on the drive, in the format xl or fs.
 	entry := s.dir + "/" + path
 	if strings.HasSuffix(path, "/") {
 		entry = strings.TrimSuffix(entry, "/") + "__XLDIR__"
@@ -136,6 +143,7 @@ func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding
 	if slices.ContainsFunc(found, func(f migrate.Finding) bool { return f.What == migrate.NotCopied }) {
 		return
 	}
+	// Check each version against the findings that are about it.
 	for _, v := range versions {
 		named := ""
 		for _, f := range found {
@@ -148,7 +156,8 @@ func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding
 }
 
 // checkVersion checks that the store has the content, time and metadata of a version. named has the
-// reasons of the version's findings, and what it mentions may differ.
+// reasons of the findings about this version. A time or header that they mention may differ in the
+// store.
 func (s *site) checkVersion(path string, v *stored, named string) {
 	u, err := url.Parse(s.server.Endpoint)
 	must.Succeed(s, err)
@@ -157,6 +166,7 @@ func (s *site) checkVersion(path string, v *stored, named string) {
 	reply, err := c.Do(s.Context(), s3client.Request{Method: "GET", Bucket: bucket, Key: key,
 		Query: "versionId=" + uuid(v.id)})
 	if err != nil {
+		// The GET of a delete marker is answered with 405.
 		if !v.marker || !s3client.HasStatus(err, http.StatusMethodNotAllowed) {
 			s.Errorf("%.80q: %v", path, err)
 		}
@@ -170,6 +180,9 @@ func (s *site) checkVersion(path string, v *stored, named string) {
 		!strings.Contains(named, "its time") {
 		s.Errorf("%.80q is of %s, and not of %s", path, reply.Header.Get("Last-Modified"), at)
 	}
+
+	// Each header must be in the reply, or else be mentioned in a finding. word is how a finding
+	// would name it.
 	for name, value := range v.meta {
 		header := http.CanonicalHeaderKey(name)
 		word := strings.ToLower(name)

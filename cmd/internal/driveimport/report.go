@@ -24,14 +24,14 @@ type report struct {
 	log     *slog.Logger
 	file    *os.File
 	lines   *bufio.Writer
-	earlier *os.File        // keeps the findings that the next run might not make again
-	known   map[string]bool // the first maxKnown lines of the file earlier
-	err     error           // the first error in reading or writing the file earlier
-	counts  map[string]int  // by migrate.NotCopied, migrate.LeftBehind, and "" for all others
+	earlier *os.File        // earlierFile, with the findings that a later run would not make again
+	known   map[string]bool // the first maxKnown lines of earlierFile
+	err     error           // the first error in reading or writing earlierFile
+	counts  map[string]int  // findings by kind: migrate.NotCopied, migrate.LeftBehind, or "" for others
 }
 
 // newReport opens the report. While the copy is unfinished, it starts the report afresh, because
-// each run reports the objects that cannot be copied again.
+// each run reports anew the objects that it cannot copy.
 func (i *Import) newReport() (*report, error) {
 	earlier, err := os.OpenFile(i.file(earlierFile), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
@@ -55,6 +55,7 @@ func (i *Import) newReport() (*report, error) {
 
 // repeatEarlier begins the report with the lines of earlier runs.
 func (r *report) repeatEarlier() error {
+	// All that the scanner reads also goes to the report. Its first lines are remembered as known.
 	first := bufio.NewScanner(io.TeeReader(r.earlier, r.lines))
 	for len(r.known) < maxKnown && first.Scan() {
 		r.known[first.Text()] = true
@@ -67,10 +68,13 @@ func (r *report) repeatEarlier() error {
 // write adds a finding to the report, but does not log it.
 func (r *report) write(f migrate.Finding) {
 	if !r.known[f.String()] {
-		_, _ = fmt.Fprintln(r.lines, f) // sync returns the error of the buffered writer.
+		// The buffered writer keeps an error, and report.sync returns it.
+		_, _ = fmt.Fprintln(r.lines, f)
 	}
 }
 
+// add writes a finding to the report and counts it. It also logs the first maxLogged findings of
+// each kind.
 func (r *report) add(f migrate.Finding) {
 	r.write(f)
 	kind := f.What
@@ -85,8 +89,9 @@ func (r *report) add(f migrate.Finding) {
 	}
 }
 
-// addForGood is like add, but also saves the finding for later runs. These skip the objects that
-// are already copied, and so would not find it again.
+// addForGood is like add, but also saves the finding in earlierFile. A later run skips the objects
+// that are already copied, and so would not make the finding again. Objects that were not copied
+// need no saving, because each run tries them again.
 func (r *report) addForGood(f migrate.Finding) {
 	r.add(f)
 	if f.What != migrate.NotCopied && !r.known[f.String()] && r.err == nil {
@@ -94,6 +99,7 @@ func (r *report) addForGood(f migrate.Finding) {
 	}
 }
 
+// sync makes the report durable. It also returns the error of any earlier write.
 func (r *report) sync() error {
 	if err := errors.Join(r.err, r.lines.Flush()); err != nil {
 		return err

@@ -29,6 +29,8 @@ func (s *site) names(found []migrate.Finding, texts ...string) {
 	}
 }
 
+// TestDriveOfMinIOLeavesNothingBehind checks that moving the drive of a real MinIO empties its
+// buckets audit and history, and reports no file as left behind.
 func TestDriveOfMinIOLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withXL()
@@ -52,6 +54,8 @@ func TestOtherFiles(t *testing.T) {
 	for _, name := range files {
 		s.write(map[string]string{name: "the only copy"})
 	}
+	// Of these further files, only the unfinished upload and the settings of the missing bucket
+	// "renamed" are reported.
 	s.write(map[string]string{"audit/.DS_Store": "", "lost+found/": "", ".minio.sys/multipart/3a/7f/xl.meta": "",
 		".minio.sys/buckets/renamed/.metadata.bin/xl.meta": "", beside + "/xl.meta.bkp": ""})
 	_, found := s.dryRun()
@@ -71,14 +75,17 @@ func TestOtherFiles(t *testing.T) {
 	s.wants(root, "/audit/dir/blocks", "2500000 ")
 }
 
+// TestSettingsOfBuckets imports a bucket with settings that ostor has only in part. The report must
+// name each of the six omissions, and the store must have the rest.
 func TestSettingsOfBuckets(t *testing.T) {
 	t.Parallel()
-	s := newSite(t).withFormat(false)
+	const isXL = false
+	s := newSite(t).withFormat(isXL)
 	rule := func(id, body string) string {
 		return "<Rule><ID>" + id + "</ID><Status>Enabled</Status><Filter></Filter>" + body + "</Rule>"
 	}
 	const days = "<Expiration><Days>30</Days></Expiration>"
-	s.writeSettings("box", false, map[string]any{"Name": "box", "NewConfigXML": []byte("<a/>"),
+	s.writeSettings("box", isXL, map[string]any{"Name": "box", "NewConfigXML": []byte("<a/>"),
 		"UnsetConfigXML": []byte{}, "NewConfigUpdatedAt": time.Now(),
 		"BucketTargetsConfigJSON": []byte(`{"Targets":[{}]}`),
 		"QuotaConfigJSON":         []byte(`{"quota":5,"quotatype":"fifo"}`),
@@ -112,7 +119,8 @@ func TestWhatOldReleasesServed(t *testing.T) {
 	must.Succeed(t, errors.Join(err, w.Close()))
 	const of = ".minio.sys/buckets/box/"
 	etag := fmt.Sprintf("%x", md5.Sum(packed.Bytes()))
-	s := newSite(t).withFormat(false).write(map[string]string{
+	const isXL = false
+	s := newSite(t).withFormat(isXL).write(map[string]string{
 		"box/packed": packed.String(), of + "packed/fs.json": `{"version":"1.0.2","meta":{"etag":"` + etag +
 			`","X-Minio-Internal-actual-size":"4000","X-Minio-Internal-compression":"klauspost/compress/s2"}}`,
 		"box/backup/.minio.sys/format.json": "{}",
@@ -123,6 +131,8 @@ func TestWhatOldReleasesServed(t *testing.T) {
 		"box/cut": "b", of + "cut/fs.json": `{"version":"1.0.2","me`,
 		"box/newer": "c", of + "newer/fs.json": `{"version":"1.0.2","extra":1,"meta":{"X-New":"d"}}`,
 	})
+	// Add two files with a time in the future. The first still matches its ETag, and the second
+	// does not.
 	for key, sum := range map[string][16]byte{"copied": md5.Sum([]byte("e")), "edited": {}} {
 		s.writeFS("box/"+key, &stored{modified: time.Now().Add(24 * time.Hour), parts: map[int][]byte{1: []byte("e")},
 			meta: map[string]string{"etag": fmt.Sprintf("%x", sum)}})
@@ -136,6 +146,9 @@ func TestWhatOldReleasesServed(t *testing.T) {
 	s.wants(root, "/box/cut", "1 b")
 	s.names(found, "box/cut: left behind: its fs.json", `the field "extra"`, `the entry "x-new"`,
 		"box/newer/notes: left behind", "buckets/renamed: left behind")
+
+	// Only the two keys with unreadable or unknown metadata stay on the drive. The report has six
+	// findings besides those about MinIO's defaults.
 	left, _ := filepath.Glob(s.dir + "/box/*")
 	if report := s.report(); len(left) != 2 || !strings.Contains(report, "box/edited: changed file") ||
 		strings.Count(report, "\n") != 6+len(miniodefaults.Others()) {
@@ -147,9 +160,13 @@ func TestWhatOldReleasesServed(t *testing.T) {
 // removed the file's folder. The next run must not import that folder as an object.
 func TestKilledMove(t *testing.T) {
 	t.Parallel()
-	s := newSite(t).withFormat(false).write(map[string]string{"box/emptied/file": "x", "box/empty/": ""})
+	const isXL = false
+	s := newSite(t).withFormat(isXL).write(map[string]string{"box/emptied/file": "x", "box/empty/": ""})
+	// This folder was empty long before the move began, so it is a real object.
 	old := time.Now().Add(-time.Hour)
 	must.Succeed(t, os.Chtimes(s.dir+"/box/empty", old, old))
+
+	// Act as the killed run. Clearing isEmpty keeps Close from deleting the store.
 	i, err := Begin(s.dir, s.options)
 	must.Succeed(t, err)
 	i.isEmpty = false
@@ -163,7 +180,8 @@ func TestKilledMove(t *testing.T) {
 // it has a checksum that MinIO itself cannot read.
 func TestCopyOfEncryptedObject(t *testing.T) {
 	t.Parallel()
-	s := newSite(t).withFormat(true)
+	const isXL = true
+	s := newSite(t).withFormat(isXL)
 	s.writeXL("box/key", &stored{modified: time.Now(), parts: map[int][]byte{1: []byte("x")},
 		meta: map[string]string{"x-minio-internal-crc": "\x20\x00\x04\x00" + strings.Repeat("s", 33)}})
 	if _, found := s.dryRun(); len(found) > 0 {
@@ -176,14 +194,19 @@ func TestCopyOfEncryptedObject(t *testing.T) {
 // both runs see.
 func TestReportOfTwoRuns(t *testing.T) {
 	t.Parallel()
-	s := newSite(t).withFormat(true)
+	const isXL = true
+	s := newSite(t).withFormat(isXL)
 	version := func(damaged bool) *stored {
 		return &stored{modified: time.Now(), parts: map[int][]byte{1: []byte("x")}, damaged: damaged,
 			meta: map[string]string{"X-Amz-Storage-Class": "REDUCED_REDUNDANCY"}}
 	}
-	s.writeXL("early/key", version(false))
-	s.writeXL("late/key", version(true))
-	s.writeSettings("late", true, map[string]any{"Name": "late", "ObjectLockConfigXML": []byte("<")})
+	const intact, damaged = false, true
+	s.writeXL("early/key", version(intact))
+	s.writeXL("late/key", version(damaged))
+	s.writeSettings("late", isXL, map[string]any{"Name": "late", "ObjectLockConfigXML": []byte("<")})
+
+	// The first run copies early/key, and stops at the damaged key. The second runs without that
+	// key.
 	s.stops("late/key: not copied")
 	must.Succeed(t, os.RemoveAll(s.dir+"/late/key"))
 	must.Succeed(t, s.start())

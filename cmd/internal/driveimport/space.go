@@ -30,6 +30,8 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 			escape.Line(s.Linked))
 	}
 	available, size, err := daemon.ReadSpace(i.Store)
+	// A size of 0 means that the file system does not report its space, so there is nothing to
+	// check.
 	if err != nil || size == 0 {
 		return maxWorkers, err
 	}
@@ -37,6 +39,8 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 	if err != nil {
 		return 0, err
 	}
+
+	// Estimate the space for a copy of everything, less what earlier runs have already stored.
 	free := int64(available)
 	withOverhead := func(bytes int64) int64 { return bytes + bytes/100 }
 	need := withOverhead(s.Bytes) + s.Versions*versionBytes + baseBytes - used
@@ -46,7 +50,8 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 		// A move frees each key after its copy. So it needs room for the largest key, and for the
 		// growth of the data: ostor does not compress, and some files stay on the drive.
 		growth := max(s.Bytes-s.Stored, 0) + s.Kept + s.Bytes/100
-		// In the format xl, each key also frees a directory, which makes up for its name.
+		// Add the space for the names only in MinIO's format fs. In its format xl, each moved key
+		// frees a directory, which makes up for the name.
 		if i.drive.Format == miniodrive.FS {
 			growth += s.Versions * nameBytes
 		}

@@ -26,6 +26,7 @@ func TestMoreThanHalfFull(t *testing.T) {
 	}
 	s.stops("make room", "--import-move")
 	s.options.Move = true
+	// A move is refused while the drive has a symbolic link, and succeeds without it.
 	must.Succeed(t, os.Symlink("0", s.dir+"/large/link"))
 	s.stops("symbolic link")
 	must.Succeed(t, os.Remove(s.dir+"/large/link"))

@@ -37,15 +37,20 @@ func changed(fields jsonObject, changes string) jsonObject {
 	return fields
 }
 
+// secretOfKey returns the secret key that these tests give to an access key.
 func secretOfKey(key string) string { return "secret-" + key[:min(len(key), 30)] }
 
+// user adds a user with a comma-separated list of policies. changes alters the fields of its
+// credentials, as in the function changed.
 func (f iamFiles) user(name, policies, changes string) {
 	f["users/"+name+"/identity.json"] = jsonObject{"version": 1, "credentials": changed(
 		jsonObject{"accessKey": name, "secretKey": secretOfKey(name), "status": "on"}, changes)}
 	f["policydb/users/"+name+".json"] = jsonObject{"version": 1, "policy": policies}
 }
 
-// account adds a service account. Without a signer, its own secret key signs its token.
+// account adds a service account of the user parent. signer is the secret that signs its token, or
+// "" for its own secret key. claims alters the claims of the token, and changes alters the
+// credentials, both as in the function changed.
 func (f iamFiles) account(key, parent, signer, claims, changes string) {
 	usual := jsonObject{"accessKey": key, "parent": parent, "sa-policy": "inherited-policy"}
 	b, _ := json.Marshal(changed(usual, claims))
@@ -58,11 +63,13 @@ func (f iamFiles) account(key, parent, signer, claims, changes string) {
 		"expiration": "1970-01-01T00:00:00Z", "sessionToken": token + "." + encode(h.Sum(nil))}, changes)}
 }
 
+// group adds a group with its members and a comma-separated list of policies.
 func (f iamFiles) group(name, status, policies string, members ...string) {
 	f["groups/"+name+"/members.json"] = jsonObject{"version": 1, "status": status, "members": members}
 	f["policydb/groups/"+name+".json"] = jsonObject{"version": 1, "policy": policies}
 }
 
+// embeddedClaims returns the claims of a service account's token that carry a policy of its own.
 func embeddedClaims(policy string) string {
 	return `"sa-policy":"embedded-policy","sessionPolicy":"` + base64.StdEncoding.EncodeToString([]byte(policy)) + `"`
 }
@@ -78,6 +85,7 @@ func policyOn(effect string, others int) string {
 		strings.Join(resources, ",") + `]}]}`
 }
 
+// withUsers writes a drive in the format fs with these IAM files, and the object box/key.
 func (s *site) withUsers(f iamFiles) *site {
 	files := map[string]string{"box/key": "bytes",
 		".minio.sys/format.json": `{"version":"1","format":"fs","fs":{"version":"2"}}`}
@@ -89,7 +97,8 @@ func (s *site) withUsers(f iamFiles) *site {
 	return s.write(files)
 }
 
-// checkUsers checks the drive's users as a dry run does that has no running ostor.
+// checkUsers makes a dry run of the import of the drive's users, without a running ostor. notes has
+// its findings, one on each line.
 func (s *site) checkUsers() (r usermove.Result, notes string) {
 	d, err := miniodrive.Open(s.dir, s.options.Drive)
 	must.Succeed(s, err)
@@ -108,8 +117,9 @@ func (s *site) checkUsers() (r usermove.Result, notes string) {
 	return r, notes
 }
 
-// importUsers starts ostor, and checks that the accepted keys can read and the refused keys cannot.
-// The notes of the dry run must name each refused key, contain each text, and be in the report.
+// importUsers imports the drive, and checks that the accepted access keys can read an object and
+// the refused keys cannot. Both lists are separated by spaces. The findings of a dry run must name
+// each refused key, contain each text, and be in the import's report.
 func (s *site) importUsers(accepted, refused string, texts ...string) {
 	s.Helper()
 	_, notes := s.checkUsers()
@@ -143,6 +153,8 @@ func TestRefusedKeys(t *testing.T) {
 	const past, future = `"expiration":"2020-01-01T00:00:00Z"`, `"expiration":"2099-01-01T00:00:00Z"`
 	f := iamFiles{"format.json": jsonObject{"version": 1},
 		"policies/deny/policy.json": json.RawMessage(policyOn("Deny", 0))}
+
+	// Add users that MinIO accepts, and then users that it refuses.
 	var accepted, refused string
 	for name, changes := range map[string]string{"alice": "", "no-status": `"status":null`, "until-2099": future} {
 		f.user(name, "readwrite,missing", changes)
@@ -154,6 +166,8 @@ func TestRefusedKeys(t *testing.T) {
 		f.user(name, "readwrite", changes)
 		refused += " " + name
 	}
+
+	// Do the same for service accounts, which differ in the claims of their tokens.
 	onlyPut := strings.Replace(policyOn("Allow", 0), "GetObject", "PutObject", 1)
 	for key, claims := range map[string]string{"plain": "", "exp-0": `"exp":0`, "exp-later": `"exp":4000000000`,
 		"embedded": embeddedClaims(policyOn("Allow", 0)), "embedded-null": embeddedClaims("null"),
@@ -171,6 +185,8 @@ func TestRefusedKeys(t *testing.T) {
 		f.account(key, "alice", "", claims, future)
 		refused += " " + key
 	}
+
+	// Add keys with other signers, parents and groups, and users in older layouts.
 	f.account("by-root", "alice", root.SecretKey, "", "")
 	f.account("of-root", root.AccessKey, root.SecretKey, "", "")
 	f.account("by-former", "alice", "former-password", "", "")
@@ -195,6 +211,7 @@ func TestRefusedKeys(t *testing.T) {
 	s.importUsers(accepted+" by-root of-root",
 		refused+" by-former retired of-former-root of-expired of-short no-token in-group member both flat",
 		"ostor admin enable-user -e retired\n", "ostor admin enable-user -e alice -n by-former\n")
+	// These two keys are valid, but their policies do not apply.
 	for _, key := range []string{"spaced", "old-mapping"} {
 		s.wants(s3client.Keys{AccessKey: key, SecretKey: secretOfKey(key)}, "/box/key", "AccessDenied")
 	}
@@ -207,14 +224,18 @@ func TestMadeAgain(t *testing.T) {
 	const before, deleted, after = "2025-01-01T00:00:00Z", "2026-01-01T00:00:00Z", "2026-02-01T00:00:00Z"
 	f := iamFiles{"format.json": jsonObject{"version": 1}}
 	set := func(file, field string, value any) { f[file].(jsonObject)[field] = value }
+	// Each user was deleted once. Only old-policy got its policy before that deletion.
 	for name, attached := range map[string]string{"clean": after, "old-policy": before, "old-key": after,
 		"old-member": after, "in-old-group": after} {
 		f.user(name, "readwrite", "")
 		set("users/"+name+"/identity.json", "revokedBefore", deleted)
 		set("policydb/users/"+name+".json", "updatedAt", attached)
 	}
+	// Only the service account fresh was made after its parent's deletion.
 	f.account("fresh", "clean", "", `"siloParentRevocation":"`+deleted+`"`, "")
 	f.account("stale", "old-key", "", "", "")
+	// old-member has joined its group before its own deletion. The group of in-old-group was itself
+	// deleted once.
 	for member, joined := range map[string]string{"clean": after, "old-member": before, "in-old-group": after} {
 		f.group("of-"+member, "enabled", "readonly", member)
 		set("groups/of-"+member+"/members.json", "memberGrants", jsonObject{member: joined})
@@ -225,6 +246,8 @@ func TestMadeAgain(t *testing.T) {
 	s.wants(s3client.Keys{AccessKey: "stale", SecretKey: secretOfKey("stale")}, "/box/key", "InvalidAccessKeyId")
 }
 
+// TestUserWithTheRootKey checks a user whose name is the root user's access key. Neither that
+// user's secret nor a service account below that name may work after the import.
 func TestUserWithTheRootKey(t *testing.T) {
 	t.Parallel()
 	f := iamFiles{}
@@ -236,6 +259,8 @@ func TestUserWithTheRootKey(t *testing.T) {
 		"SignatureDoesNotMatch")
 }
 
+// TestSettingsThatRefuseKeys checks that the import refuses the keys that MinIO's stored
+// configuration or its variables have disabled, or whose validity it cannot know.
 func TestSettingsThatRefuseKeys(t *testing.T) {
 	setting := func(section, key, value string) string {
 		return fmt.Sprintf(`{%q:{"_":[{"key":%q,"value":%q}]}}`, section, key, value)
@@ -261,6 +286,8 @@ func TestSettingsThatRefuseKeys(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := iamFiles{}
 			f.user("alice", "readwrite", "")
+			// The token of old is signed with the root's secret key. The other two belong to the
+			// root user, and to MinIO's default root user.
 			f.account("old", "alice", root.SecretKey, "", "")
 			f.account("of-root", root.AccessKey, "", "", "")
 			f.account("of-default", DefaultKey, "", "", "")
@@ -279,6 +306,8 @@ func TestSettingsThatRefuseKeys(t *testing.T) {
 	}
 }
 
+// TestUsersOf2018 checks the import of a user in the layout of MinIO's releases of 2018, where the
+// policy's name is in a file beside the identity.
 func TestUsersOf2018(t *testing.T) {
 	t.Parallel()
 	newSite(t).withUsers(iamFiles{"users/alice/policy.json": "readonly",
@@ -286,6 +315,8 @@ func TestUsersOf2018(t *testing.T) {
 	}).importUsers("alice", "")
 }
 
+// TestLeftoversOfUsers checks that the report names each of eight things in MinIO's IAM files that
+// the import leaves out, and that the valid keys still work.
 func TestLeftoversOfUsers(t *testing.T) {
 	t.Parallel()
 	f := iamFiles{"format.json": jsonObject{"version": 1}, "new/thing.json": 1, "sts/TEMP/identity.json": 1,
@@ -345,6 +376,8 @@ func oddUsers(random *rand.Rand) iamFiles {
 	f := iamFiles{}
 	f.user("alice", "readwrite", "")
 	for range 1 + random.IntN(2) {
+		// The cases are: a user, a service account, an embedded policy, a named policy, a group, a
+		// user in about 50 groups, and a user with many or large service accounts.
 		switch own := name(); random.IntN(7) {
 		case 0:
 			f.user(own, "readonly", field())

@@ -22,6 +22,8 @@ type watch struct {
 	begun, logged time.Time
 }
 
+// startWatch starts a goroutine that logs the progress, and checks each second whether MinIO has
+// written to the drive. If so, it calls cancel with the error.
 func (i *Import) startWatch(cancel context.CancelCauseFunc) *watch {
 	w := &watch{Import: i}
 	since := i.notes.LastWrite
@@ -49,6 +51,7 @@ func (w *watch) logProgress(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	spent := now.Sub(w.begun)
+	// The interval is a tenth of the time spent, but between 3 seconds and a minute.
 	interval := min(max(spent/10, 3*time.Second), time.Minute)
 	if w.running == nil || spent < time.Second/2 || now.Sub(w.logged) < interval {
 		return
@@ -76,5 +79,6 @@ func estimate(all, skipped, done migrate.Amount, spent time.Duration) (percent i
 	rest := max(work(all)-work(skipped)-work(done), 0)
 	percent = int(100 * (1 - rest/max(work(all), 1)))
 	secondsLeft := spent.Seconds() * rest / max(work(done), versionCost)
+	// The time is rounded up, so that it is never shown as 0.
 	return percent, (time.Duration(secondsLeft) + 1) * time.Second
 }
