@@ -82,8 +82,8 @@ func (e *Endpoint) Trust(roots *x509.CertPool) {
 // Region returns the region of the profile.
 func (e *Endpoint) Region() string { return e.region }
 
-// Accepts reports whether an access key of the endpoint has this secret key. The request needs no
-// rights: only its signature counts.
+// Accepts reports whether an access key of the endpoint has this secret key. It sends a signed
+// request, and returns false only if the signature does not match. So the key needs no rights.
 func (e *Endpoint) Accepts(ctx context.Context, accessKey, secretKey string) (bool, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "/?max-buckets=1", http.NoBody)
 	if err != nil {
@@ -97,7 +97,8 @@ func (e *Endpoint) Accepts(ctx context.Context, accessKey, secretKey string) (bo
 	if reply.StatusCode >= http.StatusInternalServerError {
 		return false, fault.New(fault.Unavailable, "%s answers %s", e.url, reply.Status)
 	}
-	text, err := io.ReadAll(io.LimitReader(reply.Body, 1<<16))
+	const maxReplyBytes = 1 << 16
+	text, err := io.ReadAll(io.LimitReader(reply.Body, maxReplyBytes))
 	return !bytes.Contains(text, []byte("<Code>SignatureDoesNotMatch<")), err
 }
 
