@@ -26,7 +26,8 @@ func (s *Setup) chooseAddress() error {
 		return err
 	}
 
-	// kept is the address that the cluster already knows: the member's, or else the replica's.
+	// kept is the address that the cluster already knows for this host: from its membership, or
+	// else from its replica of the configuration.
 	kept := ""
 	if s.isMember() {
 		kept = hostOf(s.member.Address)
@@ -45,6 +46,8 @@ func (s *Setup) chooseAddress() error {
 		s.choose("address", kept, "as before")
 		return nil
 	}
+
+	// Pick a network. The last argument of choose tells the operator how to change the choice.
 	n, err := s.pickNetwork(all)
 	if err != nil {
 		return err
@@ -68,6 +71,7 @@ func (s *Setup) pickNetwork(all []Network) (Network, error) {
 			return all[at], nil
 		}
 	}
+	// s.Address is empty, or it is no IP address of this host and may name an interface.
 	list := likely(all, s.replicaAddresses())
 	if s.Address != "" {
 		list = likely(keep(all, func(n Network) bool { return n.Interface == s.Address }), s.replicaAddresses())
@@ -114,6 +118,7 @@ var forGuests = regexp.MustCompile(`^(docker|podman|cni|virbr|lxcbr|lxdbr|br-[0-
 // likely returns the networks over which this host probably reaches its peers. Each peer is given
 // as host:port.
 func likely(all []Network, peers []string) (list []Network) {
+	// Collect the networks that other hosts could reach.
 	for _, n := range all {
 		// Skip an interface's second address in the same network. It is often a floating address,
 		// which moves between hosts.
@@ -124,6 +129,8 @@ func likely(all []Network, peers []string) (list []Network) {
 			list = append(list, n)
 		}
 	}
+
+	// Prefer the networks that contain a peer.
 	shared := keep(list, func(n Network) bool {
 		return slices.ContainsFunc(peers, func(peer string) bool {
 			at, err := netip.ParseAddrPort(peer)

@@ -17,6 +17,8 @@ import (
 // integration/packages runs the commands under systemd. The tests here cover the cases that its
 // machines cannot provide, such as several networks or wrong clocks.
 
+// TestLikelyNetworks checks which of a host's networks are offered for the cluster, with and
+// without the addresses of peers.
 func TestLikelyNetworks(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ has, peers, want string }{
@@ -39,6 +41,8 @@ func TestLikelyNetworks(t *testing.T) {
 	}
 }
 
+// TestSafetyOfMount checks that an unsafe mount is refused unless the operator accepts it, that
+// doubts become notes, and that the acceptance is saved only if the mount needs it.
 func TestSafetyOfMount(t *testing.T) {
 	t.Parallel()
 	soft, _ := mounts.HazardByID("nfs-soft")
@@ -76,6 +80,8 @@ func TestSafetyOfMount(t *testing.T) {
 	}
 }
 
+// TestClocks checks that a skew of more than 10 s is refused, and that an expired certificate
+// counts as a sign of wrong clocks.
 func TestClocks(t *testing.T) {
 	t.Parallel()
 	early := fault.Wrap(fault.Unavailable, x509.CertificateInvalidError{Reason: x509.Expired}, "connect")
@@ -90,7 +96,8 @@ func TestClocks(t *testing.T) {
 	}
 }
 
-// TestEndpoints checks which of a flag, the operator's settings and an earlier choice wins.
+// TestEndpoints checks how the addresses of S3 and the console are chosen from a flag, the
+// operator's settings and an earlier choice. want has both addresses, or a part of the error.
 func TestEndpoints(t *testing.T) {
 	t.Parallel()
 	everywhere := defaults{Gateway: "0.0.0.0:9000", Console: "0.0.0.0:9001"}
@@ -113,7 +120,8 @@ func TestEndpoints(t *testing.T) {
 		{flags: HostOptions{Listen: "7000"}, set: everywhere, old: everywhere, overrides: typed, want: "it in s3.yaml"},
 		{flags: HostOptions{Console: "7001"}, set: everywhere, old: everywhere, overrides: typed,
 			want: "it in web.yaml"},
-		{flags: HostOptions{Listen: ":7000"}, overrides: typed, want: "the setting gateway wins"}, // an empty gateway
+		// The operator has set gateway to an empty list, which wins too.
+		{flags: HostOptions{Listen: ":7000"}, overrides: typed, want: "the setting gateway wins"},
 		{overrides: typed, want: "[fd00::1]:9000 none"},
 	} {
 		s := &Setup{site: &site{Settings: daemon.Defaults()}, HostOptions: c.flags}

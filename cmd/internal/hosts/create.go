@@ -41,6 +41,8 @@ func Create(ctx context.Context, o Options, w HostOptions, n NewStore) (*Setup, 
 		return nil, err
 	}
 	s := &Setup{site: found, HostOptions: w}
+
+	// Check the directory and this host, and choose the settings.
 	if err := s.checkDirectory(); err != nil {
 		return nil, err
 	}
@@ -70,7 +72,8 @@ func Create(ctx context.Context, o Options, w HostOptions, n NewStore) (*Setup, 
 	return s, nil
 }
 
-// checkDirectory refuses a directory that should not become the store of a cluster.
+// checkDirectory refuses a directory that should not become the store of a cluster. s.fs is nil if
+// the directory does not exist yet.
 func (s *Setup) checkDirectory() error {
 	if err := daemon.CheckNotMoved(s.Dir); err != nil {
 		return err
@@ -79,10 +82,14 @@ func (s *Setup) checkDirectory() error {
 		if unfinished, _ := fsbackend.Exists(s.fs, discovery.UnfinishedRestore); unfinished {
 			return refuse("the restore into %s is not finished: wait for ostor restore, or repeat it", s.Dir)
 		}
-		if err := s.Settings.CheckContent(s.Dir, false); err != nil {
+		const allowBucketDirs = false
+		if err := s.Settings.CheckContent(s.Dir, allowBucketDirs); err != nil {
 			return fmt.Errorf("%w%s", err, storeBelow(s.Dir))
 		}
 	}
+
+	// The remaining checks guard against a file system that is not mounted. They are needless if
+	// the operator has given --new, or if the directory has a cluster's configuration.
 	if s.Settings.New || s.state != nil {
 		return nil
 	}
@@ -121,7 +128,8 @@ func (s *Setup) planEndOfCluster(ctx context.Context) error {
 		return err
 	}
 	replicas := client.Addresses
-	// Any answer counts, even a refusal: a replica of another cluster may listen at that address.
+	// Check whether a replica of that cluster is alive. Any answer counts, even a refusal: a
+	// replica of another cluster may listen at that address.
 	answers := func(address string) bool {
 		return !errors.Is(cfgd.Ping(ctx, address, client.Security), fault.Unavailable)
 	}
@@ -136,6 +144,7 @@ func (s *Setup) planEndOfCluster(ctx context.Context) error {
 			"run ostor cluster join. If these hosts are gone for good, add --takeover",
 			s.Dir, strings.Join(replicas, ", "))
 	}
+	// Plan the rest as for a store without a cluster.
 	s.state = nil
 	s.add("remove the configuration of the lost cluster", func(context.Context) error {
 		return discovery.RemoveConfiguration(s.fs)
@@ -150,11 +159,14 @@ func (s *Setup) chooseServers(ctx context.Context, n NewStore) (isNew bool, err 
 	}
 	var v discovery.Volume
 	if s.fs != nil {
-		v, err = daemon.GatewayVolume(s.fs, "")
+		const firstVolume = ""
+		v, err = daemon.GatewayVolume(s.fs, firstVolume)
 		if unlessMissing(err) != nil {
 			return false, err
 		}
 	}
+
+	// A store without a volume is new. Check that its file system accepts the attributes.
 	if v.ID == 0 {
 		s.Settings.Names = cmp.Or(n.Names, DefaultNames)
 		s.Settings.Objects = cmp.Or(n.Objects, DefaultObjects)
@@ -162,6 +174,8 @@ func (s *Setup) chooseServers(ctx context.Context, n NewStore) (isNew bool, err 
 		_, err = daemon.AttributesFor(ctx, s.nearestDir(), n.Attributes)
 		return true, err
 	}
+
+	// An existing store keeps its servers and attributes.
 	names := len(v.Names)
 	objects := len(v.Objects())
 	s.choose("servers", describe(names, objects), "the store keeps its servers, data and keys")
@@ -182,17 +196,21 @@ func (s *Setup) chooseServers(ctx context.Context, n NewStore) (isNew bool, err 
 	return false, discovery.CheckRestored(s.fs, v.ID)
 }
 
-// planFirstHost plans the steps up to the membership of the first host.
+// planFirstHost plans the steps that create the cluster's configuration and make this host its
+// first member. If isNew, they also create the store, with these attributes for the file system.
 func (s *Setup) planFirstHost(ctx context.Context, isNew bool, attributes string) error {
 	if !isNew {
 		if err := s.checkStopped(ctx); err != nil {
 			return err
 		}
 	}
-	// Until this host is a member, its replica cannot verify a proof of access to the store. So the
-	// client uses the replica's saved password.
+	// Clients normally log in to a replica by creating a file in the store. The replica can check
+	// that only once this host is a member. So this client uses the replica's saved password, and
+	// fails instead of asking for one.
 	client := &provision.Client{Address: s.Address, Dir: daemon.ConfigurationDir, Warn: s.Warn,
 		Password: func(string) (string, error) { return "", errTypedPassword }}
+	// A replica on a host that is no member is left from an interrupted attempt. It is used again,
+	// provided that its password is saved.
 	if s.replica.Host == 0 || s.member.Address != "" {
 		s.add("create the configuration", func(context.Context) error {
 			self, err := provision.ReplicaHere(s.Settings, s.Address)
@@ -231,6 +249,8 @@ func (s *Setup) checkStopped(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// Look for agents. This host's own agent is no obstacle, because the plan stops it.
 	var busy []error
 	for _, h := range o.HostRows {
 		if h.Host == s.id && agentUnit.runs(ctx) {
@@ -245,9 +265,13 @@ func (s *Setup) checkStopped(ctx context.Context) error {
 				"That host can join afterwards", h.Name, agentUnit))
 		}
 	}
+	// The plan also stops this host's ostor.service. If that runs, it is the server that the checks
+	// below would find.
 	if len(busy) > 0 || serveUnit.runs(ctx) {
 		return errors.Join(busy...)
 	}
+
+	// Look for servers that run without an agent.
 	if o.Unmanaged > 0 {
 		return refuse("ostor serve uses %s: stop it first", s.Dir)
 	}
@@ -261,8 +285,9 @@ func (s *Setup) checkStopped(ctx context.Context) error {
 }
 
 // claimStore registers the directory as a storage of the new cluster. It publishes the
-// configuration there before it gives the storage its name. Otherwise the surviving replicas of a
-// lost cluster could recognise that name, and publish their configuration first.
+// configuration there before AddStorage writes the storage's name into the directory. Otherwise the
+// surviving replicas of a lost cluster could recognise that name, and publish their configuration
+// first.
 func (s *Setup) claimStore(ctx context.Context, client *provision.Client) error {
 	state, err := client.State(ctx)
 	if err != nil {
@@ -289,10 +314,11 @@ func (s *Setup) claimStore(ctx context.Context, client *provision.Client) error 
 	if err := claim(); err != nil {
 		return err
 	}
-	if _, _, err := client.AddStorage(ctx, s.Dir, ""); err != nil {
+	const defaultName = ""
+	if _, _, err := client.AddStorage(ctx, s.Dir, defaultName); err != nil {
 		return err
 	}
-	// Claim again. Another host may have read the first file while it was half written, taken it
-	// for damaged, and published its own configuration.
+	// Publish the configuration again. Another host may have read the first file while it was half
+	// written, taken it for damaged, and published its own configuration.
 	return claim()
 }

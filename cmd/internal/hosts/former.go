@@ -20,6 +20,7 @@ import (
 
 // checkOtherCluster refuses a host that another cluster may still need.
 func (s *Setup) checkOtherCluster() error {
+	// A host without a membership may still have a replica.
 	if s.member.Address == "" {
 		if s.replica.Host != 0 && s.state != nil && !daemon.IsOfCluster(daemon.ConfigurationDir, s.state) {
 			return refuse("this host has a replica of another cluster's configuration. If that cluster does not "+
@@ -27,14 +28,18 @@ func (s *Setup) checkOtherCluster() error {
 		}
 		return nil
 	}
+	// The host belongs to this store's cluster, but knows the store by another path.
 	if s.wasAdded() && !parse.SamePath(s.member.Mount, s.Dir) {
 		return s.checkIsSameStore()
 	}
-	// The former store may not be lost, but only unmounted. So the operator must decide.
+	// The host belongs to a cluster in another directory. That store may not be lost, but only
+	// unmounted, so the operator must decide.
 	if !parse.SamePath(s.member.Mount, s.Dir) {
 		return refuse("this host belongs to the cluster in %s: run ostor cluster leave first. If that store is lost "+
 			"or was restored here, run ostor cluster leave --lost", s.member.Mount)
 	}
+	// The path is the same. If the store has another cluster or none, the former cluster may still
+	// need this host's replica.
 	if s.wasAdded() || s.replica.Host == 0 {
 		return nil
 	}
@@ -45,6 +50,7 @@ func (s *Setup) checkOtherCluster() error {
 // lost store.
 func (s *Setup) checkReplicaIsNeedless() error {
 	const giveUp = "If that whole cluster is lost, run ostor cluster leave --lost first"
+	// ReadState works on a temporary copy of the replica.
 	scratch, err := os.MkdirTemp(filepath.Split(replicaCopies))
 	if err != nil {
 		return err
@@ -53,6 +59,7 @@ func (s *Setup) checkReplicaIsNeedless() error {
 	state, err := cfgd.ReadState(daemon.ConfigurationDir, scratch)
 	switch {
 	case errors.Is(err, fault.NotFound):
+		// The replica has no configuration, so nobody needs it.
 	case err != nil:
 		return refuse("cannot tell whether this host's former cluster needs the replica in %s (%v). %s",
 			daemon.ConfigurationDir, err, giveUp)
@@ -86,8 +93,8 @@ func (s *Setup) planEndOfServe(ctx context.Context) error {
 	return nil
 }
 
-// planEndOfMembership plans to remove what is left of a cluster that is lost, or that has removed
-// this host or its replica.
+// planEndOfMembership plans to remove this host's former replica and certificate. They are left
+// over if its cluster is lost, or has removed this host or its replica.
 func (s *Setup) planEndOfMembership() {
 	if s.member.Address == "" {
 		return

@@ -21,6 +21,7 @@ import (
 // planStart plans the gateway, and the start of the agent.
 func (s *Setup) planStart() error {
 	gateways := s.gateways()
+	// Replace the host's gateway if it has another address than the chosen one.
 	if !s.hasGatewayOn(s.Listen) {
 		if len(gateways) > 1 {
 			return refuse("this host has several gateways: change them with ostor ctl add-s3gw and remove-s3gw")
@@ -30,13 +31,14 @@ func (s *Setup) planStart() error {
 				return s.change(ctx, &configuration.Change{RemoveGateway: &g.ID}, fault.NotFound)
 			})
 		}
+		// A gateway that is given by the setting gateway needs no entry in the configuration.
 		if s.chosen.Gateway == "" {
 			s.add("add an S3 gateway", s.addGateway)
 		}
 	} else {
 		s.planRenumberedGateways()
 	}
-	// The file is written this late, because the agent must stop for it.
+	// Write the chosen settings only now, because the agent must stop for that.
 	if s.chosen != s.old {
 		s.add("write "+config.ClusterFile(), s.chosen.write)
 	} else if s.hasFailingGateway() {
@@ -46,8 +48,8 @@ func (s *Setup) planStart() error {
 	return nil
 }
 
-// gateways returns the gateways that the configuration has for this host, at its present
-// address.
+// gateways returns the gateways that the configuration has for this host. If the host has a new IP
+// address, the result has that address in place of the former one.
 func (s *Setup) gateways() []configuration.Gateway {
 	if s.state == nil {
 		return nil
@@ -64,7 +66,8 @@ func (s *Setup) hasFailingGateway() bool {
 	if !s.isMember() {
 		return false
 	}
-	living, _ := agent.Living(s.fs, time.Now()) // checkServes reports an error later.
+	// Ignore an error here, because checkServes reports it later.
+	living, _ := agent.Living(s.fs, time.Now())
 	return slices.ContainsFunc(living, func(b discovery.Heartbeat) bool {
 		return b.Host == s.id && slices.ContainsFunc(b.Running, func(r discovery.Running) bool {
 			isRestarting := r.Condition == discovery.Starting && r.Restarts > 0
@@ -78,6 +81,8 @@ func (s *Setup) hasGatewayOn(address string) bool {
 	return slices.ContainsFunc(s.gateways(), func(g configuration.Gateway) bool { return g.Address == address })
 }
 
+// addGateway adds a gateway on s.Listen to the cluster's configuration. It is no error if that
+// gateway exists.
 func (s *Setup) addGateway(ctx context.Context) error {
 	v, err := daemon.GatewayVolume(s.fs, s.Settings.Volume)
 	if err != nil {
@@ -90,12 +95,15 @@ func (s *Setup) addGateway(ctx context.Context) error {
 // checkServes returns nil when the gateway of this host and all servers work.
 func (s *Setup) checkServes(ctx context.Context) error {
 	const seeLog = "see journalctl -u " + agentUnit
+	// Ask systemd whether the agent has failed, or says that it cannot serve.
 	if agentUnit.property(ctx, "ActiveState") == "failed" {
 		return refuse("the agent has ended: %s", seeLog)
 	}
 	if why, fails := strings.CutPrefix(agentUnit.property(ctx, "StatusText"), daemon.NotServing); fails {
 		return refuse("%s", why)
 	}
+
+	// Check the services. An error from refuse ends the caller's waiting, and any other is retried.
 	o, err := agent.ReadOverview(ctx, s.fs, time.Now(), daemon.HeartbeatWait)
 	if err != nil {
 		return err
@@ -105,6 +113,7 @@ func (s *Setup) checkServes(ctx context.Context) error {
 		isGateway := r.Service.Type() == cluster.TypeGateway
 		switch {
 		case isGateway && r.Host != s.id:
+			// The gateways of other hosts do not matter here.
 		case r.Status == agent.StatusActive:
 			hasGateway = hasGateway || isGateway
 		case r.Status == agent.StatusFailed && r.Host == s.id:

@@ -58,6 +58,7 @@ func Join(ctx context.Context, o Options, w HostOptions) (*Setup, error) {
 	if err := s.planJoin(ctx); err != nil {
 		return nil, err
 	}
+	// The check of the key needs name servers, so it is only possible while some agent runs.
 	if alive, _ := agent.AnyRuns(s.fs, time.Now()); alive && s.Settings.Key != "" {
 		s.add("check that this host has the right cluster key", s.checkKey)
 	}
@@ -109,6 +110,9 @@ func (s *Setup) planJoin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// Give this host a replica of the configuration, unless it keeps its own or the cluster has
+	// enough. isNeeded becomes false if other hosts fill the places while the plan runs.
 	_, expected := s.state.Replica(s.id)
 	isNeeded := true
 	switch {
@@ -141,21 +145,25 @@ func (s *Setup) planJoin(ctx context.Context) error {
 		}
 		// Wait until all replicas have a vote, but only for a while. If the join of another host
 		// was interrupted, its replica may lack a vote for a long time.
-		end := time.Now().Add(30 * time.Second)
+		const longestWait = 30 * time.Second
+		end := time.Now().Add(longestWait)
 		return s.awaitVoters(ctx, func(voters, all int) bool { return voters >= all || time.Now().After(end) })
 	})
 	return nil
 }
 
+// startReplica starts this host's replica of the configuration service, now and at each boot.
 func startReplica(ctx context.Context) error {
-	// Root creates the files of the replica, and may have been killed before it has handed them
-	// over.
+	// Give the replica's files to the owner of their parent directory. Root has created them, and
+	// may have been killed before it changed their owner.
 	if err := fsbackend.InheritOwner(daemon.ConfigurationDir); err != nil {
 		return err
 	}
 	return replicaUnit.enable(ctx)
 }
 
+// planAddHost plans the step, shown as text, that registers this host in the configuration and
+// gives it a certificate.
 func (s *Setup) planAddHost(client *provision.Client, text string) {
 	s.add(text, func(ctx context.Context) error {
 		if err := agentUnit.stop(ctx); err != nil {
@@ -166,11 +174,15 @@ func (s *Setup) planAddHost(client *provision.Client, text string) {
 			return err
 		}
 		s.id = h.ID
+		// If the store names this host's former address as that of the configuration service,
+		// update it.
 		if s.hasNewAddress() {
 			if err := s.renameService(hostOf(s.member.Address)); err != nil {
 				return err
 			}
 		}
-		return s.Settings.Complete(true) // Complete finds the new certificate.
+		// Complete the settings again, so that they include the new certificate.
+		const usesLocalDir = true
+		return s.Settings.Complete(usesLocalDir)
 	})
 }

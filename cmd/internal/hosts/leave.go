@@ -30,18 +30,20 @@ func Leave(ctx context.Context, o Options) (*Plan, error) {
 	if s.member.Address != "" && !parse.SamePath(s.member.Mount, s.Dir) {
 		return nil, refuse("this host belongs to the cluster in %s, not to one in %s", s.member.Mount, s.Dir)
 	}
-	beats, err := discovery.LastHeartbeat(s.fs, s.id)
+
+	// The cluster knows this host if it has sent a heartbeat, or if the configuration lists it.
+	lastHeartbeat, err := discovery.LastHeartbeat(s.fs, s.id)
 	if err != nil {
 		return nil, err
 	}
-	if beats == 0 && s.member.Address == "" && !s.isPlanned(s.id) {
+	if lastHeartbeat == 0 && s.member.Address == "" && !s.isPlanned(s.id) {
 		s.add("delete what is left of this host's certificate", func(context.Context) error {
 			return daemon.RemoveMembership(s.Settings.Local)
 		})
 		s.note("The cluster did not know this host. If an agent runs here, name its --local-dir.")
 		return &s.Plan, nil
 	}
-	if beats > 0 || s.isPlanned(s.id) {
+	if lastHeartbeat > 0 || s.isPlanned(s.id) {
 		if err := s.planHandover(ctx); err != nil {
 			return nil, err
 		}
@@ -54,8 +56,8 @@ func Leave(ctx context.Context, o Options) (*Plan, error) {
 
 // LeaveLost plans how this host forgets its cluster, without contacting the other hosts.
 func LeaveLost(o Options) (*Plan, error) {
-	// Inspect the local directory instead of the store. It has no configuration, and unlike a lost
-	// mount, it cannot hang.
+	// Let readSite inspect the local directory in place of the store. It finds no cluster there,
+	// and unlike a lost mount, that directory cannot hang.
 	o.Dir = o.Settings.Local
 	s, err := readSite(o)
 	if err != nil {
@@ -65,13 +67,15 @@ func LeaveLost(o Options) (*Plan, error) {
 		return nil, refuse("this host belongs to no cluster")
 	}
 	s.add("stop the agent", s.stopAgent)
-	s.planCleanup(true)
+	const ownsReplica = true
+	s.planCleanup(ownsReplica)
 	s.note("If the cluster still exists, run this on one of its hosts: ostor cluster remove %s", s.id)
 	return &s.Plan, nil
 }
 
-// planHandover plans the steps that need the cluster. It removes the replica first, because that is
-// the step that the other hosts can refuse.
+// planHandover plans the steps by which this host gives its servers to the others and leaves the
+// configuration. It removes the replica first, because that is the step that the other hosts can
+// refuse.
 func (s *site) planHandover(ctx context.Context) error {
 	view, err := agent.ReadOverview(ctx, s.fs, time.Now(), daemon.HeartbeatWait)
 	if err != nil {
@@ -109,9 +113,11 @@ func (s *site) checkCanLeave(ctx context.Context) error {
 	return checkMajority(ctx, others)
 }
 
-// planCleanup plans to remove what made this host a member. That includes its host id. The other
-// agents still remember the sequence number of that id's last heartbeat, and would ignore the lower
-// numbers if the host joined again at once.
+// planCleanup plans to remove what made this host a member. ownsReplica is true if this host's
+// replica belongs to the cluster that it leaves.
+//
+// The host id is removed too. The other agents still remember the sequence number of that id's last
+// heartbeat, and would ignore the lower numbers if the host joined again at once.
 func (s *site) planCleanup(ownsReplica bool) {
 	isMember := s.member.Address != ""
 	isInCluster := isMember || ownsReplica
@@ -135,8 +141,9 @@ func (s *site) planCleanup(ownsReplica bool) {
 // stopAgent stops the agent of this host, even if systemd has not started it.
 func (s *site) stopAgent(ctx context.Context) error {
 	lock := filepath.Join(s.Settings.Local, daemon.AgentLock)
-	// Disable the unit only if it is this agent's unit. With another local directory than the
-	// package's, it may belong to another cluster.
+	// Disable the systemd unit only if it runs this agent: the local directory is that of the
+	// installation package, or the unit's process has the agent's lock. Otherwise the unit may
+	// belong to another cluster.
 	isPackaged := parse.IsBelow(lock, filepath.Dir(daemon.PackagedDir))
 	mainPID, _ := strconv.Atoi(agentUnit.property(ctx, "MainPID"))
 	isPackagedUnit := isPackaged && agentUnit.isInstalled(ctx)
@@ -145,6 +152,8 @@ func (s *site) stopAgent(ctx context.Context) error {
 			return err
 		}
 	}
+
+	// Stop any process that still has the lock, and wait until the lock is free.
 	pids := lockersOf(lock)
 	for _, pid := range pids {
 		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
@@ -175,10 +184,12 @@ func lockersOf(file string) (pids []int) {
 		if target, _ := os.Readlink(link); filepath.Base(target) != filepath.Base(file) {
 			continue
 		}
+		// The fdinfo of a descriptor has a line "lock:" for each lock that it holds.
 		details, _ := parse.ReadFile(strings.Replace(link, "/fd/", "/fdinfo/", 1), parse.StateLimit)
 		isLocked := strings.Contains(string(details), "lock:")
 		if got, err := os.Stat(link); err == nil && os.SameFile(got, want) && isLocked {
-			pid, _ := strconv.Atoi(strings.Split(link, "/")[2]) // The glob has matched a process id.
+			// The link is /proc/PID/fd/N, so the conversion cannot fail.
+			pid, _ := strconv.Atoi(strings.Split(link, "/")[2])
 			pids = append(pids, pid)
 		}
 	}

@@ -23,12 +23,12 @@ type State string
 const (
 	Up          State = "up"
 	Drained     State = "drained"     // it is up, and the operator wants no servers there
-	Failing     State = "failing"     // it sends heartbeats, but cannot run servers
-	Unreachable State = "unreachable" // its last heartbeat is recent, but it does not answer
-	Down        State = "down"        // it sends no heartbeats
-	Stopped     State = "stopped"     // its agent has stopped cleanly, or has never run
-	Removed     State = "removed"     // its agent runs, although the host was removed
-)
+	Failing     State = "failing"     // the host is up, and the operator wants no servers there
+	Unreachable State = "unreachable" // the host sends heartbeats, but cannot run servers
+	Down        State = "down"        // the last heartbeat is recent, but the host does not answer
+	Stopped     State = "stopped"     // the host sends no heartbeats
+	Removed     State = "removed"     // the agent has stopped cleanly, or has never run
+) // the agent runs, although its host was removed
 
 // Host is a line of the list of hosts.
 type Host struct {
@@ -36,11 +36,11 @@ type Host struct {
 	Name     string         `json:"name"`
 	Address  string         `json:"address"`
 	State    State          `json:"state"`
-	Trouble  string         `json:"trouble,omitempty"` // why it is failing
+	Trouble  string         `json:"trouble,omitempty"` // why the host is failing
 	Version  string         `json:"version"`
-	Servers  int            `json:"servers"`  // name servers and object servers that serve there
-	Gateways int            `json:"gateways"` // gateways that serve there
-	Replica  bool           `json:"replica"`  // it keeps a replica of the configuration
+	Servers  int            `json:"servers"`  // how many name and object servers are active on the host
+	Gateways int            `json:"gateways"` // how many gateways are active on the host
+	Replica  bool           `json:"replica"`  // the host keeps a replica of the configuration
 
 	Maintenance time.Time `json:"maintenance_until,omitzero"` // zero if no maintenance is announced
 }
@@ -52,6 +52,7 @@ func List(ctx context.Context, o Options) ([]Host, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Ask the hosts for their state and version, but not the replicas of the configuration.
 	q := (&daemon.Env{Config: s.Settings, FS: s.fs, Path: s.Dir}).Inquiry(daemon.HeartbeatWait, nil)
 	q.AskReplicas = nil
 	view, err := q.Overview(ctx, s.fs, time.Now())
@@ -81,6 +82,8 @@ func readSiteOfStore(o Options) (*site, error) {
 	return readSite(o)
 }
 
+// describe returns the line for one host in the list of hosts, with its state and its numbers of
+// active services.
 func (s *site) describe(row agent.HostRow, view *agent.Overview) Host {
 	h := Host{ID: row.Host, Name: row.Name, State: Up, Trouble: row.Trouble, Version: agent.Unknown,
 		Maintenance: row.Maintenance.UTC()}
@@ -134,6 +137,7 @@ func Size(dir string) string {
 	if missing <= 0 {
 		return text
 	}
+	// Prefer to name a living member that has no replica yet.
 	where := parse.FormatCount(missing, "more host")
 	living, _ := agent.Living(fsys, time.Now())
 	for _, b := range living {

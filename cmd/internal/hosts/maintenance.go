@@ -13,15 +13,16 @@ import (
 // CheckMaintenance returns an error unless d is a valid duration for a maintenance.
 func CheckMaintenance(d time.Duration) error { return maintenance.Check(d) }
 
-// Maintain announces that a host is in maintenance for the time d from now. A d of 0 ends the
-// maintenance. host is the host's name, address or id. Maintain needs only the mount, and writes to
-// the audit log.
+// Maintain announces that a host is in maintenance for the duration d from now. If d is 0, it ends
+// the maintenance. host is the host's name, address or id. Maintain needs only the mount, and
+// writes to the audit log.
 func Maintain(ctx context.Context, o Options, host string, d time.Duration) (admin.Maintenance, error) {
 	s, err := readSiteOfStore(o)
 	if err != nil {
 		return admin.Maintenance{}, err
 	}
-	view, err := agent.ReadOverview(ctx, s.fs, time.Now(), 0)
+	const noWait = 0
+	view, err := agent.ReadOverview(ctx, s.fs, time.Now(), noWait)
 	if err != nil {
 		return admin.Maintenance{}, err
 	}

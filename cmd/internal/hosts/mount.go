@@ -39,6 +39,7 @@ func (s *Setup) checkMount(ctx context.Context, user *serviceUser, verdict mount
 	}
 	s.choose("store", s.Dir, "on "+verdict.Type)
 	problems := []error{checkSandbox(ctx, s.Dir), s.tryFile(dir, verdict.Type, user), s.checkSafety(verdict)}
+	// Check that the user ostor owns the store of an existing cluster, and can reach the directory.
 	switch {
 	case s.state != nil && st.Uid == 0:
 		problems = append(problems, refuse("the store belongs to root, but the units run as ostor: run "+
@@ -73,10 +74,12 @@ func (s *Setup) checkSafety(v mounts.Verdict) error {
 	return errors.Join(append(problems, refuse("to use the mount as it is, add --accept-unsafe-mount"))...)
 }
 
-// checkPrefix begins the names of the files of tryFile. A store ignores them (fsbackend.IsClutter).
+// checkPrefix begins the names of the temporary files with which this package tests a mount. A
+// store ignores such files (fsbackend.IsClutter).
 const checkPrefix = "._ostor-check-"
 
-// tryFile tests whether a file system does what ostor needs. It uses temporary files in dir.
+// tryFile tests whether a file system does what ostor needs. It uses temporary files in dir. kind
+// is the type of the mount.
 func (s *Setup) tryFile(dir, kind string, user *serviceUser) error {
 	removeOldChecks(dir)
 	f, err := os.CreateTemp(dir, checkPrefix)
@@ -88,6 +91,8 @@ func (s *Setup) tryFile(dir, kind string, user *serviceUser) error {
 		_ = f.Close()
 		_ = os.Remove(f.Name())
 	}()
+
+	// Use the new file to check the clock, the page cache, and that root can change an owner.
 	var problems []error
 	if info, err := f.Stat(); err == nil && time.Since(info.ModTime()).Abs() > time.Minute {
 		s.note("The clocks of this host and of the file system differ by %s. Run NTP on both.",
@@ -101,6 +106,8 @@ func (s *Setup) tryFile(dir, kind string, user *serviceUser) error {
 		problems = append(problems, refuse("root cannot give files in %s to the user ostor (%v): export the file "+
 			"system with no_root_squash, or with maproot=0:0 on MooseFS", dir, errors.Unwrap(err)))
 	}
+
+	// Try the file operations that the services need, in a temporary directory.
 	fsys, err := fsbackend.NewOS(dir)
 	if err != nil {
 		return err
@@ -125,14 +132,14 @@ func makeCheckFile(dir string) (name string, remove func(), err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	_ = f.Close() // nothing was written
+	_ = f.Close() // Nothing was written, so an error does not matter.
 	return filepath.Base(f.Name()), func() { _ = os.Remove(f.Name()) }, nil
 }
 
 // removeOldChecks removes the files that killed checks have left. It keeps files younger than an
 // hour, because they may belong to a running check of another host.
 func removeOldChecks(dir string) {
-	files, _ := fs.Glob(os.DirFS(dir), checkPrefix+"*") // the pattern is valid
+	files, _ := fs.Glob(os.DirFS(dir), checkPrefix+"*") // Only a malformed pattern causes an error.
 	for _, name := range files {
 		name = filepath.Join(dir, name)
 		if info, err := os.Lstat(name); err == nil && time.Since(info.ModTime()) > time.Hour {
@@ -145,12 +152,16 @@ func removeOldChecks(dir string) {
 // mapping, which Linux refuses for a file that bypasses the cache. Reading the mount's options
 // would not do, because ceph-fuse can get them from its monitors.
 func usesPageCache(f *os.File) bool {
-	page, err := unix.Mmap(int(f.Fd()), 0, 1, unix.PROT_READ, unix.MAP_SHARED)
+	const offset, length = 0, 1
+	page, err := unix.Mmap(int(f.Fd()), offset, length, unix.PROT_READ, unix.MAP_SHARED)
 	return err == nil && unix.Munmap(page) == nil
 }
 
-// checkSandbox refuses a directory that the units in contrib hide, or make read-only.
+// checkSandbox refuses a directory that the sandbox of ostor's systemd units hides, or makes
+// read-only.
 func checkSandbox(ctx context.Context, dir string) error {
+	// isIn reports whether dir is below one of the space-separated paths. systemd allows the
+	// prefixes - and + before a path.
 	isIn := func(paths string) bool {
 		return slices.ContainsFunc(strings.Fields(paths), func(path string) bool {
 			return parse.IsBelow(dir, strings.TrimLeft(path, "-+"))

@@ -24,8 +24,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// A move copies in rounds. Each round hands the servers over, which seals their files, and copies
-// these files. What clients write meanwhile is left for the next round, or for the downtime.
+// A move copies the store in rounds. Each round restarts the servers by a handover, so that they
+// write to new files and the former ones no longer change. It then copies these sealed files. What
+// clients write meanwhile is left for the next round, or for the downtime.
 const (
 	// A server with fewer unsealed bytes is not worth a handover.
 	worthSealing = 4 << 20
@@ -58,7 +59,7 @@ type Relocation struct {
 
 	move      *move.Move
 	stoppedAt time.Time
-	served    []cluster.HostID // the hosts that ran before the last step
+	served    []cluster.HostID // the hosts whose agents ran before the cluster was stopped
 }
 
 // Move plans the move of this host's store to another directory.
@@ -76,15 +77,19 @@ func Move(ctx context.Context, o Options, w MoveOptions) (*Relocation, error) {
 		return nil, refuse("run this command on a host of the cluster, with the store's file system mounted. For a " +
 			"store without a cluster, stop ostor, and copy the directory with cp -a")
 	}
+	// This host's store already is in the new directory.
 	if r.Dir == r.To {
 		r.IsDone = true
 		return r, nil
 	}
+
+	// Plan the steps that remain after any earlier attempt.
 	_, stage, err := move.Read(r.fs)
 	if err != nil {
 		return nil, err
 	}
 	if stage >= move.Stopped && !w.Finish {
+		// The store is stopped or has moved, so only --finish can go on. The error explains that.
 		return nil, daemon.CheckNotMoved(r.Dir)
 	}
 	if err := r.checkDestination(ctx); err != nil {
@@ -118,6 +123,9 @@ func (r *Relocation) checkDestination(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// Check the content of the new directory. If it already holds this cluster, it may be the same
+	// store under a second mount.
 	there, err := readSite(Options{Dir: r.To, Settings: r.Settings})
 	if err != nil {
 		return err
@@ -128,6 +136,8 @@ func (r *Relocation) checkDestination(ctx context.Context) error {
 		}
 		return err
 	}
+
+	// Check the new mount as a host that joins would.
 	if !r.Settings.New && !daemon.OnOwnMount(r.To) {
 		return refuse("%s is on the root file system of this host: mount the new file system, and name a "+
 			"directory on it. If the other hosts do share this directory, add --new", r.To)
@@ -137,6 +147,8 @@ func (r *Relocation) checkDestination(ctx context.Context) error {
 	if err := (&Setup{site: there}).checkMount(ctx, user, verdict); err != nil {
 		return err
 	}
+
+	// Tell the operator what to expect.
 	r.choose("from", r.Dir, "on "+mounts.Judge(r.Dir).Type)
 	r.choose("to", r.To, "on "+verdict.Type)
 	r.Notes = there.Notes
@@ -174,17 +186,19 @@ func (r *Relocation) checkAttributes(ctx context.Context, dir string) error {
 	return nil
 }
 
-// begin opens the move, and lets each agent check the new directory.
+// begin creates the new directory, starts the move or resumes an earlier one, and lets each agent
+// check that directory.
 func (r *Relocation) begin(ctx context.Context) error {
-	_, before, err := move.Read(r.fs)
+	_, stageBefore, err := move.Read(r.fs)
 	if err != nil {
 		return err
 	}
 	if err := daemon.MakeDir(r.To); err != nil {
 		return err
 	}
-	// After a finished move, leave the new directory alone, because hosts may already serve it.
-	if before != move.Done {
+	// Give the new directory to the user of the services. After a finished move, leave it alone,
+	// because hosts may already serve it.
+	if stageBefore != move.Done {
 		if err := daemon.GiveToServices(r.To); err != nil {
 			return err
 		}
@@ -208,12 +222,12 @@ func (r *Relocation) begin(ctx context.Context) error {
 		return err
 	}
 	err = r.checkHosts(ctx)
-	// If a move fails in its first check, cancel it, so that the operator can name another
+	// If a new move fails this first check, cancel it, so that the operator can name another
 	// directory.
-	if err != nil && before == move.NotMoving {
-		closed := r.Close()
-		_, cancelled := move.Cancel(context.WithoutCancel(ctx), o.Source, o.Target)
-		return errors.Join(err, closed, cancelled)
+	if err != nil && stageBefore == move.NotMoving {
+		closeErr := r.Close()
+		_, cancelErr := move.Cancel(context.WithoutCancel(ctx), o.Source, o.Target)
+		return errors.Join(err, closeErr, cancelErr)
 	}
 	return err
 }
@@ -228,7 +242,8 @@ func (r *Relocation) Close() error {
 	return m.Close()
 }
 
-// checkHosts returns an error if a running host could not follow the store to its new directory.
+// checkHosts returns an error if a running host could not follow the store to its new directory. It
+// records the running hosts in r.served.
 func (r *Relocation) checkHosts(ctx context.Context) error {
 	living, err := agent.Living(r.fs, time.Now())
 	if err != nil {
@@ -244,7 +259,7 @@ func (r *Relocation) checkHosts(ctx context.Context) error {
 	return r.askAll(ctx, living, daemon.CheckMove)
 }
 
-// askAll asks the agents of some hosts, in parallel, to take a step.
+// askAll asks the agents of some hosts, in parallel, to take a step of the move.
 func (r *Relocation) askAll(ctx context.Context, hosts []discovery.Heartbeat, step daemon.MoveStep) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
@@ -252,7 +267,8 @@ func (r *Relocation) askAll(ctx context.Context, hosts []discovery.Heartbeat, st
 	var asking sync.WaitGroup
 	for i, h := range hosts {
 		asking.Go(func() {
-			err := r.Settings.AskToMove(ctx, h, step, 0)
+			const noServer = 0
+			err := r.Settings.AskToMove(ctx, h, step, noServer)
 			if errors.Is(err, fault.NotSupported) {
 				problems[i] = refuse("%s runs an older ostor, which cannot follow a move: upgrade it", h.Hostname)
 			} else if err != nil {
@@ -266,8 +282,8 @@ func (r *Relocation) askAll(ctx context.Context, hosts []discovery.Heartbeat, st
 
 // copyInRounds copies until little is left, or until clients write about as fast as it copies.
 func (r *Relocation) copyInRounds(ctx context.Context) error {
-	// The stage is Stopped if an earlier attempt was killed in its last step. Stop takes back what
-	// that step has done.
+	// If an earlier attempt was killed while the cluster was stopped, no server runs, and there is
+	// nothing to copy in rounds. Stop undoes the renames that this attempt may have made.
 	if r.move.Stage() == move.Stopped {
 		return r.move.Stop()
 	}
@@ -276,6 +292,8 @@ func (r *Relocation) copyInRounds(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// Count the bytes that are left, and end the rounds if another one would not help much. The
+		// first round always runs.
 		before := r.Unsealed
 		r.Unsealed = 0
 		for _, s := range servers {
@@ -290,7 +308,8 @@ func (r *Relocation) copyInRounds(ctx context.Context) error {
 			return err
 		}
 		bar := progress.Start(r.Terminal, fmt.Sprintf("round %d", round), progress.Bytes)
-		copied, err := r.move.CopySealed(ctx, func(total int64) { bar.SetTotal(total, true) }, bar.Add)
+		const totalIsFinal = true
+		copied, err := r.move.CopySealed(ctx, func(total int64) { bar.SetTotal(total, totalIsFinal) }, bar.Add)
 		bar.Finish()
 		if err != nil {
 			return err
@@ -305,7 +324,8 @@ func (r *Relocation) seal(ctx context.Context, servers []move.Server) error {
 	servers = keep(servers, func(s move.Server) bool { return s.Unsealed >= worthSealing })
 	bar := progress.Start(r.Terminal, "handing over servers", progress.Items)
 	defer bar.Finish()
-	bar.SetTotal(int64(len(servers)), true)
+	const totalIsFinal = true
+	bar.SetTotal(int64(len(servers)), totalIsFinal)
 	for _, s := range servers {
 		if err := await(ctx, func() error { return r.askToSeal(ctx, s) }); err != nil {
 			return err
@@ -323,6 +343,7 @@ func (r *Relocation) askToSeal(ctx context.Context, s move.Server) error {
 	if err != nil {
 		return err
 	}
+	// The server writes to new files once its home generation has changed.
 	home, err := move.Home(r.fs, s.ID)
 	if err != nil || home != s.Home {
 		return err
@@ -364,6 +385,7 @@ func (r *Relocation) stop(ctx context.Context) error {
 	if err := r.move.Stop(); err != nil {
 		return err
 	}
+	// Ask the agents again and again, until none of them is alive.
 	err := await(ctx, func() error {
 		living, err := agent.Living(r.fs, time.Now())
 		if err != nil || len(living) == 0 {
@@ -384,6 +406,7 @@ func (r *Relocation) stop(ctx context.Context) error {
 	return r.move.CheckReleased()
 }
 
+// copyRest copies what the rounds have left, while the cluster is stopped.
 func (r *Relocation) copyRest(ctx context.Context) (err error) {
 	bar := progress.Start(r.Terminal, "copying the rest", progress.Bytes)
 	defer bar.Finish()
@@ -401,9 +424,13 @@ func (r *Relocation) complete(ctx context.Context) error {
 	if err := daemon.SetMemberMount(r.Settings.Local, r.To); err != nil {
 		return err
 	}
+
+	// Wait until all servers are active in the new directory, and so are the gateways of the hosts
+	// that ran before.
 	var view agent.Overview
 	err := await(ctx, func() (err error) {
-		view, err = agent.ReadOverview(ctx, r.move.Target, time.Now(), 0)
+		const noWait = 0
+		view, err = agent.ReadOverview(ctx, r.move.Target, time.Now(), noWait)
 		if err != nil {
 			return err
 		}
@@ -438,6 +465,7 @@ func CancelMove(o Options) (*Plan, error) {
 		return nil, err
 	}
 	if s.fs == nil {
+		// The directory does not exist, which IsStore explains in its error.
 		return nil, daemon.IsStore(s.Dir)
 	}
 	record, stage, err := move.Read(s.fs)
@@ -451,7 +479,7 @@ func CancelMove(o Options) (*Plan, error) {
 			cli.Quote(record.To))
 	}
 	s.add("end the move, and delete the copy in "+record.To, func(ctx context.Context) error {
-		target, _ := fsbackend.NewOS(record.To) // nil if its file system is gone
+		target, _ := fsbackend.NewOS(record.To) // nil if the file system of the copy is gone
 		deleted, err := move.Cancel(ctx, s.fs, target)
 		if err == nil && !deleted {
 			s.note("This host does not see the copy in %s. If it still exists, delete it.", record.To)

@@ -17,6 +17,8 @@ func (s *Setup) chooseName() error {
 	if err != nil {
 		return err
 	}
+	// The flag wins. Otherwise use the system's host name, unless this member was given another
+	// one.
 	switch {
 	case s.Name != "":
 	case s.member.Name == "" || s.member.HasSystemName:
@@ -56,11 +58,13 @@ func (s *Setup) checkIsUnique() error {
 				"If it is that host with a new address, first run this on another host: %s",
 				h.Name, hostOf(h.Address), s.Settings.Local, remove)
 		case h.ID == s.id:
+			// This is the host's own entry.
 		case h.Name == s.Name:
 			return refuse("the cluster has a host %s at %s already. If this host replaces it, run %s. Otherwise "+
 				"choose another --hostname", h.Name, hostOf(h.Address), remove)
 		case sameAddress && !s.isMember() && !discovery.IsAddressGone(s.fs, h.ID):
-			// Members are exempt from this check, because two of them may swap their addresses.
+			// Only a host that joins is refused for this, because two members may swap their
+			// addresses.
 			return refuse("the cluster has a host %s at %s already. If this host replaces it, run %s. If that host "+
 				"has a new address, first run ostor cluster join there", h.Name, hostOf(h.Address), remove)
 		}

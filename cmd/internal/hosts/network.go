@@ -19,7 +19,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// maxSkew is how far clocks may differ. From about 15 s on, a host seems silent to ostor status.
+// maxSkew is how far the clocks of two hosts may differ. With about 15 s of skew, ostor status
+// would take a host for silent.
 const maxSkew = 10 * time.Second
 
 const (
@@ -37,8 +38,8 @@ func (s *site) replicaAddresses() (list []string) {
 	return list
 }
 
-// checkPortsFree checks that the ports of the units are free, or are in use by these units
-// themselves.
+// checkPortsFree checks that the ports for the agent, the replica, S3 and the console are free, or
+// are in use by ostor's own systemd units.
 func (s *Setup) checkPortsFree(ctx context.Context) error {
 	agentRuns := s.member.Address != "" || agentUnit.runs(ctx)
 	var s3, console []string // where our own units listen
@@ -53,12 +54,15 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 		console = []string{s.Settings.Console, consoleBeside(s.Settings.Listen)}
 	}
 	isAmong := func(address string, ours []string) bool {
-		// If this host's former cluster is lost, nobody knows the ports of its gateways. Any port
-		// may be ours then.
+		// If this host's former cluster is lost, the ports of its gateways are unknown. Assume then
+		// that any port in use is one of them.
 		isUnknown := s.member.Address != "" && !s.wasAdded()
 		return isUnknown || slices.ContainsFunc(ours, func(a string) bool { return portOf(a) == portOf(address) })
 	}
 	mayBind := strings.Contains(agentUnit.property(ctx, "AmbientCapabilities"), "cap_net_bind_service")
+
+	// Try to listen on each address. otherwise is the flag with which the operator can choose
+	// another.
 	var problems []error
 	for _, p := range []struct {
 		address, otherwise string
@@ -95,7 +99,8 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 // checkService refuses if the configuration cannot change, because most replicas do not answer. It
 // retries for a while, because the replica of a host that joins at the same time may not run yet.
 func (s *Setup) checkService(ctx context.Context) error {
-	end := time.Now().Add(20 * time.Second)
+	const longestWait = 20 * time.Second
+	end := time.Now().Add(longestWait)
 	for {
 		err := checkMajority(ctx, s.replicaAddresses())
 		if err == nil || time.Now().After(end) || pause.For(ctx, time.Second) != nil {
@@ -130,7 +135,8 @@ func (s *Setup) checkInbound(ctx context.Context, replicas []string) error {
 	var own []string
 	for _, port := range []string{provision.AgentPort, cfgd.DefaultPort, "0"} {
 		address := net.JoinHostPort(s.Address, port)
-		// If Listen fails, a unit from before already listens there, and can take the connection.
+		// Listen there for the duration of the check. If that fails, one of ostor's units already
+		// listens on the port, and can take the connection.
 		if l, err := new(net.ListenConfig).Listen(ctx, "tcp", address); err == nil {
 			defer func() { _ = l.Close() }()
 			address = l.Addr().String()
@@ -143,6 +149,8 @@ func (s *Setup) checkInbound(ctx context.Context, replicas []string) error {
 	}
 	// Present no certificate, because this host may still have one from before it was removed.
 	client.Security.Certificates = nil
+
+	// One replica that answers is enough, but none may report a problem.
 	var silent []error
 	for _, replica := range replicas {
 		p, err := client.Probe(ctx, replica, own)
@@ -185,6 +193,8 @@ func (s *Setup) checkOutbound(ctx context.Context) error {
 		if b.Host == s.id || !s.isPlanned(b.Host) || discovery.IsAddressGone(s.fs, b.Host) {
 			continue
 		}
+		// Collect the addresses of the host's servers, and the fixed ones of its agent and its
+		// replica.
 		var servers []string
 		for _, r := range b.Running {
 			if r.Condition == discovery.Active && r.Service.Type() != cluster.TypeGateway {
@@ -203,6 +213,8 @@ func (s *Setup) checkOutbound(ctx context.Context) error {
 		if len(closed) == 0 {
 			continue
 		}
+		// Closed ports are only an error if the host is really alive, so wait for its next
+		// heartbeat.
 		if alive, err := s.isAlive(ctx, agent.HostRow{Host: b.Host, Status: agent.StatusActive}); err != nil || alive {
 			return errors.Join(err, refuse("this host cannot reach %s at %s: %s. If they are open, see ostor status "+
 				"there", b.Hostname, strings.Join(closed, ", "), portsAdvice))

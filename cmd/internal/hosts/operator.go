@@ -38,10 +38,15 @@ func (s *Setup) withAccounts(ctx context.Context, use func(*account.Accounts) er
 		return err
 	}
 	return await(ctx, func() error {
-		if _, _, err := accounts.Page(ctx, 0, 1, false); err != nil {
+		// Read one user without its secrets, to see that the name servers answer. Then read it with
+		// them, to see that the cluster key fits.
+		const fromStart, limit = 0, 1
+		const withoutSecrets, withSecrets = false, true
+		if _, _, err := accounts.Page(ctx, fromStart, limit, withoutSecrets); err != nil {
 			return err
 		}
-		if _, _, err := accounts.Page(ctx, 0, 1, true); err != nil && !errors.Is(err, fault.Unavailable) {
+		if _, _, err := accounts.Page(ctx, fromStart, limit, withSecrets); err != nil &&
+			!errors.Is(err, fault.Unavailable) {
 			return refuse("this host cannot open the store's secrets (%v): give it the same files for cluster-key as "+
 				"the other hosts", err)
 		}
@@ -49,8 +54,8 @@ func (s *Setup) withAccounts(ctx context.Context, use func(*account.Accounts) er
 	})
 }
 
-// checkKey checks that this host's cluster key opens the store's secrets. With a wrong key, its
-// gateway would seal new secrets that no other host can open.
+// checkKey checks that this host's cluster key decrypts the store's secrets. With a wrong key, its
+// gateway would encrypt new secrets that no other host can read.
 func (s *Setup) checkKey(ctx context.Context) error {
 	return s.withAccounts(ctx, func(*account.Accounts) error { return nil })
 }
@@ -73,14 +78,15 @@ func (s *Setup) findOperator(ctx context.Context) error {
 	return nil
 }
 
+// isOperator reports whether u is an enabled system account that no role restricts.
 func isOperator(u account.User) bool { return u.System && len(u.Roles) == 0 && !u.Disabled }
 
 // operatorIn returns the first account of ostor serve, or another system account. It creates the
 // first account if there is neither.
 func (s *Setup) operatorIn(ctx context.Context, accounts *account.Accounts) (account.User, error) {
-	first, missing := accounts.FindEmail(ctx, ostor.FirstUser)
-	if unlessMissing(missing) != nil || isOperator(first) {
-		return first, missing
+	first, findErr := accounts.FindEmail(ctx, ostor.FirstUser)
+	if unlessMissing(findErr) != nil || isOperator(first) {
+		return first, findErr
 	}
 	all, err := accounts.List(ctx)
 	if err != nil {
@@ -90,16 +96,19 @@ func (s *Setup) operatorIn(ctx context.Context, accounts *account.Accounts) (acc
 		return all[at], nil
 	}
 	// If the first account exists but is no operator, somebody has taken its rights on purpose.
-	if missing == nil {
+	// Leave it so.
+	if findErr == nil {
 		return first, nil
 	}
 	o := account.CreateOptions{Email: ostor.FirstUser, System: true}
-	// checkSettings has already reported any error of RootKey.
+	// Use the root keys from the settings, if any. checkSettings has already reported an error in
+	// them.
 	if key, _ := s.Settings.RootKey(); key.AccessKey != "" {
 		o.Keys = []account.NewKey{key}
 	}
 	u, err := accounts.Create(ctx, o)
 	if errors.Is(err, fault.Exists) {
+		// As a refusal, this error is not retried by await.
 		return u, refuse("%v", err)
 	}
 	return u, err

@@ -52,14 +52,18 @@ func (p *Plan) Run(ctx context.Context, begin func(Step)) error {
 	return nil
 }
 
+// add appends a step to the plan. text describes it to the operator.
 func (p *Plan) add(text string, do func(context.Context) error) {
 	p.Steps = append(p.Steps, Step{text, do})
 }
 
+// choose records a value that the plan has chosen, to show it to the operator. why is the reason,
+// or the flag that changes the value.
 func (p *Plan) choose(name, value, why string) {
 	p.Choices = append(p.Choices, Choice{name, value, why})
 }
 
+// note adds a remark for the operator to the plan.
 func (p *Plan) note(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }

@@ -21,17 +21,21 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// A member may have a new address, a new name, or a new path to the store. It keeps its identity,
-// so its servers and bindings stay. Each step is planned by comparing one stored value with the new
-// value, so a repeated command finds what an interrupted one has left undone.
+// This file handles a member that has a new address, a new name, or a new path to the store. It
+// keeps its identity, so its servers and bindings stay. Each step is planned by comparing one
+// stored value with the new value, so a repeated command finds what an interrupted one has left
+// undone.
 
-// checkIsSameStore refuses a directory of this host's cluster that is only a copy of its store.
-// Hosts that serve both would split the cluster, and each half would lose the writes of the other.
+// checkIsSameStore refuses s.Dir if it is a copy of this host's store, and not the same store by
+// another path. Hosts that serve both would split the cluster, and each half would lose the writes
+// of the other.
 func (s *site) checkIsSameStore() error {
 	ids, err := discovery.Services(s.fs)
 	if err != nil {
 		return err
 	}
+	// The file identities of the services show a copy. If the former path is still mounted, a new
+	// file must also appear under both paths.
 	isCopy := slices.ContainsFunc(ids, (&daemon.Env{Path: s.Dir, FS: s.fs}).IsCopy)
 	if daemon.IsStore(s.member.Mount) == nil {
 		isCopy = isCopy || !s.showsNewFile(s.member.Mount)
@@ -55,7 +59,8 @@ func (s *site) showsNewFile(other string) bool {
 	return err == nil
 }
 
-// planNewPath plans that this member finds its store in another directory.
+// planNewPath plans to record the store's new path in this host's membership, if the path has
+// changed.
 func (s *Setup) planNewPath() {
 	if !s.wasAdded() || s.member.Mount == s.Dir {
 		return
@@ -78,6 +83,8 @@ func (s *Setup) hasNewAddress() bool {
 	return hostOf(h.Address) != s.Address || hostOf(s.member.Address) != s.Address
 }
 
+// hasNewName reports whether the cluster's configuration or this member's membership has another
+// name than the chosen one.
 func (s *Setup) hasNewName() bool {
 	if !s.isMember() {
 		return false
@@ -102,6 +109,9 @@ func (s *Setup) planNewIdentity(ctx context.Context) (losesReplica bool, err err
 	if !s.hasNewAddress() && !s.hasNewName() && !s.replicaHasFormerAddress() {
 		return false, nil
 	}
+
+	// A replica with a former address is normally deleted and added again. But if the other
+	// replicas have no majority, the configuration is rebuilt from this one.
 	rebuilds := false
 	if s.replicaHasFormerAddress() {
 		rebuilds, err = s.isMajorityLost(ctx)
@@ -109,7 +119,8 @@ func (s *Setup) planNewIdentity(ctx context.Context) (losesReplica bool, err err
 			return false, err
 		}
 	}
-	// An interrupted join may have left the only replica stopped.
+	// Check the network, unless no other replica could answer. An interrupted join may have left
+	// this host's replica stopped, even if it is the only one.
 	hasOnlyReplica := s.keepsReplica() && len(s.state.Replicas) == 1
 	if !rebuilds && !hasOnlyReplica {
 		if err := s.checkNetwork(ctx); err != nil {
@@ -145,9 +156,10 @@ func (s *Setup) stopAsOnlyOwner(ctx context.Context) error {
 	if err != nil || !alive {
 		return err
 	}
-	// The clone's agent has published, under the original's id, that the address is gone. Take that
-	// back.
-	if err := discovery.PublishAddressGone(s.fs, s.id, false); err != nil {
+	// This host is a clone. Its agent has published, under the original's id, that the address is
+	// gone. Take that back.
+	const isGone = false
+	if err := discovery.PublishAddressGone(s.fs, s.id, isGone); err != nil {
 		return err
 	}
 	return refuse("another host runs with the identity of this one, as %s at %s. If this host is a clone of it, run "+
@@ -165,12 +177,16 @@ func (s *Setup) isMajorityLost(ctx context.Context) (bool, error) {
 	}
 	// Retry for a while. It takes some seconds until a lost address is reported, or a host counts
 	// as silent.
-	end := time.Now().Add(30 * time.Second)
+	const longestWait = 30 * time.Second
+	end := time.Now().Add(longestWait)
 	for {
+		// The majority is not lost if more than half of all replicas answer.
 		down := cfgd.Unreachable(ctx, addresses)
 		if 2*(len(others)-len(down)) > len(s.state.Replicas) {
 			return false, nil
 		}
+
+		// It is lost if at most half of them answer or may come back.
 		living, err := agent.Living(s.fs, time.Now())
 		if err != nil {
 			return false, err
@@ -193,6 +209,8 @@ func (s *Setup) isMajorityLost(ctx context.Context) (bool, error) {
 	}
 }
 
+// rebuildAtNewAddress makes this host's replica the only one, with the host's new IP address and
+// its former port.
 func (s *Setup) rebuildAtNewAddress(ctx context.Context) error {
 	self := configuration.Replica{Host: s.id, Address: net.JoinHostPort(s.Address, portOf(s.replica.Address))}
 	return s.rebuildAs(ctx, self)
@@ -233,6 +251,7 @@ func (s *Setup) renumberSettings() error {
 	for i := range c.Gateways {
 		check("gateway", &c.Gateways[i])
 	}
+	// A console whose address ostor has chosen follows the host to its new address.
 	if moved := s.renumbered(c.Console); overrides["console"] == "" && s.Console == "" && moved != c.Console {
 		s.Console = moved
 	}

@@ -40,14 +40,16 @@ func Remove(ctx context.Context, o Options, host string) (*Plan, error) {
 	} else if alive {
 		return nil, refuse("%s sends heartbeats: run ostor cluster leave there, or turn it off first", host)
 	}
+
+	// Remove the host's replica, if the configuration lists the host or its replica.
 	if s.isPlanned(row.Host) {
 		if err := s.planQuorum(ctx, &view); err != nil {
 			return nil, err
 		}
 		s.planRemoveReplica(row.Host)
 	}
-	// The host stays in the configuration until the waits are over, so that a repeated command
-	// still finds it.
+	// Wait for the takeover and remove the heartbeats before the host leaves the configuration, so
+	// that a repeated command still finds the host.
 	if s.hasSuccessor(&view, row.Host) {
 		s.add("wait until other hosts run its servers", func(ctx context.Context) error {
 			return s.awaitTakeover(ctx, row.Host)
@@ -67,7 +69,7 @@ func Remove(ctx context.Context, o Options, host string) (*Plan, error) {
 // findHost returns the host whose name, address or id is text. It also finds a host that has only a
 // replica.
 func (s *site) findHost(view *agent.Overview, text string) (agent.HostRow, error) {
-	id, _ := cluster.ParseID(text) // text need not be an id.
+	id, _ := cluster.ParseID(text) // id is 0 if text is not an id.
 	var names []string
 	var found []agent.HostRow
 	for _, row := range view.HostRows {
@@ -77,6 +79,7 @@ func (s *site) findHost(view *agent.Overview, text string) (agent.HostRow, error
 			found = append(found, row)
 		}
 	}
+	// Look for a replica whose host is not in the configuration.
 	if len(found) == 0 && s.state != nil {
 		for _, r := range s.state.Replicas {
 			if _, elsewhere := s.state.Host(r.Host); !elsewhere && r.Address == cfgd.WithPort(text) {
@@ -105,6 +108,7 @@ func (s *site) isAlive(ctx context.Context, h agent.HostRow) (alive bool, err er
 	if err != nil {
 		return false, err
 	}
+	// Poll until the host has a newer heartbeat, or no longer counts as living.
 	err = await(ctx, func() error {
 		beats, err := agent.Living(s.fs, time.Now())
 		at := slices.IndexFunc(beats, func(b discovery.Heartbeat) bool { return b.Host == h.Host })
@@ -155,6 +159,8 @@ func (s *site) planQuorum(ctx context.Context, view *agent.Overview) error {
 	if noMajority == nil || !s.keepsReplica() {
 		return noMajority
 	}
+
+	// Count the unreachable replicas whose hosts are dead.
 	down := cfgd.Unreachable(ctx, s.replicaAddresses())
 	lost := 0
 	for _, h := range view.HostRows {
@@ -166,7 +172,8 @@ func (s *site) planQuorum(ctx context.Context, view *agent.Overview) error {
 			}
 		}
 	}
-	// Starting the stopped replica of this host is enough if a majority answers then.
+	// Rebuild if at least half of the replicas are lost. Otherwise go on only if starting this
+	// host's stopped replica restores the majority.
 	isOwnDown := slices.Contains(down, s.replica.Address)
 	startIsEnough := isOwnDown && 2*(len(down)-1) < len(s.state.Replicas)
 	if 2*lost >= len(s.state.Replicas) {
@@ -179,6 +186,7 @@ func (s *site) planQuorum(ctx context.Context, view *agent.Overview) error {
 	return nil
 }
 
+// rebuild makes this host's replica the only replica of the configuration.
 func (s *site) rebuild(ctx context.Context) error { return s.rebuildAs(ctx, s.replica) }
 
 // rebuildAs makes the replica of this host the only one, with the address of self.
@@ -189,6 +197,7 @@ func (s *site) rebuildAs(ctx context.Context, self configuration.Replica) error 
 	err := provision.Rebuild(ctx, provision.RebuildOptions{Dir: daemon.ConfigurationDir, Self: self, Storage: s.Dir,
 		Warn: s.Warn, Password: func() (string, error) { return "", errors.New("the replica is damaged") }})
 	if err != nil {
+		// Start the replica again, so that the failure does not leave it stopped.
 		return errors.Join(fmt.Errorf("%w. Use ostor ctl rebuild-config instead", err), startReplica(ctx))
 	}
 	return nil
@@ -203,6 +212,7 @@ func (s *site) planRemoveReplica(id cluster.HostID) {
 		if err := s.change(ctx, &configuration.Change{RemoveReplica: &id}, fault.NotFound); err != nil {
 			return err
 		}
+		// Wait until the removed replica has lost its vote.
 		return s.awaitVoters(ctx, func(voters, all int) bool { return voters > 0 && voters <= all })
 	})
 }
@@ -225,7 +235,8 @@ func (s *site) planRemoveHost(id cluster.HostID) {
 }
 
 // renameService updates the file control/name, which tells new hosts where the configuration
-// service is. If that file names the address gone, it gets the address of another replica.
+// service is. gone is an IP address that no longer has a replica. If the file has that address, it
+// gets the address of another replica.
 func (s *site) renameService(gone string) error {
 	storage, err := daemon.OpenStorage(s.Dir)
 	if err != nil || hostOf(cfgd.WithPort(storage.Service)) != gone {
@@ -243,7 +254,8 @@ func (s *site) renameService(gone string) error {
 	return nil
 }
 
-// awaitTakeover waits until no server is left with a host, or on its way to another one.
+// awaitTakeover waits until the host with this id has no name server or object server left, and no
+// such server is still moving or starting.
 func (s *site) awaitTakeover(ctx context.Context, id cluster.HostID) error {
 	return await(ctx, func() error {
 		rows, err := agent.Status(s.fs, time.Now())

@@ -70,6 +70,8 @@ func (s *Setup) compareWithOthers() error {
 		return nil
 	}
 	var problems []error
+	// lacksSecret reports a missing secret. That is an error only for a new host, and only if the
+	// cluster has set feature, the setting that needs the secret.
 	lacksSecret := func(feature, name, remedy string) {
 		text := escape.Sprintf("the other hosts have the secret %s, and this host lacks it: %s", name, remedy)
 		if _, isNeeded := s.Settings.Sources.Cluster[feature]; isNeeded && !s.isMember() {
@@ -78,6 +80,8 @@ func (s *Setup) compareWithOthers() error {
 			s.note("Note that %s.", text)
 		}
 	}
+
+	// Look for settings that all other hosts set themselves, and that must be equal on all hosts.
 	var lacking []string
 	for _, row := range settings.UsedBy(settings.Agentd) {
 		value, allHave := ownOfAll(others, row)
@@ -89,6 +93,8 @@ func (s *Setup) compareWithOthers() error {
 			lacking = append(lacking, assignment(row, value))
 		}
 	}
+
+	// Look for the variables that all other agents have, which hold secrets for backups.
 	for _, variable := range others[0].Variables {
 		if allHaveVariable(others, variable) && !unitHas(variable) {
 			lacksSecret("backup-dir", variable, "copy "+unitFiles()[0]+" from one of them")
@@ -120,6 +126,7 @@ func ownOfAll(hosts stored.Hosts, row *settings.Setting) (value string, allHave 
 	return hosts[0].Settings[row.Name].Value, true
 }
 
+// allHaveVariable reports whether the agent of each host has reported this environment variable.
 func allHaveVariable(hosts stored.Hosts, variable string) bool {
 	for _, r := range hosts {
 		if !slices.Contains(r.Variables, variable) {
@@ -129,7 +136,8 @@ func allHaveVariable(hosts stored.Hosts, variable string) bool {
 	return true
 }
 
-// assignment returns the argument of ostor config set that shares the value of one host.
+// assignment returns the argument NAME=VALUE with which ostor config set gives one host's value to
+// all hosts.
 func assignment(row *settings.Setting, value string) string {
 	return row.Name + "=" + cli.Quote(row.Shareable(value))
 }

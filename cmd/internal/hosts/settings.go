@@ -24,7 +24,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// defaults is the content of config.ClusterFile.
+// defaults is the content of config.ClusterFile: the settings that ostor cluster has chosen for
+// this host.
 type defaults struct {
 	// Listen is read by ostor health. It also gives the port for this host's next cluster, if the
 	// present one is lost.
@@ -46,9 +47,11 @@ func (s *Setup) checkSettings(ctx context.Context, user *serviceUser) error {
 	c := &s.Settings
 	files := s.checkFiles(ctx, user)
 	problems := []error{c.CheckFirstSteps(), files}
-	// CheckGateway reads the same files, and would report a bad one a second time.
+	// Skip CheckGateway if a file is bad, because it reads the same files, and would report that
+	// again.
 	if files == nil {
-		problems = append(problems, c.CheckGateway(slog.New(slog.DiscardHandler), ""))
+		const unknownDir = ""
+		problems = append(problems, c.CheckGateway(slog.New(slog.DiscardHandler), unknownDir))
 	}
 	hasOwnCA := c.TLSCA != "" && filepath.Dir(c.TLSCA) != c.Local
 	hasOwnAddress := c.RPC != daemon.Defaults().RPC
@@ -68,7 +71,8 @@ func keyPaths(c daemon.Config) (paths []string) {
 	if c.Key == "" {
 		return nil
 	}
-	files, _ := daemon.KeyFiles(nil, c) // The caller reports files that cannot be read.
+	// Ignore the error. The caller reports the files that cannot be read.
+	files, _ := daemon.KeyFiles(nil, c)
 	if len(files) == 0 {
 		return []string{c.Key}
 	}
@@ -100,6 +104,8 @@ func (s *Setup) chooseSettings() error {
 	if err := yaml.Unmarshal(text, old); err != nil {
 		return refuse("%s was changed: move its settings to ostor.yaml, and delete it", config.ClusterFile())
 	}
+
+	// Find the settings that would win over the file, on this host or in the cluster.
 	s.overrides, err = config.Overrides()
 	if err != nil {
 		return err
@@ -140,6 +146,7 @@ func (s *Setup) chooseForMount(v mounts.Verdict) {
 func (s *Setup) chooseListen() (err error) {
 	c := &s.Settings
 	wish := s.Listen
+	// The flag wins. Otherwise keep the address that S3 has had on this host, if there is one.
 	switch known := s.gateways(); {
 	case wish != "":
 	case len(known) > 0:
@@ -160,8 +167,9 @@ func (s *Setup) chooseListen() (err error) {
 		return err
 	}
 	s.choose("S3", s.Listen, "--listen")
-	// The operator's setting gateway only matters if it names a gateway, or if we need that setting
-	// for a wildcard.
+
+	// The cluster's configuration cannot hold a wildcard address, so that needs the setting
+	// gateway. If the operator has written that setting, it wins, and must not contradict --listen.
 	usesSetting := len(c.Gateways) > 0 || isWildcard(s.Listen)
 	isOperators := s.overrides["gateway"] != "" && usesSetting
 	switch {
@@ -175,15 +183,17 @@ func (s *Setup) chooseListen() (err error) {
 
 // chooseConsole sets s.Console. By default, the console gets the port after S3's port.
 func (s *Setup) chooseConsole() (err error) {
-	set := s.Settings.Console
+	configured := s.Settings.Console
 	old := s.old.Console
 	isOperators := s.overrides["console"] != ""
 	// If the operator has set the console to the empty text, an agent runs no console.
-	if isOperators && set == "" {
-		set = daemon.NoConsole
+	if isOperators && configured == "" {
+		configured = daemon.NoConsole
 	}
+	// Without --console, keep the configured value, unless ostor chose it beside an S3 address that
+	// now changes.
 	if isOperators || s.Listen == s.old.Listen || old == daemon.NoConsole {
-		s.Console = cmp.Or(s.Console, set)
+		s.Console = cmp.Or(s.Console, configured)
 	}
 	if s.Console == "" {
 		s.Console = consoleBeside(s.Listen)
@@ -194,16 +204,18 @@ func (s *Setup) chooseConsole() (err error) {
 			return err
 		}
 	}
-	if isOperators && s.Console != set {
+	if isOperators && s.Console != configured {
 		return refuse("the setting console wins over --console: change it in %s", s.overrides["console"])
 	}
 	s.choose("console", s.Console, "--console")
 	return nil
 }
 
+// consoleBeside returns the default address of the console: the same host as S3, with the next
+// port.
 func consoleBeside(listen string) string {
 	port, _ := strconv.Atoi(portOf(listen))
-	// Nobody would look for a console on port 81 or 444, so it gets 9001 then.
+	// If S3 has a port such as 80 or 443, use 9001. Nobody would look for a console on 81 or 444.
 	if port < 1024 {
 		port = 9000
 	}
@@ -222,6 +234,7 @@ func (s *Setup) withHost(flag, text string) (string, error) {
 	return address, nil
 }
 
+// write stops the agent, and replaces config.ClusterFile with these settings.
 func (d defaults) write(ctx context.Context) error {
 	text, err := yaml.Marshal(d)
 	if err != nil {
@@ -230,8 +243,8 @@ func (d defaults) write(ctx context.Context) error {
 	if err := agentUnit.stop(ctx); err != nil {
 		return err
 	}
-	// An installation from the tarball lacks the directory. The services must be able to read it,
-	// whatever the umask is.
+	// Create the directory, which an installation from the tarball lacks. Set its mode separately,
+	// so that the services can read it whatever the umask is.
 	if dir := filepath.Dir(config.ClusterFile()); os.Mkdir(dir, 0o700) == nil {
 		if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // it has no secrets
 			return err

@@ -52,8 +52,9 @@ func readSite(o Options) (s *site, err error) {
 			return nil, err
 		}
 		s.state, err = discovery.LoadConfiguration(s.fs)
-		// A corrupt configuration can be replaced in a takeover, and if the storage has no name
-		// yet. In the latter case, a kill has torn the first configuration.
+		// Ignore a corrupt configuration in a takeover, which replaces it. Also ignore it if the
+		// directory is not registered as a storage yet: a kill has then torn the very first
+		// configuration.
 		_, storageErr := daemon.OpenStorage(s.Dir)
 		mayReplace := errors.Is(storageErr, fault.NotFound) || o.Settings.Takeover
 		isDisposable := errors.Is(err, fault.Corrupt) && mayReplace
@@ -61,6 +62,8 @@ func readSite(o Options) (s *site, err error) {
 			return nil, err
 		}
 	}
+
+	// Read this host's id, membership and replica. Each of them may be missing.
 	s.id, err = daemon.ReadHostID(o.Settings.Local)
 	if err != nil {
 		return nil, err
@@ -76,6 +79,7 @@ func readSite(o Options) (s *site, err error) {
 	return s, unlessMissing(err)
 }
 
+// unlessMissing returns nil if err is fault.NotFound, and otherwise err.
 func unlessMissing(err error) error {
 	if errors.Is(err, fault.NotFound) {
 		return nil
@@ -112,8 +116,9 @@ func (s *site) client() *provision.Client {
 	return &provision.Client{Store: s.Dir, Dir: daemon.ConfigurationDir, Warn: s.Warn}
 }
 
-// change changes the cluster's configuration. An error of the kind done counts as success, because
-// an earlier attempt may have made the change without publishing it.
+// change changes the cluster's configuration. done is the kind of error that means "already made",
+// such as fault.Exists. It counts as success, because an earlier attempt may have made the change
+// without publishing it.
 func (s *site) change(ctx context.Context, c *configuration.Change, done fault.Kind) error {
 	if _, err := s.client().Change(ctx, c); !errors.Is(err, done) {
 		return err
@@ -121,8 +126,8 @@ func (s *site) change(ctx context.Context, c *configuration.Change, done fault.K
 	return nil
 }
 
-// awaitVoters waits until isRight accepts the number of replicas that have a vote. Before that, it
-// is not safe to stop a replica.
+// awaitVoters waits until isRight accepts the number of replicas that have a vote in the Raft
+// group, compared with the number of all replicas. Before that, it is not safe to stop a replica.
 func (s *site) awaitVoters(ctx context.Context, isRight func(voters, replicas int) bool) error {
 	return await(ctx, func() error {
 		client, err := provision.ConnectByStore(s.Dir)
@@ -151,7 +156,7 @@ func discardReplica(ctx context.Context) error {
 	if err := replicaUnit.disable(ctx); err != nil {
 		return err
 	}
-	copies, _ := filepath.Glob(replicaCopies) // only a wrong pattern fails
+	copies, _ := filepath.Glob(replicaCopies) // Only a malformed pattern causes an error.
 	for _, dir := range append(copies, discardedReplica) {
 		if err := os.RemoveAll(dir); err != nil {
 			return err

@@ -17,7 +17,8 @@ func (s *Setup) checkAgentSettings() error {
 	c.TLSCert = ""
 	c.TLSKey = ""
 	c.TLSCA = ""
-	return c.CheckHost(slog.New(slog.DiscardHandler), "", false, map[string][]string{})
+	const unknownDir, runsStorageServices = "", false
+	return c.CheckHost(slog.New(slog.DiscardHandler), unknownDir, runsStorageServices, map[string][]string{})
 }
 
 // startAgent starts the agent, and waits until this host serves. systemd and the agent would go on
@@ -30,6 +31,9 @@ func (s *Setup) startAgent(ctx context.Context) error {
 			return err
 		}
 	}
+
+	// Start the agent and wait for it in a goroutine. Meanwhile, look into the journal for a
+	// failure each second.
 	began := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -47,6 +51,7 @@ func (s *Setup) startAgent(ctx context.Context) error {
 			if err == nil {
 				return nil
 			}
+			// Prefer the journal's message, which names the cause.
 			if failure := failureSince(ctx, began); failure != nil {
 				return failure
 			}
@@ -70,6 +75,8 @@ func failureSince(ctx context.Context, since time.Time) error {
 	return lastFailure(string(out))
 }
 
+// lastFailure returns the last exit message of the agent or a gateway in the text of a journal, or
+// nil if there is none.
 func lastFailure(journal string) error {
 	for _, line := range slices.Backward(strings.Split(journal, "\n")) {
 		if cause, found := strings.CutPrefix(line, "ostor-agentd: "); found {

@@ -31,6 +31,7 @@ func (u unit) stop(ctx context.Context) error {
 	return u.run(ctx, "stop")
 }
 
+// run calls systemctl with args and the name of the unit.
 func (u unit) run(ctx context.Context, args ...string) error {
 	args = append(args, string(u))
 	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {

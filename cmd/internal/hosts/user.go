@@ -27,6 +27,7 @@ func checkInstallation(ctx context.Context) (*serviceUser, error) {
 	if err != nil {
 		return nil, refuse("this host has no user ostor: run systemd-sysusers ostor.conf")
 	}
+	// Convert the user's id, its primary group and its other groups to numbers, in that order.
 	groups, err := u.GroupIds()
 	var ids []uint32
 	for _, text := range append([]string{u.Uid, u.Gid}, groups...) {
@@ -37,8 +38,8 @@ func checkInstallation(ctx context.Context) (*serviceUser, error) {
 	return &serviceUser{Uid: ids[0], Gid: ids[1], Groups: ids[2:]}, err
 }
 
-// lacks reports whether test(1) with the option right, such as -r, fails for the user. The modes of
-// the files would not show that, because a mount can admit only root.
+// lacks reports whether test(1) with the option right, such as -r, fails for the user. It runs the
+// program as that user, because the modes of files are not enough: a mount can admit only root.
 func (u *serviceUser) lacks(ctx context.Context, right, path string) bool {
 	cmd := exec.CommandContext(ctx, "test", right, path)
 	cmd.Env = []string{}
