@@ -24,8 +24,10 @@ type fileBlocks struct {
 
 type bitmap []uint64
 
+// has reports whether bit i is set. Bits beyond the end count as clear.
 func (b bitmap) has(i uint32) bool { return int(i/64) < len(b) && b[i/64]&(1<<(i%64)) != 0 }
 
+// set sets bit i, and grows the bitmap if necessary.
 func (b *bitmap) set(i uint32) {
 	for int(i/64) >= len(*b) {
 		*b = append(*b, 0)
@@ -35,6 +37,7 @@ func (b *bitmap) set(i uint32) {
 
 var ownerSeed = maphash.MakeSeed()
 
+// ownerHash hashes the 16 bytes of an object's id together with the number of a block.
 func ownerHash(block uint32, object cluster.ObjectID) uint64 {
 	var b [20]byte
 	copy(b[:], object[:])
@@ -42,7 +45,8 @@ func ownerHash(block uint32, object cluster.ObjectID) uint64 {
 	return maphash.Bytes(ownerSeed, b[:])
 }
 
-// add notes that a block belongs to an object. It returns false if the block already has an owner.
+// add records that a block belongs to an object. pending is true if the payload is still only in
+// the log. add returns false if the block already has an owner.
 func (f *fileBlocks) add(block uint32, object cluster.ObjectID, pending bool) bool {
 	if f.used.has(block) {
 		return false
@@ -65,6 +69,8 @@ func (f *fileBlocks) written(block uint32) bool { return f.used.has(block) && !f
 // pageSet has the pages of a tree that its root reaches, with one bit for each page.
 type pageSet map[uint64]*bitmap // by generation and file
 
+// pageOf splits the id of a page into a key for its file, made of generation and file number, and
+// the page's index in that file.
 func pageOf(id btree.PageID) (file uint64, page uint32) {
 	return id.Generation()<<32 | uint64(id.File()), uint32(id.Offset() / btree.PageBytes)
 }
@@ -82,9 +88,9 @@ func (s pageSet) has(id btree.PageID) bool {
 	return s[file] != nil && s[file].has(page)
 }
 
-// wrongOwners reports the blocks in some groups whose headers name another object than their owner.
-// To learn the owners, it reads all objects again. That is slow, but only needed if the pool file
-// is damaged.
+// wrongOwners reports the blocks whose headers name another object than the one that owns them. It
+// looks only at the given groups of groupBlocks blocks. To learn the owners, it reads all objects
+// again. That is slow, but only needed if the pool file is damaged.
 func (in *inspector) wrongOwners(f *file, sys pools.System, name string, groups map[uint32]bool) error {
 	owners := map[uint32]cluster.ObjectID{}
 	err := in.eachEntry(f.svc, func(error) {}, func(_ string, _ int64, key, value []byte) {
@@ -101,8 +107,11 @@ func (in *inspector) wrongOwners(f *file, sys pools.System, name string, groups 
 	if err != nil {
 		return err
 	}
+
+	// Compare the header of each of these blocks with its owner.
 	blocks := f.svc.blocks[sys.File]
-	_, err = pools.Inspect(in.ctx, f.fs, name, false, func(x pools.Inspected) error {
+	const verifyPayloads = false
+	_, err = pools.Inspect(in.ctx, f.fs, name, verifyPayloads, func(x pools.Inspected) error {
 		owner, ok := owners[x.Block]
 		if ok && x.Err == nil && blocks.written(x.Block) && owner != x.Header.Object {
 			in.damage(f.abs, sys.Geometry.HeaderOffset(sys.File.Pool, x.Block),

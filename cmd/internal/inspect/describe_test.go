@@ -12,11 +12,12 @@ import (
 func TestDescribeSurvivesAnything(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
-	const tags = "bBgopqrstuvLORV?"
-	said := 0
+	const tags = "bBgopqrstuvLORV?" // the first bytes of keys, which select a table
+	decoded := 0
 	for range 50000 {
 		key := make([]byte, 1+r.IntN(50))
 		value := make([]byte, r.IntN(120))
+		// Small bytes make it likelier that lengths and versions in the entry are valid.
 		for i := range key {
 			key[i] = byte(r.IntN(3))
 		}
@@ -27,11 +28,11 @@ func TestDescribeSurvivesAnything(t *testing.T) {
 		for _, kind := range []cluster.ServiceType{cluster.TypeName, cluster.TypeObject} {
 			d := decoder{kind: kind}
 			if _, err := d.describe(key, value); err == nil {
-				said++
+				decoded++
 			}
 		}
 	}
-	if said == 0 {
+	if decoded == 0 {
 		t.Error("nothing decoded at all: the test reaches too little")
 	}
 }

@@ -21,6 +21,7 @@ func TestInspectControlFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Write the four kinds of control files into the store.
 	if _, err := discovery.PutSettings(fsys, discovery.Setting{Key: discovery.SettingSigV2, Value: "0"}); err != nil {
 		t.Fatal(err)
 	}
@@ -46,6 +47,8 @@ func TestInspectControlFiles(t *testing.T) {
 	if err := os.WriteFile(configuration, golden, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
+	// A dump must show the content of each file.
 	files := []string{configuration, filepath.Join(dir, "control/settings/0000000001"),
 		filepath.Join(dir, discovery.HostsDir, "00000000000000ab/0000000007"),
 		filepath.Join(dir, "control/alive/00000000000000ab.0000000007.unreachable")}
@@ -58,6 +61,8 @@ func TestInspectControlFiles(t *testing.T) {
 			t.Errorf("no %q: %v\n%s", want, err, out)
 		}
 	}
+
+	// A check must find one flipped bit in each file.
 	for _, name := range files {
 		b, err := os.ReadFile(name)
 		if err != nil {

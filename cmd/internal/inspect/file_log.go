@@ -14,6 +14,8 @@ import (
 
 // log inspects a segment of a redo log.
 func (in *inspector) log(f *file) error {
+	const offset = 0 // shown in the lines that have no position of their own
+	// Check the segment's header. A header of zeros marks a segment that is not in use.
 	b, err := readStart(f.abs, redolog.HeaderBytes)
 	if err != nil {
 		return err
@@ -24,28 +26,32 @@ func (in *inspector) log(f *file) error {
 		return nil
 	}
 	if zero(b[:redolog.SegmentHeaderBytes]) {
-		in.line(f.abs, 0, "segment", field{"state", "not in use"})
+		in.line(f.abs, offset, "segment", field{"state", "not in use"})
 		return nil
 	}
 	h, err := redolog.DecodeSegmentHeader(b)
 	if err != nil {
 		// This is damage. No crash leaves half a header, because a sector is written whole or not
 		// at all.
-		in.refused(f.abs, 0, "segment header", "a valid header", err)
+		in.refused(f.abs, offset, "segment header", "a valid header", err)
 		return nil
 	}
 	if !zero(b[redolog.SegmentHeaderBytes:]) {
 		in.damage(f.abs, redolog.SegmentHeaderBytes, "segment header", "zeroes behind it", "something else")
 	}
+	// For a file outside of a service's directory, only the header shows its generation and number.
 	home := f.generation
 	if f.svc == nil {
 		home = h.Home
 		f.number = h.Number
 	}
+	const crcOffset = 12
 	in.Items++
-	in.line(f.abs, 0, "segment", field{"home", h.Home}, field{"number", h.Number}, field{"sequence", h.Sequence},
+	in.line(f.abs, offset, "segment", field{"home", h.Home}, field{"number", h.Number}, field{"sequence", h.Sequence},
 		field{"bytes", h.SizeBytes}, field{"generation", h.Generation},
-		field{"first_lsn", h.First}, crcField(binary.LittleEndian.Uint32(b[12:])))
+		field{"first_lsn", h.First}, crcField(binary.LittleEndian.Uint32(b[crcOffset:])))
+
+	// Print and verify the records. off follows the position of each record in the file.
 	dir := f.dir
 	if f.svc != nil {
 		dir = genDir(f)
@@ -58,10 +64,11 @@ func (in *inspector) log(f *file) error {
 		return in.ctx.Err()
 	})
 	if err != nil && f.svc != nil && seg.Valid {
-		// A segment that was about to be reused may be torn. That does no harm, because only the
-		// records after the LSN of the tree's root are needed.
+		// A segment that was about to be reused may be torn. Read it again, and this time allow
+		// damage up to the LSN of the tree's root, because only later records are needed.
 		if s := in.load(f.svc); s != nil && s.Manifest != nil {
-			if again := seg.Read(f.fs, 0, s.Root.LSN, nil); again == nil {
+			const noLimit = 0
+			if again := seg.Read(f.fs, noLimit, s.Root.LSN, nil); again == nil {
 				in.note(f.abs, seg.End, "torn or damaged, but the tree has all its records: "+err.Error())
 				return nil
 			}
@@ -76,9 +83,11 @@ func (in *inspector) log(f *file) error {
 
 // record prints a record of the redo log with its puts and deletes, and verifies their values.
 func (in *inspector) record(f *file, off int64, r *redolog.Record) {
+	// A decoded record does not have its checksum, so read that from the file for the output.
 	crc := field{"crc", "?"}
 	if !in.opts.Check {
-		if sum, err := readPart(f.abs, off+4, 4); err == nil && len(sum) == 4 {
+		const crcOffset, crcBytes = 4, 4
+		if sum, err := readPart(f.abs, off+crcOffset, crcBytes); err == nil && len(sum) == crcBytes {
 			crc = crcField(binary.LittleEndian.Uint32(sum))
 		}
 	}
@@ -103,8 +112,10 @@ func (in *inspector) record(f *file, off int64, r *redolog.Record) {
 	}
 }
 
-func entryFields(key []byte, n int, text string) []field {
-	fields := []field{{"key", quoted(key)}, {"bytes", n}}
+// entryFields returns the fields of the line for a key and its value. text describes the value, or
+// is "".
+func entryFields(key []byte, valueBytes int, text string) []field {
+	fields := []field{{"key", quoted(key)}, {"bytes", valueBytes}}
 	if text != "" {
 		fields = append(fields, field{"is", text})
 	}
@@ -122,6 +133,8 @@ func (in *inspector) tail(f *file, seg *redolog.Segment) error {
 		return err
 	}
 	in.line(f.abs, seg.End, "end", field{"last_lsn", seg.Last})
+	// Bytes that do not begin like the next record are unused, or left from an earlier use of the
+	// segment.
 	lsn, generation, ok := redolog.PeekRecord(b)
 	if !ok || lsn != seg.Last+1 {
 		return nil
@@ -142,6 +155,8 @@ type decoder struct {
 	obj  objserver.Decoder
 }
 
+// newDecoder returns a decoder for the entries in a file. Outside of a service's directory, it
+// cannot describe them.
 func newDecoder(f *file) *decoder {
 	if f.svc == nil {
 		return &decoder{}

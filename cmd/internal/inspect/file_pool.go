@@ -14,6 +14,7 @@ import (
 // pool inspects a pool file. Inside a service's directory, only the blocks that objects use must be
 // valid. For a file on its own, nothing shows which blocks these are.
 func (in *inspector) pool(f *file) error {
+	const offset = 0 // shown in the lines that have no position of their own
 	b, err := readStart(f.abs, pools.SystemBytes)
 	if err != nil {
 		return err
@@ -25,6 +26,8 @@ func (in *inspector) pool(f *file) error {
 			known = true
 		}
 	}
+
+	// Check that the system block is valid, and names this service and file.
 	sys, err := pools.DecodeSystem(b)
 	name := f.dir
 	if f.svc != nil {
@@ -32,11 +35,11 @@ func (in *inspector) pool(f *file) error {
 	}
 	switch {
 	case err != nil:
-		in.refused(f.abs, 0, "system block", "the system block of a pool file", err)
+		in.refused(f.abs, offset, "system block", "the system block of a pool file", err)
 		return nil
 	case f.svc == nil: // There is no service to compare with.
 	case sys.Service != f.svc.id || sys.File.Name(f.dir) != name:
-		in.damage(f.abs, 0, "system block", fmt.Sprintf("service %s, %s", f.svc.id, name),
+		in.damage(f.abs, offset, "system block", fmt.Sprintf("service %s, %s", f.svc.id, name),
 			fmt.Sprintf("service %s, %s", sys.Service, sys.File.Name(f.dir)))
 		return nil
 	}
@@ -44,19 +47,20 @@ func (in *inspector) pool(f *file) error {
 		blocks = f.svc.blocks[sys.File]
 	}
 	in.Items++
-	in.line(f.abs, 0, "pool", field{"service", sys.Service.String()}, field{"file", sys.File.String()},
+	in.line(f.abs, offset, "pool", field{"service", sys.Service.String()}, field{"file", sys.File.String()},
 		field{"block_bytes", sys.File.Pool.BlockBytes()}, field{"blocks", sys.Geometry.Blocks()},
 		field{"blocks_per_region", sys.Geometry.BlocksPerRegion}, field{"regions", sys.Geometry.Regions},
 		field{"created_ms", sys.CreatedMs}, crcField(binary.LittleEndian.Uint32(b[pools.SystemBytes-4:])))
 
-	// Verify each block.
-	free := 0
-	blank := 0
+	// Verify each block. Count the invalid ones that are no damage.
+	free := 0  // invalid blocks that no object needs
+	blank := 0 // blocks without a payload, if it is unknown which blocks are in use
 	var seen bitmap
-	// Each header that is found is subtracted from the sum of its group. If all headers name the
-	// right objects, all sums end at 0.
+	// left starts with the expected sum of hashes for each group of blocks. The hash of each header
+	// that is found is subtracted. If all headers name the right objects, all sums end at 0.
 	left := slices.Clone(blocks.owners)
-	_, err = pools.Inspect(in.ctx, f.fs, name, true, func(x pools.Inspected) error {
+	const verifyPayloads = true
+	_, err = pools.Inspect(in.ctx, f.fs, name, verifyPayloads, func(x pools.Inspected) error {
 		seen.set(x.Block)
 		if x.Err != nil {
 			switch {
@@ -103,11 +107,11 @@ func (in *inspector) pool(f *file) error {
 		}
 	}
 	if blank > 0 {
-		in.note(f.abs, 0, fmt.Sprintf("%s without any payload, as after a deletion: only a check of the whole "+
+		in.note(f.abs, offset, fmt.Sprintf("%s without any payload, as after a deletion: only a check of the whole "+
 			"service shows whether an object needs them", parse.FormatCount(blank, "block")))
 	}
 	if free > 0 {
-		in.note(f.abs, 0, fmt.Sprintf("%s without an object and without a valid payload: this is no damage",
+		in.note(f.abs, offset, fmt.Sprintf("%s without an object and without a valid payload: this is no damage",
 			parse.FormatCount(free, "block")))
 	}
 	return nil

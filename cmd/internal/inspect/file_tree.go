@@ -10,19 +10,22 @@ import (
 	"ostor/internal/text/parse"
 )
 
+// genDir returns the directory of the file's generation, as a name in f.fs.
 func genDir(f *file) string { return fsbackend.GenerationDir(f.dir, f.generation) }
 
 // tree inspects a tree file. Inside a service's directory, only the pages that the newest root
 // reaches must be valid. For a file on its own, nothing shows which pages these are.
 func (in *inspector) tree(f *file) error {
+	const offset = 0 // shown in the lines that have no position of their own
 	generation := f.generation
 	number := uint32(f.number)
 	var reached pageSet
 	whole := false // whether reached has all pages of the tree
+	// A file on its own shows its generation and number only in the ids of its pages.
 	if f.svc == nil {
 		id, err := firstPage(f.abs)
 		if err != nil || id == 0 {
-			in.damage(f.abs, 0, "tree file", "a page with its address", "none")
+			in.damage(f.abs, offset, "tree file", "a page with its address", "none")
 			return err
 		}
 		generation = id.Generation()
@@ -33,6 +36,8 @@ func (in *inspector) tree(f *file) error {
 			whole = !f.svc.damaged
 		}
 	}
+
+	// Verify each page. An invalid page that the root does not reach is only counted.
 	unused := 0
 	err := btree.ScanFile(in.ctx, f.fs, f.dir, generation, number,
 		func(p btree.PageInfo, entries []btree.PageEntry, err error) error {
@@ -52,12 +57,14 @@ func (in *inspector) tree(f *file) error {
 			return in.page(f, p, entries)
 		})
 	if unused > 0 {
-		in.note(f.abs, 0, fmt.Sprintf("%s that the root does not reach: torn or damaged, but not needed",
+		in.note(f.abs, offset, fmt.Sprintf("%s that the root does not reach: torn or damaged, but not needed",
 			parse.FormatCount(unused, "invalid page")))
 	}
 	return err
 }
 
+// page prints a page of a tree, and a line for each of its children or entries. It does nothing in
+// a check, or once the limit of lines is reached.
 func (in *inspector) page(f *file, p btree.PageInfo, entries []btree.PageEntry) error {
 	off := p.ID.Offset()
 	if !in.line(f.abs, off, "page", field{"id", p.ID.String()}, field{"type", p.Kind}, field{"level", p.Level},
@@ -71,6 +78,7 @@ func (in *inspector) page(f *file, p btree.PageInfo, entries []btree.PageEntry) 
 			in.line(f.abs, off, "  child", field{"key", quoted(e.Key)}, field{"page", e.Child.String()})
 			continue
 		}
+		// The value is in overflow pages and was not read, so print only where it is.
 		if e.Overflow != 0 && e.Value == nil {
 			in.line(f.abs, off, "  entry", field{"key", quoted(e.Key)}, field{"bytes", e.Bytes},
 				field{"at", e.Overflow.String()})

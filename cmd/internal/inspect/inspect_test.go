@@ -33,6 +33,8 @@ func run(t *testing.T, o Options, paths ...string) (string, error) {
 	return out.String(), s.Err()
 }
 
+// TestCleanDirectoryPasses checks that an intact store has no damage and no unknown files, and that
+// the check changes nothing.
 func TestCleanDirectoryPasses(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
@@ -75,6 +77,8 @@ func digest(t *testing.T, dir string) string {
 	return s.String()
 }
 
+// TestDumpSaysWhatIsThere checks that the dump of a store has a line for each kind of item, and
+// does not show the cluster key in any spelling.
 func TestDumpSaysWhatIsThere(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
@@ -114,7 +118,7 @@ func TestFlippedByteIsFound(t *testing.T) {
 	tests := []struct {
 		name    string
 		pattern string
-		off     int64
+		off     int64 // the offset of the flipped byte
 		at      int64 // the reported offset
 		lone    bool  // check finds the damage in a copy of the file, too
 	}{
@@ -198,22 +202,29 @@ next:
 	return 0
 }
 
+// TestFlippedRecordIsFound checks that a flipped byte in the first record of a log segment is
+// reported at that record's offset.
 func TestFlippedRecordIsFound(t *testing.T) {
 	t.Parallel()
 	for _, id := range []string{nsID, osID} {
 		dir := storetest.Copy(t)
 		name := storetest.First(t, dir, "services/"+id+"/gen/*/log-*")
+		// Choose a segment with many records, so that later ones show that the first was durable.
 		for _, l := range storetest.Glob(t, filepath.Join(dir, "services", id, "gen", "*", "log-*")) {
 			if out, _ := run(t, dump, l); strings.Count(out, " record ") > 10 {
 				name = l
 			}
 		}
 		off := offsetOf(t, name, `"kind":"record"`)
-		storetest.Flip(t, name, off+40) // The first record, store.Begin, is short.
+		// The first record, store.Begin, is short. A small offset keeps the flipped byte inside of
+		// it.
+		storetest.Flip(t, name, off+40)
 		wantDamage(t, name, off, name)
 	}
 }
 
+// TestFlippedPageIsFound checks that a flipped byte in a leaf is reported, whether the check is
+// given the store, the service, the generation or the file.
 func TestFlippedPageIsFound(t *testing.T) {
 	t.Parallel()
 	for _, id := range []string{nsID, osID} {
@@ -225,6 +236,8 @@ func TestFlippedPageIsFound(t *testing.T) {
 	}
 }
 
+// TestFlippedPayloadIsFound checks that a flipped byte in the first block of each pool file is
+// reported at that block's offset.
 func TestFlippedPayloadIsFound(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
@@ -235,6 +248,8 @@ func TestFlippedPayloadIsFound(t *testing.T) {
 	}
 }
 
+// TestTruncatedFilesAreFound cuts each kind of file to several sizes, and checks that the damage is
+// reported.
 func TestTruncatedFilesAreFound(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "checks many copies of a store")
@@ -251,6 +266,7 @@ func TestTruncatedFilesAreFound(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, size := range []int64{st.Size() - 1, st.Size() / 2, 50} {
+				// Cut at least half of a pool file, because no object may need its last bytes.
 				if strings.Contains(name, "pool-") && size > 50 {
 					size = st.Size() / 2
 				}
@@ -281,6 +297,7 @@ func TestMissingFilesAreFound(t *testing.T) {
 	}
 }
 
+// TestUnknownFilesAreTold checks that a foreign file in a store causes a note, and is no damage.
 func TestUnknownFilesAreTold(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)

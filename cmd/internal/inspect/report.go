@@ -56,6 +56,8 @@ func (r *report) line(abs string, off int64, kind string, fields ...field) bool 
 	return true
 }
 
+// print writes one line as text or JSON, regardless of the limit. If abs is "", the line names no
+// file and offset.
 func (r *report) print(kind, abs string, off int64, fields []field) {
 	all := []field{{"kind", strings.TrimSpace(kind)}}
 	if abs != "" {
@@ -63,7 +65,7 @@ func (r *report) print(kind, abs string, off int64, fields []field) {
 	}
 	all = append(all, fields...)
 	if r.opts.JSON {
-		_, _ = r.w.Write(jsonLine(all)) // flush returns the first error of the writer.
+		_, _ = r.w.Write(jsonLine(all)) // The writer keeps an error, and flush returns it.
 		return
 	}
 	var b []byte
@@ -151,10 +153,12 @@ func (r *report) note(abs string, off int64, text string) {
 	r.print("note", abs, off, []field{{"text", text}})
 }
 
+// summary prints the totals as the last line of a check.
 func (r *report) summary() {
 	fields := []field{{"files", r.Files}, {"items", r.Items}, {"damages", r.Damages}, {"notes", r.Notes}}
 	if r.Newer > 0 || r.opts.JSON {
 		fields = append(fields, field{"newer", r.Newer})
 	}
-	r.print("summary", "", 0, fields)
+	const noFile, noOffset = "", 0
+	r.print("summary", noFile, noOffset, fields)
 }

@@ -39,19 +39,22 @@ type service struct {
 	decoder objserver.Decoder         // must get the entries in the order of their keys
 }
 
-// note returns the path of a claim or release.
+// note returns the path of the lease file of generation g. kind is "claim" or "release".
 func (s *service) note(g uint64, kind string) string {
 	return filepath.Join(s.abs, fsbackend.GenDir, fsbackend.GenerationName(g)+"."+kind)
 }
 
 // begin prints a line about a whole service, and reads its files for a check.
 func (in *inspector) begin(s *service) {
+	const offset = 0 // shown in the lines that have no position of their own
 	// Free the memory of the other services, whose files have been checked by now.
 	for _, other := range in.services {
 		if other != s {
 			*other = service{abs: other.abs, id: other.id, fs: other.fs, dir: other.dir}
 		}
 	}
+
+	// Find the newest generation, and warn if it has not ended cleanly.
 	newest := uint64(0)
 	entries, _ := os.ReadDir(filepath.Join(s.abs, fsbackend.GenDir))
 	for _, e := range entries {
@@ -60,13 +63,13 @@ func (in *inspector) begin(s *service) {
 		}
 	}
 	if newest > 0 && !s.released(newest) {
-		in.print("note", s.abs, 0, []field{{"text",
+		in.print("note", s.abs, offset, []field{{"text",
 			fmt.Sprintf("generation %d has no release: its owner was killed, or still runs. If it runs, damage can "+
 				"be a file that is being written", newest)}})
 		in.Notes++
 	}
 	if !in.opts.Check {
-		in.line(s.abs, 0, "service", field{"id", s.id.String()}, field{"type", s.id.Type().String()},
+		in.line(s.abs, offset, "service", field{"id", s.id.String()}, field{"type", s.id.Type().String()},
 			field{"generation", newest})
 		return
 	}
@@ -74,7 +77,7 @@ func (in *inspector) begin(s *service) {
 		in.opts.Began(s.abs)
 	}
 	if f := in.load(s); f != nil && f.Manifest != nil {
-		in.print("service", s.abs, 0, []field{{"id", s.id.String()}, {"type", s.id.Type().String()},
+		in.print("service", s.abs, offset, []field{{"id", s.id.String()}, {"type", s.id.Type().String()},
 			{"generation", newest}, {"home", f.Manifest.Home}, {"root_lsn", f.Root.LSN},
 			{"last_lsn", f.Last}, {"entries_in_tree", f.Root.Entries}, {"changes_above", len(s.overlay)},
 			{"pages", f.Root.Pages}})
@@ -98,6 +101,8 @@ func (in *inspector) load(s *service) *store.Inspected {
 		s.damaged = true
 		in.failed(filepath.Dir(s.abs), s.abs, "service", err)
 	}
+
+	// Find the root of the tree, and collect the changes that the log has on top of it.
 	var err error
 	s.found, err = store.Inspect(in.ctx, s.fs, s.dir, func(r *redolog.Record) error {
 		err := store.DumpBatch(r, func(key, value []byte, deleted bool) {
@@ -121,6 +126,8 @@ func (in *inspector) load(s *service) *store.Inspected {
 	if s.found.Manifest == nil {
 		return &s.found
 	}
+
+	// Check the entries, and record which pages and blocks are in use.
 	in.owners(s)
 	if s.id.Type() == cluster.TypeObject {
 		in.payloads(s, damage)
@@ -141,18 +148,20 @@ func (in *inspector) load(s *service) *store.Inspected {
 // owners checks that each generation with an owner file also has a manifest. A service makes its
 // manifest durable before it writes that file.
 func (in *inspector) owners(s *service) {
+	const offset = 0 // shown in the lines that have no position of their own
 	gens, _ := filepath.Glob(filepath.Join(s.abs, fsbackend.GenDir, "*", fsbackend.OwnerName))
 	for _, name := range gens {
 		manifest := filepath.Join(filepath.Dir(name), fsbackend.ManifestName)
 		if _, err := os.Stat(manifest); errors.Is(err, fs.ErrNotExist) {
-			in.damage(manifest, 0, "manifest", "a file: its generation has answered", "none")
+			in.damage(manifest, offset, "manifest", "a file: its generation has answered", "none")
 		}
 	}
 }
 
-// payloads notes the objects whose payload is not in their blocks yet.
+// payloads records in s.moving the objects whose payload is not in their blocks yet.
 func (in *inspector) payloads(s *service, damage func(error)) {
 	from, to := objserver.PayloadRange()
+	// note records the object of an entry that is a payload. It ignores all other entries.
 	note := func(key, value []byte) {
 		var d objserver.Decoder
 		if bytes.Compare(key, from) < 0 || bytes.Compare(key, to) >= 0 {
@@ -162,6 +171,9 @@ func (in *inspector) payloads(s *service, damage func(error)) {
 			s.moving[r.Object] = true
 		}
 	}
+
+	// Look in the log's changes, and then in the leaves of the tree, where the log has not changed
+	// the key.
 	for k, v := range s.overlay {
 		if v != nil {
 			note([]byte(k), v)
@@ -214,6 +226,7 @@ func (in *inspector) eachEntry(s *service, damage func(error),
 		return filepath.Join(s.abs, fsbackend.GenDir, fsbackend.GenerationName(id.Generation()),
 			fmt.Sprintf("tree-%03d", id.File()))
 	}
+	// Walk the whole tree. Only the leaves, at level 0, have entries.
 	err := btree.Walk(in.ctx, s.fs, s.dir, s.found.Root, nil, nil, btree.Pages{Damage: damage, Reach: s.reached.add,
 		Page: func(p btree.PageInfo, list []btree.PageEntry) error {
 			if p.Level > 0 {
@@ -240,7 +253,8 @@ func (in *inspector) eachEntry(s *service, damage func(error),
 	return nil
 }
 
-// take notes which regions and blocks a record of an object server uses.
+// take records which regions and blocks a record of an object server uses. It fails if a block is
+// out of range, or has two owners.
 func (s *service) take(r objserver.Record) error {
 	if r.Region != nil {
 		s.regions[*r.Region] = pools.RegionRecord{Objects: r.InUse.Objects, LiveBytes: r.InUse.LiveBytes,
@@ -263,19 +277,21 @@ func (s *service) take(r objserver.Record) error {
 // regionRecords checks that the records of the regions mark exactly those blocks as used that
 // objects have.
 func (in *inspector) regionRecords(s *service, damage func(error)) {
+	const offset = 0 // shown in the lines that have no position of their own
 	used := make(map[pools.RegionID]int)
 	for id, blocks := range s.blocks {
 		name := id.Name(s.dir)
 		abs := filepath.Join(filepath.Dir(s.abs), name)
 		b, err := readStart(abs, pools.SystemBytes)
 		if err != nil {
-			in.refused(abs, 0, "pool file", "a file with blocks in use", err)
+			in.refused(abs, offset, "pool file", "a file with blocks in use", err)
 			continue
 		}
 		sys, err := pools.DecodeSystem(b)
 		if err != nil {
 			continue // The check of the pool file itself reports this error.
 		}
+		// Each block that an object has must be marked in its region's record.
 		for i := range uint32(len(blocks.used) * 64) {
 			if !blocks.used.has(i) {
 				continue
@@ -287,15 +303,18 @@ func (in *inspector) regionRecords(s *service, damage func(error)) {
 					"a region record that has it in use", "none: it could be given to another object")
 			}
 		}
+		// A region's record must not mark more blocks than that.
 		for n := range sys.Geometry.Regions {
 			region := pools.RegionID{FileID: id, Region: n}
 			if r, ok := s.regions[region]; ok && used[region] != r.Used() {
-				in.damage(abs, 0, fmt.Sprintf("region %d", region.Region),
+				in.damage(abs, offset, fmt.Sprintf("region %d", region.Region),
 					fmt.Sprintf("%d blocks in use, as objects say", used[region]),
 					fmt.Sprintf("%d in its record", r.Used()))
 			}
 		}
 	}
+
+	// Report the records of regions in files where no object has a block.
 	for region, r := range s.regions {
 		if s.blocks[region.FileID] == nil {
 			damage(fmt.Errorf("region %d of %v has %d blocks in use, no object has one", region.Region, region.FileID,

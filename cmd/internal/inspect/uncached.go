@@ -9,12 +9,10 @@ import (
 	"ostor/fsbackend"
 )
 
-// An inspection bypasses the page cache. The services may write the files on other hosts, and then
-//
-//   - a cached read can hang for ever. ceph-fuse 16 keeps a page locked while it reads it. If
-//     another host writes the file meanwhile, ceph-fuse waits for that page before it answers the
-//     read;
-//   - a cached read can be stale.
+// An inspection bypasses the page cache, because the services may write the files on other hosts. A
+// cached read could then be stale. It could also hang for ever: ceph-fuse 16 keeps a page locked
+// while it reads it, and if another host writes the file meanwhile, ceph-fuse waits for that same
+// page before it answers the read.
 
 // openDir returns the files below a directory, for reading only.
 func openDir(path string) (*uncachedFS, error) {
@@ -25,6 +23,7 @@ func openDir(path string) (*uncachedFS, error) {
 	return &uncachedFS{osfs}, nil
 }
 
+// uncachedFS is a directory whose files are read without the page cache.
 type uncachedFS struct {
 	fsbackend.FS
 }
@@ -50,9 +49,9 @@ type uncachedFile struct {
 	fsbackend.File
 
 	mu   sync.Mutex
-	have []byte
-	at   int64 // where have begins in the file
-	next int64 // where the last ReadAt ended
+	have []byte // the piece of the file that was read last
+	at   int64  // the offset of that piece in the file
+	next int64  // where the last ReadAt ended, or -1 before the first one
 }
 
 // inspectedBytes counts what was read from all files.
@@ -65,6 +64,8 @@ func (f *uncachedFile) ReadUncachedAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
+// ReadAt copies from the buffered piece, and reads another piece whenever the wanted bytes are
+// outside of it.
 func (f *uncachedFile) ReadAt(p []byte, off int64) (n int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -85,7 +86,8 @@ func (f *uncachedFile) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
-// fill reads the piece that begins at off.
+// fill replaces the buffer with want bytes from offset off. It reads ahead if the file is being
+// read sequentially.
 func (f *uncachedFile) fill(off int64, want int) error {
 	if off == f.next {
 		want = max(want, sequentialBytes)

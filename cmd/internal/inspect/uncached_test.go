@@ -34,6 +34,7 @@ func TestUncachedReads(t *testing.T) {
 	if _, ok := f.(*uncachedFile); !ok {
 		t.Fatalf("the file system of %s has no reads around the cache", dir)
 	}
+	// check reads n bytes at off. A read beyond the end must return the remaining bytes and io.EOF.
 	check := func(off, n int) {
 		t.Helper()
 		p := make([]byte, n)
@@ -47,6 +48,7 @@ func TestUncachedReads(t *testing.T) {
 			t.Errorf("%d bytes at %d: got %d, %v", n, off, k, err)
 		}
 	}
+	// Read at the edges of the file and of a page. Each pair is an offset and a length.
 	for _, at := range [][2]int{{0, 1}, {0, len(want)}, {0, len(want) + 1}, {len(want) - 1, 1}, {len(want), 1},
 		{len(want) + 5000, 10}, {4095, 2}} {
 		check(at[0], at[1])
@@ -55,6 +57,7 @@ func TestUncachedReads(t *testing.T) {
 	for off := 0; off < len(want); off += 10000 {
 		check(off, 10000)
 	}
+	// Read at random offsets, with lengths of all magnitudes.
 	for range 500 {
 		check(rng.IntN(len(want)+10), 1+rng.IntN(1<<rng.IntN(20)))
 	}

@@ -40,7 +40,7 @@ type file struct {
 	abs        string
 	name       string // the last element of abs
 	svc        *service
-	generation uint64 // of the directory that has the file, or 0 outside of a generation
+	generation uint64 // the generation whose directory has the file, or 0 if there is none
 	fs         fsbackend.FS
 	dir        string // the service's directory in fs
 	number     uint64 // the number of a log segment or tree file
@@ -55,7 +55,8 @@ func (f *file) base() string {
 	return filepath.Dir(f.svc.abs)
 }
 
-// join returns the absolute path of the file that a corruption names.
+// join returns the absolute path of the file name, which a fault.Corruption gives relative to the
+// directory base. If either is empty, it returns abs, the file that is being inspected.
 func join(base, abs, name string) string {
 	if base == "" || name == "" {
 		return abs
@@ -65,6 +66,7 @@ func join(base, abs, name string) string {
 
 // path inspects the file or directory that a user named.
 func (in *inspector) path(arg string) error {
+	const offset = 0 // shown in the lines that have no position of their own
 	abs, err := filepath.Abs(arg)
 	if err != nil {
 		return err
@@ -73,6 +75,7 @@ func (in *inspector) path(arg string) error {
 	if err != nil {
 		return err
 	}
+	// Report only damage below this path, and print names as the user has spelled the path.
 	in.under = abs
 	in.report.name = func(name string) string {
 		if rest, ok := strings.CutPrefix(name, abs); ok {
@@ -86,7 +89,7 @@ func (in *inspector) path(arg string) error {
 		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && p != abs:
-			in.note(p, 0, "gone meanwhile: the service is running")
+			in.note(p, offset, "gone meanwhile: the service is running")
 			return nil
 		case err != nil:
 			return err
@@ -98,7 +101,7 @@ func (in *inspector) path(arg string) error {
 		case d.Type()&fs.ModeSocket != 0:
 			return nil
 		case !d.Type().IsRegular():
-			in.note(p, 0, "not a regular file: left alone")
+			in.note(p, offset, "not a regular file: left alone")
 			return nil
 		}
 		return in.file(p)
@@ -110,6 +113,7 @@ func (in *inspector) serviceAt(p string) *service {
 	if s := in.services[p]; s != nil {
 		return s
 	}
+	// The directory of a service is named by its id, and has a directory of generations.
 	id, err := cluster.ParseID(filepath.Base(p))
 	if err != nil || cluster.ServiceID(id).String() != filepath.Base(p) {
 		return nil
@@ -138,6 +142,7 @@ func generationOf(name string) uint64 {
 
 // file inspects one regular file.
 func (in *inspector) file(p string) error {
+	const offset = 0 // shown in the lines that have no position of their own
 	in.Files++
 	if in.opts.Began != nil {
 		in.opts.Began(p)
@@ -145,6 +150,7 @@ func (in *inspector) file(p string) error {
 	in.lines = 0
 	f := &file{abs: p, name: filepath.Base(p)}
 	parent := filepath.Dir(p)
+	// Find the file's service. The file can be SERVICE/gen/FILE or SERVICE/gen/GENERATION/FILE.
 	switch {
 	case filepath.Base(parent) == fsbackend.GenDir:
 		f.svc = in.serviceAt(filepath.Dir(parent))
@@ -162,9 +168,11 @@ func (in *inspector) file(p string) error {
 		f.fs = loneFS{path: p}
 		f.dir = "lone"
 	}
+
+	// An error becomes a finding, so that the walk goes on. Only a cancellation ends it.
 	err := in.dispatch(f)
 	if errors.Is(err, fs.ErrNotExist) {
-		in.note(p, 0, "gone meanwhile: the service is running")
+		in.note(p, offset, "gone meanwhile: the service is running")
 		return nil
 	}
 	if err != nil && in.ctx.Err() == nil {
@@ -177,6 +185,7 @@ func (in *inspector) file(p string) error {
 // dispatch inspects a file according to its kind. The file's directory and name show the kind, or
 // otherwise its first bytes do.
 func (in *inspector) dispatch(f *file) error {
+	const offset = 0 // shown in the lines that have no position of their own
 	up := filepath.Dir(f.abs)
 	parent := filepath.Base(up)
 	grandparent := filepath.Base(filepath.Dir(up))
@@ -191,24 +200,26 @@ func (in *inspector) dispatch(f *file) error {
 	isIDFile := f.name == "host" || f.name == "volume"
 	isReplacement := strings.HasPrefix(f.name, "host.") || strings.HasPrefix(f.name, "origin.")
 
+	// Files without a format to verify get just one line, made from their name. generationOf also
+	// serves to parse the other padded numbers in names.
 	switch {
 	case strings.HasPrefix(f.name, "cluster.key"):
-		in.line(f.abs, 0, "secret", field{"text", "the cluster key: not read"})
+		in.line(f.abs, offset, "secret", field{"text", "the cluster key: not read"})
 		return nil
 	case isText(f):
-		in.line(f.abs, 0, "text", field{"what", f.name})
+		in.line(f.abs, offset, "text", field{"what", f.name})
 		return nil
 	case strings.HasSuffix(up, "/"+discovery.BackupsDir) && slices.Contains(backupRecords, stem):
-		in.line(f.abs, 0, "backup", field{"what", stem}, field{"name", suffix})
+		in.line(f.abs, offset, "backup", field{"what", stem}, field{"name", suffix})
 		return nil
 	case strings.HasSuffix(up, "/"+maintenance.Dir) && idOf(stem) != 0:
-		in.line(f.abs, 0, "maintenance", field{"host", stem}, field{"until", suffix})
+		in.line(f.abs, offset, "maintenance", field{"host", stem}, field{"until", suffix})
 		return nil
 	case strings.HasSuffix(up, "/"+discovery.RepairsDir) && idOf(stem) != 0:
-		in.line(f.abs, 0, "repairs", field{"service", stem})
+		in.line(f.abs, offset, "repairs", field{"service", stem})
 		return nil
 	case parent == "journal" && idOf(grandparent) != 0:
-		in.line(f.abs, 0, "backup", field{"what", "journal"}, field{"name", f.name})
+		in.line(f.abs, offset, "backup", field{"what", "journal"}, field{"name", f.name})
 		return nil
 	case isLog:
 		f.number = segment
@@ -227,15 +238,15 @@ func (in *inspector) dispatch(f *file) error {
 	case generationOf(stem) > 0 && isLease:
 		return in.claim(f, generationOf(stem), suffix)
 	case parent == fsbackend.GenDir && generationOf(stem) > 0:
-		in.line(f.abs, 0, "mark", field{"generation", generationOf(stem)}, field{"what", suffix})
+		in.line(f.abs, offset, "mark", field{"generation", generationOf(stem)}, field{"what", suffix})
 		return nil
 	case f.generation > 0 && f.name == "reserve":
 		return in.reserve(f)
 	case f.generation > 0 && isHighWater:
-		in.line(f.abs, 0, "high-water-mark", field{"durable_lsn", durable})
+		in.line(f.abs, offset, "high-water-mark", field{"durable_lsn", durable})
 		return nil
 	case parentIsID && f.name == store.KeepName:
-		in.line(f.abs, 0, "mark", field{"what", "a rebuild left something out: old generations are kept"})
+		in.line(f.abs, offset, "mark", field{"what", "a rebuild left something out: old generations are kept"})
 		return nil
 	case parentIsID && isIDFile:
 		return in.id(f)
@@ -244,17 +255,17 @@ func (in *inspector) dispatch(f *file) error {
 	case parentIsID && f.name == "origin":
 		return in.fileIdentity(f)
 	case parentIsID && isReplacement:
-		in.note(f.abs, 0, "left from an unfinished replacement of the file of that name")
+		in.note(f.abs, offset, "left from an unfinished replacement of the file of that name")
 		return nil
 	case parentIsID && strings.HasPrefix(f.name, "room."):
 		return nil // A starting service writes this file to find out whether the storage is full.
 	case parentIsID && grandparent == "volumes" && f.name == "removed":
-		in.line(f.abs, 0, "removed", field{"volume", parent})
+		in.line(f.abs, offset, "removed", field{"volume", parent})
 		return nil
 	case parentIsID && grandparent == "volumes":
 		return in.volume(f)
 	case parentIsID && grandparent == "replicas" && generationOf(stem) > 0:
-		in.line(f.abs, 0, "term", field{"home", parent}, field{"term", generationOf(stem)}, field{"what", suffix})
+		in.line(f.abs, offset, "term", field{"home", parent}, field{"term", generationOf(stem)}, field{"what", suffix})
 		return nil
 	case parentIsID && strings.HasPrefix(f.name, agent.OverwrittenPrefix):
 		return nil // Two agents use this file to test the mount.
@@ -263,16 +274,16 @@ func (in *inspector) dispatch(f *file) error {
 	case move.IsOwnFile(f.name):
 		return nil // ostor cluster move keeps its state in these files.
 	case parent == "served" && idOf(stem) != 0:
-		in.line(f.abs, 0, "served", field{"service", stem}, field{"generation", generationOf(suffix)})
+		in.line(f.abs, offset, "served", field{"service", stem}, field{"generation", generationOf(suffix)})
 		return nil
 	case parent == "lost" && suffix != "":
-		in.line(f.abs, 0, "lost", field{"kind", stem}, field{"what", suffix})
+		in.line(f.abs, offset, "lost", field{"kind", stem}, field{"what", suffix})
 		return nil
 	case parent == "left" && idOf(f.name) != 0:
-		in.line(f.abs, 0, "left", field{"service", f.name})
+		in.line(f.abs, offset, "left", field{"service", f.name})
 		return nil
 	case parent == "reserved" && idOf(f.name) != 0:
-		in.line(f.abs, 0, "reserved", field{"service", f.name})
+		in.line(f.abs, offset, "reserved", field{"service", f.name})
 		return nil
 	case parent == "alive" && strings.HasSuffix(suffix, ".unreachable"):
 		return in.unreachable(f)
@@ -280,20 +291,20 @@ func (in *inspector) dispatch(f *file) error {
 		return nil // A process uses this file to find out whether the mount answers.
 	case parent == "alive" && idOf(stem) != 0:
 		number, since, _ := strings.Cut(suffix, ".")
-		in.line(f.abs, 0, "alive", field{"host", stem}, field{"heartbeat", generationOf(number)},
+		in.line(f.abs, offset, "alive", field{"host", stem}, field{"heartbeat", generationOf(number)},
 			field{"since", generationOf(since)})
 		return nil
 	case parent == "changes" && generationOf(stem) > 0:
 		id, number, _ := strings.Cut(suffix, ".")
-		in.line(f.abs, 0, "change", field{"id", id}, field{"number", generationOf(number)})
+		in.line(f.abs, offset, "change", field{"id", id}, field{"number", generationOf(number)})
 		return nil
 	case parent == "orphans" && idOf(stem) != 0:
 		return in.tally(f)
 	case parentIsID && slices.Contains([]string{audit.Dir, traffic.Dir}, grandparent):
-		in.line(f.abs, 0, grandparent, field{"of", parent}, field{"name", f.name})
+		in.line(f.abs, offset, grandparent, field{"of", parent}, field{"name", f.name})
 		return nil
 	case parentIsID && strings.HasPrefix(f.name, "boot-"):
-		in.line(f.abs, 0, "boot", field{"host", parent}, field{"name", f.name})
+		in.line(f.abs, offset, "boot", field{"host", parent}, field{"name", f.name})
 		return nil
 	}
 	return in.byMagic(f)
@@ -330,7 +341,9 @@ func idOf(name string) cluster.ServiceID {
 
 // byMagic inspects a file whose kind only its first bytes show.
 func (in *inspector) byMagic(f *file) error {
-	b, err := readStart(f.abs, 32)
+	const offset = 0 // shown in the lines that have no position of their own
+	const magicBytes = 32
+	b, err := readStart(f.abs, magicBytes)
 	if err != nil {
 		return err
 	}
@@ -346,7 +359,8 @@ func (in *inspector) byMagic(f *file) error {
 	case store.IsManifest(b):
 		return in.manifest(f)
 	case lease.IsClaim(b):
-		return in.claim(f, 0, "")
+		const unknownGeneration, unknownKind = 0, ""
+		return in.claim(f, unknownGeneration, unknownKind)
 	case kind == "owner":
 		return in.owner(f)
 	case kind == "volume":
@@ -366,7 +380,7 @@ func (in *inspector) byMagic(f *file) error {
 	case kind == "origin":
 		return in.fileIdentity(f)
 	}
-	in.note(f.abs, 0, "unknown file: ostor knows neither its name nor its first bytes")
+	in.note(f.abs, offset, "unknown file: ostor knows neither its name nor its first bytes")
 	return nil
 }
 
@@ -374,6 +388,7 @@ func (in *inspector) byMagic(f *file) error {
 func controlKind(start []byte) string {
 	rest, ok := strings.CutPrefix(string(start), "ostor ")
 	if !ok {
+		// The file does not begin with "ostor KIND", but it may have the older format 1.
 		return format1.Kind(start)
 	}
 	kind, _, _ := strings.Cut(rest, " ")
@@ -383,8 +398,11 @@ func controlKind(start []byte) string {
 // readStart returns the first n bytes of a file, fewer when it is shorter.
 func readStart(abs string, n int64) ([]byte, error) { return readPart(abs, 0, n) }
 
+// readPart returns n bytes of a file from offset off, or fewer if the file ends before. It bypasses
+// the page cache.
 func readPart(abs string, off, n int64) ([]byte, error) {
-	f, err := loneFS{path: abs}.OpenRead("")
+	const anyName = ""
+	f, err := loneFS{path: abs}.OpenRead(anyName)
 	if err != nil {
 		return nil, err
 	}
@@ -416,6 +434,8 @@ func (l loneFS) OpenRead(string) (fsbackend.File, error) {
 // maxSmallBytes bounds the files that are read whole.
 const maxSmallBytes = 8 << 20
 
+// readSmall returns the whole content of a file. A file of more than maxSmallBytes counts as
+// corrupt.
 func readSmall(abs string) ([]byte, error) {
 	// Try a small buffer first, because a read costs as much as its buffer even if the file is
 	// shorter.
