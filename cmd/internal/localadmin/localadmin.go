@@ -37,6 +37,7 @@ func Open(c daemon.Config, mount string) (send admin.Sender, closer func() error
 		end()
 		return running.Close()
 	}
+	// Connect a gateway's management API to the running cluster.
 	describer := daemon.NewDescriber(&daemon.Env{Config: c, Path: mount, FS: fs, Log: running.Log}, running.Topology)
 	send, err = Sender(gateway.Options{Topology: running, Accounts: accounts, Logger: running.Log,
 		LocalTargets: func() bool { return running.Settings().On(discovery.SettingLocalTargets) },
@@ -61,6 +62,8 @@ func Sender(o gateway.Options, mount string) (admin.Sender, error) {
 	}
 	handler := g.Management().Handler()
 	return func(r *http.Request) (*http.Response, error) {
+		// The handler stores the Go error behind a failed request in cause. Return that error
+		// instead of the HTTP reply.
 		var cause error
 		ctx := admin.WithCaller(admin.WithCause(r.Context(), &cause), daemon.Commander())
 		w := &recorder{header: http.Header{}, status: http.StatusOK}
