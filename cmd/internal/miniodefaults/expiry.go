@@ -15,8 +15,8 @@ const ExpiryVariable = "API_STALE_UPLOADS_EXPIRY"
 
 const (
 	usualExpiry = parse.Day
-	// oldExpiry is the longest expiry that the old releases of MinIO have used, whose config.json
-	// has a version number. They had no setting for it.
+	// oldExpiry is the longest expiry that old releases of MinIO have used. These releases had no
+	// setting for it, and their config.json has a version number.
 	oldExpiry = 14 * parse.Day
 )
 
@@ -45,12 +45,14 @@ func ExpiryOf(variable, stored string) Expiry {
 	case d > discovery.MaxAbandonedUploads:
 		return Expiry{Doubt: fmt.Sprintf("MinIO's expiry %.40q is more than ten years", text)}
 	}
+	// Round up to whole seconds.
 	return Expiry{After: (d + time.Second - 1).Truncate(time.Second)}
 }
 
 // OfDrive returns the expiry of the MinIO that has used a drive. variable is the value of MinIO's
 // variable for the expiry.
 func OfDrive(d *miniodrive.Drive, variable string) (Expiry, error) {
+	// The variable wins, so the stored setting need not be read.
 	if variable != "" {
 		return ExpiryOf(variable, ""), nil
 	}

@@ -18,6 +18,8 @@ import (
 
 const day = 24 * time.Hour
 
+// TestExpiryOf checks that MinIO's variable wins over its stored setting, that times are rounded up
+// to seconds, and that a value which MinIO cannot use causes a doubt.
 func TestExpiryOf(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -42,6 +44,8 @@ func TestExpiryOf(t *testing.T) {
 	}
 }
 
+// TestOfServer checks against a fake server that OfServer recognises a MinIO and reads its expiry,
+// and that no other server gets the admin call.
 func TestOfServer(t *testing.T) {
 	t.Parallel()
 	const stored = "api requests_max=0 stale_uploads_cleanup_interval=6h stale_uploads_expiry=36h odirect=on \n"
@@ -65,6 +69,7 @@ func TestOfServer(t *testing.T) {
 				return
 			}
 			asked.Store(true)
+			// A case without settings stands for a key that may not read them.
 			if c.settings == "" {
 				w.WriteHeader(http.StatusForbidden)
 				return
@@ -82,6 +87,8 @@ func TestOfServer(t *testing.T) {
 	}
 }
 
+// TestOlderOstor checks that the plan for a target without the setting changes nothing, and advises
+// an upgrade.
 func TestOlderOstor(t *testing.T) {
 	t.Parallel()
 	older := func(*http.Request) (*http.Response, error) {

@@ -16,8 +16,9 @@ import (
 // even behind a proxy that replaces the header Server.
 const minioOwner = "<ID>02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4</ID>"
 
-// OfServer asks a running server for its expiry. It sends MinIO's admin call only if the server is
-// a MinIO. A server that does not answer counts as no MinIO, and the copy reports the error later.
+// OfServer asks a running server after what time it removes unfinished uploads. It sends MinIO's
+// admin call only if the server is a MinIO. A server that does not answer counts as no MinIO; the
+// copy of the objects reports that error later.
 func OfServer(ctx context.Context, s *migrate.Store) (e Expiry, isMinIO bool) {
 	list, err := get(ctx, s, "/")
 	if err != nil {
@@ -67,12 +68,15 @@ func expiryIn(settings string) Expiry {
 	return ExpiryOf(variable, stored)
 }
 
+// reply is what get keeps of an HTTP response. server is its header Server.
 type reply struct {
 	status int
 	server string
 	body   []byte
 }
 
+// get sends a signed GET for target, a path with its query, to a store. A status of failure is no
+// error.
 func get(ctx context.Context, s *migrate.Store, target string) (reply, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target, http.NoBody)
 	if err != nil {

@@ -45,8 +45,8 @@ func ForNewStore(e Expiry) Plan {
 }
 
 // ForCopy returns the plan for a store that may be in use. Call it before anything is copied. If
-// ostor's management API fails, that is only a note, because the copy itself does not need that
-// API.
+// ostor's management API fails, the plan only gets a remark about that, because the copy itself
+// does not need that API.
 func ForCopy(ctx context.Context, ostor admin.Sender, e Expiry) Plan {
 	present, err := readSetting(ctx, ostor)
 	if err != nil {
@@ -65,8 +65,8 @@ func ForCopy(ctx context.Context, ostor admin.Sender, e Expiry) Plan {
 	return ForNewStore(e)
 }
 
-// keep returns the plan that keeps the operator's value. Its note says so if MinIO had another
-// value.
+// keep returns the plan that keeps present, the value that the operator has set. If MinIO had
+// another value, the plan's Note says so.
 func keep(present time.Duration, e Expiry) Plan {
 	isUnknown := e.After == 0
 	if present == e.After || (isUnknown && present > 0) {
@@ -79,6 +79,8 @@ func keep(present time.Duration, e Expiry) Plan {
 		parse.FormatDuration(present), command(e))}
 }
 
+// leaveOff returns the plan that leaves the clean-up of uploads off. Its Note gives the reason why,
+// and says how to turn it on.
 func leaveOff(why string, e Expiry) Plan {
 	return Plan{Note: fmt.Sprintf("MinIO removes abandoned uploads, but here they stay: %s. Give the buckets a "+
 		"lifecycle rule with AbortIncompleteMultipartUpload, or run: %s", why, command(e))}
@@ -118,8 +120,8 @@ func (p Plan) BeginCopy(ctx context.Context, ostor admin.Sender) error {
 	return writeSetting(ctx, ostor, max(p.Set, usualExpiry))
 }
 
-// EndCopy sets the planned value if it is below the day that BeginCopy has set. It does nothing if
-// the operator has changed the setting meanwhile.
+// EndCopy lowers the setting from the one day that BeginCopy has set to the planned value, if that
+// is shorter. It does nothing if the operator has changed the setting meanwhile.
 func (p Plan) EndCopy(ctx context.Context, ostor admin.Sender) error {
 	if p.Set == 0 || p.Set >= usualExpiry {
 		return nil
@@ -131,8 +133,10 @@ func (p Plan) EndCopy(ctx context.Context, ostor admin.Sender) error {
 	return writeSetting(ctx, ostor, p.Set)
 }
 
+// readSetting returns the store's setting for abandoned uploads, whose value is in seconds.
 func readSetting(ctx context.Context, ostor admin.Sender) (admin.Setting, error) {
-	list, _, err := admin.Call[admin.SettingList](ctx, ostor, http.MethodGet, "/settings", "", nil)
+	const anyETag = ""
+	list, _, err := admin.Call[admin.SettingList](ctx, ostor, http.MethodGet, "/settings", anyETag, nil)
 	if err != nil {
 		return admin.Setting{}, fmt.Errorf("cannot read ostor's settings: %w", err)
 	}
@@ -143,8 +147,10 @@ func readSetting(ctx context.Context, ostor admin.Sender) (admin.Setting, error)
 	return list.Settings[at], nil
 }
 
+// writeSetting sets the store's expiry of abandoned uploads to d.
 func writeSetting(ctx context.Context, ostor admin.Sender, d time.Duration) error {
-	_, _, err := admin.Call[admin.SettingList](ctx, ostor, http.MethodPatch, "/settings", "",
+	const anyETag = ""
+	_, _, err := admin.Call[admin.SettingList](ctx, ostor, http.MethodPatch, "/settings", anyETag,
 		map[string]int64{setting: int64(d / time.Second)})
 	if err != nil {
 		return fmt.Errorf("set %s: %w", setting, err)
@@ -162,11 +168,13 @@ func isInUse(ctx context.Context, ostor admin.Sender) (bool, error) {
 	return false, nil
 }
 
-// hasNames reports whether a bucket of the store is not empty, or may not be.
+// hasNames reports whether a bucket of the store has contents. A bucket whose usage is unknown
+// counts as having some.
 func hasNames(ctx context.Context, ostor admin.Sender) (bool, error) {
+	const anyETag = ""
 	for after := ""; ; {
 		page, _, err := admin.Call[admin.BucketPage](ctx, ostor, http.MethodGet,
-			"/buckets?after="+url.QueryEscape(after), "", nil)
+			"/buckets?after="+url.QueryEscape(after), anyETag, nil)
 		if err != nil {
 			return false, err
 		}
@@ -182,12 +190,15 @@ func hasNames(ctx context.Context, ostor admin.Sender) (bool, error) {
 	}
 }
 
+// hasCustomers reports whether the store has an account that is not a system account.
 func hasCustomers(ctx context.Context, ostor admin.Sender) (bool, error) {
+	const anyETag = ""
 	for query := ""; ; {
-		page, _, err := admin.Call[admin.UserPage](ctx, ostor, http.MethodGet, "/users"+query, "", nil)
+		page, _, err := admin.Call[admin.UserPage](ctx, ostor, http.MethodGet, "/users"+query, anyETag, nil)
 		if err != nil {
 			return false, err
 		}
+		// A user without an Owner is an account, and not an IAM user in one.
 		if slices.ContainsFunc(page.Users, func(u admin.User) bool { return u.Owner == "" && !u.System }) {
 			return true, nil
 		}
@@ -201,7 +212,8 @@ func hasCustomers(ctx context.Context, ostor admin.Sender) (bool, error) {
 // hasBytes reports whether the store holds any data. Unlike hasNames, it also sees the store's
 // other volumes, which share the setting.
 func hasBytes(ctx context.Context, ostor admin.Sender) (bool, error) {
-	c, _, err := admin.Call[admin.Cluster](ctx, ostor, http.MethodGet, "/cluster", "", nil)
+	const anyETag = ""
+	c, _, err := admin.Call[admin.Cluster](ctx, ostor, http.MethodGet, "/cluster", anyETag, nil)
 	if err != nil {
 		return false, err
 	}
