@@ -46,6 +46,7 @@ type flags struct {
 	asJSON   *bool
 }
 
+// addFlags adds the flags that create and update share to cmd.
 func addFlags(cmd *cobra.Command) *flags {
 	return &flags{
 		settings: config.Add(cmd, "local-dir", "run-dir", "gateway", "console", "hold-for"),
@@ -178,7 +179,8 @@ func (f *flags) host(c daemon.Config) nginxconf.Host {
 	return nginxconf.Host{Config: c, File: *f.file, Volume: *f.volume}
 }
 
-// report says what was done, and what to do next. It returns err if that is not nil.
+// report prints the result of create or update, and says what to do next. If that command has
+// failed with err, report prints only the warnings, and returns the error.
 func (f *flags) report(cmd *cobra.Command, r nginxconf.Result, err error) error {
 	for _, warning := range r.Warnings {
 		cmd.PrintErrln("warning:", warning)

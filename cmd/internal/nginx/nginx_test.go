@@ -36,11 +36,14 @@ func run(t *testing.T, dir string, args ...string) error {
 func TestRemove(t *testing.T) {
 	t.Setenv("PATH", t.TempDir()) // Hide nginx, which would test this machine's configuration.
 	dir := t.TempDir()
+	// Without any file, remove succeeds, also when it is repeated.
 	for range 2 {
 		if err := run(t, dir, "remove"); err != nil {
 			t.Fatal(err)
 		}
 	}
+
+	// Write the two files as create would, and remove them.
 	proxy := daemon.HostProxy{Domain: "s3.example.com"}
 	if err := daemon.WriteHostProxy(filepath.Join(dir, "local"), proxy); err != nil {
 		t.Fatal(err)
@@ -82,8 +85,8 @@ func TestFormerFile(t *testing.T) {
 	}
 }
 
-// TestRefused checks that wrong values do not get into the configuration of nginx.
-// integration/nginx tests the right ones.
+// TestRefused checks that wrong values do not get into the configuration of nginx. The tests in
+// integration/nginx cover valid values.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -133,13 +136,15 @@ func TestHTTPSGateways(t *testing.T) {
 // TestValuesStayValues checks that no value gets into nginx's file that nginx would read as a
 // directive.
 func TestValuesStayValues(t *testing.T) {
-	t.Setenv("PATH", t.TempDir())
+	t.Setenv("PATH", t.TempDir()) // Hide nginx, which would test this machine's configuration.
 	dir := t.TempDir()
 	conf := filepath.Join(dir, "ostor-s3.conf")
 	const former = "upstream ostor_s3 {\n    server 127.0.0.1:9;\n}\n"
 	if err := os.WriteFile(conf, []byte(former), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// Each case is a flag and a bad value. The error must name the flag, and the file must not
+	// change.
 	for _, c := range [][2]string{
 		{"--gateway", "h; x:9000"}, {"--gateway", "h:9000; x"}, {"--gateway", "h:9000\t}"}, {"--gateway", "$h:9000"},
 		{"--gateway", "h:65536"}, {"--gateway", "[::1%a;b]:9"}, {"--gateway", "unix:/a;b"}, {"--gateway", "h#:9"},
