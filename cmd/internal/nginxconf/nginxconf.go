@@ -42,6 +42,7 @@ func (e ValueError) Unwrap() error { return e.error }
 
 // Create writes a new configuration for a site.
 func Create(h Host, s Site) (_ Result, err error) {
+	// Check the site and the host's settings.
 	if err := s.check(); err != nil {
 		return Result{}, ValueError{err}
 	}
@@ -56,6 +57,9 @@ func Create(h Host, s Site) (_ Result, err error) {
 		return Result{}, fault.New(fault.Invalid, "the gateways serve HTTPS themselves, but nginx talks HTTP to them: "+
 			"remove https-cert and https-key from their settings, and give the files to nginx with --ssl")
 	}
+
+	// Write the configuration. If the gateways cannot be told to trust nginx, put the former one
+	// back.
 	s.Gateways, err = h.gateways()
 	if err != nil {
 		return Result{}, err
@@ -133,7 +137,7 @@ func (h *Host) gateways() ([]string, error) {
 
 // install writes the file, and lets nginx test its whole configuration. If nginx refuses it,
 // install puts the former file back, because nginx would fail at its next start. After a success,
-// the caller can do that with restore.
+// the caller can still put it back by calling restore. tested is false if nginx is not installed.
 func install(file, text string) (tested bool, restore func() error, err error) {
 	former, err := parse.ReadFile(file, parse.NginxLimit)
 	isNew := errors.Is(err, os.ErrNotExist)

@@ -48,6 +48,7 @@ func (s *Site) url() string {
 // withConsole sets s.ConsoleAddress from address, the value of this host's setting console.
 func (s *Site) withConsole(address string) error {
 	host, port, err := net.SplitHostPort(address)
+	// The console's address is only needed, and so only an error, with --console-domain.
 	known := err == nil && port != "0"
 	if !known && s.Console == "" {
 		return nil
@@ -56,6 +57,7 @@ func (s *Site) withConsole(address string) error {
 		return fault.New(fault.Invalid, "--console-domain needs the address of the console: put "+
 			"console: 127.0.0.1:9001 into /etc/ostor/ostor.yaml, and run systemctl restart ostor-agentd")
 	}
+	// nginx reaches a console that listens on all addresses over the loopback interface.
 	ip := net.ParseIP(host)
 	isWildcard := ip != nil && ip.IsUnspecified()
 	if host == "" || isWildcard {
@@ -91,6 +93,7 @@ func isAddress(address string) bool {
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return false
 	}
+	// Only an IPv6 address may stand in brackets.
 	if strings.HasPrefix(address, "[") {
 		return strings.Contains(host, ":") && net.ParseIP(host) != nil
 	}
@@ -116,6 +119,7 @@ func isBelow(name, domain string) bool {
 // check refuses values that nginx would misread, and certificates that clients would refuse. It
 // makes the names of files absolute.
 func (s *Site) check() (err error) {
+	// Check the domains, the port, and that the flags for HTTPS fit together.
 	for _, d := range s.Websites {
 		if !domainName.MatchString(d) {
 			return fault.New(fault.Invalid, "--website-domain %q is no domain, such as web.mydomain.com", d)
@@ -143,6 +147,8 @@ func (s *Site) check() (err error) {
 	case s.Cert == "" || s.Key == "":
 		return fault.New(fault.Invalid, "--ssl needs --ssl-cert and --ssl-key")
 	}
+
+	// Check that the certificate covers all names. A name below a domain tests for its wildcard.
 	pair, err := parse.KeyPair(s.Cert, s.Key)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "--ssl-cert and --ssl-key")
@@ -162,7 +168,8 @@ func (s *Site) check() (err error) {
 			return fault.Wrap(fault.Invalid, err, "--ssl-cert must be for *.%s", d)
 		}
 	}
-	// nginx would look for a relative name in its own directory.
+
+	// Make the names absolute, because nginx would look for a relative one in its own directory.
 	for _, file := range []*string{&s.Cert, &s.Key} {
 		*file, err = filepath.Abs(*file)
 		if err != nil {
@@ -204,21 +211,25 @@ func replaceGateways(text string, gateways []string) (string, error) {
 			"there is no list \"upstream ostor_s3 {\": run ostor configure-nginx create",
 		)
 	}
+
+	// Keep all lines of the block, except those of gateways that are gone.
 	var lines []string
 	missing := slices.Clone(gateways)
-	end := 1 // the index in lines at which new gateways are inserted
+	insertAt := 1 // New gateways go after the last listed one, or else after the block's first line.
 	for line := range strings.Lines(text[at[0]:at[1]]) {
 		m := gatewayLine.FindStringSubmatch(line)
 		if m == nil || slices.Contains(gateways, m[1]) {
 			lines = append(lines, line)
 		}
 		if m != nil {
-			end = len(lines)
+			insertAt = len(lines)
 			missing = slices.DeleteFunc(missing, func(g string) bool { return g == m[1] })
 		}
 	}
+
+	// Add a line for each gateway that the block lacks.
 	for i, g := range missing {
 		missing[i] = "    server " + g + ";\n"
 	}
-	return text[:at[0]] + strings.Join(slices.Insert(lines, end, missing...), "") + text[at[1]:], nil
+	return text[:at[0]] + strings.Join(slices.Insert(lines, insertAt, missing...), "") + text[at[1]:], nil
 }

@@ -13,6 +13,7 @@ func TestReplaceGateways(t *testing.T) {
 	t.Parallel()
 	const before = "# x\nupstream ostor_s3 {\n    least_conn;\n    server a:1 weight=2;\n    server b:1;\n" +
 		"    # server c:1;\n    keepalive 9;\n}\nserver {\n}\n"
+	// Each case expects that the text old is replaced by new, and that nothing else changes.
 	for _, tc := range []struct {
 		gateways []string
 		old, new string
@@ -56,6 +57,7 @@ func TestAllowForHolding(t *testing.T) {
 		{50 * time.Second, read + "120;\n" + send + "1m;\n", read + "120;\n" + send + "1m;\n", 2},
 		{50 * time.Second, "#" + read + "300s;\n", "#" + read + "300s;\n", 0},
 	} {
+		// The file has two equal server blocks, so each warning comes twice.
 		file := func(lines string) string { return strings.Repeat("server {\n"+lines+"}\n", 2) }
 		got, warnings := allowForHolding(file(tc.old), tc.holdFor)
 		if got != file(tc.new) || len(warnings) != 2*tc.warnings {
@@ -64,8 +66,8 @@ func TestAllowForHolding(t *testing.T) {
 	}
 }
 
-// TestUpdateEqualsCreate checks that updating a file of 0.3.0, which has no timeouts for sending,
-// gives the same text as creating a new one.
+// TestUpdateEqualsCreate checks that updating a file of release 0.3.0, which has no timeouts for
+// sending, gives the same text as creating a new one.
 func TestUpdateEqualsCreate(t *testing.T) {
 	t.Parallel()
 	for _, s := range []Site{{Console: "c"}, {Console: "c", FastCGI: true}} {

@@ -59,12 +59,15 @@ func allowForHolding(text string, holdFor time.Duration) (_ string, warnings []s
 			value := m[4]
 			switch d, ok := parseTime(value); {
 			case !ok || d >= longestSilence(holdFor):
+				// The timeout is long enough, or has a form that parseTime does not know.
 			case d%timeoutStep == 0:
+				// This package has written the timeout, so raise it.
 				line = strings.Replace(line, value, enough, 1)
 			default:
 				warnings = append(warnings, fmt.Sprintf("%s_%s_timeout %s can cut requests that gateways hold "+
 					"(hold-for): write %s", module, direction, value, enough))
 			}
+			// Add a timeout for sending if the server block has none.
 			if send := module + "_send_timeout"; !strings.Contains(server, send) {
 				line += indent + send + " " + enough + ";\n"
 			}
@@ -92,13 +95,14 @@ func checkConnections(holdFor time.Duration) []string {
 	if err != nil || holdFor == 0 {
 		return nil
 	}
+	// nginx -T prints the whole configuration, with all included files.
 	all, err := exec.Command(nginx, "-T").Output()
 	if err != nil {
-		return nil // install reports it if nginx refuses its configuration.
+		return nil // If nginx refuses its configuration, install reports that.
 	}
 	n := 512 // the default of nginx
 	if m := connectionsLine.FindSubmatch(all); m != nil {
-		n, _ = strconv.Atoi(string(m[1])) // nginx has accepted the number
+		n, _ = strconv.Atoi(string(m[1])) // It cannot fail: nginx has accepted the number.
 	}
 	if n >= fewConnections {
 		return nil
