@@ -29,7 +29,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// eachCommand calls f for each command that does something.
+// eachCommand calls f for each runnable command and subcommand. It skips the placeholders with
+// which ostor lists its other programs.
 func eachCommand(commands []*cobra.Command, f func(*cobra.Command)) {
 	for _, c := range commands {
 		eachCommand(c.Commands(), f)
@@ -54,6 +55,7 @@ var withoutStore = map[string]string{
 func TestDirOrMount(t *testing.T) {
 	tmp := t.TempDir()
 	t.Chdir(tmp)
+	// OSTOR_MOUNT names another directory, which the arguments must override.
 	for name, value := range map[string]string{"MOUNT": tmp + "/file/unused", "LOCAL_DIR": tmp + "/l",
 		"RUN_DIR": tmp + "/r"} {
 		t.Setenv("OSTOR_"+name, value)
@@ -84,6 +86,7 @@ func TestDirOrMount(t *testing.T) {
 	needs["ostor config unset"] = "scrub-rate"
 	needs["ostor account role"] = "name read-only"
 	needs["ostor user explain"] = "web GetObject s3://photos/a"
+	// run runs the command with the given path, such as "ostor ctl status", in this process.
 	run := func(path string, args ...string) error {
 		root, line := Select(slices.Concat(strings.Fields(path), args, strings.Fields(needs[path])))
 		root.SetOut(io.Discard)
@@ -113,6 +116,7 @@ func TestDirOrMount(t *testing.T) {
 				t.Errorf("%s %s: %v", path, args, err)
 			}
 		}
+		// Two different directories are wrong usage.
 		err := run(path, ".", "--mount", "file/store")
 		if coded := interface{ ExitCode() int }(nil); !errors.As(err, &coded) || coded.ExitCode() != cli.ExitUsage ||
 			!strings.Contains(err.Error(), "differ") {
@@ -121,6 +125,8 @@ func TestDirOrMount(t *testing.T) {
 	})
 }
 
+// TestHelpIsCompleteAndGrouped checks that each command's help has exit codes and an example, and
+// that each visible command is in a section of its parent's help, if that has sections.
 func TestHelpIsCompleteAndGrouped(t *testing.T) {
 	t.Parallel()
 	eachCommand(All(), func(c *cobra.Command) {
@@ -137,6 +143,7 @@ func TestHelpIsCompleteAndGrouped(t *testing.T) {
 // need. The commands that only programs call are just named in the last line of the help.
 func TestFirstHelp(t *testing.T) {
 	t.Parallel()
+	// run starts the test binary under the name ostor, which makes TestMain run the program.
 	run := func(args ...string) string {
 		self, err := os.Executable()
 		must.Succeed(t, err)
@@ -153,6 +160,8 @@ func TestFirstHelp(t *testing.T) {
 			t.Errorf("the help or the completion lacks %s:\n%s%s", name, help, offered)
 		}
 	}
+
+	// The commands for programs are not offered, but have their own help.
 	folded := []string{"agentd", "cfgd", "health", "init", "ns", "os", "s3gw"}
 	for _, name := range folded {
 		if strings.Contains(help, "\n  "+name+" ") || strings.Contains(offered, "\n"+name+"\t") {
@@ -165,6 +174,8 @@ func TestFirstHelp(t *testing.T) {
 	if !strings.HasSuffix(help, ": "+strings.Join(folded, ", ")+"\n") {
 		t.Errorf("no line names the other commands:\n%s", help)
 	}
+
+	// These commands have the same help directly below ostor as below ostor ctl.
 	for _, name := range []string{"fsck", "audit", "top", "jobs"} {
 		direct := run(name, "--help")
 		old := run("ctl", name, "--help")
@@ -182,6 +193,7 @@ func TestWrongCommandLines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Under these names, the test binary acts as the program.
 	bin := t.TempDir()
 	if err := errors.Join(os.Symlink(self, bin+"/ostor"), os.Symlink(self, bin+"/ostor-ctl")); err != nil {
 		t.Fatal(err)

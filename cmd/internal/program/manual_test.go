@@ -15,8 +15,9 @@ var withoutJSON = map[string]string{
 	"ostor-health":         "it prints nothing",
 }
 
-// TestManual writes the manual pages of all programs in cmd. Each command must have an example and
-// explain its exit codes. Commands that print something must also print JSON, and services log it.
+// TestManual writes the manual pages of all programs in cmd, and checks them. Each command must
+// have an example, explain its exit codes, and have the flag --json, or --log-json if it is a
+// service.
 func TestManual(t *testing.T) {
 	t.Parallel()
 	self, err := os.Executable()
@@ -28,6 +29,7 @@ func TestManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	pages := t.TempDir()
+	// Under the name of a program, the test binary acts as that program.
 	for _, file := range mains {
 		program := filepath.Base(filepath.Dir(file))
 		cmd := exec.Command(self, "--write-manual-pages", pages)
@@ -44,6 +46,8 @@ func TestManual(t *testing.T) {
 	if err != nil || len(names) < 50 {
 		t.Fatalf("only %d pages, %v", len(names), err)
 	}
+
+	// Check each page. The pattern matches the two flags in the markup of roff.
 	json := regexp.MustCompile(`\\fB\\-\\-(log\\-)?json\\fP`)
 	for _, name := range names {
 		b, err := os.ReadFile(name)

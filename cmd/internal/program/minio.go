@@ -13,6 +13,7 @@ func fromMinIO(line []string) []string {
 	if len(args) > 0 && args[0] == "minio" {
 		args = args[1:]
 	}
+	// Find the command, which is the first argument that is neither a flag nor a flag's value.
 	at := 0
 	for ; at < len(args) && strings.HasPrefix(args[at], "-"); at++ {
 		if slices.Contains([]string{"C", "config-dir", "S", "certs-dir"}, strings.TrimLeft(args[at], "-")) {
@@ -22,6 +23,8 @@ func fromMinIO(line []string) []string {
 	if at >= len(args) || args[at] != "server" {
 		return line
 	}
+
+	// Move the command to the front, and give long flags their second dash.
 	line = slices.Concat([]string{line[0], "server"}, args[:at], args[at+1:])
 	for i, arg := range line {
 		name, _, _ := strings.Cut(arg, "=")

@@ -37,11 +37,13 @@ var others = []struct {
 
 // Select returns the command that a command line means, and the line as that command reads it.
 func Select(line []string) (*cobra.Command, []string) {
+	// The program's own name may select a command, as in "ostor-ctl".
 	for _, o := range others {
 		if filepath.Base(line[0]) == o.link {
 			return o.command(), line
 		}
 	}
+	// Otherwise a word may, as in "ostor ctl". That word is removed from the line.
 	for _, o := range others {
 		if at := wordAt(line); at > 0 && line[at] == o.word {
 			return shownAs("ostor "+o.word, o.command()), slices.Concat([]string{o.link}, line[1:at], line[at+1:])
@@ -76,6 +78,7 @@ func wordAt(line []string) int {
 	return 1
 }
 
+// shownAs makes the help of cmd show it under the given name, and returns cmd.
 func shownAs(name string, cmd *cobra.Command) *cobra.Command {
 	if cmd.Annotations == nil {
 		cmd.Annotations = map[string]string{}
@@ -103,6 +106,8 @@ func ostor() *cobra.Command {
 		c.SetFlagErrorFunc(func(*cobra.Command, error) error { return late })
 		root.AddCommand(c)
 	}
+
+	// Sort the commands into the sections of the help.
 	cli.Group(root, "Set up and move in", "serve cluster config migrate server")
 	cli.Group(root, "See what happens", "status top trace jobs audit")
 	cli.Group(root, "Accounts and their data", "account user key bucket apply")

@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// TestSelect checks which command a command line selects, and which arguments that command gets.
 func TestSelect(t *testing.T) {
 	for _, tc := range []struct{ line, name, rest string }{
 		{"ostor", "ostor", ""},
