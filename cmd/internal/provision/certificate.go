@@ -21,8 +21,9 @@ const (
 	authorityFile   = "ca.crt"
 )
 
-// MakeCertificate writes a certificate for the addresses of a host, and its key, to a directory.
-// The directory from has the certificate and the key of the authority.
+// MakeCertificate writes a certificate for the addresses of a host, its private key, and the
+// certificate of the authority into the directory to. It reads the authority's certificate and key
+// from the directory from.
 func MakeCertificate(from string, addresses []string, to string) error {
 	issuer, err := parse.PEMFile(filepath.Join(from, certificateFile))
 	if err != nil {
@@ -36,6 +37,8 @@ func MakeCertificate(from string, addresses []string, to string) error {
 	if err != nil {
 		return err
 	}
+
+	// Issue takes the authority from a cluster's configuration, so build one with just that.
 	state := &configuration.State{Authority: configuration.Authority{Certificate: string(issuer)},
 		Secrets: &configuration.Secrets{AuthorityKey: string(issuerKey)}}
 	certificate, err := authority.Issue(state, public, role.Host, addresses[0], addresses, time.Now())
@@ -45,6 +48,8 @@ func MakeCertificate(from string, addresses []string, to string) error {
 	if err := checkCertificate(certificate, string(issuer)); err != nil {
 		return err
 	}
+
+	// Write the key first, so that a failure cannot leave a new certificate without its key.
 	if err := daemon.MakeDir(to); err != nil {
 		return err
 	}

@@ -12,7 +12,8 @@ import (
 )
 
 // TestNoCertificateWithoutItsKey makes the write of the key fail, and checks that the certificate
-// is not written either. It could replace a certificate that still has its key.
+// is not written either. Otherwise a new certificate could replace an old one, and be left beside
+// the old key.
 func TestNoCertificateWithoutItsKey(t *testing.T) {
 	t.Parallel()
 	from, to := t.TempDir(), t.TempDir()
@@ -25,6 +26,7 @@ func TestNoCertificateWithoutItsKey(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// A directory in the place of the key makes its write fail.
 	if err := os.Mkdir(filepath.Join(to, privateKeyFile), 0o700); err != nil {
 		t.Fatal(err)
 	}

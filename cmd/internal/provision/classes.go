@@ -22,8 +22,8 @@ type NewClass struct {
 	Attributes string // attributes for the file system, from --vstorage-attr
 }
 
-// AddClass adds a storage class to a volume of the configuration, and returns the class's object
-// servers.
+// AddClass adds a storage class to a volume, and returns the class's object servers. known is that
+// volume as the configuration has it.
 func (c *Client) AddClass(ctx context.Context, storage daemon.MountedStorage, known configuration.Volume,
 	n NewClass) ([]cluster.ServiceID, error) {
 	if known.Storage != storage.URI {
@@ -40,7 +40,8 @@ func (c *Client) AddClass(ctx context.Context, storage daemon.MountedStorage, kn
 	v, err := discovery.AddClass(fsys, known.ID, n.Class, n.Servers, a)
 	added := v.Class(n.Class)
 	if errors.Is(err, fault.Exists) && !containsAll(known.Services, added) {
-		// An earlier attempt was interrupted before the configuration knew the servers.
+		// The class exists on the mount, but an earlier attempt was interrupted before it added the
+		// servers to the configuration. Continue if that class is what was asked for.
 		err = sameClass(fsys, n.Class, added, n.Servers, a.Text)
 	}
 	if err != nil {
@@ -54,16 +55,17 @@ func (c *Client) AddClass(ctx context.Context, storage daemon.MountedStorage, kn
 	return added, nil
 }
 
-// sameClass returns fault.Exists if an existing storage class, with the object servers has, differs
-// from the number of servers and the attributes that the command asks for.
-func sameClass(fsys fsbackend.FS, class uint8, has []cluster.ServiceID, servers int, text string) error {
-	old, err := discovery.AttributesOf(fsys, has[0])
+// sameClass returns fault.Exists if an existing storage class differs from what the command asks
+// for. existing has the object servers of that class.
+func sameClass(fsys fsbackend.FS, class uint8, existing []cluster.ServiceID, wantServers int,
+	wantAttributes string) error {
+	old, err := discovery.AttributesOf(fsys, existing[0])
 	if err != nil {
 		return err
 	}
-	if len(has) != servers || old != text {
+	if len(existing) != wantServers || old != wantAttributes {
 		return fault.New(fault.Exists, "an interrupted command has made storage class %d: complete it with "+
-			"--os-count %d --vstorage-attr %q", class, len(has), old)
+			"--os-count %d --vstorage-attr %q", class, len(existing), old)
 	}
 	return nil
 }
@@ -73,8 +75,8 @@ func containsAll(all, some []cluster.ServiceID) bool {
 }
 
 // ChangeClass changes the file system attributes of the directories of a storage class. Attributes
-// that change does not name keep their values. It returns all attributes, and the number of
-// directories. It is safe to repeat after an error.
+// that are not set in the argument change keep their values. It returns the resulting attributes,
+// and the number of directories. It is safe to repeat after an error.
 func (c *Client) ChangeClass(ctx context.Context, storage daemon.MountedStorage, host cluster.HostID,
 	volume cluster.ServiceID, class uint8, change attributes.Attributes) (a attributes.Attributes, n int, err error) {
 	fsys, err := fsbackend.NewOS(storage.Path)
@@ -85,6 +87,8 @@ func (c *Client) ChangeClass(ctx context.Context, storage daemon.MountedStorage,
 	if err != nil {
 		return a, 0, err
 	}
+
+	// Collect the services of the class. The name servers belong to the standard class.
 	services := slices.Clone(v.Class(class))
 	if len(services) == 0 {
 		return a, 0, fault.New(fault.NotFound, "volume %s has no storage class %d: ostor ctl set-storage-class adds it",
@@ -93,6 +97,9 @@ func (c *Client) ChangeClass(ctx context.Context, storage daemon.MountedStorage,
 	if class == cluster.StandardClass {
 		services = append(services, v.Names...)
 	}
+
+	// Merge the change into the present attributes. Data is the number of data parts of an erasure
+	// code.
 	before, err := discovery.AttributesOf(fsys, services[0])
 	if err != nil {
 		return a, 0, err
@@ -109,6 +116,8 @@ func (c *Client) ChangeClass(ctx context.Context, storage daemon.MountedStorage,
 			"an erasure code can't be changed: make another storage class, and copy the objects to it")
 	}
 	a = old.With(change)
+
+	// Change each directory, and record its new attributes.
 	setter, err := attributes.NewChanger(ctx, storage.Path, a)
 	if err != nil {
 		return a, 0, err
@@ -122,6 +131,7 @@ func (c *Client) ChangeClass(ctx context.Context, storage daemon.MountedStorage,
 			return a, 0, err
 		}
 	}
+	// The configuration has only the attributes of the standard class.
 	if class == cluster.StandardClass {
 		_, err = c.Change(ctx, &configuration.Change{
 			ExtendVolume: &configuration.Extension{Volume: volume, Attributes: a.String()}})

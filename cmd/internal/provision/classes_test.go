@@ -19,15 +19,17 @@ func TestSameClass(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err = discovery.AddClass(fsys, v.ID, 1, 2, discovery.Attributes{Text: "replicas=2"})
+	const class, servers = 1, 2
+	v, err = discovery.AddClass(fsys, v.ID, class, servers, discovery.Attributes{Text: "replicas=2"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := sameClass(fsys, 1, v.Class(1), 2, "replicas=2"); err != nil {
+	if err := sameClass(fsys, class, v.Class(class), servers, "replicas=2"); err != nil {
 		t.Error(err)
 	}
-	for text, n := range map[string]int{"replicas=3": 2, "replicas=2": 3} {
-		if err := sameClass(fsys, 1, v.Class(1), n, text); !errors.Is(err, fault.Exists) ||
+	// Try other attributes, and then another number of servers.
+	for text, n := range map[string]int{"replicas=3": servers, "replicas=2": servers + 1} {
+		if err := sameClass(fsys, class, v.Class(class), n, text); !errors.Is(err, fault.Exists) ||
 			!strings.Contains(err.Error(), `--os-count 2 --vstorage-attr "replicas=2"`) {
 			t.Errorf("%d servers with %s: %v", n, text, err)
 		}

@@ -77,6 +77,7 @@ func (c *Client) connect(ctx context.Context) (*cfgd.Client, error) {
 	if err != nil || c.stranger {
 		return client, err
 	}
+	// Use the certificate of this host's replica, or else the one of its membership.
 	if _, err := cfgd.ReadReplica(c.Dir); err == nil {
 		client.Security, err = cfgd.Credentials(c.Dir)
 		if err != nil {
@@ -107,6 +108,7 @@ func ConnectByStore(dir string) (*cfgd.Client, error) {
 	for _, r := range s.Replicas {
 		client.Addresses = append(client.Addresses, r.Address)
 	}
+	// Use this host's certificate if it comes from this cluster. Otherwise only verify the server.
 	if local, err := daemon.LocalDir(); err == nil && daemon.IsOfCluster(local, s) {
 		client.Security, err = daemon.MemberTLS(local)
 		if err != nil || client.Security != nil {
@@ -118,7 +120,9 @@ func ConnectByStore(dir string) (*cfgd.Client, error) {
 	return client, err
 }
 
-// newClient returns a client without a certificate.
+// newClient returns a client without a certificate, which logs in with the password. Its addresses
+// are c.Address, that of this host's replica, and without c.Address also those that the mounts
+// name.
 func (c *Client) newClient(ctx context.Context) (*cfgd.Client, error) {
 	client := &cfgd.Client{}
 	if c.Address != "" {
@@ -177,9 +181,10 @@ func publishedAddresses(ctx context.Context) (list []string, err error) {
 }
 
 // publish writes the configuration to the mounts of this host. The replicas do that too, but
-// perhaps later. A failure is only a warning, because the change is already made. publish returns
-// an error only if the mounts show that the service was rebuilt, so that the replicas which took
-// the change count as lost.
+// perhaps later. A failure is only a warning, because the change is already made.
+//
+// publish returns an error only if the mounts show that the configuration service was rebuilt
+// meanwhile. The replicas that took the change were then given up, and the change has no effect.
 func (c *Client) publish(ctx context.Context, s *configuration.State) error {
 	newest, err := daemon.PublishConfiguration(ctx, s)
 	// fault.Busy means that the leader of the replicas is writing the same file, so retry once.

@@ -39,6 +39,8 @@ func (c *Client) AddHost(ctx context.Context, local daemon.Config, n NewHost) (h
 	if err != nil {
 		return h, err
 	}
+
+	// Describe this host, with defaults for what the caller has left empty.
 	h = configuration.Host{ID: host.ID, Name: n.Name, Roles: n.Roles}
 	if h.Name == "" {
 		h.Name, err = os.Hostname()
@@ -55,6 +57,8 @@ func (c *Client) AddHost(ctx context.Context, local daemon.Config, n NewHost) (h
 		return h, err
 	}
 	h.Storage = storage.URI
+
+	// Register the host, and store its membership with the certificate that it gets.
 	key, state, err := client.AddHost(ctx, h)
 	if err != nil {
 		return h, err
@@ -91,7 +95,8 @@ func agentAddress(chosen, service string) (string, error) {
 	return net.JoinHostPort(chosen, AgentPort), nil
 }
 
-// storageHere returns the storage that this host mounts.
+// storageHere returns the storage in the directory path. If path is "", it returns the only storage
+// that this host mounts.
 func storageHere(ctx context.Context, path string) (s daemon.MountedStorage, err error) {
 	if path != "" {
 		return daemon.OpenStorage(path)
@@ -120,7 +125,7 @@ func (c *Client) FindHost(ctx context.Context, text string) (h configuration.Hos
 	if err != nil {
 		return h, err
 	}
-	id, _ := cluster.ParseID(text) // It is 0 if text is a name.
+	id, _ := cluster.ParseID(text) // id is 0 if text is a name.
 	at := slices.IndexFunc(s.Hosts, func(h configuration.Host) bool {
 		hasID := id != 0 && uint64(h.ID) == id
 		return hasID || h.Name == text

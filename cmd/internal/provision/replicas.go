@@ -38,6 +38,7 @@ func Create(dir string, self configuration.Replica, newPassword func() (string, 
 	return fsbackend.InheritOwner(dir)
 }
 
+// create writes the new configuration, with the password from newPassword or a generated one.
 func create(dir string, self configuration.Replica, newPassword func() (string, error)) error {
 	if newPassword == nil {
 		return cfgd.CreateUnattended(dir, self)
@@ -96,7 +97,7 @@ func (c *Client) RemoveReplica(ctx context.Context, host string) (r configuratio
 	if err != nil {
 		return r, err
 	}
-	id, _ := cluster.ParseID(host) // It is 0 if host is an address.
+	id, _ := cluster.ParseID(host) // id is 0 if host is an address.
 	at := slices.IndexFunc(s.Replicas, func(r configuration.Replica) bool {
 		hasID := id != 0 && uint64(r.Host) == id
 		return hasID || r.Address == cfgd.WithPort(host)
@@ -127,6 +128,7 @@ func Rebuild(ctx context.Context, o RebuildOptions) error {
 		return err
 	}
 	published.Incomplete = o.Incomplete
+	// Ask for a password only if the replica has none saved.
 	if saved, _ := cfgd.SavedPassword(o.Dir); saved != "" {
 		o.Password = func() (string, error) { return saved, nil }
 	}
@@ -137,6 +139,8 @@ func Rebuild(ctx context.Context, o RebuildOptions) error {
 	if err != nil {
 		return err
 	}
+
+	// Publish the result. If the mounts then name another replica, a concurrent rebuild has won.
 	newest, err := daemon.PublishConfiguration(ctx, s)
 	switch {
 	case newest != nil && newest.Replicas[0] != s.Replicas[0]:

@@ -69,7 +69,8 @@ func (c *Client) AddStorage(ctx context.Context, path, name string) (
 	return uri, adopted, nil
 }
 
-// chooseURI returns the URI for an ostor directory.
+// chooseURI returns the URI for an ostor directory: the one that it already has, the one that it
+// had before a restore, or a new one.
 func chooseURI(s *configuration.State, path, name string) (string, error) {
 	if old, err := daemon.OpenStorage(path); err == nil && keepsName(s, old) {
 		return old.URI, nil
@@ -77,6 +78,8 @@ func chooseURI(s *configuration.State, path, name string) (string, error) {
 	if uri := restoredURI(s, path); uri != "" {
 		return uri, nil
 	}
+	// The scheme depends on the file system. If the directory does not exist yet, look at its
+	// parent.
 	on := path
 	if _, err := os.Stat(path); err != nil {
 		on = filepath.Dir(path)
@@ -106,6 +109,8 @@ func keepsName(s *configuration.State, old daemon.MountedStorage) bool {
 	if !slices.ContainsFunc(s.Storages, func(t configuration.Storage) bool { return t.URI == old.URI }) {
 		return true
 	}
+	// This cluster has that URI. It means this storage only if the configuration in the storage
+	// comes from the same certificate authority.
 	fsys, err := fsbackend.NewOS(old.Path)
 	if err != nil {
 		return false
@@ -114,7 +119,8 @@ func keepsName(s *configuration.State, old daemon.MountedStorage) bool {
 	return err == nil && there.Authority.Certificate == s.Authority.Certificate
 }
 
-// storageURI returns the URI of a new storage.
+// storageURI returns the URI of a new storage. If name is "", it takes the first of cluster1,
+// cluster2 and so on that gives an unused URI.
 func storageURI(s *configuration.State, scheme, name, directory string) (string, error) {
 	for n := 1; ; n++ {
 		try := name
