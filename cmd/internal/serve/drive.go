@@ -29,7 +29,9 @@ func (s *start) isNew() bool {
 	return fault.KindOf(daemon.IsStore(s.dir)) == fault.NotFound || driveimport.IsPending(s.dir)
 }
 
-// beginImport returns the import that must end before the directory is served, or nil.
+// beginImport begins or continues the import of a MinIO drive, which must end before the directory
+// is served. It returns nil if there is nothing to import. Otherwise it points s.dir to the store
+// inside the drive.
 func (s *start) beginImport() (*driveimport.Import, error) {
 	c := &s.config
 	// Read the KMS key even without an import. That marks its variables as used, so that later
@@ -51,7 +53,8 @@ func (s *start) beginImport() (*driveimport.Import, error) {
 		return nil, err
 	}
 	drive := miniodrive.Options{KMSKey: kmsKey, AccessKey: root.AccessKey, SecretKey: root.Secret}
-	if err := s.completeKeys(driveimport.DriveOf(s.dir), &drive, true); err != nil {
+	const isImport = true
+	if err := s.completeKeys(driveimport.DriveOf(s.dir), &drive, isImport); err != nil {
 		return nil, err
 	}
 	i, err := driveimport.Begin(s.dir, driveimport.Options{Skip: c.ImportSkip, Move: c.ImportMove, Region: c.Region,
@@ -63,21 +66,25 @@ func (s *start) beginImport() (*driveimport.Import, error) {
 		return nil, errors.Join(err, i.Close())
 	}
 	s.dir = i.Store
-	c.New = true // The drive proves that its file system is mounted.
+	// Allow a new store here. The drive proves that its file system is mounted.
+	c.New = true
 	// Complete the settings again, because in the image the host-local directory moves into the
 	// store.
-	if err := c.Complete(true); err != nil {
+	const usesLocalDir = true
+	if err := c.Complete(usesLocalDir); err != nil {
 		return nil, errors.Join(err, i.Close())
 	}
 	return i, nil
 }
 
-// checkUploadExpiry marks MinIO's variable for the expiry of uploads as ignored, so that the start
-// warns of it, unless the store has the same value. Only an import copies the variable into the
+// checkUploadExpiry makes the start warn that MinIO's variable for the expiry of uploads is
+// ignored, unless the store has the same value. Only an import copies the variable into the store's
 // setting.
 func (s *start) checkUploadExpiry() {
 	variable := s.minio.Get(miniodefaults.ExpiryVariable)
-	if variable != "" && miniodefaults.ExpiryOf(variable, "").After != storedUploadExpiry(cli.StoreIn(s.dir)) {
+	const noStoredValue = ""
+	if variable != "" &&
+		miniodefaults.ExpiryOf(variable, noStoredValue).After != storedUploadExpiry(cli.StoreIn(s.dir)) {
 		s.minio.Ignore(miniodefaults.ExpiryVariable)
 	}
 }
@@ -109,6 +116,7 @@ func (o *migrateOptions) openDrive(dir string) (*migrate.Store, error) {
 	if err == nil {
 		o.drive, err = miniodrive.Open(dir, options)
 	}
+	// If the directory does not exist, prefer this message to err. The user may have meant a URL.
 	if _, statErr := os.Stat(dir); errors.Is(statErr, fs.ErrNotExist) {
 		return nil, cli.Usage(fault.New(fault.Invalid, "the source %q must be a directory, or a URL like "+
 			"https://minio.example.com:9000", dir))
@@ -134,6 +142,9 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 	access := parse.Line(os.Getenv("SOURCE_ACCESS_KEY_ID"))
 	secret := parse.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY"))
 	isImport := o.dryRun && o.to+o.profile+access+secret == "" && daemon.IsDrive(dir)
+
+	// Use the code of a server's start to find the keys. Begin with MinIO's variables, or for an
+	// import with all settings of this host.
 	var s start
 	if err := s.minio.ReadFile(inImage()); err != nil {
 		return options, cli.Usage(err)
@@ -154,8 +165,8 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 		}
 		s.ownKeys = config.HasOwnKeys(c)
 	}
-	const isNew = true
-	if err := s.chooseKeys(isNew, ""); err != nil && isImport {
+	const isNew, noConfigDir = true, ""
+	if err := s.chooseKeys(isNew, noConfigDir); err != nil && isImport {
 		return options, err
 	}
 	if s.defaultKeys && !isImport {
@@ -164,7 +175,8 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 	}
 	config.FindKeyFiles(c)
 	root, err := c.RootKey()
-	// A copy does not need a valid pair of keys. The access key alone identifies the root user.
+	// Only an import needs a valid pair of keys. For a copy, the access key alone identifies the
+	// root user.
 	if err != nil && isImport {
 		return options, cli.Usage(err)
 	}

@@ -45,9 +45,11 @@ Exit codes: 0 the endpoint can serve; 1 it cannot, or nothing answers; 2 wrong u
 		if err != nil {
 			return err
 		}
+		// In the container image, the server has written its URL into a file. Prefer that to the
+		// settings.
 		if inImage() && cmd.Flags().NFlag() == 0 {
-			noted, _ := os.ReadFile(endpointFile(&c)) // The file is missing until the server has started.
-			if scheme, address, ok := strings.Cut(reachable(string(noted)), "://"); ok {
+			recorded, _ := os.ReadFile(endpointFile(&c)) // The file is missing until the server has started.
+			if scheme, address, ok := strings.Cut(reachable(string(recorded)), "://"); ok {
 				return askReady(cmd.Context(), address, scheme == "https")
 			}
 		}
@@ -85,7 +87,8 @@ func askReady(ctx context.Context, listen string, https bool) error {
 	if err != nil {
 		return err
 	}
-	// The certificate is for the name that clients use, and this request carries no secrets.
+	// Do not verify the certificate. It is for the name that clients use, and not for this address,
+	// and the request carries no secrets.
 	client := http.Client{Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // see above
 	reply, err := client.Do(r)
@@ -97,7 +100,8 @@ func askReady(ctx context.Context, listen string, https bool) error {
 	// of the certificate: it can be a setting of the cluster, and this command does not read the
 	// mount.
 	if reply.StatusCode == http.StatusBadRequest && !https {
-		return askReady(ctx, listen, true)
+		const useHTTPS = true
+		return askReady(ctx, listen, useHTTPS)
 	}
 	if reply.StatusCode != http.StatusOK {
 		return fault.New(fault.Unavailable, "%s says that it cannot serve: %s", listen, reply.Status)

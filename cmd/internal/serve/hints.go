@@ -24,6 +24,8 @@ type hints struct {
 	region     string
 }
 
+// findHints collects what the printed commands need to reach the store in dir, and this volume in
+// it.
 func findHints(c *daemon.Config, dir, volume string) hints {
 	_, noAWS := exec.LookPath("aws")
 	h := hints{aws: noAWS == nil, region: cmp.Or(c.Region, sigv4.DefaultRegion),
@@ -39,6 +41,7 @@ func findHints(c *daemon.Config, dir, volume string) hints {
 	return h
 }
 
+// pathFlag returns " --name PATH" for a shell, with the path made absolute.
 func pathFlag(name, path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		path = abs

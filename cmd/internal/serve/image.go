@@ -23,8 +23,9 @@ func inImage() bool {
 	return os.Getenv("OSTOR_MOUNT") == imageDir && os.Getenv("OSTOR_LOCAL_DIR") == imageLocal
 }
 
-// useDir sets the directory to serve. In the image, the host-local directory moves into the same
-// volume. It has the host's id, so the next container is the same host.
+// useDir sets the directory to serve. In the container image, it also puts the host-local directory
+// inside of that directory, unless the user has chosen another. The host's id is then on the same
+// container volume, so the next container is the same host.
 func (s *start) useDir(dir string) {
 	isUsual := s.config.Local == imageLocal || s.config.Local == filepath.Join(imageDir, cli.DriveStore, "local")
 	s.dir = cli.StoreIn(dir)
@@ -34,9 +35,10 @@ func (s *start) useDir(dir string) {
 }
 
 // followBitnami adapts a container without a command to a compose file that was written for
-// Bitnami's image of MinIO. Bitnami's variables may instead be meant for an application that shares
-// the environment. So they change nothing in a store that began without them, and never win over a
-// setting of ostor.
+// Bitnami's image of MinIO. onVolume reports whether a directory is on a volume of the container.
+//
+// Bitnami's variables may instead be meant for an application that shares the environment. So they
+// change nothing in a store that began without them, and never win over a setting of ostor.
 func (s *start) followBitnami(onVolume func(dir string) bool) {
 	c := &s.config
 	if s.isNew() {
@@ -45,7 +47,8 @@ func (s *start) followBitnami(onVolume func(dir string) bool) {
 		return
 	}
 
-	// Try the keys on copies, and keep them only if they are valid.
+	// Apply the variables with keys to copies of the settings, and keep the result only if the keys
+	// are valid.
 	keyed := *c
 	variables := s.minio
 	variables.TakeOlderKeys(&keyed)
@@ -57,7 +60,8 @@ func (s *start) followBitnami(onVolume func(dir string) bool) {
 		s.asBitnami = true
 	}
 	s.takePort(&c.Listen, imageListen, "API_PORT_NUMBER")
-	s.takePort(&c.Console, "", "CONSOLE_PORT_NUMBER")
+	const usualConsole = ""
+	s.takePort(&c.Console, usualConsole, "CONSOLE_PORT_NUMBER")
 }
 
 // findBitnamiVolume puts a new store on the volume that a compose file for Bitnami's image has
@@ -66,8 +70,8 @@ func (s *start) followBitnami(onVolume func(dir string) bool) {
 func (s *start) findBitnamiVolume(onVolume func(dir string) bool) {
 	dir := s.minio.Get("DATA_DIR")
 	isOnVolume := filepath.IsAbs(dir) && onVolume(dir)
-	// imageDir is always a volume, even if nobody has mounted one there. So a directory below it
-	// loses to a volume at bitnamiDir.
+	// Prefer a volume at bitnamiDir to a directory below imageDir. imageDir always looks like a
+	// volume, even if nobody has mounted one there.
 	prefersBitnamiDir := isOnVolume && strings.HasPrefix(dir, imageDir+"/") && onVolume(bitnamiDir)
 	if isOnVolume && !prefersBitnamiDir {
 		s.useDir(dir)

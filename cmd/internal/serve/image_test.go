@@ -11,8 +11,8 @@ import (
 	"ostor/daemon"
 )
 
-// container returns the start of the image without a command. volumes are the directories that
-// count as mounted volumes.
+// container returns the state of a start of the container image without a command, after Bitnami's
+// variables were applied. volumes are the directories that count as mounted volumes.
 func container(dir, listen string, volumes ...string) *start {
 	s := &start{dir: dir, config: daemon.Config{Local: dir, Listen: listen}, quiet: true}
 	s.followBitnami(func(dir string) bool { return slices.Contains(volumes, dir) })
@@ -22,6 +22,8 @@ func container(dir, listen string, volumes ...string) *start {
 // TestBitnamiLeavesOtherStoresAlone checks that Bitnami's variables apply only to a store that
 // began with them, and only if they are valid.
 func TestBitnamiLeavesOtherStoresAlone(t *testing.T) {
+	// run starts the store in dir, and checks "ROOT-USER@ADDRESS". Then it leaves the files behind
+	// that a real start would.
 	run := func(dir, listen, want string) {
 		t.Helper()
 		s := container(dir, listen)
@@ -37,6 +39,8 @@ func TestBitnamiLeavesOtherStoresAlone(t *testing.T) {
 	}
 	plain := t.TempDir()
 	bitnami := t.TempDir()
+	// The store plain begins before the variables are set, and never follows them. The store
+	// bitnami begins with them, and follows them at its second start too.
 	run(plain, imageListen, "@"+imageListen)
 	t.Setenv("MINIO_ACCESS_KEY", "app")
 	t.Setenv("MINIO_SECRET_KEY", "the-secret")
@@ -45,10 +49,13 @@ func TestBitnamiLeavesOtherStoresAlone(t *testing.T) {
 		run(plain, imageListen, "@"+imageListen)
 		run(bitnami, imageListen, "app@:9200")
 	}
+	// An invalid secret key is ignored, and an address that the user has chosen stays.
 	t.Setenv("MINIO_SECRET_KEY", "short")
 	run(t.TempDir(), ":80", "@:80")
 }
 
+// TestBitnamiStoreLiesOnVolume checks that a new store goes to MINIO_DATA_DIR only if that is an
+// absolute path on a volume, and otherwise to Bitnami's volume or the usual directory.
 func TestBitnamiStoreLiesOnVolume(t *testing.T) {
 	usual := t.TempDir()
 	for _, c := range []struct {
@@ -68,6 +75,8 @@ func TestBitnamiStoreLiesOnVolume(t *testing.T) {
 	}
 }
 
+// TestVolumesVariable checks that MINIO_VOLUMES wins over the argument only if its directory
+// exists, and if that hides no data in the argument's directory.
 func TestVolumesVariable(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir() + "/"

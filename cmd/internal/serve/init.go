@@ -16,6 +16,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// initCommand returns ostor init.
 func initCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init DIR",
@@ -60,7 +61,8 @@ seems to be the mount point of a file system that is not mounted, unless you giv
 		if err != nil {
 			return err
 		}
-		if v, err := daemon.FindVolume(fs, ""); err == nil && !*add && !*once {
+		const anyVolume = ""
+		if v, err := daemon.FindVolume(fs, anyVolume); err == nil && !*add && !*once {
 			return fault.New(fault.Exists, "%s has a volume, %s; --add makes one more", args[0], v.ID)
 		}
 		v, err := daemon.InitVolumeWith(fs, c, discovery.VolumeSpec{Once: *once})
@@ -85,6 +87,7 @@ seems to be the mount point of a file system that is not mounted, unless you giv
 	return cmd
 }
 
+// ids converts the ids of services to strings.
 func ids(s []cluster.ServiceID) []string {
 	out := make([]string, len(s))
 	for i, id := range s {

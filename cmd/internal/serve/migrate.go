@@ -107,6 +107,7 @@ Exit codes: 0 everything is copied; 1 an object or a user is missing or differen
 	f.BoolVar(&o.json, "json", false, "print each finding and the report as one line of JSON")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		err := runMigrate(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), args[0], &o)
+		// Add advice to errors that come from an AWS profile, or from an unknown CA.
 		for _, p := range o.loaded {
 			err = p.Explain(err)
 		}
@@ -119,6 +120,7 @@ Exit codes: 0 everything is copied; 1 an object or a user is missing or differen
 	return cmd
 }
 
+// migrateOptions has the flags of ostor migrate, and what the command finds out while it runs.
 type migrateOptions struct {
 	to, profile, sourceProfile, sourceRegion, state string
 	iam, into                                       string
@@ -135,6 +137,8 @@ type migrateOptions struct {
 	uploadExpiry string // MINIO_API_STALE_UPLOADS_EXPIRY, if the source is a drive
 }
 
+// runMigrate does the work of ostor migrate: it opens the source and the target, and copies the
+// users and the buckets.
 func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *migrateOptions) error {
 	if o.workers < 1 || o.every < time.Second {
 		return cli.Usage(fault.New(fault.Invalid, "--workers must be at least 1, and --every at least 1s"))
@@ -145,6 +149,8 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 	m := &migrate.Migration{Buckets: o.buckets, Workers: o.workers, ReadBack: o.readBack, CompareOnly: o.compare,
 		AnyETag: o.anyETag,
 		ACLs:    o.acls, State: o.state, Check: gateway.CheckConfiguration}
+
+	// Open the source, which is a directory or a URL, and then the target.
 	var err error
 	switch {
 	case !strings.Contains(source, "://"):
@@ -162,8 +168,8 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 	if err != nil && !o.dryRun {
 		return cli.Usage(err)
 	}
-	// A dry run needs no ostor. But if the user names one, a bad CA bundle must not silently hide
-	// it.
+	// A dry run goes on without a target. But if the user has named one, report a bad CA bundle, so
+	// that the target is not left out silently.
 	isNamed := o.to != "" || o.profile != ""
 	if isNamed && errors.Is(err, profile.ErrBundle) {
 		return cli.Usage(err)
@@ -174,6 +180,8 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 			return err
 		}
 	}
+
+	// endCopy sets the final expiry of uploads, and must run even if the copy fails.
 	endCopy, err := o.adoptDefaults(ctx, m, out)
 	if err != nil {
 		return err
@@ -216,6 +224,8 @@ func (o *migrateOptions) copyAll(ctx context.Context, out, errOut io.Writer, m *
 		"will not work: the first lines say why", failed)
 }
 
+// copyBuckets copies, compares or only counts the buckets, as the flags say, and prints the
+// findings and the report.
 func copyBuckets(ctx context.Context, out, errOut io.Writer, m *migrate.Migration, o *migrateOptions) error {
 	m.Found = func(f migrate.Finding) { printLine(out, o.json, "finding", f, f.String()) }
 	title := "copying"
@@ -260,7 +270,7 @@ func complete(r *migrate.Report) error {
 	return nil
 }
 
-// follow copies until a signal comes, and then once more.
+// follow copies the changes of the source until a signal comes, and then makes one last pass.
 func follow(ctx context.Context, out io.Writer, m *migrate.Migration, o *migrateOptions) error {
 	// After the first signal, another ^C ends the process at once.
 	defer context.AfterFunc(ctx, func() { signal.Reset(os.Interrupt) })()
@@ -289,6 +299,7 @@ func follow(ctx context.Context, out io.Writer, m *migrate.Migration, o *migrate
 	return complete(&last.Report)
 }
 
+// describePass returns the text about one pass of --follow over all keys.
 func describePass(p *migrate.Pass) string {
 	took := p.Took.Round(time.Second)
 	if took == 0 {
@@ -304,14 +315,16 @@ func describePass(p *migrate.Pass) string {
 	return text + "\nostor has everything that was written before " + p.Since.Format(time.RFC3339)
 }
 
+// printLine prints text, or with asJSON the object {kind: v}.
 func printLine(w io.Writer, asJSON bool, kind string, v any, text string) {
 	if asJSON {
-		b, _ := json.Marshal(map[string]any{kind: v}) // It cannot fail: v has only texts and numbers.
+		b, _ := json.Marshal(map[string]any{kind: v}) // This cannot fail: v has only texts and numbers.
 		text = string(b)
 	}
 	_, _ = fmt.Fprintln(w, escape.Text(text))
 }
 
+// describeReport returns the summary that ostor migrate prints at its end.
 func describeReport(r *migrate.Report, dryRun bool) string {
 	size := fmt.Sprintf("%d buckets, %d keys, %d versions, %s", r.Buckets, r.Keys, r.Versions,
 		parse.FormatTotal(r.Bytes))
@@ -351,6 +364,8 @@ func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt 
 		o.loaded = append(o.loaded, p)
 		return migrate.NewStoreWithCAs(endpoint, cmp.Or(o.sourceRegion, p.Region), p.Bundle().WithSystem(), keysOf(p))
 	}
+
+	// Without a profile, take the keys from the environment, or else ask for them on the terminal.
 	bundle, err := profile.BundleOfEnvironment()
 	if err != nil {
 		return nil, err
@@ -382,7 +397,8 @@ func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt 
 		func(context.Context) (migrate.Keys, error) { return k, nil })
 }
 
-// openTarget returns ostor, with the keys that ostor admin uses too.
+// openTarget returns the ostor into which the command copies. It finds the keys in the same way as
+// ostor admin does.
 func openTarget(ctx context.Context, o *migrateOptions) (*migrate.Store, error) {
 	p, err := profile.Load(ctx, o.profile)
 	if err != nil {
@@ -409,6 +425,7 @@ func openTarget(ctx context.Context, o *migrateOptions) (*migrate.Store, error) 
 	return migrate.NewStoreWithCAs(endpoint, p.Region, o.ostorCAs, keysOf(p))
 }
 
+// keysOf returns a function that gets the current keys of an AWS profile.
 func keysOf(p *profile.Profile) func(context.Context) (migrate.Keys, error) {
 	return func(ctx context.Context) (migrate.Keys, error) {
 		k, err := p.Keys(ctx)

@@ -27,30 +27,34 @@ func (o *migrateOptions) adoptDefaults(ctx context.Context, m *migrate.Migration
 	if err != nil || !isMinIO {
 		return end, err
 	}
-	var ostor admin.Sender
+
+	// Plan the change of the setting. A dry run may have no target, and then assumes a new store.
+	var send admin.Sender
 	plan := miniodefaults.ForNewStore(expiry)
-	if m.To != nil { // A dry run may have no target.
+	if m.To != nil {
 		target, err := o.findOstor(ctx)
 		if err != nil {
 			return end, err
 		}
-		ostor = target.As(target.Keys)
-		plan = miniodefaults.ForCopy(ctx, ostor, expiry)
+		send = target.As(target.Keys)
+		plan = miniodefaults.ForCopy(ctx, send, expiry)
 	}
+
 	note := func(text string) { printLine(out, o.json, "note", text, text) }
 	switch {
 	case plan.Set == 0:
+		// The setting stays as it is.
 	case o.dryRun:
 		note("an import into a new store sets " + plan.Effect())
 	default:
-		if err := plan.BeginCopy(ctx, ostor); err != nil {
+		if err := plan.BeginCopy(ctx, send); err != nil {
 			return end, err
 		}
 		note("setting " + plan.Effect())
 		end = func() error {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endCopyLimit)
 			defer cancel()
-			return plan.EndCopy(ctx, ostor)
+			return plan.EndCopy(ctx, send)
 		}
 	}
 	if plan.Note != "" {
@@ -62,12 +66,14 @@ func (o *migrateOptions) adoptDefaults(ctx context.Context, m *migrate.Migration
 	return end, nil
 }
 
+// expiryOfSource reports whether the source is a MinIO, and after what time it removes unfinished
+// uploads.
 func (o *migrateOptions) expiryOfSource(ctx context.Context, m *migrate.Migration) (
 	e miniodefaults.Expiry, isMinIO bool, err error) {
 	switch {
 	case o.drive == nil:
-		// BucketNames retries while the source is briefly unreachable. OfServer does not, and would
-		// conclude that the source is no MinIO.
+		// List the buckets first, only to wait until the source answers. BucketNames retries,
+		// whereas OfServer would conclude that an unreachable source is no MinIO.
 		if _, err := m.BucketNames(ctx); err != nil {
 			return e, false, stopped(ctx, err)
 		}

@@ -22,6 +22,8 @@ type copyTarget struct {
 	send admin.Sender
 }
 
+// newCopyTarget starts a new store, and sets the environment for ostor migrate. MinIO's variable
+// for the expiry of uploads says 90 minutes.
 func newCopyTarget(t *testing.T) *copyTarget {
 	for name, value := range map[string]string{"HOME": t.TempDir(), "AWS_EC2_METADATA_DISABLED": "true",
 		"XDG_STATE_HOME": "", "AWS_ACCESS_KEY_ID": rootKey, "AWS_SECRET_ACCESS_KEY": rootSecret,
@@ -47,6 +49,7 @@ func (c *copyTarget) source(isDrive bool) string {
 	return dir
 }
 
+// migrate runs ostor migrate into the target, and returns its output.
 func (c *copyTarget) migrate(args ...string) string {
 	var out strings.Builder
 	cmd := migrateCommand()
@@ -57,8 +60,10 @@ func (c *copyTarget) migrate(args ...string) string {
 	return out.String()
 }
 
+// call sends a request to the target's management API, and decodes the reply as a list of settings.
 func (c *copyTarget) call(method, path string, request any) admin.SettingList {
-	list, _, err := admin.Call[admin.SettingList](c.Context(), c.send, method, path, "", request)
+	const anyETag = ""
+	list, _, err := admin.Call[admin.SettingList](c.Context(), c.send, method, path, anyETag, request)
 	must.Succeed(c, err)
 	return list
 }
@@ -68,6 +73,8 @@ func (c *copyTarget) choose(seconds int) {
 	c.call(http.MethodPatch, "/settings", map[string]int{discovery.SettingAbandonedUploads: seconds})
 }
 
+// expiry returns the target's expiry of abandoned uploads in seconds, or -1 if it has no such
+// setting.
 func (c *copyTarget) expiry() int {
 	for _, s := range c.call(http.MethodGet, "/settings", nil).Settings {
 		if s.Name == discovery.SettingAbandonedUploads {
@@ -77,6 +84,8 @@ func (c *copyTarget) expiry() int {
 	return -1
 }
 
+// TestMigrateTakesExpiryOfUploads checks that ostor migrate gives only an unused store MinIO's
+// expiry of uploads. Any other store keeps its value, and the output says how to change it.
 func TestMigrateTakesExpiryOfUploads(t *testing.T) {
 	const command = "ostor ctl put-settings DIR ostor.abandoned_uploads.seconds=1h30m"
 	for name, test := range map[string]struct {
@@ -90,7 +99,8 @@ func TestMigrateTakesExpiryOfUploads(t *testing.T) {
 		"turned off":    {prepare: func(c *copyTarget) { c.choose(0) }, says: command},
 		"another value": {prepare: func(c *copyTarget) { c.choose(600) }, seconds: 600, says: "keeps its value 10m"},
 		"objects": {says: command, prepare: func(c *copyTarget) {
-			c.migrate(c.source(false), "--into", "other")
+			const isDrive = false
+			c.migrate(c.source(isDrive), "--into", "other")
 		}},
 		"customer": {says: command, prepare: func(c *copyTarget) {
 			c.call(http.MethodPost, "/users", admin.NewUser{Email: "customer@example.com"})
@@ -101,7 +111,8 @@ func TestMigrateTakesExpiryOfUploads(t *testing.T) {
 			if test.prepare != nil {
 				test.prepare(c)
 			}
-			out := c.migrate(append(test.flags, c.source(true))...)
+			const isDrive = true
+			out := c.migrate(append(test.flags, c.source(isDrive))...)
 			if got := c.expiry(); got != test.seconds || !strings.Contains(out, test.says) ||
 				!strings.Contains(out, miniodefaults.Others()[0].String()) {
 				t.Errorf("the setting is %d, want %d and %q in\n%s", got, test.seconds, test.says, out)
@@ -116,7 +127,8 @@ func TestShortExpiryFollowsCopy(t *testing.T) {
 	c := newCopyTarget(t)
 	plan := miniodefaults.ForNewStore(miniodefaults.ExpiryOf("1m", ""))
 	must.Succeed(t, plan.BeginCopy(t.Context(), c.send))
-	if got := c.expiry(); got != 86400 {
+	const secondsPerDay = 86400
+	if got := c.expiry(); got != secondsPerDay {
 		t.Errorf("during the copy, the setting is %d", got)
 	}
 	c.choose(0)

@@ -19,6 +19,7 @@ import (
 // moveUsers imports the users, groups and service accounts, and returns how many of them could not
 // be imported. It may give m.To other keys.
 func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, out io.Writer) (failed int, err error) {
+	// Read the users from the file of --iam, or else from a drive that is copied as a whole.
 	var export *iam.Export
 	if o.iam != "" {
 		b, err := parse.ReadFile(o.iam, parse.ExportLimit)
@@ -35,13 +36,15 @@ func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, ou
 		if miniodrive.IsUnreadable(err) {
 			f := migrate.Finding{What: "all users", Reason: err.Error()}
 			printLine(out, o.json, "finding", f, f.String())
-			return 1, nil
+			return 1, nil // All users together count as one failure.
 		} else if err != nil {
 			return 0, err
 		}
 	}
+
+	// Import the users, or only check them if a dry run has no target.
 	var r usermove.Result
-	if m.To == nil && o.iam == "" { // This is a dry run without a target.
+	if m.To == nil && o.iam == "" {
 		r, err = usermove.Check(ctx, m, export, ostor.FirstUser)
 	} else {
 		var target *endpoint.Endpoint
@@ -56,12 +59,14 @@ func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, ou
 	case err != nil || r.Report == nil:
 		return 0, err
 	case o.json:
-		printLine(out, true, "users", r.Report, "")
+		const asJSON, noText = true, ""
+		printLine(out, asJSON, "users", r.Report, noText)
 		return r.Failed, nil
 	}
 	return r.Failed, r.Report.Print(out, o.dryRun || o.compare)
 }
 
+// copyQuotas gives the buckets in the target the quotas that they have on the drive.
 func (o *migrateOptions) copyQuotas(ctx context.Context, m *migrate.Migration) error {
 	ostor, err := o.findOstor(ctx)
 	if err != nil {

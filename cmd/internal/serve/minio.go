@@ -35,6 +35,7 @@ var idleFlags = []struct {
 	isSwitch bool
 }{{"anonymous", true}, {"compat", true}, {"no-compat", true}, {"ftp", false}, {"sftp", false}}
 
+// serverCommand returns ostor server, which accepts MinIO's command line.
 func serverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server [DIR]",
@@ -86,12 +87,14 @@ MINIO_ROOT_USER.
 		}
 		return s.runAsMinIO(cmd)
 	}
+	// store finds the directory from which the cluster's settings are read before the start.
 	store := func(args []string) (string, error) {
 		s := start{minio: variables}
 		err := s.takeDrive(args)
 		return s.dir, err
 	}
 	config.Service{Program: settings.Serve, Store: store, Adjust: f.apply, Run: run}.Attach(cmd)
+	// Hide the flags of ostor serve from the help, except for those of the import.
 	for _, s := range settings.UsedBy(settings.Serve) {
 		if s.HasFlag() {
 			flags.Lookup(s.Name).Hidden = !slices.Contains(importSettings, s.Name)
@@ -103,7 +106,8 @@ MINIO_ROOT_USER.
 // severalDrives matches /data{1...4} and the URLs of a distributed MinIO.
 var severalDrives = regexp.MustCompile(`\{\w+\.\.\.?\w+\}|^https?://`)
 
-// takeDrive finds the directory to serve.
+// takeDrive finds the directory to serve, from the argument or from MINIO_VOLUMES. It refuses
+// several drives, and a drive of MinIO that is not going to be imported.
 func (s *start) takeDrive(args []string) (err error) {
 	named := strings.Fields(s.minio.Get("VOLUMES"))
 	if len(args) == 0 || beatsArgument(named, args) {
@@ -175,6 +179,9 @@ func (f *minioFlags) apply(c *daemon.Config) error {
 	if f.quiet {
 		c.Log = "warn"
 	}
+
+	// Serve HTTPS if MinIO's directory of certificates has one, unless ostor's settings name
+	// another.
 	dirs := []string{f.certs}
 	if f.certs == "" {
 		dirs = inHomes("certs")
@@ -191,9 +198,9 @@ func (f *minioFlags) apply(c *daemon.Config) error {
 	return nil
 }
 
-// inHomes returns the paths that a name may have in ~/.minio. In the image it also tries the home
-// of root, because compose files for MinIO mount their files there. It skips a home that this user
-// cannot enter.
+// inHomes returns the paths that a name may have in ~/.minio. In the container image it also tries
+// /root/.minio, because compose files for MinIO mount their files there. There it skips a directory
+// that is missing or that this user cannot reach.
 func inHomes(name string) (paths []string) {
 	own := filepath.Join(os.Getenv("HOME"), ".minio")
 	if !inImage() {
@@ -222,6 +229,8 @@ func (s *start) runAsMinIO(cmd *cobra.Command) error {
 	if c.HTTPSCert == "" && cmd.Flags().Changed("certs-dir") {
 		log.Warn("serving without HTTPS, because --certs-dir has no public.crt")
 	}
+	// An unreadable default config.env stops only a new store. One that has served must still
+	// start.
 	if err := s.minio.UsualFileError; err != nil && s.isNew() {
 		return cli.Usage(err)
 	} else if err != nil {

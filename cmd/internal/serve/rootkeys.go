@@ -49,8 +49,8 @@ func (s *start) chooseKeys(isNew bool, configDir string) error {
 	return err
 }
 
-// keysAtHome returns the root keys in the first of files that exists. Until 2018, MinIO kept its
-// configuration in the home directory.
+// keysAtHome returns the root keys in the first of files that exists. These are files such as
+// ~/.minio/config.json, where MinIO kept its configuration until 2018.
 func keysAtHome(files []string) (accessKey, secretKey string, err error) {
 	for _, file := range files {
 		b, err := parse.ReadFile(file, parse.SettingsLimit)
@@ -62,6 +62,7 @@ func keysAtHome(files []string) (accessKey, secretKey string, err error) {
 			c, err = miniodrive.ParseConfig(b)
 		}
 		accessKey, secretKey = c.RootKeys()
+		// Wrap returns nil if err is nil.
 		return accessKey, secretKey, fault.Wrap(fault.Invalid, err, "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, "+
 			"because %s may have MinIO's keys", file)
 	}
@@ -79,6 +80,8 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 		return err
 	}
 	stored, err := d.Config()
+	// A configuration that cannot be read stops an import only if the root keys would have to come
+	// from it, or if the error is not about the file's content.
 	switch {
 	case err == nil, !isImport:
 	case s.defaultKeys, o.AccessKey == "" && d.Format == miniodrive.FS:
@@ -87,8 +90,8 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 		return err
 	}
 	access, secret := stored.RootKeys()
-	// A release of MinIO that has its configuration on the drive does not look in its home. Without
-	// stored keys, it has used the default ones.
+	// A configuration on the drive without keys means that MinIO has used its default keys. Such a
+	// release does not look into ~/.minio.
 	if access == "" && stored != nil {
 		access = driveimport.DefaultKey
 		secret = driveimport.DefaultKey
@@ -103,8 +106,8 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 	}
 	o.NoRootAccess = s.refusesRoot(stored.RootAccess())
 	if o.NoRootAccess && !s.ownKeys {
-		// The import would make a complete pair of keys valid in ostor. Pass them as old keys,
-		// which it only uses to decrypt.
+		// MinIO's root keys must not become valid in ostor, which a complete pair would. Pass them
+		// as the old keys, which the import uses only to decrypt.
 		o.OldAccessKey = o.AccessKey
 		o.OldSecretKey = o.SecretKey
 		o.SecretKey = ""
@@ -122,6 +125,7 @@ func (s *start) refusesRoot(stored string) bool {
 // them. A new store then generates keys.
 func (s *start) obeyRootAccess(log *slog.Logger) {
 	c := &s.config
+	// An import has recorded in a file whether MinIO's root access was off.
 	stored := ""
 	if _, err := os.Stat(noRootFile(cli.StoreIn(s.dir))); err == nil {
 		stored = "off"
@@ -154,8 +158,8 @@ func noteRootAccess(store string, isOff bool) error {
 	return nil
 }
 
-// keyFilesFile returns the path of an empty file. It exists if the store's first start has looked
-// for root keys in the secret files of MinIO's image.
+// keyFilesFile returns the path of an empty marker file. It exists if the store's first start has
+// looked for root keys in the secret files of MinIO's image, so that later starts look there too.
 func keyFilesFile(c *daemon.Config) string { return filepath.Join(c.Local, "minio-secrets") }
 
 // noRootFile returns the path of an empty file. It exists if the store is the import of a MinIO

@@ -25,6 +25,7 @@ import (
 
 var importSettings = []string{"import-skip", "import-move"}
 
+// serveCommand returns ostor serve.
 func serveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve [DIR]",
@@ -73,6 +74,8 @@ acknowledged write is lost.
 	}
 	asJSON := cmd.Flags().Bool("json", false,
 		`print {"endpoint": ..., "console": ..., "accessKey": ..., "secretKey": ...}`)
+	// The container image without a command runs serve without arguments and flags. It then stands
+	// in for Bitnami's image of MinIO.
 	isImageDefault := func(args []string) bool { return inImage() && len(args) == 0 && cmd.Flags().NFlag() == 0 }
 	store := func(args []string) (string, error) {
 		dir, err := dirToServe(args)
@@ -121,7 +124,7 @@ type start struct {
 	asMinIO     bool // the command line is that of MinIO, or of Bitnami's image
 	defaultKeys bool // the first user's keys are those of a MinIO without settings
 	asBitnami   bool // variables of Bitnami's image have chosen keys or ports
-	keyFiles    bool // the files of MinIO's image count for the first user's keys
+	keyFiles    bool // the first user's keys may come from the secret files of MinIO's image
 	ownKeys     bool // ostor's own settings have the first user's keys
 
 	asJSON, quiet, noSecret bool // how the endpoint is printed
@@ -134,6 +137,8 @@ func (s *start) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
+	// Complete the settings. A secret key that the user has chosen is never printed.
 	config.FindKeyFiles(c)
 	if c.Console == "" {
 		c.Console = consoleBeside(c.Listen)
@@ -143,6 +148,9 @@ func (s *start) run(cmd *cobra.Command) error {
 		return cli.Usage(err)
 	}
 	s.noSecret = s.noSecret || root.Secret != ""
+
+	// Begin the import of a MinIO drive, if one is due. Warn of MinIO's variables even if that
+	// fails.
 	drive, err := s.beginImport()
 	if drive == nil && err == nil {
 		s.checkUploadExpiry()
@@ -152,6 +160,8 @@ func (s *start) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
+	// Start the server, which runs the import before it serves.
 	o := ostor.Options{Dir: s.dir, Listen: c.Listen, Log: s.log, OnLost: daemon.ExitOnLoss, Config: c,
 		TuneRuntime: true, MinIONames: s.asMinIO, BucketDirs: s.bucketDirs,
 		Announce: func(s3 *ostor.Server) error { return s.announce(cmd.OutOrStdout(), warnings, s3) }}
@@ -165,6 +175,7 @@ func (s *start) run(cmd *cobra.Command) error {
 		err = errors.Join(err, drive.Close())
 	}
 	if errors.Is(err, driveimport.ErrStopped) {
+		// A signal has stopped the import. That is a clean exit, and the next start continues.
 		return nil
 	}
 	if err != nil {
@@ -221,6 +232,7 @@ func (s *start) announce(w io.Writer, log *slog.Logger, s3 *ostor.Server) error 
 func consoleBeside(listen string) string {
 	host, port, err := net.SplitHostPort(listen)
 	n, nerr := strconv.ParseUint(port, 10, 16)
+	// Port 0 lets the system choose a free port.
 	if err != nil || nerr != nil || n == 0 || n == math.MaxUint16 {
 		return net.JoinHostPort(host, "0")
 	}
