@@ -268,11 +268,12 @@ func TestEndlessForm(t *testing.T) {
 }
 
 // FuzzForm reads any body with ReadFile and with File. Both must end, and give the same file when
-// both succeed. A file must not contain the delimiter.
+// both succeed. A file must not contain the delimiter line, though a line may begin like it.
 func FuzzForm(f *testing.F) {
 	f.Add([]byte(formStart + "content\r\n--b--\r\n"))
 	f.Add([]byte(formStart + "content\r\n--b\r\nContent-Disposition: form-data; name=x\r\n\r\ny\r\n--b--\r\n"))
 	f.Add([]byte("--b--\r\n"))
+	f.Add([]byte(formStart + "content\r\n--bx\r\n--b--\r\n"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		const allSmall, noneSmall = 1 << 30, -1 // values for the parameter small of OpenForm
 		whole, err := openForm(string(body), allSmall)
@@ -285,7 +286,7 @@ func FuzzForm(f *testing.F) {
 		}
 		read, readErr := whole.ReadFile()
 		streamed, streamErr := io.ReadAll(stream.File())
-		if readErr == nil && bytes.Contains(read, []byte("\r\n--b")) {
+		if readErr == nil && bytes.Contains(read, []byte("\r\n--b\r\n")) {
 			t.Fatalf("the file %q contains the delimiter", read)
 		}
 		if streamErr != nil {

@@ -367,11 +367,14 @@ func FuzzSignedChunks(f *testing.F) {
 	// A seed has the content, the size of its chunks, the offset of the change, the bits to flip,
 	// the number of bytes to drop, and whether the body has a trailer.
 	f.Add([]byte("some content"), 5, 3, byte(1), 0, true)
+	f.Add([]byte("some content"), 5, 0, byte(0), 0, true)
 	f.Add([]byte("some content"), 5, 40, byte(0), 20, false)
+	const minChunkBytes = 8192 // Only the last chunk with data may be smaller.
+	f.Add(bytes.Repeat([]byte("x"), 2*minChunkBytes+1), minChunkBytes, 0, byte(0), 0, true)
 	key := signingKey(exampleSecret, "20130524", "us-east-1", serviceS3)
 	a := authorization{date: "20130524", region: "us-east-1", service: "s3", time: "20130524T000000Z"}
 	f.Fuzz(func(t *testing.T, content []byte, step, at int, flip byte, drop int, trailer bool) {
-		if step < 1 || at < 0 || drop < 0 || len(content) > 1<<12 {
+		if step < 1 || at < 0 || drop < 0 || len(content) > 1<<15 {
 			t.Skip()
 		}
 
@@ -412,10 +415,11 @@ func FuzzSignedChunks(f *testing.F) {
 		// Read the changed body with a new verifier.
 		o.Chunks = newChain(key, &a)
 		got, err := io.ReadAll(s3.NewBody(bytes.NewReader(changed), o))
+		hasValidSizes := step >= minChunkBytes || step >= len(content)
 		switch {
 		case err == nil && !bytes.Equal(got, content):
 			t.Fatalf("accepted %q for %q", got, content)
-		case err != nil && bytes.Equal(changed, wire):
+		case err != nil && hasValidSizes && bytes.Equal(changed, wire):
 			t.Fatalf("%v for a body as it was signed", err)
 		case err != nil:
 			if _, ok := errors.AsType[*s3.Error](err); !ok {
