@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -539,12 +538,10 @@ func TestLateWrites(t *testing.T) {
 
 	// Start a checkpoint of the first server, whose writes to pool files hang.
 	ffs.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Stuck: stuck})
-	var swept atomic.Bool
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		_ = s1.Checkpoint(context.Background())
-		swept.Store(true)
 	}()
 	stuck.Wait(1) // the sweep hangs in its first write
 
