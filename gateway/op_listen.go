@@ -238,7 +238,7 @@ func (w *watcher) currentBuckets(ctx context.Context) (bucketNames, error) {
 // recheck returns an error if the caller's access key is no longer valid, or the caller may no
 // longer watch. It checks that at most once in recheckEvery.
 func (w *watcher) recheck(ctx context.Context) error {
-	w.rights.policyWork.Store(0) // each check gets the full limit for evaluating policies
+	w.rights.policyWork.Store(0) // a watcher runs for long, so restart the limit on policy work
 	if time.Since(w.checked) < recheckEvery {
 		return ctx.Err()
 	}

@@ -23,8 +23,8 @@ type senderState struct {
 	sig      *s3.Signature // nil for an anonymous request, and for a request of a service
 	keyWatch keyWatch
 
-	// A form has its signature in its fields, so it is read before authentication. Both fields are
-	// nil for a request that is no form.
+	// A form has its signature in its fields, so it is read before authentication. form and sts are
+	// nil for a request that is not a form.
 	form *postForm          // the form of a PostObject
 	sts  *controlplane.Form // the form of a request for STS or IAM
 }
@@ -32,22 +32,24 @@ type senderState struct {
 // principal describes who has sent a request.
 type principal struct {
 	user      cluster.UserID // the account; 0 when anonymous
-	name      string         // e-mail address
+	name      string         // the e-mail address of the account
 	anonymous bool
 
 	iamUser     cluster.UserID // the IAM user or role in that account; 0 = its root user
 	iamUserName string
-	identity    *policy.Identity
-	profile     *s3.Profile // what the customer says about the IAM user; nil = nothing
+	identity    *policy.Identity // the policies that restrict the caller; nil = none
+	profile     *s3.Profile      // the name, ARN and tags of the IAM user or role; may be nil
 
 	service *service // set when the gateway itself sends the request; user is 0 then
 }
 
+// principalOf returns the sender of a request that is signed with the credential c.
 func principalOf(c *s3.Credential) principal {
 	return principal{user: cluster.UserID(c.UserID), name: c.Email, iamUser: cluster.UserID(c.Member),
 		iamUserName: c.MemberEmail, identity: c.Identity, profile: c.Profile}
 }
 
+// caller describes the sender for package access.
 func (p *principal) caller() access.Caller {
 	if p.service != nil {
 		return access.Caller{Service: p.service.name}
@@ -76,16 +78,19 @@ func (p *principal) arn() string {
 //
 // The verifiers refuse headers that change the effect of a request and that the signature does not
 // cover. Otherwise x-amz-copy-source, added to a presigned URL of somebody else, would read any
-// object of the signer. A request with credentials must have valid ones. Only a request without
-// credentials is anonymous.
+// object of the signer. Only a request without credentials is anonymous: invalid ones are an error.
 func (c *call) authenticate() error {
 	err := c.verifySignature()
 	if err != nil && c.sig == nil {
+		// The signature was not accepted. Add the access key and its owner to the error, for the
+		// logs.
 		return c.refuseKey(err)
 	}
 	return err
 }
 
+// verifySignature checks the signature in the way that the operation and the request call for, and
+// sets the sender.
 func (c *call) verifySignature() error {
 	if c.knowsSender() { // serveOwn and asConsoleUser set the sender themselves
 		return nil
@@ -99,6 +104,8 @@ func (c *call) verifySignature() error {
 		c.who.anonymous = true
 		return nil
 	}
+
+	// The signature is in a header or in the query, if there is one.
 	r := c.r
 	g := c.g
 	now := g.clock()
@@ -132,7 +139,7 @@ func (c *call) verifySignature() error {
 // knowsSender reports whether the request is known to come from a user or from a service.
 func (s *senderState) knowsSender() bool { return s.sig != nil || s.who.service != nil }
 
-// authenticateSTS finds out who signed a form, and whether the form is for STS or for IAM.
+// authenticateSTS finds out who has signed a form for STS or IAM, and for which of the two it is.
 func (c *call) authenticateSTS() (err error) {
 	if err := c.sts.Parse(c.query.all, c.header("Authorization")); err != nil {
 		return err
@@ -142,9 +149,12 @@ func (c *call) authenticateSTS() (err error) {
 		c.op = iamRequest
 		verify = c.g.verifier.VerifyIAM
 	}
+	// Some actions must not rely on a cached access key that may have been revoked meanwhile.
 	if c.sts.NeedsFreshKey() {
 		c.req = *c.r.WithContext(account.WithoutStale(c.r.Context()))
 	}
+
+	// An unsigned form must bring a token instead.
 	if len(c.r.Header["Authorization"]) == 0 {
 		c.who.anonymous = true
 		if !c.sts.HasToken() {
@@ -161,8 +171,8 @@ func (c *call) authenticateSTS() (err error) {
 	return nil
 }
 
-// lookup returns the function that finds the credential of the request's access key. Temporary keys
-// come with a token.
+// lookup returns the function that finds the credential of the request's access key. If the request
+// has a session token, in a header or in its query, that function looks for a temporary key.
 func (c *call) lookup() s3.Lookup {
 	token := c.header("X-Amz-Security-Token")
 	for _, p := range c.query {
@@ -195,9 +205,9 @@ func (r *regions) verifierOf(op *operation) *sigv4.Verifier {
 }
 
 // takeQueryHeaders turns the x-amz-* parameters of a presigned URL into headers of the request, as
-// S3 does. Some SDKs put the headers of a lock or an ACL there, and without this they would have no
-// effect. The signature covers them: version 4 signs the whole query, and version 2 signs these
-// parameters as headers.
+// S3 does. Some SDKs put the headers of a lock or an ACL into the query, where they would otherwise
+// have no effect. The signature covers them: version 4 signs the whole query, and version 2 signs
+// these parameters as headers.
 func (c *call) takeQueryHeaders() error {
 	for _, p := range c.query {
 		name := textproto.CanonicalMIMEHeaderKey(p.name)
@@ -213,12 +223,14 @@ func (c *call) takeQueryHeaders() error {
 		c.r.Header[name] = []string{strings.TrimSpace(p.value)}
 	}
 	if c.sig != nil && c.sig.Version == 4 && !c.urlSigns("x-amz-content-sha256") {
-		// Drop the unsigned header, which only repeats what the signature says. Otherwise anybody
-		// with the URL could use it to change the condition key of the same name.
+		// Drop x-amz-content-sha256 if the URL does not sign it. Otherwise anybody with the URL
+		// could use the header to change the condition key of the same name.
 		c.r.Header.Del("X-Amz-Content-Sha256")
 	}
+
+	// Route again, because a new header such as x-amz-copy-source may select another operation.
 	var err error
-	c.op, err = routes.find(c.r, c.address, c.query) // route again: x-amz-copy-source selects another operation
+	c.op, err = routes.find(c.r, c.address, c.query)
 	return err
 }
 
@@ -230,14 +242,15 @@ func (c *call) urlSigns(header string) bool {
 
 // isChecksumOfNothing reports whether a parameter has the checksum of an empty body. The SDK for
 // JavaScript adds one when it presigns a URL for a body that it has not seen, so ostor ignores it.
-// Amazon ignores all checksums in a query. ostor enforces the other ones, because somebody has
-// chosen them to pin the content.
+// Amazon ignores all checksums in a query. ostor enforces the other ones, because the signer has
+// chosen them to allow only one content.
 func isChecksumOfNothing(p param) bool {
 	a, ok := s3.ChecksumOfHeader(strings.ToLower(p.name))
 	if !ok {
 		return false
 	}
-	return p.value == "" || p.value == s3.SumChecksum(a, nil).Text(0)
+	const noParts = 0 // the checksum is not composite
+	return p.value == "" || p.value == s3.SumChecksum(a, nil).Text(noParts)
 }
 
 // signatureParams are the x-amz-* parameters of a presigned URL that do not become headers. They

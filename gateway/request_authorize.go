@@ -23,7 +23,7 @@ import (
 type rightsState struct {
 	decision decision // the decision about the request's own operation
 	// assumed has values of condition keys that replace the values of the request. For example, a
-	// watcher of events is authorised as if it listed its prefix.
+	// request that watches events is authorised as if it listed the prefix that it watches.
 	assumed    map[string][]string
 	policyWork atomic.Int64 // what evaluating policies has cost so far: see maxPolicyWork
 }
@@ -37,14 +37,14 @@ type target struct {
 	versioned bool             // the request names a version
 
 	copySource bool   // the target is the source of a copy
-	listed     string // s3:prefix for a decision about whether a listing may show this key
-	etag       string // s3:if-match for one key of a DeleteObjects
+	listed     string // the value of s3:prefix, if the question is whether a listing may show a key
+	etag       string // the value of s3:if-match for one key of a DeleteObjects
 
 	// firstHeaders stands for the headers of the request that began a multipart upload: see
 	// decideWithFirstHeaders.
 	firstHeaders http.Header
-	// copied is the source of a copy. Its tags stand for the tags of the request: see
-	// authorizeTagCopy.
+	// copied is the source of a copy that keeps its tags. Policies see these tags as those of the
+	// request: see authorizeTagCopy.
 	copied *cluster.Entry
 }
 
@@ -62,7 +62,8 @@ func (c *call) targetKey(key, version string) target {
 	return target{bucket: c.bkt, settings: c.settings, key: key, version: version, versioned: version != ""}
 }
 
-// accessRequest returns the facts of a decision, without conditions.
+// accessRequest returns the question for package access about an action on a target. It has no
+// values for the conditions of policies yet.
 func (c *call) accessRequest(t *target, a access.Action) access.Request {
 	return access.Request{
 		Caller: c.who.caller(), Action: a, Versioned: t.versioned,
@@ -91,9 +92,12 @@ func (f *conditions) decide(r *access.Request) decision {
 // when a fact that the decision needs could not be found out. The request must then be refused.
 func (c *call) decide(t *target, a access.Action) (decision, error) {
 	r := c.accessRequest(t, a)
-	if t.settings.Policy == nil && c.who.identity == nil { // the usual case costs no allocation
+	// Usually no policy is involved. That case needs no conditions, and so no allocation.
+	if t.settings.Policy == nil && c.who.identity == nil {
 		return decision{Decision: access.Decide(&r)}, nil
 	}
+
+	// Evaluate the policies. They ask cond for the values of their condition keys.
 	if err := c.readTagsFor(&r); err != nil {
 		return decision{}, err
 	}
@@ -105,8 +109,9 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 	r.Work = &c.rights.policyWork
 	d := cond.decide(&r)
 	if cond.usedAddress && c.sentByPage(t) {
-		// Any web page may have sent the request, so it must also be allowed for a stranger's
-		// address. The stricter decision counts.
+		// A policy has asked for the client's address, but any web page may have made the browser
+		// send the request. So decide again with a stranger's address, and take the stricter
+		// decision.
 		cond.stranger = true
 		if asStranger := cond.decide(&r); d.Effect == access.Allowed || asStranger.Effect == access.Denied {
 			d = asStranger
@@ -129,6 +134,8 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 		return c.decideAsNullVersion(*t, d)
 	}
 	if d.Rule == access.ImplicitDeny {
+		// Nothing allows the action itself, but an action of replication may be allowed in its
+		// place.
 		if replicate, ok := cond.replicationFor(a); ok {
 			second, err := c.decide(t, replicate)
 			second.onObject = second.onObject || d.onObject
@@ -139,16 +146,17 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 }
 
 // needsNullVersionCheck reports whether a deletion without a version id must also be checked
-// against s3:DeleteObjectVersion. In a bucket without versioning, it removes the only version for
-// good. Amazon refuses that if the bucket's policy denies this action (API Reference,
-// DeleteObject).
+// against s3:DeleteObjectVersion. In a bucket without versioning, such a deletion removes the only
+// version for good. Amazon refuses it if the bucket's policy denies s3:DeleteObjectVersion (API
+// Reference, DeleteObject).
 func needsNullVersionCheck(t *target) bool {
 	return !t.versioned && t.bucket.Versioning == cluster.Unversioned &&
 		t.settings.Policy.NamesInDeny("s3:deleteobjectversion")
 }
 
-// decideAsNullVersion returns the decision allowed, unless the bucket's policy explicitly denies
-// the deletion of the target's null version. No policy has to allow that deletion.
+// decideAsNullVersion decides about a deletion again, as if it named the null version. It returns
+// allowed, the first decision, unless the bucket's policy explicitly denies that deletion. No
+// policy has to allow it.
 func (c *call) decideAsNullVersion(t target, allowed decision) (decision, error) {
 	t.version = s3.NullVersion
 	t.versioned = true
@@ -156,7 +164,7 @@ func (c *call) decideAsNullVersion(t target, allowed decision) (decision, error)
 	r := c.accessRequest(&t, deleteKey)
 	r.Condition = cond.values
 	r.Work = &c.rights.policyWork
-	r.Caller.Identity = nil
+	r.Caller.Identity = nil // ask only the bucket's policy
 	if d := cond.decide(&r); d.Rule == access.PolicyDenies {
 		return d, cond.err
 	}
@@ -168,15 +176,15 @@ func (c *call) decideAsNullVersion(t target, allowed decision) (decision, error)
 // patterns, and a DeleteObjects has a thousand keys.
 const maxPolicyWork = 64 << 20
 
-// errPolicyWork says that a request has exceeded maxPolicyWork. The remaining keys of a
-// DeleteObjects get it, and clients may send them again. So does a ListBuckets that decides about
-// each bucket.
+// errPolicyWork says that a request has exceeded maxPolicyWork. In a DeleteObjects, the remaining
+// keys get this error, and clients may send them again. A ListBuckets that decides about each
+// bucket can get it too.
 var errPolicyWork = s3.ErrSlowDown.With(
 	"The policies take too long for all keys or buckets of this request. Send fewer keys, or shorten the policies.")
 
 // sentByPage reports whether an arbitrary web page may have sent this unsigned request, through the
-// browser of a visitor who does not know it. The visitor's address must not open the bucket then,
-// so the page gets only what a stranger gets.
+// browser of a visitor who does not know it. A policy that trusts the visitor's address must not
+// count then, so the page gets only what a stranger gets.
 func (c *call) sentByPage(t *target) bool {
 	if !c.who.anonymous || c.header("Origin") == "" {
 		return false
@@ -190,8 +198,8 @@ func (c *call) sentByPage(t *target) bool {
 }
 
 // readTagsFor reads the tags in the body of PutObjectTagging if a condition of a policy asks about
-// them. It does not wait for the body of an anonymous caller whom the policy cannot allow the
-// action anyway.
+// them. It does not wait for the body of an anonymous caller if the policy cannot allow that caller
+// the action anyway.
 func (c *call) readTagsFor(r *access.Request) error {
 	if !c.op.hasTagsInBody() {
 		return nil
@@ -229,8 +237,9 @@ var errAnonymous = s3.ErrAccessDenied.With("Anonymous users cannot invoke this A
 
 // enterBucket finds the bucket of the request and authorises the operation.
 func (c *call) enterBucket(ctx context.Context) error {
+	// An operation without a bucket record is about the caller's account.
 	if c.op.record == noRecord {
-		if c.who.anonymous && c.sts == nil {
+		if c.who.anonymous && c.sts == nil { // a form of STS may bring a token instead of a signature
 			return denied("The request has no signature.")
 		}
 		if c.op.needs.Name == policy.ListBuckets {
@@ -255,7 +264,7 @@ func (c *call) enterBucket(ctx context.Context) error {
 // authorizeAccount returns AccessDenied unless the caller's own policies allow an action on their
 // account.
 func (c *call) authorizeAccount(a access.Action) error {
-	if c.who.identity == nil || a.Name == "" {
+	if c.who.identity == nil || a.Name == "" { // no policies restrict the caller, or no right is needed
 		return nil
 	}
 	d, why, err := c.ownBucketConditions(c.bucket, a).askAccount(a)
@@ -287,7 +296,8 @@ func (c *call) authorizeBucketList() error {
 	if c.who.identity == nil {
 		return nil
 	}
-	d, why, err := c.ownBucketConditions("", c.op.needs).askAccount(c.op.needs)
+	const wholeAccount = "" // in place of a bucket name
+	d, why, err := c.ownBucketConditions(wholeAccount, c.op.needs).askAccount(c.op.needs)
 	if err == nil && isExplicitDeny(d, why) {
 		return c.refuseAccount(c.op.needs, why)
 	}
@@ -314,8 +324,8 @@ func (d *decision) bucketScope() bucketScope {
 	return allBuckets
 }
 
-// seesBucket reports whether the caller's own policies let them list the top of a bucket, or ask
-// for its location. Tools send one of these requests to each bucket that they show.
+// seesBucket reports whether the caller's own policies let them list the top folder of a bucket, or
+// ask for its location. Tools send one of these requests to each bucket that they show.
 func (c *call) seesBucket(name string) (bool, error) {
 	for _, a := range [...]access.Action{listKeys, only("s3:GetBucketLocation")} {
 		top := c.ownBucketConditions(name, a)
@@ -432,14 +442,15 @@ func (c *call) authorizeImplied(t *target) error {
 			return err
 		}
 	}
-	// A service needs no right for its ACL, because the policies that Amazon documents for its
-	// services do not grant one.
+	// The gateway's own writes of logs and inventories need no right for their ACL, because the
+	// bucket policies that Amazon documents for these services do not grant one.
 	if c.sharesUpload() && c.who.service == nil {
 		if err := c.authorizeUploadACL(t); err != nil {
 			return err
 		}
 	}
-	// A copy of an object onto itself would be a PutObjectAcl, which needs a signature.
+	// Refuse an anonymous copy with an ACL. Copying an object onto itself would otherwise do the
+	// same as a PutObjectAcl, which needs a signature.
 	if c.who.anonymous && h["X-Amz-Copy-Source"] != nil && c.sharesUpload() {
 		return s3.ErrAccessDenied.With("Anonymous users cannot share a copy by an ACL. Please authenticate.")
 	}
@@ -458,11 +469,13 @@ func (c *call) authorizeImplied(t *target) error {
 // can allow the caller to delete any key. With a policy, a signed request always passes here, and
 // authorizeKey decides about each key.
 func (c *call) authorizeDeletes() error {
+	// byACL has the settings without the policy, for the check at the end.
 	byACL := *c.settings
 	byACL.Policy = nil
 	t := c.target()
 	if c.settings.Policy != nil || c.who.identity != nil {
-		// Most conditions do not depend on the key. Narrow evaluates them once for all keys.
+		// Most conditions do not depend on the key. Narrow evaluates them once, and returns smaller
+		// policies, which replace the original ones for the rest of the request.
 		caller := c.who.caller()
 		user, owner := caller.PolicyIDs()
 		cond := c.conditionsOf(&t, deleteKey)
@@ -481,6 +494,8 @@ func (c *call) authorizeDeletes() error {
 			return nil
 		}
 	}
+
+	// No policy can allow the request, so only the ownership or the ACL of the bucket can.
 	t.settings = &byACL
 	return c.authorizeTarget(&t, deleteKey)
 }
@@ -505,6 +520,8 @@ func (c *call) authorizeSource(src *copySource, version string) error {
 			return sourceError(lookupError(src.bucket, err))
 		}
 	}
+
+	// Make the same checks as for the bucket of the request.
 	expected := c.header("X-Amz-Source-Expected-Bucket-Owner")
 	if expected != "" && expected != b.Owner.String() {
 		return deniedIn(b, "x-amz-source-expected-bucket-owner does not name the owner, "+b.Owner.String()+".")
@@ -580,14 +597,16 @@ func (c *call) decideObject(t *target, a access.Action, d decision, e *cluster.E
 	if d.Effect == access.Allowed { // ignore err, so that an owner can replace a damaged ACL
 		return d, nil
 	}
+
+	// Keep the facts that explain the refusal.
 	d.onObject = true
 	d.owner = t.settings.ObjectOwner(e.Owner, e.Begun())
 	d.publicACL = list.Public()
 	return d, err
 }
 
-// checkUpload finishes the decision about the request if that depends on who began the upload. An
-// upload that does not exist gives AccessDenied too, so that ids cannot be guessed.
+// checkUpload finishes the decision about the request if that depends on who began the upload. Then
+// an upload that does not exist gives AccessDenied too, so that ids cannot be guessed.
 func (c *call) checkUpload(ctx context.Context, ns cluster.Keys, id cluster.UploadID) error {
 	if c.rights.decision.Effect != access.AskUpload {
 		return nil
@@ -606,8 +625,8 @@ func (c *call) checkUpload(ctx context.Context, ns cluster.Keys, id cluster.Uplo
 	return c.limitBucket()
 }
 
-// hideOwnMissing calls hideMissing for the object of the request. A NoSuchKey that the caller gets
-// counts towards the limits of the bucket.
+// hideOwnMissing calls hideMissing for the object of the request. If the caller may learn that the
+// key is missing, the request counts as allowed, and so towards the rate limits of the bucket.
 func (c *call) hideOwnMissing(err error) error {
 	t := c.target()
 	err = c.hideMissing(&t, err)
@@ -628,9 +647,9 @@ func (c *call) hideMissing(t *target, err error) error {
 	if !missing {
 		return err
 	}
-	d, derr := c.decideListing(t)
-	if derr != nil {
-		return derr
+	d, decideErr := c.decideListing(t)
+	if decideErr != nil {
+		return decideErr
 	}
 	if d.Effect != access.Allowed {
 		c.headers.onError = nil // these headers would reveal a delete marker
@@ -674,8 +693,8 @@ func (c *call) dropEmptyACL() {
 	}
 }
 
-// sharesUpload reports whether the headers of an upload may grant something to others than the
-// caller and the owner of the bucket. Only then does Amazon ask for s3:PutObjectAcl.
+// sharesUpload reports whether the headers of an upload may grant something to anybody but the
+// caller and the owner of the bucket. Only then does Amazon demand the right s3:PutObjectAcl.
 func (c *call) sharesUpload() bool {
 	for _, canned := range c.r.Header["X-Amz-Acl"] {
 		if canned != "private" && canned != "bucket-owner-read" && canned != "bucket-owner-full-control" {

@@ -15,8 +15,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// explain says whether a request would be allowed, and which rule decides. It decides in the same
-// way as for a real request.
+// explain says whether the request that q describes would be allowed, and which rule decides. It
+// makes up a call, and decides in the same way as for a real request.
 func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explanation, error) {
 	action, versioned, err := actionNamed(q.Action)
 	if err != nil {
@@ -27,7 +27,7 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 	c.r = (&http.Request{Method: http.MethodGet, URL: &url.URL{}, Header: http.Header{}}).WithContext(ctx)
 
 	// Set the sender, as authentication would.
-	if q.User == 0 {
+	if q.User == 0 { // the question names no user
 		c.who.anonymous = true
 	} else {
 		cred, err := g.accounts.Identity(ctx, q.User)
@@ -89,7 +89,7 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 				action.Name, bucket)
 		}
 		e := c.conditionsOf(&t, action).lookup()
-		if e.Key == "" {
+		if e.Key == "" { // the entry is zero if the object does not exist
 			return admin.Explanation{}, fault.New(fault.NotFound, "there is no object %q in bucket %s", key, bucket)
 		}
 		list, err := objectACL(e)
@@ -102,7 +102,8 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 	return admin.Explanation{Allowed: d.Effect == access.Allowed, Rule: string(d.Rule), Reason: reasonFor(&r, d)}, nil
 }
 
-// explainAccount explains ListAllMyBuckets and CreateBucket, which need no existing bucket.
+// explainAccount explains the decision about an action on the account, which needs no existing
+// bucket, such as ListAllMyBuckets or CreateBucket.
 func (c *call) explainAccount(a access.Action) (admin.Explanation, error) {
 	switch err := c.authorizeAccount(a); {
 	case c.who.anonymous:
@@ -118,7 +119,7 @@ func (c *call) explainAccount(a access.Action) (admin.Explanation, error) {
 	}
 }
 
-// reasons has a sentence for each rule that needs no details.
+// reasons explains each rule of package access that needs no details, as a part of a sentence.
 var reasons = map[access.Rule]string{
 	access.NeedsSignature:     "anonymous requests can never do it",
 	access.OwnerManagesPolicy: "an owner can always manage the policy of their bucket",
@@ -140,6 +141,8 @@ func reasonFor(r *access.Request, d decision) string {
 	if d.Rule == access.PolicyAllows {
 		text = r.Settings.Policy.Which(&q, policy.Allow) + " in the policy of the bucket allows it"
 	}
+
+	// Add what the caller's own policies say, if they were asked.
 	switch own := d.why.Identity; {
 	case own.Policy != nil:
 		text += ", and " + own.Policy.Policy.Which(&q, policy.Allow) + " in the policy of " + own.Policy.Name +
@@ -150,8 +153,8 @@ func reasonFor(r *access.Request, d decision) string {
 	return text
 }
 
-// askedAbout returns the bucket, the key and the condition values of a question. For a listing, the
-// rest of an s3:// address is the prefix and not a key, as it is for the AWS tools.
+// askedAbout returns the bucket, the key and the condition values of a question about access. For a
+// listing of s3://BUCKET/PATH, the path is the prefix and not a key, as it is for the AWS tools.
 func askedAbout(q *admin.Question, a access.Action) (bucket, key string, conditions map[string][]string) {
 	name, isAddress := strings.CutPrefix(strings.TrimPrefix(q.Resource, "arn:aws:s3:::"), "s3://")
 	bucket, key, _ = strings.Cut(name, "/")
@@ -164,7 +167,8 @@ func askedAbout(q *admin.Question, a access.Action) (bucket, key string, conditi
 }
 
 // actionNamed finds an action by its name in policies, with or without "s3:", or else by the name
-// of an operation that needs it. versioned says that the name is that of the action on a version.
+// of an operation that needs it. versioned says that text is the name for a single version, such as
+// s3:GetObjectVersion.
 func actionNamed(text string) (a access.Action, versioned bool, err error) {
 	plain := strings.TrimPrefix(strings.ToLower(text), "s3:")
 	name := "s3:" + plain
@@ -177,7 +181,7 @@ func actionNamed(text string) (a access.Action, versioned bool, err error) {
 			return needs, true, nil
 		}
 	}
-	if strings.EqualFold(name, bypassGovernance.Name) {
+	if strings.EqualFold(name, bypassGovernance.Name) { // no operation needs this action by itself
 		return bypassGovernance, false, nil
 	}
 	for i := range operations {

@@ -32,7 +32,7 @@ type conditions struct {
 	entry       cluster.Entry // the object of the target; zero when there is none
 	err         error         // a fact could not be found out, so the decision does not count
 
-	// tags caches the tags that were decoded last, and encoded has their stored form.
+	// tags caches the tags that were decoded last, and encoded has the bytes from which they came.
 	encoded []byte
 	tags    []s3.Tag
 
@@ -52,12 +52,12 @@ func (c *call) conditionsOf(t *target, a access.Action) *conditions {
 	return &conditions{target: *t, c: c, action: a.NameFor(t.versioned), assumed: c.rights.assumed}
 }
 
-// strangersAddress stands for the address of an arbitrary stranger. A policy trusts it only if it
-// trusts a network that contains everybody.
+// strangersAddress stands for the IP address of an arbitrary stranger. A policy allows this address
+// only if it allows a network that contains everybody.
 const strangersAddress = "0.0.0.0"
 
-// These are the condition keys about encryption. In a multipart upload, only the request that
-// begins it has the headers for the first two.
+// These are the condition keys about encryption. In a multipart upload, only the first request has
+// the headers for keyEncryption and keyKMSKey.
 const (
 	keyEncryption = "s3:x-amz-server-side-encryption"
 	keyKMSKey     = "s3:x-amz-server-side-encryption-aws-kms-key-id"
@@ -88,15 +88,18 @@ var headerKeys = map[string]string{
 func (f *conditions) values(key string) []string {
 	c := f.c
 
-	// These keys come from headers, tags or documents, or have values that replace those of the
-	// request.
+	// An action has only certain keys. But policies from MinIO see the others too, and ask for them
+	// with the prefix policy.Unlisted.
 	key, unlisted := strings.CutPrefix(key, policy.Unlisted)
 	if !unlisted && !policy.ActionHasKey(f.action, key) {
 		return nil
 	}
-	if key == policy.UploadsPrefix {
+	if key == policy.UploadsPrefix { // this is the name of s3:prefix in a listing of uploads
 		key = "s3:prefix"
 	}
+
+	// These keys come from headers, tags or documents, or have values that replace those of the
+	// request.
 	if v, ok := f.assumed[key]; ok {
 		return v
 	}
@@ -128,6 +131,7 @@ func (f *conditions) values(key string) []string {
 	if strings.HasPrefix(key, "s3:requestobjecttag") {
 		return f.requestTag(key)
 	}
+	// The tags of a bucket count only if it has enabled attribute-based access control (ABAC).
 	for _, family := range [...]string{"aws:resourcetag/", "s3:buckettag/"} {
 		if name, ok := strings.CutPrefix(key, family); ok && attr(f.bucket.Attrs, cluster.AttrABAC) != nil {
 			return f.tag(f.bucket.Attrs, name)
@@ -193,6 +197,7 @@ func valueIf(v string, ok bool) []string {
 // operations that need s3:ListBucket, such as HeadBucket, because their query has no effect on what
 // they show.
 func (f *conditions) listingParameter(name string) []string {
+	// If the question is whether a listing may show a certain key, that key is the prefix.
 	if f.listed != "" && name == "prefix" {
 		return []string{f.listed}
 	}
@@ -202,8 +207,8 @@ func (f *conditions) listingParameter(name string) []string {
 	return valueIf(f.c.query.Lookup(name))
 }
 
-// keyCreation is the condition key that says whether a request creates an object. With it, a policy
-// can demand If-None-Match only of the requests that can have that header.
+// keyCreation is the condition key that says whether a request creates an object. It lets a policy
+// that demands If-None-Match exempt the requests that cannot have this header, such as UploadPart.
 const keyCreation = "s3:objectcreationoperation"
 
 // objectCreation returns the value of keyCreation: "false" for the steps of an upload that only
@@ -236,6 +241,7 @@ func (c *call) sourceIP() []string {
 	return nil
 }
 
+// tlsVersion returns the value of the condition key s3:TlsVersion, or nil without TLS.
 func (c *call) tlsVersion() []string {
 	if c.r.TLS == nil {
 		return nil
@@ -253,9 +259,9 @@ func (c *call) tlsVersion() []string {
 	return nil
 }
 
-// versionID returns the id of the target's version as replies show it. A request can also name a
-// null version by an ordinary id. Policies see "null" then too, so that this id does not get around
-// them.
+// versionID returns the value of the condition key s3:VersionId. A request can name a null version
+// by its internal id too. Policies see "null" in that case as well, so that the id does not get
+// around them.
 func (f *conditions) versionID() []string {
 	if f.versioned && f.version != s3.NullVersion && f.lookup().Null {
 		return []string{s3.NullVersion}
@@ -263,7 +269,8 @@ func (f *conditions) versionID() []string {
 	return valueIf(f.version, f.versioned)
 }
 
-// tag returns the value of a tag that the object or bucket with these attributes has.
+// tag returns the value of the tag name, which is looked for in attrs, the attributes of an object
+// or a bucket. It decodes the tags only if they differ from those of its last call.
 func (f *conditions) tag(attrs []cluster.Attribute, name string) []string {
 	if encoded := attr(attrs, cluster.AttrTags); !bytes.Equal(encoded, f.encoded) {
 		var err error
@@ -276,9 +283,9 @@ func (f *conditions) tag(attrs []cluster.Attribute, name string) []string {
 	return tagValues(f.tags, name)
 }
 
-// tagValues returns the distinct values of the tags whose key is name, which is in lower case.
-// Several tags can match, because the names of condition keys ignore case and the keys of tags do
-// not.
+// tagValues returns the distinct values of the tags whose key is name, ignoring case. name must be
+// in lower case. Several tags can match, because the keys of tags are case-sensitive, unlike the
+// names of condition keys.
 func tagValues(tags []s3.Tag, name string) (values []string) {
 	for _, t := range tags {
 		// EqualFold alone misses some letters, such as the Turkish İ.
@@ -355,7 +362,8 @@ func (f *conditions) requestTag(key string) []string {
 		f.err = cmp.Or(f.err, err)
 	case !f.c.op.hasTagsInBody():
 		tags, err = f.c.parseTagging(f.writeHeader("X-Amz-Tagging"))
-	case f.c.body.tagging != nil: // readTagsFor has read it, unless the caller is refused anyway
+	// The tags are in the body. readTagsFor has read them, unless the caller is refused anyway.
+	case f.c.body.tagging != nil:
 		tags = f.c.body.tagging.TagSet.Tags
 	}
 	if err != nil { // the handler refuses bad tags
@@ -364,5 +372,5 @@ func (f *conditions) requestTag(key string) []string {
 	if name, ok := strings.CutPrefix(key, "s3:requestobjecttag/"); ok {
 		return tagValues(tags, name)
 	}
-	return keysOf(tags)
+	return keysOf(tags) // the condition key is s3:RequestObjectTagKeys
 }

@@ -15,7 +15,7 @@ func (c *call) signatureValues(key string) []string {
 	if c.who.service != nil {
 		return c.who.service.conditionValue(key)
 	}
-	if c.sig == nil {
+	if c.sig == nil { // the request is anonymous
 		switch key {
 		case "aws:principaltype":
 			return []string{"Anonymous"}
@@ -45,7 +45,8 @@ func (c *call) signatureValues(key string) []string {
 		// A URL or form of version 2 has only an expiry, not the time when it was signed. It gets
 		// the largest age, so that a policy with a limit refuses it.
 		if onlyExpiry := c.sig.Presigned || c.form != nil; c.sig.Version == 2 && onlyExpiry {
-			return []string{"9223372036854775807"}
+			const largestInt64 = "9223372036854775807"
+			return []string{largestInt64}
 		}
 		return []string{strconv.FormatInt(max(c.g.clock().Sub(c.sig.Time).Milliseconds(), 0), 10)}
 	case "aws:userid":
@@ -71,7 +72,7 @@ func (c *call) signatureValues(key string) []string {
 }
 
 // profileValues returns the values of the condition keys that come from the profile of an IAM user
-// or role, such as its name and tags. ok is false if the profile does not decide this key.
+// or role, such as its name and tags. ok is false if the value of this key comes from elsewhere.
 func (p *principal) profileValues(key string) (values []string, ok bool) {
 	if p.profile == nil {
 		return nil, false
@@ -104,8 +105,11 @@ func sessionValues(cred *s3.Credential, key string) []string {
 	case "aws:tokenissuetime":
 		return nonEmpty(cred.Issued.UTC().Format(time.RFC3339))
 	}
+
+	// The keys of a web identity begin with the URL of its issuer without the scheme, as in
+	// example.com:sub. A slash at the end of that URL is ignored.
 	_, provider, _ := strings.Cut(strings.ToLower(strings.TrimSuffix(cred.Web.Issuer, "/")), "://")
-	switch strings.Replace(key, "/:", ":", 1) { // some issuers end with a slash, which provider lacks
+	switch strings.Replace(key, "/:", ":", 1) {
 	case provider + ":sub":
 		return nonEmpty(cred.Web.Subject)
 	case provider + ":aud":

@@ -42,7 +42,8 @@ func (f *conditions) lockValue(key string) []string {
 	switch {
 	case !ok: // the request has no date, or an invalid one that the handler refuses
 		return nil
-	case key == keyLockUntil: // policies may compare the date as a date, or as the text that was sent
+	// Policies may compare the date as a text, so keep its spelling if that is valid RFC 3339.
+	case key == keyLockUntil:
 		if _, err := time.Parse(time.RFC3339, f.lock.until); err == nil {
 			return nonEmpty(f.lock.until)
 		}
@@ -63,7 +64,8 @@ func (f *conditions) askedLock() *objectLock {
 	case "PutObjectRetention":
 		var doc s3.ObjectRetention
 		f.peek(&doc)
-		// A replica sends an expired retention in a header: see expiredRetention.
+		// If the retention of its original has expired, a replica sends it in a header: see
+		// expiredRetention.
 		if doc == (s3.ObjectRetention{}) && c.r.Header[s3.ReplicaHeader] != nil {
 			doc.Mode, doc.Until, _ = strings.Cut(c.header(s3.ReplicaRetainedHeader), " ")
 		}
@@ -103,8 +105,9 @@ func (f *conditions) location() []string {
 	return nonEmpty(f.c.g.locationOf(location))
 }
 
-// peek decodes the document of the request into doc, and keeps its bytes for readDocument. It does
-// not wait for the body of an anonymous caller whom the policy cannot allow the action anyway.
+// peek decodes the document of the request into doc, and keeps its bytes for the handler. An error
+// goes to f.err. peek does not wait for the body of an anonymous caller if the policy cannot allow
+// that caller the action anyway.
 func (f *conditions) peek(doc s3.Document) {
 	c := f.c
 	if f.err != nil {
@@ -142,8 +145,8 @@ func (f *conditions) resourceTag(key string) []string {
 		return keysOf(tags)
 	}
 	values := tagValues(tags, key[len(keyRequestTag):])
-	// The keys of two tags differ only in case. One value would satisfy the condition for both
-	// tags.
+	// Refuse two tags whose keys differ only in case. Otherwise the value of one would satisfy the
+	// condition for both.
 	if len(values) > 1 {
 		f.err = s3.ErrInvalidTag.With("A policy asks about a tag whose key is given in two spellings. Send only one.")
 	}

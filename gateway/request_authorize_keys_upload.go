@@ -18,8 +18,9 @@ import (
 // But the upload stores what the headers mean, not their text. So a later request is allowed if it
 // would be allowed with any headers that give the object the same ACL, tags and class.
 
-// writeHeader returns a header of the request for a condition key. While decideWithFirstHeaders
-// runs, the headers for the ACL, the tags and the class come from the upload instead.
+// writeHeader returns the value of a header of a write, as a condition key sees it. While
+// decideWithFirstHeaders runs, the headers for the ACL, the tags and the storage class come from
+// the stored upload, and not from the request.
 func (f *conditions) writeHeader(name string) string {
 	onlyInFirst := name == "X-Amz-Acl" || name == "X-Amz-Tagging" || name == "X-Amz-Storage-Class" ||
 		strings.HasPrefix(name, "X-Amz-Grant-")
@@ -44,6 +45,9 @@ func (c *call) decideWithFirstHeaders(t target, refusal decision) (decision, err
 	if u == nil {
 		return refusal, err
 	}
+
+	// The upload does not store the text of its headers, so try each spelling with the same
+	// meaning.
 	spellings, err := firstHeaders(&u.Template, t.bucket.Owner)
 	if err != nil {
 		return refusal, err
@@ -57,8 +61,8 @@ func (c *call) decideWithFirstHeaders(t target, refusal decision) (decision, err
 	return refusal, nil
 }
 
-// uploadOf returns the upload that the request names, or nil if it does not exist. The handler
-// refuses the request then.
+// uploadOf returns the upload that the request names. If that does not exist, it returns nil
+// without an error, and leaves the refusal to the handler.
 func (c *call) uploadOf(t *target) (*cluster.Upload, error) {
 	id, invalid := cluster.ParseUploadID(c.query.get("uploadId"))
 	if invalid != nil {
@@ -89,6 +93,7 @@ func firstHeaders(e *cluster.Entry, bucketOwner cluster.UserID) (all []http.Head
 	for _, tag := range tags {
 		tagging.Set(tag.Key, tag.Value)
 	}
+	// add begins another set of headers, which has the tags and the class but no ACL yet.
 	add := func() http.Header {
 		h := http.Header{"X-Amz-Tagging": {tagging.Encode()}, "X-Amz-Storage-Class": {storageClass(e.StorageClass)}}
 		all = append(all, h)
@@ -121,7 +126,8 @@ func firstHeaders(e *cluster.Entry, bucketOwner cluster.UserID) (all []http.Head
 	return all, nil
 }
 
-// granteesOf returns the value of the header that grants a permission.
+// granteesOf returns the value of the x-amz-grant-* header for the permission p. quote is put
+// around each id and URI.
 func granteesOf(grants acl.ACL, p acl.Permission, quote string) string {
 	var names []string
 	for _, g := range grants {

@@ -16,7 +16,7 @@ import (
 // from MinIO get the same answers, unless a policy allows them to set ACLs (policy.MinIOID).
 
 // isOfMinIO reports whether the caller's rights may come from a policy that was translated from
-// MinIO.
+// MinIO: one of their own, or for an anonymous caller the policy of the bucket.
 func (c *call) isOfMinIO() bool {
 	if c.who.identity.OfMinIO() {
 		return true
@@ -36,15 +36,15 @@ func (c *call) authorizeUploadACL(t *target) error {
 	switch {
 	case err != nil || d.Effect == access.Allowed:
 		return err
-	case !c.isOfMinIO(), c.header(s3.KeepACLHeader) != "":
+	case !c.isOfMinIO(), c.header(s3.KeepACLHeader) != "": // the sender may ask not to lose the ACL
 		return c.refuse(t, writeACL, d)
 	}
 	c.dropACL()
 	return nil
 }
 
-// dropBucketAccess removes the headers of a CreateBucket that MinIO ignores, unless the caller is
-// allowed what they ask for.
+// dropBucketAccess removes the headers for the ACL and the ownership from a CreateBucket, unless
+// the caller may set these. MinIO ignores such headers, so its users must not be refused for them.
 func (c *call) dropBucketAccess() error {
 	c.assumeGrants()
 	for name, drop := range map[string]func(){
@@ -62,6 +62,7 @@ func (c *call) dropBucketAccess() error {
 	return nil
 }
 
+// dropACL removes the canned ACL and the grant headers from the request.
 func (c *call) dropACL() {
 	c.dropHeader("X-Amz-Acl")
 	for i := range grantHeaders {
@@ -77,8 +78,8 @@ func (c *call) dropHeader(name string) {
 	}
 }
 
-// errMinIOGrants refuses an ACL with the status that MinIO uses. s3cmd copies the ACL with each
-// object, and goes on after this status.
+// errMinIOGrants refuses an ACL with 501, the status that MinIO uses. s3cmd copies the ACL with
+// each object, and goes on if that fails with this status.
 var errMinIOGrants = s3.ErrNotImplemented.With(
 	"Policies of MinIO allow only private ACLs. Share with a bucket policy, or ask for the right to set ACLs.")
 

@@ -15,8 +15,8 @@ import (
 // keys or ten thousand parts have their own bounds.
 const maxSmallXML = 64 << 10
 
-// bodyState is the body of one request. It can be read only once, so the state keeps what policies
-// and the handler both need, or what a second attempt needs again.
+// bodyState is the body of one request. The body can be read only once, so bodyState keeps the
+// parts that policies and the handler both need, or that a second attempt needs again.
 type bodyState struct {
 	conn.Body // the raw body, as the client sends it
 
@@ -47,6 +47,9 @@ func (c *call) openBody(maxBytes int64) (*s3.Body, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Reserve memory. Only the content of objects and parts has the largest limit, so any other
+	// body is a document.
 	if isDocument := maxBytes < cluster.MaxPutBytes; isDocument {
 		err = c.admitDocument(body.Size())
 	} else if body.Size() > content.SmallBytes {
@@ -64,8 +67,9 @@ func (c *call) openBody(maxBytes int64) (*s3.Body, error) {
 const maxUnsizedBody = content.SmallBytes
 
 // gatherUnsized reads a body with Transfer-Encoding: chunked into memory, so that its length is
-// known. A body of more than maxUnsizedBody gets MissingContentLength, which S3 answers to all such
-// requests. A body in the encoding aws-chunked is left alone, because a header has its length.
+// known. A body of more than maxUnsizedBody gets MissingContentLength, which Amazon answers to
+// every body without a length. A body in the encoding aws-chunked is left alone, because a header
+// has its length.
 func (c *call) gatherUnsized() error {
 	if len(c.r.TransferEncoding) == 0 {
 		return nil
@@ -94,7 +98,7 @@ func (c *call) gatherUnsized() error {
 }
 
 // lacksLength reports whether a request has no header about the length of its body. net/http treats
-// it as one without a body. S3 refuses it where the body is an object.
+// such a request as one without a body, but S3 refuses it if the body is to be an object or a part.
 func (c *call) lacksLength() bool {
 	return c.r.ContentLength == 0 && c.r.ProtoMajor == 1 &&
 		len(c.r.Header["Content-Length"]) == 0 && len(c.r.TransferEncoding) == 0
@@ -112,7 +116,7 @@ func (c *call) wholeBody(maxBytes int64) ([]byte, error) {
 
 // readSmall reads and verifies the content of a small object. A second call returns the same bytes.
 func (c *call) readSmall(body *s3.Body) (_ []byte, err error) {
-	if c.body.release != nil {
+	if c.body.release != nil { // an earlier call has taken a buffer and filled it
 		return c.body.small, nil
 	}
 	if err := c.keepMemory(content.BufferBytes(body.Size())); err != nil {
@@ -136,8 +140,8 @@ func (c *call) readDocument(maxBytes int64, v s3.Document) error {
 	return s3.DecodeXML(body, maxBytes, v)
 }
 
-// keepDocument reads a small document and keeps it for readDocument. So policies and the handler,
-// also in a second attempt, can decode it in any order.
+// keepDocument reads a small document and keeps its bytes for readDocument. So policies and the
+// handler can decode it in any order, and as often as they need.
 func (c *call) keepDocument() (err error) {
 	if c.body.document == nil {
 		c.body.document, err = c.wholeBody(maxSmallXML)

@@ -23,7 +23,7 @@ import (
 
 // bucketState is the bucket of one request.
 type bucketState struct {
-	bkt      *cluster.Bucket  // not modified; nil for operations on the account
+	bkt      *cluster.Bucket  // the record, which must not be modified; nil for operations on the account
 	settings *access.Settings // the access settings of bkt
 	fresh    bool             // bkt was read from the name server for this request: see currentBucket
 }
@@ -36,7 +36,7 @@ type bucketState struct {
 // change, for example of versioning or a policy, within bucketTTL.
 //
 // A stale record does no harm to names and bytes: a bucket that is deleted and created again gets a
-// new BucketID, and name servers refuse the old one (see [call.renewBucket]). The cache does not
+// new BucketID, and name servers refuse the old id (see [call.renewBucket]). The cache does not
 // remember that a bucket does not exist.
 type bucketCache struct {
 	mu     sync.RWMutex
@@ -48,7 +48,7 @@ type bucketCache struct {
 // cachedBucket is one record in the bucketCache, with its decoded settings. Only the atomic fields
 // change.
 type cachedBucket struct {
-	b           *cluster.Bucket // not modified
+	b           *cluster.Bucket // the record, which must not be modified
 	settings    atomic.Pointer[access.Settings]
 	lifecycle   atomic.Pointer[lifecycle.Configuration]
 	events      atomic.Pointer[notify.Configuration]
@@ -65,7 +65,8 @@ var (
 )
 
 // settingsOf returns the access settings of a bucket. It returns fault.Corrupt when they are
-// damaged: then nobody has access. If the cluster blocks public access, all bits of Block are set.
+// damaged: then nobody has access. If the cluster blocks public access, the result has all four
+// settings of Block Public Access switched on.
 func (g *Gateway) settingsOf(b *cluster.Bucket) (*access.Settings, error) {
 	blocked := g.settings.blockPublic()
 	if !access.HasSettings(b) {
@@ -79,13 +80,13 @@ func (g *Gateway) settingsOf(b *cluster.Bucket) (*access.Settings, error) {
 	if err != nil || !blocked {
 		return s, err
 	}
-	all := *s
+	all := *s // change a copy, because s may be cached
 	all.Block = access.BlockAll
 	return &all, nil
 }
 
-// decodeOnce decodes a setting of a bucket. If b is the cached record, it keeps the result in the
-// field of the cache entry that field returns, and decodes only the first time.
+// decodeOnce decodes a setting of a bucket. If b is the cached record, it decodes only the first
+// time, and keeps the result in the cache entry. The function field selects where in that entry.
 func decodeOnce[T any](g *Gateway, b *cluster.Bucket, field func(*cachedBucket) *atomic.Pointer[T],
 	decode func(*cluster.Bucket) (*T, error)) (*T, error) {
 	e := g.buckets.find(b.Name)
@@ -113,9 +114,11 @@ const (
 
 // sizeOf estimates the memory of a record, with what is decoded from its attributes.
 func sizeOf(b *cluster.Bucket) int {
-	n := 512 + len(b.Name) + len(b.Location)
+	const recordOverhead, attributeOverhead = 512, 64 // in bytes
+	const copies = 4                                  // a value and its decoded form, as a multiple of its length
+	n := recordOverhead + len(b.Name) + len(b.Location)
 	for _, attribute := range b.Attrs {
-		n += 64 + 4*len(attribute.Value)
+		n += attributeOverhead + copies*len(attribute.Value)
 		if attribute.ID == cluster.AttrPolicy {
 			n += policy.Memory(string(attribute.Value))
 		}
@@ -136,7 +139,7 @@ func (bc *bucketCache) get(name string, now time.Time) *cluster.Bucket {
 	if e == nil || now.UnixNano() >= e.until.Load() {
 		return nil
 	}
-	if !e.used.Load() {
+	if !e.used.Load() { // write only if needed, because many requests share the entry
 		e.used.Store(true)
 	}
 	bc.counts.hits.Inc()
@@ -150,7 +153,8 @@ func (bc *bucketCache) put(b *cluster.Bucket, now time.Time) {
 	bc.mu.Lock()
 	defer bc.mu.Unlock()
 	old := bc.m[b.Name]
-	// Keep a newer record. A read that overlapped with an update must not bring the old one back.
+	// If the cached record is newer, keep it. A read that overlapped with an update must not bring
+	// the old record back.
 	if old != nil && old.b.ID == b.ID && old.b.Epoch > b.Epoch {
 		return
 	}
@@ -176,6 +180,7 @@ func (bc *bucketCache) evict(size int) {
 			if len(bc.m) <= maxCachedBuckets*7/8 && bc.bytes+size <= maxCachedBytes*7/8 {
 				return
 			}
+			// Spare a used record, but clear its flag, so that the second pass can drop it.
 			if e.used.CompareAndSwap(true, false) {
 				continue
 			}
@@ -213,7 +218,7 @@ func (g *Gateway) freshBucket(ctx context.Context, name string) (*cluster.Bucket
 		return nil, err
 	}
 	var b cluster.Bucket
-	same := false
+	same := false // the name server has confirmed the cached record
 	old := g.buckets.find(name)
 	if old == nil {
 		b, err = ns.GetBucket(ctx, name)
@@ -225,8 +230,8 @@ func (g *Gateway) freshBucket(ctx context.Context, name string) (*cluster.Bucket
 		g.buckets.forget(name)
 		return nil, err
 	case err != nil:
-		// Let the cached record expire. Until the name server confirms it, it only serves for the
-		// logs and CORS headers of refused requests.
+		// The name server has failed, so let the cached record expire. Until it is confirmed again,
+		// it serves only for the logs and CORS headers of refused requests.
 		if old != nil {
 			old.until.Store(0)
 		}
@@ -242,8 +247,8 @@ func (g *Gateway) freshBucket(ctx context.Context, name string) (*cluster.Bucket
 	return &b, nil
 }
 
-// lookupError turns fault.NoBucket into InvalidBucketName if only an import could create a bucket
-// with this name. Other errors stay as they are.
+// lookupError turns fault.NoBucket into InvalidBucketName if the name is so unusual that only an
+// import could create such a bucket. Other errors stay as they are.
 func lookupError(name string, err error) error {
 	if fault.KindOf(err) == fault.NoBucket && s3.CheckMinIOBucketName(name) != nil {
 		return s3.ErrInvalidBucketName
@@ -294,6 +299,7 @@ func (c *call) renewBucket(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// If the refused id is that of a fresh record, a stale cache was not the cause.
 	if b.ID == c.bkt.ID || c.fresh {
 		return fault.New(fault.Unavailable, "bucket %s is being deleted", c.bucket)
 	}

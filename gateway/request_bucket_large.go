@@ -33,9 +33,10 @@ var (
 		"bucket. This change would exceed that.")
 )
 
-// rulesOf returns the decoded rules in an attribute of the bucket, such as its lifecycle rules. The
-// bucket must have the attribute. If the rules are too large for the record, rulesOf fetches them,
-// and returns nil if they have just been removed.
+// rulesOf returns the decoded rules in the attribute id of the bucket, such as its lifecycle rules.
+// The bucket must have the attribute. field selects where the cache entry keeps the result. If the
+// rules are too large for the record, rulesOf fetches them, and returns nil if they have just been
+// removed.
 func rulesOf[T any](ctx context.Context, g *Gateway, b *cluster.Bucket, id uint16,
 	field func(*cachedBucket) *atomic.Pointer[T], decode func([]byte) (*T, error)) (*T, error) {
 	if isDeferred(b, id) {
@@ -81,7 +82,7 @@ func (c *call) reserveSetting(b *cluster.Bucket, id uint16) error {
 // memory for a large value.
 func (c *call) admitSetting(id uint16, value []byte) error {
 	switch {
-	case !overflow.IsDeferred(id, len(value)):
+	case !overflow.IsDeferred(id, len(value)): // the value fits into the record
 		return nil
 	case len(value) > overflow.MaxDeferredBytes:
 		return errRulesTooLarge

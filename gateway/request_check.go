@@ -15,7 +15,7 @@ import (
 
 // A handler reads the headers that it knows. This file decides about all others. Most of them are
 // harmless: clients repeat the headers of an upload in each of its requests, and S3 ignores that.
-// But a request must fail if ignoring a header would make it do something else than its sender
+// But a request must fail if ignoring a header would make it do something other than its sender
 // means.
 
 // refusedHeaders ask for features that this server does not have, in any operation.
@@ -29,11 +29,11 @@ var refusedHeaders = []string{
 	"X-Amz-Object-Lock-Event-Hold-Duration-Years",
 	"X-Amz-Rename-Source",
 	"X-Amz-Write-Offset-Bytes",
-	"X-Minio-Extract", // reads the files in a ZIP archive
+	"X-Minio-Extract", // asks MinIO to read a file inside a ZIP archive
 }
 
-// defaultValues has, for headers that ostor does not implement, the value that asks for what ostor
-// does anyway.
+// defaultValues has some headers that ostor does not implement. With the value given here, each
+// asks for what ostor does anyway, and so is accepted.
 var defaultValues = map[string]string{
 	"X-Amz-Bucket-Namespace":       "global",
 	"X-Amz-Object-Lock-Event-Hold": "OFF",
@@ -43,7 +43,7 @@ var defaultValues = map[string]string{
 	snowballHeader:                 "false",
 }
 
-// snowballHeader makes MinIO store the files in a tar archive, and not the archive.
+// snowballHeader makes MinIO unpack an uploaded tar archive, and store its files as objects.
 const snowballHeader = "X-Amz-Meta-Snowball-Auto-Extract"
 
 const annotationDirective = "X-Amz-Object-Annotation-Directive"
@@ -51,7 +51,7 @@ const annotationDirective = "X-Amz-Object-Annotation-Directive"
 // forceHeader makes MinIO delete all versions of a key, and all keys in a folder.
 const forceHeader = "X-Minio-Force-Delete"
 
-// headerRule says what a request that changes something may do with a header.
+// headerRule says in which writing operations a header may be sent, and with which values.
 type headerRule struct {
 	in     operationSet // the operations that carry the header out, or in which it is harmless
 	once   bool         // the header may not have different values, because handlers read only one
@@ -79,8 +79,8 @@ var (
 	rangeRule  = headerRule{in: notIn("PutObject", "PostObject", "CopyObject", "DeleteObject", "UploadPart",
 		"UploadPartCopy")}
 
-	// conditional has the operations that check conditional headers. It also has the steps of an
-	// upload that change no object, because clients repeat the headers there.
+	// conditional has the operations that check conditional headers. It also has the steps of a
+	// multipart upload that change no object, because clients repeat the headers there.
 	conditional = onlyIn("PutObject", "PostObject", "CopyObject", "DeleteObject",
 		"CreateMultipartUpload", "CompleteMultipartUpload", "UploadPart", "UploadPartCopy", "AbortMultipartUpload",
 		"PutObjectAcl", "PutObjectTagging", "DeleteObjectTagging", "PutObjectRetention", "PutObjectLegalHold",
@@ -88,8 +88,8 @@ var (
 )
 
 // writeHeaders has the rules for the headers of PUT, POST and DELETE. TestHeadersOfTheSDK checks
-// that it has all headers of the API. In an operation that its rule does not list, a header gives
-// NotImplemented, as in S3.
+// that it has all headers of the API. A header gives NotImplemented in an operation that its rule
+// does not list, as in S3.
 var writeHeaders = map[string]headerRule{
 	// If these headers were ignored, a piece of an object would replace all of it.
 	"Content-Range":  rangeRule,
@@ -98,7 +98,7 @@ var writeHeaders = map[string]headerRule{
 
 	// If these headers were ignored, the change would be made although the condition does not hold.
 	"If-Match":                          {in: conditional},
-	"If-None-Match":                     {in: conditional}, // deleteObject refuses this one
+	"If-None-Match":                     {in: conditional}, // deleteObject itself refuses If-None-Match
 	"If-Unmodified-Since":               {in: conditional, once: true},
 	"X-Amz-If-Match-Last-Modified-Time": {in: onlyIn("DeleteObject"), once: true},
 	"X-Amz-If-Match-Size":               {in: onlyIn("DeleteObject"), once: true},
@@ -121,7 +121,7 @@ var writeHeaders = map[string]headerRule{
 	forceHeader:                   {in: notIn("DeleteObject")},
 	snowballHeader:                {in: notIn("PutObject")},
 
-	// Refuse other spellings of true, because the bucket would get no lock.
+	// Refuse other spellings of true, such as yes, because the bucket would silently get no lock.
 	"X-Amz-Bucket-Object-Lock-Enabled": {in: anywhere, once: true, values: []string{"true", "false"}},
 
 	// Any value is safe in these headers, because all values but true leave the protection on.
@@ -166,8 +166,8 @@ var writeHeaders = map[string]headerRule{
 }
 
 // protectingHeaders are the prefixes of headers that protect data or say where it comes from. A
-// write with such a header is refused unless writeHeaders has it, because it is misspelt or newer
-// than this server.
+// write is refused if it has such a header that writeHeaders does not list, because the header is
+// misspelt or newer than this server.
 var protectingHeaders = []string{"X-Amz-Bucket-Object-Lock", "X-Amz-Copy-Source", "X-Amz-Grant-", "X-Amz-If-",
 	"X-Amz-Object-Lock", "X-Amz-Rename-", "X-Amz-Server-Side-Encryption"}
 
@@ -176,7 +176,8 @@ var protectingHeaders = []string{"X-Amz-Bucket-Object-Lock", "X-Amz-Copy-Source"
 func (c *call) checkRequest() error {
 	writes := c.writes()
 	for name, values := range c.r.Header {
-		// A read can do no harm by ignoring a standard header of HTTP.
+		// In a read, check only the X-* headers. Ignoring a standard header of HTTP does no harm
+		// there.
 		matters := writes || strings.HasPrefix(name, "X-")
 		if !matters || c.op.isWebsite() {
 			continue
@@ -212,6 +213,7 @@ func (c *call) writes() bool {
 // checkHeader refuses a header that the operation would ignore, or whose values break its rule in
 // writeHeaders. writes says whether the request may change something.
 func (c *call) checkHeader(name string, values []string, writes bool) error {
+	// Find out whether the operation lacks what the header asks for.
 	refused := slices.Contains(refusedHeaders, name)
 	rule := headerRule{}
 	if writes && !refused {
@@ -224,7 +226,7 @@ func (c *call) checkHeader(name string, values []string, writes bool) error {
 		}
 	}
 	switch {
-	case refused && c.isHarmless(name, values):
+	case refused && c.isHarmless(name, values): // ignore the header
 	case refused:
 		return s3.Explain(notImplemented("The header "+strings.ToLower(name)+" in "+c.op.name),
 			s3.Detail{Name: "Header", Value: name})
@@ -246,6 +248,7 @@ func (c *call) isHarmless(name string, values []string) bool {
 	case !strings.HasPrefix(name, "X-") && strings.Join(values, "") == "":
 		return true // proxies and libraries send empty headers for ranges and conditions that nobody has set
 	case name == "If-Match":
+		// "*" asks only that the resource exists. All operations but these two demand that anyway.
 		return slices.Equal(values, []string{"*"}) && c.op.name != "CreateBucket" && c.op.name != "DeleteObjects"
 	case name == "If-None-Match":
 		return c.op.name == "CreateBucket" // CreateBucket never changes a bucket that exists
@@ -255,8 +258,12 @@ func (c *call) isHarmless(name string, values []string) bool {
 		return true // in a replica or an import, the header is only metadata of the original
 	case name == forceHeader && c.op.name == "DeleteObject" && c.bkt.Versioning == cluster.Unversioned &&
 		!strings.HasSuffix(c.key, "/"):
-		return !c.mayBeFolder() // applications also set the header when they delete a single object
+		// Applications also set this header when they delete a single object. It changes nothing
+		// then, unless there are keys below that of the object.
+		return !c.mayBeFolder()
 	}
+
+	// Any other header is harmless only with the value that asks for what ostor does anyway.
 	usual, ok := defaultValues[name]
 	if !ok || len(values) != 1 {
 		return false
@@ -267,8 +274,8 @@ func (c *call) isHarmless(name string, values []string) bool {
 	return strings.EqualFold(values[0], usual)
 }
 
-// mayBeFolder reports whether there may be keys below the key of the request, as in a folder. It
-// returns false for a caller who may not list these keys, who must not learn of them.
+// mayBeFolder reports whether there may be keys below the key of the request, as in a folder. If
+// the caller may not list these keys, it returns false, so that the caller does not learn of them.
 func (c *call) mayBeFolder() bool {
 	folder := target{bucket: c.bkt, settings: c.settings, listed: c.key + "/"}
 	if d, err := c.decide(&folder, listKeys); err != nil || d.Effect != access.Allowed {
@@ -286,32 +293,35 @@ func isOff(value string) bool {
 // byteRange matches the values of Range and Content-Range: first byte, last byte and total.
 var byteRange = regexp.MustCompile(`^bytes[ =](\d{1,18})-(\d{0,18})(?:/(\d{1,18}|\*))?$`)
 
-// coversBody reports whether the range in a write changes nothing, because it covers the whole
-// object, or is as long as the part. Uploaders for browsers send a range with every request.
+// coversBody reports whether value, the Range or Content-Range of a write, can be ignored. That is
+// so if it covers the whole object, or is as long as the part. Uploaders for browsers send a range
+// with every request.
 func (c *call) coversBody(value string) bool {
 	m := byteRange.FindStringSubmatch(value)
 	if m == nil {
 		return false
 	}
+	total := m[3] // the size of the whole object, if the header gives it
 	first, _ := strconv.ParseInt(m[1], 10, 64)
 	last, err := strconv.ParseInt(m[2], 10, 64)
 	if err != nil { // the range has no last byte, so it goes to the end
-		return first == 0 && m[3] == ""
+		return first == 0 && total == ""
 	}
 	length := strconv.FormatInt(last-first+1, 10)
-	body := cmp.Or(c.header("X-Amz-Decoded-Content-Length"), strconv.FormatInt(c.r.ContentLength, 10))
+	bodyLength := cmp.Or(c.header("X-Amz-Decoded-Content-Length"), strconv.FormatInt(c.r.ContentLength, 10))
 	switch c.op.name {
 	case "UploadPart":
-		return length == body
+		return length == bodyLength
 	case "PutObject":
-		return first == 0 && length == m[3] && length == body
-	case "PostObject":
-		return first == 0 && length == m[3]
+		return first == 0 && length == total && length == bodyLength
+	case "PostObject": // the body is the whole form, so its length says nothing
+		return first == 0 && length == total
 	}
 	return false
 }
 
-// checkBody refuses a body that would be ignored, or stored with its framing.
+// checkBody refuses a body that the operation would ignore, or that would be stored together with
+// its aws-chunked framing.
 func (c *call) checkBody() error {
 	switch {
 	case c.r.ContentLength == 0, c.op.name == "DeleteBucket", c.op.name == "AbortMultipartUpload":
@@ -319,12 +329,12 @@ func (c *call) checkBody() error {
 	case c.op.name == "PutObject" || c.op.name == "UploadPart":
 		return c.checkFraming()
 	case c.r.Method != http.MethodDelete && c.op.name != "CopyObject" && c.op.name != "UploadPartCopy":
-		return nil
+		return nil // the operation takes a document or a form
 	}
 	// A DELETE or a copy takes no body. Refuse one, because it may say which part of the resource
 	// the sender means. But accept an empty JSON value, which some HTTP libraries send.
-	const most = 100
-	body, err := c.wholeBody(most)
+	const maxBytes = 100
+	body, err := c.wholeBody(maxBytes)
 	text := strings.Join(strings.Fields(string(body)), "")
 	if err == nil && slices.Contains([]string{"", "{}", "[]", `""`, "null", "undefined"}, text) {
 		return nil
@@ -344,6 +354,9 @@ func (c *call) checkFraming() error {
 	if decoded == "" || chunked {
 		return nil
 	}
+
+	// The body has a decoded length, but is not announced as chunked. It is plain only if that
+	// length is its real one.
 	if err := c.gatherUnsized(); err != nil {
 		return err
 	}

@@ -18,12 +18,12 @@ import (
 var foreignParameters = []string{"append", "multipart-manifest"}
 
 // foreignReads are the parameters that select MinIO's own reads of a bucket. They are refused,
-// because MinIO's clients would misread the listing that they would get instead.
+// because the request would otherwise get a listing, which MinIO's clients would misread.
 var foreignReads = []string{"minio-inventory", "qos", "qos-metrics", "replication-check", "replication-metrics",
 	"replication-reset-status"}
 
-// harmlessParameters has headers with the value that changes nothing. With that value, they are
-// accepted as parameters of any URL.
+// harmlessParameters has x-amz-* headers, each with the value that changes nothing. With that
+// value, the header is accepted as a parameter even in a URL that is not presigned.
 var harmlessParameters = map[string]string{
 	"X-Amz-Acl": "private", "X-Amz-Request-Payer": "requester", "X-Amz-Storage-Class": "STANDARD",
 	"X-Amz-Metadata-Directive": "COPY", "X-Amz-Tagging-Directive": "COPY",
@@ -31,16 +31,18 @@ var harmlessParameters = map[string]string{
 }
 
 // harmlessWords are parameters that applications and people add to URLs, and that select nothing in
-// any store. They are listed because some of them begin like a sub-resource.
+// any store. Without this list, those that resemble a sub-resource would be refused.
 var harmlessWords = set("attachment", "cachebust", "cachebuster", "debug", "download", "inline", "nocache", "notify",
 	"overwrite", "pretty", "replace", "requestid", "resize", "retry", "sessionid", "timestamp", "token", "trace",
 	"verbose")
 
-// checkParameter refuses a parameter that would make a write do something else than its sender
-// means.
+// checkParameter refuses a query parameter of a write if ignoring it would do something other than
+// the sender means.
 func (c *call) checkParameter(p param) error {
 	_, subresource, _ := strings.Cut(c.op.request, "?")
 	lower := strings.ToLower(p.name)
+
+	// Deal with the parameters that are known, or known to be harmless.
 	switch {
 	case p.name == subresource:
 		return nil
@@ -52,9 +54,12 @@ func (c *call) checkParameter(p param) error {
 		return nil
 	case harmlessWords[bareName(p.name)]:
 		return nil
-	case p.value == "" && isNear(p.name, "versionId") && c.key != "":
+	case p.value == "" && isNear(p.name, "versionId") && c.key != "": // an empty version id names nothing
 		return nil
 	}
+
+	// Refuse a parameter with which the sender seems to mean only one version, upload, part or
+	// prefix.
 	versionOfBucket := p.name == "versionId" && c.key == ""
 	narrowsDelete := c.r.Method == http.MethodDelete && (p.name == "partNumber" || p.name == "prefix")
 	if versionOfBucket || narrowsDelete {
@@ -63,6 +68,8 @@ func (c *call) checkParameter(p param) error {
 	if meant := misspelt(p.name, "versionId", "uploadId", "partNumber"); meant != "" && c.couldMiss(meant) {
 		return badArgument(p.name, p.value, "The parameter "+strconv.Quote(p.name)+" is unknown. Is it "+meant+"?")
 	}
+
+	// If no sub-resource has selected the operation, refuse a parameter that was meant as one.
 	if subresource != "" || p.name == "" || c.op.auth == signedForm {
 		return nil
 	}
@@ -73,7 +80,7 @@ func (c *call) checkParameter(p param) error {
 }
 
 // couldMiss reports whether the request lacks the parameter with this name, and would do something
-// else if it had it.
+// else if it had that parameter. Then a similar name is probably a misspelling.
 func (c *call) couldMiss(name string) bool {
 	switch {
 	case c.query.has(name), c.op.name == "DeleteObjects" && name != "versionId":
@@ -98,22 +105,22 @@ func (c *call) isPlainWrite() bool {
 }
 
 // seemsSubresource reports whether a parameter that selects no operation was meant to select one.
-// Sub-resources are words without a value. But so is ?nocache, which applications add to the URLs
-// of objects.
+// Sub-resources are words without a value. But applications add such words to the URLs of objects
+// too, such as ?nocache, so this is a guess.
 func (c *call) seemsSubresource(p param) bool {
 	lower := strings.ToLower(p.name)
 	switch {
 	case strings.Contains(lower, ";"): // ?tagging;versionId=1 is one parameter
 		return true
 	case p.value != "", lower[0] < 'a' || lower[0] > 'z', strings.HasPrefix(lower, "response-"):
-		return false
+		return false // it has a value, is no word, or overrides a header of the reply
 	case routes.resemblesSubresource(p.name):
 		return true
 	case strings.ContainsAny(lower, "0123456789_"):
-		return false
+		return false // no sub-resource has these characters
 	}
 	// An unknown word counts as a sub-resource in a request for a bucket, and when an SDK of Amazon
-	// sends it. That SDK is then newer than this server.
+	// sends it. In the second case, the SDK is probably newer than this server.
 	return c.key == "" || c.header("Amz-Sdk-Invocation-Id") != ""
 }
 
@@ -137,7 +144,9 @@ func (c *call) checkHeaderInQuery(p param) error {
 	name := textproto.CanonicalMIMEHeaderKey(p.name)
 	_, known := writeHeaders[name]
 	switch {
+	// The cases without a statement accept the parameter.
 	case !known && !slices.Contains(refusedHeaders, name), signatureParams[name]:
+		// The parameter is no header that matters, or belongs to a signature.
 	case c.header(name) == strings.TrimSpace(p.value):
 		// The request has the same header, from the client or from takeQueryHeaders.
 	case p.value != "" && p.value == harmlessParameters[name]:
@@ -151,7 +160,8 @@ func (c *call) checkHeaderInQuery(p param) error {
 	return nil
 }
 
-// misspelt returns the first of names of which name is a misspelling, or "".
+// misspelt returns the first of the correct names that name is a misspelling of, or "" if there is
+// none.
 func misspelt(name string, names ...string) string {
 	for _, meant := range names {
 		if name != meant && isNear(name, meant) {
@@ -191,7 +201,7 @@ var separators = strings.NewReplacer("-", "", "_", "", " ", "", "?", "", "amp;",
 // resemblesSubresource reports whether a name differs from the name of a sub-resource by one typo,
 // or begins with the same three letters, as "tags" and "tagging" do.
 func (t *routingTable) resemblesSubresource(name string) bool {
-	const stem = 3
+	const stem = 3 // how many letters at the beginning are compared
 	name = bareName(name)
 	for known := range t.bareNames {
 		sameStem := len(name) >= stem && strings.HasPrefix(known, name[:stem])

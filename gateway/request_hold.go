@@ -23,9 +23,9 @@ const (
 	stackBytes  = 16 << 10 // for each goroutine that calls a server
 )
 
-// keepMemory notes memory that the request is about to use. A running request need not reserve it,
-// because the number of running requests bounds it. It counts only while the request is held, or
-// has just woken.
+// keepMemory records memory that the request is about to use. That memory counts against a limit
+// only while the request is held, or has just woken. A running request need not reserve it, because
+// the number of running requests bounds it.
 func (c *call) keepMemory(bytes int64) error { return c.slowWhenBusy(c.admission.held.Keep(bytes)) }
 
 // keepPage calls keepMemory for a page of a listing with this number of items.
@@ -37,8 +37,8 @@ func (c *call) optionalContext() context.Context { return c.admission.held.Witho
 
 // chooseWaits decides, before authentication, how the request behaves while a service is
 // unreachable. A request for the state of the cluster never waits, because it must show a fault at
-// once. An operation that needs a fresh access key waits for the name server, and uses no stale
-// one.
+// once. An operation that must not accept a revoked access key waits for the name server, and does
+// not fall back on a stale cached key.
 func (c *call) chooseWaits() {
 	switch ctx := c.r.Context(); {
 	case c.op == management && c.r.URL.Path == admin.Prefix+"/cluster",
@@ -55,11 +55,12 @@ func (c *call) needsFreshKey() bool {
 	switch {
 	case c.op.manages(), c.op == minioAdmin, c.op.name == "PutObjectAcl":
 		return true
+	// Other requests for objects, forms and deletions also work with a cached key.
 	case c.key != "", c.op.auth == signedForm, c.op.auth == signedSTS, c.op.class == classDelete,
 		c.op.name == "DeleteBucket":
 		return false
 	}
-	return c.r.Method != http.MethodGet && c.r.Method != http.MethodHead // the request changes a bucket
+	return c.r.Method != http.MethodGet && c.r.Method != http.MethodHead // true if it creates or changes a bucket
 }
 
 // connectivityOf returns a function that reports whether the mount is stalled, and whether this

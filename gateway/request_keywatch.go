@@ -15,8 +15,8 @@ import (
 // account. A thief could otherwise go on for days, or finish a slow request after the operator has
 // cleaned up.
 //
-// As at Amazon, a transfer outlives a key that expires or is deleted. So the usual rotation of keys
-// breaks none.
+// As at Amazon, a transfer outlives an access key that expires or is deleted. So the usual rotation
+// of keys breaks no transfer.
 type keyWatch struct {
 	lookup s3.Lookup
 	key    string       // the access key, or for a temporary key the permanent one that made it
@@ -38,12 +38,14 @@ func (c *call) watchKey() {
 	}
 	w.lookup = c.g.lookup
 	w.next.Store(int64(conn.Elapsed() + recheckEvery))
+
+	// Let the reads of the body and the writes of the reply check the key from time to time.
 	c.body.Guard = w
 	c.w.guard = w
 }
 
-// Check returns an error if the operator has disabled the key. If the key cannot be looked up, the
-// transfer goes on.
+// Check returns an error if the operator has disabled the access key. It looks the key up at most
+// once in recheckEvery. If that lookup fails, the transfer goes on.
 func (w *keyWatch) Check() error {
 	now := conn.Elapsed()
 	if int64(now) < w.next.Load() {

@@ -21,7 +21,7 @@ import (
 
 // limitState is what the limits know about one request.
 type limitState struct {
-	// limitsOf caches its last answer here: ofUser has the limits of user.
+	// limitsOf caches its last answer in these two fields: the id of a user, and their limits.
 	user   cluster.UserID
 	ofUser account.Effective
 
@@ -42,12 +42,12 @@ func (s *limitState) refuse(err error) error {
 	return err
 }
 
-// wereReached reports whether a limit has refused the request. Then the server has no problem,
-// although the status may be 503.
+// wereReached reports whether a rate limit or a similar limit has refused the request. Then the
+// server has no problem, although the status may be 503.
 func (s *limitState) wereReached() bool { return s.refusal != nil }
 
 // limitRates returns s3.ErrSlowDown when the caller or the bucket has used up its limit. It also
-// prepares the limits of bandwidth.
+// prepares the limits of bandwidth for the body and the reply.
 //
 // If the limits cannot be read, none apply. Nobody should be refused because of a server that the
 // request does not otherwise need.
@@ -58,15 +58,15 @@ func (c *call) limitRates() error {
 		return nil
 	}
 	if !c.who.anonymous {
-		if l, err := c.limitsOf(c.optionalContext(), c.who.user); err == nil {
-			if err := c.limitTo(&l.User, throttle.Subject{User: c.who.user}); err != nil {
+		if all, err := c.limitsOf(c.optionalContext(), c.who.user); err == nil {
+			if err := c.limitTo(&all.User, throttle.Subject{User: c.who.user}); err != nil {
 				return err
 			}
 		}
 	}
 	if c.bkt == nil || c.rights.decision.Effect != access.Allowed {
-		// If the decision is still open, the handler calls limitBucket once the object, the upload
-		// or a key in the body is allowed.
+		// Only allowed requests count for the bucket. If access is not decided yet, the handler
+		// calls limitBucket once the object, the upload or a key in the body is allowed.
 		return nil
 	}
 	return c.limitBucket()
@@ -76,6 +76,7 @@ func (c *call) limitRates() error {
 // allowed count: otherwise strangers could use up the limits.
 func (c *call) limitBucket() error {
 	c.limits.bucketOnce.Do(func() {
+		// The bucket's own limits take precedence over the defaults that its owner has for buckets.
 		var defaults limits.Limits
 		if l, err := c.limitsOf(c.optionalContext(), c.bkt.Owner); err == nil {
 			defaults = l.Bucket
@@ -130,12 +131,14 @@ func (c *call) limitTo(l *limits.Values, of throttle.Subject) error {
 	if wait > 0 {
 		return c.slowDown(of, wait, fmt.Sprintf("%d bytes a second", transfer.Rate))
 	}
+
+	// The pace slows down the reads of the body, or the writes of the reply.
 	*paces = append(*paces, pace)
 	return nil
 }
 
-// rateOf returns the limit in requests a second for a class of operations, and the name of that
-// limit.
+// rateOf returns the limit in requests per second for a class of operations, and the name of that
+// limit. A class without a limit of its own has the default one.
 func rateOf(r *limits.Operations, c class) (float64, string) {
 	own := [classCount]float64{classGet: r.Get, classPut: r.Put, classList: r.List, classDelete: r.Delete}[c]
 	if own > 0 {
@@ -151,8 +154,8 @@ func (c *call) slowDown(of throttle.Subject, wait time.Duration, limit string) e
 	return &refusal{error: err, reason: "The " + of.Kind() + " has reached its limit of " + limit + "."}
 }
 
-// retryAfter notes that a limit refuses the request, and returns refusal. The header Retry-After
-// tells the client how long to wait.
+// retryAfter records that a limit refuses the request, and returns refusal. It also adds the header
+// Retry-After, with wait rounded up to whole seconds.
 func (c *call) retryAfter(wait time.Duration, refusal *s3.Error) error {
 	c.errorHeader("Retry-After", strconv.FormatFloat(math.Ceil(wait.Seconds()), 'f', 0, 64))
 	return c.limits.refuse(refusal)
@@ -177,6 +180,8 @@ func (c *call) reserveQuota(bytes, objects int64) error {
 	if err != nil {
 		return err
 	}
+
+	// Reserve in the quota of the bucket, and then in that of its owner.
 	add := limits.Quota{Bytes: bytes, Objects: objects}
 	for _, q := range [...]struct {
 		of    throttle.Subject
@@ -185,7 +190,7 @@ func (c *call) reserveQuota(bytes, objects int64) error {
 		{throttle.Subject{Bucket: c.bkt.ID}, c.settings.Limits.Values(&effective.Bucket).Quota},
 		{throttle.Subject{User: c.bkt.Owner}, effective.User.Quota},
 	} {
-		if q.quota == (limits.Quota{}) {
+		if q.quota == (limits.Quota{}) { // there is no quota
 			continue
 		}
 		reserved, used, ok := c.g.throttle.Reserve(c.r.Context(), q.of, q.quota, add)
@@ -203,8 +208,8 @@ func (c *call) reserveQuota(bytes, objects int64) error {
 	return nil
 }
 
-// replacesObject reports whether the request replaces an object, so that the number of objects
-// stays.
+// replacesObject reports whether the request replaces an object, so that the number of objects does
+// not grow. After an error it returns false.
 func (c *call) replacesObject() bool {
 	if c.bkt.Versioning != cluster.Unversioned || c.op.name == "CreateMultipartUpload" {
 		return false
@@ -217,8 +222,8 @@ func (c *call) replacesObject() bool {
 	return err == nil
 }
 
-// quotaExceeded returns the error for a full quota. Only the owner of the bucket is told the
-// figures.
+// quotaExceeded returns the error for a full quota. what is "user" or "bucket". Only the owner of
+// the bucket is told the figures.
 func (c *call) quotaExceeded(what string, quota, used, add limits.Quota) error {
 	if what == "user" {
 		what = "account" // the users of an account share its quota
@@ -238,7 +243,8 @@ func (c *call) quotaExceeded(what string, quota, used, add limits.Quota) error {
 
 // cancelReservations takes back what a request has reserved, so that it can reserve another size.
 func (c *call) cancelReservations() {
-	c.g.throttle.Release(c.limits.reserved, false)
+	const stored = false
+	c.g.throttle.Release(c.limits.reserved, stored)
 	c.limits.reserved = nil
 }
 
@@ -246,6 +252,7 @@ func (c *call) cancelReservations() {
 // stays counted.
 func (c *call) freeQuotas(end replyEnd) {
 	if len(c.limits.reserved) > 0 {
-		c.g.throttle.Release(c.limits.reserved, c.result.succeeded() && end == replyComplete)
+		stored := c.result.succeeded() && end == replyComplete
+		c.g.throttle.Release(c.limits.reserved, stored)
 	}
 }

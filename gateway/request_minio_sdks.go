@@ -9,8 +9,8 @@ import (
 )
 
 // MinIO's SDKs depend on a few answers that differ from Amazon's. A client whose User-Agent names
-// MinIO gets these answers, from the table below. That gives it no rights, because any client could
-// send the rewritten document itself.
+// MinIO gets these answers, and some of its documents are rewritten. That gives it no rights,
+// because any client could send the rewritten document itself.
 
 // dialect has the behaviour that differs between the clients of Amazon and of MinIO.
 type dialect struct {
@@ -18,7 +18,7 @@ type dialect struct {
 	lifecycle func(*lifecycle.Configuration)
 	policy    func(doc []byte, bucket string) []byte
 
-	putTagging, deleteReplication int  // the statuses of PutBucketTagging and DeleteBucketReplication
+	putTagging, deleteReplication int  // the success statuses of PutBucketTagging and DeleteBucketReplication
 	copyETag                      bool // the reply to CopyObject has the header ETag
 }
 
@@ -39,13 +39,13 @@ var (
 
 // dialect returns the dialect for the client of the request.
 func (c *call) dialect() *dialect {
-	if strings.HasPrefix(c.r.UserAgent(), "MinIO (") { // all SDKs of MinIO, and mc, begin so
+	if strings.HasPrefix(c.r.UserAgent(), "MinIO (") { // the User-Agent of MinIO's SDKs and of mc
 		return &minioDialect
 	}
 	return &amazonDialect
 }
 
 // needsETagHeader reports whether the client is minio-js, which reads the ETag of a copy from a
-// header. So its reply cannot begin early. That does no harm, because this SDK waits without a
-// timeout.
+// header. The reply to its copy therefore cannot begin before the copy is done. That does no harm,
+// because this SDK waits without a timeout.
 func (c *call) needsETagHeader() bool { return strings.Contains(c.r.UserAgent(), " minio-js/") }

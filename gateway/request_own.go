@@ -17,12 +17,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// service is the sender of requests that the gateway sends itself, to write access logs and
-// inventories of a bucket.
+// service is the sender of requests that the gateway sends itself, to write the access logs and
+// inventories of a bucket. It is a service in the sense of Amazon's policies, not a server of the
+// cluster.
 type service struct {
 	name   string          // as policies name it, such as access.LogDelivery
 	source *cluster.Bucket // the bucket whose log or inventory the service writes
-	grants acl.ACL         // what log objects grant to others than their owner
+	grants acl.ACL         // the additional grants in the ACL of each log object
 }
 
 // conditionValue returns the value of a condition key about the sender.
@@ -50,15 +51,17 @@ func (s *service) newObject(c *call) (owner cluster.UserID, value []byte, err er
 	if err := c.checkNewACL(c.settings, s.grants); err != nil {
 		return 0, nil, err
 	}
+	// Both the bucket's owner and the log service get full control.
 	grants := append(acl.Private(uint64(c.bkt.Owner)), acl.Private(uint64(logDeliveryUser))...)
 	return logDeliveryUser, append(grants, s.grants...).Encode(), nil
 }
 
-// putAs stores an object for a service. It calls the steps of a PutObject directly, without a
-// connection or a signature. The object is described as a request, because that is what policy
-// conditions, quotas, encryption, events and logs read.
+// putAs stores an object in the name of s, the writer of access logs or inventories. It calls the
+// steps of a PutObject directly, without a connection or a signature. It makes up an HTTP request,
+// because policy conditions, quotas, encryption, events and logs all read one.
 func (g *Gateway) putAs(ctx context.Context, s *service, bucket, key string, h http.Header, body []byte) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPut, "", bytes.NewReader(body))
+	const noURL = "" // the URL is set below, so that the key is not parsed
+	r, err := http.NewRequestWithContext(ctx, http.MethodPut, noURL, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -68,7 +71,8 @@ func (g *Gateway) putAs(ctx context.Context, s *service, bucket, key string, h h
 
 	// If the handler panics, answer recovers, and err keeps this value.
 	err = fault.New(fault.Internal, "the request panicked")
-	g.answer(noReply{}, r, "", func(g *Gateway, c *call) error {
+	const pathStyle = "" // no bucket is in the host name
+	g.answer(noReply{}, r, pathStyle, func(g *Gateway, c *call) error {
 		c.who.service = s
 		err = g.serveOwn(ctx, c)
 		return err
@@ -84,8 +88,8 @@ func (g *Gateway) putAs(ctx context.Context, s *service, bucket, key string, h h
 // also c.sig unless the sender is a service.
 //
 // job is the context of the background job that sends the request. If that context says how long
-// calls wait for a service, the request waits as long. Otherwise the job will retry a failed
-// request, so the request waits only to learn whether its change was made.
+// calls wait for an unreachable server, the request waits as long. Otherwise the job will retry a
+// failed request, so the request waits only at its commit, to learn whether its change was made.
 func (g *Gateway) serveOwn(job context.Context, c *call) error {
 	if r := hold.Of(job); r != nil {
 		c.req = *c.r.WithContext(hold.With(c.r.Context(), r))

@@ -42,8 +42,9 @@ type recordState struct {
 // complete.
 const statusClientGone = 499
 
-// finish counts and logs a request.
+// finish counts and logs a request that has ended. start is when the request arrived.
 func (g *Gateway) finish(c *call, start time.Time) {
+	// Find when the request had arrived completely, and when its reply began.
 	w := c.w
 	replied := w.first
 	if replied.IsZero() {
@@ -56,17 +57,19 @@ func (g *Gateway) finish(c *call, start time.Time) {
 
 	// Choose the status that the logs and the metrics show.
 	status := cmp.Or(c.result.status, w.status)
-	if status == 0 {
+	if status == 0 { // no status was ever sent
 		status = http.StatusInternalServerError
 	}
 	if c.clientLeft() {
 		g.metrics.cancelled.Inc()
-		status = min(status, statusClientGone) // a 5xx must not count as an error of the server then
+		status = min(status, statusClientGone) // a 5xx becomes 499, and is no error of the server
 	}
 	observed := status
 	if c.limits.wereReached() {
 		observed = http.StatusTooManyRequests // the 503 of a limit is no error of the server
 	}
+
+	// Count the request, and record that its access key was used.
 	turnAround := max(replied.Sub(received), 0)
 	g.metrics.observe(c.op, observed, turnAround, c.body.Bytes, w.bytes)
 	g.metrics.usage.add(c, c.body.Bytes, w.bytes)
@@ -77,12 +80,14 @@ func (g *Gateway) finish(c *call, start time.Time) {
 	if c.sig != nil {
 		key := c.sig.Credential.AccessKey
 		if c.sig.Credential.Temporary {
-			key = c.sig.Credential.Parent
+			key = c.sig.Credential.Parent // the permanent key that has made the temporary one
 		}
 		if key != "" {
 			g.accounts.Used(key)
 		}
 	}
+
+	// Write the trace, the log of this process, and the access logs of the buckets.
 	if c.record.span != nil {
 		c.endSpan(status)
 	}
@@ -95,8 +100,9 @@ func (g *Gateway) finish(c *call, start time.Time) {
 	}
 }
 
-// knownBucket returns the record of the request's bucket, or nil. For a request that was refused
-// before its bucket was found, for example because of its signature, it returns the cached record.
+// knownBucket returns the record of the request's bucket, or nil. If the request was refused before
+// it had looked up its bucket, for example because of its signature, knownBucket takes the record
+// from the cache.
 func (c *call) knownBucket() *cluster.Bucket {
 	if c.bkt == nil && c.bucket != "" {
 		if known := c.g.buckets.find(c.bucket); known != nil {
@@ -106,6 +112,7 @@ func (c *call) knownBucket() *cluster.Bucket {
 	return c.bkt
 }
 
+// isLogged reports whether a bucket has an access log. b may be nil.
 func isLogged(b *cluster.Bucket) bool { return b != nil && attr(b.Attrs, cluster.AttrLogging) != nil }
 
 // observe counts a finished request. op is nil when the request was refused before its operation
@@ -190,7 +197,7 @@ func (g *Gateway) countTraffic(c *call, status int) {
 	k := traffic.Key{User: c.who.user}
 	byOwner := c.bkt != nil && c.sig != nil && c.who.user == c.bkt.Owner
 	countsForBucket := c.bkt != nil && (status != http.StatusForbidden || byOwner)
-	if !countsForBucket && c.sig == nil {
+	if !countsForBucket && c.sig == nil { // there is neither a bucket nor a user to count for
 		return
 	}
 	if countsForBucket {
@@ -198,6 +205,8 @@ func (g *Gateway) countTraffic(c *call, status int) {
 		k.Created = c.bkt.Created.Unix()
 		k.Owner = c.bkt.Owner
 	}
+
+	// Count the bytes, and one request in the class of the operation.
 	n := traffic.Counts{In: c.body.Bytes, Out: c.w.bytes}
 	byClass := [classCount]*int64{
 		classOther: &n.Other, classGet: &n.Get, classPut: &n.Put, classList: &n.List, classDelete: &n.Delete,
@@ -210,7 +219,7 @@ func (g *Gateway) countTraffic(c *call, status int) {
 type usageTable[K comparable] struct {
 	mu    sync.RWMutex
 	m     map[K]*counters
-	clock atomic.Uint64 // counts insertions, and measures the age of entries
+	clock atomic.Uint64 // goes up with each insertion; the age of entries is measured by it
 	other counters
 }
 
@@ -232,11 +241,14 @@ func (c *counters) add(kind class, in, out int64) {
 	}
 }
 
-// add counts a request for k. Only the first request for k takes the write lock.
+// add counts a request for k, a bucket or a user. Only the first request for k takes the write
+// lock.
 func (t *usageTable[K]) add(k K, kind class, in, out int64) {
 	t.mu.RLock()
 	c, ok := t.m[k]
 	if ok {
+		// Mark the entry as used. Write only if the clock has moved, because many requests share
+		// it.
 		if now := t.clock.Load(); c.seen.Load() != now {
 			c.seen.Store(now)
 		}
@@ -246,6 +258,8 @@ func (t *usageTable[K]) add(k K, kind class, in, out int64) {
 	if ok {
 		return
 	}
+
+	// Insert the entry, unless another request has just done so.
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c, ok = t.m[k]
@@ -263,8 +277,8 @@ func (t *usageTable[K]) add(k K, kind class, in, out int64) {
 	c.add(kind, in, out)
 }
 
-// drop removes the least recently used eighth of the entries, and adds their counts to t.other.
-// Dropping many at a time makes the search rare.
+// drop removes an eighth of the entries, roughly the least recently used ones, and adds their
+// counts to t.other. Dropping many at a time makes the search rare. The write lock must be held.
 func (t *usageTable[K]) drop() {
 	const keep = maxUsage - maxUsage/8
 	now := t.clock.Load()

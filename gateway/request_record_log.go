@@ -40,13 +40,15 @@ func truncated(s string, max int) string {
 	return s
 }
 
-// endSpan adds the attributes of a finished request to its trace, and ends the trace. Their names
-// come from OpenTelemetry. The trace has no URL, which may contain a signature, and no key, in
-// which customers put personal data. The access log has the key under the same request id.
+// endSpan adds the attributes of a finished request to its trace, and ends the trace. The names of
+// the attributes come from OpenTelemetry. The trace has no URL, which may contain a signature, and
+// no object key, in which customers put personal data. The access log has the key under the same
+// request id.
 func (c *call) endSpan(status int) {
 	s := c.record.span
 	s.Rename(c.op.String())
-	s.Text("http.request.method", truncated(c.r.Method, 16))
+	const maxMethod = 16 // a client can send a method of any length
+	s.Text("http.request.method", truncated(c.r.Method, maxMethod))
 	route := "/"
 	if c.bucket != "" {
 		route = "/{bucket}"

@@ -19,24 +19,28 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// recordRequest records a finished request in the access log. It also keeps the request for ostor
-// trace if it has failed, was slow, or somebody is tracing. If neither applies, it only reads the
-// clock.
+// recordRequest records a finished request in the access log of this process, if there is one. It
+// also keeps the request for ostor trace if the request has failed or was slow, or if somebody is
+// tracing. replied is when the reply began.
 func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
+	// Decide where the request is recorded. If nowhere, return before anything is allocated.
 	took := time.Since(start)
 	hasError := c.result.code != "" && status != http.StatusNotModified
 	failed := status >= http.StatusBadRequest || hasError || c.hasRefusedKeys()
-	// A watcher runs for long by design, so ostor trace leaves it out unless it has failed.
+	// A request that streams events runs for long by design, so ostor trace leaves it out unless it
+	// has failed.
 	endedWell := status < http.StatusBadRequest || status == statusClientGone
-	watched := endedWell && c.isWatcher()
-	mayTrace := g.recorder.requests != nil && !watched
+	streamed := endedWell && c.isWatcher()
+	mayTrace := g.recorder.requests != nil && !streamed
 	notable := failed || took >= requests.Slow
 	traced := mayTrace && (notable || g.recorder.requests.IsWatched())
 	logged := g.recorder.accessLog != nil || g.recorder.accessLines != nil
 	if !traced && !logged {
 		return
 	}
-	e := accesslog.Entry{Watches: watched, Request: requests.Request{ID: c.id, Time: start, Duration: took,
+
+	// Describe the request. For a listing, the prefix takes the place of the key.
+	e := accesslog.Entry{Watches: streamed, Request: requests.Request{ID: c.id, Time: start, Duration: took,
 		FirstByte: replied.Sub(start), Method: c.r.Method, Operation: c.op.String(), Call: c.apiCallName(),
 		Bucket: c.bucket, Key: c.key, Status: status, Received: c.body.Bytes, Sent: c.w.bytes,
 		Client: c.r.RemoteAddr, Agent: c.header("User-Agent"), Sender: c.tracedSender()}}
@@ -73,14 +77,16 @@ func (c *call) outlastsKey() bool {
 		return true
 	case "PutObject", "PostObject", "CopyObject", "CreateMultipartUpload":
 		h := c.r.Header
-		return c.sharesBucket() || len(h["X-Amz-Object-Lock-Mode"]) > 0 || len(h["X-Amz-Object-Lock-Legal-Hold"]) > 0
+		hasACL := c.sharesBucket() // this check of the headers works for an object too
+		return hasACL || len(h["X-Amz-Object-Lock-Mode"]) > 0 || len(h["X-Amz-Object-Lock-Legal-Hold"]) > 0
 	}
 	return false
 }
 
-// apiCallName returns the name of the call within an API that counts as one operation, such as the
-// Action of an IAM request, or "". It leaves out the rest of a path, where people put access keys,
-// and by mistake secret keys.
+// apiCallName returns the name of the call within an API whose requests all count as one operation,
+// such as the Action of an IAM request. For other requests it returns "". From the path of the
+// management API it takes only the first element, because people put access keys into the rest, and
+// by mistake secret keys.
 func (c *call) apiCallName() string {
 	switch {
 	case c.sts != nil:
@@ -92,6 +98,7 @@ func (c *call) apiCallName() string {
 		return controlplane.LegacyResource(c.query)
 	case c.op == minioAdmin:
 		if _, err := minioapi.Find(c.r); err == nil || minioapi.IsTrace(c.r) {
+			// Cut off the version of the API, as in /minio/admin/v3/info.
 			_, name, _ := strings.Cut(strings.TrimPrefix(c.r.URL.Path, "/minio/admin/"), "/")
 			return name
 		}
@@ -119,12 +126,13 @@ func (c *call) tracedSender() requests.Sender {
 	return requests.Sender{}
 }
 
+// senderOf describes the owner of a credential for the trace and the logs.
 func senderOf(who *s3.Credential) requests.Sender {
 	s := requests.Sender{Account: who.Email, AccountID: requests.ID(who.UserID), AccessKey: who.AccessKey,
 		UserID: requests.ID(cmp.Or(who.Member, who.UserID)), ParentKey: who.Parent}
 	if who.Profile != nil {
 		s.User = who.Profile.Name
-	} else if who.Member != 0 {
+	} else if who.Member != 0 { // an IAM user without a profile
 		s.User, _ = admin.UserName(who.MemberEmail, cluster.UserID(who.UserID).String())
 	}
 	return s
@@ -145,14 +153,17 @@ func (c *call) describeFailure(r *requests.Request) {
 		e := errorFor(cause)
 		r.Code = e.Code
 		r.Message = e.Message
-		if e.Status == http.StatusNotFound { // these errors are frequent, and need no explanation
+		if e.Status == http.StatusNotFound { // a 404 is frequent, and needs no explanation
 			return
 		}
 		if e.Status >= http.StatusInternalServerError && cause.Error() != e.Error() {
-			r.Why = &requests.Why{Reason: cause.Error(), Private: true} // the cause names files and hosts
+			// Show the cause only to operators, because it names files and hosts.
+			r.Why = &requests.Why{Reason: cause.Error(), Private: true}
 			return
 		}
 	}
+
+	// Add which action was refused, and why.
 	x := c.explanation()
 	if x.keys > 1 {
 		x.reason += fmt.Sprintf(" In all, %d keys were refused.", x.keys)
@@ -165,15 +176,18 @@ func (c *call) describeFailure(r *requests.Request) {
 	}
 }
 
-// timeSpent returns where the time of a request went. The gateway measures the waits, and the rest
-// is the work of the servers.
+// timeSpent returns where the time of a request went. took is its whole duration. The gateway
+// measures the waits, and counts the rest as the work of the servers.
 func (c *call) timeSpent(took time.Duration) requests.Spent {
+	// These are the waits for the fair queue, for the KMS (Keys), and for a service that moves.
 	s := requests.Spent{Queue: c.admission.permit.Waited(), Keys: time.Duration(c.record.kmsTime.Load())}
 	var service uint64
 	s.Held, service = c.admission.held.Total()
 	if s.Held > 0 {
 		s.HeldFor = serviceName(cluster.ServiceID(service))
 	}
+
+	// These are the waits for the bandwidth limits of the reply and of the body.
 	limitedOut, limit := c.w.paces.Waited()
 	limitedIn, limitIn := c.body.Paces.Waited()
 	if limitedIn > limitedOut { // name the limit that has cost more time
@@ -188,8 +202,8 @@ func (c *call) timeSpent(took time.Duration) requests.Spent {
 	return s
 }
 
-// limitName describes a bandwidth limit for ostor trace. It leaves out the rate of a bucket if
-// another account would learn it.
+// limitName describes a bandwidth limit for ostor trace. It leaves out the rate of a bucket's limit
+// if the request comes from another account, which could read the trace.
 func (c *call) limitName(limit *throttle.Transfer) string {
 	switch rate := parse.FormatSize(limit.Rate) + "/s"; {
 	case limit.Of.User != 0:
@@ -200,6 +214,7 @@ func (c *call) limitName(limit *throttle.Transfer) string {
 	return "the bucket's limit"
 }
 
+// serviceName names the service that a held request has waited for. The id 0 stands for the mount.
 func serviceName(id cluster.ServiceID) string {
 	switch {
 	case id == 0:

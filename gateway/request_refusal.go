@@ -17,7 +17,7 @@ import (
 )
 
 // explained is what the gateway can say about a failed request, beyond the error that the client
-// gets. Only its reason may have facts that the caller's account must not learn.
+// gets. Of its fields, only reason may have facts that the caller's account must not learn.
 type explained struct {
 	action, resource string // such as s3:GetObject and arn:aws:s3:::photos/a.jpg; "" if none
 	reason           string // one or two sentences for the operator; "" if the error says it all
@@ -30,7 +30,7 @@ type explained struct {
 	keys   int // how many keys of a DeleteObjects were refused; the other fields describe the first
 }
 
-// refused keeps the errors of a request, so that the method explanation can describe them later.
+// refused keeps the errors of a request, so that call.explanation can describe them later.
 type refused struct {
 	err error // the error with which the request has ended
 
@@ -41,7 +41,8 @@ type refused struct {
 	keyErr error // the error of the first refused key
 }
 
-// addKey notes that the key with index i of a DeleteObjects was refused.
+// addKey records that the key with index i of a DeleteObjects was refused. It keeps only the error
+// of the key with the lowest index.
 func (r *refused) addKey(i int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -70,6 +71,9 @@ func (c *call) explanation() (x explained) {
 		x.resource = resourceARN(c.bucket, t.key)
 	}
 	x.sender = c.tracedSender()
+
+	// Find the reason by the kind of the error. Only the bucket's own account may learn about its
+	// encryption.
 	if k, ok := errors.AsType[*keyRefusal](err); ok {
 		x.reason = c.signatureReason(k)
 		return x
@@ -96,9 +100,9 @@ const reasonKeyDenied = "The key management service denies ostor the use of the 
 // refusal wraps the error that the client gets, and adds the facts that explain it to operators.
 type refusal struct {
 	error
-	reason string          // whole sentences, which precede the description of decision
+	reason string          // whole sentences; the explanation of the field decision follows them
 	bucket *cluster.Bucket // the bucket whose rules have refused; nil = the bucket of the request
-	hidden bool            // the facts show whether an object exists, which the caller may not learn
+	hidden bool            // the explanation shows whether an object exists, so the caller must not see it
 	byLock bool            // object lock has refused the request: see isLocked
 
 	// These fields describe the action that was refused. action is "" if there is none.
@@ -117,8 +121,8 @@ func deniedIn(b *cluster.Bucket, reason string) error {
 	return &refusal{error: s3.ErrAccessDenied, reason: reason, bucket: b}
 }
 
-// lockRefusal returns a refusal with the error reply for the client. Its reason is the object lock
-// that a name server has named in err.
+// lockRefusal returns a refusal by object lock. reply is the error that the client gets. The reason
+// for operators is the lock that a name server has named in err.
 func lockRefusal(reply *s3.Error, err error) error {
 	lock, ok := errors.AsType[fault.Lock](err)
 	if !ok {
@@ -127,8 +131,8 @@ func lockRefusal(reply *s3.Error, err error) error {
 	return &refusal{error: reply, reason: iam.Sentence(lock), byLock: reply == s3.ErrLocked}
 }
 
-// lockOfOldServer returns the lock in the error of a name server up to 0.5.0, which sends only a
-// text.
+// lockOfOldServer returns the description of the lock in the error of a name server of a release up
+// to 0.5.0, which sends only a text.
 func lockOfOldServer(err error) fault.Lock {
 	const start = "the version is "
 	_, lock, _ := strings.Cut(err.Error(), start) //nolint:gocritic // the texts of a release never change
@@ -149,18 +153,21 @@ func (c *call) explainRefusal(r *refusal, x *explained) {
 	if r.action == "" {
 		return
 	}
+
+	// Name the refused action, and the rule that has refused it.
 	resource := resourceARN(r.bucket.Name, r.key)
 	if !x.private { // otherwise even the name of the refused action would reveal too much
 		x.action = r.action
 		x.resource = resource
 	}
 	what := r.action
-	if resource != resourceARN(c.bucket, c.key) { // it is the source of a copy, or one of several keys
+	if resource != resourceARN(c.bucket, c.key) { // the source of a copy, or one key of a DeleteObjects
 		what += " on " + resource
 	}
 	d := &r.decision
 	x.reason = strings.TrimSpace(r.reason+" "+what) + " is refused, because " + d.refusalReason() + "." + r.aclNote()
-	// Customers must not see the names of the operator's groups and statements.
+	// If a policy of the operator has denied the action, hide the reason. Customers must not see
+	// the names of the operator's groups and statements.
 	if own := d.why.Identity; !own.Denier.IsZero() && own.Layer.Kind == policy.IdentityBased {
 		x.private = x.private || !own.Policy.Policy.OfCustomer()
 	}
@@ -182,14 +189,15 @@ func (d *decision) refusalReason() string {
 	return reasons[d.Rule]
 }
 
-// aclNote returns a sentence that says why no ACL has allowed the request, or "".
+// aclNote returns a sentence that says why no ACL has allowed the request, or "" if there is
+// nothing to say. The sentence begins with a space.
 func (r *refusal) aclNote() string {
 	d := &r.decision
 	if d.Rule != access.ImplicitDeny {
 		return ""
 	}
 	publicACL := d.publicACL
-	if d.owner == 0 { // no object has refused the request, so the bucket's ACL counts
+	if d.owner == 0 { // no object's ACL was asked, so the bucket's ACL counts
 		publicACL = publicACL || r.settings.ACL.Public()
 	}
 	switch {

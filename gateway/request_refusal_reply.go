@@ -30,8 +30,8 @@ import (
 //
 //     Why: these are made to be passed on, and the message has the names of the signer.
 
-// isInsider reports whether the caller's account owns b and the buckets of the request. b may be
-// nil.
+// isInsider reports whether the caller's account owns all buckets of the request, including the
+// source of a copy. If b is not nil, the account must own that bucket too.
 func (c *call) isInsider(b *cluster.Bucket) bool {
 	owns := func(b *cluster.Bucket) bool {
 		if b == nil {
@@ -45,8 +45,9 @@ func (c *call) isInsider(b *cluster.Bucket) bool {
 	return owns(b) && owns(c.bkt)
 }
 
-// mayLearnWhy reports whether the reply may say why the request was refused. The caller must be an
-// insider, and must not use a presigned URL or a form.
+// mayLearnWhy reports whether the reply may say why the request was refused. The caller's account
+// must own the buckets of the request, and b unless that is nil. The caller must not use a
+// presigned URL or a form.
 func (c *call) mayLearnWhy(b *cluster.Bucket) bool {
 	presigned := c.sig != nil && c.sig.Presigned
 	return c.isInsider(b) && c.form == nil && !presigned
@@ -64,8 +65,9 @@ func (c *call) refuse(t *target, a access.Action, d decision) error {
 	return r
 }
 
-// refuseAs returns a refusal whose reply is toStrangers, unless the caller may learn the reason. It
-// logs at level Debug which rule has decided.
+// refuseAs returns the refusal of an action. The client gets an AccessDenied that names the reason
+// if the caller may learn it, and otherwise the error toStrangers. refuseAs logs at level Debug
+// which rule has decided.
 func (c *call) refuseAs(toStrangers error, t *target, a access.Action, d decision) *refusal {
 	c.g.log.LogAttrs(c.r.Context(), slog.LevelDebug, "access denied", slog.String(logkey.RequestID, c.id),
 		slog.String(logkey.Operation, c.op.String()), slog.String("rule", string(d.Rule)))
@@ -84,6 +86,7 @@ func (c *call) refuseAccount(a access.Action, why policy.Reason) error {
 	return c.refuseAs(s3.ErrAccessDenied, &t, a, refusedByIdentity(why))
 }
 
+// refusedByIdentity returns the decision for a request that the caller's own policies have refused.
 func refusedByIdentity(why policy.Reason) decision {
 	return decision{Decision: access.Decision{Effect: access.Denied, Rule: access.IdentityDenies},
 		why: access.Why{Identity: why}}
@@ -105,7 +108,7 @@ func (c *call) refuseMissing(t *target, listing decision) error {
 // list the key of t. So the reply does not reveal that the object exists.
 func (c *call) hideExistence(t *target, r *refusal) error {
 	if !c.isInsider(t.bucket) {
-		return r // strangers get the same plain reply in both cases
+		return r // other accounts get the same plain reply for a missing key anyway
 	}
 	switch listing, err := c.decideListing(t); {
 	case err != nil:
@@ -120,10 +123,11 @@ func (c *call) hideExistence(t *target, r *refusal) error {
 	return r
 }
 
-// mayNotList returns the AccessDenied that an insider without s3:ListBucket gets, both for a
-// missing key and for an object that they may not use.
+// mayNotList returns the AccessDenied for a caller of the bucket's own account who lacks
+// s3:ListBucket. They get it both for a missing key and for an object that they may not use.
 func (c *call) mayNotList(t *target, listing *decision) error {
-	return s3.ErrAccessDenied.With(c.mayNot(listKeys.Name, t.bucket.Name, "") + listing.policyClause(listKeys.Name) +
+	const noKey = "" // a listing is an action on the bucket
+	return s3.ErrAccessDenied.With(c.mayNot(listKeys.Name, t.bucket.Name, noKey) + listing.policyClause(listKeys.Name) +
 		". Without that permission, a missing key gets the same answer as an object that the user may not use.")
 }
 
@@ -133,7 +137,8 @@ func (c *call) refusePublic(setting access.PublicAccessBlock) error {
 	if setting == access.BlockPublicPolicy {
 		because = "public policies are prevented by the BlockPublicPolicy setting in S3 Block Public Access."
 	}
-	r := &refusal{error: s3.ErrAccessDenied, reason: "P" + because[1:]}
+	capitalised := "P" + because[1:] // both texts begin with "public"
+	r := &refusal{error: s3.ErrAccessDenied, reason: capitalised}
 	if c.g.settings.blockPublic() {
 		r.reason += " The operator has turned it on for all buckets."
 	}
@@ -145,8 +150,8 @@ func (c *call) refusePublic(setting access.PublicAccessBlock) error {
 	return r
 }
 
-// explainBypass extends a refusal by object lock if the caller has asked to bypass governance, but
-// lacks that right. The new refusal says so. It returns other errors as they are.
+// explainBypass explains a refusal by object lock further, if the caller has asked to bypass a
+// governance retention but lacks that right. It returns other errors as they are.
 func (c *call) explainBypass(err error, key, version string) error {
 	lock, ok := errors.AsType[*refusal](err)
 	if !ok || !lock.byLock || !c.asksBypass() {

@@ -27,8 +27,8 @@ type keyRefusal struct {
 func (k *keyRefusal) Unwrap() error { return k.error }
 
 // unknownSender returns the sender of a request whose access key may belong to nobody. People swap
-// the access key with the secret key by mistake, so the result shows only a part of the key, unless
-// it has the form of ostor's access keys.
+// the access key with the secret key by mistake. So unless the key has the form of ostor's access
+// keys, the result has only a part of it, and a fingerprint.
 func (g *Gateway) unknownSender(key string) requests.Sender {
 	s := requests.Sender{AccessKey: account.ShownKey(key)}
 	if a, ok := g.accounts.(interface{ Fingerprints(string) []string }); ok && s.AccessKey != key {
@@ -44,7 +44,7 @@ const ownerWait = 250 * time.Millisecond
 
 // refuseKey adds the access key and its owner to an error of authentication. The verifiers check
 // the clock and the region before they look up the key, so refuseKey may have to look it up itself.
-// That costs no more than a wrong signature does.
+// A request with a wrong signature causes the same lookup, so this is no new cost.
 func (c *call) refuseKey(err error) error {
 	key := c.namedKey()
 	if key == "" {
@@ -67,15 +67,16 @@ func (c *call) refuseKey(err error) error {
 		cred, lookupErr = c.g.lookup(ctx, key)
 	}
 
-	// If the key exists but does not work, the error names its owner.
+	// If the key exists but does not work, for example because it is disabled, the error of the
+	// lookup names its owner.
 	parent := cred.Parent
 	if e, ok := errors.AsType[*account.KeyError](lookupErr); ok {
 		parent = e.Parent
 		cred, lookupErr = c.g.accounts.Identity(ctx, e.User)
-		if lookupErr != nil { // the user is disabled too
+		if lookupErr != nil { // the user is disabled too, so use what the error knows
 			cred = s3.Credential{UserID: uint64(e.Account), Email: e.Name}
 			lookupErr = nil
-			if e.User != e.Account {
+			if e.User != e.Account { // the owner is an IAM user
 				cred.Email = ""
 				cred.Member = uint64(e.User)
 				cred.MemberEmail = e.Name
@@ -103,14 +104,17 @@ func isAboutRequest(err error) bool {
 // namedKey returns the access key that the request names, or "". It also works for a malformed
 // signature.
 func (c *call) namedKey() string {
+	// Find the credential of version 4, KEY/DATE/REGION/SERVICE/aws4_request, or the key of
+	// version 2. They are in the query, in the header Authorization, or in a form.
 	v4 := c.query.get("X-Amz-Credential")
 	v2 := c.query.get("AWSAccessKeyId")
 	switch header := c.header("Authorization"); {
 	case sigv4.InHeader(c.r):
 		_, v4, _ = strings.Cut(header, "Credential=")
 		v4, _, _ = strings.Cut(v4, "/aws4_request")
-		v4 += "/"
+		v4 += "/" // the loop below expects a terminator, so leave an empty one
 	case sigv2.InHeader(c.r):
+		// The header has the form "AWS KEY:SIGNATURE".
 		v2 = strings.TrimPrefix(header[:max(strings.LastIndexByte(header, ':'), 0)], "AWS ")
 	case c.form != nil && c.form.Form != nil:
 		v4 = c.form.Get("x-amz-credential")
@@ -130,9 +134,12 @@ func (c *call) signatureReason(k *keyRefusal) string {
 		return e.Reason
 	}
 	if m, ok := errors.AsType[*sigv4.Mismatch](k); ok {
+		// Mismatch.Cause guesses what a proxy has changed. It needs the host that clients use, if
+		// known.
 		public, err := url.Parse(c.g.settings.front().URL)
 		if err != nil {
-			return m.Cause("")
+			const unknownHost = ""
+			return m.Cause(unknownHost)
 		}
 		return m.Cause(public.Host)
 	}
@@ -170,7 +177,8 @@ func (c *call) clockReason(err error) string {
 	if c.form != nil {
 		text = c.form.Get("x-amz-date")
 	}
-	signed, err := time.Parse("20060102T150405Z", text)
+	const amzDate = "20060102T150405Z" // the format of signature version 4
+	signed, err := time.Parse(amzDate, text)
 	if err != nil {
 		signed, err = s3.ParseDate(text)
 		if err != nil {
@@ -186,7 +194,7 @@ func (c *call) clockReason(err error) string {
 		skew.Abs().Round(time.Second), side, sigv4.DefaultSkew)
 }
 
-// detailOf returns an element of the error document for err, or "".
+// detailOf returns the value of the named element in the error document for err, or "".
 func detailOf(err error, name string) string {
 	for _, d := range s3.DetailsOf(err) {
 		if d.Name == name {

@@ -19,12 +19,14 @@ const defaultRegion = sigv4.DefaultRegion
 
 // regions has the rules about regions, and verifies signatures by them.
 type regions struct {
-	region    string // never empty
+	region    string // the gateway's region; never empty
 	anyRegion bool
 	verifier  *sigv4.Verifier
 	lenient   *sigv4.Verifier // accepts every region
 }
 
+// newRegions returns the rules for a gateway that accepts only the given region, or any region if
+// only is "".
 func newRegions(only string) regions {
 	lenient := sigv4.New(sigv4.Options{AnyRegion: true})
 	if only == "" {
@@ -41,9 +43,9 @@ func (r *regions) acceptsRegion(name string) bool {
 // regionName matches the names that SDKs can sign with: they are labels of host names.
 var regionName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]{0,62}$`)
 
-// newLocation returns the region for a new bucket with this LocationConstraint. In place of a value
-// that is no region name, such as Ceph's ":placement", it returns the gateway's region, because
-// clients would take the value for a region.
+// newLocation returns the region for a new bucket with this LocationConstraint. A value that is no
+// region name, such as Ceph's ":placement", is replaced by the gateway's region. Otherwise clients
+// would later take that value for a region.
 func (r *regions) newLocation(constraint string) (string, error) {
 	switch {
 	case !r.acceptsRegion(constraint):
@@ -56,8 +58,8 @@ func (r *regions) newLocation(constraint string) (string, error) {
 }
 
 // locationOf returns the region that clients see for a bucket with this stored location. If the
-// gateway has a fixed region, that replaces the stored one, which may date from before it was set.
-// Clients would otherwise sign with the wrong region.
+// gateway has a fixed region, it returns that region, because the bucket may be older than the
+// setting. Clients would otherwise sign with the wrong region.
 func (r *regions) locationOf(stored string) string {
 	if r.anyRegion {
 		return cmp.Or(stored, r.region)
@@ -83,8 +85,9 @@ func (c *call) showRegion() {
 	c.set("x-amz-bucket-region", c.g.regionOf(stored))
 }
 
-// refusalShowsRegion reports whether clients look for the region in a refusal. SDKs find it with a
-// HeadBucket or a listing that has no signature, or one for the wrong region.
+// refusalShowsRegion reports whether the error reply e should name the bucket's region. SDKs learn
+// the region from the refusal of a HeadBucket or a listing without a signature, or of a request
+// that is signed for the wrong region.
 func (c *call) refusalShowsRegion(e *s3.Error) bool {
 	if isScopeError(e) {
 		return true

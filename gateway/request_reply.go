@@ -35,8 +35,8 @@ type response struct {
 	held        *held.Request
 	guard       conn.Guard // ends a long reply if its access key is disabled; nil = none
 
-	early          *keepalive.Reply // nil until a handler has a step that may take long
-	awaitsDocument bool             // the client has the status and white space, and no result yet
+	early          *keepalive.Reply // can begin the reply before its result is known; nil until needed
+	awaitsDocument bool             // the client has got the status and white space, but no result yet
 }
 
 // WriteHeader begins the reply. Only the first call counts.
@@ -49,6 +49,7 @@ func (w *response) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
+// Write sends a part of the body, and counts its bytes.
 func (w *response) Write(p []byte) (int, error) {
 	if w.status == 0 {
 		w.WriteHeader(http.StatusOK)
@@ -58,8 +59,9 @@ func (w *response) Write(p []byte) (int, error) {
 	if w.long || len(w.paces) > 0 {
 		w.permit.Pause()
 		defer w.permit.Resume()
-		defer w.held.Moved()
+		defer w.held.Moved() // record the progress, so that this is no wait for a service
 	}
+	// End a long reply if the operator has disabled its access key.
 	if w.long && w.guard != nil {
 		if err := w.guard.Check(); err != nil {
 			return 0, err
@@ -67,6 +69,7 @@ func (w *response) Write(p []byte) (int, error) {
 	}
 	n, err := w.send(p)
 	w.bytes += int64(n)
+	// These two errors are mistakes of the handler. Any other means that the client is gone.
 	if err != nil && !errors.Is(err, http.ErrContentLength) && !errors.Is(err, http.ErrBodyNotAllowed) {
 		w.writeFailed = true
 	}
@@ -79,6 +82,7 @@ const bufferedBytes = 4 << 10
 
 // send writes p within the bandwidth limits, and adds the time that this takes to w.waited.
 func (w *response) send(p []byte) (n int, err error) {
+	// A short reply never waits, so it need not read the clock.
 	if len(w.paces) == 0 && w.bytes+int64(len(p)) <= bufferedBytes {
 		return w.ResponseWriter.Write(p)
 	}
@@ -111,11 +115,12 @@ type replyHeader struct{ name, value string }
 // only one allocation for all their values.
 func (s *headerState) store(value string) []string {
 	if len(s.values) == cap(s.values) {
-		s.values = make([]string, 0, 16)
+		const valuesPerArray = 16
+		s.values = make([]string, 0, valuesPerArray)
 	}
 	n := len(s.values)
 	s.values = append(s.values, value)
-	return s.values[n : n+1 : n+1]
+	return s.values[n : n+1 : n+1] // cap it, so that an append cannot overwrite the next value
 }
 
 // set sets a header of the reply to one value. The name is sent as given, in the spelling of S3
@@ -145,7 +150,7 @@ func (c *call) standardHeaders() {
 	}
 }
 
-// errorHeader adds a header to the reply if it becomes an error.
+// errorHeader records a header that the reply gets only if it becomes an error.
 func (c *call) errorHeader(name, value string) {
 	c.headers.onError = append(c.headers.onError, replyHeader{name, value})
 }
@@ -160,7 +165,7 @@ type requestIDs struct {
 	service    cluster.ServiceID
 	base       uint64 // random, so that ids differ after a restart
 	count      atomic.Uint64
-	host       string   // x-amz-id-2: the process that answered
+	host       string   // identifies this process; replies have it as x-amz-id-2
 	hostHeader []string // host as a header value, which all replies share
 }
 
@@ -171,8 +176,8 @@ func newRequestIDs(service cluster.ServiceID) requestIDs {
 }
 
 // next returns the id for a new request. text has 16 hex digits of the gateway's service id, and 16
-// hex digits of number. number is different for each request, even after a restart, and calls pass
-// it on to the servers.
+// hex digits of number. number is different for each request, even after a restart. It is passed on
+// in the calls to the servers.
 func (ids *requestIDs) next() (number uint64, text string) {
 	// An odd multiplier permutes the values of the counter. So numbers stay unique, but successive
 	// ones do not look alike.
@@ -207,11 +212,15 @@ func (c *call) replyXMLStatus(status int, write func(x *s3.XML)) error {
 			_, err = c.w.Write(b)
 		}
 	}
+
+	// Whenever the buffer is full, begin the reply if necessary, and send the piece.
 	x.Reset(func(b []byte) {
 		c.w.WriteHeader(status)
 		send(b)
 	})
 	write(x)
+
+	// If the whole document fits into the buffer, its length is known.
 	if !c.w.begun() {
 		c.set("Content-Length", strconv.Itoa(len(x.Bytes())))
 		c.w.WriteHeader(status)

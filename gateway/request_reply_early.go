@@ -27,8 +27,8 @@ func (c *call) earlyReply() *keepalive.Reply {
 // client does not time out. step must neither set a header nor write the reply.
 func (c *call) keepAlive(step func() error) (err error) {
 	early := c.earlyReply()
-	// Note whether the reply has begun. Do so after a panic too, because its error document must
-	// not get a second status.
+	// Record in c.w whether the reply has begun. Do so after a panic too, because the error
+	// document for the panic must not get a second status.
 	defer func() {
 		if sent := early.Sent(); sent.Header != nil {
 			c.w.status = http.StatusOK
@@ -68,8 +68,8 @@ func (c *call) planVersion(ns cluster.Keys, e cluster.Entry) (plannedVersion, er
 	return plannedVersion{reserved: e.Version}, nil
 }
 
-// reserveVersion returns the id for the version that the request creates. A copy that starts over
-// keeps the id that was sent to its client already.
+// reserveVersion returns the id for the version that the request creates. If a copy starts over
+// after its reply has begun, it keeps the id that was sent to its client.
 func (c *call) reserveVersion(ns cluster.Keys) (cluster.VersionID, error) {
 	//nolint:staticcheck // Replies spell their headers as S3 does. See set.
 	sent := c.earlyReply().Sent().Header["x-amz-version-id"]
@@ -93,7 +93,8 @@ func (c *call) keepAliveFor(plan plannedVersion, step func() error) error {
 var errOtherVersion = s3.ErrSlowDown.With("Another request has changed the key meanwhile, so the version id " +
 	"in the headers of this reply is wrong. Send the request again.")
 
-// finishEarlyReply sends the result of a request whose reply has begun.
+// finishEarlyReply sends the result of a request whose status and headers were sent before the
+// result was known. It returns errOtherVersion if these headers have turned out to be wrong.
 func (c *call) finishEarlyReply(write func(x *s3.XML)) error {
 	sent := c.w.early.Sent().Header
 	for _, name := range []string{"x-amz-version-id", "x-amz-copy-source-version-id"} {
@@ -101,6 +102,8 @@ func (c *call) finishEarlyReply(write func(x *s3.XML)) error {
 			return errOtherVersion
 		}
 	}
+
+	// Send the document without its XML declaration, which the client has got already.
 	c.w.awaitsDocument = false
 	var err error
 	declaration := []byte(keepalive.Declaration)
@@ -116,8 +119,9 @@ func (c *call) finishEarlyReply(write func(x *s3.XML)) error {
 	return err
 }
 
-// failEarlyReply sends an error inside a reply that has begun. It returns replyBroken for a client
-// that would take this error for a success.
+// failEarlyReply sends an error document inside a reply that has begun with the status 200. If the
+// client would take this error for a success, it sends nothing and returns replyBroken, so that the
+// connection is cut.
 func (c *call) failEarlyReply(doc *s3.ErrorReply) replyEnd {
 	c.w.awaitsDocument = false
 	var x s3.XML

@@ -39,7 +39,7 @@ var errorOfKind = map[fault.Kind]*s3.Error{
 	fault.PartOrder:    s3.ErrInvalidPartOrder,
 	fault.PartTooSmall: s3.ErrEntityTooSmall,
 	fault.TooLarge:     s3.ErrEntityTooLarge,
-	// A name server has restarted during the write. The same request will succeed.
+	// GuardGone means that a name server has restarted during the write. A retry will succeed.
 	fault.GuardGone:        s3.ErrServiceUnavailable,
 	fault.Truncated:        s3.ErrIncompleteBody,
 	fault.NotSupported:     s3.ErrNotImplemented,
@@ -49,8 +49,9 @@ var errorOfKind = map[fault.Kind]*s3.Error{
 	fault.Repairing:        s3.ErrServiceUnavailable,
 }
 
-// errorFor returns the S3 error for err. An *s3.Error anywhere in the chain of err wins, because
-// errors of a request's body pass through the client of an object server.
+// errorFor returns the S3 error for err. An *s3.Error anywhere in the chain of err takes
+// precedence, because an error in reading a request's body comes back wrapped by the call to an
+// object server.
 func errorFor(err error) *s3.Error {
 	if e, ok := errors.AsType[*s3.Error](err); ok {
 		return e
@@ -70,8 +71,8 @@ func errorFor(err error) *s3.Error {
 }
 
 // missingContent returns the error for a version whose bytes were not found. If the version still
-// exists, its content is lost (docs/reference/repair.md). That error has no 5xx status, because
-// clients would retry in vain.
+// exists, its content is lost (docs/reference/repair.md). The error for lost content has no 5xx
+// status, because clients would retry in vain.
 func (g *Gateway) missingContent(ctx context.Context, bucket cluster.BucketID, e *cluster.Entry, cause error) error {
 	_, err := g.content.LookupAgain(ctx, bucket, e)
 	switch {
@@ -98,7 +99,7 @@ func notImplemented(what string) *s3.Error {
 type resultState struct {
 	code    string  // the code of the error with which the request has ended; "" for none
 	status  int     // the status for logs and metrics if it differs from the one that was sent; otherwise 0
-	refused refused // the causes of the failure, for the method explanation
+	refused refused // the causes of the failure, for call.explanation
 }
 
 // succeeded reports whether the request has ended without an error.
@@ -118,7 +119,9 @@ func (c *call) fail(err error) replyEnd {
 	e := errorFor(err)
 	c.result.code = e.Code
 	c.result.refused.err = err
-	// If the client has left, a broken reply or a 5xx counts as the client's doing.
+
+	// Choose the status for logs and metrics. If the client has left, a broken reply or a 5xx
+	// counts as the client's doing.
 	brokenOrOurs := c.w.begun() || e.Status >= http.StatusInternalServerError
 	switch {
 	case brokenOrOurs && c.clientLeft():
@@ -128,6 +131,8 @@ func (c *call) fail(err error) replyEnd {
 		c.result.status = e.Status
 	}
 	c.logServerError(e, err)
+
+	// The audit log gets the refused requests of the management API.
 	if e.Status == http.StatusForbidden && c.op != nil && c.op.manages() {
 		var legacy controlplane.Query
 		if c.op == legacyManagement {
@@ -135,6 +140,8 @@ func (c *call) fail(err error) replyEnd {
 		}
 		c.g.plane.AuditRefused(c.planeRequest(), legacy, c.tracedSender())
 	}
+
+	// Send the error, as far as the state of the reply allows.
 	if c.w.awaitsDocument {
 		return c.failEarlyReply(c.errorDocument(e, err))
 	}
@@ -149,7 +156,8 @@ func (c *call) fail(err error) replyEnd {
 func (c *call) replyError(e *s3.Error, err error) {
 	c.crossOriginOfRefusal(e)
 	c.clearHeaders()
-	if e.Status == http.StatusServiceUnavailable { // headers.onError below may replace this with a better time
+	// The headers in onError, which are set below, may replace this time by a better one.
+	if e.Status == http.StatusServiceUnavailable {
 		c.set("Retry-After", "1")
 	}
 	if e.Status == http.StatusMethodNotAllowed {
@@ -178,8 +186,9 @@ func (c *call) replyError(e *s3.Error, err error) {
 		c.sts.Fail(c.planeRequest(), e)
 		return
 	}
-	// "Connection: close" tells a client that still sends a large body that it may stop. For
-	// clients that read the reply only after they have sent everything, see package conn.
+	// If a large body is still arriving, tell the client with "Connection: close" that it may stop
+	// sending. Package conn deals with clients that read the reply only after they have sent
+	// everything.
 	largeForm := c.form != nil && c.form.large != nil
 	large := largeForm || c.r.ContentLength > conn.ProgressBytes
 	if large && c.body.End.IsZero() {
@@ -229,9 +238,9 @@ func (c *call) detailsOf(e *s3.Error, err error) []s3.Detail {
 	return c.details(e)
 }
 
-// resourceOf returns the path for an error document. It returns the escaped path when there are
-// characters that XML cannot have. A parser would refuse the document, and the client would not see
-// the error code.
+// resourceOf returns the path of u for an error document. If the path has characters that XML
+// cannot have, it returns the escaped path. Otherwise a parser would refuse the document, and the
+// client would not see the error code.
 func resourceOf(u *url.URL) string {
 	notInXML := func(r rune) bool { return r < ' ' || r == utf8.RuneError || r == 0xfffe || r == 0xffff }
 	if strings.ContainsFunc(u.Path, notInXML) {
@@ -274,6 +283,7 @@ func (c *call) details(e *s3.Error) []s3.Detail {
 	return nil
 }
 
+// resourceType returns the ResourceType for the error document of MethodNotAllowed.
 func resourceType(a address) string {
 	switch {
 	case a.bucket == "":
@@ -284,8 +294,9 @@ func resourceType(a address) string {
 	return "OBJECT"
 }
 
-// failedCondition returns the name of the header that has caused a 412. In a read that cannot be
-// If-None-Match, which causes 304 instead. If-Match has precedence over If-Unmodified-Since.
+// failedCondition returns the name of the header that has caused a 412. That is If-Match if the
+// request has it. Otherwise it is If-None-Match in a write, and If-Unmodified-Since in a read,
+// where If-None-Match causes 304 instead.
 func failedCondition(r *http.Request) string {
 	other := "If-None-Match"
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
@@ -305,6 +316,7 @@ func (g *Gateway) logFailure(c *call, e *s3.Error, err error) {
 	level := slog.LevelWarn
 	switch kind := fault.KindOf(err); {
 	case kind == fault.NoSpace, kind == fault.Busy, errors.Is(e, s3.ErrSlowDown):
+		// Many requests fail like this at once, so warn only now and then.
 		if !g.mayWarnFull() {
 			level = slog.LevelDebug
 		}

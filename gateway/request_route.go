@@ -34,6 +34,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	front := g.settings.front() // read it only once, because the domains may change at any time
 	front.Restore(r)
 	bucket, website := front.hostedBucket(r.Host)
+
+	// A bucket or a website in the host name decides, because then every path can be a key.
 	if website {
 		g.serveWebsite(w, r, bucket)
 		return
@@ -56,7 +58,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	match.Handler.ServeHTTP(w, r)
 }
 
-// Restore makes a request look as if its client had sent it directly (proxies.Trusted).
+// Restore makes a request that came through a trusted proxy look as if its client had sent it
+// directly (see proxies.Trusted).
 func (f *Front) Restore(r *http.Request) { f.proxies.Restore(r) }
 
 // hostedBucket returns the bucket that a Host header names, or "", and whether the request is for a
@@ -70,12 +73,14 @@ func (f *Front) hostedBucket(host string) (bucket string, website bool) {
 		if host == d.name {
 			return "", d.website
 		}
+		// Match BUCKET.DOMAIN. b still ends with the dot.
 		if b, ok := strings.CutSuffix(host, d.name); ok && len(b) > 1 && b[len(b)-1] == '.' {
 			return b[:len(b)-1], d.website
 		}
 	}
-	// Any other host name may be a customer's own domain for a website. But clients of S3 Control
-	// put a label in front of the endpoint, even if that is an IP address.
+	// Any other host name may be a customer's own domain for a website. But exclude
+	// LABEL.IP-ADDRESS, because clients of S3 Control put the account id in front of the endpoint,
+	// even if that is an address.
 	_, parent, hasParent := strings.Cut(host, ".")
 	if f.customerDomains && hasParent && !isAddress(host) && !isAddress(parent) {
 		return host, true // the bucket has the name of the customer's domain
@@ -100,8 +105,8 @@ const ownPrefix = "/-/"
 //	everything else      S3, path style
 //
 // The router neither cleans nor decodes paths, because keys are opaque bytes. The matchers are
-// functions, because every S3 request passes them. From templates for hosts and paths, mux would
-// make regular expressions, which are slower, and distinguish upper and lower case in host names.
+// functions and not templates, because every S3 request passes them. mux would turn templates into
+// regular expressions, which are slower, and which distinguish upper and lower case in host names.
 func (g *Gateway) newRouter() *mux.Router {
 	r := mux.NewRouter().SkipClean(true).UseEncodedPath()
 
@@ -121,14 +126,18 @@ func (g *Gateway) newRouter() *mux.Router {
 
 func (g *Gateway) serveWelcome(w http.ResponseWriter, r *http.Request) { pages.Welcome(w, r, g.region) }
 
+// servePathStyle answers a request without a bucket in its host name. It is for S3, unless it
+// belongs to MinIO's admin API.
 func (g *Gateway) servePathStyle(w http.ResponseWriter, r *http.Request) {
+	const pathStyle = "" // no bucket is in the host name
 	if minioapi.Claims(r) {
-		g.answer(w, r, "", (*Gateway).serveMinIOAdmin)
+		g.answer(w, r, pathStyle, (*Gateway).serveMinIOAdmin)
 		return
 	}
-	g.serveS3(w, r, "")
+	g.serveS3(w, r, pathStyle)
 }
 
+// isOwnPath reports whether a path belongs to the gateway itself and not to S3, as /-/ready does.
 func isOwnPath(r *http.Request, _ *mux.RouteMatch) bool {
 	return strings.HasPrefix(r.URL.Path, ownPrefix)
 }
@@ -154,7 +163,8 @@ type routeState struct {
 	op    *operation // nil until findOperation has found it
 }
 
-// findOperation reads the request line and the headers that select the operation.
+// findOperation sets the bucket, the key, the query and the operation of the request, from its
+// request line and its headers.
 func (c *call) findOperation() (err error) {
 	if isControl(c.r) {
 		return c.findControl()
@@ -200,8 +210,8 @@ func (o *operation) isWebsite() bool { return o != nil && o.auth == neverSigned 
 type address struct {
 	bucket string // "" for the service itself
 	key    string // "" for the service or a bucket
-	// hosted is the bucket in the Host header (virtual-host style), "" in path style. Signature
-	// version 2 signs it.
+	// hosted is the bucket in the Host header (virtual-host style), or "" in path style. Signature
+	// version 2 needs it, because that version signs the bucket.
 	hosted string
 	// control is set for a request to S3 Control. bucket is then the bucket in its ARN, or "".
 	control *controlRequest
@@ -213,6 +223,8 @@ type address struct {
 // bucket ends at the first slash. Everything after it is the key, with one level of %XX removed.
 func addressOf(r *http.Request, hosted string) (address, error) {
 	a := address{hosted: hosted}
+	// net/http sets RawPath only if the client's escapes differ from the usual ones. Otherwise the
+	// decoded Path splits in the same way.
 	path := r.URL.Path
 	escaped := false
 	if r.URL.RawPath != "" {
@@ -251,13 +263,13 @@ func addressOf(r *http.Request, hosted string) (address, error) {
 // routingTable finds the operation of a request. It is made from the rows of operations.
 //
 // gorilla/mux selects the service (newRouter) and could also select the operation. This table does
-// it, for two reasons:
+// that instead, for two reasons:
 //
 //   - BenchmarkRouting finds the route of a GetObject in 30 ns, and in 30 µs with mux, because mux
 //     tries about a hundred routes with regular expressions one after the other. Everything else
 //     that the gateway does for a GetObject takes 10 to 25 µs.
-//   - Two sub-resources in one request, or one of another level, are errors in S3. With mux, each
-//     would need a route of its own.
+//   - S3 refuses two sub-resources in one request, and a sub-resource of buckets on an object or
+//     the reverse. With mux, each such error would need a route of its own.
 type routingTable struct {
 	levels  [3]level // indexed by serviceLevel, bucketLevel and objectLevel
 	control byMethod // the operations of S3 Control on the tags of a bucket
@@ -300,6 +312,7 @@ const (
 
 var routes = newRoutingTable(operations)
 
+// methodIndex returns the index of an HTTP method in a byMethod, or -1 for any other method.
 func methodIndex(method string) int {
 	switch method {
 	case http.MethodGet:
@@ -344,6 +357,7 @@ func newRoutingTable(rows []operation) *routingTable {
 			t.options = op
 			continue
 		}
+		// The plain operation must come first, and then its variants, each only once.
 		cell := t.choiceOf(op.request)
 		sameVariant := func(v *operation) bool { return v.given == op.given }
 		switch {
@@ -358,32 +372,33 @@ func newRoutingTable(rows []operation) *routingTable {
 	return t
 }
 
-// choiceOf returns where the table keeps the operation of a request such as "GET /bucket?acl".
+// choiceOf returns the cell of the table for a request such as "GET /bucket?acl". It adds the
+// sub-resource to the table if that is new.
 func (t *routingTable) choiceOf(request string) **choice {
 	method, target, _ := strings.Cut(request, " ")
 	path, subresource, _ := strings.Cut(target, "?")
-	i := -1
+	levelIndex := -1
 	m := methodIndex(method)
 	switch path {
 	case "/":
-		i = serviceLevel
+		levelIndex = serviceLevel
 	case "/bucket":
-		i = bucketLevel
+		levelIndex = bucketLevel
 	case "/bucket/key":
-		i = objectLevel
+		levelIndex = objectLevel
 	case controlTags + "arn":
 		return &t.control[m]
 	}
-	if i < 0 || m < 0 {
+	if levelIndex < 0 || m < 0 {
 		panic(fmt.Sprintf("gateway: %q is no request", request))
 	}
 	if subresource == "" {
-		return &t.levels[i].plain[m]
+		return &t.levels[levelIndex].plain[m]
 	}
-	ops := t.levels[i].subresources[subresource]
+	ops := t.levels[levelIndex].subresources[subresource]
 	if ops == nil {
 		ops = new(byMethod)
-		t.levels[i].subresources[subresource] = ops
+		t.levels[levelIndex].subresources[subresource] = ops
 		t.bareNames[bareName(subresource)] = true
 	}
 	return &ops[m]
@@ -398,8 +413,8 @@ func (t *routingTable) find(r *http.Request, a address, q query) (*operation, er
 	case a.control != nil:
 		return t.control.find(r, q)
 	case a.bucket == "" && r.Method == http.MethodGet && q.has("Action"):
-		// The Security Token Service also accepts its fields in the query of a GET, as GDAL sends
-		// them.
+		// Route this like "POST /", the operation of the Security Token Service. That service also
+		// accepts its fields in the query of a GET, as GDAL sends them.
 		return t.levels[serviceLevel].plain[methodIndex(http.MethodPost)].op, nil
 	case a.bucket == "":
 		l = &t.levels[serviceLevel]
@@ -439,9 +454,9 @@ func (o *operation) isGiven(h http.Header, q query) bool {
 // subresource returns the operations on the one sub-resource that the query names, or the
 // operations without a sub-resource.
 //
-// A sub-resource of another level is refused: if it counted as an ordinary option, then PUT
-// /bucket/key?policy would write an object. A parameter that is no sub-resource at all is an option
-// of an operation, or means nothing to S3: see checkParameter.
+// A sub-resource of another level, such as one of buckets on an object, is refused. If it counted
+// as an ordinary option, PUT /bucket/key?policy would write an object. A parameter that is no
+// sub-resource at all is an option of an operation, or means nothing to S3: see checkParameter.
 func (t *routingTable) subresource(l *level, q query) (*byMethod, error) {
 	ops := &l.plain
 	found := ""
@@ -465,8 +480,8 @@ func (t *routingTable) subresource(l *level, q query) (*byMethod, error) {
 }
 
 // query has the parameters of a request in the order of the URL. Each name is unique. If a
-// parameter could be given twice, the signature, a policy and the operation could each use another
-// value.
+// parameter could be given twice, the signature, a policy and the operation could each use a
+// different value.
 type query []param
 
 type param struct{ name, value string }
@@ -475,7 +490,10 @@ const maxParams = s3.MaxFields
 
 // parseQuery splits and unescapes a raw query. It refuses duplicate parameters and malformed
 // escapes. A semicolon separates nothing: it is the same as %3B.
-func parseQuery(raw string) (query, error) { return splitQuery(raw, false) }
+func parseQuery(raw string) (query, error) {
+	const skipRepeats = false
+	return splitQuery(raw, skipRepeats)
+}
 
 // queryOf parses the query of an S3 request. In a read without a signature, the first value of a
 // repeated parameter counts, as at Amazon. Links to public objects often get a parameter twice when
@@ -489,7 +507,8 @@ func queryOf(r *http.Request) (query, error) {
 	if signed := r.Header["Authorization"] != nil || sigv4.InQuery(r) || sigv2.InQuery(r); signed {
 		return q, err
 	}
-	return splitQuery(r.URL.RawQuery, true)
+	const skipRepeats = true
+	return splitQuery(r.URL.RawQuery, skipRepeats)
 }
 
 // splitQuery splits and unescapes a raw query. A repeated parameter is an error, unless skipRepeats
@@ -556,7 +575,8 @@ func (q query) count(name string, def, limit int) (int, error) {
 	if v == "" {
 		return def, nil
 	}
-	n, err := strconv.ParseUint(v, 10, 31)
+	const bits = 31 // the number must fit into an int32
+	n, err := strconv.ParseUint(v, 10, bits)
 	if err != nil {
 		return 0, badArgument(name, v, "Argument "+name+" must be an integer between 0 and 2147483647")
 	}

@@ -13,10 +13,10 @@ import (
 	"ostor/internal/fault"
 )
 
-// Many SDKs put the bucket into the host name. If that name is below none of the gateway's domains,
-// the gateway takes the first part of the key for the bucket. This file refuses requests that
-// clearly show this mistake, before they act on the wrong bucket. If another request fails and may
-// have made the same mistake, its error gets a hint.
+// Many SDKs put the bucket into the host name. If that name is not below any of the gateway's
+// domains, the gateway takes the first part of the key for the bucket. This file refuses requests
+// that clearly show this mistake, before they act on the wrong bucket. If another request fails and
+// may have made the same mistake, its error gets a hint.
 //
 // A host name alone proves nothing: backup.example.com may be the endpoint of somebody who has a
 // bucket "backup". Their requests in path style must work. Only the caller's own buckets count as
@@ -28,7 +28,9 @@ const pathStyleHint = "The bucket seems to be in the host name, but this server 
 
 var errBucketInHost = s3.ErrInvalidRequest.With(pathStyleHint)
 
-// checkHost refuses a request whose bucket is in an unknown host name.
+// checkHost refuses a request that clearly has its bucket in a host name that the gateway does not
+// know. It looks only at requests without a key, which would be taken for requests about a bucket
+// or the account.
 func (c *call) checkHost() error {
 	if c.hosted != "" || c.key != "" {
 		return nil
@@ -37,12 +39,16 @@ func (c *call) checkHost() error {
 	if len(names) == 0 {
 		return nil
 	}
+	// The parameter x-id may say that the client means an object.
 	if c.namesObjectOperation() {
 		return errBucketInHost
 	}
-	if c.who.anonymous || slices.Contains(names, c.bucket) { // some clients have it in both host and path
+	if c.who.anonymous || slices.Contains(names, c.bucket) { // some clients name the bucket in host and path
 		return nil
 	}
+
+	// Only a listing or a write can do harm, and only if the host name begins with a bucket of the
+	// caller.
 	hasListParameter := c.query.has("list-type") || c.query.has("encoding-type")
 	listsObjects := c.bucket == "" && hasListParameter
 	if !listsObjects && !c.writes() {
@@ -59,7 +65,8 @@ func (c *call) checkHost() error {
 }
 
 // checkBucketWrite refuses a request that would change a bucket, if it may be meant for an object
-// of the same name in b, the bucket in the host name.
+// instead. That object would be in b, the bucket in the host name, and have the name in the path as
+// its key.
 func (c *call) checkBucketWrite(b *cluster.Bucket) error {
 	switch {
 	case c.op.name == "CreateBucket":
@@ -70,12 +77,15 @@ func (c *call) checkBucketWrite(b *cluster.Bucket) error {
 	case c.op.name != "DeleteBucket" && !c.query.has("acl") && !c.query.has("tagging"):
 		return nil // no operation on an object looks like this request
 	}
+
+	// Refuse the request if b has such an object. Look only if the caller may list it, because the
+	// refusal would reveal that the key exists.
 	settings, err := c.g.settingsOf(b)
 	if err != nil {
 		return err
 	}
 	d, err := c.decide(&target{bucket: b, settings: settings, listed: c.bucket}, listKeys)
-	if err != nil || d.Effect != access.Allowed { // a refusal would reveal that the key exists
+	if err != nil || d.Effect != access.Allowed {
 		return err
 	}
 	ns, err := c.g.topology.KeysFor(b.ID, c.bucket)
@@ -110,7 +120,8 @@ func (c *call) describesObject() bool {
 		func(name string) bool { return c.header(name) != "" })
 }
 
-// namesObjectOperation reports whether x-id names an operation on an object.
+// namesObjectOperation reports whether the parameter x-id, in which SDKs name their operation,
+// names an operation on an object.
 func (c *call) namesObjectOperation() bool {
 	id := c.query.get("x-id")
 	return id != "" && slices.ContainsFunc(operations, func(op operation) bool {
@@ -121,7 +132,7 @@ func (c *call) namesObjectOperation() bool {
 // hintAtHost returns the message of e. It appends pathStyleHint if a bucket in the host name may
 // have caused the error.
 func (c *call) hintAtHost(e *s3.Error) string {
-	inOwnBucket := c.key != "" && c.bkt != nil && c.bkt.Owner == c.who.user
+	inOwnBucket := c.key != "" && c.bkt != nil && c.bkt.Owner == c.who.user // then the path has named a real bucket
 	refused := e.Status >= http.StatusBadRequest && e.Status < http.StatusInternalServerError
 	if !refused || inOwnBucket || e == errBucketInHost {
 		return e.Message
@@ -147,7 +158,8 @@ func (c *call) mayBeHosted(e *s3.Error, names []string) bool {
 		b, _ := c.firstOwnBucket(names) // the client must get e, and not this error
 		return b != nil
 	case c.who.anonymous, sigv2.InHeader(c.r), sigv2.InQuery(c.r):
-		// Version 2 signs the bucket in the host name, so this mistake makes its signature fail.
+		// There are no own buckets to go by, so go by the look of the host name. Signature version
+		// 2 covers the bucket in the host name, so the mistake makes such a signature fail.
 		return bucketBeforeServer(c.r.Host) != ""
 	}
 	return false
@@ -193,8 +205,8 @@ func (f *Front) isEndpoint(host string) bool {
 	return err == nil && hostName(u.Host) == host
 }
 
-// bucketBeforeServer returns BUCKET of the hosts BUCKET.s3.DOMAIN and BUCKET.localhost, where the
-// rest is a usual name of a server. Otherwise it returns "".
+// bucketBeforeServer returns BUCKET if a host has the form BUCKET.s3.DOMAIN or BUCKET.localhost,
+// which are usual for a bucket in a host name. Otherwise it returns "".
 func bucketBeforeServer(host string) string {
 	if bucket, _, ok := strings.Cut(host, ".s3."); ok {
 		return bucket

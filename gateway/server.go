@@ -31,9 +31,10 @@ const logTimeout = 2 * time.Second
 // Serve starts to answer requests on l, and returns. The server closes l.
 func Serve(l net.Listener, g *Gateway) *Server { return serve(l, g, g) }
 
+// serve starts the background jobs of g, and answers the requests on l with h.
 func serve(l net.Listener, g *Gateway, h http.Handler) *Server {
 	s := &Server{gateway: g, conns: conn.NewServer(g.conns), jobs: g.startJobs()}
-	g.admission.queue.WatchNetwork()
+	g.admission.queue.WatchNetwork() // notice new clients even while the processors are busy
 	s.Also(l, h)
 	return s
 }
@@ -69,9 +70,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.gateway.watchers.Close() // watchers never end by themselves
 	err := s.conns.Shutdown(ctx)
 	if err != nil { // the time is up, but some requests still run
+		// The remaining steps get some more time of their own.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), refuseTimeout+cutTimeout+logTimeout)
 		defer cancel()
+
+		// Wake the held requests, and give them a moment to send their 503.
 		if s.gateway.admission.held.Close() {
 			refusing, cancel := context.WithTimeout(ctx, refuseTimeout)
 			defer cancel()
@@ -85,6 +89,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
+
+	// Wait for the listeners, and end the work in the background.
 	failed := s.conns.Wait()
 	s.jobs.stop(ctx)
 	s.gateway.content.Wait(ctx)

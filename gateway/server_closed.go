@@ -6,8 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// ServeClosed is Serve for a store that is not ready for clients. Until open is called, the
-// liveness checks on l get 200, and all other requests 503. The process itself can use g.
+// ServeClosed is like [Serve], for a store that is not ready for clients. Until the returned
+// function open is called, the liveness checks on l get 200, and all other requests 503. The
+// process itself can use g meanwhile.
 func ServeClosed(l net.Listener, g *Gateway) (s *Server, open func()) {
 	var isOpen atomic.Bool
 	handler := func(w http.ResponseWriter, r *http.Request) {
