@@ -441,12 +441,12 @@ func compare(a, b Item) int {
 func decode(b []byte, sum map[Key]Counts) (lines int) {
 	for {
 		line, rest, complete := bytes.Cut(b, []byte("\n"))
-		if !complete || len(line) < 9 {
+		if !complete {
 			return lines
 		}
 		b = rest
 		var items []Item
-		if fmt.Sprintf("%08x", checksum.CRC32C(line[9:])) != string(line[:8]) ||
+		if len(line) < 9 || fmt.Sprintf("%08x", checksum.CRC32C(line[9:])) != string(line[:8]) ||
 			json.Unmarshal(line[9:], &items) != nil {
 			continue // skip a damaged line; the other lines are still right
 		}
