@@ -10,13 +10,16 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-// TestAcceptShortLog checks that a service whose log ends before its high-water mark does not start
-// until the loss is accepted.
+// TestAcceptShortLog checks that a service whose log ends before a record that was once durable
+// does not start until the loss is accepted.
 func TestAcceptShortLog(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a store many times")
 	dir := storetest.Copy(t)
 	h := host(t)
+
+	// Add the file that says that record 999999 of the name server was durable. Its log is far
+	// shorter.
 	generations, err := filepath.Glob(filepath.Join(dir, "services", nsID, "gen", "*", "roots"))
 	if err != nil || len(generations) == 0 {
 		t.Fatalf("generations %q, %v", generations, err)
@@ -25,10 +28,13 @@ func TestAcceptShortLog(t *testing.T) {
 	if err := os.WriteFile(mark, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	h.refused(fault.Precondition, "", "accept-loss", dir, "--service", osID) // the object server has lost nothing
+
+	// The object server has lost nothing, so there is nothing to accept for it.
+	h.refused(fault.Precondition, "", "accept-loss", dir, "--service", osID)
 	h.refused(fault.Corrupt, "record 999999 was durable", "fsck", dir)
 	h.must("can start", "accept-loss", dir, "--service", nsID)
 	h.must("", "fsck", dir)
-	// This is the id of a gateway.
+
+	// accept-loss refuses the id of a gateway.
 	h.refused(fault.Invalid, "want the id of a", "accept-loss", dir, "--service", "8000000000000000")
 }

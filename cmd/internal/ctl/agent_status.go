@@ -22,6 +22,7 @@ import (
 	"ostor/internal/text/escape"
 )
 
+// agentStatusCommand returns ostor ctl agent-status.
 func agentStatusCommand() *cobra.Command {
 	var asJSON, wide bool
 	var settings func() (daemon.Config, error)
@@ -60,6 +61,9 @@ Exit codes: 0 printed; 1 the directory cannot be read, or has no cluster; 2 wron
 			if err != nil {
 				return err
 			}
+
+			// --wide is the default for a table on a terminal. It needs the versions of the hosts,
+			// which only the full status of the store has.
 			if out, ok := cmd.OutOrStdout().(*os.File); ok && !asJSON && !cmd.Flags().Changed("wide") {
 				wide = term.IsTerminal(int(out.Fd()))
 			}
@@ -94,6 +98,7 @@ Exit codes: 0 printed; 1 the directory cannot be read, or has no cluster; 2 wron
 	return cmd
 }
 
+// printStatus prints the table of agent-status in columns of a fixed width, for scripts.
 func printStatus(w io.Writer, rows []agent.Row) error {
 	var b strings.Builder
 	const layout = "%-8s %-20s %-12s %9v  %-18s %s\n"
@@ -106,6 +111,7 @@ func printStatus(w io.Writer, rows []agent.Row) error {
 		line := fmt.Sprintf(layout, status.TypeName(r.Service), r.Service, r.Status, int64(r.Uptime/time.Second), host,
 			r.Address)
 		if r.Service == 0 {
+			// This row describes a host that cannot start services.
 			line = fmt.Sprintf(layout, "HOST", "-", r.Status, "-", host, r.Trouble)
 		}
 		b.WriteString(strings.TrimRight(line, " \n") + "\n")
@@ -124,6 +130,7 @@ func printWideStatus(w io.Writer, rows []agent.Row, hosts map[cluster.HostID]age
 		id := r.Service.String()
 		host := hosts[r.Host]
 		if r.Service == 0 {
+			// This row describes a host that cannot start services.
 			kind = "HOST"
 			id = "-"
 		}
@@ -133,6 +140,7 @@ func printWideStatus(w io.Writer, rows []agent.Row, hosts map[cluster.HostID]age
 	return t.Flush()
 }
 
+// printStatusJSON prints the rows of agent-status as a JSON array. hosts is empty without --wide.
 func printStatusJSON(w io.Writer, rows []agent.Row, hosts map[cluster.HostID]agent.HostVersion) error {
 	type row struct {
 		Type     string   `json:"type"`
@@ -152,6 +160,7 @@ func printStatusJSON(w io.Writer, rows []agent.Row, hosts map[cluster.HostID]age
 			Uptime: int64(r.Uptime / time.Second), Hostname: r.Hostname, Addrs: []string{}, Restarts: r.Restarts,
 			Trouble: r.Trouble, Version: hosts[r.Host].Version}
 		if r.Service == 0 {
+			// This row describes a host that cannot start services.
 			j.Type = "HOST"
 			j.Service = ""
 		}

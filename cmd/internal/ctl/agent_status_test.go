@@ -36,6 +36,7 @@ func TestAgentStatus(t *testing.T) {
 		gone   = cluster.HostID(0x4f0038db65274507)
 		byHand = cluster.HostID(7)
 	)
+	// own makes a host the owner of a service.
 	own := func(host cluster.HostID, id cluster.ServiceID) *lease.Lease {
 		l, err := lease.Acquire(t.Context(), lease.Options{FS: fsys, Dir: discovery.ServiceDir(id), Host: uint64(host),
 			Boot: 1, Local: local})
@@ -45,12 +46,16 @@ func TestAgentStatus(t *testing.T) {
 		t.Cleanup(func() { _ = l.Close() })
 		return l
 	}
+	// Object server 1 is claimed and released again, and object server 2 is never claimed.
 	own(here, v.Names[0])
 	own(gone, v.Objects()[0])
 	own(byHand, v.Objects()[3])
 	if err := own(here, v.Objects()[1]).Release(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
+	// The host here runs the name server and a gateway, and reports trouble. The heartbeat of the
+	// host gone is an hour old. The host byHand has no heartbeat.
 	now := time.Now()
 	err = errors.Join(fsys.MkdirAll("control/hosts/"+here.String()), fsys.MkdirAll("control/hosts/"+gone.String()),
 		discovery.PublishHeartbeat(fsys, discovery.Heartbeat{Host: here, Boot: 1, Seq: 7, Wall: now,
@@ -103,6 +108,8 @@ func TestAgentStatus(t *testing.T) {
 			t.Errorf("line %d: %q, want %v", i, lines[i], want)
 		}
 	}
+
+	// The JSON has the rows of the table above, in the same order and without the heading.
 	var rows []map[string]any
 	if err := json.Unmarshal([]byte(run("--json")), &rows); err != nil || len(rows) != 7 {
 		t.Fatalf("want 7 rows of JSON: %v, %v", rows, err)
@@ -111,6 +118,7 @@ func TestAgentStatus(t *testing.T) {
 		t.Errorf("wrong trouble, restarts or host id: %v", rows)
 	}
 
+	// A directory without a store is an error.
 	cmd := root()
 	cmd.SilenceErrors = true
 	cmd.SilenceUsage = true

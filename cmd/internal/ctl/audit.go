@@ -26,6 +26,7 @@ import (
 	"ostor/internal/text/escape"
 )
 
+// auditCommand returns ostor audit, which prints or verifies the audit log.
 func auditCommand() *cobra.Command {
 	var asJSON, verify, withNames bool
 	var since, subject, user, accessKey string
@@ -68,6 +69,9 @@ either still be the last hash, or appear in the log:
 		}
 		ctx := cmd.Context()
 		out := cmd.OutOrStdout()
+
+		// Turn the flags into a query. To translate between names and ids, the names in the log
+		// must be collected first.
 		people := &auditNames{store: &nameBook{settings: settings, dir: dir}}
 		withNames = withNames || progress.IsTerminal(out)
 		q := auditquery.Query{Since: begin, Subject: subject, AccessKey: accessKey, BothLines: asJSON}
@@ -82,6 +86,9 @@ either still be the last hash, or appear in the log:
 		if err := selectPeople(ctx, &q, people, user); err != nil {
 			return err
 		}
+
+		// Print the selected entries. --verify prints only the end of each host's hash chain
+		// instead.
 		show := func(e *audit.Entry) error {
 			switch {
 			case verify:
@@ -118,6 +125,7 @@ either still be the last hash, or appear in the log:
 }
 
 // selectPeople resolves the flags --user and --subject to ids, and adds these ids to the query.
+// user is the value of --user. The value of --subject is already in q.Subject.
 func selectPeople(ctx context.Context, q *auditquery.Query, people *auditNames, user string) error {
 	if isID(user) {
 		q.Users = []string{user}
@@ -144,22 +152,24 @@ func selectPeople(ctx context.Context, q *auditquery.Query, people *auditNames, 
 	if errors.Is(err, fault.Invalid) {
 		return err
 	}
-	// Ignore other errors of the lookup, so that the log of a stopped store can be searched too.
+	// Only an ambiguous name, which is fault.Invalid, is an error. Other errors of the lookup are
+	// ignored, so that the log of a stopped store can be searched too.
 	return nil
 }
 
 // named returns a copy of an audit entry with names in place of ids. If the entry is about a
 // deleted account or user, the subject becomes the e-mail address that the entry has recorded.
 func named(e audit.Entry, names admin.Names) *audit.Entry {
-	var was struct{ ID, Email string }
-	if names[e.Subject].ID == "" && json.Unmarshal(e.Before, &was) == nil && was.ID == e.Subject {
-		e.Subject = cmp.Or(was.Email, e.Subject)
+	var before struct{ ID, Email string }
+	subjectHasNoName := names[e.Subject].ID == ""
+	if subjectHasNoName && json.Unmarshal(e.Before, &before) == nil && before.ID == e.Subject {
+		e.Subject = cmp.Or(before.Email, e.Subject)
 	}
 	e.User = names.Of(e.User)
 	e.Subject = names.Of(e.Subject)
 
-	// Name the changed access keys behind the subject. The user's whole list of keys is too long
-	// for the line to show which key has changed.
+	// Append the changed access keys to the subject. The old and new value show the user's whole
+	// list of keys, which is cut off in the output, so they may not show which key has changed.
 	var keys []string
 	for _, effect := range e.Effects {
 		if effect.Kind == "key" {
@@ -204,7 +214,8 @@ func printEntry(w io.Writer, e *audit.Entry) error {
 
 // changedFields returns "  NAME: OLD -> NEW" for each field that an audit entry has changed.
 func changedFields(e *audit.Entry) string {
-	// A creation has no value before, and a deletion has no value after. That map stays nil.
+	// A creation has no value before, and a deletion has no value after. The map for a missing
+	// value stays nil.
 	var before, after map[string]json.RawMessage
 	beforeErr := json.Unmarshal(e.Before, &before)
 	afterErr := json.Unmarshal(e.After, &after)
@@ -221,7 +232,7 @@ func changedFields(e *audit.Entry) string {
 	return text
 }
 
-// merged returns a new map with the entries of both a and b.
+// merged returns a new map with the entries of both a and b. If both have a key, a wins.
 func merged(a, b map[string]json.RawMessage) map[string]json.RawMessage {
 	all := maps.Clone(b)
 	if all == nil {

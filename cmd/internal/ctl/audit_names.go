@@ -20,8 +20,8 @@ import (
 // auditNames translates between ids and names. It asks the running store, and also uses the names
 // in the audit log, so it knows deleted accounts, users and keys too.
 type auditNames struct {
-	store    *nameBook
-	logged   former.Register
+	store    *nameBook       // looks names up in the running store
+	logged   former.Register // the accounts, users and keys that the audit log mentions
 	subjects map[string]bool // the subjects of all entries in the log
 }
 
@@ -40,12 +40,14 @@ func (n *auditNames) read(fs fsbackend.FS) error {
 	return err
 }
 
-// namesOf returns the names of some ids. It leaves out the names that it cannot get.
+// namesOf returns the names of the accounts, users and roles with the given ids. It asks the store
+// first, and then the audit log. It leaves out the ids that neither knows.
 func (n *auditNames) namesOf(ctx context.Context, ids ...string) admin.Names {
 	names := n.store.namesOf(ctx, ids...)
 	for _, id := range ids {
 		if e := n.logged.Entity(id); names[id].ID == "" && e != nil && e.Kind.IsPrincipal() {
-			// Skip a principal whose account has no known name. Its Account is only an id.
+			// If the name of the principal's account is unknown, w.Account is only the account's
+			// id. Leave such a principal out.
 			if w := n.who(ctx, e); w.Account != w.AccountID {
 				names[id] = w
 			}
@@ -71,14 +73,17 @@ func (n *auditNames) who(ctx context.Context, e *former.Entity) admin.Who {
 	return w
 }
 
-// find returns the accounts or users that a text names. There are several if a name was reused
-// after a deletion. It returns fault.Invalid if the text matches users with different names.
+// find returns the accounts or users that text names. There are several if a name was reused after
+// a deletion. It returns fault.Invalid if text is ambiguous: if it matches users whose full names,
+// with the account, differ.
 func (n *auditNames) find(ctx context.Context, text string) ([]admin.Who, error) {
 	living, storeErr := n.store.find(ctx, text)
 	if errors.Is(storeErr, fault.Invalid) {
 		return nil, storeErr
 	}
 	if storeErr == nil {
+		// An id or an access key is never reused. A name may also have belonged to deleted users,
+		// whom only the log knows.
 		isUnique := isID(text) || n.logged.Key(text) != nil
 		if isUnique {
 			return []admin.Who{living}, nil
@@ -88,13 +93,16 @@ func (n *auditNames) find(ctx context.Context, text string) ([]admin.Who, error)
 		return append(namesakes, living), nil
 	}
 
-	// The store does not know the text, or does not run. Search the log.
+	// The store does not know the text, or does not run. Search the log for a name or id, and then
+	// for an access key.
 	found := n.named(ctx, text)
 	if k := n.logged.Key(text); found == nil && k != nil && k.Owner != "" {
 		keyOwner := n.namesOf(ctx, k.Owner)[k.Owner]
 		keyOwner.ID = k.Owner
 		found = []admin.Who{keyOwner}
 	}
+
+	// Several matches are fine only if they all have the same full name.
 	names := map[string]bool{}
 	for _, w := range found {
 		names[strings.ToLower(w.String())] = true
@@ -119,6 +127,8 @@ func (n *auditNames) named(ctx context.Context, text string) []admin.Who {
 		case e.ID == text, e.IsAccount() && strings.EqualFold(e.Name, text):
 			exact = append(exact, n.who(ctx, e))
 		case !e.IsAccount() && strings.Contains(strings.ToLower(text), strings.ToLower(e.Name)):
+			// The text contains the name of this user or role. It matches if it also names the
+			// right account, or if it is the bare name.
 			w := n.who(ctx, e)
 			matchesAlone := strings.EqualFold(e.Name, text) && isOwnName(e)
 			if w.IsQualified(text) || matchesAlone {
@@ -132,10 +142,12 @@ func (n *auditNames) named(ctx context.Context, text string) []admin.Who {
 	return users
 }
 
-// isOwnName reports whether a user's name may be given without the account. A name with an @ may
-// not, because it could imitate an e-mail address, unless the operator has created that user.
+// isOwnName reports whether a user's name identifies the user without the account. A name with an @
+// does not, because it could imitate an e-mail address. The exception is a user whom the operator
+// has created (e.Provided), whose name is their real address.
 func isOwnName(e *former.Entity) bool { return e.Provided || !strings.Contains(e.Name, "@") }
 
+// isID reports whether text is the id of an account or user, spelt exactly as ostor prints it.
 func isID(text string) bool {
 	id, err := cluster.ParseID(text)
 	return err == nil && cluster.UserID(id).String() == text

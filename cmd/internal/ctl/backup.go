@@ -49,8 +49,10 @@ To reach services on other hosts, this host must belong to the cluster, or you m
 cannot start until it has finished. Add --running to scheduled backups, so that they fail instead of
 blocking a start.`
 
+// backupCommand returns ostor ctl backup.
 func backupCommand() *cobra.Command {
-	cmd, _ := newBackupCommand(false)
+	const newDir = false // the repository's directory must exist already
+	cmd, _ := newBackupCommand(newDir)
 	return cmd
 }
 
@@ -101,6 +103,8 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 		withContents := contents || (c.BackupContents && !flags.Changed("contents"))
 		whole := all && withContents
 		onlyReads := list || verify
+
+		// Refuse each flag that was given without the flags on which it depends.
 		for _, err := range []error{
 			needs(cmd, "--all", all || onlyReads, "contents"),
 			needs(cmd, "--verify", verify, "sample"),
@@ -155,7 +159,7 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 
 const forgetUsage = "make ostor status forget a repository that you no longer use; its files stay"
 
-// onlyNames tells the user what a name backup lacks.
+// onlyNames is the line of output that tells the user what a name backup lacks.
 const onlyNames = "a backup has names and metadata, but not the contents of objects larger than 2 KiB"
 
 // explainOwner adds advice to a permission error, with daemon.ExplainOwner. The advice is about the
@@ -173,8 +177,8 @@ func explainOwner(err error, c daemon.Config, args []string) error {
 }
 
 // nameServerOf opens the store that args name, and returns the name server that --service names.
-// file is the path of the backup. If it is empty, nameServerOf returns a usage error with the text
-// in missing.
+// file is the path of the name backup. If file is empty, nameServerOf returns a usage error whose
+// message is the parameter missing.
 func nameServerOf(cmd *cobra.Command, args []string, settings func() (daemon.Config, error), file,
 	missing string) (*daemon.Env, cluster.ServiceID, error) {
 	if file == "" {

@@ -55,12 +55,15 @@ func backupAll(cmd *cobra.Command, args []string, settings func() (daemon.Config
 	if err != nil {
 		return err
 	}
-	return recorderOf(out, e.FS, e.Path, e.Config, 0).Attempt(cmd.Context(), discovery.TaskNameBackup, func() error {
+	const every = 0 // a name backup runs once, and has no interval
+	rec := recorderOf(out, e.FS, e.Path, e.Config, every)
+	return rec.Attempt(cmd.Context(), discovery.TaskNameBackup, func() error {
 		r, err := names.BackupAll(cmd.Context(), e, names.BackupOptions{Dir: dir, KeepSince: keepSince,
 			OnlyRunning: onlyRunning, Terminal: cmd.ErrOrStderr()})
 		if err != nil {
 			return err
 		}
+		// The warning is deferred so that it appears below the result.
 		defer progressOf(out)(cli.Hint("warning: this is a name backup, which CANNOT bring a lost store back. " +
 			"For that, run ostor backup DIR REPOSITORY"))
 		return printRun(out, dir, &r)
@@ -68,7 +71,7 @@ func backupAll(cmd *cobra.Command, args []string, settings func() (daemon.Config
 }
 
 // printRun prints the result of a name backup. It returns an error if the backup is incomplete, or
-// if its time is wrong.
+// if a wrong clock has given it a wrong timestamp.
 func printRun(out result, dir string, r *backups.Report) error {
 	var problems []string
 	failed := map[string]string{}
@@ -78,11 +81,12 @@ func printRun(out result, dir string, r *backups.Report) error {
 	}
 	slices.Sort(problems)
 	if len(problems) == 0 && r.Point.Volume == nil {
+		// No name server has failed, and yet the backup does not cover the whole volume.
 		problems = append(problems, "names were moved between name servers all the time: try again later")
 	}
-	p := newSnapshotInfo(&r.Point)
-	err := out.print(fields{"backup": p, "failed": failed, "removed": r.Removed, "contents": false},
-		"backup of %s in %s: %s, %s\n%s", p.Time, dir, p.files(), parse.ColumnSize.Format(p.Bytes),
+	info := newSnapshotInfo(&r.Point)
+	err := out.print(fields{"backup": info, "failed": failed, "removed": r.Removed, "contents": false},
+		"backup of %s in %s: %s, %s\n%s", info.Time, dir, info.files(), parse.ColumnSize.Format(info.Bytes),
 		onlyNames+"\nit is not encrypted, and has the cluster key: protect the directory")
 	if err == nil && len(problems) > 0 {
 		err = fault.New(fault.Unavailable, "the backup is not complete: %s", strings.Join(problems, "; "))
@@ -100,11 +104,12 @@ type snapshotInfo struct {
 	Complete bool       `json:"complete"`           // true if restore --all can use it
 	Newer    bool       `json:"newer,omitempty"`    // true if a newer release of ostor wrote it
 	Contents bool       `json:"contents,omitempty"` // true for a snapshot, false for a name backup
-	Lost     int64      `json:"lost,omitempty"`     // counts the objects whose contents the store had lost
+	Lost     int64      `json:"lost,omitempty"`     // objects saved without their lost contents
 	Bytes    int64      `json:"bytes"`
 	Files    []fileInfo `json:"name_servers"`
 }
 
+// fileInfo describes the file of one name server in a name backup.
 type fileInfo struct {
 	Service    cluster.ServiceID `json:"service"`
 	Bytes      int64             `json:"bytes"`
@@ -112,17 +117,20 @@ type fileInfo struct {
 	Error      string            `json:"error,omitempty"`
 }
 
+// newSnapshotInfo describes a name backup. It is complete if it has an intact file of each name
+// server.
 func newSnapshotInfo(p *backups.Point) snapshotInfo {
 	info := snapshotInfo{Time: p.Time.Format(time.RFC3339), Complete: p.Volume != nil, Bytes: p.Bytes(),
 		Newer: p.Newer != nil}
 	for _, f := range p.Files {
-		i := fileInfo{Service: f.Service, Bytes: f.Bytes, Everything: f.Base == nameserver.BackupID{}}
+		isFull := f.Base == nameserver.BackupID{} // the file builds on no earlier backup
+		file := fileInfo{Service: f.Service, Bytes: f.Bytes, Everything: isFull}
 		if f.Err != nil {
-			i.Error = f.Err.Error()
-			i.Everything = false
+			file.Error = f.Err.Error()
+			file.Everything = false
 			info.Complete = false
 		}
-		info.Files = append(info.Files, i)
+		info.Files = append(info.Files, file)
 	}
 	return info
 }
@@ -144,6 +152,7 @@ func (p *snapshotInfo) what() string {
 
 // files summarises the files of a name backup, for example as "3 name servers, changes".
 func (p *snapshotInfo) files() string {
+	// A file has either everything of its name server, or only the changes since an earlier backup.
 	everything := 0
 	damaged := 0
 	for _, f := range p.Files {
@@ -175,6 +184,8 @@ func (p *snapshotInfo) files() string {
 	return text
 }
 
+// listBackups runs backup --list. It prints the name backups in --backup-dir, and then the
+// snapshots.
 func listBackups(c daemon.Config, out result) error {
 	dir, err := backupDir(c)
 	if err != nil {
@@ -226,6 +237,7 @@ func listWhole(cmd *cobra.Command, c daemon.Config) ([]snapshotInfo, error) {
 	names := repo.Snapshots()
 	snapshots := make([]snapshotInfo, len(names))
 	return snapshots, repo.EachSnapshot(cmd.Context(), names, func(i int, p *repository.Snapshot) error {
+		// p is nil if the snapshot is damaged.
 		snapshots[i] = snapshotInfo{Time: names[i].String(), Contents: true, Complete: p != nil, Files: []fileInfo{}}
 		if p != nil {
 			snapshots[i].Bytes = p.Written

@@ -22,11 +22,15 @@ func TestBackupAll(t *testing.T) {
 	dir := storetest.Copy(t)
 	to := t.TempDir()
 	h := host(t)
+
+	// Wrong flags and directories are refused.
 	h.refused(fault.Invalid, "--backup-dir", "backup", dir, "--all")
 	h.refused(fault.NotFound, "is its file system mounted", "backup", dir, "--all", "--backup-dir", to+"/none")
 	h.refused(fault.Invalid, "use another file system", "backup", dir, "--all", "--backup-dir", dir+"/control")
 	h.refused(fault.Unavailable, "is ostor running", "backup", dir, "--all", "--running", "--backup-dir", to)
 	h.refused(fault.Invalid, "--all", "restore", dir, "--backup-dir", to)
+
+	// The first backup has everything, and the second only the changes.
 	h.must("1 name server, everything", "backup", dir, "--all", "--backup-dir", to)
 	h.must("1 name server, changes", "backup", dir, "--all", "--backup-dir", to, "--backup-keep", "30d")
 	if out := h.must("SIZE", "backup", "--list", "--backup-dir", to); strings.Count(out, "1 name server") != 2 {
@@ -34,6 +38,7 @@ func TestBackupAll(t *testing.T) {
 	}
 	h.must(`"everything":true`, "backup", "--list", "--backup-dir", to, "--json")
 
+	// Add a second name server, and give it all slots.
 	fsys, err := fsbackend.NewOS(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -53,6 +58,9 @@ func TestBackupAll(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
+	// Restores that have no fitting backup are refused. The full restore undoes the move of the
+	// slots.
 	h.refused(fault.NotFound, "possible with --at", "restore", dir, "--all", "--backup-dir", to, "--at", "2020-01-01")
 	added := "0800000100000000"
 	h.refused(fault.NotFound, "no backup of name server "+added, "restore", dir, "--service", added, "--backup-dir", to)
@@ -63,6 +71,8 @@ func TestBackupAll(t *testing.T) {
 	if v, err := daemon.FindVolume(fsys, ""); err != nil || len(v.Names) != 2 || !v.SameSlots(&before) {
 		t.Errorf("the names are not where they were: %v", err)
 	}
+
+	// A name server whose directory is lost can be restored alone.
 	if err := os.RemoveAll(filepath.Join(dir, "services", nsID)); err != nil {
 		t.Fatal(err)
 	}

@@ -20,21 +20,27 @@ import (
 // encryption: if a backup key is set, or if dir has encrypted snapshots.
 func refusePlainNames(ctx context.Context, c daemon.Config, dir string) error {
 	const lead = "a backup without --contents cannot be encrypted, and would reveal names and keys"
-	var set string
-	switch u := c.UnclearPassphrase; {
+
+	// Find out which setting, if any, gives a backup key. A passphrase that is ambiguous in the
+	// configuration file counts too. Readings[0] is its literal text.
+	var keySetting string
+	switch unclear := c.UnclearPassphrase; {
 	case c.BackupKeyFile != "":
-		set = "backup-key-file"
-	case c.BackupPassphrase != "", u != nil && u.Readings[0] != "":
-		set = "backup-passphrase (OSTOR_BACKUP_PASSPHRASE)"
+		keySetting = "backup-key-file"
+	case c.BackupPassphrase != "", unclear != nil && unclear.Readings[0] != "":
+		keySetting = "backup-passphrase (OSTOR_BACKUP_PASSPHRASE)"
 	}
-	if set != "" {
+	if keySetting != "" {
 		return cli.Usage(fault.New(fault.Invalid, "%s, but %s is set: use --all --contents or set "+
-			"backup-contents: true, or unset the key for this command", lead, set))
+			"backup-contents: true, or unset the key for this command", lead, keySetting))
 	}
+
+	// An attempt to open the repository without a passphrase shows whether it is encrypted.
 	if !repository.Exists(ctx, backend.Dir(dir)) {
 		return nil
 	}
-	_, err := repository.Open(ctx, backend.Dir(dir), "")
+	const noPassphrase = ""
+	_, err := repository.Open(ctx, backend.Dir(dir), noPassphrase)
 	if errors.Is(err, repository.ErrEncrypted) {
 		return cli.Usage(fault.New(fault.Invalid, "%s, but %s has encrypted backups: use --all --contents with "+
 			"their key, or another directory", lead, dir))
@@ -48,7 +54,8 @@ func refusePlainNames(ctx context.Context, c daemon.Config, dir string) error {
 // warnOfPlainNames warns a user who encrypts backups if dir also has unencrypted name backups or a
 // cluster key.
 func warnOfPlainNames(dir string, warn func(string)) {
-	entries, _ := os.ReadDir(dir) // the backup reports a directory that it cannot read
+	// The error is ignored here, because the backup itself reports a directory that it cannot read.
+	entries, _ := os.ReadDir(dir)
 	if at := slices.IndexFunc(entries, backups.IsOwn); at >= 0 {
 		warn(escape.Sprintf("%s also has backups of names or the cluster key, which are NOT encrypted, "+
 			"such as %s. After this backup, move cluster.key*, replaced-keys and the directories with a date to a "+

@@ -10,6 +10,7 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
+// ageRecipient is a public key of the encryption tool age, which a user might mistake for a secret.
 const ageRecipient = "age1k0y4hfla44s3j9ygtjragw5rmqcmsqckantzrms3ufsnr9dn234qhw3zdt"
 
 // saved writes text to a new temporary file with the given name, and returns its path.
@@ -22,16 +23,20 @@ func saved(t *testing.T, name, text string) string {
 	return file
 }
 
+// isEmpty reports whether dir is a readable directory with nothing in it.
 func isEmpty(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	return err == nil && len(entries) == 0
 }
 
+// TestNewRepositoryRefusesFlawedKey checks that the first backup refuses a passphrase that is
+// probably not what the user meant, and writes nothing.
 func TestNewRepositoryRefusesFlawedKey(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
 	to := t.TempDir()
 	h := host(t)
+	// Each case has a flag, its value, and a text of the expected error.
 	for _, tc := range [][3]string{
 		{"--backup-key-file", saved(t, "key", ageRecipient), "public key"},
 		{"--backup-key-file", t.TempDir(), "is a directory"},
@@ -55,9 +60,12 @@ func TestNamesAreNotRevealed(t *testing.T) {
 	to := t.TempDir()
 	h := host(t)
 	key := "--backup-key-file=" + saved(t, "key", "winter")
+	// The # in this passphrase can be read as the start of a comment, which cuts it to "winter".
 	cut := "--config=" + saved(t, "c.env", "OSTOR_BACKUP_PASSPHRASE=winter#2026")
 	all := []string{"backup", dir, "--all", "--backup-dir", to}
 	one := []string{"backup", dir, "--service", nsID, "--output", to + "/one"}
+
+	// While a key is set in any way, both kinds of name backup are refused.
 	for _, flag := range []string{key, cut, "--config=" + saved(t, "c.yaml", "backup-passphrase: #winter")} {
 		h.refused(fault.Invalid, "is set", append(all, flag)...)
 		h.refused(fault.Invalid, "is set", append(one, flag)...)
@@ -65,10 +73,15 @@ func TestNamesAreNotRevealed(t *testing.T) {
 	if !isEmpty(to) {
 		t.Error("a refused backup has written files")
 	}
+
+	// Without a key, a name backup works. An encrypted snapshot beside it warns of that name
+	// backup. From then on, the directory takes no more name backups.
 	h.must("not encrypted", append(all, "--backup-key-file=")...)
 	h.must("NOT encrypted", append(all, "--contents", key)...)
 	h.refused(fault.Invalid, "has encrypted backups", all...)
 	h.refused(fault.Invalid, "has encrypted backups", one...)
+
+	// The cut passphrase opens the repository, with a warning.
 	h.must("is cut or changed", append(all, "--contents", cut)...)
 }
 
@@ -83,9 +96,14 @@ func TestListOfWrongRepository(t *testing.T) {
 	if err := os.MkdirAll(to, 0o700); err != nil {
 		t.Fatal(err)
 	}
+
+	// An empty directory is an error, except with --json. A directory with other files always is.
 	h.refused(fault.NotFound, "has no backups", "backup", "--list", "--backup-dir", to)
 	h.must(`{"backups":[]}`, "backup", "--list", "--json", "--backup-dir", to)
 	h.refused(fault.NotFound, "has other files", "backup", "--list", "--json", "--backup-dir", top)
+
+	// Make a full backup, and one with only changes. For a directory near them, the error names the
+	// right one.
 	for range 2 {
 		h.must("1 name server", "backup", dir, "--all", "--backup-dir", to)
 	}
@@ -97,6 +115,8 @@ func TestListOfWrongRepository(t *testing.T) {
 	for _, wrong := range []string{top, filepath.Dir(to), filepath.Dir(full[0])} {
 		h.refused(fault.NotFound, "but "+to+" has", "backup", "--list", "--json", "--backup-dir", wrong)
 	}
+
+	// Without the full backup, the changes that build on it are damaged too.
 	if err := os.Remove(full[0]); err != nil {
 		t.Fatal(err)
 	}

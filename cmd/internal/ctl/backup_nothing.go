@@ -17,11 +17,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// whyNoBackups returns an error that explains why --backup-dir has no backups. unused is true if
-// nothing suggests a mistyped path: the directory is empty, or its first backup has not finished.
+// whyNoBackups returns, as cause, an error that explains why --backup-dir has no backups. unused is
+// true if the location seems to be right, but not used yet: the directory is empty, or its first
+// backup has not finished.
 func whyNoBackups(ctx context.Context, c daemon.Config) (unused bool, cause error) {
 	dir := c.BackupDir
 	if hasBackups(ctx, c, dir) {
+		// The caller has found no backup, so these are the files of an unfinished one.
 		return true, fault.New(fault.NotFound, "%s has no finished backup", dir)
 	}
 	if near := findBackups(ctx, c); near != "" {
@@ -32,6 +34,7 @@ func whyNoBackups(ctx context.Context, c daemon.Config) (unused bool, cause erro
 			"case matters", dir)
 	}
 	if err := daemon.CheckBackupDir(c, dir); fault.KindOf(err) == fault.Unavailable {
+		// The directory seems to belong to a file system that is not mounted.
 		return false, err
 	}
 	entries, err := os.ReadDir(dir)
@@ -57,6 +60,7 @@ func findBackups(ctx context.Context, c daemon.Config) string {
 			near = append(near, scheme+"://"+prefix)
 		}
 	} else {
+		// "header" marks a repository, and "cluster.key" a directory of name backups.
 		for _, pattern := range []string{"*/header", "*/cluster.key", "*/*/header", "*/*/cluster.key"} {
 			found, _ := fs.Glob(os.DirFS(c.BackupDir), pattern) // the patterns are valid
 			for _, name := range found {

@@ -22,9 +22,10 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// recorderOf returns the recorder that stores the result of this command for ostor status. flags
-// are the ones that choose the command's task, such as --verify. They become a part of the command
-// line that ostor status suggests for a retry.
+// recorderOf returns the recorder that stores the result of this command for ostor status. fsys and
+// dir are the store. every is the interval of a continuous backup, or 0. flags choose the command's
+// task, such as --verify, and become a part of the command line that ostor status suggests for a
+// retry.
 func recorderOf(out result, fsys fsbackend.FS, dir string, c daemon.Config, every time.Duration,
 	flags ...string) *backup.Recorder {
 	flags = append(flags, flagsToRepeat(out.cmd.Flags(), c)...)
@@ -44,16 +45,19 @@ var notRepeated = []string{cli.MountFlag, "backup-dir", "all", "contents", "veri
 // another directory. For that, it turns environment variables into flags, and makes paths absolute.
 // The passphrase has no flag, so it is never in the result.
 func flagsToRepeat(flags *pflag.FlagSet, c daemon.Config) (words []string) {
+	// For these flags c has the value, whether it came from a flag, a variable or a file.
 	resolved := map[string]string{"key-file": c.BackupKeyFile, "cluster-key": c.Key, "backup-profile": c.BackupProfile}
 	flags.VisitAll(func(f *pflag.Flag) {
-		// Three flags also have a short name without "backup-". name is the flag as it is printed,
-		// and setting is the full name, from which the name of the variable is made.
+		// Three flags also have a short name without "backup-". name is the flag as it is printed.
+		// setting is the full name, which also gives the name of the environment variable.
 		name := f.Name
 		setting := f.Name
 		if short := strings.TrimPrefix(name, "backup-"); short == "keep" || short == "key-file" || short == "rate" {
 			name = short
 			setting = "backup-" + short
 		}
+
+		// Take the value from the settings, from the command line or from the environment.
 		value := resolved[name]
 		if f.Changed {
 			value = cmp.Or(value, f.Value.String())
@@ -62,12 +66,15 @@ func flagsToRepeat(flags *pflag.FlagSet, c daemon.Config) (words []string) {
 		}
 		isPath := slices.Contains([]string{"config", "key-file", "cluster-key", "kms"}, name) ||
 			strings.HasPrefix(name, "tls-") || strings.HasSuffix(name, "-dir")
+
+		// Leave the flag out by returning early, or adapt its value.
 		switch {
 		case value == "" && !f.Changed, slices.Contains(notRepeated, name):
 			return
 		case name == "backup-profile" && !backend.IsURL(c.BackupDir):
 			return
 		case f.Value.Type() == "bool":
+			// A true flag is printed as --NAME, and a false one as --NAME=false.
 			words = append(words, strings.TrimSuffix("--"+name+"="+value, "=true"))
 			return
 		case name == "keep":
@@ -102,10 +109,12 @@ func recorderIn(out result, args []string, c daemon.Config, flags ...string) (*b
 	if err != nil {
 		return nil, err
 	}
-	dir, _ := config.DirArg(args) // openCluster has checked it
-	return recorderOf(out, fsys, dir, c, 0, flags...), nil
+	dir, _ := config.DirArg(args) // cannot fail: openCluster has made the same call
+	const every = 0               // the task runs once, and has no interval
+	return recorderOf(out, fsys, dir, c, every, flags...), nil
 }
 
+// forgetRepository runs backup --forget, after which ostor status no longer reports the repository.
 func forgetRepository(args []string, c daemon.Config, out result) error {
 	rec, err := recorderIn(out, args, c)
 	if err != nil {
@@ -118,10 +127,15 @@ func forgetRepository(args []string, c daemon.Config, out result) error {
 		"stay, and the next backup may begin afresh there", rec.Location))
 }
 
-// checkRepositories lets ostor status notice at once that the directory of a repository is gone.
+// checkRepositories checks that the directories of the store's repositories still exist, and
+// records the result in the store. So ostor status notices at once that one is gone.
 func checkRepositories(ctx context.Context, fsys fsbackend.FS, dir string) {
 	const limit = 5 * time.Second
+	// Without a location, the recorder checks the directories to which earlier backups have
+	// written.
+	const noLocation, noProfile = "", ""
+	rec := backup.NewRecorder(fsys, dir, noLocation, noProfile, slog.New(slog.DiscardHandler))
 	// Ignore the error. A user who may not write to the store still sees what a server has
 	// recorded.
-	_ = backup.NewRecorder(fsys, dir, "", "", slog.New(slog.DiscardHandler)).CheckBriefly(ctx, limit)
+	_ = rec.CheckBriefly(ctx, limit)
 }

@@ -25,7 +25,9 @@ import (
 var repositoryFlags = []string{"backup-dir", "backup-key-file", "backup-profile"}
 
 // openBackend returns the backend that --backup-dir names, and the passphrase with which a backup
-// writes to it. With newDir, it refuses a flawed passphrase before the directory is created.
+// writes to it. newDir says that the caller will create the directory if necessary. In that case
+// openBackend refuses a passphrase that is unfit for a new repository, before the directory is
+// made.
 func openBackend(cmd *cobra.Command, c daemon.Config, newDir bool) (be backend.Backend, phrase string, err error) {
 	be, key, err := findBackend(cmd, c)
 	if err != nil {
@@ -63,16 +65,21 @@ func findBackend(cmd *cobra.Command, c daemon.Config) (be backend.Backend, key p
 	return be, key, cli.Usage(err)
 }
 
+// repositoryAt is the name of the flag that reads a repository as it was at an earlier time.
 const repositoryAt = "repository-at"
 
 // formerFlags maps the names that some flags had in earlier releases to their current names. The
 // old names still work, but the help does not show them.
 var formerFlags = map[string]string{"place-at": repositoryAt, "new-place": "new-repository"}
 
+// currentFlag is a normalize function for pflag. It turns the former name of a flag into its
+// current name.
 func currentFlag(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 	return pflag.NormalizedName(cmp.Or(formerFlags[name], name))
 }
 
+// addRepositoryAt adds the flag --repository-at to cmd, and lets cmd accept the names in
+// formerFlags.
 func addRepositoryAt(cmd *cobra.Command) {
 	cmd.Flags().SetNormalizeFunc(currentFlag)
 	cmd.Flags().String(repositoryAt, "", "read a repository in a bucket with versioning as it was at `TIME`, before "+
@@ -99,8 +106,8 @@ func openRepository(cmd *cobra.Command, c daemon.Config) (*repository.Repository
 	return unlock(cmd, c, be, key)
 }
 
-// adviseRepositoryAt adds the advice to try --repository-at to an error, if the repository is in a
-// bucket, and somebody may have overwritten or deleted its files.
+// adviseRepositoryAt returns err, with the advice to try --repository-at if that may help: the
+// repository is in a bucket, and err suggests that somebody has overwritten or deleted its files.
 func adviseRepositoryAt(cmd *cobra.Command, c daemon.Config, err error) error {
 	if !looksAttacked(err) || !backend.IsURL(c.BackupDir) || cmd.Flags().Changed(repositoryAt) {
 		return err
@@ -108,6 +115,8 @@ func adviseRepositoryAt(cmd *cobra.Command, c daemon.Config, err error) error {
 	return fmt.Errorf("%w. If the bucket has versioning, --repository-at TIME reads it as it was before", err)
 }
 
+// looksAttacked reports whether err could mean that somebody has overwritten or deleted the files
+// of a repository.
 func looksAttacked(err error) bool {
 	return fault.KindOf(err) == fault.Corrupt || errors.Is(err, repository.ErrNone) ||
 		errors.Is(err, backup.ErrNoSnapshot)

@@ -21,19 +21,22 @@ import (
 	"ostor/nameserver"
 )
 
-// ctl runs a command as the host that has run the fixture's services until they were killed.
+// ctl runs a command of ostor ctl, and returns its output. It runs as the host on which the
+// services of the store from storetest.Copy ran until they were killed.
 func ctl(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	return host(t).run(args...)
 }
 
-// ctlHost runs commands as the host that has run the fixture's services. Its commands share one
-// local directory, from which each command learns that the earlier ones have ended.
+// ctlHost runs commands of ostor ctl as one host. Its commands share one local directory, from
+// which each command learns that the earlier ones have ended.
 type ctlHost struct {
 	*testing.T
 	local string
 }
 
+// host returns the host on which the services of the store from storetest.Copy ran until they were
+// killed. Commands on that host can open these services.
 func host(t *testing.T) *ctlHost {
 	t.Helper()
 	local := t.TempDir()
@@ -63,6 +66,8 @@ func (h *ctlHost) refused(kind fault.Kind, want string, args ...string) {
 	}
 }
 
+// runOn runs a command of ostor ctl, with the host's local and run directories below local. It
+// returns the standard output and the standard error together.
 func runOn(t *testing.T, local string, args []string) (string, error) {
 	cmd := root()
 	var out bytes.Buffer
@@ -83,7 +88,11 @@ func TestBackupRestore(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ns.bak")
 	h := host(t)
 	h.must("entries", "backup", dir, "--service", nsID, "--output", file)
+	// A backup never overwrites a file.
 	h.refused(fault.Exists, "", "backup", dir, "--service", nsID, "--output", file)
+
+	// After each kind of loss, fsck and backup must refuse the name server, and a restore must
+	// bring it back.
 	for what, lose := range map[string]func() error{
 		"nothing is there":    func() error { return os.RemoveAll(filepath.Join(dir, "services", nsID)) },
 		"an empty folder":     func() error { return emptyDir(filepath.Join(dir, "services", nsID)) },
@@ -111,6 +120,7 @@ func TestBackupRestore(t *testing.T) {
 	}
 	h.must("confirmed", "confirm-names", dir)
 
+	// A truncated backup is refused, and leaves the name server intact.
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -121,6 +131,8 @@ func TestBackupRestore(t *testing.T) {
 	}
 	h.refused(fault.Corrupt, "", "restore", dir, "--service", nsID, "--input", torn)
 	h.must("80 names with bytes", "fsck", dir)
+
+	// An object server has no name backup. No command has left a temporary file behind.
 	h.refused(fault.Invalid, "", "backup", dir, "--service", osID, "--output", torn+"2")
 	if left, _ := filepath.Glob(filepath.Dir(file) + "/*.part-*"); len(left) > 0 {
 		t.Errorf("left behind: %q", left)
@@ -138,8 +150,8 @@ type liveStore struct {
 	tmp, dir string
 	env      *daemon.Env
 	volume   discovery.Volume
-	names    *daemon.Service
-	running  []*daemon.Service
+	names    *daemon.Service   // the volume's first name server
+	running  []*daemon.Service // the services to stop at the end of the test
 }
 
 // stop stops a service before the end of the test.
@@ -151,6 +163,7 @@ func (s *liveStore) stop(t *testing.T, service *daemon.Service) {
 	}
 }
 
+// startName creates a store, and starts its only name server.
 func startName(t *testing.T) *liveStore { return startNames(t, 1) }
 
 // startNames creates a store, and starts its n name servers. The field names of the result is the
@@ -183,6 +196,7 @@ func startNames(t *testing.T, n int) *liveStore {
 			t.Error(err)
 		}
 	})
+	// Start the name servers in reverse order, so that s.names ends up as the first one.
 	for i := range s.volume.Names {
 		started, err := daemon.StartName(t.Context(), s.env, s.volume.Names[len(s.volume.Names)-1-i], top)
 		if err != nil {
@@ -216,6 +230,7 @@ func TestBackupOfRunning(t *testing.T) {
 		}
 		return out, b
 	}
+	// entries returns the content of a backup, as KEY=VALUE for each entry.
 	entries := func(b []byte) (keys []string) {
 		t.Helper()
 		if _, err := nameserver.ReadBackup(bytes.NewReader(b),

@@ -41,8 +41,11 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	}
 	rec, err := recorderIn(out, args, c, "--verify")
 	if err != nil || out.cmd.Flags().Changed(repositoryAt) {
+		// There is no store to record the result in, or the result is about a past state of the
+		// repository.
 		return verifyRepository(args, c, out, share)
 	}
+	// Attempt only records the outcome. The error for the caller is kept in err.
 	_ = rec.Attempt(out.cmd.Context(), discovery.TaskVerify, func() error {
 		err = verifyRepository(args, c, out, share)
 		if errors.As(err, new(damageError)) || errors.Is(err, backend.ErrArchived) {
@@ -71,9 +74,12 @@ func verifyRepository(args []string, c daemon.Config, out result, share float64)
 	if len(snapshots) == 0 {
 		return fmt.Errorf("%s %w", repo, backup.ErrNoSnapshot)
 	}
+	// Make sure that no delete marker hides a snapshot that is newer than the last visible one.
 	if err := repo.CheckHidden(ctx, snapshots[len(snapshots)-1], time.Time{}); err != nil {
 		return err
 	}
+
+	// Verify, and print each damaged or lost object as soon as it is found.
 	store := storeOf(args, repo)
 	bar := progress.Start(out.cmd.ErrOrStderr(), "verifying", progress.Bytes)
 	out.cmd.SetOut(bar.Above(out.cmd.OutOrStdout()))
@@ -115,7 +121,8 @@ func verifyRepository(args []string, c daemon.Config, out result, share float64)
 	if isPast {
 		next = "try an earlier --repository-at"
 	} else if err := repo.Note(ctx, found); err != nil {
-		// The note of damage could not be written to the repository. Try to leave it in the store.
+		// repo.Note has failed to write the request for a repair into the repository. Try to record
+		// a request in the store instead.
 		askedInStore := store != nil && backup.RequestFullCheck(store, repo) == nil
 		if !askedInStore {
 			next = fmt.Sprintf("verify again with the right to write there, so that the next backup heals them (%v)",
@@ -132,41 +139,44 @@ func storeOf(args []string, repo *repository.Repository) fsbackend.FS {
 	if err != nil || backup.CheckStore(fsys, repo) != nil {
 		return nil
 	}
-	dir, _ := config.DirArg(args) // openCluster has checked it
+	dir, _ := config.DirArg(args) // cannot fail: openCluster has made the same call
 	backup.UseStore(repo, dir)
 	return fsys
 }
 
-func printFindings(out result, repo *repository.Repository, f *repository.Findings, share float64, affected int) error {
+// printFindings prints the damage that a verification has found, and a summary. share is the part
+// of the contents that was read, from 0 to 1. affected is the number of damaged objects.
+func printFindings(out result, repo *repository.Repository, found *repository.Findings, share float64,
+	affected int) error {
 	var lines []string
 	broken := []string{}
-	for _, name := range f.Damaged {
+	for _, name := range found.Damaged {
 		lines = append(lines, escape.Sprintf("damaged file: %s", name))
 	}
-	for _, p := range f.Broken {
+	for _, p := range found.Broken {
 		broken = append(broken, p.String())
 		lines = append(lines, fmt.Sprintf("the backup of %s cannot be restored: its names are damaged", p))
 	}
-	if f.Single {
+	if found.Single {
 		lines = append(lines, "some files lack their second copy, which the next backup writes again")
 	}
 	verdict := "each can be restored"
 	switch {
-	case !f.Restorable():
+	case !found.Restorable():
 		verdict = fmt.Sprintf("%s damaged, %s unreadable", parse.FormatCount(affected, "object"),
 			parse.FormatCount(len(broken), "backup"))
-	case !f.Clean():
-		verdict = fmt.Sprintf("%s damaged, but other copies have what they need", parse.FormatCount(len(f.Damaged),
+	case !found.Clean():
+		verdict = fmt.Sprintf("%s damaged, but other copies have what they need", parse.FormatCount(len(found.Damaged),
 			"file"))
-	case f.Lacking:
+	case found.Lacking:
 		verdict = "no damage found, but they lack the contents that the store had lost"
 	case share < 1:
 		verdict = fmt.Sprintf("nothing is missing, and a sample of %.3g%% of the contents is intact", 100*share)
 	}
 	read, _ := repo.Traffic()
-	lines = append(lines, escape.Sprintf("%s in %s, %s read: %s", parse.FormatCount(f.Snapshots, "backup"), repo,
+	lines = append(lines, escape.Sprintf("%s in %s, %s read: %s", parse.FormatCount(found.Snapshots, "backup"), repo,
 		parse.ColumnSize.Format(read), verdict))
-	return out.print(fields{"backups": f.Snapshots, "sample": share, "read_bytes": read, "intact": f.Clean(),
-		"damaged_objects": affected, "damaged_files": append([]string{}, f.Damaged...), "unreadable_backups": broken},
-		"%s", strings.Join(lines, "\n"))
+	return out.print(fields{"backups": found.Snapshots, "sample": share, "read_bytes": read, "intact": found.Clean(),
+		"damaged_objects": affected, "damaged_files": append([]string{}, found.Damaged...),
+		"unreadable_backups": broken}, "%s", strings.Join(lines, "\n"))
 }

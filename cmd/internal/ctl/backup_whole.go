@@ -19,7 +19,8 @@ import (
 )
 
 // backupWhole saves one snapshot of the whole store. If b.Every is set, it saves one in each
-// interval until the command is stopped.
+// interval until the command is stopped. With newDir, it creates the repository's directory if
+// necessary.
 func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 	ctx := out.cmd.Context()
 	e := b.Env
@@ -44,6 +45,7 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 		return cmp.Or(err, backup.ErrSkipped)
 	})
 	if !errors.Is(err, backup.ErrSkipped) {
+		// The backend could not be opened or prepared.
 		return err
 	}
 	if b.Every > 0 {
@@ -74,6 +76,7 @@ func backupEvery(ctx context.Context, b *backup.Backup, rec *backup.Recorder, ou
 		worked = worked || saved
 		switch {
 		case err == nil || ctx.Err() != nil:
+			// The backup has worked, or the command is being stopped.
 		case !worked && suggestsWrongSettings(err):
 			return err
 		default:
@@ -116,6 +119,8 @@ func backupOnce(ctx context.Context, b *backup.Backup, rec *backup.Recorder, out
 	return true, cmp.Or(printErr, err)
 }
 
+// printBackup prints the result of a backup that has saved a snapshot. It returns fault.Corrupt if
+// the snapshot lacks contents that the store has lost.
 func printBackup(out result, b *backup.Backup, r *backup.Report) error {
 	snap := r.Snapshot
 	text := escape.Sprintf("backup of %s in %s, with contents: %s, %s read, %s written", snap.Name, b.Backend,
@@ -128,6 +133,7 @@ func printBackup(out result, b *backup.Backup, r *backup.Report) error {
 		text += fmt.Sprintf(", %s removed", parse.FormatCount(r.Removed, "old backup"))
 	}
 	if b.Passphrase == "" && snap.Parent == "" {
+		// A snapshot without a parent is normally the first one, so this warning is not repeated.
 		text += "\nit is not encrypted, and has the keys of all users: protect it, or see --backup-key-file"
 	}
 	for _, o := range r.Lost {

@@ -8,6 +8,7 @@ import (
 	"ostor/discovery/removal"
 )
 
+// balanceObjectsCommand returns ostor ctl balance-objects.
 func balanceObjectsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "balance-objects [DIR] [-V VOLUME] [-C CLASS]",
@@ -41,6 +42,7 @@ after that time.
 			return err
 		}
 		say := progressOf(out)
+		// Moving objects does not change the configuration, so maintenance gets no flags for it.
 		p, err := maintenance(e, nil).BalanceObjects(cmd.Context(), v, *class,
 			func(p removal.Progress) { say(movedText(p)) })
 		printDamaged(cmd.ErrOrStderr(), p)

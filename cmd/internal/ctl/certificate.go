@@ -27,12 +27,12 @@ Pass these files to the host's services as --tls-cert, --tls-key and --tls-ca.
 		Example: `  ostor ctl make-certificate --authority /etc/ostor/authority -a 10.0.0.1 /etc/ostor/tls`,
 		Args:    cobra.ExactArgs(1),
 	}
-	from := cmd.Flags().String("authority", "", "`DIR` with the certificate and the key of the authority")
+	authority := cmd.Flags().String("authority", "", "`DIR` with the certificate and the key of the authority")
 	addresses := cmd.Flags().StringSliceP("address", "a", nil,
 		"`ADDRESS` or name at which other hosts reach this one; may be repeated")
 	out := addResult(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		if *from == "" || len(*addresses) == 0 {
+		if *authority == "" || len(*addresses) == 0 {
 			return cli.Usage(fault.New(fault.Invalid, "name the authority and an address of this host"))
 		}
 		for _, a := range *addresses {
@@ -41,7 +41,7 @@ Pass these files to the host's services as --tls-cert, --tls-key and --tls-ca.
 					"without a port", a))
 			}
 		}
-		if err := provision.MakeCertificate(*from, *addresses, args[0]); err != nil {
+		if err := provision.MakeCertificate(*authority, *addresses, args[0]); err != nil {
 			return err
 		}
 		return out.print(fields{"addresses": *addresses, "directory": args[0]}, "made the certificate of %s in %s",

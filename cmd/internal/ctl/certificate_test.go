@@ -44,6 +44,8 @@ func TestMakeCertificate(t *testing.T) {
 		}
 	}
 
+	// An address with a port is refused, and so is a host's certificate in place of the
+	// authority's.
 	for _, tc := range []struct{ authority, address, want string }{
 		{from, "10.244.0.7:2530", "without a port"},
 		{to, "10.244.0.7", "certificate of an authority"}, // to has the certificate of a host

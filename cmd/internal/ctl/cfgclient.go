@@ -23,6 +23,8 @@ type cfgFlags struct {
 	service provision.Client
 }
 
+// addCfgFlags adds the flags with which cmd finds the configuration service. The result asks for
+// the cluster's password when it needs it.
 func addCfgFlags(cmd *cobra.Command) *cfgFlags {
 	f := &cfgFlags{cmd: cmd}
 	f.service.Password = func(address string) (string, error) {
@@ -59,6 +61,7 @@ func readPassword(cmd *cobra.Command, prompt string) (string, error) {
 	}
 	if in, ok := cmd.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
 		b, err := cli.ReadPassword(in)
+		// The terminal has not echoed the user's newline, so end the prompt's line here.
 		_, werr := fmt.Fprintln(cmd.ErrOrStderr())
 		return string(b), errors.Join(err, werr)
 	}
@@ -70,7 +73,8 @@ func readPassword(cmd *cobra.Command, prompt string) (string, error) {
 	return line, err
 }
 
-// pipedInput is a standard input that remembers its encoding from one line to the next.
+// pipedInput wraps the standard input for readLine. It remembers the text encoding of the input
+// from one line to the next.
 type pipedInput struct {
 	io.Reader
 	lines *parse.Lines
@@ -80,6 +84,7 @@ type pipedInput struct {
 func readLine(cmd *cobra.Command) (string, error) {
 	in, ok := cmd.InOrStdin().(pipedInput)
 	if !ok {
+		// This is the first line. Keep the wrapper in cmd for the next call.
 		in = pipedInput{cmd.InOrStdin(), parse.NewLines(cmd.InOrStdin())}
 		cmd.SetIn(in)
 	}

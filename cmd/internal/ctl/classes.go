@@ -19,6 +19,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// classNames is the table of storage classes in the help of several commands.
 const classNames = `Class  name in S3 requests
   0    STANDARD, which every volume has
   1    STANDARD_IA
@@ -51,7 +52,7 @@ object's class, the client copies the object.
 	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume")
 	class := cmd.Flags().Uint8P("class", "C", 0, "`CLASS`: 1 to 3")
 	servers := cmd.Flags().IntP("os-count", "O", 1, "`NUMBER` of object servers")
-	text := cmd.Flags().String("vstorage-attr", "", "`ATTRIBUTES` for the file system")
+	attrText := cmd.Flags().String("vstorage-attr", "", "`ATTRIBUTES` for the file system")
 	must(errors.Join(cmd.MarkFlagRequired("storage"), cmd.MarkFlagRequired("volume"), cmd.MarkFlagRequired("class"),
 		cmd.MarkFlagRequired("vstorage-attr")))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -71,7 +72,7 @@ object's class, the client copies the object.
 			return err
 		}
 		added, err := flags.client().AddClass(cmd.Context(), storage, known,
-			provision.NewClass{Class: *class, Servers: *servers, Attributes: *text})
+			provision.NewClass{Class: *class, Servers: *servers, Attributes: *attrText})
 		if err != nil {
 			return err
 		}
@@ -81,8 +82,8 @@ object's class, the client copies the object.
 	return cmd
 }
 
-// volumeIn returns the volume of the configuration whose id is in text. If there is only one
-// volume, text may be empty.
+// volumeIn returns the volume in the configuration s that text names. text is the value of
+// --volume, an id. It may be empty if there is only one volume.
 func volumeIn(s *configuration.State, text string) (v configuration.Volume, err error) {
 	if text == "" && len(s.Volumes) == 1 {
 		return s.Volumes[0], nil
@@ -99,6 +100,8 @@ func volumeIn(s *configuration.State, text string) (v configuration.Volume, err 
 	return v, fault.New(fault.NotFound, "there is no volume %s: ostor ctl get-config -V shows the volumes", text)
 }
 
+// cfgStorageCommand returns ostor ctl cfg-storage, which shows the storage classes of a volume, or
+// changes the redundancy of one.
 func cfgStorageCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cfg-storage -V VOLUME [-C CLASS --vstorage-attr ATTRIBUTES]",
@@ -123,17 +126,17 @@ size N". Then run cfg-storage to record the new attributes.
 	out := addResult(cmd)
 	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume")
 	class := cmd.Flags().Uint8P("class", "C", 0, "`CLASS`: 0 to 3")
-	text := cmd.Flags().String("vstorage-attr", "", "`ATTRIBUTES` for the file system")
+	attrText := cmd.Flags().String("vstorage-attr", "", "`ATTRIBUTES` for the file system")
 	must(cmd.MarkFlagRequired("volume"))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var change attributes.Attributes
 		var err error
-		if *text != "" {
+		if *attrText != "" {
 			if !cmd.Flags().Changed("class") {
 				return cli.Usage(fault.New(fault.Invalid,
 					"--vstorage-attr needs --class: say which class to change"))
 			}
-			change, err = attributes.Parse(*text)
+			change, err = attributes.Parse(*attrText)
 			if err != nil {
 				return cli.Usage(err)
 			}
@@ -158,15 +161,15 @@ size N". Then run cfg-storage to record the new attributes.
 		if err != nil {
 			return err
 		}
-		if *text == "" {
+		if *attrText == "" {
 			return printClasses(out, storage, known.ID)
 		}
-		a, n, err := flags.client().ChangeClass(cmd.Context(), storage, host.ID, known.ID, *class, change)
+		attrs, services, err := flags.client().ChangeClass(cmd.Context(), storage, host.ID, known.ID, *class, change)
 		if err != nil {
 			return err
 		}
-		return out.print(fields{"volume": known.ID, "class": *class, "attributes": a.String(), "services": n},
-			"storage class %d has %s now, on %d services", *class, a, n)
+		return out.print(fields{"volume": known.ID, "class": *class, "attributes": attrs.String(),
+			"services": services}, "storage class %d has %s now, on %d services", *class, attrs, services)
 	}
 	return cmd
 }

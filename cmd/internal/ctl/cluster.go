@@ -96,9 +96,9 @@ MAINTENANCE is the end of the work that ostor cluster maintenance has announced.
 		t := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 		fmt.Fprintln(t, "HOST\tADDRESS\tSTATE\tSERVERS\tGATEWAYS\tREPLICA\tVERSION\tMAINTENANCE")
 		for _, h := range list {
+			hasReplica := map[bool]string{true: "yes", false: "no"}[h.Replica]
 			escape.Printf(t, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\n", cmp.Or(h.Name, h.ID.String()), cmp.Or(h.Address, "-"),
-				h.State, h.Servers, h.Gateways, map[bool]string{true: "yes", false: "no"}[h.Replica], h.Version,
-				maintenanceColumn(h.Maintenance))
+				h.State, h.Servers, h.Gateways, hasReplica, h.Version, maintenanceColumn(h.Maintenance))
 		}
 		return t.Flush()
 	}
@@ -128,6 +128,7 @@ If the cluster has no configuration service, name the store with DIR or OSTOR_MO
 	lost := cmd.Flags().Bool("lost", false, "clean up only this host, because its cluster or its store is gone")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *lost {
+			// The store is gone. An empty DIR keeps clusterOptions from searching for it.
 			args = []string{""}
 		}
 		o, err := clusterOptions(cmd, args, settings)
@@ -171,6 +172,7 @@ If the cluster has no configuration service, name the store with DIR or OSTOR_MO
 	settings := config.Add(cmd, "local-dir")
 	out := addPlanOutput(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		// HOST is the last argument. dir has the optional argument before it.
 		dir := args[:len(args)-1]
 		host := args[len(args)-1]
 		if len(dir) == 1 && !isStore(dir[0]) && isStore(host) {
@@ -199,12 +201,15 @@ If the cluster has no configuration service, name the store with DIR or OSTOR_MO
 	return cmd
 }
 
+// repeatHelp ends the help of the commands that are safe to repeat.
 const repeatHelp = "If the command is interrupted, run it again.\n\n" + exitCodes
 
 // planLimit is the timeout for making the plan of a command. It is long, because the checks for a
 // plan can wait for heartbeats and for closed ports.
 const planLimit = 2 * time.Minute
 
+// clusterOptions returns the options that all subcommands of ostor cluster need: the settings, and
+// the directory of the store. args holds at most the argument DIR.
 func clusterOptions(cmd *cobra.Command, args []string, settings func() (daemon.Config, error)) (
 	o hosts.Options, err error) {
 	o.Warn = warnerOf(cmd)
@@ -222,17 +227,22 @@ type planOutput struct {
 	dryRun *bool
 }
 
+// addPlanOutput adds the flags --dry-run and --json to a command that runs a plan.
 func addPlanOutput(cmd *cobra.Command) planOutput {
 	dryRun := cmd.Flags().Bool("dry-run", false, "check and show the steps, but change nothing")
 	return planOutput{addResult(cmd), dryRun}
 }
 
-// run prints the plan's choices, and runs and prints its steps. After the last step it calls done,
-// which returns the text of the result, and may add fields for --json. With --dry-run it only
-// prints.
+// run prints the values that the plan has chosen, and then runs and prints its steps. With
+// --dry-run it only prints them.
+//
+// After the last step it calls done, which returns the text of the result, and may add fields for
+// --json. If dir is the directory of a cluster's store, the result also says how many hosts the
+// cluster has.
 func (o planOutput) run(plan *hosts.Plan, dir string, done func(fields) string) error {
 	w := o.cmd.OutOrStdout()
 	if *o.asJSON {
+		// The standard output must have nothing but the JSON result.
 		w = o.cmd.ErrOrStderr()
 	}
 	for _, c := range plan.Choices {

@@ -38,6 +38,7 @@ ostor cluster hosts shows all of them, and the audit log has each change.
 	lasts := cmd.Flags().String("for", "", "how long the work lasts from now on: a `TIME` such as 30m or 2h, up to 7d")
 	end := cmd.Flags().Bool("end", false, "end the maintenance now")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		// HOST is the last argument. dir has the optional argument before it.
 		dir := args[:len(args)-1]
 		host := args[len(args)-1]
 		if host == "" {
@@ -89,7 +90,8 @@ func maintenanceTime(lasts string, end bool) (time.Duration, error) {
 	return d, nil
 }
 
-// maintenanceColumn formats the end of a host's maintenance for a table, without a space.
+// maintenanceColumn formats the end of a host's maintenance for a table. The text has no space, so
+// that it counts as one column.
 func maintenanceColumn(until time.Time) string {
 	if until.IsZero() {
 		return "-"

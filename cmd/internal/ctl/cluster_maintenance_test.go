@@ -14,8 +14,8 @@ import (
 	require "ostor/internal/testkit/must"
 )
 
-// TestMaintenance checks the status of a host that is switched off. During announced maintenance
-// the host is only a note, unless one of its servers runs nowhere.
+// TestMaintenance checks the status of a host that is switched off. During announced maintenance,
+// status reports the host as a note and not as a problem, unless one of its servers runs nowhere.
 func TestMaintenance(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -23,12 +23,17 @@ func TestMaintenance(t *testing.T) {
 	require.Succeed(t, err)
 	v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1})
 	require.Succeed(t, err)
+
+	// The cluster has two hosts, named "on" and "off". publish writes a heartbeat in which "on"
+	// runs the given servers and a gateway. The last heartbeat of "off" is an hour old, and has the
+	// name server.
 	on := discovery.Heartbeat{Host: 1, Boot: 1, Hostname: "on"}
 	publish := func(services ...cluster.ServiceID) {
 		on.Seq++
 		on.Wall = time.Now()
 		on.Running = nil
-		for _, id := range append(services, 0x8000000000000000) {
+		const gateway = 0x8000000000000000
+		for _, id := range append(services, gateway) {
 			on.Running = append(on.Running, discovery.Running{Service: id, Condition: discovery.Active})
 		}
 		on.Addresses = []string{fakeAgent(t, on, "0.5.0")}
@@ -51,6 +56,8 @@ func TestMaintenance(t *testing.T) {
 			t.Errorf("%s is accepted", wrong)
 		}
 	}
+
+	// During the maintenance, the store is healthy as long as "on" runs both servers.
 	require.Succeed(t, maintain("off", "--for", "2h"))
 	publish(v.Names[0], v.Objects()[0])
 	if s, text, code := statusOf(t, dir); code != 0 || len(s.Notes) != 1 || s.Notes[0].ID != "host-silent" ||
@@ -61,6 +68,8 @@ func TestMaintenance(t *testing.T) {
 	if s, text, code := statusOf(t, dir); code != exitDown || len(s.Problems) != 1 || s.Problems[0].Host != "off" {
 		t.Errorf("clients miss its name server: exit code %d\n%s", code, text)
 	}
+
+	// After the maintenance, the silent host is a problem.
 	require.Succeed(t, maintain("off", "--end"))
 	publish(v.Names[0], v.Objects()[0])
 	if _, text, code := statusOf(t, dir); code != exitDegraded {

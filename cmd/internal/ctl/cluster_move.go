@@ -39,10 +39,10 @@ The guide is docs/move.md.
 	settings := config.Add(cmd, "local-dir", "new")
 	cmd.Flag("new").Usage = "use NEW-DIR although its mount seems to be missing"
 	out := addPlanOutput(cmd)
-	var w hosts.MoveOptions
+	var move hosts.MoveOptions
 	flags := cmd.Flags()
-	flags.BoolVar(&w.Finish, "finish", false, "stop the cluster after the copy, and start it in NEW-DIR")
-	flags.BoolVar(&w.DefaultRedundancy, "default-redundancy", false,
+	flags.BoolVar(&move.Finish, "finish", false, "stop the cluster after the copy, and start it in NEW-DIR")
+	flags.BoolVar(&move.DefaultRedundancy, "default-redundancy", false,
 		"drop the attributes of --vstorage-attr, because the new file system has others")
 	cancel := flags.Bool("cancel", false, "end an unfinished move, and delete its copy")
 	cmd.MarkFlagsMutuallyExclusive("finish", "cancel")
@@ -51,6 +51,9 @@ The guide is docs/move.md.
 		if !*cancel && !hasNewDir {
 			return usagef("name the new directory, as in: %s /mnt/new/ostor", cmd.CommandPath())
 		}
+
+		// The argument is the destination. The current store comes from this host's membership, so
+		// clusterOptions gets an empty DIR.
 		o, err := clusterOptions(cmd, []string{""}, settings)
 		if err != nil {
 			return err
@@ -63,26 +66,29 @@ The guide is docs/move.md.
 		if *cancel {
 			return cancelMove(cmd.Context(), out, o)
 		}
-		w.To = args[0]
-		w.Terminal = cmd.ErrOrStderr()
-		r, err := awaitMount(cmd.Context(), planLimit, func(ctx context.Context) (*hosts.Relocation, error) {
-			return hosts.Move(ctx, o, w)
+		move.To = args[0]
+		move.Terminal = cmd.ErrOrStderr()
+		relocation, err := awaitMount(cmd.Context(), planLimit, func(ctx context.Context) (*hosts.Relocation, error) {
+			return hosts.Move(ctx, o, move)
 		})
 		if err != nil {
 			return err
 		}
-		err = out.run(&r.Plan, "", func(facts fields) string { return describeMove(r, facts) })
-		return errors.Join(err, r.Close())
+		const noDir = "" // the result need not say how many hosts the cluster has
+		err = out.run(&relocation.Plan, noDir, func(facts fields) string { return describeMove(relocation, facts) })
+		return errors.Join(err, relocation.Close())
 	}
 	return cmd
 }
 
+// cancelMove runs ostor cluster move --cancel, which ends an unfinished move and deletes its copy.
 func cancelMove(ctx context.Context, out planOutput, o hosts.Options) error {
 	plan, err := awaitMount(ctx, planLimit, func(context.Context) (*hosts.Plan, error) { return hosts.CancelMove(o) })
 	if err != nil {
 		return err
 	}
-	return out.run(plan, "", func(facts fields) string {
+	const noDir = "" // the result need not say how many hosts the cluster has
+	return out.run(plan, noDir, func(facts fields) string {
 		facts["store"] = o.Dir
 		return escape.Sprintf("The store stays in %s.\n", o.Dir)
 	})

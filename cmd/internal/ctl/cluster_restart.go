@@ -46,15 +46,16 @@ Exit codes: 0 all chosen hosts have restarted; 1 not all have, the message says 
 	}
 	settings := config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
 	out := addResult(cmd)
-	var r restart.Rollout
+	var rollout restart.Rollout
 	flags := cmd.Flags()
-	flags.BoolVar(&r.DryRun, "dry-run", false, "check the cluster and the settings, but restart nothing")
-	flags.BoolVar(&r.Force, "force", false, "go on although other hosts or servers are down")
-	flags.BoolVar(&r.SkipCheck, "skip-check", false, "do not check that the hosts could start with their settings")
+	flags.BoolVar(&rollout.DryRun, "dry-run", false, "check the cluster and the settings, but restart nothing")
+	flags.BoolVar(&rollout.Force, "force", false, "go on although other hosts or servers are down")
+	flags.BoolVar(&rollout.SkipCheck, "skip-check", false,
+		"do not check that the hosts could start with their settings")
 	timeout := flags.String("timeout", "10m", "how long each host may take, as a `DURATION`")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		r.Timeout, err = parse.Duration(*timeout)
-		if err != nil || r.Timeout < time.Second {
+		rollout.Timeout, err = parse.Duration(*timeout)
+		if err != nil || rollout.Timeout < time.Second {
 			return usagef("--timeout is %q: want a time of at least 1s, such as 10m", *timeout)
 		}
 		// The first argument is DIR if it looks like a path or names a store. The others are hosts.
@@ -63,7 +64,7 @@ Exit codes: 0 all chosen hosts have restarted; 1 not all have, the message says 
 			dir = args[:1]
 			args = args[1:]
 		}
-		r.Hosts = args
+		rollout.Hosts = args
 		o, err := clusterOptions(cmd, dir, settings)
 		if err != nil {
 			return err
@@ -71,34 +72,37 @@ Exit codes: 0 all chosen hosts have restarted; 1 not all have, the message says 
 		if err := daemon.IsStore(o.Dir); err != nil {
 			return err
 		}
+		// Report wrong TLS settings before any host is called.
 		if _, err := o.Settings.TLS(); err != nil {
 			return err
 		}
-		r.FS, err = fsbackend.NewOS(o.Dir)
+		rollout.FS, err = fsbackend.NewOS(o.Dir)
 		if err != nil {
 			return err
 		}
-		log, end := o.Settings.CommandAudit(r.FS)
+		log, end := o.Settings.CommandAudit(rollout.FS)
 		defer end()
-		r.Audit = log
-		r.Operator = daemon.Commander()
-		r.Call = o.Settings.CallForRestart
-		return runRollout(&r, out)
+		rollout.Audit = log
+		rollout.Operator = daemon.Commander()
+		rollout.Call = o.Settings.CallForRestart
+		return runRollout(&rollout, out)
 	}
 	return cmd
 }
 
 func isPathOrStore(arg string) bool { return strings.Contains(arg, "/") || isStore(arg) }
 
-// runRollout runs a rollout, and prints its progress and its result.
+// runRollout restarts the hosts one after the other, and prints the progress and the result.
 func runRollout(r *restart.Rollout, out result) error {
 	w := out.cmd.OutOrStdout()
 	if *out.asJSON {
+		// The standard output must have nothing but the JSON result.
 		w = out.cmd.ErrOrStderr()
 	}
 	r.Progress = func(line string) { escape.Printf(w, "%s\n", line) }
 	results, err := r.Run(out.cmd.Context())
 	if err != nil && out.cmd.Context().Err() != nil && len(hostsWith(results, restart.Unfinished)) == 0 {
+		// The command was stopped while no host was restarting.
 		err = errors.New("interrupted")
 	}
 	err = withRestartAdvice(err, results)
@@ -107,6 +111,8 @@ func runRollout(r *restart.Rollout, out result) error {
 	if r.DryRun {
 		text = "All checks have passed. This was a dry run, so nothing has changed."
 	}
+
+	// After an error, only --json still prints a result.
 	if err != nil {
 		facts["error"] = err.Error()
 		if !*out.asJSON {
@@ -116,8 +122,9 @@ func runRollout(r *restart.Rollout, out result) error {
 	return errors.Join(err, out.print(facts, "%s", text))
 }
 
-// withRestartAdvice adds to the error of a rollout what the operator should do. Hosts that the
-// rollout has left out are an error too, because they still have their old settings.
+// withRestartAdvice returns err, the error of ostor cluster restart, with advice for the operator.
+// It returns an error even for a nil err if some hosts were left out, because they still have their
+// old settings.
 func withRestartAdvice(err error, results []restart.Result) error {
 	var advice []error
 	add := func(format string, args ...any) { advice = append(advice, fmt.Errorf(cli.Hint(format), args...)) }
@@ -131,6 +138,8 @@ func withRestartAdvice(err error, results []restart.Result) error {
 	case len(failed) > 0:
 		add("Correct this, and restart the agent on %s, for example with systemctl restart ostor-agentd", failed[0])
 	}
+
+	// Name the hosts that were not restarted. Only a host whose restart was tried has a duration.
 	hasBegun := slices.ContainsFunc(results, func(r restart.Result) bool { return r.Seconds > 0 })
 	if pending := hostsWith(results, restart.Pending); hasBegun && len(pending) > 0 {
 		add("To go on with the remaining hosts: ostor cluster restart %s", strings.Join(pending, " "))

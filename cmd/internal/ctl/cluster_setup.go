@@ -44,6 +44,8 @@ If DIR already holds a store from ostor serve or ostor restore, the cluster keep
 	cmd.Flags().StringVar(&store.Attributes, "vstorage-attr", "", "`ATTRIBUTES` for the redundancy of a new store")
 	return withSetup(cmd, settings, func(ctx context.Context, o hosts.Options, w hosts.HostOptions) (
 		*hosts.Setup, error) {
+		// The settings ns and os default to 1, which suits a single host. Unless the user has
+		// chosen a number, leave 0, so that hosts.Create takes the defaults for a cluster.
 		if cmd.Flags().Changed("ns") || o.Settings.Names > 1 {
 			store.Names = o.Settings.Names
 		}
@@ -79,16 +81,19 @@ to the store. If several hosts have new addresses, run it on one after the other
 	return withSetup(cmd, config.Add(cmd, "local-dir", "run-dir", "accept-unsafe-mount"), hosts.Join)
 }
 
-// withSetup gives a command the flags and the output that create and join share.
+// withSetup gives cmd the flags and the RunE that ostor cluster create and join share, and returns
+// cmd. plan checks the host, and returns the steps to run.
 func withSetup(cmd *cobra.Command, settings func() (daemon.Config, error),
 	plan func(context.Context, hosts.Options, hosts.HostOptions) (*hosts.Setup, error)) *cobra.Command {
-	var w hosts.HostOptions
+	var host hosts.HostOptions
 	flags := cmd.Flags()
 	out := addPlanOutput(cmd)
-	flags.StringVar(&w.Name, "hostname", "", "`NAME` of this host (default: the system's)")
-	flags.StringVar(&w.Address, "address", "", "IP `ADDRESS` or interface at which other hosts reach this one")
-	flags.StringVar(&w.Listen, "listen", "", "`ADDRESS:PORT` of S3 (default: port 9000 of --address)")
-	flags.StringVar(&w.Console, "console", "", "`ADDRESS:PORT` of the console, or none (default: the port after S3's)")
+	flags.StringVar(&host.Name, "hostname", "", "`NAME` of this host (default: the system's)")
+	flags.StringVar(&host.Address, "address", "", "IP `ADDRESS` or interface at which other hosts reach this one")
+	flags.StringVar(&host.Listen, "listen", "", "`ADDRESS:PORT` of S3 (default: port 9000 of --address)")
+	flags.StringVar(&host.Console, "console", "",
+		"`ADDRESS:PORT` of the console, or none (default: the port after S3's)")
+	// Keep package config from taking these two flags for the settings of the same names.
 	for _, name := range []string{"listen", "console"} {
 		must(flags.SetAnnotation(name, config.Other, nil))
 	}
@@ -109,9 +114,10 @@ func withSetup(cmd *cobra.Command, settings func() (daemon.Config, error),
 		}
 		limit := planLimit
 		if in, ok := cmd.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
-			// The plan may ask the user for a network, and they may have to look the answer up.
+			// The plan may ask the user to choose a network. Allow an hour, because they may have
+			// to look the answer up.
 			limit *= 30
-			w.Ask = func(all []hosts.Network) (hosts.Network, error) { return askForNetwork(cmd, all) }
+			host.Ask = func(all []hosts.Network) (hosts.Network, error) { return askForNetwork(cmd, all) }
 		}
 		// Read the directory first, so that a hanging mount is reported after the short timeout.
 		if _, err := awaitMount(cmd.Context(), statusLimit, func(context.Context) (bool, error) {
@@ -119,13 +125,13 @@ func withSetup(cmd *cobra.Command, settings func() (daemon.Config, error),
 		}); err != nil {
 			return err
 		}
-		s, err := awaitMount(cmd.Context(), limit, func(ctx context.Context) (*hosts.Setup, error) {
-			return plan(ctx, o, w)
+		setup, err := awaitMount(cmd.Context(), limit, func(ctx context.Context) (*hosts.Setup, error) {
+			return plan(ctx, o, host)
 		})
 		if err != nil {
 			return err
 		}
-		return out.run(&s.Plan, s.Dir, func(facts fields) string { return describeSetup(s, facts) })
+		return out.run(&setup.Plan, setup.Dir, func(facts fields) string { return describeSetup(setup, facts) })
 	}
 	return cmd
 }
@@ -137,7 +143,8 @@ func describeSetup(s *hosts.Setup, facts fields) string {
 	facts["address"] = s.Address
 	facts["endpoint"] = s.URL(s.Listen)
 	text := escape.Sprintf("%s serves S3 from %s\n\n  endpoint    %s\n", s.Name, s.Dir, s.URL(s.Listen))
-	// Also show the public URL, because a certificate covers that name, and not the address.
+	// Also show the public URL, because the server's certificate is valid for the name in it, and
+	// not for the IP address.
 	if public := s.Settings.PublicURL; public != "" {
 		text += escape.Sprintf("  public URL  %s\n", public)
 	}

@@ -10,6 +10,7 @@ import (
 	"ostor/daemon"
 )
 
+// newClusterKeyCommand returns ostor ctl new-cluster-key, which replaces a lost cluster key.
 func newClusterKeyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new-cluster-key [DIR]",
@@ -49,10 +50,10 @@ file, and name it with --cluster-key.
 		users := []fields{}
 		text := "there is a new cluster key\n"
 		for _, u := range changed {
-			k := u.Keys[len(u.Keys)-1]
-			users = append(users, fields{"email": u.Email, "access_key": k.AccessKey, "secret_key": k.Secret})
-			text += fmt.Sprintf("user %s has a new key pair: access key %s, secret key %s\n", u.Email, k.AccessKey,
-				k.Secret)
+			newKey := u.Keys[len(u.Keys)-1]
+			users = append(users, fields{"email": u.Email, "access_key": newKey.AccessKey, "secret_key": newKey.Secret})
+			text += fmt.Sprintf("user %s has a new key pair: access key %s, secret key %s\n", u.Email, newKey.AccessKey,
+				newKey.Secret)
 		}
 		// Print the new keys even after an error, because nobody can read the secret keys later.
 		return errors.Join(err, out.print(fields{"users": users}, "%s", text))

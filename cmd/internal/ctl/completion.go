@@ -22,7 +22,7 @@ import (
 // and a description.
 type completer func(args []string) []string
 
-// completionTimeout is how long a completion may take.
+// completionTimeout is how long the search for the values of a shell completion may take.
 var completionTimeout = time.Second
 
 // within adds a timeout to a completer, for the case that a mount hangs. After the timeout it
@@ -69,6 +69,7 @@ var argumentCompleters = []struct {
 // the mount, so completion needs no password and no running service. All other arguments are
 // completed as files and directories.
 func addCompletion(cmd *cobra.Command) {
+	// Complete the values of flags.
 	for name, complete := range flagCompleters {
 		if cmd.Flags().Lookup(name) == nil {
 			continue
@@ -84,6 +85,8 @@ func addCompletion(cmd *cobra.Command) {
 			return within(completionTimeout, complete)(args), cobra.ShellCompDirectiveNoFileComp
 		}))
 	}
+
+	// Complete the arguments.
 	for _, a := range argumentCompleters {
 		if a.usage.MatchString(cmd.Use) {
 			cmd.ValidArgsFunction = func(_ *cobra.Command, args []string, _ string) (
@@ -98,6 +101,7 @@ func addCompletion(cmd *cobra.Command) {
 	}
 }
 
+// hostNames completes the names of the cluster's hosts.
 func hostNames([]string) (list []string) {
 	for _, h := range provision.Published().Hosts {
 		list = append(list, h.Name+"\t"+h.ID.String()+" "+h.Address)
@@ -105,7 +109,7 @@ func hostNames([]string) (list []string) {
 	return list
 }
 
-// replicas completes hosts with a replica of the configuration.
+// replicas completes the ids of the hosts that keep a replica of the configuration.
 func replicas([]string) (list []string) {
 	for _, r := range provision.Published().Replicas {
 		list = append(list, r.Host.String()+"\t"+r.Address)
@@ -113,6 +117,7 @@ func replicas([]string) (list []string) {
 	return list
 }
 
+// gateways completes the ids of the cluster's gateways.
 func gateways([]string) (list []string) {
 	for _, g := range provision.Published().Gateways {
 		list = append(list, g.ID.String()+"\t"+g.Address)
@@ -120,6 +125,7 @@ func gateways([]string) (list []string) {
 	return list
 }
 
+// settingKeys completes the KEY= of an argument of put-settings.
 func settingKeys([]string) (list []string) {
 	for _, k := range discovery.KnownSettings {
 		list = append(list, fmt.Sprintf("%s=\t%s", k.Key, k.Meaning))
@@ -140,6 +146,7 @@ func directory(args []string) (fsbackend.FS, bool) {
 	return fsys, err == nil
 }
 
+// volumes completes the ids of the volumes in the store that args name.
 func volumes(args []string) (list []string) {
 	if fsys, ok := directory(args); ok {
 		all, err := discovery.Volumes(fsys)

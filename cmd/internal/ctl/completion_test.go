@@ -15,6 +15,8 @@ func init() { completionTimeout = time.Minute }
 func TestCompletion(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
+	// The output has one value in each line. It ends with ":4", cobra's directive not to complete
+	// file names.
 	for line, want := range map[string][]string{
 		"backup " + dir + " --service":   {nsID + "\tNS", osID + "\tOS"},
 		"slots move " + dir + " --to":    {nsID + "\tNS"},

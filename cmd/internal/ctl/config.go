@@ -30,7 +30,9 @@ is actually running, use ostor ctl agent-status.
 		Args: cobra.MaximumNArgs(1),
 	}
 	flags := addCfgFlags(cmd)
-	cmd.Flags().Lookup("name").NoOptDefVal = " " // scripts for other stores give -n without a value
+	// Scripts for other stores give -n without a value, so the value is optional. pflag needs a
+	// default for that case, and " " stands for no address.
+	cmd.Flags().Lookup("name").NoOptDefVal = " "
 	onlyVolumes := cmd.Flags().BoolP("volumes", "V", false, "show only the volumes")
 	asJSON := cmd.Flags().Bool("json", false, "print a JSON object")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -41,6 +43,9 @@ is actually running, use ostor ctl agent-status.
 					"configuration service; for the services of a store, see ostor ctl agent-status DIR")
 			}
 		}
+
+		// Because the value of -n is optional, "-n ADDRESS" is parsed as -n with a blank value, and
+		// the argument ADDRESS.
 		flags.service.Address = strings.TrimSpace(flags.service.Address)
 		if len(args) == 1 {
 			flags.service.Address = args[0]
@@ -70,10 +75,12 @@ func serviceURI(storage string, id cluster.ServiceID) string {
 	return storage + "/" + discovery.ServiceDir(id)
 }
 
+// gatewayURI returns the column URI of get-config for a gateway: its host and its address.
 func gatewayURI(g configuration.Gateway) string {
 	return fmt.Sprintf("svc://%s/?address=%s", g.Host, g.Address)
 }
 
+// writeServices writes the table of get-config that lists all servers and gateways.
 func writeServices(b *strings.Builder, s *configuration.State) {
 	const layout = "%-16s   %4s  %s\n"
 	fmt.Fprintf(b, layout, "SVC_ID", "TYPE", "URI")
@@ -87,6 +94,7 @@ func writeServices(b *strings.Builder, s *configuration.State) {
 	}
 }
 
+// writeHosts writes the table of get-config that lists the hosts.
 func writeHosts(b *strings.Builder, s *configuration.State) {
 	width := len("HOSTNAME")
 	for _, h := range s.Hosts {
@@ -103,6 +111,8 @@ func hostAndPort(h configuration.Host) string {
 	return h.Name + h.Address[strings.LastIndexByte(h.Address, ':'):]
 }
 
+// writeVolumes writes the table of get-config that lists the volumes. The type and the state are
+// the same for every volume.
 func writeVolumes(b *strings.Builder, s *configuration.State) {
 	const layout = "%-16s  %-4s  %-5s  %s\n"
 	fmt.Fprintf(b, layout, "VOL_ID", "TYPE", "STATE", "URI")

@@ -18,6 +18,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
+// secretHelp ends the help of the commands that may need the cluster's password.
 const secretHelp = `When the command needs the cluster's password, it asks on the terminal, or reads the
 password from standard input. In a cluster that ostor cluster create has made, a host with a replica
 of the configuration does not ask, but reads ` + daemon.ConfigurationDir + `/password.
@@ -176,16 +177,16 @@ address of another replica into the file.
 	flags := addCfgFlags(cmd)
 	out := addResult(cmd)
 	mount := cmd.Flags().StringP("storage", "s", "", "`DIR` where the file system is mounted")
-	sub := cmd.Flags().String("directory", "ostor", "`NAME` of the new directory")
+	subdir := cmd.Flags().String("directory", "ostor", "`NAME` of the new directory")
 	name := cmd.Flags().
 		String("cluster-name", "", "`NAME` of the file system's cluster (default cluster1, cluster2, ...)")
 	must(errors.Join(cmd.MarkFlagRequired("name"), cmd.MarkFlagRequired("storage")))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if *sub == "" || filepath.Base(*sub) != *sub || *sub == ".." || *sub == "." {
-			return cli.Usage(fault.New(fault.Invalid, "--directory %q: want one name", *sub))
+		if *subdir == "" || filepath.Base(*subdir) != *subdir || *subdir == ".." || *subdir == "." {
+			return cli.Usage(fault.New(fault.Invalid, "--directory %q: want one name", *subdir))
 		}
-		path := filepath.Join(*mount, *sub)
-		uri, added, err := flags.client().InitStorage(cmd.Context(), *mount, *sub, *name)
+		path := filepath.Join(*mount, *subdir)
+		uri, added, err := flags.client().InitStorage(cmd.Context(), *mount, *subdir, *name)
 		if err != nil {
 			return err
 		}
@@ -237,6 +238,8 @@ comes back, it stops by itself.
 			}
 			*storage = args[0]
 		}
+
+		// Only a host without a replica must describe the one that it will get.
 		self := configuration.Replica{}
 		if _, err := cfgd.ReadReplica(*dir); errors.Is(err, fault.NotFound) {
 			if *address == "" {

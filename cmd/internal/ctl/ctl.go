@@ -15,6 +15,7 @@ const exitCodes = `Exit codes: 0 done; 1 failed, the message says why; 2 wrong u
 // Command returns ostor-ctl.
 func Command() *cobra.Command { return config.WarnOfVariables(root()) }
 
+// root returns ostor-ctl with all its subcommands.
 func root() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ostor-ctl",
@@ -92,6 +93,8 @@ usage. Some commands have their own exit codes, which their help lists.`,
 	cli.Group(cmd, "Back up and repair", "backup restore confirm-names accept-loss fsck trash restore-files "+
 		"new-cluster-key rotate-cluster-key")
 	cli.Group(cmd, "For scripts that were written for other stores", "add-acc")
+
+	// These commands change nothing, so they may try ./ostor-data if nothing names a store.
 	for _, path := range []string{"top", "jobs", "agent-status", "audit", "get-settings", "slots list", "trash list"} {
 		reader, _, _ := cmd.Find(strings.Fields(path)) // cannot fail: all these commands are added above
 		guessDir(reader)

@@ -25,11 +25,11 @@ import (
 // clientFlags are the settings of commands that call running services.
 var clientFlags = []string{"tls-cert", "tls-key", "tls-ca", "local-dir", "run-dir", "profile", "log", "log-json"}
 
-// allFlags are the settings of commands that call a running service, or open the files of a stopped
-// one.
+// allFlags are the settings of commands that work on both running and stopped services: they call a
+// running service, and open the files of a stopped one.
 var allFlags = append([]string{"tls-cert", "tls-key", "tls-ca"}, serviceFlags...)
 
-// serviceFlags are the settings of commands that open a service.
+// serviceFlags are the settings of commands that open the files of a stopped service.
 var serviceFlags = []string{"local-dir", "run-dir", "profile", "takeover", "service", "volume", "log", "log-json"}
 
 // openEnv opens the store that args name. Unless --log is given, it logs only errors, because the
@@ -54,12 +54,13 @@ func openEnv(cmd *cobra.Command, args []string, settings func() (daemon.Config, 
 	if err != nil {
 		return nil, err
 	}
+	// Exit at once if a service that the command has opened loses its ownership, or its I/O fails.
 	e.OnLost = daemon.ExitOnLoss
 	return e, nil
 }
 
-// quietLog returns the logger for a command. Unless --log is given, it sets the level in c to
-// error.
+// quietLog returns the logger for a command. Unless --log is given, it changes c so that only
+// errors are logged.
 func quietLog(cmd *cobra.Command, c *daemon.Config) (*slog.Logger, error) {
 	if !cmd.Flags().Changed("log") {
 		c.Log = "error"
@@ -67,18 +68,19 @@ func quietLog(cmd *cobra.Command, c *daemon.Config) (*slog.Logger, error) {
 	return c.Logger(cmd.ErrOrStderr())
 }
 
-// needs returns the usage error "--FLAG needs WHAT" if the user has set one of flags although its
-// precondition is not met. what describes the precondition, and given says whether it is met.
-func needs(cmd *cobra.Command, what string, given bool, flags ...string) error {
+// needs returns the usage error "--FLAG needs WHAT" if the user has set one of flags although their
+// precondition is not met. what describes the precondition, and met says whether it holds.
+func needs(cmd *cobra.Command, what string, met bool, flags ...string) error {
 	for _, name := range flags {
-		if !given && cmd.Flags().Changed(name) {
+		if !met && cmd.Flags().Changed(name) {
 			return cli.Usage(fault.New(fault.Invalid, "--%s needs %s", name, what))
 		}
 	}
 	return nil
 }
 
-// openCluster opens the directory of the store that args name. It fails if that has no volume.
+// openCluster opens the directory of the store that args name. It fails if the directory has no
+// volume.
 func openCluster(args []string) (fsbackend.FS, error) {
 	dir, err := config.DirArg(args)
 	if err != nil {
@@ -122,8 +124,9 @@ func maintenance(e *daemon.Env, flags *cfgFlags) *maintain.Cluster {
 	return c
 }
 
-// awaitMount calls read, and gives up when limit has passed, ctx is cancelled, or a signal arrives.
-// If the mount hangs, read may never return. Its goroutine then ends with the program.
+// awaitMount calls read, a function that uses the mount, and returns its result. It gives up when
+// limit has passed, ctx is cancelled, or a signal arrives. If the mount hangs, read may never
+// return. Its goroutine then ends with the program.
 func awaitMount[T any](ctx context.Context, limit time.Duration, read func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, unix.SIGTERM)
 	defer cancel()
@@ -159,6 +162,7 @@ var errMountHangs = errors.New("the mount hangs")
 // double the size of the heap.
 const maxCheckMemory = 400 << 20
 
+// limitMemory sets the memory limit of the Go runtime for a check, unless GOMEMLIMIT sets one.
 func limitMemory() {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(maxCheckMemory)

@@ -18,8 +18,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// The commands in this file are those of ostor ctl, with a shorter command line. They only turn
-// their arguments into flags, and never deal with name backups.
+// This file has the commands that ostor offers directly, such as ostor backup. They are commands of
+// ostor ctl with a shorter command line: they only turn their arguments into flags. They never deal
+// with name backups.
 
 // Status returns ostor status.
 func Status() *cobra.Command {
@@ -42,7 +43,8 @@ func Direct() []*cobra.Command {
 
 // Backup returns ostor backup.
 func Backup() *cobra.Command {
-	cmd, settings := newBackupCommand(true)
+	const newDir = true // the command may create the repository's directory
+	cmd, settings := newBackupCommand(newDir)
 	cli.TakeMount(cmd)
 	cmd.Use = "backup [DIR] REPOSITORY"
 	cmd.Short = "save a snapshot of the whole store, while it runs"
@@ -70,6 +72,7 @@ read the repository can read all objects and secret keys.
   ostor backup --list ./backup
   ostor backup --verify ./backup
   ostor backup ./data /mnt/old-disk/ostor --forget`
+	// The help shows these flags. Those with an empty text keep their description.
 	shorten(cmd, map[string]string{
 		"every":          "keep running, and start a backup every `INTERVAL`, such as 1m",
 		"list":           "list the snapshots in REPOSITORY",
@@ -82,9 +85,12 @@ read the repository can read all objects and secret keys.
 		"backup-profile": "",
 		"sample":         "",
 	})
+
+	// Turn the arguments into the flags of ostor ctl backup, and run that command.
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		dir, err := takeRepository(cmd, args, settings, false)
+		const repositoryFirst = false // the order is DIR REPOSITORY
+		dir, err := takeRepository(cmd, args, settings, repositoryFirst)
 		if err != nil {
 			return err
 		}
@@ -98,7 +104,8 @@ read the repository can read all objects and secret keys.
 
 // Restore returns ostor restore.
 func Restore() *cobra.Command {
-	cmd, settings := newRestoreCommand(true)
+	const noNameBackups = true
+	cmd, settings := newRestoreCommand(noNameBackups)
 	cli.TakeMount(cmd)
 	cmd.Use = "restore REPOSITORY [DIR]"
 	cmd.Short = "bring the whole store or a bucket back from a snapshot"
@@ -125,17 +132,23 @@ terminal it asks before it changes anything.
   ostor restore s3://vault/ostor /mnt/new/ostor --key-file backup.key --at 2026-12-22T10:00:00Z
   ostor restore ./backup ./data --bucket photos/2026/ --at 2h --dry-run
   ostor restore ./backup ./data --bucket photos --as photos-monday --at 2026-12-21`
+	// The help shows these flags. Those with an empty text keep their description.
 	shorten(cmd, map[string]string{"at": "", "bucket": "", "as": "", "dry-run": "", "keep-newer": "",
 		"yes": "", "skip-damaged": "",
 		"backup-profile": "", "new": "restore into DIR although its mount seems to be missing",
 		"ns": "how many name servers the restored store gets (default: as many as it had)",
 		"os": "how many object servers the restored store gets (default: as many as it had)"})
 	for _, name := range []string{"ns", "os"} {
-		cmd.Flag(name).DefValue = "0" // the help does not print a default of 0
+		// Hide the default of the setting, which does not apply here. The help omits a default of
+		// 0.
+		cmd.Flag(name).DefValue = "0"
 	}
+
+	// Turn the arguments into the flags of ostor ctl restore, and run that command.
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		dir, err := takeRepository(cmd, args, settings, true)
+		const repositoryFirst = true // the order is REPOSITORY DIR
+		dir, err := takeRepository(cmd, args, settings, repositoryFirst)
 		if err != nil {
 			return err
 		}
@@ -151,16 +164,18 @@ terminal it asks before it changes anything.
 	return cmd
 }
 
+// everydayDefaults is a part of the help of ostor backup and ostor restore. Each appends its own
+// name to the last sentence.
 const everydayDefaults = `Without DIR, the command uses OSTOR_MOUNT, or else the store of this host.
 If you leave out both arguments, the setting backup-dir names the repository. Settings such as
 backup-key-file are the defaults of the flags.
 
 The guide is docs/backup.md. For rarely needed flags, see the help of ostor ctl `
 
-// shorten adapts backup or restore of ostor ctl for everyday use. The command then takes two
-// arguments, and accepts short names such as --keep for --backup-keep. Its help shows only the
-// flags in usages, and the flags that backup and restore share. A text in usages replaces the help
-// of its flag, unless it is empty.
+// shorten turns the command backup or restore of ostor ctl into the simpler one of ostor. The
+// command then takes two arguments, and accepts short names such as --keep for --backup-keep. Its
+// help shows only the flags in usages, and the flags that backup and restore share. usages maps a
+// flag's name to its new description, or to "" to keep the old one.
 func shorten(cmd *cobra.Command, usages map[string]string) {
 	cmd.Args = cobra.MaximumNArgs(2)
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -179,12 +194,13 @@ func shorten(cmd *cobra.Command, usages map[string]string) {
 	})
 }
 
+// isOn reports whether a boolean flag of cmd is true.
 func isOn(cmd *cobra.Command, flag string) bool { return cmd.Flag(flag).Value.String() == "true" }
 
 // takeRepository moves the argument REPOSITORY into the flag --backup-dir. It returns the argument
-// DIR, if there is one. repositoryFirst gives the order of two arguments. A single argument can be
-// either of the two, so takeRepository looks at what it names, and refuses it if that stays
-// unclear.
+// DIR, if there is one. If there are two arguments, repositoryFirst says whether REPOSITORY comes
+// before DIR. A single argument can be either, so takeRepository looks at the directory that it
+// names, and returns a usage error if that does not decide.
 func takeRepository(cmd *cobra.Command, args []string, settings func() (daemon.Config, error),
 	repositoryFirst bool) (dir []string, err error) {
 	flags := cmd.Flags()
@@ -200,6 +216,7 @@ func takeRepository(cmd *cobra.Command, args []string, settings func() (daemon.C
 		return nil, err
 	}
 
+	// Decide which argument is the repository.
 	var repo string
 	switch {
 	case len(args) == 2:
@@ -214,11 +231,13 @@ func takeRepository(cmd *cobra.Command, args []string, settings func() (daemon.C
 			return nil, err
 		}
 	case len(args) == 0, isStore(args[0]), flags.Changed("backup-dir") && !parse.SamePath(args[0], c.BackupDir):
-		// The argument, if there is one, is a store, or --backup-dir names another repository.
+		// The argument, if there is one, is DIR: it is a store, or --backup-dir names another
+		// location as the repository.
 		dir = args
 	case c.BackupDir == "", flags.Changed(cli.MountFlag), mayHaveContents(cmd, args[0]),
 		parse.SamePath(args[0], c.BackupDir):
-		// No setting names a repository, --mount names the store, or the argument is a repository.
+		// The argument is REPOSITORY: no setting names one, --mount names the store, or the
+		// argument is known to be a repository.
 		repo = args[0]
 	default:
 		// The argument could be a new repository or a new store, or one whose mount is missing.
@@ -252,15 +271,17 @@ func checkOrder(cmd *cobra.Command, dir, repo string, args []string) error {
 
 func isStore(dir string) bool { return daemon.IsStore(dir) == nil }
 
+// usagef returns a usage error, with which the command exits with code 2.
 func usagef(format string, args ...any) error {
 	return cli.Usage(fault.New(fault.Invalid, format, args...))
 }
 
-// whyNoSnapshots explains why a restore has found no repository. none is the restore's error.
-func whyNoSnapshots(ctx context.Context, settings func() (daemon.Config, error), none error) error {
+// whyNoSnapshots returns an error that explains why a restore has found no repository. restoreErr
+// is the error with which the restore has failed.
+func whyNoSnapshots(ctx context.Context, settings func() (daemon.Config, error), restoreErr error) error {
 	c, err := settings()
 	if err != nil || backend.IsURL(c.BackupDir) {
-		return errors.Join(none, err)
+		return errors.Join(restoreErr, err)
 	}
 	if empty, err := backups.IsEmpty(c.BackupDir); err == nil && !empty {
 		return fault.New(fault.NotFound, "%s has only name backups, which lack the contents and cannot bring a store "+

@@ -24,6 +24,7 @@ func TestEveryday(t *testing.T) {
 		os.MkdirAll("home/photos", 0o700), os.WriteFile("key", []byte("a passphrase\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
+	// run runs a command line, and checks whether it succeeds, and that its output contains want.
 	run := func(line string, succeeds bool, want string) {
 		t.Helper()
 		root := &cobra.Command{Use: "ostor", SilenceUsage: true}
@@ -46,6 +47,8 @@ func TestEveryday(t *testing.T) {
 		run(line, false, want)
 	}
 
+	// "data" is the store, and "backup" will be the repository. Mistakes in the first backup are
+	// refused, and create nothing.
 	fails("backup data", "name the repository")
 	fails("backup backup data", "swapped: put data before backup")
 	fails("backup s3://vault data", "swapped")
@@ -66,6 +69,7 @@ func TestEveryday(t *testing.T) {
 		}
 	}
 
+	// Make three snapshots, with the arguments in different forms, and restore the last one.
 	works("backup data backup --keep 30d --rate unlimited", "with contents")
 	works("backup data --all --contents --backup-dir backup --backup-keep 30d", "with contents")
 	works("backup --mount data backup --json", `"contents":true`)
@@ -79,6 +83,8 @@ func TestEveryday(t *testing.T) {
 	fails("restore backup data/services/new", "is in the store")
 	works("restore backup backup/trial", "trial is the store as of")
 	works("restore backup new", "new is the store as of")
+
+	// inspect must know all files that the backups have written to the store.
 	check := Command()
 	var out strings.Builder
 	check.SetOut(&out)
@@ -87,6 +93,7 @@ func TestEveryday(t *testing.T) {
 		t.Errorf("inspect after a backup: %v\n%s", err, &out)
 	}
 
+	// ostor restore never uses a name backup.
 	h.must("CANNOT bring a lost store back. For that, run ostor backup", "backup", "data", "--all",
 		"--backup-dir", "names")
 	fails("restore names data", "has only name backups")
@@ -96,12 +103,15 @@ func TestEveryday(t *testing.T) {
 	fails("restore backup data", "is not empty")
 	fails("restore backup data --service "+nsID, "for name backups")
 
+	// A repository that has vanished is made again only with --new-repository, here under its
+	// former name.
 	if err := os.Rename("backup", "away"); err != nil {
 		t.Fatal(err)
 	}
 	fails("backup data backup", "had snapshots, and is gone")
 	works("backup data backup --new-place --rate unlimited", "made the directory")
 
+	// With defaults from the environment, a single argument can be the store or the repository.
 	t.Setenv("OSTOR_MOUNT", "data")
 	fails("backup data", "name the repository")
 	works("backup backup", "/backup, with contents")

@@ -25,7 +25,7 @@ import (
 
 func fsckCommand() *cobra.Command {
 	var o fsck.Options
-	var only []string
+	var serversToRebuild []string
 	var asJSON bool
 	var online onlineFlags
 	cmd := &cobra.Command{
@@ -100,7 +100,7 @@ failed; 2 wrong usage.`,
 		"with --repair: move objects without a name to the trash, even if there are many")
 	f.BoolVar(&o.Rebuild, "rebuild", false,
 		"make new object trees for object servers that cannot be opened, or lack bytes of names")
-	f.StringSliceVar(&only, "object-server", nil,
+	f.StringSliceVar(&serversToRebuild, "object-server", nil,
 		"with --rebuild: rebuild the object server `ID` even if it can be opened; may be repeated")
 	f.BoolVar(&o.SkipUnreadable, "skip-unreadable", false,
 		"with --rebuild: leave out objects with blocks that the file system cannot read")
@@ -113,11 +113,11 @@ failed; 2 wrong usage.`,
 	f.DurationVar(&o.OrphanAge, "orphan-age", 48*time.Hour,
 		"ignore younger objects without a name: their upload may still run")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		hasRebuildFlags := len(only) > 0 || o.SkipUnreadable
+		hasRebuildFlags := len(serversToRebuild) > 0 || o.SkipUnreadable
 		if hasRebuildFlags && !o.Rebuild {
 			return cli.Usage(fault.New(fault.Invalid, "--object-server and --skip-unreadable need --rebuild"))
 		}
-		for _, text := range only {
+		for _, text := range serversToRebuild {
 			id, err := config.ParseService(text, cluster.TypeObject)
 			if err != nil {
 				return err
@@ -140,11 +140,15 @@ failed; 2 wrong usage.`,
 		}
 		defer func() { err = explainOwner(err, e.Config, args) }()
 		limitMemory()
+
+		// Without --service, check the whole volume.
 		if e.Config.Service == "" {
 			err := runFsck(cmd, e, o, online, asJSON)
 			return printNewer(cmd.OutOrStdout(), asJSON, daemon.WithRescued(err, e.Path))
 		}
-		err = needs(cmd, "the whole volume: leave out --service", false, "share", "restart", "running")
+		// Check one service, and refuse the flags that apply only to a whole volume.
+		const isWholeVolume = false
+		err = needs(cmd, "the whole volume: leave out --service", isWholeVolume, "share", "restart", "running")
 		if err != nil {
 			return err
 		}
@@ -165,6 +169,9 @@ func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, online onlineFla
 		return err
 	}
 	o.Volume = v
+
+	// --takeover skips the question whether the servers run. online.only is the flag --running,
+	// which forbids opening their files.
 	if e.Config.Takeover && !online.only {
 		return checkStopped(cmd, e, o, asJSON)
 	}
@@ -181,7 +188,8 @@ func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, online onlineFla
 		return fault.New(fault.Unavailable, "no server of volume %s answers: is ostor running?", v.ID)
 	}
 
-	// If the files cannot be opened, a server that could not be asked may be running after all.
+	// No server has answered, so check the files. If they are in use, a server that could not be
+	// asked may be running after all. Then also show why it could not be asked.
 	err = checkStopped(cmd, e, o, asJSON)
 	mayBeInUse := errors.Is(err, fault.Exists) || errors.Is(err, fault.Unavailable)
 	if askErr != nil && mayBeInUse {
@@ -190,6 +198,8 @@ func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, online onlineFla
 	return err
 }
 
+// checkStopped checks a stopped volume by opening the files of its servers, and repairs it if o
+// says so. It prints each problem and a summary.
 func checkStopped(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool) error {
 	v := o.Volume
 	bar := progress.Start(cmd.ErrOrStderr(), "starting", progress.Bytes)
@@ -242,6 +252,7 @@ type fsckPrinter struct {
 	json *json.Encoder // nil if the output is text
 }
 
+// printer returns an fsckPrinter that writes to w.
 func printer(w io.Writer, asJSON bool) *fsckPrinter {
 	p := &fsckPrinter{w: w}
 	if asJSON {
@@ -251,6 +262,7 @@ func printer(w io.Writer, asJSON bool) *fsckPrinter {
 	return p
 }
 
+// problem prints a problem that fsck has found or repaired.
 func (p *fsckPrinter) problem(x fsck.Problem) {
 	what := "problem"
 	if x.Repaired {
@@ -263,6 +275,7 @@ func (p *fsckPrinter) problem(x fsck.Problem) {
 	escape.Printf(p.w, "%s\t%s\t%v\n", what, x.Service, x.Err)
 }
 
+// rebuilt prints the report of the rebuild of the object server id.
 func (p *fsckPrinter) rebuilt(id cluster.ServiceID, r objserver.RebuildReport) {
 	if p.json != nil {
 		_ = p.json.Encode(map[string]any{"kind": "rebuilt", "service": id.String(), "pool_files": r.Files,
@@ -294,6 +307,8 @@ func (p *fsckPrinter) rebuilt(id cluster.ServiceID, r objserver.RebuildReport) {
 	}
 }
 
+// service prints the summary of the check of a single service. state says whether the service is
+// running or stopped.
 func (p *fsckPrinter) service(id cluster.ServiceID, state string, problems int) {
 	if p.json != nil {
 		_ = p.json.Encode(map[string]any{"kind": "summary", "service": id.String(), "state": state,
@@ -303,6 +318,7 @@ func (p *fsckPrinter) service(id cluster.ServiceID, state string, problems int) 
 	_, _ = fmt.Fprintf(p.w, "the %s service %s: %d problems\n", state, id, problems)
 }
 
+// summary prints the last line of the check of a whole volume.
 func (p *fsckPrinter) summary(volume cluster.ServiceID, s fsck.Summary) {
 	if p.json != nil {
 		// orphans_freed repeats orphans_trashed under the name that it had in release 0.1.0.

@@ -16,11 +16,12 @@ import (
 
 // onlineFlags are the flags of fsck for a running volume.
 type onlineFlags struct {
-	share   int
-	restart bool
+	share   int  // --share: the percentage of the time for which the check works
+	restart bool // --restart: do not continue an interrupted check
 	only    bool // --running: never open the files of a stopped volume
 }
 
+// checkRunning lets the servers of a running volume check it. It prints each problem and a summary.
 func checkRunning(cmd *cobra.Command, e *daemon.Env, o fsck.Options, flags onlineFlags, asJSON bool) error {
 	p := &fsckProgress{w: cmd.ErrOrStderr(), bar: progress.Start(cmd.ErrOrStderr(), "starting", progress.Items)}
 	online := fsck.OnlineOptions{Volume: o.Volume.ID, Payloads: o.Payloads, OrphanAge: o.OrphanAge, Share: flags.share,
@@ -35,16 +36,18 @@ func checkRunning(cmd *cobra.Command, e *daemon.Env, o fsck.Options, flags onlin
 	return err
 }
 
-// fsckProgress shows a bar for each step on a terminal, and otherwise writes lines.
+// fsckProgress shows how far the check of a running volume has come. On a terminal it shows a bar
+// for each step, and otherwise it writes lines.
 type fsckProgress struct {
 	w       io.Writer
 	bar     *progress.Bar
-	step    int
-	done    int64
+	step    int       // the number of the step that the bar shows
+	done    int64     // how many items of the current step the bar has counted
 	worked  time.Time // when the check last made progress without waiting
 	printed time.Time // when the last line was written
 }
 
+// fsckLineEvery is the shortest time between two lines of progress.
 const fsckLineEvery = 10 * time.Second
 
 // show updates the progress bar. At most once in fsckLineEvery it also writes a line: if the check
@@ -52,10 +55,12 @@ const fsckLineEvery = 10 * time.Second
 func (p *fsckProgress) show(now fsck.Progress) {
 	title := fmt.Sprintf("step %d of %d, %s", now.Step, now.Steps, now.What)
 	if now.Step != p.step {
+		// A new step begins, and gets a new bar.
 		p.bar.Finish()
 		*p = fsckProgress{w: p.w, bar: progress.Start(p.w, title, progress.Items), step: now.Step, worked: time.Now()}
 	}
-	p.bar.SetTotal(now.Total, true)
+	const isFinal = true // the total is not just a lower bound, so the bar may estimate the end
+	p.bar.SetTotal(now.Total, isFinal)
 	p.bar.Add(now.Done - p.done)
 	p.done = now.Done
 	if now.Waiting == nil {
@@ -63,6 +68,7 @@ func (p *fsckProgress) show(now fsck.Progress) {
 	}
 	switch {
 	case time.Since(p.printed) < fsckLineEvery:
+		// It is too early for another line.
 	case time.Since(p.worked) > time.Second:
 		p.note(fmt.Sprintf("waiting: %v", now.Waiting))
 	case !p.bar.Shown():
@@ -70,6 +76,7 @@ func (p *fsckProgress) show(now fsck.Progress) {
 	}
 }
 
+// note writes a line of text above the progress bar.
 func (p *fsckProgress) note(text string) {
 	p.printed = time.Now()
 	escape.Printf(p.bar.Above(p.w), "%s\n", text)

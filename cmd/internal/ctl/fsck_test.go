@@ -19,12 +19,14 @@ import (
 	"ostor/pools"
 )
 
-// fsckOf runs ostor ctl fsck on dir, which is usually a copy of the fixture.
+// fsckOf runs ostor ctl fsck on dir, which is usually a store from storetest.Copy.
 func fsckOf(t *testing.T, dir string, args ...string) (string, error) {
 	t.Helper()
 	return ctl(t, append([]string{"fsck", dir}, args...)...)
 }
 
+// TestFsck checks that fsck --payloads passes an intact store, and finds a flipped bit in an
+// object.
 func TestFsck(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
@@ -42,7 +44,8 @@ func TestFsck(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := pools.DefaultGeometry(5).BlockOffset(5, 0) + 4096
+	const pool, block = 5, 0 // the first block of the file pool-05
+	at := pools.DefaultGeometry(pool).BlockOffset(pool, block) + 4096
 	var b [1]byte
 	if _, err := f.ReadAt(b[:], at); err != nil {
 		t.Fatal(err)
@@ -60,6 +63,8 @@ func TestFsck(t *testing.T) {
 	}
 }
 
+// TestFsckUsage checks how fsck fails for a directory without a store, for a wrong flag, and for a
+// service whose directory cannot be read.
 func TestFsckUsage(t *testing.T) {
 	t.Parallel()
 	if out, err := fsckOf(t, t.TempDir()); !errors.Is(err, fault.NotFound) {
@@ -69,7 +74,8 @@ func TestFsckUsage(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 
-	// A check that fails halfway must print no summary, and must not report damage.
+	// A check that fails halfway must print no summary, and must not report damage. Cause such a
+	// failure by replacing a directory with a file.
 	dir := storetest.Copy(t)
 	gen := filepath.Join(dir, "services", osID, "gen")
 	if err := errors.Join(os.RemoveAll(gen), os.WriteFile(gen, nil, 0o600)); err != nil {
@@ -116,6 +122,8 @@ func TestFsckRebuild(t *testing.T) {
 	if out, err := fsck(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
+	// Damage the object server by removing its manifests.
 	id := v.Objects()[0].String()
 	files, err := filepath.Glob(filepath.Join(dir, "services", id, "gen", "*", "manifest"))
 	if err != nil || len(files) == 0 {
@@ -126,6 +134,8 @@ func TestFsckRebuild(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// The cases run in order: the damage shows, wrong flags are refused, and a rebuild mends it.
 	for _, tc := range []struct {
 		args []string
 		kind error
@@ -167,6 +177,8 @@ func TestFsckService(t *testing.T) {
 	}
 	check("stopped", nsID)
 	check("stopped", osID)
+
+	// Start both servers in this process.
 	c := daemon.Config{Local: filepath.Join(tmp, "local"), Run: filepath.Join(tmp, "run"), Profile: "safe", Reads: 100,
 		Memtable: 4, Cache: 4, LogBytes: 16, RPC: "unix", Takeover: true}
 	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
@@ -182,15 +194,15 @@ func TestFsckService(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = topology.Close() }()
-	o, err := daemon.StartObject(t.Context(), e, v.Objects()[0])
+	objectServer, err := daemon.StartObject(t.Context(), e, v.Objects()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := daemon.StartName(t.Context(), e, v.Names[0], topology)
+	nameServer, err := daemon.StartName(t.Context(), e, v.Names[0], topology)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = daemon.StopAll(context.Background(), []*daemon.Service{o, n}) }()
+	defer func() { _ = daemon.StopAll(context.Background(), []*daemon.Service{objectServer, nameServer}) }()
 	check("running", nsID, "--run-dir", c.Run)
 	check("running", osID, "--run-dir", c.Run)
 	if out, err := fsckOf(t, dir, "--service", osID, "--repair"); !errors.Is(err, fault.Invalid) {

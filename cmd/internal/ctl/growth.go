@@ -44,13 +44,13 @@ servers.
 	flags := addCfgFlags(cmd)
 	out := addResult(cmd)
 	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume (default: the only one)")
-	var g discovery.Growth
-	cmd.Flags().IntVar(&g.Objects, "os-count", 0, "`NUMBER` of object servers to add")
-	cmd.Flags().IntVar(&g.Names, "ns-count", 0, "`NUMBER` of name servers to add")
-	cmd.Flags().Uint8VarP(&g.Class, "class", "C", 0, "`CLASS` of the object servers: 0 to 3")
+	var growth discovery.Growth
+	cmd.Flags().IntVar(&growth.Objects, "os-count", 0, "`NUMBER` of object servers to add")
+	cmd.Flags().IntVar(&growth.Names, "ns-count", 0, "`NUMBER` of name servers to add")
+	cmd.Flags().Uint8VarP(&growth.Class, "class", "C", 0, "`CLASS` of the object servers: 0 to 3")
 	noBalance := cmd.Flags().Bool("no-balance", false, "move no names now; run ostor ctl slots balance later")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if g.Names < 0 || g.Objects < 0 || g.Names+g.Objects == 0 {
+		if growth.Names < 0 || growth.Objects < 0 || growth.Names+growth.Objects == 0 {
 			return cli.Usage(fault.New(fault.Invalid,
 				"say how many servers to add: --os-count, --ns-count, or both"))
 		}
@@ -62,17 +62,18 @@ servers.
 		if err != nil {
 			return err
 		}
-		g.Attributes = func(text string) (discovery.Attributes, error) {
+		growth.Attributes = func(text string) (discovery.Attributes, error) {
 			return daemon.AttributesFor(cmd.Context(), e.Path, text)
 		}
-		added, err := maintenance(e, flags).AddServices(cmd.Context(), v.ID, g, progressOf(out))
+		added, err := maintenance(e, flags).AddServices(cmd.Context(), v.ID, growth, progressOf(out))
 		if err != nil {
 			return err
 		}
 		progressOf(out)("the volume has these new servers: " + strings.ReplaceAll(idLines(added), "\n", " "))
 		facts := fields{"volume": v.ID, "services": added}
 		text := idLines(added)
-		next, err := balanceNew(out, e, v.ID, added[:g.Names], *noBalance, facts)
+		newNameServers := added[:growth.Names] // the name servers come before the object servers
+		next, err := balanceNew(out, e, v.ID, newNameServers, *noBalance, facts)
 		if err != nil {
 			return fault.Wrap(fault.KindOf(err), err, "the servers are added, but some names have not moved yet; "+
 				"continue with ostor ctl slots balance")
@@ -87,6 +88,7 @@ servers.
 	return cmd
 }
 
+// idLines returns the ids as text, one in each line.
 func idLines(ids []cluster.ServiceID) string {
 	lines := make([]string, len(ids))
 	for i, id := range ids {
@@ -95,27 +97,28 @@ func idLines(ids []cluster.ServiceID) string {
 	return strings.Join(lines, "\n")
 }
 
-// balanceNew gives new name servers their share of the names. It returns what the operator
-// should do next, or "".
-func balanceNew(out result, e *daemon.Env, volume cluster.ServiceID, names []cluster.ServiceID, noBalance bool,
+// balanceNew moves a share of the volume's names to the new name servers, unless no agent runs or
+// noBalance is set. It adds the result to facts, for --json. It returns what the operator should do
+// next, or "".
+func balanceNew(out result, e *daemon.Env, volume cluster.ServiceID, nameServers []cluster.ServiceID, noBalance bool,
 	facts fields) (next string, err error) {
-	agents, err := agent.AnyRuns(e.FS, time.Now())
+	agentRuns, err := agent.AnyRuns(e.FS, time.Now())
 	if err != nil {
 		return "", err
 	}
 	const balance = "ostor ctl slots balance gives names to the new name servers"
 	switch {
-	case !agents && len(names) == 0:
+	case !agentRuns && len(nameServers) == 0:
 		return "no agent runs: start ostor serve again, so that it runs the new servers", nil
-	case !agents:
+	case !agentRuns:
 		return "no agent runs: start ostor serve again, so that it runs the new servers. Until then, buckets " +
 			"can't be deleted. Then " + balance, nil
-	case len(names) == 0:
+	case len(nameServers) == 0:
 		return "", nil
 	case noBalance:
 		return balance, nil
 	}
-	r, err := maintenance(e, nil).BalanceSlots(out.cmd.Context(), volume, names, progressOf(out))
+	r, err := maintenance(e, nil).BalanceSlots(out.cmd.Context(), volume, nameServers, progressOf(out))
 	facts["balance"] = balanceFields(r)
 	return "names have moved: make new backups of all name servers", err
 }

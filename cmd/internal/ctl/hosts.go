@@ -94,8 +94,9 @@ comes back, it joins again.
 	return cmd
 }
 
-// removeHost removes a host through the configuration service. If dir names a store, or if this
-// host's store has no configuration, it removes the host's heartbeats from the store instead.
+// removeHost removes a host from the cluster, and returns it. dir holds the optional argument DIR.
+// Normally the configuration service does the removal. If DIR is given, or if this host's store has
+// no configuration, removeHost removes the host's heartbeats from the store instead.
 func removeHost(ctx context.Context, flags *cfgFlags, host string, dir []string) (h configuration.Host, err error) {
 	if len(dir) == 0 {
 		h, err = flags.client().FindHost(ctx, host)
@@ -104,6 +105,7 @@ func removeHost(ctx context.Context, flags *cfgFlags, host string, dir []string)
 			return h, err
 		}
 		if flags.service.Address != "" || !lacksConfiguration() {
+			// The cluster has a configuration service, or -n has named one, so the error stands.
 			return h, err
 		}
 	}
@@ -115,6 +117,8 @@ func removeHost(ctx context.Context, flags *cfgFlags, host string, dir []string)
 	if err != nil {
 		return h, err
 	}
+	// One name can match several hosts, such as pods that have replaced each other. Report the
+	// first.
 	return configuration.Host{ID: beats[0].Host, Name: beats[0].Hostname}, nil
 }
 
@@ -128,6 +132,8 @@ func lacksConfiguration() bool {
 	return errors.Is(err, fault.NotFound)
 }
 
+// drainCommand returns ostor ctl drain-host if drained is true, and otherwise undrain-host. verb is
+// the name of the command.
 func drainCommand(verb string, drained bool) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " HOST", Args: cobra.ExactArgs(1), Example: "  ostor ctl " + verb + " host510"}
 	cmd.Short = "let a host run services again"
@@ -180,13 +186,13 @@ While the host is down, other hosts run its services. --remove ends a binding.
 	cmd.MarkFlagsMutuallyExclusive("host", "remove")
 	cmd.MarkFlagsOneRequired("host", "remove")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		b := &configuration.Bind{}
+		binding := &configuration.Bind{}
 		for _, text := range *services {
 			id, err := cluster.ParseID(text)
 			if err != nil {
 				return cli.Usage(err)
 			}
-			b.Services = append(b.Services, cluster.ServiceID(id))
+			binding.Services = append(binding.Services, cluster.ServiceID(id))
 		}
 		to := "no host"
 		if !*remove {
@@ -194,13 +200,14 @@ While the host is down, other hosts run its services. --remove ends a binding.
 			if err != nil {
 				return err
 			}
-			b.Host = h.ID
+			binding.Host = h.ID
 			to = "host " + h.ID.String()
 		}
-		if _, err := flags.change(&configuration.Change{Bind: b}); err != nil {
+		if _, err := flags.change(&configuration.Change{Bind: binding}); err != nil {
 			return err
 		}
-		return out.print(fields{"host": b.Host, "services": b.Services}, "bound %d services to %s", len(b.Services), to)
+		return out.print(fields{"host": binding.Host, "services": binding.Services},
+			"bound %d services to %s", len(binding.Services), to)
 	}
 	return cmd
 }

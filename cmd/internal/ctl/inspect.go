@@ -11,6 +11,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// inspectCodes ends the help of ostor ctl inspect and its subcommands.
 const inspectCodes = `Exit codes: 0 no damage; 1 there is damage, a file cannot be read, or a newer ostor
 wrote it; 2 wrong usage.`
 
@@ -34,6 +35,7 @@ file in another place works too. inspect never prints secrets.
 	return cmd
 }
 
+// dumpCommand returns ostor ctl inspect dump.
 func dumpCommand() *cobra.Command {
 	var o inspect.Options
 	cmd := &cobra.Command{
@@ -54,6 +56,7 @@ offset. Keys are quoted as in Go. Anything that it cannot decode is reported as 
 	return cmd
 }
 
+// checkCommand returns ostor ctl inspect check.
 func checkCommand() *cobra.Command {
 	o := inspect.Options{Check: true}
 	cmd := &cobra.Command{
@@ -93,7 +96,8 @@ func paths(_ *cobra.Command, args []string) error {
 	return nil
 }
 
-// runInspect runs dump and check.
+// runInspect runs inspect dump or inspect check on the paths in args. Only a check shows a progress
+// bar.
 func runInspect(cmd *cobra.Command, o inspect.Options, args []string) error {
 	bar := &progress.Bar{}
 	if o.Check {
@@ -103,7 +107,9 @@ func runInspect(cmd *cobra.Command, o inspect.Options, args []string) error {
 	}
 	o.Began = func(file string) { bar.Title("check " + filepath.Base(file)) }
 	if bar.Shown() {
-		bar.SetTotal(inspect.BytesRead()+inspect.Allocated(args), true)
+		// BytesRead counts for the whole process, so the total includes what it has already read.
+		const isFinal = true // the total is not just a lower bound, so the bar may estimate the end
+		bar.SetTotal(inspect.BytesRead()+inspect.Allocated(args), isFinal)
 		bar.Follow(inspect.BytesRead)
 	}
 	s, err := inspect.Run(cmd.Context(), bar.Above(cmd.OutOrStdout()), args, o)

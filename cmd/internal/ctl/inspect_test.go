@@ -30,6 +30,8 @@ func inspectOf(t *testing.T, args ...string) (string, error) {
 	return out.String(), err
 }
 
+// TestDumpJSONAndLimit checks that inspect dump --json --limit 5 prints five lines, each with its
+// kind, file and offset.
 func TestDumpJSONAndLimit(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
@@ -60,12 +62,14 @@ func TestCheckFails(t *testing.T) {
 	if out, err := inspectOf(t, "check", name); err != nil || !strings.Contains(out, "damages=0") {
 		t.Errorf("intact: %v\n%s", err, out)
 	}
-	storetest.Flip(t, name, 30)
+	const offset = 30 // some byte in the manifest
+	storetest.Flip(t, name, offset)
 	if out, err := inspectOf(t, "check", name); !errors.Is(err, fault.Corrupt) || !strings.Contains(out, " DAMAGE ") {
 		t.Errorf("damaged: %v\n%s", err, out)
 	}
 }
 
+// TestUsage checks that inspect refuses wrong arguments and flags before it reads anything.
 func TestUsage(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{{"check"}, {"dump", "/no/such/file"}, {"check", "--limit", "3", "."}} {

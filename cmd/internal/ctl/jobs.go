@@ -54,6 +54,7 @@ Exit codes: 0 no job is failing; 1 a job is failing, a host does not answer, or 
 		if err != nil {
 			return err
 		}
+		// list.Silent has the hosts that have not answered.
 		if len(list.Jobs)+len(list.Silent) == 0 {
 			return fault.New(fault.Unavailable, "no service runs: see ostor status")
 		}
@@ -70,6 +71,8 @@ Exit codes: 0 no job is failing; 1 a job is failing, a host does not answer, or 
 		} else {
 			err = printJobs(cmd.OutOrStdout(), list, time.Now())
 		}
+
+		// A failing job or a missing answer makes the command fail.
 		switch {
 		case err != nil:
 			return err
@@ -83,6 +86,7 @@ Exit codes: 0 no job is failing; 1 a job is failing, a host does not answer, or 
 	return cmd
 }
 
+// printJobs prints the table of ostor jobs, and below it the hosts that have not answered.
 func printJobs(w io.Writer, list daemon.JobList, now time.Time) error {
 	var text strings.Builder
 	t := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
@@ -101,6 +105,7 @@ func printJobs(w io.Writer, list daemon.JobList, now time.Time) error {
 			next = "in " + max(j.Next.Sub(now), time.Second).Round(time.Second).String()
 		}
 		if age := now.Sub(j.LastErrorAt).Round(time.Second); j.LastError != "" && j.State != worker.StateFailing {
+			// The job has recovered, so say how old its last error is.
 			lastError = fmt.Sprintf("%v ago: %s", max(age, 0), j.LastError)
 		}
 		escape.Printf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", cmp.Or(j.HostName, j.Host.String()), service, j.Name, j.State,

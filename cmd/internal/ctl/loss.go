@@ -61,6 +61,8 @@ others hold current names. Objects whose names moved between these name servers 
 		if unfinished {
 			return giveUpRestore(e, out)
 		}
+
+		// --service may name a name server or an object server.
 		id, err := config.ParseService(e.Config.Service, cluster.TypeName)
 		if err != nil {
 			id, err = config.ParseService(e.Config.Service, cluster.TypeObject)
@@ -102,6 +104,7 @@ func unconfirmed(e *daemon.Env, id cluster.ServiceID) string {
 			"%s --service %s", confirmCommand(e), id)
 }
 
+// confirmCommand returns the command line that confirms the names of the store of e.
 func confirmCommand(e *daemon.Env) string {
 	return cli.Hint("ostor ctl confirm-names ") + escape.Word(e.Path)
 }
@@ -136,6 +139,8 @@ Without --service, the command applies to all name servers of the volume, runnin
 		if err != nil {
 			return err
 		}
+
+		// Stop at the first error, but still print the name servers that were confirmed before it.
 		var confirmed []cluster.ServiceID
 		var text strings.Builder
 		for _, id := range ids {

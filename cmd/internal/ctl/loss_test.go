@@ -23,6 +23,9 @@ func TestAcceptLoss(t *testing.T) {
 	dir := storetest.Copy(t)
 	h := host(t)
 	repair := []string{"fsck", dir, "--repair", "--orphan-age", "1ms"}
+
+	// Lose the name server. Its 82 objects become orphans, but go to the trash only after the loss
+	// is accepted, the names are confirmed, and --believe-orphans is given.
 	h.refused(fault.Precondition, "can start as it is", "accept-loss", dir, "--service", nsID)
 	if err := emptyDir(filepath.Join(dir, "services", nsID)); err != nil {
 		t.Fatal(err)
@@ -35,12 +38,15 @@ func TestAcceptLoss(t *testing.T) {
 	h.must(`"orphans_freed":82,"orphans_trashed":82`, append(repair, "--believe-orphans", "--json")...)
 	h.must("0 objects, 82 in the trash", "fsck", dir)
 
+	// Read one object from the trash, and keep it while the others are deleted.
 	list := strings.Split(strings.TrimSpace(h.must("believed", "trash", "list", dir)), "\n")
 	if len(list) != 82 {
 		t.Fatalf("%d objects in the trash:\n%s", len(list), strings.Join(list, "\n"))
 	}
+	// A line of the list begins with the object's id, its server and its size.
 	object := strings.Fields(list[1])
 	read := h.must("", "trash", "read", dir, "--service", object[1], object[0])
+	// Each object of the test store repeats one byte.
 	isOneRepeatedByte := read == strings.Repeat(read[:1], len(read))
 	if !isOneRepeatedByte || !strings.Contains(list[1], "  "+object[2]+"  ") || len(read) < 3000 {
 		t.Errorf("%q reads as %d bytes", list[1], len(read))
@@ -51,6 +57,7 @@ func TestAcceptLoss(t *testing.T) {
 	h.refused(fault.NotFound, "1 of the objects", "trash", "empty", dir, cluster.NewObjectID().String())
 	h.refused(fault.Invalid, "name the objects", "trash", "empty", dir)
 
+	// Lose the object server's files. A rebuild must refuse the empty directory.
 	if err := emptyDir(filepath.Join(dir, "services", osID, "gen")); err != nil {
 		t.Fatal(err)
 	}
@@ -104,6 +111,8 @@ func TestOneObject(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &names); err != nil || len(names.IDs) != 1 {
 		t.Errorf("confirm-names: %v\n%s", err, out)
 	}
+
+	// new-cluster-key works only if the key is lost.
 	if err := os.RemoveAll(filepath.Join(dir, daemon.KeyFile)); err != nil {
 		t.Fatal(err)
 	}

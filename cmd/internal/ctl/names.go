@@ -25,7 +25,8 @@ type nameBook struct {
 	failed   time.Time // when the last lookup failed
 }
 
-// namesOf returns the names of some ids. It leaves out the names that it cannot get.
+// namesOf returns the names of the accounts, users and roles with the given ids. The entry is empty
+// for an id whose name it cannot get. After a failed lookup it uses only the cache for retryAfter.
 func (d *nameBook) namesOf(ctx context.Context, ids ...string) admin.Names {
 	const retryAfter = 30 * time.Second
 	if d.known == nil {
@@ -50,7 +51,8 @@ func (d *nameBook) namesOf(ctx context.Context, ids ...string) admin.Names {
 	return names
 }
 
-// learn looks ids up, and adds them to the cache. It caches an empty entry for an unknown id.
+// learn asks the store for the names that belong to ids, and adds them to the cache. It caches an
+// empty entry for an id that the store does not know, so that the id is not looked up again.
 func (d *nameBook) learn(ctx context.Context, ids []cluster.UserID) error {
 	found, err := d.ask(ctx, namesLimit, func(ctx context.Context, m *admin.Manager) (found []admin.Who, _ error) {
 		for _, id := range ids {
@@ -78,7 +80,8 @@ func (d *nameBook) learn(ctx context.Context, ids []cluster.UserID) error {
 // find returns the account or user that a text names, or fault.NotFound.
 func (d *nameBook) find(ctx context.Context, text string) (none admin.Who, _ error) {
 	found, err := d.ask(ctx, statusLimit, func(ctx context.Context, m *admin.Manager) ([]admin.Who, error) {
-		w, err := m.FindWho(ctx, text, 0)
+		const anyAccount = 0
+		w, err := m.FindWho(ctx, text, anyAccount)
 		if errors.Is(err, fault.NotFound) {
 			return nil, nil
 		}
@@ -95,7 +98,8 @@ func (d *nameBook) find(ctx context.Context, text string) (none admin.Who, _ err
 	return found[0], nil
 }
 
-// ask calls f with the manager of each volume, and joins the results. It gives up after limit.
+// ask calls f with the admin.Manager of each volume of the store, and concatenates the results. It
+// gives up after limit.
 func (d *nameBook) ask(ctx context.Context, limit time.Duration,
 	f func(context.Context, *admin.Manager) ([]admin.Who, error)) ([]admin.Who, error) {
 	c, err := d.settings()
@@ -103,6 +107,7 @@ func (d *nameBook) ask(ctx context.Context, limit time.Duration,
 		return nil, err
 	}
 	c.Log = "error"
+	// inVolume calls f for the volume in c.Volume, which the loop below sets.
 	inVolume := func(ctx context.Context) (_ []admin.Who, err error) {
 		running, err := daemon.FindRunning(c, d.dir)
 		if err != nil {

@@ -34,6 +34,7 @@ type newerStore struct {
 	dir, backups string
 }
 
+// newNewerStore returns an intact, stopped store with one name backup.
 func newNewerStore(t *testing.T) *newerStore {
 	s := &newerStore{host(t), storetest.Copy(t), t.TempDir()}
 	s.must("0 problems", "fsck", s.dir)
@@ -78,6 +79,7 @@ func (s *newerStore) refuses(args ...string) string {
 	if err == nil {
 		s.Fatalf("%q succeeds:\n%s", args, out)
 	}
+	// Remove the paths, because they contain the test's name, which could match blames.
 	said := strings.NewReplacer(s.dir, "", s.backups, "").Replace(out + err.Error())
 	if errors.Is(err, fault.Corrupt) || !strings.Contains(said, fault.ErrNewer.Error()) || blames.MatchString(said) {
 		s.Errorf("%q: %v\n%s", args, err, out)
@@ -100,10 +102,10 @@ func newerFile(pattern string, change func(b []byte)) newerChange {
 	}
 }
 
-// rewrite changes or creates a file. undo checks that nobody has touched the file since, and puts
-// its old state back.
+// rewrite replaces the content of a file with the result of change, and creates the file if it is
+// missing. undo checks that nobody has touched the file since, and restores or removes it.
 func (s *newerStore) rewrite(name string, change func(b []byte) []byte) (undo func()) {
-	old, missing := os.ReadFile(name)
+	old, readErr := os.ReadFile(name)
 	changed := change(bytes.Clone(old))
 	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, changed, 0o600)); err != nil {
 		s.Fatal(err)
@@ -113,7 +115,7 @@ func (s *newerStore) rewrite(name string, change func(b []byte) []byte) (undo fu
 			s.Errorf("%s was changed or removed: %v", name, err)
 		}
 		err := os.WriteFile(name, old, 0o600)
-		if missing != nil {
+		if readErr != nil {
 			err = os.Remove(name)
 		}
 		if err != nil {
@@ -122,13 +124,17 @@ func (s *newerStore) rewrite(name string, change func(b []byte) []byte) (undo fu
 	}
 }
 
+// newerControlFile returns a change for rewrite. It replaces a file with a control file of the
+// given kind, which has the unknown version 9.
 func newerControlFile(kind string) func([]byte) []byte {
 	return func([]byte) []byte {
 		return controltest.File(control.Kind{Name: kind, Version: 9}, "{\n  \"unknown\": 1\n}\n")
 	}
 }
 
-// newerRecord returns a change that sets the version of the first record in a service's table to 9.
+// newerRecord returns a change that sets the version of the first record in a service's table to 9,
+// which is unknown. table is the first byte of the table's keys. The version is the first byte of
+// the value.
 func newerRecord(service string, table byte) newerChange {
 	return func(s *newerStore) func() {
 		var key, value []byte
@@ -192,11 +198,15 @@ func sumAtEnd(b []byte) {
 	binary.LittleEndian.PutUint32(b[len(b)-4:], checksum.CRC32C(b[:len(b)-4]))
 }
 
+// newerLease raises the version of a claim or release file, which is in byte 8, and corrects the
+// checksum.
 func newerLease(b []byte) {
 	b[8]++
 	sumAtEnd(b)
 }
 
+// newerRoots raises the version of each root in the file "roots" of a B-tree. In a root, the
+// version is in byte 8, and the checksum of all bytes from there on is in bytes 4 to 7.
 func newerRoots(b []byte) {
 	for ; len(b) > 0; b = b[btree.RingCopyOffset:] {
 		if btree.IsRoot(b) {
@@ -206,6 +216,7 @@ func newerRoots(b []byte) {
 	}
 }
 
+// newerPages raises the version of each B-tree page in b, which is in byte 3 of the page.
 func newerPages(b []byte) {
 	for ; len(b) > 0; b = b[btree.PageBytes:] {
 		if btree.IsPage(b) {
@@ -219,7 +230,9 @@ func newerPages(b []byte) {
 func newerHeader(b []byte) {
 	sys, _ := pools.DecodeSystem(b[:pools.SystemBytes])
 	h := b[sys.Geometry.HeaderOffset(sys.File.Pool, 0):][:64]
-	h[2] = 3 // version 2 is known: it marks hollow blocks
+	// Byte 2 is the version. Version 2 is still known, because it marks hollow blocks.
+	h[2] = 3
+	// The checksum in the last 4 bytes also covers the service's id and the file's number.
 	file := binary.LittleEndian.AppendUint64(nil, uint64(sys.Service))
 	file = binary.LittleEndian.AppendUint32(file, sys.File.Number)
 	binary.LittleEndian.PutUint32(h[60:], checksum.Update(checksum.CRC32C(h[:60]), file))
@@ -233,6 +246,7 @@ func TestNewerServiceData(t *testing.T) {
 		name, service string
 		change        newerChange
 	}
+	// The letters name the tables of the engine. In files, byte 8 is usually the version.
 	rows := []row{
 		{"object record", osID, newerRecord(osID, 'O')},
 		{"region record", osID, newerRecord(osID, 'R')},
@@ -252,7 +266,8 @@ func TestNewerServiceData(t *testing.T) {
 			"*/manifest": func(b []byte) { b[8]++ }, "*/log-00000001": func(b []byte) { b[8]++ }, "*/roots": newerRoots,
 			"*/tree-001": newerPages} {
 			if id == nsID && pattern != "*.claim" && pattern != "*/manifest" {
-				continue // the object server's rows cover the engine, which both servers share
+				// Both servers use the same engine, so the object server's rows cover its files.
+				continue
 			}
 			rows = append(rows, row{strings.Trim(pattern, "*./") + " of " + id[:2], id,
 				newerFile("services/"+id+"/gen/"+pattern, change)})
@@ -261,6 +276,8 @@ func TestNewerServiceData(t *testing.T) {
 	if !longtest.On(t) {
 		rows = rows[:1]
 	}
+
+	// Every command must refuse the changed store as newer. After undo, fsck must find it intact.
 	base := newNewerStore(t)
 	for _, r := range rows {
 		t.Run(r.name, func(t *testing.T) {
@@ -292,6 +309,7 @@ func TestPlaceOfNewerPage(t *testing.T) {
 	t.Parallel()
 	s := &newerStore{ctlHost: &ctlHost{t, t.TempDir()}, dir: storetest.Copy(t), backups: t.TempDir()}
 	name := storetest.Glob(t, filepath.Join(s.dir, "services", nsID, "gen/*/tree-001"))[0]
+	// Raise the version of the second page only, which begins at offset 8192.
 	s.rewrite(name, func(b []byte) []byte {
 		newerPages(b[btree.PageBytes:][:btree.PageBytes])
 		return b
@@ -352,7 +370,8 @@ func TestNewerControlFiles(t *testing.T) {
 		}
 		undo()
 
-		// Flip one bit of the version. The checksum shows that this is damage, and no newer file.
+		// Flip one bit of the version, from 9 to 8. The checksum shows that this is damage, and not
+		// a newer file.
 		undo = s.rewrite(name, func([]byte) []byte {
 			return bytes.Replace(newerControlFile(c.kind)(nil), []byte(" v9 "), []byte(" v8 "), 1)
 		})
@@ -368,10 +387,13 @@ func TestNewerControlFiles(t *testing.T) {
 func TestNewerBackups(t *testing.T) {
 	t.Parallel()
 	s := newNewerStore(t)
+	// Make a second backup. The loop raises the version of its volume descriptor, and then of its
+	// name server's file.
 	s.must("", "backup", s.dir, "--all", "--backup-dir", s.backups)
 	for pattern, change := range map[string]func([]byte) []byte{
 		"*/volume": newerControlFile("volume"),
 		"*/" + nsID + ".*": func(b []byte) []byte {
+			// The header has the version in byte 8, and ends with its checksum after 48 bytes.
 			b[8] = 9
 			sumAtEnd(b[:48])
 			return b

@@ -12,6 +12,7 @@ import (
 // marks and encodings that shells and editors write.
 func TestPipedPassword(t *testing.T) {
 	t.Parallel()
+	// Each input has the password twice. The last one is in UTF-16.
 	for input, want := range map[string]string{
 		" a b \n a b ":             " a b ",
 		"\ufeffab\r\n\ufeffab\r\n": "ab",

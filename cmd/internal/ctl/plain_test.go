@@ -22,6 +22,7 @@ func TestForeignText(t *testing.T) {
 		"jobs": func(b *strings.Builder) {
 			var table strings.Builder
 			printJobs(&table, daemon.JobList{Jobs: []daemon.Job{{HostName: evil}}}, time.Now())
+			// Drop the heading of the table.
 			_, row, _ := strings.Cut(table.String(), "\n")
 			b.WriteString(row)
 		},

@@ -87,6 +87,8 @@ trash. To delete them, add --delete-orphans.
 	return cmd
 }
 
+// removeService removes the server that r names from its volume, and prints the progress and the
+// result.
 func removeService(out result, e *daemon.Env, flags *cfgFlags, r maintain.Removal) error {
 	profile, err := e.Config.LeaseProfile()
 	if err != nil {
@@ -103,7 +105,8 @@ func removeService(out result, e *daemon.Env, flags *cfgFlags, r maintain.Remova
 	}
 	text := fmt.Sprintf("removed service %s", r.Service)
 	if r.Service.Type() == cluster.TypeName {
-		// restore --all needs every name server that had names at the time of the backup.
+		// Ask for new backups. restore --all needs every name server that had names at the time of
+		// the backup, and one of these is gone.
 		text += "; make new backups of the name servers now"
 	}
 	if p.Lost > 0 {
@@ -113,10 +116,12 @@ func removeService(out result, e *daemon.Env, flags *cfgFlags, r maintain.Remova
 		"%s", text)
 }
 
+// movedText says how many objects and MiB have been moved to other object servers.
 func movedText(p removal.Progress) string {
 	return fmt.Sprintf("%d objects moved, %d MiB", p.Moved, p.Bytes>>20)
 }
 
+// progressText returns the line of progress for the removal of an object server.
 func progressText(p removal.Progress) string {
 	text := fmt.Sprintf("%s, %d left", movedText(p), p.Left)
 	if p.Lost > 0 {
@@ -128,6 +133,8 @@ func progressText(p removal.Progress) string {
 	return text
 }
 
+// printDamaged lists the objects that could not be moved because they cannot be read. It names the
+// examples in p, and counts the rest.
 func printDamaged(w io.Writer, p removal.Progress) {
 	var text strings.Builder
 	for _, d := range p.Examples {

@@ -16,6 +16,9 @@ func TestRemove(t *testing.T) {
 	dir := storetest.Copy(t)
 	h := host(t)
 	const volume = "0100000000000001"
+
+	// The only name server and the only object server cannot be removed, nor can an unknown server.
+	// A volume is removed only if its id is repeated correctly.
 	h.refused(fault.Precondition, "has records of buckets and users", "remove-service", dir, nsID)
 	h.refused(fault.Precondition, "no other object server", "remove-service", dir, osID)
 	h.refused(fault.NotFound, "has a service", "remove-service", dir, "1000000000000077")

@@ -55,6 +55,8 @@ of the space. The ids of removed volumes and services are never used again.
 		if err != nil {
 			return err
 		}
+
+		// Without --delete-everything-in, only say what would be lost.
 		c := maintenance(e, flags)
 		if *confirmed == "" {
 			if err := c.CheckUnused(cmd.Context(), id); err != nil {
@@ -75,7 +77,7 @@ of the space. The ids of removed volumes and services are never used again.
 	return cmd
 }
 
-// shownBuckets is how many buckets contentOf names.
+// shownBuckets is how many buckets remove-vol names when it says what would be lost.
 const shownBuckets = 10
 
 // contentOf returns a sentence that tells the user which buckets a volume has.

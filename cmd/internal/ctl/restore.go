@@ -74,8 +74,10 @@ confirm-names.
 
 `
 
+// restoreCommand returns ostor ctl restore.
 func restoreCommand() *cobra.Command {
-	cmd, _ := newRestoreCommand(false)
+	const noNameBackups = false
+	cmd, _ := newRestoreCommand(noNameBackups)
 	return cmd
 }
 
@@ -108,13 +110,17 @@ func newRestoreCommand(noNames bool) (*cobra.Command, func() (daemon.Config, err
 	contents := contentFlags{noNames: noNames}
 	contents.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		// A restore from a snapshot ends here. The rest of this function is for name backups.
 		if done, err := contents.run(args, settings, out, all, at); done {
 			return err
 		}
 		if input == "" {
 			return restoreAll(cmd, args, settings, out, all, at)
 		}
-		e, id, err := nameServerOf(cmd, args, settings, input, "")
+
+		// Restore one name server from the file that --input names.
+		const ifNoFile = "" // no message is needed, because input is not empty
+		e, id, err := nameServerOf(cmd, args, settings, input, ifNoFile)
 		if err != nil {
 			return err
 		}
@@ -131,10 +137,12 @@ func newRestoreCommand(noNames bool) (*cobra.Command, func() (daemon.Config, err
 	return cmd, settings
 }
 
+// thenRebuild is the advice for a store whose restored names may lack their contents.
 const thenRebuild = "before you start a service, recover the bytes of names that were deleted or moved since: " +
 	"ostor fsck --rebuild"
 
-// restoreAll restores all name servers, or the server of --service, from a name backup.
+// restoreAll restores name servers from the name backups in --backup-dir: all of them, or without
+// all the one that --service names. at is the value of --at.
 func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Config, error), out result, all bool,
 	at string) error {
 	e, err := openEnv(cmd, args, settings)
@@ -169,6 +177,8 @@ func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Confi
 	if err != nil {
 		return err
 	}
+
+	// Compare the restored names with the objects, and print the result with the next steps.
 	which := "all name servers are"
 	confirm := "The space of deleted and orphaned objects is not freed until you confirm the names:\n  " +
 		confirmCommand(e)
@@ -193,9 +203,9 @@ func movedSince(n int) string {
 		"the name servers that had them\n", n, discovery.Slots)
 }
 
-// findMoved runs after name servers were restored. In the volume of the name server id, it finds
-// the objects that have moved since the backup, and points their names to the new location. It adds
-// the result to facts, and returns a text that says what to do next.
+// findMoved repairs links after a restore of name servers. It finds the objects that have moved
+// since the backup, and points their names to the new location. id is any name server of the
+// volume. It adds the result to facts, and returns a text that says what to do next.
 //
 // The restore itself has succeeded, so a failed search is no error. ostor fsck --rebuild repeats
 // the search later, and the objects are kept until then.

@@ -28,6 +28,8 @@ func TestRestoreFiles(t *testing.T) {
 		return out
 	}
 	restore("no file needs to be restored")
+
+	// Damage the descriptor, and save a rescued copy as a running process would.
 	fsys, err := fsbackend.NewOS(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +42,8 @@ func TestRestoreFiles(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, descriptor.Name), []byte("damage"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := descriptor.Rescue(fsys, 1); err != nil {
+	const rescuingHost = 1
+	if err := descriptor.Rescue(fsys, rescuingHost); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := withoutHost(t, "status", dir); err == nil || !strings.Contains(err.Error(), "restore-files "+dir) {
@@ -48,6 +51,7 @@ func TestRestoreFiles(t *testing.T) {
 	}
 	h.refused(fault.Corrupt, "restore-files "+dir, "fsck", dir)
 
+	// The command keeps the damaged bytes, and has nothing to do the second time.
 	out := restore("restored " + descriptor.Name)
 	_, replaced, _ := strings.Cut(out, "its damaged bytes are in ")
 	if kept, err := os.ReadFile(filepath.Join(dir, strings.TrimSpace(replaced))); string(kept) != "damage" {

@@ -24,10 +24,10 @@ func isInteractive(out result) bool {
 		progress.IsTerminal(out.cmd.OutOrStdout()) && progress.IsTerminal(out.cmd.ErrOrStderr())
 }
 
-// warnOfNeighbours warns on w that a prefix selects more than the folder of that name, as run1 also
-// selects run10/. If asks is true and the restore may change existing objects, it asks the user,
-// and returns an error unless they agree.
-func warnOfNeighbours(cmd *cobra.Command, w io.Writer, part *backup.Part, n backup.Neighbours, asks bool) error {
+// warnOfNeighbours warns on w that the prefix of a restore selects more than the folder of that
+// name, as run1 also selects run10/. If mayAsk is true and the restore may change existing objects,
+// it asks the user, and returns an error unless they agree.
+func warnOfNeighbours(cmd *cobra.Command, w io.Writer, part *backup.Part, n backup.Neighbours, mayAsk bool) error {
 	var names []string
 	for _, name := range n.Names {
 		names = append(names, cli.Quote(name))
@@ -48,7 +48,7 @@ func warnOfNeighbours(cmd *cobra.Command, w io.Writer, part *backup.Part, n back
 		escape.Printf(w, "warning: %s selects all keys that begin with it, also %s\n", prefix, others)
 		escape.Printf(w, "The snapshot has no folder of that name, which %s would select.\n", flags)
 	}
-	if !asks || !n.Changes {
+	if !mayAsk || !n.Changes {
 		return nil
 	}
 	escape.Printf(w, "Restore all of them? [y/N] ")

@@ -18,6 +18,8 @@ import (
 // onTerminal runs a command on a pseudo-terminal with typed as its input. It returns all that the
 // terminal has shown.
 func (s *servedStore) onTerminal(typed string, args ...string) (string, error) {
+	// Open the master side of a pseudo-terminal, unlock its slave side, and open that too. The test
+	// types into window and reads the screen from it. The command gets terminal.
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	s.noError(err)
 	defer window.Close()
@@ -58,6 +60,8 @@ func TestRestoreOfFolderWithoutSlash(t *testing.T) {
 	restore := func(prefix string, flags ...string) []string {
 		return append([]string{"restore", s.dir, "--backup-dir", s.backups, "--bucket", "box/" + prefix}, flags...)
 	}
+
+	// A prefix that selects more than one folder or object gets a warning. Other prefixes get none.
 	const warning = "so it also selects run1.txt, run10/\nTo restore only the folder, write --bucket box/run1/"
 	s.must(warning+"\n", restore("run1")...)
 	s.must(warning+" --as box/old/\n", restore("run1", "--as", "box/old", "--dry-run")...)
@@ -70,6 +74,8 @@ func TestRestoreOfFolderWithoutSlash(t *testing.T) {
 		}
 	}
 
+	// On a terminal, restore asks before it overwrites objects. Each case restores the prefix run1,
+	// and checks whether run10/a got its old content back.
 	const endOfInput = "\x04"
 	for _, c := range []struct {
 		typed          string

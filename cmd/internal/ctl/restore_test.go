@@ -30,6 +30,7 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
+// servedBucket is the bucket that every servedStore has.
 const servedBucket = "box"
 
 // servedStore is a whole store that runs in this process. It has two object servers of storage
@@ -43,6 +44,7 @@ type servedStore struct {
 	s3           *minio.Core
 }
 
+// newServedStore starts a servedStore with an empty bucket. It stops at the end of the test.
 func newServedStore(t *testing.T) *servedStore {
 	tmp := shortdir.New(t)
 	s := &servedStore{ctlHost: &ctlHost{t, tmp}, dir: filepath.Join(tmp, "s3"), backups: t.TempDir()}
@@ -55,14 +57,18 @@ func newServedStore(t *testing.T) *servedStore {
 	c.Memtable = 2
 	c.LogBytes = 16
 	c.Objects = 2
-	c.Garbage = 0
+	c.Garbage = 0 // free the bytes of deleted objects without a delay
 	s.config = c
 	t.Cleanup(s.down)
+
+	// The first start creates the volume. Then add storage class 1 while the store is stopped, and
+	// shorten the day of lifecycle rules to one second.
 	s.up()
 	fsys := s.running.Store.FS
 	volume := s.running.Volume().ID
 	s.down()
-	_, err := discovery.AddClass(fsys, volume, 1, 1, discovery.Attributes{})
+	const class, servers = 1, 1
+	_, err := discovery.AddClass(fsys, volume, class, servers, discovery.Attributes{})
 	s.noError(err)
 	_, err = discovery.PutSettings(fsys, discovery.Setting{Key: discovery.SettingLifecycleDay, Value: "1"})
 	s.noError(err)
@@ -79,6 +85,7 @@ func (s *servedStore) noError(err error) {
 	}
 }
 
+// up starts the store, and connects to its servers and to its S3 endpoint.
 func (s *servedStore) up() {
 	s.Helper()
 	var err error
@@ -91,6 +98,7 @@ func (s *servedStore) up() {
 	s.noError(err)
 }
 
+// down stops the store, if it runs.
 func (s *servedStore) down() {
 	s.Helper()
 	server := s.server
@@ -105,6 +113,8 @@ func (s *servedStore) down() {
 	}
 }
 
+// await polls done until it returns true, and fails the test after two minutes. what describes the
+// condition.
 func (s *servedStore) await(what string, done func() bool) {
 	s.Helper()
 	for begin := time.Now(); !done(); <-time.After(20 * time.Millisecond) {
@@ -126,6 +136,7 @@ type storedVersion struct {
 	body    []byte
 }
 
+// put uploads an object to servedBucket. sse is its encryption, or nil for none.
 func (s *servedStore) put(key string, body []byte, sse encrypt.ServerSide) storedVersion {
 	s.Helper()
 	done, err := s.s3.Client.PutObject(s.Context(), servedBucket, key, bytes.NewReader(body), int64(len(body)),
@@ -160,7 +171,9 @@ func (s *servedStore) copyRange(key string, from storedVersion, offset, length i
 	s.Helper()
 	id, err := s.s3.NewMultipartUpload(s.Context(), servedBucket, key, minio.PutObjectOptions{})
 	s.noError(err)
-	part, err := s.s3.CopyObjectPart(s.Context(), servedBucket, from.key, servedBucket, key, id, 1, offset, length, nil)
+	const partNumber = 1
+	part, err := s.s3.CopyObjectPart(s.Context(), servedBucket, from.key, servedBucket, key, id, partNumber,
+		offset, length, nil)
 	s.noError(err)
 	done, err := s.s3.CompleteMultipartUpload(s.Context(), servedBucket, key, id, []minio.CompletePart{part},
 		minio.PutObjectOptions{})
@@ -184,6 +197,7 @@ func (s *servedStore) read(v storedVersion) error {
 	return err
 }
 
+// classOf returns the storage class that a HEAD request reports for an object.
 func (s *servedStore) classOf(key string) string {
 	s.Helper()
 	info, err := s.s3.StatObject(s.Context(), servedBucket, key, minio.StatObjectOptions{})
@@ -196,13 +210,14 @@ func (s *servedStore) linksTo(server cluster.ServiceID) []cluster.ObjectID {
 	s.Helper()
 	names, err := s.running.NameServers()
 	s.noError(err)
+	// The two object ids are the bounds of the range to list.
 	page, err := names[0].ListLinks(s.Context(), server, cluster.ObjectID{}, cluster.ObjectID{0xff})
 	s.noError(err)
 	return page.Objects
 }
 
-// moveByRandomIDs moves all objects of a server as release 0.2.0 does: each copy gets a random id,
-// which does not show from which object it stems.
+// moveByRandomIDs moves all objects of a server to another one, as release 0.2.0 does. Each copy
+// gets a random id, so its id does not reveal the original.
 func (s *servedStore) moveByRandomIDs(from, to cluster.ServiceID) {
 	s.Helper()
 	names, err := s.running.NameServers()
@@ -211,13 +226,13 @@ func (s *servedStore) moveByRandomIDs(from, to cluster.ServiceID) {
 	s.noError(err)
 	// Move each object only once. A part can have referrers in two tables.
 	moved := map[cluster.ObjectID]bool{}
-	for _, h := range referrers {
-		if moved[h.Object] {
+	for _, referrer := range referrers {
+		if moved[referrer.Object] {
 			continue
 		}
-		moved[h.Object] = true
-		r := cluster.ReplaceLinkRequest{Bucket: h.Bucket, Key: h.Key, Version: h.Version,
-			Old: cluster.Link{Server: from, Object: h.Object},
+		moved[referrer.Object] = true
+		r := cluster.ReplaceLinkRequest{Bucket: referrer.Bucket, Key: referrer.Key, Version: referrer.Version,
+			Old: cluster.Link{Server: from, Object: referrer.Object},
 			New: cluster.Link{Server: to, Object: cluster.NewObjectID()}}
 		info, err := relocate.Stat(s.Context(), s.running, r.Old)
 		s.noError(err)
@@ -225,9 +240,12 @@ func (s *servedStore) moveByRandomIDs(from, to cluster.ServiceID) {
 	}
 }
 
+// removeServer moves all objects off an object server, removes it from the volume, and deletes its
+// files.
 func (s *servedStore) removeServer(id cluster.ServiceID) {
 	s.Helper()
 	fsys := s.running.Store.FS
+	// Notice: -1 skips the wait in which gateways learn of the removal.
 	_, err := removal.Server(s.Context(), removal.Options{FS: fsys, Topology: s.running.Topology, Server: id,
 		Pause: 20 * time.Millisecond, Notice: -1})
 	s.noError(err)
@@ -244,7 +262,8 @@ func (s *servedStore) wantStatus(code int, want string) {
 
 // TestRestoreFindsMoved makes a name backup of every kind of object. Then the objects move to
 // another server, and from there to another storage class. A restore of the old names must find the
-// objects, although their first server is removed.
+// objects, although their first server is removed. It finds them by lineage if the id of a copy is
+// derived from the original's id, and otherwise by their content.
 func TestRestoreFindsMoved(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"by lineage", "by content"} {
@@ -255,6 +274,9 @@ func TestRestoreFindsMoved(t *testing.T) {
 			first := volume.Class(0)[0]
 			second := volume.Class(0)[1]
 			cold := volume.Class(1)[0]
+
+			// Store every kind of object, and leave two uploads running. The twins have the same
+			// content.
 			s.noError(s.s3.EnableVersioning(t.Context(), servedBucket))
 			const size = 100 << 10
 			sse := encrypt.NewSSE()
@@ -282,6 +304,7 @@ func TestRestoreFindsMoved(t *testing.T) {
 			// of its size.
 			s.put("later", randomBytes(size), nil)
 
+			// Move the objects from first to second, and on to cold.
 			restore := []string{"restore", s.dir, "--backup-dir", s.backups, "--all"}
 			if how == "by content" {
 				s.moveByRandomIDs(first, second)
@@ -291,8 +314,11 @@ func TestRestoreFindsMoved(t *testing.T) {
 			} else {
 				s.removeServer(first)
 				s.transition(second)
+				// In this variant, restore one name server: replace --all with --service.
 				restore = append(restore[:4], "--service", nsID)
 			}
+
+			// Lose the name server, and restore its names from before the moves.
 			s.down()
 			s.noError(os.RemoveAll(filepath.Join(s.dir, "services", nsID)))
 			s.must("each name has its bytes", restore...)
@@ -302,6 +328,7 @@ func TestRestoreFindsMoved(t *testing.T) {
 			}
 			s.must(" 0 problems", "fsck", s.dir, "--payloads")
 
+			// The uploads can still be completed, and all objects are readable in their new class.
 			s.up()
 			for _, complete := range running {
 				all = append(all, complete())
@@ -343,7 +370,7 @@ func TestStatusOfLostContents(t *testing.T) {
 	a := s.put("a", randomBytes(70_000), nil)
 	b := s.put("b", randomBytes(70_000), nil)
 	s.must("everything", "backup", s.dir, "--all", "--backup-dir", s.backups)
-	s.wantStatus(1, "cannot restore the store")
+	s.wantStatus(exitDegraded, "cannot restore the store") // a name backup alone is not enough
 	copyElsewhere(t, s.dir)
 	s.wantStatus(0, "All is well")
 
@@ -403,6 +430,8 @@ func TestRestoreBesideRunning(t *testing.T) {
 		t.Fatal(err)
 	}
 	st.running = append(st.running, objects)
+
+	// Stop only the name server, and restore it. Confirming its names is not enough.
 	h.must("everything", "backup", st.dir, "--all", "--backup-dir", to)
 	st.stop(t, st.names)
 	h.must("could not be compared", "restore", st.dir, "--service", nsID, "--backup-dir", to)
@@ -411,6 +440,8 @@ func TestRestoreBesideRunning(t *testing.T) {
 	if _, text, _ := statusOf(t, st.dir); !strings.Contains(text, waits) {
 		t.Errorf("status does not ask for fsck:\n%s", text)
 	}
+
+	// fsck makes the search once the object server has stopped too.
 	st.stop(t, objects)
 	h.must(" 0 problems", "fsck", st.dir, "--rebuild")
 	if _, text, _ := statusOf(t, st.dir); strings.Contains(text, waits) {

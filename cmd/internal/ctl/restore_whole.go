@@ -23,7 +23,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// contentFlags are the flags for restores from a repository.
+// contentFlags are the flags for a restore from a snapshot, which unlike a name backup has the
+// contents of objects.
 type contentFlags struct {
 	bucket, as                     string
 	dryRun, keepNewer, skipDamaged bool
@@ -31,6 +32,7 @@ type contentFlags struct {
 	noNames                        bool // --all never uses a name backup
 }
 
+// add adds the flags for a restore from a snapshot to cmd.
 func (f *contentFlags) add(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.bucket, "bucket", "", "bring `BUCKET[/PREFIX]` back into the running store")
@@ -48,21 +50,24 @@ func (f *contentFlags) add(cmd *cobra.Command) {
 }
 
 // wantsContents reports whether restore --all uses a snapshot, and not a name backup. One directory
-// can have both kinds. A name backup is used only for an existing store, and only if it is the
-// newest backup up to the time at.
+// can have both kinds. A name backup is used only if dir is an existing store, and only if no
+// snapshot up to the time at is newer. A zero at sets no limit.
 func wantsContents(cmd *cobra.Command, c daemon.Config, dir string, at time.Time) bool {
 	if !mayHaveContents(cmd, c.BackupDir) {
 		return false
 	}
-	names, err := backups.Open(c.BackupDir)
+	nameBackups, err := backups.Open(c.BackupDir)
 	if err != nil || backup.CheckTarget(dir, c) == nil {
+		// There are no readable name backups, or dir is ready for a new store.
 		return true
 	}
+	// Without --at, even a backup that a wrong clock has dated in the future counts.
 	limit := cmp.Or(at, time.Now().AddDate(100, 0, 0))
-	newest, _, err := names.All(limit)
+	newest, _, err := nameBackups.All(limit)
 	return err != nil || repository.HasSnapshotBetween(cmd.Context(), backend.Dir(c.BackupDir), newest.Time, limit)
 }
 
+// restoreFunc restores the whole store or a bucket, with the repository and options that it gets.
 type restoreFunc func(*backup.Restore) (*backup.Result, error)
 
 // restore opens the repository, and calls run. If that fails because files are damaged or missing,
@@ -86,14 +91,15 @@ func (f *contentFlags) restore(c daemon.Config, out result, at time.Time, run re
 	return f.restoreFrom(repo, out, at, run)
 }
 
-// openAsOf opens the repository as it was at the time at. It returns nil if that is not
-// possible, or if that view lacks the newest snapshot up to at, which was still being written then.
+// openAsOf opens the repository as it was at the time at. It returns nil if that is not possible.
+// It also returns nil if that past state lacks the newest snapshot up to at, because the backup was
+// still writing the snapshot then.
 func openAsOf(cmd *cobra.Command, c daemon.Config, at time.Time) *repository.Repository {
-	now, key, err := findBackend(cmd, c)
+	current, key, err := findBackend(cmd, c)
 	if err != nil {
 		return nil
 	}
-	past, err := backend.AsOf(now, at)
+	past, err := backend.AsOf(current, at)
 	if err != nil {
 		return nil
 	}
@@ -102,7 +108,8 @@ func openAsOf(cmd *cobra.Command, c daemon.Config, at time.Time) *repository.Rep
 		return nil
 	}
 	snapshots := repo.Snapshots()
-	if len(snapshots) == 0 || repository.HasSnapshotBetween(cmd.Context(), now, snapshots[len(snapshots)-1].Time, at) {
+	if len(snapshots) == 0 ||
+		repository.HasSnapshotBetween(cmd.Context(), current, snapshots[len(snapshots)-1].Time, at) {
 		return nil
 	}
 	return repo
@@ -118,8 +125,8 @@ func (f *contentFlags) restoreFrom(repo *repository.Repository, out result, at t
 	out.cmd.SetOut(bar.Above(stdout))
 	return run(&backup.Restore{Repository: repo, At: at, SkipDamaged: f.skipDamaged, Bar: bar,
 		Reader: backup.Reader{Unprotected: func(err error) {
-			// A view of the past cannot be pinned. It needs no pin, because a prune removes no
-			// versions.
+			// The snapshot could not be pinned. Warn, unless this is a past state of the
+			// repository: that consists of old versions of files, which a prune never removes.
 			if !errors.Is(err, backend.ErrPast) {
 				progressOf(out)(escape.Sprintf("a backup that removes old snapshots will not know of this restore: %v",
 					err))
@@ -132,8 +139,11 @@ func (f *contentFlags) restoreFrom(repo *repository.Repository, out result, at t
 		}})
 }
 
+// restoreStore rebuilds the whole store in dir from the last snapshot up to the time at, and prints
+// the result.
 func (f *contentFlags) restoreStore(dir string, c daemon.Config, out result, at time.Time) (err error) {
 	to := backup.NewStore{Dir: dir, Config: c, Say: progressOf(out)}
+	// Without --ns and --os, the store gets as many servers as it had.
 	if out.cmd.Flags().Changed("ns") {
 		to.Names = c.Names
 	}
@@ -150,9 +160,10 @@ func (f *contentFlags) restoreStore(dir string, c daemon.Config, out result, at 
 	if err != nil {
 		return err
 	}
-	text := escape.Sprintf("%s is the store as of %s: %s, %s", dir, done.Snapshot, parse.FormatCount(done.Buckets,
-		"bucket"),
-		parse.FormatCount(int(done.Objects[backup.Added]+done.Objects[backup.Unchanged]), "object"))
+
+	objects := done.Objects[backup.Added] + done.Objects[backup.Unchanged]
+	text := escape.Sprintf("%s is the store as of %s: %s, %s", dir, done.Snapshot,
+		parse.FormatCount(done.Buckets, "bucket"), parse.FormatCount(int(objects), "object"))
 	keepsKeysElsewhere := c.Key != "" || (c.KMS != "" && !backend.IsURL(c.KMS))
 	if keepsKeysElsewhere {
 		text += "\nits keys are in its directory control: move them to where the settings cluster-key and kms " +
@@ -161,6 +172,8 @@ func (f *contentFlags) restoreStore(dir string, c daemon.Config, out result, at 
 	return f.print(out, done, text+"\n"+cli.Hint(daemon.HowToStart(c, dir)))
 }
 
+// restoreBucket copies the bucket or prefix of --bucket back into the running store, from the last
+// snapshot up to the time at. It prints how many objects have changed.
 func (f *contentFlags) restoreBucket(e *daemon.Env, out result, at time.Time) error {
 	part := backup.Part{From: backup.ParsePath(f.bucket), As: backup.ParsePath(f.as), DryRun: f.dryRun,
 		KeepNewer: f.keepNewer}
@@ -170,16 +183,18 @@ func (f *contentFlags) restoreBucket(e *daemon.Env, out result, at time.Time) er
 	if err := needs(out.cmd, "a name", part.As.Bucket != "", "as"); err != nil {
 		return err
 	}
-	asks := !f.yes && isInteractive(out)
+	mayAsk := !f.yes && isInteractive(out)
 	done, err := f.restore(e.Config, out, at, func(r *backup.Restore) (*backup.Result, error) {
 		r.Neighbours = func(n backup.Neighbours) error {
-			return warnOfNeighbours(out.cmd, r.Bar.Above(out.cmd.ErrOrStderr()), &part, n, asks)
+			return warnOfNeighbours(out.cmd, r.Bar.Above(out.cmd.ErrOrStderr()), &part, n, mayAsk)
 		}
 		return r.Bucket(out.cmd.Context(), e, part)
 	})
 	if err != nil {
 		return err
 	}
+
+	// Summarise the result. Counts of 0 are left out, except that of the added objects.
 	var counts []string
 	if done.Buckets > 0 {
 		counts = append(counts, escape.Sprintf("bucket %s made", cmp.Or(part.As.Bucket, part.From.Bucket)))
@@ -197,6 +212,7 @@ func (f *contentFlags) restoreBucket(e *daemon.Env, out result, at time.Time) er
 	return f.print(out, done, text)
 }
 
+// actionTexts has the word for each action in the summary of a bucket's restore, in printing order.
 var actionTexts = []struct {
 	action backup.Action
 	text   string
@@ -206,6 +222,8 @@ var actionTexts = []struct {
 	{backup.Hidden, "hidden"}, {backup.Unchanged, "unchanged"},
 }
 
+// print prints the result of a restore from a snapshot. It returns fault.Corrupt if the restore has
+// skipped damaged objects.
 func (f *contentFlags) print(out result, r *backup.Result, text string) error {
 	err := out.print(fields{"time": r.Snapshot.String(), "contents": true, "buckets": r.Buckets, "objects": r.Objects,
 		"bytes": r.Bytes, "dry_run": f.dryRun}, "%s", text)
@@ -257,6 +275,10 @@ func (f *contentFlags) run(args []string, settings func() (daemon.Config, error)
 		return true, fmt.Errorf("%w Only a backup that was made with --contents brings a lost store back, and %s "+
 			"has none", daemon.IsStore(dir), c.BackupDir)
 	}
-	err = needs(cmd, "--all and a backup with contents", false, "ns", "os", "skip-damaged", repositoryAt)
+
+	// This is a restore from a name backup. Refuse the flags that apply only to snapshots, which
+	// ends the command.
+	const isSnapshot = false
+	err = needs(cmd, "--all and a backup with contents", isSnapshot, "ns", "os", "skip-damaged", repositoryAt)
 	return err != nil, err
 }

@@ -17,11 +17,12 @@ type result struct {
 // fields are the keys and values of the JSON object that a command prints with --json.
 type fields map[string]any
 
+// addResult adds the flag --json to cmd, and returns the printer that obeys it.
 func addResult(cmd *cobra.Command) result {
 	return result{cmd, cmd.Flags().Bool("json", false, "print a JSON object")}
 }
 
-// print prints facts with --json, and otherwise the text.
+// print prints facts as a JSON object if --json is given, and otherwise the formatted text.
 func (r result) print(facts fields, format string, args ...any) error {
 	if *r.asJSON {
 		e := json.NewEncoder(r.cmd.OutOrStdout())

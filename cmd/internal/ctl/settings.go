@@ -58,7 +58,7 @@ func getSettingsCommand() *cobra.Command {
 
 func putSettingsCommand() *cobra.Command {
 	var asJSON bool
-	var load func() (daemon.Config, error)
+	var hostSettings func() (daemon.Config, error)
 	cmd := &cobra.Command{
 		Use:   "put-settings [DIR] KEY=VALUE...",
 		Short: "change settings of the cluster",
@@ -81,10 +81,13 @@ all settings. All gateways use them within seconds, without a restart.
 			if err != nil {
 				return err
 			}
-			c, err := load()
+			c, err := hostSettings()
 			if err != nil {
 				return err
 			}
+
+			// Change the settings through an admin.Manager, so that the audit log records who did
+			// it.
 			log, end := c.CommandAudit(fs)
 			defer end()
 			m := admin.New(admin.Options{Settings: daemon.ClusterSettings{FS: fs}, Audit: log})
@@ -102,13 +105,14 @@ all settings. All gateways use them within seconds, without a restart.
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")
-	load = config.Add(cmd)
+	hostSettings = config.Add(cmd)
 	return cmd
 }
 
 // settingsArgs parses the arguments of put-settings, which are [DIR] KEY=VALUE...
 func settingsArgs(args []string) (dir []string, changes []discovery.Setting, err error) {
 	if len(args) > 0 {
+		// A directory's name may contain "=", but a setting never contains "/".
 		isDir := !strings.Contains(args[0], "=") || strings.Contains(args[0], "/")
 		if isDir {
 			dir = args[:1]

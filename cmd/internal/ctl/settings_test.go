@@ -10,6 +10,8 @@ import (
 	"ostor/fsbackend"
 )
 
+// TestSettings checks that get-settings prints the defaults, and that put-settings refuses wrong
+// arguments and stores right ones. The store is named by an argument or by OSTOR_MOUNT.
 func TestSettings(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("OSTOR_MOUNT", "")
@@ -34,6 +36,9 @@ func TestSettings(t *testing.T) {
 	if _, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1}); err != nil {
 		t.Fatal(err)
 	}
+
+	// all returns the expected output: the defaults, but with the given values of
+	// ostor.default_cors.enabled and ostor.sigv2.enabled.
 	all := func(cors, sigV2 int) string {
 		return fmt.Sprintf(" OS.max_count=100\n OS.max_size=1000\n cfg.autosplit.enabled=0\n"+
 			" cfg.autosplit.max_active=1\n"+
@@ -50,6 +55,8 @@ func TestSettings(t *testing.T) {
 	if out, err := run("get-settings", dir); err != nil || out != all(1, 1) {
 		t.Errorf("defaults: %q, %v", out, err)
 	}
+
+	// These lack the directory or the setting, or have a malformed or unknown setting.
 	for _, args := range [][]string{nil, {dir}, {"ostor.sigv2.enabled=0"}, {dir, "ostor.sigv2.enabled"},
 		{dir, "ostor.sigv2.enabled=maybe"}, {dir, "sigv2=0"}, {dir, "ostor.sigv2.enabled=0", "x"},
 		{dir, "gen.paxos.lease_tout=5000"}} {

@@ -63,6 +63,7 @@ tables (two for most objects), and what it is moving to another name server.
 	return cmd
 }
 
+// printSlots prints the output of slots list: a line for each name server, as a table or as JSON.
 func printSlots(w io.Writer, all []maintain.SlotServer, asJSON bool) error {
 	if asJSON {
 		enc := json.NewEncoder(w)
@@ -128,7 +129,8 @@ At the end of the move, requests for these slots wait briefly, usually for less 
 	return cmd
 }
 
-// moveSlots moves count slots from one name server to another, and prints progress and result.
+// moveSlots moves count slots from one name server to another, or half of the slots if count is 0.
+// It prints the progress and the result.
 func moveSlots(out result, e *daemon.Env, from, to cluster.ServiceID, count int) error {
 	ctx := out.cmd.Context()
 	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
@@ -140,13 +142,13 @@ func moveSlots(out result, e *daemon.Env, from, to cluster.ServiceID, count int)
 		return err
 	}
 	count = move.Slots.Len()
-	st, err := maintenance(e, nil).MoveSlots(ctx, v.ID, move, progressOf(out))
+	moved, err := maintenance(e, nil).MoveSlots(ctx, v.ID, move, progressOf(out))
 	if err != nil {
 		return err
 	}
-	return out.print(fields{"slots": count, "entries": st.Sent, "to": to, "closed_ms": st.Pause.Milliseconds()},
-		"moved %d slots with %d entries to %s; they were closed for %s", count, st.Sent, to,
-		st.Pause.Round(time.Millisecond))
+	return out.print(fields{"slots": count, "entries": moved.Sent, "to": to, "closed_ms": moved.Pause.Milliseconds()},
+		"moved %d slots with %d entries to %s; they were closed for %s", count, moved.Sent, to,
+		moved.Pause.Round(time.Millisecond))
 }
 
 func slotsBalanceCommand() *cobra.Command {
@@ -176,6 +178,7 @@ remaining moves.
 		if err != nil {
 			return err
 		}
+		// Without a list of receivers, every name server may get slots.
 		r, err := maintenance(e, nil).BalanceSlots(cmd.Context(), v.ID, nil, progressOf(out))
 		if err != nil {
 			return err
@@ -185,10 +188,13 @@ remaining moves.
 	return cmd
 }
 
+// balanceFields returns the result of a balancing of slots, for --json. closed_ms is the longest
+// time for which a move has made requests wait.
 func balanceFields(r maintain.BalanceReport) fields {
 	return fields{"moves": r.Moves, "slots": r.Slots, "closed_ms": r.Longest.Milliseconds()}
 }
 
+// balanceText returns the result of a balancing of slots, for people.
 func balanceText(r maintain.BalanceReport) string {
 	if r.Moves == 0 {
 		return "all name servers have about the same number of slots"

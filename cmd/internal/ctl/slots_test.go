@@ -17,6 +17,8 @@ func TestSlots(t *testing.T) {
 	if _, err := st.names.Name.CreateEntry(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
+
+	// Each name server begins with 2048 slots. The cases run in order.
 	for _, tc := range []struct {
 		args []string
 		want string // a text of the output, or "!" and a text of the expected error

@@ -29,7 +29,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// The exit codes that status has in addition to those of all commands.
+// These are the exit codes of ostor status for a store that is not healthy.
 const (
 	exitDegraded = 1
 	exitDown     = 3
@@ -45,8 +45,8 @@ const (
 	// heartbeat of a host that seems to be silent, and 9 s for a host that does not answer.
 	statusLimit = 25 * time.Second
 
-	// detachedLimit is the timeout of the whole command. It covers hangs that statusLimit does not,
-	// for example while the settings are read.
+	// detachedLimit is the timeout of the whole command ostor status. It covers hangs that
+	// statusLimit does not, for example while the settings are read.
 	detachedLimit = statusLimit + daemon.AskFor + 10*time.Second
 )
 
@@ -105,6 +105,8 @@ or service does not answer, or the mount hangs.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := findStatus(cmd, args, remote, settings)
 			if unread, ok := errors.AsType[*status.UnreadError](err); ok && asJSON {
+				// The store cannot be read. Scripts still get a report, which has that as its
+				// problem.
 				return errors.Join(err, encodeReport(cmd.OutOrStdout(), unread.Report(cli.Version())))
 			}
 			if err != nil {
@@ -118,6 +120,8 @@ or service does not answer, or the mount hangs.`,
 			if err != nil || len(s.Problems) == 0 {
 				return err
 			}
+
+			// There are problems, so fail with the exit code of the store's state.
 			code := map[string]int{agent.Degraded: exitDegraded, agent.Down: exitDown, agent.Unknown: exitUnknown}
 			subject := "the cluster"
 			if s.Status == agent.Unknown {
@@ -132,6 +136,7 @@ or service does not answer, or the mount hangs.`,
 	cmd.Flags().StringVar(&remote.url, "endpoint-url", "", "ask a gateway, through the S3 endpoint at this `URL`")
 	cmd.Flags().StringVar(&remote.profile, "aws-profile", "",
 		"`NAME` of the profile with keys and endpoint, as for the AWS tools")
+	// Let the command exit even if a hanging mount blocks one of its threads in the kernel.
 	cli.Detach(cmd, detachedLimit, exitUnknown)
 	return cmd
 }
@@ -140,7 +145,7 @@ or service does not answer, or the mount hangs.`,
 type remoteStore struct{ url, profile string }
 
 // findStatus gets the status from the endpoint or the directory that the command line names. If the
-// store cannot be read, the error carries the exit code for an unknown state.
+// store cannot be read, the error carries the exit code exitUnknown.
 func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings func() (daemon.Config, error)) (
 	*status.Report, error) {
 	ctx := cmd.Context()
@@ -151,8 +156,8 @@ func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings 
 		return askStatus(ctx, remote)
 	}
 
-	// Look the directory up inside of awaitMount, because that can hang too. dir is atomic, because
-	// the goroutine may still run after the timeout.
+	// Find the store's directory inside of awaitMount, because that search can hang too. dir is
+	// atomic, because the goroutine may still run after the timeout.
 	var dir atomic.Pointer[string]
 	s, err := awaitMount(ctx, statusLimit, func(ctx context.Context) (*status.Report, error) {
 		found, err := config.DirArg(config.OrDefaultDir(args))
@@ -164,7 +169,8 @@ func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings 
 	})
 	found := dir.Load()
 	if found == nil && errors.Is(err, errMountHangs) {
-		// The look-up of the directory hangs, so the report names the argument, which may be empty.
+		// The search for the directory hangs, so name the argument DIR in the report instead. There
+		// may be no argument.
 		found = new(strings.Join(args, ""))
 	}
 	if err != nil && found != nil {
@@ -173,6 +179,8 @@ func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings 
 	if err != nil {
 		return nil, exitError{err, exitUnknown}
 	}
+
+	// Spell the commands in the advice so that this host's shell finds them.
 	for i := range s.Used.Notices {
 		s.Used.Notices[i].Advice = cli.Hint(s.Used.Notices[i].Advice)
 	}
@@ -217,6 +225,7 @@ func explainUnread(err error, dir string) error {
 	return unread
 }
 
+// encodeReport writes the output of status --json.
 func encodeReport(w io.Writer, s *status.Report) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
@@ -243,8 +252,9 @@ func readStatus(ctx context.Context, dir string, settings func() (daemon.Config,
 	return report, daemon.WithRescued(err, dir)
 }
 
-// withHeldHere extends the error for a hanging mount by the requests that wait in the gateways of
-// this host. It cannot ask the other hosts, because their addresses are on the mount.
+// withHeldHere adds to the error for a hanging mount how many requests the gateways of this host
+// hold. It returns other errors unchanged. It cannot ask the other hosts, because their addresses
+// are on the mount.
 func withHeldHere(ctx context.Context, err error, settings func() (daemon.Config, error)) error {
 	if !errors.Is(err, fault.Unavailable) {
 		return err
@@ -269,6 +279,8 @@ var heartbeatLimit = 7 * time.Second
 // readSpace returns the free and the whole size of a file system in bytes. Tests replace it.
 var readSpace = daemon.ReadSpace
 
+// printReport prints the output of ostor status for people: the verdict, a table of facts, and then
+// the problems with their advice.
 func printReport(w io.Writer, s *status.Report) error {
 	var b strings.Builder
 	title := map[string]string{
@@ -290,9 +302,12 @@ func printReport(w io.Writer, s *status.Report) error {
 			line(c.name, fmt.Sprintf("%d of %d work", c.Well, c.All))
 		}
 	}
+
+	// Say what restarts the services that have no agent, which s.Unmanaged counts.
 	switch {
 	case s.Remote:
-	// Print nothing, because only a host itself knows what restarts its services.
+		// The report comes from a gateway. Print nothing, because only a host itself knows what
+		// restarts its services.
 	case s.Unmanaged > 0 && s.Hosts.All == 0:
 		// The store runs on a single host, where it is normal that services have no agent.
 		line("", s.Supervisor.Restarts())
@@ -391,8 +406,9 @@ func versionsOf(s *status.Report) string {
 
 // printRepairs prints the most recently repaired files, and the objects that could not be repaired.
 func printRepairs(w io.Writer, r *discovery.Repairs) {
-	more := func(all int, what string) {
-		if all > shownRepairs {
+	// more points to --json if a list has more entries than are shown.
+	more := func(length int, what string) {
+		if length > shownRepairs {
 			fmt.Fprintf(w, "  and more %s: see %s status --json\n", what, cli.Hint("ostor ctl"))
 		}
 	}

@@ -32,6 +32,8 @@ func TestStatusOfEndpoint(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// useRole creates an administrator with the given role, and makes later commands sign with its
+	// keys.
 	useRole := func(role adminpolicy.Role) {
 		u, _, err := admin.Call[admin.User](t.Context(), send, http.MethodPost, "/users", "",
 			admin.NewUser{Email: string(role), Roles: []adminpolicy.Role{role}})

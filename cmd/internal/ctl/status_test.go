@@ -23,7 +23,7 @@ import (
 	"ostor/internal/version"
 )
 
-// The tests must not depend on the free space of the machine, nor wait for heartbeats.
+// Keep the tests independent of the machine's free space, and shorten the wait for heartbeats.
 func init() {
 	heartbeatLimit = 100 * time.Millisecond
 	readSpace = func(string) (free, size uint64, err error) { return 50 << 30, 100 << 30, nil }
@@ -48,7 +48,7 @@ func statusOf(t *testing.T, dir string) (s status.Report, text string, code int)
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		if len(args) == 2 {
+		if isText := len(args) == 2; isText {
 			text = out.String()
 		} else if err := json.Unmarshal([]byte(out.String()), &s); err != nil {
 			t.Fatal(err)
@@ -72,7 +72,7 @@ func TestStatus(t *testing.T) {
 	seq := uint64(0)
 	versions := []string{"0.5.0", "0.5.0", "0.5.0"}
 	// publish writes the heartbeats of three hosts, each with a name server, an object server and a
-	// gateway.
+	// gateway. change, unless it is nil, edits the heartbeat of host2 first.
 	publish := func(change func(b *discovery.Heartbeat)) {
 		t.Helper()
 		seq++
@@ -93,6 +93,8 @@ func TestStatus(t *testing.T) {
 			}
 		}
 	}
+
+	// A healthy cluster has a report that fits on a screen of 24 lines.
 	publish(nil)
 	s, text, code := statusOf(t, dir)
 	for _, c := range []agent.Count{s.Hosts, s.Names, s.Objects, s.Gateways} {
@@ -112,6 +114,8 @@ func TestStatus(t *testing.T) {
 	if !strings.Contains(text, "0.5.0 on all 3 hosts") {
 		t.Errorf("the hosts have one version:\n%s", text)
 	}
+
+	// Different versions are shown, but are no problem.
 	versions[1] = "0.4.0"
 	publish(nil)
 	_, text, code = statusOf(t, dir)
@@ -119,13 +123,16 @@ func TestStatus(t *testing.T) {
 		t.Errorf("an upgrade is under way: exit code %d\n%s", code, text)
 	}
 
-	// report publishes that the host h cannot reach the given hosts.
+	// report publishes that the host h cannot reach the given hosts. cutOff says that h takes
+	// itself to be cut off, and hands its services over.
 	report := func(h cluster.HostID, cutOff bool, hosts ...cluster.HostID) {
 		u := discovery.Unreachable{Host: h, Seq: seq, Hosts: hosts, CutOff: cutOff}
 		if err := discovery.PublishUnreachable(fsys, u); err != nil {
 			t.Fatal(err)
 		}
 	}
+	// Each case changes the heartbeat of host2, whose Running has its name server, its object
+	// server and its gateway, in this order.
 	for _, tc := range []struct {
 		name   string
 		change func(b *discovery.Heartbeat)
@@ -133,33 +140,33 @@ func TestStatus(t *testing.T) {
 		code   int
 	}{
 		{"silent", func(b *discovery.Heartbeat) { b.Wall = b.Wall.Add(-time.Minute) },
-			"host host2 sends no heartbeats", 3},
+			"host host2 sends no heartbeats", exitDown},
 		{"silent, and its clock is ahead", func(b *discovery.Heartbeat) { b.Wall = b.Wall.Add(time.Minute) },
-			"host host2 sends no heartbeats", 3},
+			"host host2 sends no heartbeats", exitDown},
 		{"it has just died", func(b *discovery.Heartbeat) { b.Addresses[0] += ".gone" },
-			"hosts            2 of 3 work", 4},
+			"hosts            2 of 3 work", exitUnknown},
 		{"a service hangs", func(b *discovery.Heartbeat) {
 			b.Addresses[0] = fakeAgent(t, discovery.Heartbeat{Host: b.Host, Running: b.Running[1:]}, "0.5.0")
-		}, "no answer from service " + v.Names[1].String() + " on host host2", 4},
+		}, "no answer from service " + v.Names[1].String() + " on host host2", exitUnknown},
 		{"unable", func(b *discovery.Heartbeat) { b.Trouble = "no program" },
-			"host host2 can't start services: no program", 1},
+			"host host2 can't start services: no program", exitDegraded},
 		{"a name server is away", func(b *discovery.Heartbeat) { b.Running = b.Running[1:] },
-			"name server " + v.Names[1].String() + " is unavailable", 3},
+			"name server " + v.Names[1].String() + " is unavailable", exitDown},
 		{"a gateway fails", func(b *discovery.Heartbeat) { b.Running[2].Condition = discovery.Failed },
-			"gateway 8000000000000001 can't serve", 1},
+			"gateway 8000000000000001 can't serve", exitDegraded},
 		{"no network, and it still runs services", func(b *discovery.Heartbeat) { report(2, true, 1, 3) },
-			"host host2 is cut off from the network", 3},
+			"host host2 is cut off from the network", exitDown},
 		{"no network, and others run its services", func(b *discovery.Heartbeat) {
 			b.Running = b.Running[2:]
 			report(2, true, 1, 3)
-		}, "host host2 is cut off from the network", 3},
+		}, "host host2 is cut off from the network", exitDown},
 		{"one bad pair", func(*discovery.Heartbeat) { report(2, false, 1) },
-			"host host2 can't reach host host1", 1},
+			"host host2 can't reach host host1", exitDegraded},
 		{"no host reaches another one", func(*discovery.Heartbeat) {
 			report(1, false, 2, 3)
 			report(2, false, 1, 3)
 			report(3, false, 1, 2)
-		}, "no gateway serves, so S3 clients can't connect", 3},
+		}, "no gateway serves, so S3 clients can't connect", exitDown},
 	} {
 		publish(tc.change)
 		_, text, code := statusOf(t, dir)
@@ -174,6 +181,7 @@ func TestStatus(t *testing.T) {
 func fakeAgent(t *testing.T, b discovery.Heartbeat, version string) string {
 	t.Helper()
 	metrics := fmt.Sprintf("ostor_build_info{version=%q} 1\n", version)
+	// Any metric with a service's id shows that the service answers.
 	for _, r := range b.Running {
 		metrics += fmt.Sprintf("ostor_ns_guards{service=%q} 0\n", r.Service)
 	}
@@ -215,6 +223,8 @@ func TestStatusWithoutAgents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Claim both services, and publish the address of a listener that never answers.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -69,19 +69,21 @@ and exits.
 		}
 		names := &nameBook{settings: settings, dir: e.Path}
 		o := top.Options{Sample: readMetrics, Names: names.namesOf, Dir: e.Path, Every: every, Sort: by}
-		in := int(os.Stdin.Fd())
-		out := int(os.Stdout.Fd())
-		if once || asJSON || !term.IsTerminal(in) || !term.IsTerminal(out) {
+		stdin := int(os.Stdin.Fd())
+		stdout := int(os.Stdout.Fd())
+		if once || asJSON || !term.IsTerminal(stdin) || !term.IsTerminal(stdout) {
 			return topOnce(cmd, o, asJSON)
 		}
-		state, err := term.MakeRaw(in)
+
+		// Run the interactive view, which reads single key presses.
+		state, err := term.MakeRaw(stdin)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = term.Restore(in, state) }()
+		defer func() { _ = term.Restore(stdin, state) }()
 		keys := make(chan byte)
-		// This goroutine ends only with the program, because a read of a terminal cannot be
-		// cancelled.
+		// Pass key presses on. This goroutine may run until the program ends, because a read of a
+		// terminal cannot be cancelled.
 		go func() {
 			for b := make([]byte, 1); ; {
 				if n, err := os.Stdin.Read(b); n == 0 || err != nil {
@@ -92,8 +94,9 @@ and exits.
 			}
 		}()
 		size := func() (int, int) {
-			width, height, err := term.GetSize(out)
+			width, height, err := term.GetSize(stdout)
 			if err != nil || width == 0 {
+				// The size is unknown, so assume a classic terminal.
 				return 80, 24
 			}
 			return width, height
@@ -103,14 +106,15 @@ and exits.
 	return cmd
 }
 
-// topOnce prints the load of one interval.
+// topOnce measures the load for one interval, and prints it as tables or as JSON.
 func topOnce(cmd *cobra.Command, o top.Options, asJSON bool) error {
 	report, err := top.Measure(cmd.Context(), o)
 	if err != nil {
 		return err
 	}
 	if !asJSON {
-		return report.WriteTables(cmd.OutOrStdout(), o.Sort, !progress.IsTerminal(cmd.OutOrStdout()))
+		forScripts := !progress.IsTerminal(cmd.OutOrStdout())
+		return report.WriteTables(cmd.OutOrStdout(), o.Sort, forScripts)
 	}
 	e := json.NewEncoder(cmd.OutOrStdout())
 	e.SetIndent("", "  ")

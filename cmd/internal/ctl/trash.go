@@ -91,8 +91,9 @@ it was moved to the trash, and one of these reasons:
 	return cmd
 }
 
+// printTrashed prints the line of trash list for an object in the trash of the object server id.
 func printTrashed(w io.Writer, asJSON bool, id cluster.ServiceID, t cluster.TrashedObject) error {
-	// An object has no time if it is about to be deleted.
+	// t.Since, when the object entered the trash, is zero if the object is about to be deleted.
 	since := "-"
 	if !t.Since.IsZero() {
 		since = t.Since.Format(time.RFC3339)
@@ -135,6 +136,8 @@ Use it to save an object whose name is lost, so that you can upload it again.
 	return cmd
 }
 
+// trashChangeCommand returns ostor ctl trash restore or trash empty. name, short and long are its
+// name and its help. change is what it does to the chosen objects.
 func trashChangeCommand(name, short, long string, change repair.TrashChange) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
@@ -158,7 +161,8 @@ func trashChangeCommand(name, short, long string, change repair.TrashChange) *co
 			ids = append(ids, id)
 		}
 		hasIDs := len(ids) > 0
-		if all == hasIDs { // exactly one of the two is required
+		// The user must give either --all or ids of objects, and not both.
+		if all == hasIDs {
 			return cli.Usage(fault.New(fault.Invalid, "name the objects, or add --all"))
 		}
 		e, err := openEnv(cmd, args[:1], settings)

@@ -33,7 +33,7 @@ agents spread its name servers and object servers over the hosts. For three host
 	mount := cmd.Flags().StringP("storage", "s", "", "`DIR` where the storage is mounted, or its ostor directory")
 	names := cmd.Flags().Int("ns-count", 1, "`NUMBER` of name servers")
 	objects := cmd.Flags().Int("os-count", 1, "`NUMBER` of object servers")
-	text := cmd.Flags().String("vstorage-attr", "", "`ATTRIBUTES` for the file system")
+	attrText := cmd.Flags().String("vstorage-attr", "", "`ATTRIBUTES` for the file system")
 	must(cmd.MarkFlagRequired("storage"))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *kind != "OBJ" {
@@ -45,7 +45,7 @@ agents spread its name servers and object servers over the hosts. For three host
 		}
 		c.Names = *names
 		c.Objects = *objects
-		v, err := flags.client().AddVolume(cmd.Context(), c, *mount, *text)
+		v, err := flags.client().AddVolume(cmd.Context(), c, *mount, *attrText)
 		if err != nil {
 			return err
 		}
@@ -92,6 +92,7 @@ front of the gateways.
 		if err != nil {
 			return err
 		}
+		// The configuration service has chosen the gateway's id. Find it in the new configuration.
 		for _, made := range s.Gateways {
 			if made.Host == g.Host && made.Address == g.Address {
 				return out.print(fields{"gateway": made.ID, "address": made.Address}, "%s", made.ID)
@@ -129,6 +130,7 @@ and stops it.
 	return cmd
 }
 
+// attributesHelp explains the flag --vstorage-attr in the help of several commands.
 const attributesHelp = `--vstorage-attr takes ATTRIBUTES, which tell the file system how redundantly to
 store the servers' files. Separate them with commas or spaces:
 
