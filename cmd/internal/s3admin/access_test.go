@@ -19,8 +19,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// wantShown runs a command on the mount and through the endpoint. Both must print the same, with a
-// line for each pattern.
+// wantShown runs a command line through the store's directory and through the endpoint. Both must
+// print the same, and each pattern must match whole lines of that output.
 func (s *server) wantShown(t *testing.T, line string, patterns ...string) {
 	t.Helper()
 	text := s.succeeds(t, line)
@@ -38,10 +38,12 @@ func (s *server) wantShown(t *testing.T, line string, patterns ...string) {
 	}
 }
 
+// allow returns a policy that allows one action on all resources.
 func allow(action string) string {
 	return fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":%q,"Resource":"*"}]}`, action)
 }
 
+// managedPolicy describes a managed policy that allows one action on all resources.
 func managedPolicy(name, action string) entity.Details {
 	return entity.Details{Kind: entity.Policy, Name: name, Path: "/", Versions: entity.Versions{Default: 1, Last: 1,
 		All: []entity.Version{{Number: 1, Document: entity.Document{Text: allow(action)}}}}}
@@ -53,6 +55,8 @@ func TestShowUserAccess(t *testing.T) {
 	s := startServer(t)
 	s.useProfile(t)
 	shop := printed[admin.Who](t, s, "account create shop@example.com").ID
+
+	// The customer has a user with a group, a boundary and an inline policy, and a role.
 	s.inAccount(t, shop, func(tx *account.Tx) {
 		reader := tx.Add(managedPolicy("reader", "s3:GetObject"))
 		fence := tx.Add(managedPolicy("fence", "s3:Get*"))
@@ -63,6 +67,8 @@ func TestShowUserAccess(t *testing.T) {
 		tx.Add(entity.Details{Kind: entity.Role, Name: "ci", Path: "/", Trust: entity.Trust{Seconds: 7200,
 			Text: `{"Statement":[{"Effect":"Allow","Principal":{"AWS":"*"},"Action":"sts:AssumeRole"}]}`}})
 	})
+
+	// The operator adds policies for a key set, the account and an operator group, and a trust.
 	file := filepath.Join(t.TempDir(), "policy.json")
 	must.Succeed(t, os.WriteFile(file, []byte(allow("s3:List*")), 0o600))
 	for _, line := range []string{
@@ -72,6 +78,8 @@ func TestShowUserAccess(t *testing.T) {
 	} {
 		s.succeeds(t, line)
 	}
+
+	// statement matches the line that shows a policy's statement, below the policy's name.
 	statement := func(action string) string { return `\n +\{"Effect":"Allow","Action":"` + action + `".*` }
 	s.wantShown(t, "user show web", `ARN +arn:aws:iam::`+shop+`:user/web`, `disabled by +the account`,
 		`group +staff, with reader`, `inline policy +own`+statement("s3:PutObject"),
@@ -90,7 +98,8 @@ func TestShowUserAccess(t *testing.T) {
 // test if the request fails.
 func configure(t *testing.T, target, doc string) {
 	t.Helper()
-	c, err := openEndpoint(t.Context(), "", "shop")
+	const urlOfProfile = ""
+	c, err := openEndpoint(t.Context(), urlOfProfile, "shop")
 	must.Succeed(t, err)
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, target, strings.NewReader(doc))
 	must.Succeed(t, err)
@@ -113,11 +122,15 @@ func TestShowBucketAccess(t *testing.T) {
 	s.wantShown(t, "bucket show site", `access +private.*`, `block public access +off`, `encryption +none`,
 		`policy +none`)
 
+	// Allow replication to a server on this machine.
 	s.request(t, "PATCH "+admin.Prefix+`/settings {"ostor.local_replication.enabled":"1"}`)
 	// Restart, so that the setting applies at once.
 	s.restart(t)
+
+	// Set up a replication target and a webhook, both with secrets. Then turn on every setting.
 	other := startServer(t)
-	must.Succeed(t, other.client(other.AccessKey, other.SecretKey).CreateBucket(t.Context(), "far", true))
+	const objectLock = true // it turns on versioning, which replication needs
+	must.Succeed(t, other.client(other.AccessKey, other.SecretKey).CreateBucket(t.Context(), "far", objectLock))
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer hook.Close()
 	configure(t, admin.Prefix+"/buckets/site/replication-target", fmt.Sprintf(
@@ -161,6 +174,7 @@ func TestShowBucketAccess(t *testing.T) {
 		}
 	}
 
+	// Block Public Access makes the bucket private again, although its policy is still public.
 	configure(t, "/site?publicAccessBlock", `<PublicAccessBlockConfiguration><RestrictPublicBuckets>true`+
 		`</RestrictPublicBuckets></PublicAccessBlockConfiguration>`)
 	s.wantShown(t, "bucket show site", `access +private.*`, `block public access +RestrictPublicBuckets`)

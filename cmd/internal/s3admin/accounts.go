@@ -10,13 +10,14 @@ import (
 	"ostor/internal/fault"
 )
 
-// withKeySet adds the flag that names a key set.
+// withKeySet adds the required flag --name, which names a key set, and returns its value.
 func (s *subcommand) withKeySet() (name *string) {
 	name = s.Flags().StringP("name", "n", "", "`NAME` of the key set")
 	s.require("name")
 	return name
 }
 
+// createAccount returns ostor admin create-account. Despite its name, it creates a key set.
 func createAccount(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "create-account -n NAME {-e ADDRESS | -i ID} [-V ID]",
@@ -31,14 +32,15 @@ set-policy -n. You can delete a key set without affecting the other keys.`,
 	}).withUser()
 	name := s.withKeySet()
 	return s.runForUser(func(ctx context.Context, c *client, u *admin.User) error {
-		a, err := call[admin.Account](ctx, c, "POST", "/users/"+u.ID+"/accounts", map[string]string{"name": *name})
+		keySet, err := call[admin.Account](ctx, c, "POST", "/users/"+u.ID+"/accounts", map[string]string{"name": *name})
 		if err != nil {
 			return err
 		}
-		return s.printKeySet(u, &a)
+		return s.printKeySet(u, &keySet)
 	})
 }
 
+// printKeySet prints the key set a of the user u, with its keys.
 func (s *subcommand) printKeySet(u *admin.User, a *admin.Account) error {
 	if *s.asJSON {
 		return writeJSON(s.OutOrStdout(), keySetJSON{u.Email, u.ID, legacyOwner(a)})
@@ -46,10 +48,12 @@ func (s *subcommand) printKeySet(u *admin.User, a *admin.Account) error {
 	return writeKeySet(s.OutOrStdout(), u, a)
 }
 
+// legacyOwner converts a key set to the form in which ostor admin prints it with --json.
 func legacyOwner(a *admin.Account) admin.LegacyOwner {
 	return admin.LegacyOwner{Name: a.Name, AWSAccessKeys: admin.LegacyKeys(a.Keys)}
 }
 
+// listAccounts returns ostor admin list-user-accounts, which lists the key sets of a user.
 func listAccounts(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "list-user-accounts {-e ADDRESS | -i ID} [-V ID]",
@@ -70,6 +74,7 @@ access keys. To list accounts, use ostor account list.`,
 	})
 }
 
+// queryAccount returns ostor admin query-account-info, which shows one key set of a user.
 func queryAccount(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "query-account-info -n NAME {-e ADDRESS | -i ID} [-V ID]",
@@ -81,16 +86,17 @@ of additional access keys. To show an account, use ostor account show.`,
 	name := s.withKeySet()
 	return s.runForUser(func(ctx context.Context, c *client, u *admin.User) error {
 		for i := range u.Accounts {
-			a := &u.Accounts[i]
-			if a.Name != *name {
+			keySet := &u.Accounts[i]
+			if keySet.Name != *name {
 				continue
 			}
-			return s.printKeySet(u, a)
+			return s.printKeySet(u, keySet)
 		}
 		return fault.New(fault.NotFound, "user %s has no account %q", u.ID, *name)
 	})
 }
 
+// deleteAccount returns ostor admin delete-account. Despite its name, it deletes a key set.
 func deleteAccount(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "delete-account -n NAME {-e ADDRESS | -i ID} [-V ID]",

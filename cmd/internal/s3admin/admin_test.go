@@ -28,7 +28,7 @@ type volume struct {
 	cluster.Topology
 	records map[string]cluster.Record
 	buckets []cluster.Bucket
-	closed  int
+	closed  int // how many clients the commands have closed
 }
 
 func (v *volume) NameServerOfRecord(string) (cluster.NameServer, error) { return v, nil }
@@ -122,6 +122,8 @@ func expect(t *testing.T, what, got string, err error, form string) []string {
 	return m
 }
 
+// TestCommands takes a user through the commands of ostor admin, and checks the exact output that
+// scripts rely on.
 func TestCommands(t *testing.T) {
 	t.Parallel()
 	v := newVolume()
@@ -133,6 +135,7 @@ func TestCommands(t *testing.T) {
 	key := m[2]
 	secret := m[3]
 
+	// An id is accepted without its leading zeros.
 	out, err = v.run(t, "gen-access-key", "-i", strings.TrimLeft(id, "0"))
 	m = expect(t, "gen-access-key", out, err,
 		`Generate access key: user id=`+id+`, access key id=(`+id+`[A-Z0-9]{4}),\n`+
@@ -160,6 +163,8 @@ func TestCommands(t *testing.T) {
 		out, err = v.run(t, name, "-e", "user@email.com")
 		expect(t, name, out, err, ``)
 	}
+
+	// With --json, the commands print the field names of the older management API.
 	out, err = v.run(t, "disable-user", "-i", id, "--json")
 	expect(t, "disable-user --json", out, err, `\{"UserId":"`+id+`","State":"disabled"\}\n`)
 	out, err = v.run(t, "gen-access-key", "-i", id, "--json")
@@ -182,6 +187,8 @@ func TestCommands(t *testing.T) {
 	}
 }
 
+// TestDeleteUser checks that delete-user refuses an account that owns a bucket, and deletes it once
+// the bucket is gone. synctest skips the seconds for which the command waits.
 func TestDeleteUser(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -190,7 +197,7 @@ func TestDeleteUser(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		id := out[strings.Index(out, "UserId:")+7:][:16]
+		id := out[strings.Index(out, "UserId:")+len("UserId:"):][:16]
 		v.buckets = []cluster.Bucket{{Name: "b"}}
 		if out, err := v.run(t, "delete-user", "-i", id); !errors.Is(err, fault.NotEmpty) || out != "" {
 			t.Errorf("an owner of a bucket: %q, %v", out, err)
@@ -208,6 +215,8 @@ func TestDeleteUser(t *testing.T) {
 	})
 }
 
+// TestUsage checks that commands with missing, conflicting or malformed arguments fail, and print
+// nothing.
 func TestUsage(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{
@@ -226,6 +235,7 @@ func TestUsage(t *testing.T) {
 // scripts rely on.
 func TestPublishedSamples(t *testing.T) {
 	t.Parallel()
+	// user returns a user with keys. pairs alternates between an access key and its secret key.
 	user := func(id cluster.UserID, email string, pairs ...string) admin.User {
 		u := admin.User{ID: id.String(), Email: email}
 		for i := 0; i < len(pairs); i += 2 {
@@ -233,13 +243,16 @@ func TestPublishedSamples(t *testing.T) {
 		}
 		return u
 	}
+	// all supplies the users to writeUsersXML as a single page.
 	all := func(users ...admin.User) func(func([]admin.User) error) error {
 		return func(f func([]admin.User) error) error { return f(users) }
 	}
+
+	const showSecrets, hideSecrets = true, false
 	var b bytes.Buffer
 	if err := writeUsers(&b, []admin.User{user(0xbf0b3b15eb7c9019, "user2@abc.com", "bf0b3b15eb7c9019I36Y", "x"),
 		user(0xd866d9d114cc3d20, "user1@abc.com", "d866d9d114cc3d20G456", "x", "d866d9d114cc3d20D8EW", "x"),
-		user(0xe86d1c19e616455a, "user3@abc.com")}, false); err != nil {
+		user(0xe86d1c19e616455a, "user3@abc.com")}, hideSecrets); err != nil {
 		t.Fatal(err)
 	}
 	want := `bf0b3b15eb7c9019  bf0b3b15eb7c9019I36Y                               ***  user2@abc.com
@@ -254,7 +267,7 @@ e86d1c19e616455a                     -                                 -  user3@
 	users := all(user(0xa49e12a226bd760f, "user@email.com", "a49e12a226bd760fGHQ7",
 		"HSDu2DA00JNGjnRcAhLKfhrvlymzOVdLPsCK2dcq"),
 		user(0xd7c53fc1f931661f, "user@email.com", "d7c53fc1f931661fZLIV", "JL7gt1OH873zR0Fzv8Oh9ZuA6JtCVnkgV7lET6ET"))
-	if err := writeUsersXML(&b, true, users); err != nil {
+	if err := writeUsersXML(&b, showSecrets, users); err != nil {
 		t.Fatal(err)
 	}
 	want = `<?xml version="1.0" encoding="UTF-8"?><QueryUsersResult><Users><User><Id>a49e12a226bd760f</Id><Email>user@email.com</Email><Keys><OwnerId>0000000000000000</OwnerId><KeyPair><S3AccessKeyId>a49e12a226bd760fGHQ7</S3AccessKeyId><S3SecretAccessKey>HSDu2DA00JNGjnRcAhLKfhrvlymzOVdLPsCK2dcq</S3SecretAccessKey></KeyPair></Keys></User><User><Id>d7c53fc1f931661f</Id><Email>user@email.com</Email><Keys><OwnerId>0000000000000000</OwnerId><KeyPair><S3AccessKeyId>d7c53fc1f931661fZLIV</S3AccessKeyId><S3SecretAccessKey>JL7gt1OH873zR0Fzv8Oh9ZuA6JtCVnkgV7lET6ET</S3SecretAccessKey></KeyPair></Keys></User></Users></QueryUsersResult>
@@ -262,8 +275,10 @@ e86d1c19e616455a                     -                                 -  user3@
 	if b.String() != want {
 		t.Errorf("got\n%swant\n%s", b.String(), want)
 	}
+
+	// The XML stays well-formed with special characters, and hides the secret key.
 	b.Reset()
-	if err := writeUsersXML(&b, false, all(user(1, `<&">@example.com`, "k", "secret"))); err != nil {
+	if err := writeUsersXML(&b, hideSecrets, all(user(1, `<&">@example.com`, "k", "secret"))); err != nil {
 		t.Fatal(err)
 	}
 	if strings.Contains(b.String(), "secret<") || xml.Unmarshal(b.Bytes(), new(struct{})) != nil {

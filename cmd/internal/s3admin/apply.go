@@ -103,7 +103,7 @@ func applyFile(open opener) *cobra.Command {
 	return s.Command
 }
 
-// newApply returns the command that ostor apply and ostor admin apply are made from.
+// newApply returns the common part of ostor apply and ostor admin apply.
 func newApply(open opener) *subcommand {
 	s := newCommand(open, &cobra.Command{
 		Use:   "apply -f FILE [--dry-run] [--wait TIME] [--watch] [-V ID]",
@@ -115,7 +115,7 @@ func newApply(open opener) *subcommand {
   ostor admin apply -f store.yaml --aws-profile admin --wait 2m --json`,
 	})
 	var o apply.Options
-	name := s.Flags().StringP("file", "f", "", "`FILE` to apply; - is the standard input")
+	path := s.Flags().StringP("file", "f", "", "`FILE` to apply; - is the standard input")
 	s.Flags().BoolVar(&o.DryRun, "dry-run", false, "show what would change, but change nothing")
 	s.Flags().BoolVar(&o.CreateFirstUser, "create-first-user", false,
 		"make the system account admin@ostor.local if the file needs it, as in a new cluster")
@@ -124,6 +124,8 @@ func newApply(open opener) *subcommand {
 		"apply again whenever the file or a secret changes; exits on a mistake, except in Kubernetes")
 	s.slow = true
 
+	// connectAndApply makes one attempt. It is the RunE that s.run builds, which connects to the
+	// store first. It takes its input from file, and leaves its result in report.
 	var file *apply.File
 	var report apply.Report
 	connectAndApply := s.run(func(ctx context.Context, c *client) (err error) {
@@ -133,6 +135,8 @@ func newApply(open opener) *subcommand {
 		report.Changes = slices.Insert(report.Changes, 0, earlier...)
 		return err
 	}).RunE
+	// applyAndPrint repeats the attempt for as long as --wait allows, and prints what has changed,
+	// even after an error.
 	applyAndPrint := func(waiting context.Context, f *apply.File, args []string) error {
 		file = f
 		report = apply.Report{}
@@ -148,15 +152,17 @@ func newApply(open opener) *subcommand {
 		_, printErr := fmt.Fprint(s.OutOrStdout(), &report)
 		return errors.Join(err, printErr)
 	}
+
+	// Replace the RunE from s.run with one that reads or watches the file before it connects.
 	s.RunE = func(_ *cobra.Command, args []string) error {
-		if *watch && *name == "-" {
+		if *watch && *path == "-" {
 			return cli.Usage(fault.New(fault.Invalid, "--watch needs a file, not the standard input"))
 		}
 		if *watch {
-			return apply.Watch(s.Context(), *name,
+			return apply.Watch(s.Context(), *path,
 				func(ctx context.Context, f *apply.File) error { return applyAndPrint(ctx, f, args) }, s.endUnlessInPod)
 		}
-		f, err := apply.Read(*name, s.InOrStdin())
+		f, err := apply.Read(*path, s.InOrStdin())
 		if err != nil {
 			return err
 		}

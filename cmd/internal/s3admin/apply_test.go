@@ -34,7 +34,7 @@ import (
 type applyFixture struct {
 	*testing.T
 	*server
-	file, sample string
+	file, sample string // the path of the file to apply, and its original text
 	endpoint     *endpoint.Endpoint
 	via          []string // the flags that name the store
 }
@@ -46,17 +46,22 @@ func startApplyFixture(t *testing.T) *applyFixture {
 	sample, err := os.ReadFile(d.file)
 	must.Succeed(d, err)
 	d.useProfile(t)
-	d.endpoint, err = endpoint.Find(t.Context(), "", "shop")
+	const urlOfProfile = ""
+	d.endpoint, err = endpoint.Find(t.Context(), urlOfProfile, "shop")
 	must.Succeed(d, err)
 	d.sample = string(sample)
 	d.via = []string{"--profile", "shop"}
 	return d
 }
 
+// onMount returns the flags with which a command reaches the store through its directory.
 func (d *applyFixture) onMount() []string { return []string{"--mount", d.dir, "--run-dir", d.runDir} }
 
+// write replaces the content of the file that the tests apply.
 func (d *applyFixture) write(text string) { must.Succeed(d, os.WriteFile(d.file, []byte(text), 0o600)) }
 
+// command runs a command line of ostor admin on the store, and returns its output. It stops the
+// test if the command fails.
 func (d *applyFixture) command(line string) string {
 	d.Helper()
 	out, err := d.run(append(strings.Fields(line), d.via...)...)
@@ -78,6 +83,8 @@ func (d *applyFixture) apply(text string, want ...string) {
 		}
 		return out
 	}
+
+	// The real run prints the same changes as the dry run, and one line of summary.
 	plan, _, _ := strings.Cut(unchanged(" --dry-run"), "Dry run:")
 	out := d.command("apply -f " + d.file)
 	if !strings.HasPrefix(out, plan) || strings.Count(out[len(plan):], "\n") > 1 {
@@ -91,11 +98,14 @@ func (d *applyFixture) apply(text string, want ...string) {
 			d.Errorf("no %q in:\n%s", line, out)
 		}
 	}
+	// All secrets of the sample begin with "hush".
 	if all := out + d.audit(); strings.Contains(all, "hush") {
 		d.Errorf("a secret is in:\n%s", all)
 	}
 }
 
+// audit returns the store's audit log. It stops the test if the reply lacks the creation of the
+// fixture's own user.
 func (d *applyFixture) audit() string {
 	log := d.request(d.T, "GET /-/admin/v1/audit?limit=1000")
 	if !strings.Contains(log, "create-user") {
@@ -110,19 +120,23 @@ func (d *applyFixture) expect(secret string, lines ...string) {
 	d.Helper()
 	for _, line := range lines {
 		f := strings.Fields(line)
-		r, err := http.NewRequestWithContext(d.Context(), f[1], f[2], strings.NewReader(""))
+		accessKey, method, target, status := f[0], f[1], f[2], f[3]
+		r, err := http.NewRequestWithContext(d.Context(), method, target, strings.NewReader(""))
 		must.Succeed(d, err)
-		reply, err := d.endpoint.As(aws.Credentials{AccessKeyID: f[0], SecretAccessKey: secret})(r)
+		reply, err := d.endpoint.As(aws.Credentials{AccessKeyID: accessKey, SecretAccessKey: secret})(r)
 		must.Succeed(d, err)
 		reply.Body.Close()
-		if !strings.HasPrefix(reply.Status, f[3]) {
+		if !strings.HasPrefix(reply.Status, status) {
 			d.Errorf("%s: got %s", line, reply.Status)
 		}
 	}
 }
 
+// These are the secret keys in the sample: that of the key "web", and that of all other keys.
 const webSecret, otherSecret = "hush-of-web", "hush-of-others"
 
+// TestApply applies the sample file and several edited versions of it. After each, it checks with
+// S3 requests what the keys may do.
 func TestApply(t *testing.T) {
 	d := startApplyFixture(t)
 	profile := d.via
@@ -141,8 +155,11 @@ func TestApply(t *testing.T) {
 
 	// Apply through the endpoint from here on, so that the gateway sees each change at once.
 	d.via = profile
+	// The order of the fields in a policy is no change.
 	d.apply(strings.NewReplacer("Effect: Allow", "Action: s3:*", "Action: s3:*", "Effect: Allow").Replace(d.sample),
 		"Nothing to change.")
+
+	// Edit many values at once. The arguments are pairs of old and new text.
 	d.apply(strings.NewReplacer("secrets/web", "secrets/other", "[photos]", "[photos/new/]", "10GB", "20GB",
 		"1TB", "0", "2099-12-31", "never", "[auditors]", "[]", "groups: [all]", "disabled: true",
 		"boss,", "boss, disabled: true,", "- photos", "- {name: photos, versioning: true}",
@@ -157,6 +174,8 @@ func TestApply(t *testing.T) {
 	// The sample does not say that anybody is enabled, so the disabled user and key stay disabled.
 	d.apply(d.sample)
 	d.expect(otherSecret, "acme-web GET /acme/a 403", "boss GET / 403")
+
+	// Entries that are left out of the file stay. Only "delete: true" deletes.
 	d.apply("buckets: [photos]", "not in the file: user web", "Nothing to change.")
 	d.apply(`
 policies: [{name: no-delete, delete: true}]
@@ -197,6 +216,8 @@ func TestApplyIAM(t *testing.T) {
 func TestApplyConflicts(t *testing.T) {
 	d := startApplyFixture(t)
 	d.apply(d.sample)
+	// Prepare the conflicts: a user and a key that apply has not made, a disabled account, and a
+	// limit of two users in each account.
 	d.command("create-user -e bob --owner acme@example.com")
 	d.command("gen-access-key -e acme@example.com --key by-hand")
 	d.apply("customers: [{email: off, buckets: [{name: versions, versioning: true}]}]")
@@ -205,6 +226,8 @@ func TestApplyConflicts(t *testing.T) {
 	d.via = d.onMount()
 	const acme, secret = "acme@example.com, ", ", secretFile: secrets/web}]"
 	before := d.audit()
+
+	// Each case has a customer's entry after "email: ", and a pattern of the expected error.
 	for _, tc := range [][2]string{
 		{acme + "buckets: [photos]", "belongs to user"},
 		{"new, buckets: [photos]", "belongs to user"},
@@ -238,6 +261,8 @@ func TestApplyConflicts(t *testing.T) {
 	if d.audit() != before {
 		t.Error("a refused file has changed something")
 	}
+
+	// With "adopt: true", apply may change the user that it has not made.
 	d.apply("customers: [{email: "+acme+"users: [{name: bob, adopt: true, read: acme, keys: [{accessKey: bob"+secret+
 		"}]}]", "1 created, 1 changed, 0 deleted.")
 	d.expect(webSecret, "bob GET /acme 200", "bob PUT /acme/a 403")
@@ -263,6 +288,8 @@ func TestApplyTruncated(t *testing.T) {
 		}
 		text += line
 	}
+
+	// Enough of the truncated files must have been valid for the test to mean something.
 	if out := d.command("apply -f " + d.file); accepted < 10 || strings.Contains(d.audit(), "iam:DeleteAccessKey") {
 		t.Errorf("%d parts were accepted, or a key was deleted:\n%s", accepted, out)
 	}
@@ -273,6 +300,8 @@ func TestApplyTruncated(t *testing.T) {
 // that four concurrent runs make each of the remaining changes exactly once.
 func TestApplyTogether(t *testing.T) {
 	d := startApplyFixture(t)
+
+	// Add so many users to the sample that apply needs several requests.
 	users := "\nusers:\n"
 	for i := range 2 * declared.Batch {
 		users += fmt.Sprintf("  - {name: u%d, read: photos, keys: [{accessKey: key%[1]d, secretFile: secrets/web}]}\n",
@@ -282,6 +311,8 @@ func TestApplyTogether(t *testing.T) {
 	d.write(text)
 	file, err := apply.Read(d.file, nil)
 	must.Succeed(d, err)
+
+	// Lose the first reply after which the audit log has changed.
 	before := d.audit()
 	_, err = file.Apply(t.Context(), func(r *http.Request) (*http.Response, error) {
 		reply, err := d.endpoint.As(d.admin)(r)
@@ -294,6 +325,8 @@ func TestApplyTogether(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "another run does the rest") {
 		t.Fatal(err)
 	}
+
+	// A dry run says what is left. The four runs together must print each change once, with a "+".
 	var plan apply.Report
 	must.Succeed(d, json.Unmarshal([]byte(d.command("apply --json --dry-run -f "+d.file)), &plan))
 	var runs sync.WaitGroup
@@ -322,9 +355,12 @@ func TestApplyWatch(t *testing.T) {
 	t.Run("in a pod", func(t *testing.T) { watchFile(t, "127.0.0.1") })
 }
 
+// watchFile is the body of TestApplyWatch. kubernetes is the value of KUBERNETES_SERVICE_HOST,
+// which is set only in a pod.
 func watchFile(t *testing.T, kubernetes string) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", kubernetes)
 	d := startApplyFixture(t)
+	// The command is started on a path at which the store appears only later.
 	later := filepath.Join(t.TempDir(), "later")
 	r, w := io.Pipe()
 	cmd := rootCommand(open)
@@ -341,6 +377,7 @@ func watchFile(t *testing.T, kubernetes string) {
 		running.Wait()
 	}()
 	lines := bufio.NewScanner(r)
+	// await reads the command's output up to a line that contains want.
 	await := func(want string) {
 		t.Helper()
 		for !strings.Contains(lines.Text(), want) {
@@ -355,6 +392,8 @@ func watchFile(t *testing.T, kubernetes string) {
 	must.Succeed(d, os.WriteFile(filepath.Join(filepath.Dir(d.file), "secrets/web"), []byte("a-new-secret"), 0o600))
 	await("0 created, 1 changed")
 	d.expect("a-new-secret", "web GET /photos 200")
+
+	// Make a mistake in the file. Outside a pod, the output then ends with the command's error.
 	d.write("bucket: [photos]")
 	await("line 1: unknown field")
 	if kubernetes != "" {

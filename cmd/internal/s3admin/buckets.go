@@ -15,8 +15,9 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// eachBucket calls f for each page of the list of buckets. If owner is not empty, it lists only
-// that account's buckets. With total, the first page also has the number of all buckets.
+// eachBucket calls f for each page of the list of buckets. If owner is not empty, it lists only the
+// buckets of the account with that id. If total is true, the first page also has the number of all
+// buckets.
 func eachBucket(ctx context.Context, c *client, owner string, total bool, f func(page *admin.BucketPage) error) error {
 	filter := url.Values{}
 	if owner != "" {
@@ -31,6 +32,7 @@ func eachBucket(ctx context.Context, c *client, owner string, total bool, f func
 	})
 }
 
+// listBuckets returns ostor admin list-all-buckets.
 func listBuckets(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "list-all-buckets [-i ID | -e ADDRESS] [-X] [-V ID]",
@@ -55,12 +57,14 @@ uploads.`,
 				return err
 			}
 		}
+
+		const withTotal, bySize = false, false
 		w := bufio.NewWriter(s.OutOrStdout())
 		var err error
 		switch {
 		case *s.asJSON:
 			err = writeList(w, "Buckets", func(add func(any) error) error {
-				return eachBucket(ctx, c, owner, false, func(page *admin.BucketPage) error {
+				return eachBucket(ctx, c, owner, withTotal, func(page *admin.BucketPage) error {
 					for i := range page.Buckets {
 						if err := add(&page.Buckets[i]); err != nil {
 							return err
@@ -71,12 +75,16 @@ uploads.`,
 			})
 		case *asXML:
 			err = writeBucketsXML(w, func(f func([]admin.Bucket) error) error {
-				return eachBucket(ctx, c, owner, false, func(page *admin.BucketPage) error { return f(page.Buckets) })
+				return eachBucket(ctx, c, owner, withTotal, func(page *admin.BucketPage) error {
+					return f(page.Buckets)
+				})
 			})
 		case s.forPeople():
-			return s.printBuckets(ctx, c, owner, false)
+			return s.printBuckets(ctx, c, owner, bySize)
 		default:
-			err = eachBucket(ctx, c, owner, owner == "", func(page *admin.BucketPage) error {
+			// This is the text for scripts. A list of all buckets begins with their number.
+			listsAll := owner == ""
+			err = eachBucket(ctx, c, owner, listsAll, func(page *admin.BucketPage) error {
 				if page.Total != nil {
 					escape.Printf(w, "Total %d buckets\n", *page.Total)
 				}
@@ -90,7 +98,7 @@ uploads.`,
 	})
 }
 
-// withBucket adds the flag that names a bucket.
+// withBucket adds the required flag --bucket, and returns its value.
 func (s *subcommand) withBucket() (name *string) {
 	name = s.Flags().StringP("bucket", "b", "", "`NAME` of the bucket")
 	s.require("bucket")
@@ -185,12 +193,12 @@ minute.`,
 	})
 }
 
-// limited names what a quota or limit applies to: an account, a bucket, or the default for all
-// accounts or all buckets.
+// limited is a command that works on quotas or limits. Its flags say whose: those of an account,
+// those of a bucket, or the defaults for all accounts or all buckets.
 type limited struct {
 	*subcommand
 	bucket     *string
-	defaultFor *string // "user" or "bucket" if the default for that kind is meant
+	defaultFor *string // --default: "user" or "bucket" to work on those defaults, otherwise ""
 }
 
 // withLimited adds the flags that name a user, a bucket, or the default for all users or buckets.
@@ -235,6 +243,9 @@ func (l limited) change(ctx context.Context, c *client, change limits.Change) er
 	if err != nil {
 		return err
 	}
+
+	// A user or a bucket has its limits in the field "limits". The defaults have them in "user" and
+	// "bucket".
 	field := "limits"
 	if *l.defaultFor != "" {
 		field = *l.defaultFor
@@ -243,7 +254,8 @@ func (l limited) change(ctx context.Context, c *client, change limits.Change) er
 	return err
 }
 
-// values returns the limits in effect: the subject's own values, and the defaults for the rest.
+// values returns the limits in effect for the account or bucket: its own values, and the defaults
+// for the rest. With --default, it returns the defaults themselves.
 func (l limited) values(ctx context.Context, c *client) (v limits.Values, err error) {
 	path, err := l.path(ctx, c)
 	if err != nil {
@@ -260,6 +272,6 @@ func (l limited) values(ctx context.Context, c *client) (v limits.Values, err er
 	if *l.defaultFor != "" {
 		return defaults.Values(&limits.Limits{}), nil
 	}
-	now, err := call[struct{ Limits limits.Limits }](ctx, c, "GET", path, nil)
-	return now.Limits.Values(defaults), err
+	own, err := call[struct{ Limits limits.Limits }](ctx, c, "GET", path, nil)
+	return own.Limits.Values(defaults), err
 }

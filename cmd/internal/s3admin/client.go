@@ -15,7 +15,7 @@ type client struct {
 	do    admin.Sender
 	close func() error
 	mount string      // the store's directory, or "" for an endpoint
-	names admin.Names // the cache of namesOf
+	names admin.Names // caches the names that namesOf has looked up, by id
 }
 
 // openMount returns a client that needs no keys, because it can read the files of the cluster.
@@ -39,7 +39,8 @@ func openEndpoint(ctx context.Context, address, profile string) (*client, error)
 // call sends a request to the management API, and decodes the reply. request is nil for a request
 // without a body.
 func call[R any](ctx context.Context, c *client, method, path string, request any) (reply R, err error) {
-	reply, _, err = callIf[R](ctx, c, method, path, "", request)
+	const anyETag = ""
+	reply, _, err = callIf[R](ctx, c, method, path, anyETag, request)
 	return reply, err
 }
 

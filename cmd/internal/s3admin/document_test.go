@@ -77,6 +77,8 @@ func play(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Create the files that the examples use. Two of them are taken from the document itself.
 	export, err := os.ReadFile(minioExport(t, "2022"))
 	if err != nil {
 		t.Fatal(err)
@@ -100,15 +102,18 @@ func play(t *testing.T, file string) {
 	s := startServer(t)
 	s.useProfile(t)
 	s.store(t, "bucket1", "bucket2")
+	// Give the keys that exist from the start their example values first.
 	e := examples{}
 	e.replace(strings.Join([]string{s.AccessKey, s.SecretKey, s.admin.AccessKeyID, s.admin.SecretAccessKey}, " "))
 	s.recordUsage(t)
+
+	// Run each code block, and build the document as it would be with the output of this run.
 	const maxLines = 40
 	// renamed maps each id in the document to the id that this run shows in its place.
 	renamed := map[string]string{}
 	document := string(b)
 	played := regexp.MustCompile("(?s)```\n(.*?)```").ReplaceAllStringFunc(document, func(block string) string {
-		line, before, _ := strings.Cut(strings.TrimPrefix(block, "```\n"), "\n")
+		line, oldOutput, _ := strings.Cut(strings.TrimPrefix(block, "```\n"), "\n")
 		line = variables.ReplaceAllStringFunc(line, func(v string) string { return cmp.Or(renamed[v], v) })
 		var out string
 		command, isCommand := strings.CutPrefix(asAdmin.Replace(line), "$ ostor admin ")
@@ -124,10 +129,12 @@ func play(t *testing.T, file string) {
 		if lines := strings.SplitAfter(out, "\n"); len(lines) > maxLines {
 			out = strings.Join(lines[:maxLines-1], "") + "...\n"
 		}
-		then := variables.FindAllString(before, -1)
-		now := variables.FindAllString(out, -1)
-		for i := range min(len(then), len(now)) {
-			renamed[then[i]] = now[i]
+		// Match the ids of the old and the new output by position, for the commands of later
+		// blocks.
+		oldIDs := variables.FindAllString(oldOutput, -1)
+		newIDs := variables.FindAllString(out, -1)
+		for i := range min(len(oldIDs), len(newIDs)) {
+			renamed[oldIDs[i]] = newIDs[i]
 		}
 		return "```\n" + line + "\n" + out + "```"
 	})
@@ -162,7 +169,8 @@ func (s *server) recordUsage(t *testing.T) {
 	}
 }
 
-// request sends "METHOD TARGET BODY" and returns the status and the reply.
+// request sends an HTTP request that is signed with the keys of the profile "shop", and returns the
+// status line and the body of the reply. line has the form "METHOD TARGET BODY".
 func (s *server) request(t *testing.T, line string) string {
 	t.Helper()
 	method, rest, _ := strings.Cut(line, " ")
@@ -171,7 +179,8 @@ func (s *server) request(t *testing.T, line string) string {
 		// A restart ends the current period of usage, so that the request finds its statistics.
 		s.restart(t)
 	}
-	c, err := openEndpoint(t.Context(), "", "shop")
+	const urlOfProfile = ""
+	c, err := openEndpoint(t.Context(), urlOfProfile, "shop")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,8 +207,12 @@ func (s *server) request(t *testing.T, line string) string {
 type examples map[string]string
 
 var (
+	// variables matches the values that differ from run to run: names of usage objects, access
+	// keys, ids and secret keys.
 	variables = regexp.MustCompile(`s3-usage-[0-9a-f]{16}-\d{8}T\d{6}Z-\d+|` +
 		`\b[0-9a-f]{16}[A-Z0-9]{4}\b|\b[0-9a-f]{16}\b|\b[A-Za-z0-9]{40}\b`)
+
+	// times replaces times, counters and addresses with fixed values.
 	times = []struct {
 		form *regexp.Regexp
 		text string
@@ -229,6 +242,7 @@ var (
 	}
 )
 
+// hostname returns a regular expression for the name of this machine.
 func hostname() string {
 	name, _ := os.Hostname()
 	return regexp.QuoteMeta(name) + `\b`
@@ -241,6 +255,7 @@ func (e examples) replace(out string) string {
 		if regexp.MustCompile(`^(00|01|08|10)000000`).MatchString(v) {
 			return v
 		}
+		// Reuse the example value that this real value has got before.
 		for shown, is := range e {
 			if is == v {
 				return shown
@@ -261,6 +276,7 @@ func (e examples) replace(out string) string {
 func (e examples) invent(v string) string {
 	sum := sha256.Sum256(fmt.Append(nil, len(e)))
 	if strings.HasPrefix(v, "s3-usage-") {
+		// The name of a usage object has an id after this prefix.
 		return "s3-usage-" + e.replace(v[9:25]) + "-20261221T093235Z-1648"
 	}
 	switch len(v) {
@@ -269,6 +285,7 @@ func (e examples) invent(v string) string {
 	case 20: // an access key, which begins with the id of its user
 		return e.replace(v[:16]) + strings.ToUpper(hex.EncodeToString(sum[:2]))
 	}
+	// This is an id. Its first byte grows with the number of examples.
 	return fmt.Sprintf("%02x", 0x20+4*len(e)) + hex.EncodeToString(sum[:7])
 }
 
@@ -283,7 +300,8 @@ func (e examples) real(command string) string {
 }
 
 // readable prepares output for a document. It sorts users by their example ids, so that the order
-// is the same in each run, and indents long JSON.
+// is the same in each run, and indents long JSON. isTable says that out comes from query-users,
+// which prints a user in each line unless it prints XML.
 func readable(out string, isTable bool) string {
 	if out == "" {
 		return ""
@@ -294,12 +312,16 @@ func readable(out string, isTable bool) string {
 		slices.Sort(lines)
 		return strings.Join(lines, "")
 	}
+
+	// In XML, sort the User elements.
 	if m := regexp.MustCompile(`<User>.*?</User>`).FindAllString(out, -1); len(m) > 1 {
 		before, _, _ := strings.Cut(out, m[0])
 		_, after, _ := strings.Cut(out, m[len(m)-1])
 		slices.Sort(m)
 		return before + strings.Join(m, "") + after
 	}
+
+	// In JSON, sort the list "users" or "items".
 	start := strings.Index(out, "{")
 	if start < 0 || !json.Valid([]byte(out[start:])) {
 		return out
@@ -321,6 +343,7 @@ func readable(out string, isTable bool) string {
 	return out[:start] + strings.TrimSuffix(string(text), "\n") + "\n"
 }
 
+// separated returns the items with a comma between each two.
 func separated(items []json.RawMessage) (all [][]byte) {
 	for i, item := range items {
 		if i > 0 {

@@ -26,9 +26,11 @@ type server struct {
 	dir, runDir string
 	options     ostor.Options
 	admin       aws.Credentials // the keys in the profile "shop"; see useProfile
-	restarted   bool
+	restarted   bool            // true once restart has been called
 }
 
+// startServer starts a new store with two name servers in this process. It stops at the end of the
+// test.
 func startServer(t *testing.T) *server {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
@@ -42,6 +44,8 @@ func startServer(t *testing.T) *server {
 	return s
 }
 
+// restart stops the server and starts it again. It writes the profile anew, because the endpoint
+// may have changed.
 func (s *server) restart(t *testing.T) {
 	t.Helper()
 	err := s.Close()
@@ -55,7 +59,8 @@ func (s *server) restart(t *testing.T) {
 	s.writeProfile(t)
 }
 
-// run runs ostor-s3-admin. Its standard input has a secret key.
+// run runs ostor-s3-admin, and returns its output. The standard input has the secret key
+// "minio-secret", for commands that import a key.
 func (s *server) run(args ...string) (string, error) {
 	cmd := rootCommand(open)
 	cmd.SilenceErrors = true
@@ -69,7 +74,7 @@ func (s *server) run(args ...string) (string, error) {
 	return out.String(), err
 }
 
-// useProfile makes the profile "shop" with the keys of a new system user.
+// useProfile creates the system account "admin", and puts its keys into the AWS profile "shop".
 func (s *server) useProfile(t *testing.T) {
 	t.Helper()
 	out, err := s.run("create-user", "-e", "admin", "-S", "--mount", s.dir, "--run-dir", s.runDir)
@@ -85,6 +90,7 @@ func (s *server) useProfile(t *testing.T) {
 	s.writeProfile(t)
 }
 
+// writeProfile makes the AWS profile "shop" point to the server, with the keys in s.admin.
 func (s *server) writeProfile(t *testing.T) {
 	t.Helper()
 	profile := filepath.Join(t.TempDir(), "config")
@@ -93,7 +99,7 @@ func (s *server) writeProfile(t *testing.T) {
 	if err := os.WriteFile(profile, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// Clear this variable, which most machines lack. If it is set, the SDK behaves differently.
+	// Clear AWS_CA_BUNDLE, so that the AWS SDK behaves as on most machines, where it is not set.
 	t.Setenv("AWS_CA_BUNDLE", "")
 	t.Setenv("AWS_CONFIG_FILE", profile)
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", filepath.Join(t.TempDir(), "none"))
@@ -103,12 +109,14 @@ func (s *server) writeProfile(t *testing.T) {
 func (s *server) store(t *testing.T, buckets ...string) {
 	t.Helper()
 	client := s.client(s.AccessKey, s.SecretKey)
+	const objectLock = false
 	for _, name := range buckets {
-		must.Succeed(t, client.CreateBucket(t.Context(), name, false))
+		must.Succeed(t, client.CreateBucket(t.Context(), name, objectLock))
 		must.Succeed(t, client.PutObject(t.Context(), s3api.Object{Bucket: name, Key: "dir/a"}, []byte("12345"), nil))
 	}
 }
 
+// client returns an S3 client for the server that signs with the given keys.
 func (s *server) client(accessKey, secret string) *s3api.Client {
 	return &s3api.Client{Endpoint: s.Endpoint, Send: testhttp.Client.Do,
 		Keys: s3client.Keys{AccessKey: accessKey, SecretKey: secret}}
@@ -163,6 +171,8 @@ func TestServer(t *testing.T) {
 			t.Errorf("%s printed\n%s\nand through the endpoint\n%s", tc.args, outputs[0], outputs[1])
 		}
 	}
+
+	// These commands cannot be repeated, so each way gets its own key set and its own bucket.
 	for i, how := range [][]string{byMount, byEndpoint} {
 		name := []string{"first", "second"}[i]
 		for _, tc := range []struct{ args, want string }{
@@ -184,6 +194,8 @@ func TestServer(t *testing.T) {
 			t.Errorf("the deleted bucket: %s", out)
 		}
 	}
+
+	// A wrong profile, volume or endpoint is an error.
 	if _, err := s.run("list-all-buckets", "--profile", "none"); err == nil {
 		t.Error("a profile that does not exist")
 	}

@@ -27,6 +27,7 @@ type copySearch struct {
 	query  admin.CopyQuery
 }
 
+// newCopySearch adds the flags that list-failed-copies and retry-failed-copies share to c.
 func newCopySearch(open opener, c *cobra.Command) *copySearch {
 	s := &copySearch{subcommand: newCommand(open, c)}
 	s.slow = true
@@ -38,7 +39,8 @@ func newCopySearch(open opener, c *cobra.Command) *copySearch {
 }
 
 // eachPage calls page with the URL query for each page of the search, and updates the progress bar.
-// If a later page fails, the error says how to continue from there.
+// page returns how many versions it has searched, and where the next page begins, or "" at the end.
+// If a page after the first fails, the error says how to continue from there.
 func (s *copySearch) eachPage(bar *progress.Bar, page func(query string) (searched int, next string, err error)) error {
 	for after := s.query.After; ; {
 		q := url.Values{"prefix": {s.query.Prefix}, "pending": {strconv.FormatBool(s.query.Pending)}, "after": {after}}
@@ -78,6 +80,8 @@ not touch these versions until retry-failed-copies has copied them.`,
 		defer bar.Finish()
 		w := bufio.NewWriter(bar.Above(s.OutOrStdout()))
 		found := 0
+		// each calls show for every failed copy in the bucket. Text is flushed after each page, so
+		// that it appears during a long search.
 		each := func(show func(*admin.FailedCopy) error) error {
 			return s.eachPage(bar, func(query string) (int, string, error) {
 				page, err := call[admin.FailedCopyPage](ctx, c, "GET", s.path()+"?"+query, nil)

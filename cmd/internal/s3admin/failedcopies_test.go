@@ -23,8 +23,10 @@ func TestFailedCopies(t *testing.T) {
 	const from, to = "from", "copies"
 	create := func(name string) {
 		// Replication needs versioning, which a bucket with object lock has.
-		must.Succeed(t, client.CreateBucket(ctx, name, true))
+		const objectLock = true
+		must.Succeed(t, client.CreateBucket(ctx, name, objectLock))
 	}
+	// replicate gives the bucket one replication rule, with the status Enabled or Disabled.
 	replicate := func(status string) {
 		rule := replication.Rule{Status: status, Priority: new(1), Filter: &replication.Filter{Prefix: new("")},
 			To: replication.Destination{Bucket: "arn:aws:s3:::copies"}}
@@ -34,6 +36,7 @@ func TestFailedCopies(t *testing.T) {
 	run := func(args ...string) (string, error) {
 		return s.run(append(args, "-b", from, "--profile", "shop")...)
 	}
+	// waitFor repeats a command until it prints want.
 	waitFor := func(want string, args ...string) {
 		t.Helper()
 		for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
@@ -46,6 +49,9 @@ func TestFailedCopies(t *testing.T) {
 			}
 		}
 	}
+
+	// Write an object after its destination is gone. Its key needs escaping, both in a URL and on a
+	// terminal.
 	create(from)
 	create(to)
 	replicate("Enabled")
@@ -59,6 +65,7 @@ func TestFailedCopies(t *testing.T) {
 		t.Errorf("got %s, %v", out, err)
 	}
 
+	// With the destination back, a retry works, but only while the rule is enabled.
 	create(to)
 	replicate("Disabled")
 	if out, err := run("retry-failed-copies"); err == nil || !strings.Contains(err.Error(), "1 versions stay FAILED") {

@@ -24,6 +24,7 @@ type outcome struct {
 	out, fail string
 }
 
+// check runs the command with run, and fails the test unless it has the expected result.
 func (o outcome) check(t *testing.T, run func(args ...string) (string, error)) {
 	t.Helper()
 	out, err := run(o.args...)
@@ -36,6 +37,7 @@ func (o outcome) check(t *testing.T, run func(args ...string) (string, error)) {
 	}
 }
 
+// fileWith returns the path of a new temporary file that contains text.
 func fileWith(t *testing.T, text string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "input")
@@ -45,6 +47,8 @@ func fileWith(t *testing.T, text string) string {
 	return name
 }
 
+// TestTypedValues checks how the commands read numbers, units, policies and addresses as people
+// type them, and that their errors say what is wrong.
 func TestTypedValues(t *testing.T) {
 	t.Parallel()
 	v := newVolume()
@@ -55,6 +59,7 @@ func TestTypedValues(t *testing.T) {
 	policy := func(text string) []string {
 		return []string{"set-policy", "-g", "g", "--json", "-f", fileWith(t, text)}
 	}
+	// head is the start of a policy with Windows line ends. What follows it is in line 6.
 	const head = "{\r\n\"Statement\": [{\r\n\"Effect\": \"Allow\",\r\n\"Resource\": \"*\",\r\n\r\n"
 	for _, o := range []outcome{
 		{args: quota("--objects", "0100"), out: "objects: '100'\n"},
@@ -92,6 +97,7 @@ func TestTypedValues(t *testing.T) {
 // and the encodings with which Notepad and PowerShell save them.
 func TestSecretsWithByteOrderMarks(t *testing.T) {
 	t.Parallel()
+	// The first text is in UTF-8, and the second in UTF-16.
 	for _, text := range []string{"\ufeffsecret\r\n", "\xff\xfes\x00e\x00c\x00r\x00e\x00t\x00\r\x00\n\x00"} {
 		s := &subcommand{Command: rootCommand(nil)}
 		s.SetIn(strings.NewReader(text))
@@ -155,11 +161,14 @@ func TestOtherServers(t *testing.T) {
 	}
 }
 
+// TestXMLKeepsHiddenCharacters checks that an invisible character does not appear in the XML output
+// as it is, but that a parser still reads it.
 func TestXMLKeepsHiddenCharacters(t *testing.T) {
 	t.Parallel()
 	const email = "a\u202eb@x.com"
 	var out bytes.Buffer
-	err := writeUsersXML(&out, false, func(f func([]admin.User) error) error {
+	const showSecrets = false
+	err := writeUsersXML(&out, showSecrets, func(f func([]admin.User) error) error {
 		return f([]admin.User{{Email: email}})
 	})
 	var got struct {

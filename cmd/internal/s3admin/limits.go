@@ -13,6 +13,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// gigabyte is the unit of a quota that is given or printed without a unit.
 const gigabyte = 1_000_000_000
 
 func setQuotas(open opener) *cobra.Command {
@@ -61,23 +62,24 @@ func queryQuotas(open opener) *cobra.Command {
 	return s.run(s.printQuotas)
 }
 
+// printQuotas prints the quota in effect: as JSON, as a table for people, or as text for scripts.
 func (l limited) printQuotas(ctx context.Context, c *client) error {
-	q, err := l.values(ctx, c)
+	applied, err := l.values(ctx, c)
 	if err != nil {
 		return err
 	}
 	if *l.asJSON {
-		return writeJSON(l.OutOrStdout(), limits.Limits{QuotaBytes: &q.Bytes, QuotaObjects: &q.Objects})
+		return writeJSON(l.OutOrStdout(), limits.Limits{QuotaBytes: &applied.Bytes, QuotaObjects: &applied.Objects})
 	}
 	if l.forPeople() {
-		return l.print(nil, quotaKind.table(q))
+		return l.print(nil, quotaKind.table(applied))
 	}
 	objects := ""
-	if q.Objects > 0 {
-		objects = fmt.Sprintf("objects: '%d'\n", q.Objects)
+	if applied.Objects > 0 {
+		objects = fmt.Sprintf("objects: '%d'\n", applied.Objects)
 	}
 	return l.printf("version: '1'\nsize: '%s'\n"+objects+"type: '%s'\n",
-		strconv.FormatFloat(float64(q.Bytes)/gigabyte, 'f', -1, 64), l.kind())
+		strconv.FormatFloat(float64(applied.Bytes)/gigabyte, 'f', -1, 64), l.kind())
 }
 
 func removeQuotas(open opener) *cobra.Command {
@@ -147,26 +149,29 @@ func queryLimits(open opener) *cobra.Command {
 	return s.run(s.printLimits)
 }
 
+// printLimits prints the limits of operations and bandwidth in effect: as JSON, as a table for
+// people, or as text for scripts.
 func (l limited) printLimits(ctx context.Context, c *client) error {
-	q, err := l.values(ctx, c)
+	applied, err := l.values(ctx, c)
 	if err != nil {
 		return err
 	}
 	if *l.asJSON {
-		return writeJSON(l.OutOrStdout(), limits.Limits{Requests: &q.Default, Get: &q.Get, Put: &q.Put, List: &q.List,
-			Delete: &q.Delete, BytesOut: &q.Out, BytesIn: &q.In})
+		return writeJSON(l.OutOrStdout(), limits.Limits{Requests: &applied.Default, Get: &applied.Get,
+			Put: &applied.Put, List: &applied.List, Delete: &applied.Delete,
+			BytesOut: &applied.Out, BytesIn: &applied.In})
 	}
 	if l.forPeople() {
-		return l.print(nil, rateKind.table(q))
+		return l.print(nil, rateKind.table(applied))
 	}
 	rate := limits.FormatRate
 	err = l.printf("ops:default=%sops/s\nops:get=%sops/s\nops:put=%sops/s\nops:list=%sops/s\nops:delete=%sops/s\n"+
-		"bandwidth:out=%skbs/s\n", rate(q.Default), rate(q.Get), rate(q.Put), rate(q.List), rate(q.Delete),
-		limits.FormatKilobytes(q.Out))
-	if err != nil || q.In == 0 {
+		"bandwidth:out=%skbs/s\n", rate(applied.Default), rate(applied.Get), rate(applied.Put),
+		rate(applied.List), rate(applied.Delete), limits.FormatKilobytes(applied.Out))
+	if err != nil || applied.In == 0 {
 		return err
 	}
-	return l.printf("bandwidth:in=%skbs/s\n", limits.FormatKilobytes(q.In))
+	return l.printf("bandwidth:in=%skbs/s\n", limits.FormatKilobytes(applied.In))
 }
 
 func removeLimits(open opener) *cobra.Command {

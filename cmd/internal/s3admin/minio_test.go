@@ -40,8 +40,9 @@ func (s *server) minioClient(t *testing.T, accessKey, secret string) minioClient
 	return minioClient{s.client(accessKey, secret), t}
 }
 
-// try sends a request such as "PUT photos/a". It returns the S3 error code, or "" for a success.
-// For LIST without a bucket, it returns the names of the buckets.
+// try sends a request such as "PUT photos/a". The method is PUT, GET, DELETE, LIST, or MAKE to
+// create a bucket. It returns the S3 error code, or "" for a success. For LIST without a bucket, it
+// returns the names of the buckets.
 func (c minioClient) try(request string) string {
 	c.t.Helper()
 	method, resource, _ := strings.Cut(request, " ")
@@ -55,7 +56,8 @@ func (c minioClient) try(request string) string {
 	case method == "DELETE":
 		err = c.DeleteObject(c.t.Context(), bucket, key, nil)
 	case method == "MAKE":
-		err = c.CreateBucket(c.t.Context(), bucket, false)
+		const objectLock = false
+		err = c.CreateBucket(c.t.Context(), bucket, objectLock)
 	case bucket != "":
 		_, err = c.ListObjects(c.t.Context(), bucket, s3api.KeyRange{Prefix: key, Limit: 1000})
 	default:
@@ -84,6 +86,8 @@ func TestImportMinIOUsers(t *testing.T) {
 	s := startServer(t)
 	s.useProfile(t)
 	s.store(t, "photos", "home", "other")
+	// admin runs a command of ostor admin. Only the import may fail, and its error is then appended
+	// to the output.
 	admin := func(args ...string) string {
 		t.Helper()
 		out, err := s.run(append(args, "--mount", s.dir, "--run-dir", s.runDir)...)
@@ -95,17 +99,20 @@ func TestImportMinIOUsers(t *testing.T) {
 		}
 		return out
 	}
+
+	// Give another account the access key "ops", which a user of the export has too.
 	admin("create-user", "-e", "else@example.com")
 	admin("gen-access-key", "-e", "else@example.com", "-k", "ops")
-	do := []string{"import-minio-users", "-e", "admin@ostor.local", "-f", minioExport(t, "2025"), "--root",
+	importArgs := []string{"import-minio-users", "-e", "admin@ostor.local", "-f", minioExport(t, "2025"), "--root",
 		"minioadmin"}
 
+	// The dry run changes nothing, and predicts the report of the import.
 	users := admin("query-users", "-a", "--json")
-	planned := admin(append(do, "--dry-run")...)
+	planned := admin(append(importArgs, "--dry-run")...)
 	if now := admin("query-users", "-a", "--json"); now != users {
 		t.Errorf("a dry run has changed the users: %s", now)
 	}
-	report := admin(do...)
+	report := admin(importArgs...)
 	t.Log(report)
 	if !strings.HasSuffix(planned, report) {
 		t.Errorf("the dry run has announced this:\n%s", planned)
@@ -124,6 +131,7 @@ func TestImportMinIOUsers(t *testing.T) {
 		t.Error("the report has secrets")
 	}
 
+	// Send requests with each key. The answer "" means success.
 	const denied, unknown = "AccessDenied", "InvalidAccessKeyId"
 	for _, tc := range []struct {
 		key, secret string
@@ -167,26 +175,29 @@ func TestImportMinIOUsers(t *testing.T) {
 			}
 		}
 	}
-	// The same import again changes nothing. A newer export changes only what is different.
+
+	// The same import again changes nothing, with or without --update.
 	users = admin("query-users", "-a", "--json")
 	groups := admin("list-groups", "--json")
-	if again := admin(do...); !strings.Contains(again, "new") || admin("query-users", "-a", "--json") != users {
+	if again := admin(importArgs...); !strings.Contains(again, "new") || admin("query-users", "-a", "--json") != users {
 		t.Errorf("the import has changed something again: %s", again)
 	}
-	again, err := s.run(append(do, "--update", "--profile", "shop")...) // through the endpoint
+	again, err := s.run(append(importArgs, "--update", "--profile", "shop")...) // through the endpoint
 	if admin("query-users", "-a", "--json") != users || !strings.Contains(again, "service accounts") {
 		t.Errorf("the update has changed something: %s, %v", again, err)
 	}
+
+	// A later change in ostor is reported by the next import, and undone only by --update.
 	admin("disable-user", "-e", "alice")
 	admin("rm-policy", "-e", "alice", "-n", "AKALICE0000000000002")
 	disabled := admin("query-users", "-a", "--json")
-	if again := admin(do...); !strings.Contains(again, "user alice: ostor has another") {
+	if again := admin(importArgs...); !strings.Contains(again, "user alice: ostor has another") {
 		t.Errorf("a difference is not in the report: %s", again)
 	}
 	if now := admin("query-users", "-a", "--json"); now != disabled {
 		t.Errorf("the import has undone a change: %s", now)
 	}
-	admin(append(do, "--update")...)
+	admin(append(importArgs, "--update")...)
 	if now := admin("query-users", "-a", "--json"); now != users {
 		t.Errorf("after the update: %s, want %s", now, users)
 	}
@@ -203,7 +214,7 @@ func TestImportMinIOUsers(t *testing.T) {
 	// Only system users can import. Rights for buckets are not enough.
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKROOT00000000000001")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret-of-the-root-account")
-	if out, err := s.run(append(do, "--endpoint-url", s.Endpoint)...); !errors.Is(err, fault.Denied) {
+	if out, err := s.run(append(importArgs, "--endpoint-url", s.Endpoint)...); !errors.Is(err, fault.Denied) {
 		t.Errorf("a member has imported users: %s, %v", out, err)
 	}
 }

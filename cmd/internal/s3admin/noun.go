@@ -19,8 +19,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Nouns returns ostor account, ostor user, ostor key and ostor bucket. Their text is for people,
-// and may change. Scripts use --json.
+// Nouns returns the commands ostor account, ostor user, ostor key and ostor bucket. Their text
+// output is for people, and may change between releases. Scripts should use --json.
 func Nouns() []*cobra.Command {
 	return []*cobra.Command{accountNoun(open), userNoun(open), keyNoun(open), bucketNoun(open)}
 }
@@ -52,33 +52,36 @@ func newNoun(name, short, long string, verbs ...*cobra.Command) *cobra.Command {
 	return noun
 }
 
-// verb is a subcommand of a noun, such as show in ostor bucket show. Its last arguments name what
-// it works on, and DIR may stand before them.
+// verb is a subcommand such as show in ostor bucket show. Its last arguments name what it works on,
+// and the argument DIR may stand before them.
 type verb struct {
 	*subcommand
 	wanted []string // the placeholders for the names in the usage line, such as BUCKET
 	names  []string // the names that the user has given
 }
 
-// newVerb returns a verb. use is its name, followed by a placeholder for each argument, as in "show
-// BUCKET".
+// newVerb returns a subcommand for a command such as ostor bucket. use is its name, followed by a
+// placeholder for each argument, as in "show BUCKET".
 func newVerb(open opener, use, short, long string, examples ...string) *verb {
 	name, wanted, _ := strings.Cut(use, " ")
 	s := newCommand(open, &cobra.Command{Use: name + " " + wanted, Short: short, Long: long,
 		Example: "  " + strings.Join(examples, "\n  ")})
 	s.Use = strings.TrimSpace(s.Use)
-	s.Annotations = nil
+	s.Annotations = nil // refuse an empty --mount, which newCommand allows
 	for _, flag := range strings.Fields("profile cluster-key run-dir log log-json tls-cert tls-key tls-ca") {
 		s.Flag(flag).Hidden = true
 	}
 	return &verb{subcommand: s, wanted: strings.Fields(wanted)}
 }
 
-// do makes f the function that the verb runs, and returns the finished command.
+// do makes f the function that the verb runs, and returns the finished command. f finds the verb's
+// arguments in v.names.
 func (v *verb) do(f func(ctx context.Context, c *client) error) *cobra.Command {
 	cmd := cli.RefuseEmptyFlags(cli.TakeMount(v.run(func(ctx context.Context, c *client) error {
 		return withUserNames(ctx, c, f(ctx, c))
 	})))
+	// withNames wraps the check of the arguments, or the run. It moves the names into v.names, so
+	// that next sees only DIR.
 	withNames := func(next func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 		return func(cmd *cobra.Command, args []string) error {
 			dir, err := v.takeNames(args)
@@ -117,10 +120,13 @@ func withUserNames(ctx context.Context, c *client, err error) error {
 	return fault.Tag(fault.New(fault.KindOf(err), "%s", named), err)
 }
 
-// takeNames stores the last arguments in v.names. It returns the argument DIR before them, if any.
+// takeNames stores the arguments that name what the verb works on in v.names. They come last. It
+// returns the optional argument DIR before them.
 func (v *verb) takeNames(args []string) (dir []string, err error) {
+	// first is the index of the first name: 1 if DIR is given, and otherwise 0.
 	first := len(args) - len(v.wanted)
-	if all, _ := v.Flags().GetBool("default"); all {
+	if isDefault, _ := v.Flags().GetBool("default"); isDefault {
+		// --default takes the place of the name, so an argument can only be DIR.
 		first = len(args)
 		if first > 0 && daemon.IsStore(cli.StoreIn(args[first-1])) != nil {
 			return nil, fault.New(fault.Invalid, "--default stands in place of a name, and %s is no store",
@@ -135,6 +141,7 @@ func (v *verb) takeNames(args []string) (dir []string, err error) {
 		if name == "" {
 			return nil, fault.New(fault.Invalid, "the argument %s is empty", v.wanted[i])
 		}
+		// A path to a store in place of a name means that the name is missing or misplaced.
 		if strings.Contains(name, "/") && daemon.IsStore(cli.StoreIn(name)) == nil {
 			return nil, fault.New(fault.Invalid, "%s is a store: put %s after it", cli.Quote(name), v.wanted[i])
 		}
@@ -220,7 +227,8 @@ func accountFilter(ctx context.Context, c *client, text string) (admin.Who, erro
 	return findAccount(ctx, c, text)
 }
 
-// done prints the new state of something, as in "The bucket photos is deleted."
+// done prints that a command has succeeded, as in "The bucket photos is deleted." There, kind is
+// "bucket", name is "photos", and state is "deleted".
 func (v *verb) done(kind, name, state string) error {
 	if *v.asJSON {
 		return writeJSON(v.OutOrStdout(), map[string]string{kind: name, "state": state})
@@ -228,8 +236,8 @@ func (v *verb) done(kind, name, state string) error {
 	return v.printf("The %s %s is %s.\n", kind, name, state)
 }
 
-// switchVerb returns the verb disable for an account or a user, or the verb enable if disable is
-// false.
+// switchVerb returns the subcommand disable of ostor account or ostor user, or the subcommand
+// enable if disable is false. noun is "account" or "user", and example is a name for the help.
 func switchVerb(open opener, noun, example string, find finder, disable bool) *cobra.Command {
 	name := "enable"
 	short := "let a disabled " + noun + " in again"
@@ -237,7 +245,9 @@ func switchVerb(open opener, noun, example string, find finder, disable bool) *c
 		name = "disable"
 		short = "refuse all requests of the " + noun + ", but keep its keys and data"
 	}
-	v := newVerb(open, name+" "+strings.ToUpper(noun), short, "", fmt.Sprintf("ostor %s %s %s", noun, name, example))
+	const noLongHelp = ""
+	v := newVerb(open, name+" "+strings.ToUpper(noun), short, noLongHelp,
+		fmt.Sprintf("ostor %s %s %s", noun, name, example))
 	return v.do(func(ctx context.Context, c *client) error {
 		w, err := find(ctx, c, v.names[0])
 		if err != nil {

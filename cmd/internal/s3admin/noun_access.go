@@ -54,6 +54,8 @@ func (t *table) addUserAccess(ctx context.Context, c *client, w admin.Who, a *ad
 		t.add("disabled by", "the "+a.DisabledBy)
 	}
 	if w.User != "" && a.Limits != (limits.Limits{}) {
+		// Show a user's own limits, without the defaults. For an account, the caller shows the
+		// limits.
 		t.addLimits(a.Limits.Values(&limits.Limits{}))
 	}
 	if a.SingleSignOn {
@@ -84,9 +86,11 @@ func (t *table) addUserAccess(ctx context.Context, c *client, w admin.Who, a *ad
 	}
 }
 
+// policyLabels has the label of a policy's line in the output, by the kind of the policy.
 var policyLabels = map[string]string{"inline": "inline policy", "attached": "attached policy", "boundary": "boundary",
 	"trust": "trust policy", "key": "policy of key", "operator": "operator policy", "operator-group": "operator group"}
 
+// trustText says who may assume a role: a user, or the holder of a token from an identity provider.
 func trustText(ctx context.Context, c *client, trust *account.Trust) string {
 	if trust.User != "" {
 		return c.namesOf(ctx, trust.User).Of(trust.User)
@@ -100,7 +104,7 @@ func (t *table) addBucketAccess(b *admin.Bucket, a *admin.BucketAccess) {
 	if a == nil {
 		return
 	}
-	t.add()
+	t.add() // a blank line
 	t.add("ARN", bucketARN+b.Name)
 	if a.Public {
 		t.add("access", "public: the policy or the ACL allows something to everybody")
@@ -160,6 +164,7 @@ func (t *table) addExports(a *admin.BucketAccess) {
 	}
 }
 
+// retentionText describes the default retention of a bucket's object lock. r may be nil.
 func retentionText(r *admin.DefaultRetention) string {
 	switch {
 	case r != nil && r.Days != nil:
@@ -186,10 +191,11 @@ func (t *table) addPolicy(label, title string, doc json.RawMessage) {
 	}
 	for _, line := range lines {
 		t.add(label, line)
-		label = " "
+		label = " " // only the first line shows the label
 	}
 }
 
+// compact returns a JSON document in one line. It returns invalid JSON unchanged.
 func compact(doc json.RawMessage) string {
 	var line bytes.Buffer
 	if json.Compact(&line, doc) != nil {
@@ -198,6 +204,7 @@ func compact(doc json.RawMessage) string {
 	return line.String()
 }
 
+// addEach adds a line for each text, all with the same label.
 func (t *table) addEach(label string, texts []string) {
 	for _, text := range texts {
 		t.add(label, text)
@@ -210,6 +217,7 @@ func (t *table) addTags(tags map[string]string) {
 	}
 }
 
+// pairsText returns "KEY=VALUE, KEY=VALUE", sorted by key.
 func pairsText(pairs map[string]string) string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(pairs)) {

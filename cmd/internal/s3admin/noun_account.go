@@ -16,7 +16,9 @@ import (
 
 const exampleAccount = "customer@example.com"
 
+// accountNoun returns ostor account with its subcommands.
 func accountNoun(open opener) *cobra.Command {
+	const disable, enable = true, false
 	return newNoun("account", "list and manage accounts, with their quotas and limits",
 		`An account owns buckets, and has users who work in them. Give each customer or team its own account.
 The account's own identity is called its root user, and may do everything in the account.
@@ -24,8 +26,8 @@ The account's own identity is called its root user, and may do everything in the
 ACCOUNT is the e-mail address of an account, an access key of its root user, its ARN, or its id.`,
 		accountList(open), accountShow(open), accountCreate(open), accountDelete(open), accountRole(open),
 		accountPurge(open),
-		switchVerb(open, "account", exampleAccount, findAccount, true),
-		switchVerb(open, "account", exampleAccount, findAccount, false),
+		switchVerb(open, "account", exampleAccount, findAccount, disable),
+		switchVerb(open, "account", exampleAccount, findAccount, enable),
 		limitVerb(open, "account", exampleAccount, quotaKind), limitVerb(open, "account", exampleAccount, rateKind),
 		usageVerb(open, "account", exampleAccount))
 }
@@ -37,7 +39,7 @@ type accountRow struct {
 	Bytes      int64  `json:"bytes"`
 	Objects    int64  `json:"objects"`
 	Buckets    int64  `json:"buckets"`
-	Unknown    bool   `json:"usageUnknown,omitempty"` // true if the sums lack some buckets
+	Unknown    bool   `json:"usageUnknown,omitempty"` // true if the usage of a bucket is unknown
 	QuotaBytes int64  `json:"quotaBytes"`
 	System     bool   `json:"system"`
 	Disabled   bool   `json:"disabled"`
@@ -86,8 +88,9 @@ func accountRows(ctx context.Context, c *client) ([]accountRow, error) {
 	if err != nil {
 		return nil, err
 	}
-	sums := map[string]accountRow{}
-	if err := eachBucket(ctx, c, "", false, func(page *admin.BucketPage) error {
+	sums := map[string]accountRow{} // by the id of the account
+	const anyOwner, withTotal = "", false
+	if err := eachBucket(ctx, c, anyOwner, withTotal, func(page *admin.BucketPage) error {
 		for i := range page.Buckets {
 			b := &page.Buckets[i]
 			sum := sums[b.Owner]
@@ -122,6 +125,7 @@ func accountRows(ctx context.Context, c *client) ([]accountRow, error) {
 	return rows, err
 }
 
+// accountState says whether an account is enabled, and which rights as an administrator it has.
 func accountState(disabled, system bool, roles []adminpolicy.Role) string {
 	if len(roles) > 0 {
 		return admin.StateName(disabled) + ", role " + rolesText(roles)
@@ -139,22 +143,22 @@ type accountContent struct {
 	Users   int64        `json:"users"` // counts users and roles
 }
 
-// contentOf returns the content of the account with an id. If its usage is unavailable, Usage is
-// nil and Buckets is 0.
-func contentOf(ctx context.Context, c *client, id string) (has accountContent, err error) {
+// contentOf returns how much the account with the given id stores, and how many buckets and users
+// it has. If its usage is unavailable, Usage is nil and Buckets is 0.
+func contentOf(ctx context.Context, c *client, id string) (content accountContent, err error) {
 	used, err := call[admin.UserUsage](ctx, c, "GET", "/users/"+id+"/usage", nil)
 	switch {
 	case err == nil:
-		has.Usage = &used.Usage
-		has.Buckets = used.Buckets
+		content.Usage = &used.Usage
+		content.Buckets = used.Buckets
 	case admin.StatusOf(err) != http.StatusServiceUnavailable:
-		return has, err
+		return content, err
 	}
 	err = eachUser(ctx, c, url.Values{"owner": {id}}, func(users []admin.User) error {
-		has.Users += int64(len(users))
+		content.Users += int64(len(users))
 		return nil
 	})
-	return has, err
+	return content, err
 }
 
 func accountShow(open opener) *cobra.Command {
@@ -169,20 +173,21 @@ and identity providers. Add --secrets to see the secret keys too.`,
 		if err != nil {
 			return err
 		}
-		has, err := contentOf(ctx, c, p.ID)
+		content, err := contentOf(ctx, c, p.ID)
 		if err != nil {
 			return err
 		}
-		applied, err := v.limitsOf("", p.ID).values(ctx, c)
+		const noBucket = ""
+		applied, err := v.limitsOf(noBucket, p.ID).values(ctx, c)
 		if err != nil {
 			return err
 		}
 		t := p.fields()
-		t.add("stores", contentText(has.Usage))
-		if has.Usage != nil {
-			t.add("buckets", numberText(has.Buckets))
+		t.add("stores", contentText(content.Usage))
+		if content.Usage != nil {
+			t.add("buckets", numberText(content.Buckets))
 		}
-		t.add("users", numberText(has.Users))
+		t.add("users", numberText(content.Users))
 		t.addLimits(applied)
 		p.Access = readAccess[admin.UserAccess](ctx, v.subcommand, c, "/users/"+p.ID)
 		t.addUserAccess(ctx, c, p.Who, p.Access)
@@ -191,7 +196,7 @@ and identity providers. Add --secrets to see the secret keys too.`,
 			*person
 			accountContent
 			Limits limits.Limits `json:"limits"`
-		}{p, has, limitsJSON(applied)}, t)
+		}{p, content, limitsJSON(applied)}, t)
 	})
 }
 
@@ -210,7 +215,7 @@ an e-mail address that serves as the account's name. ostor sends no mail to it.
 	wantedRoles := v.roleFlag()
 	quota := v.quotaFlag()
 	return v.do(func(ctx context.Context, c *client) error {
-		bytes, err := quota()
+		quotaBytes, err := quota()
 		if err != nil {
 			return err
 		}
@@ -223,10 +228,14 @@ an e-mail address that serves as the account's name. ostor sends no mail to it.
 		if err != nil {
 			return err
 		}
-		if err := v.printNew(u.Who(u.Email), &u.Keys[0]); err != nil || bytes == nil {
+		if err := v.printNew(u.Who(u.Email), &u.Keys[0]); err != nil || quotaBytes == nil {
 			return err
 		}
-		if err := v.limitsOf("", u.ID).change(ctx, c, limits.Change{"quotaBytes": new(float64(*bytes))}); err != nil {
+
+		// The quota needs a second request.
+		const noBucket = ""
+		change := limits.Change{"quotaBytes": new(float64(*quotaBytes))}
+		if err := v.limitsOf(noBucket, u.ID).change(ctx, c, change); err != nil {
 			return fault.Wrap(fault.KindOf(err), err, "the account has no quota yet: run ostor account quota")
 		}
 		return nil
@@ -247,17 +256,17 @@ use ostor account enable to keep the account.`,
 		if err != nil {
 			return err
 		}
-		has, err := contentOf(ctx, c, w.ID)
+		content, err := contentOf(ctx, c, w.ID)
 		if err != nil {
 			return err
 		}
-		// The API refuses an account that is not empty too, but its error does not say what is
-		// left.
-		if has.Usage != nil && has.Buckets+has.Users > 0 {
+		// Refuse an account that is not empty here. The API would refuse it too, but its error does
+		// not say what is left.
+		if content.Usage != nil && content.Buckets+content.Users > 0 {
 			return fault.New(fault.NotEmpty, "the account has %s (%s) and %s. Delete them first; these commands list "+
 				"them:\n  ostor bucket list --account %s\n  ostor user list --account %[4]s\n"+
 				"Or delete all of it with ostor account purge %[4]s",
-				countText(has.Buckets, "bucket"), contentText(has.Usage), countText(has.Users, "user"),
+				countText(content.Buckets, "bucket"), contentText(content.Usage), countText(content.Users, "user"),
 				cli.Quote(w.Account))
 		}
 		if _, err := call[struct{}](ctx, c, "DELETE", "/users/"+w.ID, nil); err != nil {

@@ -28,6 +28,7 @@ Write BUCKET as NAME, as s3://NAME, as its ARN, or as its id.`,
 		usageVerb(open, "bucket", "photos"))
 }
 
+// bucketARN is the start of a bucket's ARN, which the bucket's name completes.
 const bucketARN = "arn:aws:s3:::"
 
 // bucketName returns the bucket's name from s3://NAME, NAME/ or an ARN. It never cuts a key off, so
@@ -48,7 +49,10 @@ func findBucket(ctx context.Context, c *client, text string) (string, error) {
 	if !isMissing(err) {
 		return name, err
 	}
-	err = eachBucket(ctx, c, "", false, func(page *admin.BucketPage) error {
+
+	// No bucket has this name, so search all buckets for the id.
+	const anyOwner, withTotal = "", false
+	err = eachBucket(ctx, c, anyOwner, withTotal, func(page *admin.BucketPage) error {
 		for i := range page.Buckets {
 			if page.Buckets[i].ID == text {
 				name = page.Buckets[i].Name
@@ -65,8 +69,9 @@ func isID(text string) bool {
 	return err == nil && cluster.BucketID(id).String() == text
 }
 
-// isMissing reports whether an error says that something does not exist. A client in this process
-// gets fault.NoBucket where the client of an endpoint gets fault.NotFound.
+// isMissing reports whether an error says that something does not exist. It compares the HTTP
+// status and not the kind of the error, because a missing bucket is fault.NoBucket for a client in
+// this process, but fault.NotFound for the client of an endpoint.
 func isMissing(err error) bool { return err != nil && admin.StatusOf(err) == http.StatusNotFound }
 
 // ownedBucket is a bucket with the address of its account, and the limits in effect.
@@ -96,6 +101,7 @@ func withOwners(ctx context.Context, c *client, buckets ...admin.Bucket) ([]owne
 	return all, nil
 }
 
+// ownerNames looks up the names of the accounts that own the buckets.
 func ownerNames(ctx context.Context, c *client, buckets []admin.Bucket) admin.Names {
 	var owners []string
 	for i := range buckets {
@@ -125,9 +131,12 @@ versions of all objects, and unfinished uploads.`,
 	})
 }
 
+// printBuckets prints the table of the buckets, sorted by size or else by name. If owner is not
+// empty, it lists only the buckets of the account with that id.
 func (s *subcommand) printBuckets(ctx context.Context, c *client, owner string, bySize bool) error {
 	var buckets []admin.Bucket
-	if err := eachBucket(ctx, c, owner, false, func(page *admin.BucketPage) error {
+	const withTotal = false
+	if err := eachBucket(ctx, c, owner, withTotal, func(page *admin.BucketPage) error {
 		buckets = append(buckets, page.Buckets...)
 		return nil
 	}); err != nil {
@@ -266,8 +275,8 @@ uploads. Their space is freed in the background.`,
 			return fault.New(fault.Denied, "the bucket %s has object lock, so some objects may be protected. Add "+
 				"--locked to delete them too", name)
 		}
-		// Without --force, the API must check again, because an object may have arrived since the
-		// count.
+		// Without --force, ask the API to delete the bucket only if it is empty, because an object
+		// may have arrived since its usage was read.
 		query := fmt.Sprintf("?empty=%t&locked=%t", !*force, *locked)
 		if _, err := call[struct{}](ctx, c, "DELETE", path+query, nil); err != nil {
 			return err

@@ -33,16 +33,18 @@ func slowListingsOf(u *admin.Usage) *slowListings {
 	return &slowListings{DeleteMarkers: u.DeleteMarkers, LifecycleRule: json.RawMessage(markerRule)}
 }
 
+// addSlowListings adds the lines that say that delete markers slow a bucket's listings, and how to
+// remove them. It adds nothing for a bucket with few delete markers.
 func (t *table) addSlowListings(b *ownedBucket) {
 	if b.SlowListings == nil {
 		return
 	}
-	t.add()
+	t.add() // a blank line
 	t.add(numberText(b.SlowListings.DeleteMarkers) + " delete markers slow the listings of " + b.Name + ".")
 	t.add("A lifecycle rule removes them. It also deletes old versions for good, 30 days after they became old.")
 	if b.Access == nil || len(b.Access.Lifecycle) > 0 {
-		// The bucket may have rules. Print only the new rule, because the aws command would replace
-		// them.
+		// The bucket may have lifecycle rules. Print only the new rule, and no aws command, because
+		// that command would replace the existing rules.
 		t.add("Add this rule, unless the bucket has one that does the same:")
 		t.add("  " + markerRule)
 		return

@@ -11,7 +11,7 @@ import (
 
 // TestSlowListings checks that bucket show gives its advice only for many delete markers, and
 // prints no command that would replace a bucket's lifecycle rules. e2e.TestOldBucket runs the
-// command.
+// command that it prints.
 func TestSlowListings(t *testing.T) {
 	t.Parallel()
 	ruled := &admin.BucketAccess{Lifecycle: []json.RawMessage{json.RawMessage(`{}`)}}
@@ -19,7 +19,7 @@ func TestSlowListings(t *testing.T) {
 		name          string
 		markers       int64
 		access        *admin.BucketAccess
-		rule, command bool
+		rule, command bool // whether the output must have the rule, and the aws command
 	}{
 		{name: "few markers", markers: 49_999, access: &admin.BucketAccess{}},
 		{name: "no rules", markers: 50_000, access: &admin.BucketAccess{}, rule: true, command: true},

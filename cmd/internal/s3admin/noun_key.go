@@ -46,12 +46,15 @@ type ownedKey struct {
 	set admin.Account // the key set that has the key; zero for the user's own keys
 }
 
-// keysOf returns the own keys of a user, and then the keys of their key sets.
+// keysOf returns the keys of the user u: first their own, and then those of their key sets. w has
+// the names of u. Unless secrets is true, it leaves the secret keys out.
 func keysOf(w admin.Who, u *admin.User, secrets bool) []ownedKey {
 	all := []ownedKey{}
+	// Treat the user's own keys as a key set without a name.
 	for _, set := range slices.Concat([]admin.Account{{Keys: u.Keys}}, u.Accounts) {
 		for _, k := range set.Keys {
 			owned := ownedKey{Key: k, Account: w.Account, User: w.User, KeySet: set.Name, State: "active", set: set}
+			// Keep only the key set's settings, and not its other keys with their secrets.
 			owned.set.Keys = nil
 			switch {
 			case k.Expires != nil && !k.Expires.After(time.Now()):
@@ -70,6 +73,8 @@ func keysOf(w admin.Who, u *admin.User, secrets bool) []ownedKey {
 	return all
 }
 
+// addKeys adds a line for each access key with its state, and one for its secret key if that is
+// known.
 func (t *table) addKeys(keys []ownedKey) {
 	for i := range keys {
 		k := &keys[i]
@@ -108,6 +113,7 @@ func (v *verb) printNew(w admin.Who, k *admin.Key) error {
 // have, but the client cannot get secret keys.
 type secretsWanted func(*client) (bool, error)
 
+// secretsFlag adds the flag --secrets. Only a client on the store's directory can get secret keys.
 func (v *verb) secretsFlag() secretsWanted {
 	wanted := v.Flags().Bool("secrets", false, "show secret keys; needs the store's directory")
 	return func(c *client) (bool, error) {
@@ -142,10 +148,12 @@ func keyList(open opener) *cobra.Command {
 	secrets := v.secretsFlag()
 	v.slow = true
 	return v.do(func(ctx context.Context, c *client) error {
-		show, err := secrets(c)
+		showSecrets, err := secrets(c)
 		if err != nil {
 			return err
 		}
+
+		// Read the keys of the account that --account or --user names, or of all accounts.
 		var w admin.Who
 		if *user != "" {
 			w, err = admin.FindWho(ctx, c.do, *user)
@@ -155,7 +163,7 @@ func keyList(open opener) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		people, err := readPeople(ctx, c, admin.Who{ID: w.AccountID}, show)
+		people, err := readPeople(ctx, c, admin.Who{ID: w.AccountID}, showSecrets)
 		if err != nil {
 			return err
 		}
@@ -169,8 +177,10 @@ func keyList(open opener) *cobra.Command {
 		if err != nil {
 			return err
 		}
+
+		// With --secrets, the last column has the secret key in place of the last use.
 		t := table{{"ACCESS KEY", "ACCOUNT", "USER", "KEY SET", "STATE", "EXPIRES", "LAST USED"}}
-		if show {
+		if showSecrets {
 			t[0][len(t[0])-1] = "SECRET KEY"
 		}
 		for i := range keys {
@@ -179,9 +189,10 @@ func keyList(open opener) *cobra.Command {
 				k.LastUsed = &at
 			}
 			last := cmp.Or(timeText(k.LastUsed), "never")
-			if show {
+			if showSecrets {
 				last = k.SecretKey
 			} else if uses == nil {
+				// The endpoint runs an older release, which cannot list the last uses.
 				last = "unknown"
 			}
 			t.add(k.AccessKey, k.Account, k.User, k.KeySet, k.State, timeText(k.Expires), last)
@@ -193,7 +204,7 @@ func keyList(open opener) *cobra.Command {
 // keyDetails is everything that decides what an access key can do, except for its owner's policies.
 type keyDetails struct {
 	ownedKey
-	Kind            string          `json:"type"` // personal or application
+	Kind            string          `json:"type"` // "application" in a key set, else "personal"
 	Label           string          `json:"label,omitempty"`
 	Policy          json.RawMessage `json:"policy,omitempty"`
 	System          bool            `json:"system,omitempty"`
@@ -216,6 +227,7 @@ func readKey(ctx context.Context, c *client, key string, secrets secretsWanted) 
 	}
 	k := &keyDetails{ownedKey: p.Keys[at], Kind: "personal", Policy: p.Keys[at].set.Policy, owner: p.Who,
 		UserDisabled: p.Disabled && p.User != "", AccountDisabled: p.Locked}
+	// A key with a policy of its own does not have all rights of a system account.
 	k.System = p.System && k.Policy == nil
 	if k.KeySet != "" {
 		k.Kind = "application"
@@ -248,6 +260,7 @@ func (k *keyDetails) reasons() string {
 	return strings.Join(all, ", and ")
 }
 
+// fields returns the lines of ostor key show.
 func (k *keyDetails) fields() table {
 	t := whoFields(k.owner)
 	t.addKeys([]ownedKey{k.ownedKey})
@@ -329,13 +342,14 @@ secret key, or reads the secret key from standard input.`,
 	})
 }
 
-// addKey adds a key to the user with an id. If set is not empty, the key goes into the key set of
-// that name, which addKey creates if necessary.
+// addKey gives a new key to the user whose id is given. If set is not empty, the key goes into the
+// key set of that name, which addKey creates if necessary.
 func addKey(ctx context.Context, c *client, id, set string, n admin.NewKey) (admin.Key, error) {
 	u, err := call[admin.User](ctx, c, "GET", "/users/"+id, nil)
 	if err != nil {
 		return admin.Key{}, err
 	}
+	// The management API calls a key set an account.
 	if set == "" || slices.ContainsFunc(u.Accounts, func(a admin.Account) bool { return a.Name == set }) {
 		n.Account = set
 		return call[admin.Key](ctx, c, "POST", "/users/"+id+"/keys", n)

@@ -18,6 +18,7 @@ import (
 	"ostor/internal/text/escape"
 )
 
+// keyPath returns the path of the management API for an access key of the user w.
 func keyPath(w admin.Who, key string) string {
 	return "/users/" + w.ID + "/keys/" + url.PathEscape(key)
 }
@@ -41,7 +42,8 @@ again, not even with another key of the account.
 
 Other keys go on working, also those that this key has made. ostor key leftovers finds them.`,
 		"ostor key disable "+exampleKey)
-	return v.do(func(ctx context.Context, c *client) error { return v.switchKey(ctx, c, true) })
+	const disable = true
+	return v.do(func(ctx context.Context, c *client) error { return v.switchKey(ctx, c, disable) })
 }
 
 func keyEnable(open opener) *cobra.Command {
@@ -52,9 +54,12 @@ Its earlier temporary keys and sessions of the console stay invalid.
 
 Never enable a key that has leaked. Use ostor key replace.`,
 		"ostor key enable "+exampleKey)
-	return v.do(func(ctx context.Context, c *client) error { return v.switchKey(ctx, c, false) })
+	const disable = false
+	return v.do(func(ctx context.Context, c *client) error { return v.switchKey(ctx, c, disable) })
 }
 
+// switchKey disables or enables the access key in the verb's argument. After enabling it, it warns
+// if the key still does not work.
 func (v *verb) switchKey(ctx context.Context, c *client, disable bool) error {
 	key := v.names[0]
 	w, err := findKeyOwner(ctx, c, key)
@@ -73,7 +78,8 @@ func (v *verb) switchKey(ctx context.Context, c *client, disable bool) error {
 // warnIfRefused prints why a key that was just enabled or created still does not work, for example
 // because its user is disabled.
 func (v *verb) warnIfRefused(ctx context.Context, c *client, key string) error {
-	k, err := readKey(ctx, c, key, func(*client) (bool, error) { return false, nil })
+	noSecrets := func(*client) (bool, error) { return false, nil }
+	k, err := readKey(ctx, c, key, noSecrets)
 	if err != nil || k.Refused == "" {
 		return err
 	}
@@ -92,7 +98,8 @@ so that the setting root-user or ostor apply does not bring it back.`,
 		"ostor key replace "+exampleKey, "ostor key replace "+exampleKey+" --expires 90d")
 	expires := v.expiresFlag()
 	return v.do(func(ctx context.Context, c *client) error {
-		n, err := v.newKey("", *expires)
+		const noImportedKey = "" // ostor generates the new key
+		n, err := v.newKey(noImportedKey, *expires)
 		if err != nil {
 			return err
 		}
@@ -101,6 +108,8 @@ so that the setting root-user or ostor apply does not bring it back.`,
 		if err != nil {
 			return err
 		}
+		// Without --expires, the new key keeps the old expiry. A value that gives no time makes it
+		// permanent.
 		r := admin.KeyReissue{Expires: n.Expires, Permanent: *expires != "" && n.Expires == nil}
 		k, err := call[admin.Key](ctx, c, "POST", keyPath(w, old)+"/reissue", r)
 		if err != nil {
@@ -113,8 +122,8 @@ so that the setting root-user or ostor apply does not bring it back.`,
 			_, _ = fmt.Fprintln(v.ErrOrStderr(), "If root-user or a file for ostor apply has the old key, remove it "+
 				"there before the next start or apply.")
 		}
-		// Ignore the error. The old key may have signed this command's requests, and then they fail
-		// from here on.
+		// Ignore an error of this last check. If the old key has signed this command's requests,
+		// all further requests fail.
 		_ = v.warnIfRefused(ctx, c, k.AccessKey)
 		return nil
 	})
@@ -148,6 +157,7 @@ func errNoKeyOwner(ctx context.Context, c *client, key string) error {
 		cli.Quote(key))
 }
 
+// eventText says when and by whom an access key was created or deleted.
 func eventText(e *admin.KeyEvent) string {
 	text := "at " + timeText(&e.Time) + " by " + e.By
 	if e.AccessKey != "" {
@@ -156,6 +166,7 @@ func eventText(e *admin.KeyEvent) string {
 	return text
 }
 
+// signerText names the access key that has signed the request of an event.
 func signerText(e *admin.KeyEvent) string {
 	if e.ParentKey != "" {
 		return "a temporary key of " + e.ParentKey

@@ -71,6 +71,7 @@ the account that has the item.`,
 	})
 }
 
+// text formats the report for people. key is the access key that the report is about.
 func (r *leftoverReport) text(key string) string {
 	var b strings.Builder
 	for i := range r.Items {
@@ -92,7 +93,8 @@ func (r *leftoverReport) text(key string) string {
 	return b.String()
 }
 
-// nouns maps the API's names of kinds and parts to the manual's words, where these differ.
+// nouns maps the API's names for a leftover's kind and part to the manual's words, where these
+// differ.
 var nouns = map[string]string{
 	"oidc-provider": "identity provider", "target": "event target", "defaults": "default limits",
 	"acl": "ACL", "abac": "ABAC setting", "cors": "CORS rules", "lifecycle": "lifecycle rules",
@@ -100,17 +102,21 @@ var nouns = map[string]string{
 	"secret": "secret key", "own-keys": "right to manage own keys", "boundary": "permissions boundary",
 }
 
+// nounOf returns the words for the kind or the part of a leftover.
 func nounOf(name string) string { return cmp.Or(nouns[name], strings.ReplaceAll(name, "-", " ")) }
 
 // sentence describes a leftover in words, such as "made the user bob". If another access key than
 // key has signed the change, it names that key too.
 func (l *leftover) sentence(key string) string {
+	// l.Kind and l.Name say what was changed, such as a user. l.Part is the part of it, such as a
+	// policy, or "" for the whole.
 	words := []string{l.Change, "the"}
 	if l.Part != "" {
 		words = append(words, nounOf(l.Part), l.Item, "of the")
 	}
 	if l.Part == "state" {
-		// The part "state" exists only while something is disabled. To make it means to disable.
+		// The API reports a disabled thing as one that has the part "state". So to make that part
+		// means to disable, and to remove it means to enable.
 		words = []string{map[string]string{"made": "disabled", "removed": "enabled"}[l.Change], "the"}
 	}
 	words = append(words, nounOf(l.Kind), l.Name)
@@ -136,11 +142,12 @@ func (l *leftover) sentence(key string) string {
 // their variables, such as NAME and ID.
 type commands struct{ show, remove string }
 
+// showAudit is the command that shows a leftover which has no better one.
 const showAudit = "ostor audit --access-key=SIGNER"
 
-// commandsByPart has the commands for each leftover, under the key "KIND" or "KIND PART". The kind
-// "entity" stands for accounts, users, roles and groups. A part that is not listed gets the show
-// command of its kind.
+// commandsByPart has the commands that show and remove each kind of leftover. The key is "KIND", or
+// "KIND PART" for a part such as a bucket's policy. The kind "entity" stands for accounts, users,
+// roles and groups. A part that is not listed gets the show command of its kind.
 var commandsByPart = map[string]commands{
 	"key":            {"ostor key show NAME", "ostor key delete NAME"},
 	"key secret":     {"", "ostor key replace NAME"},
@@ -199,6 +206,7 @@ var commandsByPart = map[string]commands{
 	"bucket intelligent-tiering": {awsS3("list-bucket-intelligent-tiering-configurations"), ""},
 }
 
+// awsS3 returns the template of an aws s3api command for the bucket NAME.
 func awsS3(operation string) string { return "aws s3api " + operation + " --bucket NAME" }
 
 // withCommands adds the commands that show and remove a leftover. Only what the key has made gets a
@@ -206,6 +214,7 @@ func awsS3(operation string) string { return "aws s3api " + operation + " --buck
 // removed can be seen only in the audit log.
 func withCommands(found *admin.Leftover) leftover {
 	l := leftover{Leftover: *found}
+	// Choose the templates. Accounts, users, roles and groups share those of "entity".
 	c, ok := commandsByPart[strings.TrimSpace(l.Kind+" "+l.Part)]
 	if !ok && !slices.Contains([]string{"key", "bucket", "policy", "oidc-provider"}, l.Kind) {
 		c = commandsByPart["entity "+l.Part]
@@ -216,6 +225,7 @@ func withCommands(found *admin.Leftover) leftover {
 		c.remove = "ostor key disable NAME"
 	}
 	if l.Change != "made" && l.Part != "secret" {
+		// A secret key is the exception: whatever was done to it, the key should be replaced.
 		c.remove = ""
 	}
 	isGone := l.Change == "removed" && l.Part != "state"
@@ -223,6 +233,7 @@ func withCommands(found *admin.Leftover) leftover {
 		c.show = showAudit
 	}
 
+	// Fill in the variables. For an object, NAME stands for its bucket, key and version.
 	name := cli.Quote(l.Name)
 	if l.Kind == "key" && strings.HasPrefix(l.Name, "-") {
 		// An intruder can choose a key that looks like a flag, so end the flags before it.

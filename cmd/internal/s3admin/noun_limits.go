@@ -16,8 +16,10 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// limitKind describes one of the two verbs that show and set limits: quota or limits.
+// limitKind describes one of the two subcommands that show and set limits: quota or limits, as in
+// ostor bucket quota.
 type limitKind struct {
+	// verb is the name of the subcommand, and the others are parts of its help.
 	verb, short, long, example string
 	flags                      []limitFlag
 }
@@ -30,6 +32,7 @@ type limitFlag struct {
 	text  func(*limits.Values) string // formats the value; returns "" if there is no limit
 }
 
+// quotaKind describes the subcommand quota, which limits how much is stored.
 var quotaKind = limitKind{verb: "quota", short: "show or set how much the %s may store", example: "--size 1.5TB",
 	long: `All versions of objects and all unfinished uploads count towards the quota. An upload that would
 exceed the quota fails with the error QuotaExceeded.`,
@@ -40,6 +43,7 @@ exceed the quota fails with the error QuotaExceeded.`,
 			func(v *limits.Values) string { return countLimit(float64(v.Objects), "") }},
 	}}
 
+// rateKind describes the subcommand limits, which limits requests and bandwidth.
 var rateKind = limitKind{verb: "limits", short: "show or set how fast the %s may be used",
 	example: "--get 1000 --download 50MB/s",
 	long: `A limit applies to all gateways together. Requests above a limit fail with the error SlowDown.
@@ -58,6 +62,8 @@ Transfers above --download or --upload do not fail, but are slowed down.`,
 		{"upload", "bytesIn", "highest upload `RATE`", func(v *limits.Values) string { return bytesLimit(v.In, "/s") }},
 	}}
 
+// bytesLimit formats a limit in bytes, followed by per, which is "/s" or "". It returns "" for 0,
+// which means no limit.
 func bytesLimit(bytes int64, per string) string {
 	if bytes == 0 {
 		return ""
@@ -65,6 +71,8 @@ func bytesLimit(bytes int64, per string) string {
 	return limitText(bytes) + per
 }
 
+// countLimit formats a limit of objects or requests, followed by per, which is "/s" or "". It
+// returns "" for 0, which means no limit.
 func countLimit(n float64, per string) string {
 	if n == 0 {
 		return ""
@@ -72,6 +80,7 @@ func countLimit(n float64, per string) string {
 	return strconv.FormatFloat(n, 'f', -1, 64) + per
 }
 
+// quotaText formats a quota in bytes, or returns "none" for 0.
 func quotaText(bytes int64) string { return cmp.Or(bytesLimit(bytes, ""), "none") }
 
 // table returns a line for each of the kind's flags, with its value in v.
@@ -82,7 +91,7 @@ func (k *limitKind) table(v limits.Values) (t table) {
 	return t
 }
 
-// addLimits adds a line for the quota, and one for the limits.
+// addLimits adds a line for the quota, and one for the limits of requests and bandwidth.
 func (t *table) addLimits(v limits.Values) {
 	for _, k := range []limitKind{quotaKind, rateKind} {
 		var set []string
@@ -102,11 +111,13 @@ func limitsJSON(v limits.Values) limits.Limits {
 }
 
 // limitsOf returns a handle for the limits of a bucket. If bucket is empty, it is for the account
-// with the given id.
+// with the given id. It fills in the values that a command of ostor admin gets from the flags -e,
+// -i, -b and -o, which a verb does not have.
 func (v *verb) limitsOf(bucket, id string) limited {
 	v.email = new("")
 	v.id = &id
-	return limited{v.subcommand, &bucket, new("")}
+	noDefault := new("")
+	return limited{v.subcommand, &bucket, noDefault}
 }
 
 // subject looks up the verb's first argument. It returns the name of a bucket if noun is "bucket",
@@ -120,7 +131,8 @@ func (v *verb) subject(ctx context.Context, c *client, noun string) (bucket, id 
 	return "", w.ID, err
 }
 
-// limitVerb returns the verb quota or limits, as k says, for the noun account or bucket.
+// limitVerb returns the subcommand quota or limits, as k says, of ostor account or ostor bucket.
+// noun is "account" or "bucket", and example is a name for the help.
 func limitVerb(open opener, noun, example string, k limitKind) *cobra.Command {
 	command := "ostor " + noun + " " + k.verb + " "
 	v := newVerb(open, k.verb+" "+strings.ToUpper(noun), fmt.Sprintf(k.short, noun),
@@ -137,14 +149,16 @@ The command changes only the values that you give, and then prints all values th
 		v.Flags().String(f.name, "", f.help)
 	}
 	reset := v.Flags().Bool("reset", false, "return to the defaults, except for the values that you give")
-	all := v.Flags().Bool("default", false, "show or set the default for every "+noun+"; give no name")
+	isDefault := v.Flags().Bool("default", false, "show or set the default for every "+noun+"; give no name")
 	return v.do(func(ctx context.Context, c *client) error {
 		change, err := k.change(v.Command, *reset)
 		if err != nil {
 			return err
 		}
+
+		// Begin with a handle for nobody's limits, and fill in whose limits are meant.
 		l := v.limitsOf("", "")
-		if *all {
+		if *isDefault {
 			// The management API calls an account a user.
 			*l.defaultFor = strings.Replace(noun, "account", "user", 1)
 		} else {
@@ -153,6 +167,8 @@ The command changes only the values that you give, and then prints all values th
 				return err
 			}
 		}
+
+		// Without flags for values, the command only shows the limits.
 		if len(change) > 0 {
 			if err := l.change(ctx, c, change); err != nil {
 				return err
@@ -185,8 +201,9 @@ func (k *limitKind) change(cmd *cobra.Command, reset bool) (limits.Change, error
 	return change, nil
 }
 
-// setLimit adds the value of a flag to a change. It refuses a size without a unit as ambiguous:
-// such a number means gigabytes in ostor admin set-quotas, and kilobytes in set-limits.
+// setLimit parses text, the value of a flag, and stores it in change under field. It refuses a size
+// without a unit as ambiguous: such a number means gigabytes in ostor admin set-quotas, and
+// kilobytes in set-limits.
 func setLimit(change limits.Change, flag, field, text string) error {
 	isSize := strings.Contains(strings.ToLower(field), "bytes")
 	n, numberErr := parse.Decimal(strings.TrimSuffix(text, "/s"))
@@ -195,7 +212,8 @@ func setLimit(change limits.Change, flag, field, text string) error {
 		return cli.Usage(fault.New(fault.Invalid, "--%s %s has no unit: write it as in 500MB or 1.5TB, or write "+
 			"none for no limit", flag, text))
 	}
-	err := change.SetText(field, text, 1)
+	const defaultUnit = 1 // a number without a unit is not scaled
+	err := change.SetText(field, text, defaultUnit)
 	if err == nil {
 		return nil
 	}

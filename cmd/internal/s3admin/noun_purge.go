@@ -69,8 +69,12 @@ type purge struct {
 	who admin.Who
 }
 
+// path returns the path of the management API for the account that is purged.
 func (p *purge) path() string { return "/users/" + p.who.ID }
 
+// run purges an account that still exists. It lists what the account has, asks for a confirmation
+// unless yes is true, disables the account, and deletes everything. With dryRun it only prints the
+// list.
 func (p *purge) run(ctx context.Context, dryRun, yes bool) error {
 	root, err := call[admin.User](ctx, p.c, "GET", p.path(), nil)
 	if err != nil {
@@ -118,6 +122,7 @@ func (p *purge) repeat(ctx context.Context, dryRun bool) error {
 	return p.finished(newHoldings(p.who))
 }
 
+// finished prints that the account is deleted.
 func (p *purge) finished(has *holdings) error {
 	if *p.asJSON {
 		return p.report(has, "deleted")
@@ -125,6 +130,8 @@ func (p *purge) finished(has *holdings) error {
 	return p.done("account", p.who.Account, "deleted")
 }
 
+// report prints what the account has. state is the outcome for --json: unchanged, protected or
+// deleted.
 func (p *purge) report(has *holdings, state string) error {
 	has.State = state
 	return p.print(has, has.table())
@@ -219,6 +226,8 @@ func (p *purge) lockOut(ctx context.Context, wasDisabled bool) (*holdings, error
 	return nil, errors.Join(p.report(has, "protected"), has.refusal())
 }
 
+// errOnlyDisabled adds to an error that the purge has disabled the account, but has deleted
+// nothing.
 func (p *purge) errOnlyDisabled(cause error) error {
 	return fmt.Errorf("%w. The account is disabled, and this run has deleted nothing. Run the command again, or "+
 		"ostor account enable %s", cause, cli.Quote(p.who.Account))
@@ -239,6 +248,7 @@ func (p *purge) checkDisabled(ctx context.Context) error {
 	return err
 }
 
+// deleteAll deletes the account's buckets, then its users and roles, and last the account itself.
 func (p *purge) deleteAll(ctx context.Context, has *holdings) error {
 	if err := p.deleteBuckets(ctx, has); err != nil {
 		return err
@@ -249,15 +259,17 @@ func (p *purge) deleteAll(ctx context.Context, has *holdings) error {
 	if err := p.checkDisabled(ctx); err != nil {
 		return err
 	}
-	// This also deletes the account's keys, groups and policies.
+	// The deletion of the account also removes its keys, groups and policies.
 	_, err := call[struct{}](ctx, p.c, "DELETE", p.path(), nil)
 	return err
 }
 
+// deleteBuckets deletes all buckets of the account with their contents, and shows the progress.
 func (p *purge) deleteBuckets(ctx context.Context, has *holdings) error {
 	bar := progress.Start(p.ErrOrStderr(), "deleting versions", progress.Items)
 	defer bar.Finish()
-	bar.SetTotal(has.versions(), true)
+	const isFinal = true // the total is not just a lower bound, so the bar may estimate the end
+	bar.SetTotal(has.versions(), isFinal)
 	// Delete the buckets with object lock first. Only they can still turn out to be protected,
 	// which stops the purge.
 	for _, withLock := range []bool{true, false} {
@@ -277,6 +289,8 @@ func (p *purge) deleteBuckets(ctx context.Context, has *holdings) error {
 // bucketTries is how often a purge tries to delete a bucket that others keep changing.
 const bucketTries = 5
 
+// deleteBucket deletes a bucket with its contents. If somebody changes the bucket meanwhile, it
+// tries again, up to bucketTries times in all.
 func (p *purge) deleteBucket(ctx context.Context, b *bucketToPurge, bar *progress.Bar) (err error) {
 	for range bucketTries {
 		if err := p.checkDisabled(ctx); err != nil {
@@ -295,21 +309,26 @@ func (p *purge) deleteBucket(ctx context.Context, b *bucketToPurge, bar *progres
 	return err
 }
 
-// tryDeleteBucket makes one attempt to delete a bucket with its contents, by rules 2 and 3 at the
-// top of this file. It does nothing if the bucket belongs to another account by now.
+// tryDeleteBucket makes one attempt to delete a bucket with its contents. It does nothing if the
+// bucket belongs to another account by now. Each deletion carries the bucket's ETag, so it fails if
+// the owner changes meanwhile.
 func (p *purge) tryDeleteBucket(ctx context.Context, b *bucketToPurge, bar *progress.Bar) error {
 	path := "/buckets/" + url.PathEscape(b.Name)
-	now, etag, err := callIf[admin.Bucket](ctx, p.c, "GET", path, "", nil)
-	if err != nil || now.Owner != p.who.ID {
+	const anyETag = ""
+	current, etag, err := callIf[admin.Bucket](ctx, p.c, "GET", path, anyETag, nil)
+	if err != nil || current.Owner != p.who.ID {
 		return err
 	}
-	if !now.ObjectLock {
+	if !current.ObjectLock {
 		if _, _, err := callIf[struct{}](ctx, p.c, "DELETE", path, etag, nil); err != nil {
 			return err
 		}
 		bar.Add(b.versions())
 		return nil
 	}
+
+	// With object lock, a version can become protected at any time. So delete the versions page by
+	// page, and then the bucket only if it is empty.
 	for after, more := "", true; more; more = after != "" {
 		page, _, err := callIf[admin.DeletedPage](ctx, p.c, "DELETE", path+"/versions?after="+after, etag, nil)
 		if err != nil {
@@ -329,13 +348,15 @@ func (p *purge) tryDeleteBucket(ctx context.Context, b *bucketToPurge, bar *prog
 // that the operator has created takes seconds.
 const principalsAtOnce = 16
 
+// deletePrincipals deletes the users and roles with the given ids, several at a time.
 func (p *purge) deletePrincipals(ctx context.Context, ids []string) error {
 	if err := p.checkDisabled(ctx); err != nil {
 		return err
 	}
 	bar := progress.Start(p.ErrOrStderr(), "deleting users", progress.Items)
 	defer bar.Finish()
-	bar.SetTotal(int64(len(ids)), true)
+	const isFinal = true // the total is not just a lower bound, so the bar may estimate the end
+	bar.SetTotal(int64(len(ids)), isFinal)
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(principalsAtOnce)
 	for _, id := range ids {

@@ -25,10 +25,11 @@ type holdings struct {
 	Keys              int64           `json:"keys"`
 	Buckets           []bucketToPurge `json:"buckets"`
 
-	principalIDs   []string
-	administrators bool // true if the account or one of its users may use the management API
+	principalIDs   []string // the ids of the users and roles
+	administrators bool     // true if the account or one of its users may use the management API
 }
 
+// bucketToPurge is a bucket of the account that is purged, with what object lock protects in it.
 type bucketToPurge struct {
 	Name       string       `json:"name"`
 	Usage      *admin.Usage `json:"usage,omitempty"` // nil while a name server cannot report it
@@ -36,6 +37,8 @@ type bucketToPurge struct {
 	Locks      admin.Locks  `json:"locks,omitzero"`
 }
 
+// newHoldings returns empty holdings for the account w. Its lists are not nil, so that --json
+// prints them as [].
 func newHoldings(w admin.Who) *holdings {
 	return &holdings{Account: w.Account, ID: w.ID, Users: []string{}, Roles: []string{}, Groups: []string{},
 		Policies: []string{}, IdentityProviders: []string{}, Buckets: []bucketToPurge{}}
@@ -53,14 +56,15 @@ func (p *purge) survey(ctx context.Context) (*holdings, error) {
 	}
 	has.Policies = append(has.Policies, access.ManagedPolicies...)
 	has.IdentityProviders = append(has.IdentityProviders, access.IdentityProviders...)
-	people, err := readPeople(ctx, p.c, p.who, false)
+	const withSecrets, withTotal = false, false
+	people, err := readPeople(ctx, p.c, p.who, withSecrets)
 	if err != nil {
 		return nil, err
 	}
 	for _, person := range people {
 		has.addPerson(person)
 	}
-	err = eachBucket(ctx, p.c, p.who.ID, false, func(page *admin.BucketPage) error {
+	err = eachBucket(ctx, p.c, p.who.ID, withTotal, func(page *admin.BucketPage) error {
 		for i := range page.Buckets {
 			b := &page.Buckets[i]
 			has.Buckets = append(has.Buckets, bucketToPurge{Name: b.Name, Usage: b.Usage, ObjectLock: b.ObjectLock})
@@ -73,11 +77,13 @@ func (p *purge) survey(ctx context.Context) (*holdings, error) {
 	return has, p.searchLocks(ctx, has)
 }
 
+// addPerson adds the account's root user, one of its users or one of its roles to the holdings.
 func (h *holdings) addPerson(p *person) {
 	h.Keys += int64(len(p.Keys))
 	h.administrators = h.administrators || p.System || len(p.Roles) > 0
 	switch {
 	case p.User == "":
+		// The root user is not listed, because it goes with the account.
 		return
 	case p.Role:
 		h.Roles = append(h.Roles, p.User)
@@ -100,7 +106,8 @@ func (p *purge) searchLocks(ctx context.Context, has *holdings) error {
 	}
 	bar := progress.Start(p.ErrOrStderr(), "searching for locks", progress.Items)
 	defer bar.Finish()
-	bar.SetTotal(total, true)
+	const isFinal = true // the total is not just a lower bound, so the bar may estimate the end
+	bar.SetTotal(total, isFinal)
 	for _, b := range buckets {
 		for after, more := "", true; more; more = after != "" {
 			path := "/buckets/" + url.PathEscape(b.Name) + "/locks?after=" + after
@@ -116,7 +123,8 @@ func (p *purge) searchLocks(ctx context.Context, has *holdings) error {
 	return nil
 }
 
-// versions counts the versions and delete markers.
+// versions returns the number of versions and delete markers in the bucket, or 0 if that is
+// unknown.
 func (b *bucketToPurge) versions() int64 {
 	if b.Usage == nil {
 		return 0
@@ -124,6 +132,7 @@ func (b *bucketToPurge) versions() int64 {
 	return b.Usage.Objects + b.Usage.OldVersions + b.Usage.DeleteMarkers
 }
 
+// versions returns the number of versions and delete markers in all buckets of the account.
 func (h *holdings) versions() (n int64) {
 	for i := range h.Buckets {
 		n += h.Buckets[i].versions()
@@ -131,6 +140,7 @@ func (h *holdings) versions() (n int64) {
 	return n
 }
 
+// isProtected reports whether object lock protects a version in any bucket of the account.
 func (h *holdings) isProtected() bool {
 	return slices.ContainsFunc(h.Buckets, func(b bucketToPurge) bool { return b.Locks.Protected > 0 })
 }
@@ -146,6 +156,7 @@ func (h *holdings) refusal() error {
 		"customer out", countText(all.Protected, "version"))
 }
 
+// table returns the preview of what a purge deletes.
 func (h *holdings) table() table {
 	t := table{{"account", h.Account}, {"id", h.ID}}
 	t.addNames("users", h.Users)
@@ -178,6 +189,7 @@ func (t *table) addNames(label string, names []string) {
 	t.add(label, notes(text, when(len(names) > shown, fmt.Sprintf("and %d more", len(names)-shown))))
 }
 
+// locksText says how many versions of a bucket object lock protects, and in which ways.
 func locksText(l *admin.Locks) string {
 	return fmt.Sprintf("%s, such as %s: ", countText(l.Protected, "version"), l.FirstKey) + notes(
 		when(l.Compliance > 0, numberText(l.Compliance)+" in compliance mode"),

@@ -67,6 +67,7 @@ func (v *verb) roleFlag() (roles func() ([]adminpolicy.Role, error)) {
 	v.MarkFlagsMutuallyExclusive("role", "system")
 	return func() ([]adminpolicy.Role, error) {
 		roles, err := adminpolicy.ParseRoles(*texts...)
+		// Wrap and Usage both return nil if err is nil.
 		return roles, cli.Usage(fault.Wrap(fault.Invalid, err, "--role"))
 	}
 }
@@ -93,6 +94,8 @@ func (s *subcommand) warnOfManagement(u *admin.User) {
 	for _, name := range adminpolicy.UnknownActions(u.Policy) {
 		warn("%s matches no action of ostor, so it has no effect: see docs/reference/administrators.md", name)
 	}
+
+	// The second warning is only for a system account whose rights depend on this policy alone.
 	parsed, err := policy.ParseIdentity(u.Policy)
 	if err != nil || len(u.Roles) > 0 || len(u.Groups) > 0 || adminpolicy.AllowsAny(parsed) {
 		return

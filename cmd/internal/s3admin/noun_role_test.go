@@ -13,7 +13,8 @@ import (
 )
 
 // expect runs command lines, and checks their output. steps alternates between a command line and a
-// regular expression. where has the flags that name the store, or is nil for its directory.
+// regular expression. A command must fail exactly if its expression contains "Error: ". where has
+// the flags that name the store, or is nil for its directory.
 func (s *server) expect(t *testing.T, where []string, steps ...string) {
 	t.Helper()
 	for i := 0; i < len(steps); i += 2 {
@@ -27,8 +28,8 @@ func (s *server) expect(t *testing.T, where []string, steps ...string) {
 	}
 }
 
-// useNewAccount makes an account, and puts its keys into the profile. It returns the flags for that
-// profile.
+// useNewAccount runs ostor account create with the given arguments, and puts the new keys into the
+// profile "shop". It returns the flags that choose that profile.
 func (s *server) useNewAccount(t *testing.T, arguments string) []string {
 	t.Helper()
 	out := s.ostor("account create " + arguments)
@@ -47,6 +48,8 @@ func TestCommandsOfRoles(t *testing.T) {
 	s := startServer(t)
 	s.expect(t, nil, "account create shop@example.com", "", "bucket create invoices --account shop@example.com", "",
 		"user create till --account shop@example.com --read invoices", "", "key create till --access-key till-key", "")
+
+	// Both roles get the same results for these commands.
 	reading := []string{
 		"account list", "monitor@example.com .*enabled, role read-only", "account show shop@example.com", "buckets",
 		"account usage shop@example.com", "", "user list", "till", "user show till", "till-key",
@@ -69,6 +72,7 @@ func TestCommandsOfRoles(t *testing.T) {
 		"bucket delete photos", "deleted", "user create mine --account shop@example.com", "Error: .*admin:",
 		"bucket create mine", "Error: .*admin:ManageAdministrators", "account purge new@example.com --yes", "")
 
+	// Change the roles of accounts, as the operator on the store's directory.
 	s.expect(t, nil,
 		"account role monitor@example.com read-only,customers", "has the role customers,read-only",
 		"account role monitor@example.com none", "is no administrator",
@@ -82,6 +86,7 @@ func TestCommandsOfRoles(t *testing.T) {
 func TestLockedOutOperator(t *testing.T) {
 	s := startServer(t)
 	operator := s.useNewAccount(t, "ops@example.com --system")
+	// The policy's only admin: action is misspelt, so it allows no management.
 	file := filepath.Join(t.TempDir(), "policy.json")
 	must.Succeed(t, os.WriteFile(file,
 		[]byte(`{"Statement":{"Effect":"Allow","Action":["s3:*","admin:ListAcounts"],"Resource":"*"}}`), 0o600))

@@ -16,15 +16,16 @@ import (
 )
 
 // ostor runs a command line of ostor on the server, and returns its output. If the command fails,
-// the output ends with "Error: " and the error. where replaces the flags that name the store.
+// the output ends with "Error: " and the error. where has the flags that name the store, and is
+// empty for its directory. The standard input has a secret key, for commands that import one.
 func (s *server) ostor(line string, where ...string) string {
 	if where == nil {
 		where = []string{"--mount", s.dir, "--run-dir", s.runDir}
 	}
-	old := rootCommand(open)
-	old.Use = "admin"
+	adminCmd := rootCommand(open)
+	adminCmd.Use = "admin"
 	root := &cobra.Command{Use: "ostor", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(append(Nouns(), old)...)
+	root.AddCommand(append(Nouns(), adminCmd)...)
 	var out bytes.Buffer
 	root.SetOut(&out)
 	root.SetErr(&out)
@@ -52,6 +53,8 @@ func TestNouns(t *testing.T) {
 					t.Errorf("%s: want %s, got\n%s", step[0], step[1], out)
 				}
 			}
+
+			// Secret keys are shown only with --secrets, and only through the store's directory.
 			out := s.ostor("key show old-key --secrets", where...)
 			if strings.Contains(out, "the-old-secret") != (where == nil) ||
 				strings.Contains(out, "sends no secret keys") != (where != nil) {
@@ -65,7 +68,8 @@ func TestNouns(t *testing.T) {
 	}
 }
 
-// nounSteps are commands, each with a pattern of its output.
+// nounSteps are the commands that TestNouns runs in order, each with a regular expression for its
+// output. A command must fail exactly if its expression begins with "Error: ".
 var nounSteps = [][2]string{
 	{"account create a@example.com --quota 100", `Error: --quota 100 has no unit`},
 	{"account create a@example.com --quota 100MB", `access key  \w{20}\nsecret key  \w{40}\n$`},
@@ -170,7 +174,8 @@ func TestDeleteOnlyEmpty(t *testing.T) {
 	s := startServer(t)
 	s.useProfile(t)
 	s.store(t, "full")
-	c, err := openEndpoint(t.Context(), "", "shop")
+	const urlOfProfile = ""
+	c, err := openEndpoint(t.Context(), urlOfProfile, "shop")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -192,12 +197,14 @@ func TestAccountsReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := startServer(t)
+	// Each step has a command line after "$ ostor ", and the indented lines of its output.
 	steps := regexp.MustCompile(`(?m)^    \$ ostor (.*)\n((?:    [^$].*\n)*)`).FindAllStringSubmatch(string(page), -1)
 	if len(steps) < 10 {
 		t.Fatalf("the page has only %d commands", len(steps))
 	}
 	for _, step := range steps {
 		shown := regexp.MustCompile(`(?m)^    `).ReplaceAllString(step[2], "")
+		// Ids and keys differ from run to run, so any word matches them.
 		want := strings.ReplaceAll(variables.ReplaceAllString(regexp.QuoteMeta(shown), `\w+`), `\.\.\.`, ".*")
 		if out := s.ostor(step[1]); !regexp.MustCompile("(?s)^" + want + "$").MatchString(out) {
 			t.Errorf("ostor %s prints\n%s\nbut the page has\n%s", step[1], out, shown)

@@ -18,7 +18,9 @@ import (
 	"ostor/internal/iam/declared"
 )
 
+// userNoun returns ostor user with its subcommands.
 func userNoun(open opener) *cobra.Command {
+	const disable, enable = true, false
 	return newNoun("user", "list and manage the users in accounts, and explain their rights",
 		`A user is an identity inside an account, for a person or an application. A user owns no buckets.
 They work in the account's buckets, and may do only what policies allow.
@@ -26,7 +28,7 @@ They work in the account's buckets, and may do only what policies allow.
 USER is the name of a user or role, one of their access keys, their ARN, or their id. If several
 accounts have a user with that name, write ACCOUNT/NAME.`,
 		userList(open), userShow(open), userCreate(open), userDelete(open),
-		switchVerb(open, "user", "web", findPrincipal, true), switchVerb(open, "user", "web", findPrincipal, false),
+		switchVerb(open, "user", "web", findPrincipal, disable), switchVerb(open, "user", "web", findPrincipal, enable),
 		userExplain(open))
 }
 
@@ -34,7 +36,7 @@ accounts have a user with that name, write ACCOUNT/NAME.`,
 type person struct {
 	admin.Who
 	Disabled bool            `json:"disabled"`
-	Locked   bool            `json:"accountDisabled,omitempty"`
+	Locked   bool            `json:"accountDisabled,omitempty"` // the whole account is disabled
 	System   bool            `json:"system,omitempty"`
 	Created  time.Time       `json:"created"`
 	Groups   []string        `json:"operatorGroups"`
@@ -46,6 +48,7 @@ type person struct {
 }
 
 // personOf describes the user u. root is the root user of their account, and may be u itself.
+// Unless secrets is true, it leaves the secret keys out.
 func personOf(u, root *admin.User, secrets bool) *person {
 	w := u.Who(root.Email)
 	// The keys of a user count as disabled if the whole account is.
@@ -55,6 +58,7 @@ func personOf(u, root *admin.User, secrets bool) *person {
 		Groups: u.Groups, Policy: u.Policy, Roles: u.Roles, Keys: keysOf(w, &acting, secrets)}
 }
 
+// state says whether the person is enabled, and which rights as an administrator they have.
 func (p *person) state() string {
 	if p.Locked && !p.Disabled {
 		return "account disabled"
@@ -65,7 +69,7 @@ func (p *person) state() string {
 // readPerson looks text up with find, and returns that account or user with their keys, including
 // when each key was last used.
 func readPerson(ctx context.Context, c *client, find finder, text string, secrets secretsWanted) (*person, error) {
-	show, err := secrets(c)
+	showSecrets, err := secrets(c)
 	if err != nil {
 		return nil, err
 	}
@@ -74,15 +78,17 @@ func readPerson(ctx context.Context, c *client, find finder, text string, secret
 		return nil, err
 	}
 	u, err := call[admin.User](ctx, c, "GET", "/users/"+w.ID, nil)
+	// u.Owner is the id of the user's account. It is empty if u is the root user itself.
 	root := u
 	if err == nil && u.Owner != "" {
 		root, err = call[admin.User](ctx, c, "GET", "/users/"+u.Owner, nil)
 	}
-	return personOf(&u, &root, show), err
+	return personOf(&u, &root, showSecrets), err
 }
 
-// readPeople returns the root user and the users of an account, sorted by account and name. If
-// account is the zero Who, it returns the users of all accounts.
+// readPeople returns the root user, the users and the roles of an account, sorted by account and
+// name. If account is the zero Who, it returns those of all accounts. Unless secrets is true, it
+// leaves the secret keys out.
 func readPeople(ctx context.Context, c *client, account admin.Who, secrets bool) ([]*person, error) {
 	var users []admin.User
 	filter := url.Values{}
@@ -107,7 +113,8 @@ func readPeople(ctx context.Context, c *client, account admin.Who, secrets bool)
 	all := []*person{}
 	for i := range users {
 		u := &users[i]
-		// Skip a user whose account is not listed. It was created after its page had been read.
+		// Skip a user whose account is not in the list. Such an account was created during the
+		// listing, after its page had been read.
 		if root := byID[cmp.Or(u.Owner, u.ID)]; root != nil {
 			all = append(all, personOf(u, root, secrets))
 		}
@@ -118,7 +125,8 @@ func readPeople(ctx context.Context, c *client, account admin.Who, secrets bool)
 	return all, nil
 }
 
-// whoFields returns the first lines about an account, a user or a role.
+// whoFields returns the lines that begin the output about an account, a user or a role: the
+// account's address, and the name of the user or role.
 func whoFields(w admin.Who) table {
 	t := table{{"account", w.Account}}
 	if w.User != "" {
@@ -134,6 +142,7 @@ func kindOf(w admin.Who) string {
 	return "user"
 }
 
+// fields returns the first lines of ostor account show and ostor user show.
 func (p *person) fields() table {
 	t := whoFields(p.Who)
 	t.add("id", p.ID)
@@ -149,7 +158,8 @@ func (p *person) fields() table {
 }
 
 func userList(open opener) *cobra.Command {
-	v := newVerb(open, "list", "list the users and roles of all accounts, or of one", "",
+	const noLongHelp = ""
+	v := newVerb(open, "list", "list the users and roles of all accounts, or of one", noLongHelp,
 		"ostor user list ./data", "ostor user list --account "+exampleAccount)
 	only := v.Flags().String("account", "", "list only the users of this `ACCOUNT`")
 	v.slow = true
@@ -158,10 +168,12 @@ func userList(open opener) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		all, err := readPeople(ctx, c, account, false)
+		const withSecrets = false
+		all, err := readPeople(ctx, c, account, withSecrets)
 		if err != nil {
 			return err
 		}
+		// Leave out the root users, which have no name.
 		all = slices.DeleteFunc(all, func(p *person) bool { return p.User == "" })
 		t := table{{"NAME", "ACCOUNT", "KIND", "KEYS", "STATE"}}
 		for _, p := range all {
@@ -213,6 +225,8 @@ set-policy.`,
 		if err != nil {
 			return err
 		}
+
+		// Give the new user a key. The API knows the user by the address NAME@ACCOUNT-ID.
 		u, err := userByEmail(ctx, c, want.Name+"@"+account.ID)
 		if err != nil {
 			return err
@@ -250,8 +264,8 @@ func createIn(ctx context.Context, c *client, owner string, what declared.Accoun
 	if err != nil {
 		return w, err
 	}
-	// Send no address for the first account. The API then chooses that account itself, and refuses
-	// the request if a customer has taken its address.
+	// Send no e-mail address for the first account. The API then chooses that account itself, and
+	// refuses the request if a customer has taken the address of the first account.
 	isFirst := root.System && strings.EqualFold(w.Account, ostor.FirstUser)
 	if owner != "" && !isFirst {
 		what.Email = w.Account

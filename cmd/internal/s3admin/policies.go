@@ -28,17 +28,19 @@ does.`,
 		Example: `  ostor admin list-policies | grep -i aws:Referer
   ostor admin list-policies --warnings`,
 	})
-	warned := s.Flags().Bool("warnings", false, "list only the policies that have warnings, and print the warnings")
+	onlyWarnings := s.Flags().Bool("warnings", false,
+		"list only the policies that have warnings, and print the warnings")
 	return s.run(func(ctx context.Context, c *client) error {
 		all := []admin.ListedPolicy{}
 		err := eachPage(ctx, c, "/policies", url.Values{}, func(page *admin.PolicyPage) (next string, err error) {
 			for i := 0; i < len(page.Policies) && err == nil; i++ {
 				switch p := &page.Policies[i]; {
-				case *warned && p.Warnings == nil:
+				case *onlyWarnings && p.Warnings == nil:
+					// --warnings leaves out the policies that have none.
 				case *s.asJSON:
 					all = append(all, *p)
 				default:
-					err = s.printPolicy(p, s.shown(ctx, c, p.Account), *warned)
+					err = s.printPolicy(p, s.shown(ctx, c, p.Account), *onlyWarnings)
 				}
 			}
 			return page.Next, err
@@ -50,6 +52,8 @@ does.`,
 	})
 }
 
+// printPolicy prints a line of list-policies. If warnings is true, the line has the policy's
+// warnings in place of its text.
 func (s *subcommand) printPolicy(p *admin.ListedPolicy, account string, warnings bool) error {
 	var text bytes.Buffer
 	if warnings {
@@ -65,5 +69,6 @@ func (s *subcommand) printPolicy(p *admin.ListedPolicy, account string, warnings
 }
 
 // plainSlashes turns \/ in JSON into /. Some programs escape each slash in a policy, and grep would
-// not find a path in it.
+// not find a path in it. The first pair keeps an escaped backslash from being taken for the start
+// of \/.
 var plainSlashes = strings.NewReplacer(`\\`, `\\`, `\/`, `/`)

@@ -23,7 +23,7 @@ func (s *server) succeeds(t *testing.T, line string, args ...string) string {
 	return out
 }
 
-// printed returns what a command prints with --json.
+// printed runs a command of ostor with --json, and returns its decoded output.
 func printed[T any](t *testing.T, s *server, line string, args ...string) (value T) {
 	t.Helper()
 	must.Succeed(t, json.Unmarshal([]byte(s.succeeds(t, line+" --json", args...)), &value))
@@ -43,6 +43,7 @@ func TestPrintedLimits(t *testing.T) {
 		"account limits --default --requests 7ops/s --download 1500.00kbs/s",
 	} {
 		text := s.succeeds(t, line)
+		// The first three words name the limits, as in "bucket quota box".
 		command := strings.Join(strings.Fields(line)[:3], " ")
 		before := s.succeeds(t, command+" --json")
 		s.succeeds(t, command+" --reset")
@@ -55,6 +56,7 @@ func TestPrintedLimits(t *testing.T) {
 		}
 	}
 
+	// The words for no limit and for the default are accepted by --size and by --quota.
 	s.succeeds(t, "bucket quota --default --size 5GB")
 	for word, want := range map[string]string{
 		"none": "no limit", "No limit": "no limit", "unlimited": "no limit", "0 B": "no limit", "default": "5 GB",
@@ -76,6 +78,7 @@ func TestPrintedLimits(t *testing.T) {
 func TestAdviceIsAccepted(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
+	// examples matches the values in the advice: dates, numbers with or without a unit, and none.
 	examples := regexp.MustCompile(`\d{4}-\d\d-\d\d[\dTZ:+]*|\d[\d.]*[A-Za-z]*|none`)
 	for command, mistakes := range map[string][]string{
 		"account quota admin@ostor.local --size":      {"much", "100", "-1GB", "0.1B", "1,5GB", "9EB"},
@@ -104,6 +107,8 @@ func TestPrintedNames(t *testing.T) {
 	s := startServer(t)
 	s.succeeds(t, "bucket create logs --account admin@ostor.local")
 	s.succeeds(t, "user create app --account Admin@ostor.local --read arn:aws:s3:::logs/2026/*")
+
+	// A user and a role of one account share the name "web". Each form must find the right one.
 	shop := printed[admin.Who](t, s, "account create shop@example.com").ID
 	user := printed[admin.Who](t, s, "user create web --account "+shop).ID
 	role := s.addEntity(t, shop, entity.Details{Kind: entity.Role, Name: "web", Path: "/ci/"}).String()
@@ -137,6 +142,7 @@ func TestPrintedNames(t *testing.T) {
 		}
 	}
 
+	// A bucket can be named by its address, its ARN or its id.
 	logs := printed[admin.Bucket](t, s, "bucket show logs")
 	for _, name := range []string{"s3://logs", "s3://logs/", "logs/", "arn:aws:s3:::logs", logs.ID} {
 		if got := printed[admin.Bucket](t, s, "bucket show", name); got.ID != logs.ID {
@@ -159,6 +165,7 @@ func TestPrintedTimes(t *testing.T) {
 		at.Format("2 Jan 2006, 15:04 UTC"), at.Format("2 January 2006"), at.Local().Format(time.Stamp),
 		at.Local().Format(time.DateTime), at.Local().Format(time.DateTime + ".000 MST")}
 	for _, text := range texts {
+		// --to lies before --from, so the command fails, and its error shows how --from was read.
 		out := s.ostor("account usage admin@ostor.local --to 2000-01-01", "--from", text, "--mount", s.dir,
 			"--run-dir", s.runDir)
 		if !strings.Contains(out, "from is "+at.Format(time.RFC3339)) {

@@ -29,24 +29,29 @@ type customer struct {
 	s3 *s3api.Client
 }
 
+// newCustomer starts a customer's server. Each bucket has the object "a", and the account has the
+// user web.
 func newCustomer(t *testing.T) *customer {
 	t.Helper()
 	s := startServer(t)
 	made := printed[struct{ ID, AccessKey, SecretKey string }](t, s, "account create shop@example.com")
 	c := &customer{s, made.ID, s.client(made.AccessKey, made.SecretKey)}
-	must.Succeed(t, c.s3.CreateBucket(t.Context(), "plain", false))
-	must.Succeed(t, c.s3.CreateBucket(t.Context(), "vault", true))
+	const withLock, withoutLock = true, false
+	must.Succeed(t, c.s3.CreateBucket(t.Context(), "plain", withoutLock))
+	must.Succeed(t, c.s3.CreateBucket(t.Context(), "vault", withLock))
 	c.put(t, "plain", "a")
 	c.put(t, "vault", "a")
 	s.succeeds(t, "user create web --account shop@example.com --read plain")
 	return c
 }
 
+// put uploads an object of 5 bytes with the customer's keys.
 func (c *customer) put(t *testing.T, bucket, key string) {
 	t.Helper()
 	must.Succeed(t, c.s3.PutObject(t.Context(), s3api.Object{Bucket: bucket, Key: key}, []byte("12345"), nil))
 }
 
+// want runs a command line of ostor, and checks that its output matches a regular expression.
 func (c *customer) want(t *testing.T, line, pattern string) {
 	t.Helper()
 	if out := c.ostor(line); !regexp.MustCompile("(?s)" + pattern).MatchString(out) {
@@ -86,6 +91,7 @@ func (c *customer) purgeWith(request string, hook func() error) error {
 func TestPurge(t *testing.T) {
 	c := newCustomer(t)
 	c.useProfile(t)
+	// The first account gets a bucket and a user too, which the purge must leave alone.
 	c.store(t, "others")
 	c.succeeds(t, "user create web")
 	c.addEntity(t, c.id, entity.Details{Kind: entity.Role, Name: "ci"})
@@ -105,6 +111,7 @@ func TestPurge(t *testing.T) {
 	must.Succeed(t, err)
 	c.recordUsage(t)
 
+	// A dry run, a missing --yes and a wrong name all delete nothing.
 	preview := `users +web\nroles +ci\ngroups +staff\npolicies +reader\naccess keys +2\n` +
 		`bucket +plain: 5 B in 1 object\n` +
 		`bucket +vault: 5 B in 3 objects, 1098 old versions, 1 delete marker, 1 unfinished upload\n`
@@ -114,6 +121,7 @@ func TestPurge(t *testing.T) {
 	c.want(t, "account purge typo@example.com --yes", `^Error: no account`)
 	c.want(t, "account show shop@example.com", `state +enabled.*buckets +2\nusers +2`)
 
+	// The purge removes all that the customer has, and can be repeated.
 	var got holdings
 	out := c.ostor("account purge shop@example.com --yes --json", "--aws-profile", "shop")
 	if json.Unmarshal([]byte(out), &got) != nil || got.State != "deleted" || len(got.Buckets) != 2 {
@@ -124,16 +132,21 @@ func TestPurge(t *testing.T) {
 	c.want(t, "admin list-policies", `^No|^$|^KIND[^\n]*\n$`)
 	c.want(t, "account purge shop@example.com --yes", `^The account shop@example.com is deleted.\n$`)
 	c.want(t, "account show shop@example.com", `^Error: .* was deleted at .* ostor account usage `+c.id)
+
+	// The usage history of the deleted account stays: 10 bytes in 4 objects.
 	for _, name := range []string{"Shop@example.com", c.id, "arn:aws:iam::" + c.id + ":root"} {
 		c.want(t, "account usage --from 2d "+name, ` 10 B +4 `)
 	}
 	c.want(t, "admin query-usage --from 2d -e shop@example.com", ` 10 +4 `)
 	c.want(t, "account usage 0123456789abcdef", `^Error: `)
 
+	// A new account with the same address does not inherit the history.
 	c.succeeds(t, "account create shop@example.com")
 	c.want(t, "account usage --from 2d shop@example.com", `^nothing is recorded`)
 	c.want(t, "account usage --from 2d "+c.id, ` 10 B +4 `)
 
+	// An administrator cannot be purged through an endpoint, and the last system account not at
+	// all.
 	out = c.ostor("account purge admin --yes", "--aws-profile", "shop")
 	if !strings.Contains(out, "purge it on a host") {
 		t.Errorf("the caller's own account: %s", out)
@@ -142,6 +155,8 @@ func TestPurge(t *testing.T) {
 	c.want(t, "account purge admin@ostor.local --yes", `^Error: .*last system account`)
 }
 
+// TestPurgeRespectsLocks checks that a purge deletes nothing if a retention or a legal hold
+// protects a version, and that it names each kind of protection.
 func TestPurgeRespectsLocks(t *testing.T) {
 	t.Parallel()
 	c := newCustomer(t)
@@ -151,7 +166,8 @@ func TestPurgeRespectsLocks(t *testing.T) {
 		o := s3api.Object{Bucket: "vault", Key: key}
 		must.Succeed(t, c.s3.PutObjectRetention(t.Context(), o, s3api.Retention{Mode: mode, Until: until}))
 	}
-	must.Succeed(t, c.s3.PutObjectLegalHold(t.Context(), s3api.Object{Bucket: "vault", Key: "a"}, true))
+	const holdIsOn = true
+	must.Succeed(t, c.s3.PutObjectLegalHold(t.Context(), s3api.Object{Bucket: "vault", Key: "a"}, holdIsOn))
 	must.Succeed(t, c.s3.DeleteObject(t.Context(), "vault", "a", nil)) // a delete marker hides the version
 	c.want(t, "account purge shop@example.com --yes", `protected +3 versions, such as a: 1 in compliance mode, `+
 		`1 in governance mode, retained until .*, 1 legal hold\nError: nothing is deleted`)
@@ -163,8 +179,10 @@ func TestPurgeRespectsLocks(t *testing.T) {
 func TestPurgeAfterLateLock(t *testing.T) {
 	t.Parallel()
 	c := newCustomer(t)
+	// The PATCH is the request that disables the account, just after the preview.
 	err := c.purgeWith("PATCH /users/", func() error {
-		return c.s3.PutObjectLegalHold(t.Context(), s3api.Object{Bucket: "vault", Key: "a"}, true)
+		const holdIsOn = true
+		return c.s3.PutObjectLegalHold(t.Context(), s3api.Object{Bucket: "vault", Key: "a"}, holdIsOn)
 	})
 	if err == nil || !strings.Contains(err.Error(), "nothing is deleted") {
 		t.Errorf("got %v", err)
@@ -182,7 +200,9 @@ func TestPurgeAfterLockOfOtherAccount(t *testing.T) {
 		friend+`"},"Action":"s3:*","Resource":"arn:aws:s3:::vault/*"}]}`))
 	err := c.purgeWith("DELETE /buckets/vault", func() error {
 		owned := s3api.Object{Bucket: "vault", Key: "a"}
-		return c.client(c.AccessKey, c.SecretKey).PutObjectLegalHold(t.Context(), owned, true)
+		// These are the keys of the first account, which the bucket's policy lets in.
+		const holdIsOn = true
+		return c.client(c.AccessKey, c.SecretKey).PutObjectLegalHold(t.Context(), owned, holdIsOn)
 	})
 	if err == nil || !strings.Contains(err.Error(), "has just protected 1 version") {
 		t.Errorf("got %v", err)
@@ -214,7 +234,8 @@ func TestPurgeIsRepeated(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	c.want(t, "account show shop@example.com", `state +disabled.*buckets +1`)
-	must.Succeed(t, c.purgeWith("none", nil))
+	const noRequest = "none" // no request begins like this, so the second run is not disturbed
+	must.Succeed(t, c.purgeWith(noRequest, nil))
 	c.want(t, "bucket list", `CREATED\n$`)
 }
 
@@ -223,7 +244,11 @@ func TestPurgeIsRepeated(t *testing.T) {
 func TestPurgeAfterLateBucket(t *testing.T) {
 	t.Parallel()
 	c := newCustomer(t)
-	must.Succeed(t, c.purgeWith("PATCH /users/", func() error { return c.s3.CreateBucket(t.Context(), "late", false) }))
+	// The PATCH is the request that disables the account, just after the preview.
+	const objectLock = false
+	must.Succeed(t, c.purgeWith("PATCH /users/", func() error {
+		return c.s3.CreateBucket(t.Context(), "late", objectLock)
+	}))
 	c.want(t, "bucket list", `CREATED\n$`)
 }
 

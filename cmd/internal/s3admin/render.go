@@ -42,6 +42,7 @@ func secretOf(k *admin.Key) string {
 	return k.SecretKey
 }
 
+// flagsOf returns the value of the line "Flags:" for a user.
 func flagsOf(u *admin.User) string {
 	if u.System {
 		return "system"
@@ -111,9 +112,10 @@ func writeUser(w io.Writer, u *admin.User) error {
 }
 
 // writeUsers prints rows of the table of query-users: id, access key, secret key and e-mail
-// address. Further keys have rows with only the key columns.
+// address. Further keys have rows with only the key columns. Unless secrets is true, it prints ***
+// for the secret keys.
 func writeUsers(w io.Writer, users []admin.User, secrets bool) error {
-	width := 32
+	width := 32 // of the column with the secret keys
 	if secrets {
 		width = 40
 	}
@@ -233,8 +235,11 @@ func sizeOf(b *admin.Bucket) string {
 	return strconv.FormatInt(b.Usage.TotalBytes, 10)
 }
 
+// timeForm is the format of a bucket's creation time in the output for scripts.
 const timeForm = "2006-01-02T15:04:05.000Z"
 
+// writeBucketsXML prints the document of list-all-buckets -X. The function each supplies the
+// buckets: it calls its argument once for each page.
 func writeBucketsXML(w io.Writer, each func(func([]admin.Bucket) error) error) error {
 	return writeXML(w, "ListBucketsResult", "Buckets", func(add func(any) error) error {
 		return each(func(buckets []admin.Bucket) error {

@@ -25,10 +25,10 @@ read back later.`,
 			"    --endpoint https://s3.example.com --access-key AKIAEXAMPLE --secret-file - < secret",
 	})
 	name := s.withBucket()
-	var t admin.ReplicationTarget
-	s.Flags().StringVar(&t.Bucket, "to", "", "`BUCKET` on the other server")
-	s.Flags().StringVar(&t.Endpoint, "endpoint", "", "`URL` of the other server")
-	s.Flags().StringVar(&t.AccessKey, "access-key", "", "`KEY` that may write to that bucket")
+	var destination admin.ReplicationTarget
+	s.Flags().StringVar(&destination.Bucket, "to", "", "`BUCKET` on the other server")
+	s.Flags().StringVar(&destination.Endpoint, "endpoint", "", "`URL` of the other server")
+	s.Flags().StringVar(&destination.AccessKey, "access-key", "", "`KEY` that may write to that bucket")
 	file := s.Flags().String("secret-file", "", "`FILE` with the secret of the key; - is the standard input")
 	for _, flag := range []string{"to", "endpoint", "access-key", "secret-file"} {
 		s.require(flag)
@@ -38,8 +38,8 @@ read back later.`,
 		if err != nil {
 			return err
 		}
-		t.SecretKey = strings.TrimSpace(string(secret))
-		_, err = call[struct{}](ctx, c, "PUT", "/buckets/"+url.PathEscape(*name)+"/replication-target", t)
+		destination.SecretKey = strings.TrimSpace(string(secret))
+		_, err = call[struct{}](ctx, c, "PUT", "/buckets/"+url.PathEscape(*name)+"/replication-target", destination)
 		return err
 	})
 }
@@ -63,6 +63,8 @@ after a key.`,
 	name := s.withBucket()
 	after := s.Flags().String("after", "", "begin after this `KEY`")
 	return s.run(func(ctx context.Context, c *client) error {
+		// Each request handles one page of the bucket, and says after which key the next page
+		// begins.
 		var total admin.ReplicationPage
 		for next := *after; ; {
 			page, err := call[admin.ReplicationPage](ctx, c, "POST",

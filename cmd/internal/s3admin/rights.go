@@ -55,8 +55,9 @@ func findUser(ctx context.Context, c *client, text string) (string, error) {
 	return "", emailErr
 }
 
-// change reads the user that the flags name, and applies the change that f returns for them. If
-// somebody else changes the user meanwhile, it starts again.
+// change reads the user that the flags name, and applies the change that f returns for them. It
+// returns the changed user. If somebody else changes the user meanwhile, the ETag no longer
+// matches, and it starts again.
 func (s *subcommand) change(ctx context.Context, c *client, f func(u *admin.User) (admin.UserChange, error)) (
 	admin.User, error) {
 	id, err := s.userID(ctx, c)
@@ -64,7 +65,8 @@ func (s *subcommand) change(ctx context.Context, c *client, f func(u *admin.User
 		return admin.User{}, err
 	}
 	for {
-		u, etag, err := callIf[admin.User](ctx, c, "GET", "/users/"+id, "", nil)
+		const anyETag = ""
+		u, etag, err := callIf[admin.User](ctx, c, "GET", "/users/"+id, anyETag, nil)
 		if err != nil {
 			return u, err
 		}
@@ -91,6 +93,7 @@ func (s *subcommand) withIdentity() identityFlags {
 	s.addUser()
 	id := identityFlags{s, s.Flags().StringP("group", "g", "", "`NAME` of an operator group"), s.keySetFlag()}
 	s.MarkFlagsMutuallyExclusive("email", "id", "group")
+	// --account names a key set, which only a user can have.
 	s.MarkFlagsMutuallyExclusive("account", "group")
 	s.MarkFlagsOneRequired("email", "id", "group")
 	return id
@@ -125,7 +128,7 @@ type withPolicy struct {
 }
 
 func setPolicy(open opener) *cobra.Command {
-	id := newCommand(open, &cobra.Command{
+	s := newCommand(open, &cobra.Command{
 		Use:   "set-policy {-e ADDRESS | -i ID | -g GROUP} [-n KEYSET] -f FILE [-V ID]",
 		Short: "set the policy of an account, user, key set or operator group",
 		Long: `set-policy sets the policy of an account, user, key set or operator group. FILE is a JSON document
@@ -141,10 +144,10 @@ like a bucket policy, but without principals. The effect depends on who gets the
 		Example: `  ostor admin set-policy -g readers -f readers.json
   ostor admin set-policy -e bob@example.com -f - < policy.json`,
 	}).withIdentity()
-	file := id.Flags().StringP("file", "f", "", "`FILE` with the policy; - is the standard input")
-	id.require("file")
-	return id.run(func(ctx context.Context, c *client) error {
-		doc, err := readInput(id.InOrStdin(), *file, parse.PolicyLimit)
+	file := s.Flags().StringP("file", "f", "", "`FILE` with the policy; - is the standard input")
+	s.require("file")
+	return s.run(func(ctx context.Context, c *client) error {
+		doc, err := readInput(s.InOrStdin(), *file, parse.PolicyLimit)
 		if err != nil {
 			return err
 		}
@@ -156,16 +159,17 @@ like a bucket policy, but without principals. The effect depends on who gets the
 		if doc[v.Start] != '{' {
 			return fault.New(fault.Invalid, "the policy in %s is no JSON object; rm-policy removes a policy", *file)
 		}
-		path, err := id.path(ctx, c)
+		path, err := s.path(ctx, c)
 		if err != nil {
 			return err
 		}
+		// PUT creates the group if it does not exist.
 		method := "PATCH"
-		if *id.group != "" {
+		if *s.group != "" {
 			method = "PUT"
 		}
-		// The reply for a group or a key set is also decoded as a user, which has the same field
-		// for the policy.
+		// The reply is decoded as a user even for a group or a key set, because all three have the
+		// policy in the same field.
 		identity, err := call[admin.User](ctx, c, method, path, withPolicy{doc})
 		if errors.Is(err, fault.Invalid) && len(doc) <= policy.MaxBytes {
 			// Parse the file here for a better error. The API has seen the policy as one line, so
@@ -177,22 +181,22 @@ like a bucket policy, but without principals. The effect depends on who gets the
 		if err != nil {
 			return err
 		}
-		id.warnOfManagement(&identity)
-		if !*id.asJSON {
+		s.warnOfManagement(&identity)
+		if !*s.asJSON {
 			return nil
 		}
-		return writeJSON(id.OutOrStdout(), withPolicy{identity.Policy})
+		return writeJSON(s.OutOrStdout(), withPolicy{identity.Policy})
 	})
 }
 
 func queryPolicy(open opener) *cobra.Command {
-	id := newCommand(open, &cobra.Command{
+	s := newCommand(open, &cobra.Command{
 		Use:     "query-policy {-e ADDRESS | -i ID | -g GROUP} [-n KEYSET] [-V ID]",
 		Short:   "print the policy of an account, user, key set or operator group",
 		Example: "  ostor admin query-policy -g readers",
 	}).withIdentity()
-	return id.run(func(ctx context.Context, c *client) error {
-		path, err := id.path(ctx, c)
+	return s.run(func(ctx context.Context, c *client) error {
+		path, err := s.path(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -200,8 +204,8 @@ func queryPolicy(open opener) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if *id.asJSON {
-			return writeJSON(id.OutOrStdout(), p)
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), p)
 		}
 		if p.Policy == nil {
 			return fault.New(fault.NotFound, "there is no policy from set-policy. "+
@@ -211,7 +215,7 @@ func queryPolicy(open opener) *cobra.Command {
 		if err := json.Indent(&text, p.Policy, "", "  "); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintln(id.OutOrStdout(), text.String())
+		_, err = fmt.Fprintln(s.OutOrStdout(), text.String())
 		return err
 	})
 }
@@ -233,6 +237,8 @@ func removePolicy(open opener) *cobra.Command {
 		if err != nil {
 			return err
 		}
+
+		// Read the user for --json, because the reply above may be about a key set.
 		u, err := call[admin.User](ctx, c, "GET", "/users/"+id, nil)
 		return s.printRights(&u, err)
 	})
@@ -247,6 +253,7 @@ func (s *subcommand) printRights(u *admin.User, err error) error {
 	return writeJSON(s.OutOrStdout(), rightsJSON{u.ID, u.Groups, u.Policy, u.Trusts})
 }
 
+// rightsJSON is the --json output of a command that has changed the rights of a user.
 type rightsJSON struct {
 	UserID string `json:"UserId"`
 	Groups []string
@@ -281,7 +288,7 @@ func listGroups(open opener) *cobra.Command {
 	})
 }
 
-// groupFlag adds the flag that names a group.
+// groupFlag adds the required flag --group, which names an operator group, and returns its value.
 func (s *subcommand) groupFlag() (name *string) {
 	name = s.Flags().StringP("group", "g", "", "`NAME` of the operator group")
 	s.require("group")
@@ -355,35 +362,37 @@ by calling AssumeRoleWithWebIdentity. A token matches if it meets both condition
 	s.MarkFlagsOneRequired("user", "issuer")
 	s.MarkFlagsMutuallyExclusive("user", "issuer")
 	return s.run(func(ctx context.Context, c *client) error {
-		t := account.Trust{Issuer: *issuer, Audience: *audience}
+		trust := account.Trust{Issuer: *issuer, Audience: *audience}
 		for _, claim := range *claims {
 			name, value, ok := strings.Cut(claim, "=")
 			if !ok {
 				return cli.Usage(fault.New(fault.Invalid, "--claim %q: want NAME=VALUE", claim))
 			}
-			if _, twice := t.Claims[name]; twice {
+			if _, twice := trust.Claims[name]; twice {
 				return cli.Usage(fault.New(fault.Invalid, "--claim %q is given twice: add a trust for each value",
 					name))
 			}
-			if t.Claims == nil {
-				t.Claims = map[string]string{}
+			if trust.Claims == nil {
+				trust.Claims = map[string]string{}
 			}
-			t.Claims[name] = value
+			trust.Claims[name] = value
 		}
 		if *user != "" {
 			var err error
-			t.User, err = findUser(ctx, c, *user)
+			trust.User, err = findUser(ctx, c, *user)
 			if err != nil {
 				return err
 			}
 		}
-		if err := t.Check(); err != nil {
+		if err := trust.Check(); err != nil {
 			return cli.Usage(err)
 		}
 		u, err := s.change(ctx, c, func(u *admin.User) (admin.UserChange, error) {
-			trusts := append(u.Trusts, t)
+			trusts := append(u.Trusts, trust)
 			return admin.UserChange{Trusts: &trusts}, nil
 		})
+
+		// Print the ARN that a client must name to get the temporary keys.
 		if err != nil || *s.asJSON {
 			return s.printRights(&u, err)
 		}
@@ -410,6 +419,7 @@ disable the user.`,
 	})
 }
 
+// explain returns ostor admin explain, which says whether a user may do something.
 func explain(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "explain --user USER --action ACTION --resource RESOURCE [--condition NAME=VALUE] [-V ID]",

@@ -31,12 +31,15 @@ const timeout = time.Minute
 
 // target says which store a command manages, and how to reach it.
 type target struct {
-	config                   daemon.Config
+	config daemon.Config
+	// mount is the store's directory. endpoint and profile are the values of --endpoint-url and
+	// --aws-profile.
 	mount, endpoint, profile string
-	onlyReads                bool // true if the command changes nothing, so the store may be guessed
+	onlyReads                bool // true if the command changes nothing, so it may try ./ostor-data
 }
 
-// opener returns a client for a target. Tests use another opener than open.
+// opener returns a client for the store that a target names. The real one is the function open, and
+// tests supply their own.
 type opener func(ctx context.Context, t target) (*client, error)
 
 // open returns a client for the first of these that is given: an endpoint or profile, a directory,
@@ -51,7 +54,8 @@ func open(ctx context.Context, t target) (*client, error) {
 		t.mount, err = config.DirArg(nil)
 		if err != nil {
 			if cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_ENDPOINT_URL"), os.Getenv("AWS_ENDPOINT_URL_S3")) != "" {
-				return openEndpoint(ctx, "", "")
+				const fromEnvironment = ""
+				return openEndpoint(ctx, fromEnvironment, fromEnvironment)
 			}
 			if guess := config.OrDefaultDir(nil); t.onlyReads && len(guess) > 0 {
 				return openMount(t.config, guess[0])
@@ -63,6 +67,7 @@ func open(ctx context.Context, t target) (*client, error) {
 	return openMount(t.config, t.mount)
 }
 
+// rootCommand returns ostor-s3-admin with all its subcommands, which reach the store through open.
 func rootCommand(open opener) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "ostor-s3-admin",
@@ -94,14 +99,16 @@ A change takes effect on all gateways within five seconds.
 		Example: `  ostor admin list-all-buckets ./data
   ostor admin list-all-buckets --endpoint-url https://s3.example.com --aws-profile admin`,
 	}
-	root.AddCommand(createUser(open), queryUsers(open), queryUserInfo(open), setState(open, "disable-user", true),
-		setState(open, "enable-user", false), deleteUser(open), genAccessKey(open), revokeAccessKey(open),
+	const disable, enable = true, false
+	const join, leave = true, false
+	root.AddCommand(createUser(open), queryUsers(open), queryUserInfo(open), setState(open, "disable-user", disable),
+		setState(open, "enable-user", enable), deleteUser(open), genAccessKey(open), revokeAccessKey(open),
 		createAccount(open), listAccounts(open), queryAccount(open), deleteAccount(open), importMinIO(open),
 		listBuckets(open), queryBucket(open), queryUsage(open), changeOwner(open), deleteBucket(open),
 		setReplicationTarget(open), replicateBucket(open), listFailedCopies(open), retryFailedCopies(open),
 		setPolicy(open), queryPolicy(open), removePolicy(open), listPolicies(open),
 		listGroups(open), deleteGroup(open),
-		setGroup(open, "join-group", true), setGroup(open, "leave-group", false), addTrust(open), removeTrusts(open),
+		setGroup(open, "join-group", join), setGroup(open, "leave-group", leave), addTrust(open), removeTrusts(open),
 		explain(open), addTarget(open), listTargets(open), testTarget(open), removeTarget(open), applyFile(open),
 		setQuotas(open), queryQuotas(open), removeQuotas(open), setLimits(open), queryLimits(open), removeLimits(open))
 	cli.Group(root, "Accounts and users", "apply create-user query-users query-user-info disable-user enable-user "+
@@ -138,6 +145,7 @@ func newCommand(open opener, c *cobra.Command) *subcommand {
 	name, flags, _ := strings.Cut(c.Use, " ")
 	c.Use = name + " [DIR] " + flags
 	c.Args = cobra.MaximumNArgs(1)
+	// Accept an empty --mount as none, as released versions of ostor admin do.
 	c.Annotations = map[string]string{cli.EmptyMountAnnotation: "is released"}
 	if c.Long == "" {
 		c.Long = strings.ToUpper(c.Short[:1]) + c.Short[1:] + "."
@@ -150,6 +158,8 @@ func newCommand(open opener, c *cobra.Command) *subcommand {
 	c.Flags().StringVar(&s.target.endpoint, "endpoint-url", "", "reach the store through the S3 endpoint at this `URL`")
 	c.Flags().StringVar(&s.target.profile, "profile", "",
 		"`NAME` of the profile with keys and endpoint, as for the AWS tools")
+	// This --profile is an AWS profile, so package config must not take it for ostor's setting of
+	// that name.
 	if err := c.Flags().SetAnnotation("profile", config.Other, nil); err != nil {
 		panic(err) // cannot happen: the flag is defined just above
 	}
@@ -158,17 +168,19 @@ func newCommand(open opener, c *cobra.Command) *subcommand {
 	return s
 }
 
-// withUser adds the flags that name a user.
+// withUser adds the flags that name a user, and requires one of them.
 func (s *subcommand) withUser() *subcommand {
 	s.addUser()
 	s.MarkFlagsOneRequired("email", "id")
 	return s
 }
 
+// addUser adds the optional flags that name an account or user: --email, --id and --who.
 func (s *subcommand) addUser() {
 	s.email = s.Flags().StringP("email", "e", "", "e-mail `ADDRESS` of the account or user")
 	s.id = s.Flags().StringP("id", "i", "", "`ID` of the account or user, 16 hexadecimal digits")
 	s.MarkFlagsMutuallyExclusive("email", "id")
+	// --who stores its text in --id, so that the rules for --email and --id apply to it too.
 	s.Flags().Func("who", "in place of -e or -i, a `TEXT`: "+whoHelp, func(text string) error {
 		s.who = true
 		if text == "" {
@@ -193,6 +205,7 @@ func (s *subcommand) run(f func(ctx context.Context, c *client) error) *cobra.Co
 			return err
 		}
 		if f := cmd.Flag("bucket"); f != nil {
+			// Accept s3://NAME and an ARN in place of the bucket's name.
 			if err := f.Value.Set(bucketName(f.Value.String())); err != nil {
 				return err
 			}
@@ -274,7 +287,8 @@ func (s *subcommand) user(ctx context.Context, c *client) (admin.User, error) {
 	if *s.email != "" {
 		u, err := userByEmail(ctx, c, *s.email)
 		if errors.Is(err, fault.NotFound) {
-			if w, other := admin.FindWho(ctx, c.do, *s.email); other == nil {
+			// If the text is a user's name or key and not an address, say which flag takes that.
+			if w, whoErr := admin.FindWho(ctx, c.do, *s.email); whoErr == nil {
 				err = fault.New(fault.NotFound, "%v; for the user %q, write --who in place of -e", err, w)
 			}
 		}
@@ -287,6 +301,7 @@ func (s *subcommand) user(ctx context.Context, c *client) (admin.User, error) {
 	return call[admin.User](ctx, c, "GET", "/users/"+id, nil)
 }
 
+// userByEmail returns the account or user with the given e-mail address, or fault.NotFound.
 func userByEmail(ctx context.Context, c *client, address string) (admin.User, error) {
 	page, err := call[admin.UserPage](ctx, c, "GET", "/users?email="+url.QueryEscape(address), nil)
 	if err == nil && len(page.Users) == 0 {

@@ -57,7 +57,8 @@ func TestDescribeRunning(t *testing.T) {
 	}
 }
 
-// inAccount changes an account directly, without the checks of IAM.
+// inAccount calls change in a transaction on the account whose id is given, and commits it. This
+// bypasses the checks of the IAM API.
 func (s *server) inAccount(t *testing.T, id string, change func(*account.Tx)) {
 	t.Helper()
 	c := daemon.Defaults()

@@ -20,6 +20,7 @@ import (
 // of a label and a value.
 type table [][]string
 
+// add appends a row. Without cells, it appends a blank line.
 func (t *table) add(cells ...string) { *t = append(*t, cells) }
 
 // print prints value as JSON if --json is given, and otherwise the table.
@@ -30,6 +31,8 @@ func (s *subcommand) print(value any, t table) error {
 	return t.write(s.OutOrStdout())
 }
 
+// write prints the table in aligned columns. It escapes control characters, and prints "-" for an
+// empty cell.
 func (t table) write(out io.Writer) error {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
@@ -59,9 +62,9 @@ func (s *subcommand) shown(ctx context.Context, c *client, id string) string {
 	return c.namesOf(ctx, id).Of(id)
 }
 
-// namesOf returns the names of the accounts and users with some ids. It ignores errors, and returns
-// the names that it has, because a list with ids is better than no list. An endpoint of an older
-// release gives no names.
+// namesOf returns the names of the accounts and users with the given ids, along with all names that
+// it has looked up before. It ignores errors, because a list with ids is better than no list. An
+// endpoint of an older release gives no names.
 func (c *client) namesOf(ctx context.Context, ids ...string) admin.Names {
 	if c.names == nil {
 		c.names = admin.Names{}
@@ -77,9 +80,11 @@ func sizeText(bytes int64) string {
 
 // limitText returns a limit in bytes without rounding, in the unit in which it was probably typed.
 func limitText(bytes int64) string {
+	// Use the short form if it is exact.
 	if n, err := parse.Size(sizeText(bytes), parse.Byte); err == nil && n == bytes {
 		return sizeText(bytes)
 	}
+	// Otherwise use the exact form, with a space between the number and the unit.
 	exact := parse.FormatSize(bytes)
 	unit := strings.TrimLeft(exact, "0123456789")
 	return strings.TrimSuffix(exact, unit) + " " + unit
@@ -87,8 +92,10 @@ func limitText(bytes int64) string {
 
 func numberText(n int64) string { return strconv.FormatInt(n, 10) }
 
+// countText returns a number with a noun in singular or plural, as in "2 buckets".
 func countText(n int64, noun string) string { return parse.FormatCount(int(n), noun) }
 
+// timeText formats a time in UTC to the minute. It returns "" for nil.
 func timeText(t *time.Time) string {
 	if t == nil {
 		return ""

@@ -21,7 +21,7 @@ const targetURLs = `The URL has one of these forms. For TLS, add an s to the pro
   mqtt://USER@HOST/TOPIC         with QoS 1
   redis://USER@HOST/DATABASE     ?list=NAME, ?stream=NAME or ?channel=NAME`
 
-// targetFlag adds the flag that names a target.
+// targetFlag adds the required flag --name, which names a target for events, and returns its value.
 func (s *subcommand) targetFlag() (name *string) {
 	name = s.Flags().StringP("name", "n", "", "`NAME` of the target")
 	s.require("name")
@@ -107,7 +107,8 @@ func listTargets(open opener) *cobra.Command {
 }
 
 // withTarget returns a command that sends one request about the event target that --name names.
-// state is the word that it prints with --json after a success.
+// path is appended to the target's own path. state is the word that the command prints with --json
+// after a success.
 func withTarget(open opener, method, path, state string, c *cobra.Command) *cobra.Command {
 	s := newCommand(open, c)
 	name := s.targetFlag()
@@ -129,7 +130,8 @@ func testTarget(open opener) *cobra.Command {
 }
 
 func removeTarget(open opener) *cobra.Command {
-	return withTarget(open, "DELETE", "", "removed", &cobra.Command{
+	const noSubpath = ""
+	return withTarget(open, "DELETE", noSubpath, "removed", &cobra.Command{
 		Use:     "rm-target -n NAME [-V ID]",
 		Short:   "remove a target; buckets that use it drop their events",
 		Example: "  ostor admin rm-target -n hooks",

@@ -12,6 +12,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestTargets adds, lists, tests and removes a webhook as a target for events. Its token must reach
+// the webhook, and must never be printed.
 func TestTargets(t *testing.T) {
 	t.Parallel()
 	tokens := make(chan string, 1)

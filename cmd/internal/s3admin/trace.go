@@ -45,21 +45,23 @@ a user's keys show their own requests.`,
   ostor trace --id 8000000000000001c3a5c85c97cb3127`,
 	})
 	s.slow = true
+	// Refuse an empty --mount, which newCommand allows.
 	delete(s.Annotations, cli.EmptyMountAnnotation)
 	for _, name := range strings.Fields("cluster-key run-dir log log-json tls-cert tls-key tls-ca") {
 		s.Flag(name).Hidden = true
 	}
 	var o trace.Options
-	f := &o.Query.Filter
+	filter := &o.Query.Filter
 	flags := s.Flags()
-	flags.StringVar(&f.ID, "id", "", "only the request with this `ID`, from x-amz-request-id or a client's error")
-	flags.StringVarP(&f.User, "user", "u", "", "only from this account or user: a `NAME`, address, access key or id")
-	flags.StringVar(&f.AccessKey, "access-key", "", "only with this access `KEY` or its temporary keys")
+	flags.StringVar(&filter.ID, "id", "", "only the request with this `ID`, from x-amz-request-id or a client's error")
+	flags.StringVarP(&filter.User, "user", "u", "",
+		"only from this account or user: a `NAME`, address, access key or id")
+	flags.StringVar(&filter.AccessKey, "access-key", "", "only with this access `KEY` or its temporary keys")
 	address := flags.StringP("bucket", "b", "", "only for this `BUCKET`, or below s3://BUCKET/PREFIX")
 	prefix := flags.String("prefix", "", "only for keys that begin with `PREFIX`")
-	flags.StringVar(&f.Operation, "operation", "", "only this `OPERATION`, such as GetObject")
-	flags.StringSliceVar(&f.Statuses, "status", nil, "only with this `STATUS`, such as 403, 5xx or AccessDenied")
-	flags.BoolVar(&f.Failed, "failed", false, "only requests that failed")
+	flags.StringVar(&filter.Operation, "operation", "", "only this `OPERATION`, such as GetObject")
+	flags.StringSliceVar(&filter.Statuses, "status", nil, "only with this `STATUS`, such as 403, 5xx or AccessDenied")
+	flags.BoolVar(&filter.Failed, "failed", false, "only requests that failed")
 	slow := flags.Bool("slow", false, "only requests that took at least a second")
 	atLeast := flags.String("slower-than", "", "only requests that took at least this `TIME`, such as 200ms")
 	since := flags.String("since", "", "show past requests since this `TIME`, such as 1h or 2026-12-31")
@@ -68,38 +70,42 @@ a user's keys show their own requests.`,
 	flags.BoolVarP(&o.Verbose, "verbose", "v", false, "show all that is known about each request")
 	s.MarkFlagsMutuallyExclusive("slow", "slower-than")
 	s.MarkFlagsMutuallyExclusive("id", "follow")
+
+	// Check the flags, and complete the filter, before the command connects to the store.
 	s.PreRunE = func(*cobra.Command, []string) (err error) {
-		f.ID = parse.Trim(f.ID)
-		f.AccessKey = parse.Trim(f.AccessKey)
-		f.SetAddress(*address)
+		filter.ID = parse.Trim(filter.ID)
+		filter.AccessKey = parse.Trim(filter.AccessKey)
+		filter.SetAddress(*address)
 		switch {
-		case *address != "" && f.Bucket == "":
+		case *address != "" && filter.Bucket == "":
 			return usage("--bucket %s names no bucket", cli.Quote(*address))
-		case f.Prefix != "" && *prefix != "":
+		case filter.Prefix != "" && *prefix != "":
 			return usage("--bucket has a prefix already: leave out --prefix")
 		case strings.HasPrefix(*prefix, "s3://"):
 			return usage("--prefix is the beginning of a key: give an s3:// address with --bucket")
-		case flags.Changed("access-key") && f.AccessKey == "":
+		case flags.Changed("access-key") && filter.AccessKey == "":
 			return usage("--access-key is empty")
 		case o.Query.Limit < 1:
 			return usage("--limit must be at least 1")
 		case *slow:
-			f.AtLeast = requests.Slow
+			filter.AtLeast = requests.Slow
 		case *atLeast != "":
-			f.AtLeast, err = parse.Duration(*atLeast)
+			filter.AtLeast, err = parse.Duration(*atLeast)
 			if err != nil {
 				return cli.Usage(fault.Wrap(fault.Invalid, err, "--slower-than"))
 			}
 		}
-		f.Prefix += *prefix
+		filter.Prefix += *prefix
 		o.Query.Since, err = cli.ParseTime("since", *since, time.Now())
 		if err != nil {
 			return err
 		}
-		return cli.Usage(f.Check())
+		return cli.Usage(filter.Check())
 	}
 	return cli.TakeMount(s.run(func(ctx context.Context, c *client) error {
-		f.User, o.Unknown = tracedUser(ctx, c, f.User)
+		// Go on if the user is not found, because a deleted user can have past requests. trace.Run
+		// decides whether to report o.Unknown.
+		filter.User, o.Unknown = tracedUser(ctx, c, filter.User)
 		if o.Unknown != nil && !errors.Is(o.Unknown, fault.NotFound) {
 			return o.Unknown
 		}
@@ -125,6 +131,7 @@ func askRequests(c *client) requests.Ask {
 	})
 }
 
+// usage returns a usage error, with which the command exits with code 2.
 func usage(format string, args ...any) error {
 	return cli.Usage(fault.New(fault.Invalid, format, args...))
 }
@@ -160,7 +167,7 @@ func tracedUser(ctx context.Context, c *client, text string) (string, error) {
 	if strings.EqualFold(text, who.Account) || strings.EqualFold(text, who.User) || who.IsQualified(text) {
 		return who.ID, nil
 	}
-	// The text is an access key or the like, or the lookup has failed because the name servers are
-	// unreachable.
+	// Keep the text: it is an access key or the like, or the lookup has failed because the name
+	// servers are unreachable.
 	return text, nil
 }

@@ -62,7 +62,8 @@ func (s *subcommand) userIDOrDeleted(ctx context.Context, c *client) (string, er
 		return id, err
 	}
 
-	// Only a deleted account counts here. In all other cases the first error is the right one.
+	// Search again, including deleted accounts. If that finds nothing, or an account that still
+	// exists, the first error stands.
 	w, findErr := admin.FindWhoOrDeleted(ctx, c.do, cmp.Or(*s.email, *s.id))
 	isLiving := findErr == nil && w.Deleted.IsZero()
 	if isMissing(findErr) || isLiving {
@@ -81,6 +82,8 @@ func historyOwner(ctx context.Context, c *client, text string) (string, error) {
 	return w.ID, err
 }
 
+// usageVerb returns the subcommand usage of ostor account or ostor bucket. noun is "account" or
+// "bucket", and example is a name for the help.
 func usageVerb(open opener, noun, example string) *cobra.Command {
 	v := newVerb(open, "usage "+strings.ToUpper(noun), "show stored bytes, requests and traffic over time",
 		`usage shows the stored bytes, requests and traffic over time, for example for a bill. It prints a
@@ -93,18 +96,19 @@ TIME is a duration before now (24h, 7d), a day (2026-12-31), or a moment (2026-1
 	report := v.withUsageFlags()
 	report.units = true
 	return v.do(func(ctx context.Context, c *client) error {
+		const noBucket, noAccount = "", ""
 		if noun == "bucket" {
 			bucket, err := findBucket(ctx, c, v.names[0])
 			if err != nil {
 				return err
 			}
-			return report.show(ctx, c, bucket, "")
+			return report.show(ctx, c, bucket, noAccount)
 		}
 		id, err := historyOwner(ctx, c, v.names[0])
 		if err != nil {
 			return err
 		}
-		return report.show(ctx, c, "", id)
+		return report.show(ctx, c, noBucket, id)
 	})
 }
 
@@ -116,6 +120,7 @@ type usageReport struct {
 	units    bool // true to print sizes with units, and not in bytes
 }
 
+// withUsageFlags adds the flags --from, --to and --csv, and returns the report that obeys them.
 func (s *subcommand) withUsageFlags() *usageReport {
 	r := &usageReport{subcommand: s, from: s.Flags().String("from", "30d", "`TIME` at which the period begins"),
 		to:    s.Flags().String("to", "", "`TIME` at which the period ends (default: now)"),
@@ -124,8 +129,8 @@ func (s *subcommand) withUsageFlags() *usageReport {
 	return r
 }
 
-// show prints the usage history of a bucket, or of the account with an id. If both are empty, it
-// prints the history of the whole volume.
+// show prints the usage history of a bucket, or of the account whose id is given. If bucket and id
+// are both empty, it prints the history of the whole volume.
 func (r *usageReport) show(ctx context.Context, c *client, bucket, id string) error {
 	query := url.Values{}
 	for _, f := range []struct{ name, text string }{{"from", *r.from}, {"to", *r.to}} {
@@ -151,12 +156,15 @@ func (r *usageReport) show(ctx context.Context, c *client, bucket, id string) er
 	case *r.asJSON:
 		return writeJSON(r.OutOrStdout(), h)
 	case *r.asCSV:
-		return h.WriteCSV(r.OutOrStdout(), bucket == "" && id == "")
+		isWholeVolume := bucket == "" && id == ""
+		return h.WriteCSV(r.OutOrStdout(), isWholeVolume)
 	case len(h.Points) == 0:
 		_, err := fmt.Fprintln(r.ErrOrStderr(), "nothing is recorded for this time. The usage of an hour is known "+
 			"some minutes after its end")
 		return err
 	}
+
+	// Print a table with one line for each hour or day.
 	form := time.DateOnly
 	if h.Step == "hour" {
 		form = "2006-01-02T15:04Z"

@@ -20,6 +20,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
+// createUser returns ostor admin create-user. It creates an account, or with --owner a user in one.
 func createUser(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "create-user -e ADDRESS [-S | --owner ACCOUNT] [-V ID]",
@@ -51,7 +52,8 @@ so grant rights with set-policy or join-group.`,
 			return err
 		}
 		if *s.asJSON {
-			return writeJSON(s.OutOrStdout(), jsonUser(&u, true))
+			const withSecrets = true
+			return writeJSON(s.OutOrStdout(), jsonUser(&u, withSecrets))
 		}
 		return writeCreated(s.OutOrStdout(), &u)
 	})
@@ -99,6 +101,8 @@ directory, because an endpoint never sends them.`,
 			}
 			filter.Set("owner", id)
 		}
+
+		// All forms but the table for people are written page by page, as the users arrive.
 		w := bufio.NewWriter(s.OutOrStdout())
 		switch {
 		case *s.asJSON:
@@ -140,7 +144,8 @@ func queryUserInfo(open opener) *cobra.Command {
 	}).withUser()
 	return s.runForUser(func(ctx context.Context, c *client, u *admin.User) error {
 		if *s.asJSON {
-			return writeJSON(s.OutOrStdout(), jsonUser(u, true))
+			const withSecrets = true
+			return writeJSON(s.OutOrStdout(), jsonUser(u, withSecrets))
 		}
 		return writeUser(s.OutOrStdout(), u)
 	})
@@ -212,7 +217,7 @@ secret key, or reads the secret key from standard input.`,
   ostor admin gen-access-key -e user@email.com -k AKIAIOSFODNN7EXAMPLE < secret.txt
   ostor admin gen-access-key -e user@email.com --expires 2027-01-31`,
 	}).withUser()
-	account := s.Flags().StringP("account", "n", "",
+	keySet := s.Flags().StringP("account", "n", "",
 		"`NAME` of the key set that gets the key (default: none)")
 	key := s.Flags().StringP("key", "k", "", "import this existing access `KEY` instead of generating one")
 	expires := s.expiresFlag()
@@ -221,7 +226,7 @@ secret key, or reads the secret key from standard input.`,
 		if err != nil {
 			return err
 		}
-		n.Account = *account
+		n.Account = *keySet
 		id, err := s.userID(ctx, c)
 		if err != nil {
 			return err
@@ -242,6 +247,7 @@ secret key, or reads the secret key from standard input.`,
 	})
 }
 
+// expiresFlag adds the flag --expires for a new access key, and returns its value.
 func (s *subcommand) expiresFlag() *string {
 	return s.Flags().String("expires", "",
 		"`TIME` when the key stops working: 30d, 2027-01-31 (midnight UTC), 2027-01-31T12:00:00Z or never")
@@ -276,6 +282,7 @@ func (s *subcommand) printUsers(ctx context.Context, c *client, filter url.Value
 		names := c.namesOf(ctx, owners...)
 		for i := range users {
 			u := &users[i]
+			// A root user has no owner, so their own address is that of the account.
 			w := u.Who(cmp.Or(names.Of(u.Owner), u.Email))
 			keys := keysOf(w, u, secrets)
 			if len(keys) == 0 {
@@ -289,11 +296,14 @@ func (s *subcommand) printUsers(ctx context.Context, c *client, filter url.Value
 	}); err != nil {
 		return err
 	}
+
+	// Sort the rows below the heading by account and user, which are the first two columns.
 	slices.SortStableFunc(t[1:], func(a, b []string) int { return slices.Compare(a[:2], b[:2]) })
 	return s.print(nil, t)
 }
 
-// readSecret reads a secret key without showing it.
+// readSecret reads a secret key from the standard input. On a terminal it prompts for it, and does
+// not echo it.
 func readSecret(s *subcommand) (string, error) {
 	if in, ok := s.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
 		fmt.Fprint(s.ErrOrStderr(), "Secret key: ")
@@ -304,8 +314,8 @@ func readSecret(s *subcommand) (string, error) {
 	return nonEmpty(parse.SecretLine(s.InOrStdin()))
 }
 
-// nonEmpty refuses an empty secret key. The API would replace it with a random secret, which the
-// user would never see.
+// nonEmpty passes on the result of reading a secret key, but turns an empty key into an error. The
+// API would replace an empty key with a random secret, which the user would never see.
 func nonEmpty(secret string, err error) (string, error) {
 	if err == nil && secret == "" {
 		err = fault.New(fault.Invalid, "standard input has no secret key")
