@@ -42,6 +42,7 @@ func tempFile(t *testing.T, name, text string) string {
 // PEM.
 func behindTLS(t *testing.T, s *ostor.Server) (address, authority string) {
 	t.Helper()
+	// Make the CA, and a certificate from it for 127.0.0.1.
 	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must.Succeed(t, err)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -53,6 +54,8 @@ func behindTLS(t *testing.T, s *ostor.Server) (address, authority string) {
 	leaf := &x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotAfter: ca.NotAfter}
 	own, err := x509.CreateCertificate(rand.Reader, leaf, ca, key.Public(), caKey)
 	must.Succeed(t, err)
+
+	// Put a TLS proxy with that certificate in front of the store.
 	u, err := url.Parse(s.Endpoint)
 	must.Succeed(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(u)
@@ -68,6 +71,7 @@ func behindTLS(t *testing.T, s *ostor.Server) (address, authority string) {
 
 // TestMigrateWithPrivateCAs migrates between two stores that each have their own CA.
 func TestMigrateWithPrivateCAs(t *testing.T) {
+	// Hide the developer's own AWS settings.
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {
 			t.Setenv(name, "")
@@ -77,6 +81,8 @@ func TestMigrateWithPrivateCAs(t *testing.T) {
 		"SOURCE_ACCESS_KEY_ID": rootKey, "SOURCE_SECRET_ACCESS_KEY": rootSecret, "XDG_STATE_HOME": ""} {
 		t.Setenv(name, value)
 	}
+
+	// Start both stores behind TLS, and write good and bad bundles of CAs.
 	target := startWithRootKey(t)
 	from, fromPEM := behindTLS(t, startWithRootKey(t, "photos"))
 	to, toPEM := behindTLS(t, target)
@@ -86,8 +92,8 @@ func TestMigrateWithPrivateCAs(t *testing.T) {
 	bad := tempFile(t, "bad.pem", "no PEM")
 	missing := filepath.Join(t.TempDir(), "missing.pem")
 
-	// The copy begins with the keys of this second system account. With --iam, it must switch to
-	// the account that has the source's root key.
+	// Create a second system account in the target. The copy begins with its keys. With --iam, the
+	// copy must switch to the account that has the source's root key.
 	u, err := url.Parse(target.Endpoint)
 	must.Succeed(t, err)
 	root := &s3client.Client{Endpoint: *u, Send: testhttp.Client.Do,
@@ -110,6 +116,7 @@ func TestMigrateWithPrivateCAs(t *testing.T) {
 			"aws_secret_access_key = migration-secret\nca_bundle = %s\n"
 		old = "--source-profile=old "
 	)
+	// source and target are the ca_bundle of the two profiles, and variable is AWS_CA_BUNDLE.
 	for _, tc := range []struct {
 		name, source, target, variable, flags string
 		fails                                 bool

@@ -66,6 +66,8 @@ func TestMigrateWithRootKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// manage calls the target's management API with the root key.
 	manage := func(method, path string, request any) admin.UserPage {
 		t.Helper()
 		send := e.As(aws.Credentials{AccessKeyID: rootKey, SecretAccessKey: rootSecret})
@@ -82,6 +84,7 @@ func TestMigrateWithRootKey(t *testing.T) {
 	userPath := func(key string) string {
 		return "/users/" + manage(http.MethodGet, "/users?key="+key, nil).Users[0].ID
 	}
+	// migrate runs the command, and checks its success and a part of its output.
 	migrate := func(succeeds bool, says string, args ...string) {
 		t.Helper()
 		var out strings.Builder
@@ -93,12 +96,14 @@ func TestMigrateWithRootKey(t *testing.T) {
 			t.Fatalf("%s: %v; want success: %t, and %q in\n%s", args, err, succeeds, says, &out)
 		}
 	}
+	// sees checks which buckets a key can list in the target.
 	sees := func(key, secret, want string) {
 		t.Helper()
 		client := &s3api.Client{Endpoint: to.Endpoint, Send: testhttp.Client.Do,
 			Keys: s3client.Keys{AccessKey: key, SecretKey: secret}}
 		got := ""
-		if list, err := client.ListBuckets(t.Context(), "", "", 100); err == nil {
+		const noPrefix, firstPage, limit = "", "", 100
+		if list, err := client.ListBuckets(t.Context(), noPrefix, firstPage, limit); err == nil {
 			for _, b := range list.Buckets {
 				got += b.Name + " "
 			}
@@ -108,26 +113,34 @@ func TestMigrateWithRootKey(t *testing.T) {
 		}
 	}
 
-	addUser("migration", true)
-	migrate(true, "1 buckets", "--bucket", "photos")
-	migrate(true, "photos: its owner changes", "--iam", export, "--dry-run")
-	migrate(false, "Nothing was changed", "--iam", export, "--compare", "--bucket", "photos")
+	const succeeds, fails = true, false
+	const systemAccount, customer = true, false
+
+	// Without --iam, the account that runs the copy owns the bucket. A dry run and a comparison
+	// with --iam change nothing.
+	addUser("migration", systemAccount)
+	migrate(succeeds, "1 buckets", "--bucket", "photos")
+	migrate(succeeds, "photos: its owner changes", "--iam", export, "--dry-run")
+	migrate(fails, "Nothing was changed", "--iam", export, "--compare", "--bucket", "photos")
 	sees("migration", "migration-secret", "photos ")
 	sees("alice", "alice-secret-1", "")
 
-	addUser("ops", false) // the export has this key too
-	migrate(false, "ops@example.com has the access key ops already", "--iam", export, "--bucket", "texts")
+	// The export has the key ops too, so the import fails while a customer has that key. Afterwards
+	// the buckets belong to the account with the root key, and all imported keys see them.
+	addUser("ops", customer)
+	migrate(fails, "ops@example.com has the access key ops already", "--iam", export, "--bucket", "texts")
 	manage(http.MethodDelete, userPath("ops"), nil)
-	migrate(true, "belong to admin@ostor.local", "--iam", export)
-	migrate(true, "both stores have the same", "--iam", export, "--compare")
-	migrate(true, "both stores have the same")
+	migrate(succeeds, "belong to admin@ostor.local", "--iam", export)
+	migrate(succeeds, "both stores have the same", "--iam", export, "--compare")
+	migrate(succeeds, "both stores have the same")
 	for key, secret := range map[string]string{rootKey: rootSecret, "alice": "alice-secret-1",
 		"AKROOT00000000000001": "secret-of-the-root-account"} {
 		sees(key, secret, "photos texts ")
 	}
 
+	// A secret key that was changed in ostor makes the next import fail.
 	manage(http.MethodPut, userPath("alice")+"/keys/alice", admin.KeyChange{SecretKey: "another-secret"})
-	migrate(false, "user alice: ostor has this access key with another secret key", "--iam", export)
+	migrate(fails, "user alice: ostor has this access key with another secret key", "--iam", export)
 }
 
 // TestDryRunChecksUsers checks that a dry run finds users that cannot be imported, even without a
@@ -135,6 +148,7 @@ func TestMigrateWithRootKey(t *testing.T) {
 func TestDryRunChecksUsers(t *testing.T) {
 	const format = `{"version":"1","format":"fs","fs":{"version":"2"}}`
 	dir := t.TempDir()
+	// The drive has the users bob and Bob, whose names ostor cannot tell apart.
 	user := &fstest.MapFile{Data: []byte(`{"credentials":{"secretKey":"some-secret"}}`)}
 	if err := os.CopyFS(dir, fstest.MapFS{
 		".minio.sys/format.json":                        {Data: []byte(format)},

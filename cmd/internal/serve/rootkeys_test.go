@@ -18,7 +18,9 @@ func inFakeImage(t *testing.T, items ...string) {
 	t.Chdir(t.TempDir())
 	for _, name := range []string{"ROOT_USER", "ROOT_PASSWORD", "ROOT_USER_FILE", "ROOT_PASSWORD_FILE",
 		"API_ROOT_ACCESS"} {
-		t.Setenv("MINIO_"+name, "") // Reading config.env sets these, so they need a cleanup.
+		// The code under test sets these when it reads config.env. Setenv makes the test restore
+		// them.
+		t.Setenv("MINIO_"+name, "")
 	}
 	for _, item := range append([]string{"HOME=.", "OSTOR_MOUNT=" + imageDir, "OSTOR_LOCAL_DIR=" + imageLocal,
 		`drive/.minio.sys/format.json={"version":"1","format":"fs","fs":{"version":"2"}}`}, items...) {
@@ -38,8 +40,9 @@ const (
 	rootIsOff    = storedConfig + `{"api":{"_":[{"key":"root_access","value":"off"}]}}`
 )
 
-// TestRootKeysOfImage checks which of the many sources of MinIO's root keys wins in the image. want
-// is "ACCESS:SECRET NOROOTACCESS", or a part of the error.
+// TestRootKeysOfImage checks which of the many sources of MinIO's root keys wins in the container
+// image. want has the form "ACCESS:SECRET BOOL", where BOOL is the option NoRootAccess, or is a
+// part of the error.
 func TestRootKeysOfImage(t *testing.T) {
 	const (
 		env     = "MINIO_ROOT_USER=env MINIO_ROOT_PASSWORD=env-secret "
@@ -90,6 +93,8 @@ func TestRootKeysOfImage(t *testing.T) {
 	}
 }
 
+// TestCopyTakesOnlyKeysOfMinIO checks that a copy from a drive does not take ostor's own root keys,
+// or MinIO's default keys, for those of the drive.
 func TestCopyTakesOnlyKeysOfMinIO(t *testing.T) {
 	inFakeImage(t, "OSTOR_ROOT_USER=target", "OSTOR_ROOT_PASSWORD=target-secret")
 	if o, err := new(migrateOptions).driveOptions("drive"); err != nil || o.AccessKey+o.SecretKey != "" {
@@ -97,11 +102,14 @@ func TestCopyTakesOnlyKeysOfMinIO(t *testing.T) {
 	}
 }
 
+// TestSecretsLeaveOlderStoresAlone checks that the secret files of MinIO's image give the root keys
+// to an existing store only if it began with them, as its marker file minio-secrets shows.
 func TestSecretsLeaveOlderStoresAlone(t *testing.T) {
 	inFakeImage(t, "access_key=file", "secret_key=file-secret", "newer/minio-secrets=")
 	for local, want := range map[string]string{"older": "env", "newer": "file"} {
 		s := start{config: daemon.Config{Local: local, RootUser: "env", RootPassword: "env-secret"}}
-		if err := s.chooseKeys(false, ""); err != nil {
+		const isNew, noConfigDir = false, ""
+		if err := s.chooseKeys(isNew, noConfigDir); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := s.config.RootKey(); err != nil || got.AccessKey != want {
@@ -110,6 +118,8 @@ func TestSecretsLeaveOlderStoresAlone(t *testing.T) {
 	}
 }
 
+// TestRootAccessStaysOff checks that later starts ignore MinIO's root keys if the import found its
+// root access off, and that MINIO_API_ROOT_ACCESS overrides this in both directions.
 func TestRootAccessStaysOff(t *testing.T) {
 	inFakeImage(t, "drive/.ostor.sys/"+daemon.ImportDir+"/file=")
 	for _, c := range []struct {
@@ -128,6 +138,7 @@ func TestRootAccessStaysOff(t *testing.T) {
 	}
 }
 
+// TestCertificateAtHome checks that ostor server finds MinIO's certificate in ~/.minio/certs.
 func TestCertificateAtHome(t *testing.T) {
 	inFakeImage(t, ".minio/certs/public.crt=")
 	var c daemon.Config

@@ -25,6 +25,7 @@ func TestPrintServer(t *testing.T) {
 			if !strings.Contains(out.String(), s3.AccessKey) || !strings.Contains(out.String(), secret) {
 				t.Errorf("secret %q, JSON %t: lacks a key\n%s", secret, asJSON, out.String())
 			}
+			// Only the text for people names the command, and the JSON does not.
 			want := "ostor account show admin@ostor.local --secrets --mount data"
 			if got := strings.Contains(out.String(), want); got == asJSON {
 				t.Errorf("secret %q, JSON %t: says how to show the key: %t\n%s", secret, asJSON, got, out.String())
@@ -55,12 +56,14 @@ func TestHealth(t *testing.T) {
 			t.Errorf("%s, HTTPS %t, status %d: %v", listen, https, status, err)
 		}
 	}
-	check("0.0.0.0:"+port, false, true)
-	check(":"+port, false, true)
-	check(secure.Listener.Addr().String(), true, true)
+	const overHTTP, overHTTPS = false, true
+	const ready, notReady = true, false
+	check("0.0.0.0:"+port, overHTTP, ready)
+	check(":"+port, overHTTP, ready)
+	check(secure.Listener.Addr().String(), overHTTPS, ready)
 	status = http.StatusServiceUnavailable
-	check(":"+port, false, false)
+	check(":"+port, overHTTP, notReady)
 	plain.Close()
-	check(":"+port, false, false)
-	check("nonsense", false, false)
+	check(":"+port, overHTTP, notReady)
+	check("nonsense", overHTTP, notReady)
 }
