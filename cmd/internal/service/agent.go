@@ -14,6 +14,7 @@ import (
 
 // Agent returns ostor-agentd.
 func Agent() *cobra.Command {
+	// The wrappers around RunE below set these two variables before the agent runs.
 	var process *daemon.AgentProcess
 	followsMoves := false
 	cmd := agentCommand(func(ctx context.Context, p *daemon.Process) error {
@@ -32,6 +33,7 @@ func Agent() *cobra.Command {
 	return cmd
 }
 
+// agentCommand returns the command with its help and settings. run runs the agent.
 func agentCommand(run func(context.Context, *daemon.Process) error) *cobra.Command {
 	return config.WarnOfVariables(config.Process(&cobra.Command{
 		Use:   "ostor-agentd DIR",
@@ -70,6 +72,7 @@ On the only host of a cluster. Other hosts can't reach its services:
 	}, settings.Agentd, run))
 }
 
+// runAgent runs the agent of this host until it stops, together with the schedule of backups.
 func runAgent(ctx context.Context, process *daemon.AgentProcess, p *daemon.Process) error {
 	if err := schedule.Check(p.Config, p.Path); err != nil {
 		return err

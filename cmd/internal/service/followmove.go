@@ -9,9 +9,10 @@ import (
 	"ostor/internal/cli"
 )
 
-// followingMoves makes an agent that was given no directory follow its store after ostor cluster
-// move: the agent waits for the move's last step. It does so before it reads its settings, because
-// some of them are in the store. *follows is set to true for such an agent.
+// followingMoves wraps the command of an agent. If the agent was given no directory, it waits for
+// the last step of any ostor cluster move, and then uses the store's new directory. It does so
+// before it reads its settings, because some of them are in the store. *follows is set to true for
+// such an agent.
 func followingMoves(cmd *cobra.Command, follows *bool) *cobra.Command {
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -32,7 +32,9 @@ move or restart. It prints "ready URL" once it serves.
 	}, settings.S3GW, runGateway))
 }
 
+// runGateway runs an S3 gateway and the console until ctx is cancelled.
 func runGateway(ctx context.Context, p *daemon.Process) (err error) {
+	// Find the volume's servers and its accounts.
 	sockets := p.GatewaySockets()
 	if err := p.ReadGatewayFiles(); err != nil {
 		return err
@@ -50,6 +52,8 @@ func runGateway(ctx context.Context, p *daemon.Process) (err error) {
 	if err != nil {
 		return err
 	}
+
+	// Start to serve. The listening socket may come from the agent.
 	l, err := sockets.ListenS3(p.Config.Listen)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "listen for S3; choose another address with --listen")
@@ -59,7 +63,8 @@ func runGateway(ctx context.Context, p *daemon.Process) (err error) {
 	if err != nil {
 		return err
 	}
-	console, err := server.ServeConsole(&p.Config, true)
+	const sharedPort = true // All gateways of a host serve the console on the same port.
+	console, err := server.ServeConsole(&p.Config, sharedPort)
 	if err != nil {
 		return errors.Join(err, server.Shutdown(ctx))
 	}
@@ -67,6 +72,9 @@ func runGateway(ctx context.Context, p *daemon.Process) (err error) {
 		p.Log.Info("serving the console", "url", console)
 	}
 	fmt.Println("ready", server.URL)
+
+	// Serve blocks until ctx is cancelled. The delay then lets a load balancer notice the stop
+	// before connections are refused.
 	sockets.Serve(ctx, server)
 	if p.Config.ShutdownDelay > 0 {
 		server.Drain()

@@ -21,19 +21,20 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 		return err
 	}
 	volume, err := discovery.VolumeOf(p.FS, id)
-	// A real start checks the service by itself, so the check is only needed here for a dry run, or
-	// to find the volume.
+	// Check the service's files if its volume was not found, or in a dry run. A real start makes
+	// that check itself.
 	if err != nil || p.Config.DryRun {
-		past, err := discovery.CheckService(p.FS, id)
+		history, err := discovery.CheckService(p.FS, id)
 		// Ignore fault.Precondition, which says that the service's files are lost. A dry run only
 		// tests this host, and a real start returns that error itself.
 		if err != nil && !errors.Is(err, fault.Precondition) {
 			return err
 		}
-		volume = past.Volume
+		volume = history.Volume
 	}
 	p.LeaveCachingToGateways()
-	topology, err := p.ServerTopology(discovery.Volume{ID: volume}) // It loads the volume, given only the id.
+	// ServerTopology needs only the id of the volume, and loads the rest.
+	topology, err := p.ServerTopology(discovery.Volume{ID: volume})
 	if err != nil {
 		return err
 	}
@@ -41,6 +42,8 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	if p.Config.DryRun {
 		return nil // All steps that need no ownership of the service have worked.
 	}
+
+	// Start the server, and serve until ctx is cancelled or the service is removed from its volume.
 	defer p.Trace(program, id.String())()
 	var s *daemon.Service
 	if kind == cluster.TypeName {
@@ -58,7 +61,7 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	ctx, cancel := topology.UntilRemoved(ctx, id)
 	defer cancel()
 	if kind == cluster.TypeObject {
-		go p.GrowClass(ctx, topology, s) // Nothing waits for it: it ends with the process.
+		go p.GrowClass(ctx, topology, s) // Nothing waits for this goroutine, which ends with ctx.
 	}
 	if err := p.WatchLapse(ctx, s); err != nil {
 		return errors.Join(err, s.Stop(context.WithoutCancel(ctx)))
