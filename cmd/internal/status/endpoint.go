@@ -11,10 +11,11 @@ import (
 )
 
 // Ask returns the state of a cluster as one of its gateways sees it. The report has no directory
-// and no held requests, and its version is the gateway's. A gateway before 0.6.0 sends no counts of
-// hosts and services.
+// and no held requests, and its version is the gateway's. A gateway of a release before 0.6.0 sends
+// no counts of hosts and services.
 func Ask(ctx context.Context, send admin.Sender) (*Report, error) {
-	c, _, err := admin.Call[admin.Cluster](ctx, send, http.MethodGet, "/cluster", "", nil)
+	const anyETag = ""
+	c, _, err := admin.Call[admin.Cluster](ctx, send, http.MethodGet, "/cluster", anyETag, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -24,6 +25,8 @@ func Ask(ctx context.Context, send admin.Sender) (*Report, error) {
 			return nil, fmt.Errorf("the health in the gateway's reply: %w", err)
 		}
 	}
+	// Take the problems and notes from the reply's own lists, replacing any that came with the
+	// health.
 	r.Problems = []health.Problem{}
 	for _, p := range c.Problems {
 		r.Problems = append(r.Problems, health.Problem{ID: health.ID(p.ID), Cause: p.Cause, Host: p.Host, What: p.What,

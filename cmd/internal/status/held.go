@@ -39,6 +39,8 @@ type Held []Wait
 func HeldIn(hosts []daemon.HostMetrics) Held {
 	waits := map[string]int{}
 	for _, h := range hosts {
+		// Find the gateways whose mount has stalled. Count all their running requests, and for
+		// other gateways only the held ones.
 		stalled := map[string]bool{} // by gateway
 		for _, m := range h.Families[daemon.ConnectivityMetric].GetMetric() {
 			if label(m, "state") == discovery.Stalled.String() {
@@ -66,8 +68,8 @@ func HeldIn(hosts []daemon.HostMetrics) Held {
 	return all
 }
 
-// awaited returns what the requests of a series wait for, as in Wait.For. If the series names no
-// service, the gateway itself is writing to the mount.
+// awaited returns what the held requests in one series of the metric wait for, as in Wait.For. If
+// its label names no service, the gateway itself is writing to the mount.
 func awaited(m *dto.Metric) string {
 	what := label(m, "waits_for")
 	if id, err := cluster.ParseID(what); err != nil || id == 0 {
@@ -76,6 +78,7 @@ func awaited(m *dto.Metric) string {
 	return what
 }
 
+// label returns the value of a metric's label, or "" if it has no such label.
 func label(m *dto.Metric, name string) string {
 	for _, l := range m.Label {
 		if l.GetName() == name {
@@ -97,6 +100,7 @@ func (h Held) String() string {
 			break
 		}
 		what := "the " + fileSystem
+		// The id of a volume stands for requests that wait for slots to move between name servers.
 		if id, err := cluster.ParseID(w.For); err == nil && cluster.ServiceID(id).Type() == cluster.TypeVolume {
 			what = "slots that move"
 		} else if err == nil {

@@ -10,6 +10,9 @@ import (
 	"ostor/daemon"
 )
 
+// TestHeldIn adds up the held requests of three gateways. The mount of gateway b has stalled, so
+// its 7 running requests count for the file system, as does the one of gateway c that names no
+// service.
 func TestHeldIn(t *testing.T) {
 	t.Parallel()
 	host := func(samples string) daemon.HostMetrics {

@@ -76,7 +76,8 @@ func Read(ctx context.Context, o Options) (*Report, error) {
 		}
 		return r, nil
 	}
-	// If a server does not answer, its loss records stay, and the report shows them.
+	// Ask the servers whether lost objects are still lost. Ignore an error: the loss records then
+	// stay, and the report shows them.
 	_ = daemon.RecheckLosses(ctx, *o.Config, o.FS)
 	e := &daemon.Env{Config: *o.Config, FS: o.FS, Path: o.Dir}
 	q := e.Inquiry(o.HeartbeatWait, func(hosts []daemon.HostMetrics) { r.Held = HeldIn(hosts) })
@@ -118,7 +119,7 @@ func (r *Report) readHealth(ctx context.Context, q agent.Inquiry, o Options) err
 	return nil
 }
 
-// judge adds problems of the free space, and sets the status.
+// judge adds a problem if the free space is low, and sets the status from all problems.
 func (r *Report) judge() {
 	r.AddSpace(r.Free, r.Size)
 	r.Status = r.State()

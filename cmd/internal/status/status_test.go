@@ -19,7 +19,8 @@ func TestStatusOfFreeSpace(t *testing.T) {
 	}
 }
 
-// TestStatusOfUnusualStorages checks a storage that does not know its size, and a large one.
+// TestStatusOfUnusualStorages checks that a storage that does not report its size is well, and that
+// a very large one is degraded if only a small share is free.
 func TestStatusOfUnusualStorages(t *testing.T) {
 	t.Parallel()
 	s := Report{}
