@@ -26,6 +26,7 @@ func curl(ctx context.Context, args []string) error {
 	flags.BoolP("silent", "s", false, "has no effect")
 	flags.BoolP("show-error", "S", false, "has no effect")
 	err := flags.Parse(args)
+	// Only stdout and /dev/null are supported as outputs. out is nil for any other.
 	out := map[string]io.Writer{"-": os.Stdout, os.DevNull: io.Discard}[*output]
 	if err != nil || flags.NArg() != 1 || out == nil {
 		return usage("curl [-fIkLsS] [-m SECONDS] [-o /dev/null] URL")

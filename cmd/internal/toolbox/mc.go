@@ -36,7 +36,8 @@ var mcCommands = []struct {
 	run              func(r *mcRun, ctx context.Context, args []string) error
 }{
 	{"alias set", "ALIAS URL ACCESSKEY SECRETKEY", 4, 4, (*mcRun).setAlias},
-	{"config host add", "ALIAS URL ACCESSKEY SECRETKEY", 4, 5, (*mcRun).setAlias}, // The fifth is the API.
+	// A fifth argument names the API, and is ignored.
+	{"config host add", "ALIAS URL ACCESSKEY SECRETKEY", 4, 5, (*mcRun).setAlias},
 	{"anonymous set", "none|download|upload|public ALIAS/BUCKET[/PREFIX]", 2, 2, (*mcRun).setAnonymous},
 	{"policy set", "none|download|upload|public ALIAS/BUCKET[/PREFIX]", 2, 2, (*mcRun).setAnonymous},
 	{"mb", "ALIAS/BUCKET|DIR...", 1, math.MaxInt, (*mcRun).makeBuckets},
@@ -45,6 +46,8 @@ var mcCommands = []struct {
 	{"ready", "ALIAS", 1, 1, (*mcRun).ready},
 }
 
+// mc is a small substitute for MinIO's client. It parses the flags, and runs the matching entry of
+// mcCommands.
 func mc(ctx context.Context, args []string) error {
 	var r mcRun
 	flags := pflag.NewFlagSet("mc", pflag.ContinueOnError)
@@ -58,6 +61,7 @@ func mc(ctx context.Context, args []string) error {
 	flags.StringVar(&r.tags, "tags", "", "cp: tags, as NAME=VALUE&NAME=VALUE")
 	flags.StringVar(&r.class, "storage-class", "", "cp, mirror: the storage class")
 	flags.StringVar(&r.class, "sc", "", "the same")
+	// Accept and ignore these flags of the real mc. The map gives each one's short form.
 	idle := map[string]string{"ignore-existing": "p", "quiet": "q", "no-color": "", "cluster-read": "",
 		"preserve": "a", "disable-multipart": "", "md5": "", "continue": "c", "retry": "", "disable-pager": "",
 		"json": ""}
@@ -87,6 +91,7 @@ func mc(ctx context.Context, args []string) error {
 	return notInSubstitute("unknown command")
 }
 
+// notInSubstitute returns the error for something that only the real mc can do.
 func notInSubstitute(what string) error {
 	return fault.New(fault.NotSupported, "%s: this is not MinIO's client, and knows only alias set, mb, anonymous "+
 		"set, ready, and uploads with cp and mirror: run other commands in a container with the real mc", what)
@@ -117,6 +122,8 @@ func (r *mcRun) ready(ctx context.Context, args []string) error {
 	}
 }
 
+// makeBuckets is mc mb. It creates a bucket for each argument with an alias, and a directory for
+// any other.
 func (r *mcRun) makeBuckets(ctx context.Context, args []string) error {
 	for _, target := range args {
 		create := r.makeBucket
@@ -133,10 +140,12 @@ func (r *mcRun) makeBuckets(ctx context.Context, args []string) error {
 	return nil
 }
 
-// makeDirectory is mc mb for a path without an alias. If the directory is at the top of what ostor
-// server serves, it becomes a bucket.
+// makeDirectory is mc mb for a path without an alias. ostor server turns the directory into a
+// bucket if it lies directly in the directory that is served.
 func makeDirectory(_ context.Context, dir string) error { return os.MkdirAll(dir, 0o777) }
 
+// makeBucket creates the bucket of ALIAS/BUCKET[/FOLDER], with versioning and the folder if they
+// are asked for. A bucket that the caller already owns is no error.
 func (r *mcRun) makeBucket(ctx context.Context, target string) error {
 	s, bucket, folder, err := r.open(target)
 	if err != nil {
@@ -170,7 +179,8 @@ var anonymousAccess = map[string]policy.BucketPolicy{"none": policy.BucketPolicy
 	"private": policy.BucketPolicyNone, "download": policy.BucketPolicyReadOnly,
 	"upload": policy.BucketPolicyWriteOnly, "public": policy.BucketPolicyReadWrite}
 
-// setAnonymous changes the policy of a bucket with the library that mc uses.
+// setAnonymous is mc anonymous set. It changes the policy of a bucket with the same library as the
+// real mc. args has the kind of access and the target.
 func (r *mcRun) setAnonymous(ctx context.Context, args []string) error {
 	access, ok := anonymousAccess[args[0]]
 	if !ok {
@@ -185,6 +195,8 @@ func (r *mcRun) setAnonymous(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+
+	// Read the present policy, or begin with an empty one.
 	q := s3client.Request{Method: http.MethodGet, Bucket: bucket, Query: "policy"}
 	p := policy.BucketAccessPolicy{}
 	doc, err := s.send(ctx, q)
@@ -201,6 +213,8 @@ func (r *mcRun) setAnonymous(ctx context.Context, args []string) error {
 	if err := d.Decode(&p); err != nil {
 		return fault.Wrap(fault.NotSupported, err, "the bucket has a policy that this command cannot change")
 	}
+
+	// Write the changed policy back, or delete it if no statement is left.
 	p.Statements = policy.SetPolicy(p.Statements, access, bucket, strings.TrimSuffix(prefix, "*"))
 	q.Method = http.MethodDelete
 	if len(p.Statements) > 0 {
@@ -216,7 +230,7 @@ func (r *mcRun) setAnonymous(ctx context.Context, args []string) error {
 	return say("Access permission for `%s` is set to `%s`", args[1], args[0])
 }
 
-// open returns the server of ALIAS/BUCKET/PREFIX.
+// open splits ALIAS/BUCKET/PREFIX, and returns a client for the server of that alias.
 func (r *mcRun) open(target string) (s *server, bucket, prefix string, err error) {
 	name, path, _ := strings.Cut(target, "/")
 	a, err := findAlias(name)
@@ -231,6 +245,7 @@ func (r *mcRun) open(target string) (s *server, bucket, prefix string, err error
 	return s, bucket, prefix, err
 }
 
+// say prints a line to stdout, with control characters escaped.
 func say(format string, args ...any) error {
 	_, err := fmt.Fprintln(os.Stdout, escape.Sprintf(format, args...))
 	return err

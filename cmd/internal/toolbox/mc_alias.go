@@ -35,6 +35,8 @@ func aliasFile(name string) string {
 	return filepath.Join(cmp.Or(os.Getenv("MC_CONFIG_DIR"), "/dev/shm/mc"), "alias-"+url.PathEscape(name)+".json")
 }
 
+// setAlias is mc alias set. It checks the server and the keys, and stores them. args has the name,
+// the URL, the access key and the secret key.
 func (r *mcRun) setAlias(ctx context.Context, args []string) error {
 	name := args[0]
 	a := alias{args[1], args[2], args[3]}
@@ -43,7 +45,7 @@ func (r *mcRun) setAlias(ctx context.Context, args []string) error {
 		return err
 	}
 	// Fail if the server does not answer, because scripts repeat this command to wait for the
-	// server.
+	// server. AccessDenied is fine: the keys are valid, and only lack the right to list buckets.
 	_, err = s.send(ctx, s3client.Request{Method: http.MethodGet, Query: "max-buckets=1"})
 	if err != nil && !s3client.HasCode(err, "AccessDenied") {
 		return err
@@ -70,6 +72,8 @@ func hasAlias(arg string) bool {
 		slices.Contains([]string{"local", "s3", "gcs", "play"}, name)
 }
 
+// findAlias returns an alias from the variable MC_HOST_name, or else from its file. The variable
+// has the form SCHEME://ACCESSKEY:SECRETKEY@HOST.
 func findAlias(name string) (a alias, err error) {
 	if text := os.Getenv("MC_HOST_" + name); text != "" {
 		scheme, rest, _ := strings.Cut(text, "://")
@@ -92,6 +96,7 @@ func findAlias(name string) (a alias, err error) {
 // server is the S3 endpoint of an alias.
 type server struct{ client s3client.Client }
 
+// connect returns a client for the server of an alias. It sends no request.
 func (r *mcRun) connect(a alias) (*server, error) {
 	u, err := url.Parse(a.URL)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
@@ -141,6 +146,7 @@ func (s *server) do(ctx context.Context, q s3client.Request) (*http.Response, er
 		case err == nil:
 			return reply, nil
 		case s3client.HasCode(err, "NoSuchBucket") && time.Since(lastDown) < bucketTime:
+			// Retry, because the server may be about to turn a new directory into this bucket.
 		case errors.Is(err, syscall.ECONNREFUSED) && time.Since(start) < startTime:
 			lastDown = time.Now()
 		case !s3client.HasStatus(err, http.StatusServiceUnavailable):

@@ -86,6 +86,8 @@ func (r *mcRun) mirror(ctx context.Context, args []string) error {
 	return u.tree(ctx, args[0], u.key)
 }
 
+// newUpload prepares the upload of local sources to ALIAS/BUCKET[/KEY], and finds out whether that
+// key is a folder.
 func (r *mcRun) newUpload(ctx context.Context, sources []string, target string) (u *upload, err error) {
 	if slices.ContainsFunc(sources, hasAlias) {
 		return nil, notInSubstitute("a source is on a server")
@@ -113,6 +115,8 @@ var attribute = regexp.MustCompile(`([^=;]+)=(?:'([^']*)'|"([^"]*)"|([^;]*))`)
 var plainHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language",
 	"Content-Type", "Expires"}
 
+// uploadHeader returns the headers for --attr, --tags and --storage-class. A name in --attr that is
+// no known header becomes user metadata.
 func (r *mcRun) uploadHeader() http.Header {
 	h := http.Header{}
 	for _, m := range attribute.FindAllStringSubmatch(r.attr, -1) {
@@ -120,6 +124,8 @@ func (r *mcRun) uploadHeader() http.Header {
 		if !slices.Contains(plainHeaders, name) && !strings.HasPrefix(name, "X-Amz-") {
 			name = "X-Amz-Meta-" + name
 		}
+		// The value is in one of three groups: in single quotes, in double quotes, or without
+		// quotes.
 		h.Set(name, m[2]+m[3]+m[4])
 	}
 	for name, value := range map[string]string{"X-Amz-Tagging": r.tags, "X-Amz-Storage-Class": r.class} {
@@ -136,6 +142,7 @@ func (u *upload) tree(ctx context.Context, dir, folder string) error {
 	// The slash makes WalkDir follow dir if it is a symbolic link, and fail if it is a file.
 	dir += "/"
 	return filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
+		// Skip all that is not a regular file. Only an error of the walk itself is returned.
 		if st, statErr := os.Stat(name); err != nil || statErr != nil || !st.Mode().IsRegular() {
 			return err
 		}
@@ -161,6 +168,8 @@ func (u *upload) file(ctx context.Context, name, key string) error {
 	if err != nil {
 		return err
 	}
+
+	// For mirror, skip an object that has the same MD5, or that must not be overwritten.
 	q := s3client.Request{Method: http.MethodHead, Bucket: u.bucket, Key: path.Clean("/" + key)[1:]}
 	target := u.alias + q.Path()
 	if u.onlyChanges {

@@ -56,6 +56,8 @@ func readScript(args []string) (script *syntax.File, params []string, err error)
 	if err := flags.Parse(args); err != nil || flags.NArg() == 0 {
 		return nil, nil, usage("sh [-eux] -c SCRIPT, or sh [-eux] FILE")
 	}
+
+	// The first argument is the script itself with -c, and otherwise the name of its file.
 	text := flags.Arg(0)
 	name := "sh"
 	rest := flags.Args()[1:]
@@ -82,7 +84,9 @@ type children struct {
 	running sync.RWMutex
 }
 
+// run runs one program of the script, with the script's exported variables.
 func (c *children) run(ctx context.Context, args []string) error {
+	// The lock is refused once the shell has begun to wait for its children, and no more may start.
 	if !c.running.TryRLock() {
 		return ctx.Err()
 	}
@@ -99,8 +103,8 @@ func (c *children) run(ctx context.Context, args []string) error {
 	cmd.Stdout = h.Stdout
 	cmd.Stderr = h.Stderr
 	cmd.Env = []string{}
-	// Each also yields the values that the script has replaced or unset, so look each name up
-	// again.
+	// The iterator Env.Each also yields values that the script has replaced or unset, so look each
+	// name up again.
 	for name := range h.Env.Each {
 		if v := h.Env.Get(name); v.Exported && v.Kind == expand.String {
 			cmd.Env = append(cmd.Env, name+"="+v.String())

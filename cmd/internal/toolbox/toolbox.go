@@ -43,6 +43,7 @@ func Run(line []string) (code int, ok bool) {
 	defer stop()
 	context.AfterFunc(ctx, parse.StopWaiting)
 	err := tool(ctx, line[1:])
+	// A tool may end with its own exit code. Without an error, status is 0.
 	if status, ended := errors.AsType[interp.ExitStatus](err); ended || err == nil {
 		return int(status), true
 	}
@@ -60,10 +61,12 @@ const (
 	exitSignal   = 128 // plus the number of the signal
 )
 
-// runChild runs a command that has a context. When the context is cancelled, the child gets
-// SIGTERM, so that it can stop cleanly.
+// runChild runs a command that was created with exec.CommandContext. When its context is cancelled,
+// the child gets SIGTERM, so that it can stop cleanly. A failure of the child is returned as the
+// exit status that a shell would report.
 func runChild(cmd *exec.Cmd) error {
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	// Without a ProcessState, the child has not even started.
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		return err
 	}
@@ -78,6 +81,7 @@ func runChild(cmd *exec.Cmd) error {
 
 func usage(text string) error { return fault.New(fault.Invalid, "usage: %s", text) }
 
+// mkdir is a small substitute for mkdir(1). It knows only the flag -p.
 func mkdir(_ context.Context, args []string) error {
 	flags := pflag.NewFlagSet("mkdir", pflag.ContinueOnError)
 	parents := flags.BoolP("parents", "p", false, "make parents too, and accept existing directories")
@@ -95,6 +99,7 @@ func mkdir(_ context.Context, args []string) error {
 	return err
 }
 
+// sleep is a small substitute for sleep(1).
 func sleep(ctx context.Context, args []string) error {
 	d, err := seconds(strings.Join(args, " "))
 	if err != nil {
@@ -128,6 +133,8 @@ func tail(ctx context.Context, args []string) error {
 	return pause.For(ctx, math.MaxInt64)
 }
 
+// timeout is a small substitute for timeout(1). It runs a command, and stops it with SIGTERM when
+// the time is over.
 func timeout(ctx context.Context, args []string) error {
 	if len(args) < 2 {
 		return usage("timeout SECONDS COMMAND...")

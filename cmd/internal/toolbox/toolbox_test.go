@@ -12,6 +12,7 @@ import (
 	"testing"
 )
 
+// TestMain runs a tool instead of the tests if the test binary was started under that tool's name.
 func TestMain(m *testing.M) {
 	if code, ok := Run(os.Args); ok {
 		os.Exit(code)
@@ -38,6 +39,8 @@ func script(t *testing.T, text string) *exec.Cmd {
 	return cmd
 }
 
+// TestScripts runs short shell scripts that use the tools, and checks their exit codes and a part
+// of their output.
 func TestScripts(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
@@ -77,7 +80,11 @@ func TestScripts(t *testing.T) {
 	}
 }
 
+// TestShellStopsItsChildren checks that the shell forwards SIGTERM to a child in the background,
+// and waits until that child has exited.
 func TestShellStopsItsChildren(t *testing.T) {
+	// The child prints an empty line when it is ready. At SIGTERM it waits a moment, and then
+	// creates the file "stopped".
 	cmd := script(t,
 		`/bin/sh -c 'trap "/bin/sleep 0.1; : >stopped; exit" TERM; echo; while /bin/sleep 0.1; do :; done' &
 		wait`)
