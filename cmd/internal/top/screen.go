@@ -24,7 +24,8 @@ type view struct {
 	err   error   // the error of the last poll
 }
 
-// run shows the view until somebody presses q, or ctx is cancelled.
+// run shows the view until somebody presses q, or ctx is cancelled. size returns the width and
+// height of the terminal.
 func (v *view) run(ctx context.Context, out io.Writer, poll Sampler, keys <-chan byte, size func() (int, int)) (
 	err error) {
 	if _, err := io.WriteString(out, enterScreen); err != nil {
@@ -63,7 +64,10 @@ func (v *view) run(ctx context.Context, out io.Writer, poll Sampler, keys <-chan
 		cancel()
 		<-done
 	}()
-	redraw := time.NewTicker(time.Second) // Redraw regularly, because the terminal's size may change.
+
+	// Draw after each key and each sample. Also draw every second, because the terminal's size may
+	// change.
+	redraw := time.NewTicker(time.Second)
 	defer redraw.Stop()
 	for {
 		width, height := size()
@@ -121,6 +125,7 @@ const (
 
 // draw returns the whole screen.
 func (v *view) draw(width, height int, now time.Time) string {
+	// Collect the lines: the title, the summary, and the selected table.
 	lines := []string{fmt.Sprintf("ostor top - %s  %s, every %v", v.dir, now.Format(time.TimeOnly), v.every)}
 	switch {
 	case v.err != nil:
@@ -134,14 +139,17 @@ func (v *view) draw(width, height int, now time.Time) string {
 		}
 	}
 	lines = append(lines, "")
-	head := len(lines)
+	headingRow := len(lines)
 	if v.load != nil {
 		for _, t := range tables {
 			if t.key == v.table {
-				lines = append(lines, tableLines(t.title, t.rows(v.load), v.sort, false)...)
+				const forScripts = false
+				lines = append(lines, tableLines(t.title, t.rows(v.load), v.sort, forScripts)...)
 			}
 		}
 	}
+
+	// Cut or pad them to the height of the screen, whose last line lists the keys.
 	if len(lines) > height-1 {
 		lines = lines[:max(height-1, 0)]
 	}
@@ -150,6 +158,9 @@ func (v *view) draw(width, height int, now time.Time) string {
 	}
 	lines = append(lines, "q quit  s services  h hosts  b buckets  a accounts  u users   "+
 		"sort: r req  i in  o out  l latency  e errors  p cpu")
+
+	// Draw over the previous screen. The title is bold, and the table's heading and the last line
+	// are inverted.
 	var b strings.Builder
 	b.WriteString(home)
 	for i, line := range lines {
@@ -160,7 +171,7 @@ func (v *view) draw(width, height int, now time.Time) string {
 		switch i {
 		case 0:
 			line = bold + line + normal
-		case head, len(lines) - 1:
+		case headingRow, len(lines) - 1:
 			line = reverse + line + strings.Repeat(" ", max(width-utf8.RuneCountInString(line), 0)) + normal
 		}
 		b.WriteString(line + endLine)

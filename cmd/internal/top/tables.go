@@ -56,9 +56,9 @@ const shownRows = 10
 // WriteTables prints all tables, sorted by the column by.
 //
 // With forScripts, it keeps the layout that existing scripts parse. The table of accounts then has
-// the heading USER, begins with ids, and has the e-mail addresses in its last column. Scripts read
-// each table up to the next heading that they know, and USER up to the end of the output. So the
-// table of users, which they do not know, comes first.
+// the heading USER, begins with ids, and has the e-mail addresses in its last column. These scripts
+// read the table USER up to the end of the output, so it must come last. The table of users, which
+// they do not know, is printed first, where they skip it.
 func (c *Report) WriteTables(w io.Writer, by string, forScripts bool) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, strings.Join(c.summary(), "\n"))
@@ -72,6 +72,8 @@ func (c *Report) WriteTables(w io.Writer, by string, forScripts bool) error {
 	}
 	for _, t := range inOrder {
 		lines := tableLines(t.title, t.rows(c), by, forScripts)
+		// The tables of services and hosts are printed whole, and the others only with their top
+		// rows.
 		if t.key != 's' && t.key != 'h' {
 			lines = lines[:min(len(lines), shownRows+1)]
 		}
@@ -93,10 +95,10 @@ func (c *Report) summary() []string {
 }
 
 // tableLines returns the lines of a table, beginning with its headings. It sorts rows by the column
-// by.
+// whose name is by. forScripts is as for WriteTables.
 func tableLines(title string, rows []Load, by string, forScripts bool) []string {
 	rates.Sort(rows, by)
-	traffic := title != "services" && title != "hosts" // Such a table has only the columns of traffic.
+	onlyTraffic := title != "services" && title != "hosts" // Such a table lacks latency, errors and CPU.
 	heads := map[string]string{"services": "SERVICE", "hosts": "HOST", "buckets": "BUCKET", "accounts": "ACCOUNT",
 		"users": "SENT BY"}
 	nameOf := titleOf
@@ -110,28 +112,32 @@ func tableLines(title string, rows []Load, by string, forScripts bool) []string 
 		widest = 80
 	}
 	// The first column is as wide as the longest name, between 20 and widest.
-	name := 20
+	nameWidth := 20
 	for i := range rows {
-		name = min(max(name, len(nameOf(&rows[i]))), widest)
+		nameWidth = min(max(nameWidth, len(nameOf(&rows[i]))), widest)
 	}
 
-	// line appends the columns with numbers to first, the columns that describe a row.
+	// line returns first, the text that names a row, followed by the text of each column with
+	// numbers.
 	line := func(first string, column func(i int) string) string {
 		for i, c := range columns {
-			if c.always || !traffic {
+			if c.always || !onlyTraffic {
 				first += fmt.Sprintf(" %10s", column(i))
 			}
 		}
 		return first
 	}
+	// describe returns the text that names a row. Only a service has a type and a host.
 	describe := func(kind, id, host string) string {
 		switch title {
 		case "services":
 			return fmt.Sprintf("%-5s %-17s %-20s", kind, id, clip(host, 20))
 		default:
-			return fmt.Sprintf("%-*s", name, clip(id, name))
+			return fmt.Sprintf("%-*s", nameWidth, clip(id, nameWidth))
 		}
 	}
+
+	// Write the headings, with a star at the column that sorts the table, and then the rows.
 	lines := []string{line(describe("TYPE", heads[title], "HOST"), func(i int) string {
 		if columns[i].name == by {
 			return "*" + columns[i].title
@@ -165,8 +171,8 @@ func rateText(v float64) string {
 	return fmt.Sprintf("%.0f", v)
 }
 
-// cpuText formats a share of a processor. It is 0, and shown as "-", for services that share a
-// process.
+// cpuText formats the use of processors, where 1 is a whole processor. For services that share a
+// process, v is 0, and is shown as "-".
 func cpuText(v float64) string {
 	if v == 0 {
 		return "-"

@@ -61,6 +61,8 @@ func TestTopRates(t *testing.T) {
 	restarted := `# TYPE ostor_s3gw_out_bytes_total counter
 ostor_s3gw_out_bytes_total{service="8000000000000200"} `
 	c := ratesBetween(
+		// The samples are two seconds apart. The restart has reset the counter from 5000, so all
+		// 400 bytes are new.
 		[]daemon.HostMetrics{hostMetrics(t, 1, 10, topBefore), hostMetrics(t, 2, 10, restarted+"5000\n")},
 		[]daemon.HostMetrics{hostMetrics(t, 1, 12, topAfter), hostMetrics(t, 2, 12, restarted+"400\n"),
 			{Host: 3, Name: "host3", Err: context.DeadlineExceeded}})
@@ -101,6 +103,7 @@ func TestTopScreen(t *testing.T) {
 	keys := make(chan byte, 1)
 	out := &bytes.Buffer{}
 	ended := make(chan error, 1)
+	// run asks for the size before each drawing. Use that to press q as soon as there is a load.
 	size := func() (int, int) {
 		if v.load != nil {
 			select {
