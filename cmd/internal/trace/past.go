@@ -11,9 +11,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// lookBack prints past requests. It fails if a gateway has not answered, or if the request with the
-// id of the query is not found. A missing access log only causes a remark, because the operator may
-// have turned it off.
+// lookBack prints past requests. It fails if a gateway has not answered, or if the query asks for
+// one request by its id, and that request is not found. A missing access log only causes a remark,
+// because the operator may have turned it off.
 func (t *tracer) lookBack(ctx context.Context) error {
 	q := t.Query
 	limit := cmp.Or(t.Query.Limit, requests.DefaultLimit)
@@ -32,6 +32,8 @@ func (t *tracer) lookBack(ctx context.Context) error {
 	if t.Query.ID != "" && len(found) > 0 {
 		return nil
 	}
+
+	// Remember the printed requests for --follow, and explain what the result may lack.
 	t.shown = map[string]bool{}
 	for i := range found {
 		t.shown[found[i].ID] = true
@@ -72,6 +74,8 @@ func (t *tracer) newest(ctx context.Context, s *requests.Search, limit int) ([]r
 		if t.Query.ID != "" && len(found) > 0 {
 			break
 		}
+		// Keep only the newest requests. Then narrow the search, because anything that ended before
+		// the oldest of them is of no use.
 		if over := len(found) - limit; over > 0 {
 			requests.SortAsLogged(found)
 			found = found[over:]
@@ -97,6 +101,7 @@ func (t *tracer) explainLogs(s *requests.Search, found int, omitted int64) {
 // explainMemory is like explainLogs, for a store without access logs. Its gateways only remember
 // some recent requests.
 func (t *tracer) explainMemory(s *requests.Search, found int, omitted int64) {
+	// Find the latest start of a gateway. Before that time, the requests are incomplete.
 	var started time.Time
 	for _, g := range s.Gateways {
 		if g.Since.After(started) {
@@ -112,6 +117,8 @@ func (t *tracer) explainMemory(s *requests.Search, found int, omitted int64) {
 	if found == 0 && started.After(t.Query.Since) {
 		t.remark("A gateway started at %s, and knows no older requests.", started.Local().Format(time.DateTime))
 	}
+	// The caveats are needless if requests were found, and the filter asks only for the kinds that
+	// gateways remember.
 	f := &t.Query.Filter
 	isInMemory := f.Failed || f.AtLeast >= requests.Slow
 	if found == 0 || !isInMemory {

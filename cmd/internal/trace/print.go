@@ -20,6 +20,8 @@ import (
 // later ones are known.
 const row = "%-15s  %-6s  %8s  %-15s  %-26s  %s\n"
 
+// print writes requests as JSON, with all their fields, or as rows of a table. hasHeading records
+// that something was printed, so the heading comes only once.
 func (t *tracer) print(list []requests.Request) error {
 	var b bytes.Buffer
 	for i := range list {
@@ -38,7 +40,8 @@ func (t *tracer) print(list []requests.Request) error {
 			if !t.hasHeading {
 				fmt.Fprintf(&b, row, "TIME", "STATUS", "DURATION", "OPERATION", "WHO", "BUCKET/KEY")
 			}
-			writeRow(&b, r, t.Query.AtLeast > 0)
+			withTimes := t.Query.AtLeast > 0
+			writeRow(&b, r, withTimes)
 		}
 		t.hasHeading = true
 	}
@@ -46,6 +49,8 @@ func (t *tracer) print(list []requests.Request) error {
 	return err
 }
 
+// writeRow writes a request as one row. Further lines say why it has failed, and where its time
+// went if it was slow or withTimes is set.
 func writeRow(b *bytes.Buffer, r *requests.Request, withTimes bool) {
 	fmt.Fprintf(b, row, r.Time.Local().Format("Jan _2 15:04:05"), strconv.Itoa(r.Status),
 		requests.FormatTime(r.Duration), escape.Line(r.Operation), escape.Line(r.Sender.String()),

@@ -42,6 +42,8 @@ func Run(ctx context.Context, o Options) error {
 	if o.Unknown != nil && !looksBack {
 		return o.Unknown
 	}
+
+	// Follow new requests. The first poll begins a watch with a random name in the gateways.
 	live := requests.Query{Filter: o.Query.Filter, Watch: rand.Text(), Limit: requests.MaxLimit}
 	defer requests.EndWatch(ctx, live.Watch, o.Ask)
 	err := t.poll(ctx, &live)
@@ -54,6 +56,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	for err == nil && pause.For(ctx, requests.PollEvery) == nil {
 		err = t.poll(ctx, &live)
+		// If the gateways cannot be reached, warn and keep polling.
 		if errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
 			t.warn([]string{err.Error()})
 			err = nil
@@ -73,6 +76,8 @@ type tracer struct {
 	hasHeading bool
 }
 
+// poll asks the gateways once for the new requests of the watch, and prints them, with a remark on
+// each gap.
 func (t *tracer) poll(ctx context.Context, q *requests.Query) error {
 	a, err := t.Ask(ctx, q)
 	if err != nil {
@@ -92,4 +97,5 @@ func (t *tracer) remarkAll(notes []string) {
 	}
 }
 
+// remark prints a line for the user to the error output.
 func (t *tracer) remark(format string, args ...any) { escape.Printf(t.Err, format+"\n", args...) }
