@@ -35,7 +35,9 @@ const variable = "OSTOR_BACKUP_PASSPHRASE"
 // mention matches a line that has the variable outside of a comment.
 var mention = regexp.MustCompile(`(?m)^[^#;\n]*` + variable + `.*`)
 
-// Run takes the arguments after Flag, and returns the exit code.
+// Run runs the guard with the arguments after Flag, which are FILE and perhaps FALLBACK. It returns
+// the exit code: 1 after an error, or if systemd has ignored the passphrase and there is no
+// FALLBACK, and 2 for wrong usage.
 func Run(args []string, stderr io.Writer) int {
 	if len(args) != 1 && len(args) != 2 {
 		fmt.Fprintln(stderr, "usage: ostor", Flag, "FILE [FALLBACK]")
@@ -65,6 +67,7 @@ func check(file string, stderr io.Writer) (ignored bool, err error) {
 	lines := mention.FindAllString(string(text), -1)
 	switch got := os.Getenv(variable); {
 	case len(lines) == 0:
+		// The file sets no passphrase, so there is nothing to compare.
 	case got == "":
 		fmt.Fprintf(stderr, "systemd ignores the passphrase in %s. It needs single quotes, without export or a BOM\n",
 			file)
@@ -76,6 +79,8 @@ func check(file string, stderr io.Writer) (ignored bool, err error) {
 	return false, nil
 }
 
+// setFallback writes an empty passphrase to the file if systemd has ignored the real one. Otherwise
+// it removes the file.
 func setFallback(file string, ignored bool) error {
 	if ignored {
 		return os.WriteFile(file, []byte(variable+"=\n"), 0o600)

@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// TestGuard checks the guard's warning and exit code for several files, each with the passphrase
+// that systemd would have passed on from it.
 func TestGuard(t *testing.T) {
 	const ignores, changes = "systemd ignores the passphrase", "or changes the passphrase"
 	for name, tc := range map[string]struct{ text, arrived, warning string }{
@@ -48,6 +50,10 @@ func TestGuard(t *testing.T) {
 					t.Errorf("%v: it shows the passphrase: %q", args, said)
 				}
 			}
+
+			// An ignored passphrase stops a backup unit. A server's unit, which names a fallback,
+			// starts with an empty passphrase in that file. In all other cases the old fallback is
+			// removed.
 			backupCode := 0
 			want := ""
 			if tc.warning == ignores {
