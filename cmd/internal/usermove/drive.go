@@ -33,7 +33,7 @@ func CopyQuotas(ctx context.Context, m *migrate.Migration, d *miniodrive.Drive, 
 	}
 	for _, name := range names {
 		b, err := d.Bucket(name)
-		// The copy has already reported a bucket whose settings are unreadable.
+		// Unreadable settings are no error here, because the copy has already reported them.
 		if err != nil && !miniodrive.IsUnreadable(err) {
 			return err
 		}
@@ -41,14 +41,15 @@ func CopyQuotas(ctx context.Context, m *migrate.Migration, d *miniodrive.Drive, 
 			continue
 		}
 		path := "/buckets/" + url.PathEscape(name)
-		present, _, err := admin.Call[admin.Bucket](ctx, send, http.MethodGet, path, "", nil)
+		const anyETag = ""
+		present, _, err := admin.Call[admin.Bucket](ctx, send, http.MethodGet, path, anyETag, nil)
 		if err != nil {
 			return err
 		}
 		if present.Limits.QuotaBytes != nil {
 			continue
 		}
-		_, _, err = admin.Call[admin.Bucket](ctx, send, http.MethodPatch, path, "",
+		_, _, err = admin.Call[admin.Bucket](ctx, send, http.MethodPatch, path, anyETag,
 			admin.BucketChange{Limits: limits.Change{"quotaBytes": new(float64(b.Quota))}})
 		if err != nil {
 			return err

@@ -98,42 +98,49 @@ type userMove struct {
 // owner, also of the buckets that self has already copied. Later runs, with or without --iam,
 // choose that account because it owns the buckets.
 func (u *userMove) chooseOwner(ctx context.Context, self *admin.User) (*admin.User, error) {
-	root, err := u.ownerOf(ctx, u.source.AccessKey)
-	if err != nil || root == nil || root.ID == self.ID || !u.mayOwn(root) {
+	// Find the account that has the source's access key in ostor.
+	other, err := u.ownerOf(ctx, u.source.AccessKey)
+	if err != nil || other == nil || other.ID == self.ID || !u.mayOwn(other) {
 		return self, err
 	}
+
+	// Decide whether that account takes the buckets over, or has done so in an earlier run.
 	owned, err := u.bucketsByOwner(ctx)
 	if err != nil {
 		return nil, err
 	}
-	user, err := u.firstUser(ctx, "owner", self.ID)
+	userOfSelf, err := u.firstUser(ctx, "owner", self.ID)
 	if err != nil {
 		return nil, err
 	}
 	// If self has IAM users, it keeps its buckets, because these users would lose their access.
-	takesOver := u.Export != nil && !u.m.CompareOnly && user == nil
-	hasTakenOver := len(owned[root.ID]) > 0 && len(owned[self.ID]) == 0
+	takesOver := u.Export != nil && !u.m.CompareOnly && userOfSelf == nil
+	hasTakenOver := len(owned[other.ID]) > 0 && len(owned[self.ID]) == 0
 	if !takesOver && !hasTakenOver {
 		return self, nil
 	}
+
+	// Switch to the source's keys if ostor has the same secret key, and give the buckets to that
+	// account.
 	if ok, err := u.Ostor.Accepts(ctx, u.source.AccessKey, u.source.SecretKey); !ok {
 		return self, err
 	}
 	u.m.To = u.m.To.WithKeys(u.Ostor.Region(), u.m.From.Keys)
 	u.send = u.Ostor.As(aws.Credentials{AccessKeyID: u.source.AccessKey, SecretAccessKey: u.source.SecretKey})
-	u.note("the buckets belong to %s, who has the key of the source in ostor", root.Email)
+	u.note("the buckets belong to %s, who has the key of the source in ostor", other.Email)
 	for _, b := range owned[self.ID] {
-		u.note("%s: its owner changes from %s to %s", b, self.Email, root.Email)
+		u.note("%s: its owner changes from %s to %s", b, self.Email, other.Email)
 		if u.DryRun {
 			continue
 		}
-		_, _, err := admin.Call[admin.Bucket](ctx, u.send, http.MethodPatch, "/buckets/"+url.PathEscape(b), "",
-			admin.BucketChange{Owner: &root.ID})
+		const anyETag = ""
+		_, _, err := admin.Call[admin.Bucket](ctx, u.send, http.MethodPatch, "/buckets/"+url.PathEscape(b), anyETag,
+			admin.BucketChange{Owner: &other.ID})
 		if err != nil {
 			return nil, err
 		}
 	}
-	return root, nil
+	return other, nil
 }
 
 // mayOwn reports whether user can own the buckets and be used for the copy: it must be an enabled
@@ -147,13 +154,16 @@ func (u *userMove) mayOwn(user *admin.User) bool {
 // owner. It includes buckets that --bucket does not name, because the imported users are meant for
 // all buckets.
 func (u *userMove) bucketsByOwner(ctx context.Context) (map[string][]string, error) {
+	// If the source does not let us list its buckets, those from --bucket have to do.
 	names, err := (&migrate.Migration{From: u.m.From}).BucketNames(ctx)
 	if err != nil && len(u.m.Buckets) == 0 {
 		return nil, err
 	}
 	owned := map[string][]string{}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(names, u.m.Buckets...)))) {
-		b, _, err := admin.Call[admin.Bucket](ctx, u.send, http.MethodGet, "/buckets/"+url.PathEscape(name), "", nil)
+		const anyETag = ""
+		path := "/buckets/" + url.PathEscape(name)
+		b, _, err := admin.Call[admin.Bucket](ctx, u.send, http.MethodGet, path, anyETag, nil)
 		switch {
 		case err == nil:
 			owned[b.Owner] = append(owned[b.Owner], name)
@@ -169,9 +179,12 @@ func (u *userMove) ownerOf(ctx context.Context, accessKey string) (*admin.User, 
 	return u.firstUser(ctx, "key", accessKey)
 }
 
+// firstUser returns the first user of ostor that matches a filter of the management API, such as
+// "key" or "owner". It returns nil if none matches.
 func (u *userMove) firstUser(ctx context.Context, filter, value string) (*admin.User, error) {
 	query := url.Values{filter: {value}, "limit": {"1"}}
-	page, _, err := admin.Call[admin.UserPage](ctx, u.send, http.MethodGet, "/users?"+query.Encode(), "", nil)
+	const anyETag = ""
+	page, _, err := admin.Call[admin.UserPage](ctx, u.send, http.MethodGet, "/users?"+query.Encode(), anyETag, nil)
 	if err != nil || len(page.Users) == 0 {
 		return nil, err
 	}
@@ -201,9 +214,9 @@ func (u *userMove) importUsers(ctx context.Context, owner *admin.User) (Result, 
 	return Result{Report: r, Failed: failed}, nil
 }
 
-// withRoot returns the options of an import, with MinIO's root key if the source's key is that key.
-// It takes a permanent key that is not in the export for the root key, unless an ostor has
-// generated it.
+// withRoot returns the options of an import. If the source's key seems to be MinIO's root key, they
+// name it as such. That is assumed for a permanent key that is not in the export, unless an ostor
+// has generated it. withRoot also tells the export that MinIO accepts the source's key.
 func withRoot(e *iam.Export, source migrate.Keys) iam.Options {
 	if source.SecretKey != "" {
 		e.Accepted(source.AccessKey, source.SecretKey)
@@ -214,4 +227,5 @@ func withRoot(e *iam.Export, source migrate.Keys) iam.Options {
 	return iam.Options{Root: source.AccessKey, RootSecret: source.SecretKey}
 }
 
+// note passes a remark to Options.Note, with control characters escaped.
 func (u *userMove) note(format string, args ...any) { u.Note(escape.Sprintf(format, args...)) }
