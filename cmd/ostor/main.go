@@ -16,6 +16,8 @@ import (
 func init() { runtime.LockOSThread() }
 
 func main() {
+	// The same binary also serves as the tools of the container image, and as the guard of the
+	// systemd units.
 	if code, ok := toolbox.Run(os.Args); ok {
 		os.Exit(code)
 	}
