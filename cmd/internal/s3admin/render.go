@@ -63,9 +63,7 @@ func writeCreated(w io.Writer, u *admin.User) error {
 // writeKeySet prints a key set with its user and its keys.
 func writeKeySet(w io.Writer, u *admin.User, a *admin.Account) error {
 	var b strings.Builder
-	state := *u
-	state.Disabled = u.Disabled || a.Disabled
-	escape.Printf(&b, "UserEmail:%s\nUserId:%s\nAccountName:%s\nFlags:%s\n", u.Email, u.ID, a.Name, flagsOf(&state))
+	escape.Printf(&b, "UserEmail:%s\nUserId:%s\nAccountName:%s\nFlags:%s\n", u.Email, u.ID, a.Name, flagsOf(u))
 	writeKeys(&b, a.Keys)
 	_, err := io.WriteString(w, b.String())
 	return err
