@@ -61,8 +61,8 @@ seems to be the mount point of a file system that is not mounted, unless you giv
 		if err != nil {
 			return err
 		}
-		const onlyVolume = ""
-		if v, err := daemon.FindVolume(fs, onlyVolume); err == nil && !*add && !*once {
+		const firstVolume = ""
+		if v, err := daemon.GatewayVolume(fs, firstVolume); err == nil && !*add && !*once {
 			return fault.New(fault.Exists, "%s has a volume, %s; --add makes one more", args[0], v.ID)
 		}
 		v, err := daemon.InitVolumeWith(fs, c, discovery.VolumeSpec{Once: *once})
