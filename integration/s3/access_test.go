@@ -8,16 +8,17 @@ import (
 	"testing"
 )
 
-// TestVersionsHaveOneName denies a version by its id in a policy, and then asks for the version
-// with other spellings of the id.
+// TestVersionsHaveOneName checks that a policy that denies access to a version by its id cannot be
+// bypassed with another spelling of the id.
 func TestVersionsHaveOneName(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 2)
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "null version"})
 	s.want(200, "", ask{method: "PUT", target: "/box/last", body: "x"})
-	// In NextVersionIdMarker, a listing gives the null version a second id: its position.
-	inner := s.want(200, "", ask{method: "GET", target: "/box?versions&max-keys=1"}).between("NextVersionIdMarker")
+	// The null version has a second id, which encodes its position among the versions of its key. A
+	// listing that ends at this version reveals that id in NextVersionIdMarker.
+	positionID := s.want(200, "", ask{method: "GET", target: "/box?versions&max-keys=1"}).between("NextVersionIdMarker")
 	s.versioning("box", "Enabled")
 	var id string
 	// The id must contain a letter, so that its upper-case spelling differs. The low digits of
@@ -31,7 +32,7 @@ func TestVersionsHaveOneName(t *testing.T) {
 		{id, id},
 		{id, strings.ToUpper(id)},
 		{"null", "null"},
-		{"null", inner},
+		{"null", positionID},
 	} {
 		policy := fmt.Sprintf(`{"Version":"2012-10-17","Statement":[
 			{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::box/*"},
@@ -54,6 +55,8 @@ func TestVersionsHaveOneName(t *testing.T) {
 				t.Errorf("version %s is denied: %s %s: got %d %s", tc.denied, a.method, a.target, got.status, got.body)
 			}
 		}
+
+		// DeleteObjects answers 200, and reports the denial in its body.
 		body := "<Delete><Object><Key>key</Key><VersionId>" + tc.asked + "</VersionId></Object></Delete>"
 		got := s.want(200, "", ask{method: "POST", target: "/box?delete", who: &s.bob, body: body,
 			header: []string{md5Header(body)}})
@@ -69,6 +72,9 @@ func TestServiceBucketHasNoName(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
+	// The record of alice has the key /u/id-<her id> in the service bucket. Each name below tries
+	// to reach the service bucket as the path of a request, as a virtual host, and as the source of
+	// a copy.
 	user := "id-" + s.alice.ID.String()
 	for _, name := range []string{"/u/" + user, "//u/" + user, "/%2Fu%2F" + user, "/.service/u/" + user,
 		"/service/u/" + user, "/%00/u/" + user, "/0000000000000000/u/" + user, "/u", "/m", "/tmp/x", "/..%2Fu/" + user,
@@ -93,7 +99,8 @@ func TestServiceBucketHasNoName(t *testing.T) {
 			t.Errorf("copy of %s: %d %s", name, got.status, got.body)
 		}
 	}
-	// A policy may only name its own bucket.
+
+	// A policy may only name its own bucket. "box/../u/*" is valid, because it names keys in box.
 	for _, resource := range []string{"/u/*", "u/*", ".service/*", "box/../u/*", "../u/*"} {
 		doc := `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::` + resource +
 			`"}]}`
@@ -103,6 +110,8 @@ func TestServiceBucketHasNoName(t *testing.T) {
 			t.Errorf("a policy of %s: %d %s", resource, got.status, got.body)
 		}
 	}
+
+	// Requests for a whole bucket must not accept such names either.
 	for _, target := range []string{"/u", "/m", "/.service", "/%2Fu", "/u%2F"} {
 		for _, a := range []ask{
 			s.goodForm("V4", &s.alice).ask(target),

@@ -20,10 +20,12 @@ import (
 // and a group. Alice is the customer.
 type managed struct {
 	*site
-	till  *account.User     // an IAM user in alice's account
+	till  *account.User     // an IAM user named "till", in alice's account
 	names *strings.Replacer // fills in placeholders such as {user} in a request
 }
 
+// newManaged starts a site. Alice gets the bucket "invoices" with one object, the IAM user "till"
+// and the key set "backup". The operator group "readers" allows all S3 actions.
 func newManaged(t *testing.T) *managed {
 	t.Helper()
 	s := newSite(t, 1, 1)
@@ -59,6 +61,7 @@ func (m *managed) as(who *account.User, request string) answer {
 // management API. Most of these requests lack a body and may fail for that reason, so a test can
 // only check whether access is denied.
 func (m *managed) operations() (all []string) {
+	// The OpenAPI document lists the operations of the JSON API.
 	doc, _ := manage[struct {
 		Paths map[string]map[string]json.RawMessage
 	}](m.site, 200, "GET", "/openapi.json", "")
@@ -66,12 +69,15 @@ func (m *managed) operations() (all []string) {
 		"POST /apply": ` {"account":{"email":"alice@example.com"},"dryRun":true}`}
 	for path, methods := range doc.Paths {
 		for method := range methods {
+			// The list leaves out RequestsPath, because customers may call it too.
 			if path != admin.RequestsPath {
 				request := strings.ToUpper(method) + " " + path
 				all = append(all, request+bodies[request])
 			}
 		}
 	}
+
+	// The older API selects a resource by a query parameter, such as ?ostor-users.
 	for resource, methods := range map[string]string{"users&id={user}": "GET PUT POST DELETE",
 		"accounts&id={user}": "POST DELETE", "buckets": "GET", "limits&id={user}": "GET PUT DELETE",
 		"quotas&bucket={bucket}": "GET PUT DELETE", "usage": "GET DELETE", "settings": "GET PUT"} {
@@ -88,8 +94,8 @@ func (m *managed) changes() int {
 	return len(slices.DeleteFunc(page.Entries, func(e admin.AuditEntry) bool { return e.State == "refused" }))
 }
 
-// refuses checks that each request of who is denied for lack of an admin action, and that the audit
-// log shows no new change.
+// refuses sends each request with the signature of who. It checks that each is denied because the
+// signer lacks the right to an admin action, and that the audit log shows no new change.
 func (m *managed) refuses(who *account.User, requests ...string) {
 	m.t.Helper()
 	before := m.changes()
@@ -123,9 +129,11 @@ func TestPolicyOfSystemAccountCounts(t *testing.T) {
 		if len(page.Entries) == 0 {
 			t.Errorf("the audit log has no refusal of %s", name)
 		}
+		// An import is an S3 request, but needs an admin action as well.
 		m.want(403, "AccessDenied", ask{method: "PUT", target: "/imported", who: who,
 			header: []string{"X-Ostor-Import: 2020-01-02T03:04:05Z", "X-Ostor-Import-Version: null"}})
 	}
+	// The refused requests have left alice's key and object intact.
 	m.want(200, "", ask{method: "GET", target: "/invoices/a"})
 }
 
@@ -183,6 +191,7 @@ func TestActionsOfRequests(t *testing.T) {
 	who := m.newUser("limited@example.com", `,"system":true`)
 	for _, test := range partsOfRequests {
 		actions := strings.Fields(test.actions)
+		// The request must fail if any one of its actions is denied.
 		for _, denied := range actions {
 			manage[any](m.site, 200, "PATCH", "/users/"+who.ID.String(), fmt.Sprintf(`{"policy":{"Statement":[
 				{"Effect":"Allow","Action":"*","Resource":"*"},{"Effect":"Deny","Action":"admin:%s","Resource":"*"}]}}`,
@@ -191,6 +200,8 @@ func TestActionsOfRequests(t *testing.T) {
 				t.Errorf("%s without %s: got %d\n%s", test.request, denied, got.status, got.body)
 			}
 		}
+
+		// It must succeed with a policy that allows exactly these actions.
 		m.allow("/users/"+who.ID.String(), `["admin:`+strings.Join(actions, `","admin:`)+`"]`, "*")
 		if got := m.as(who, test.request); got.status >= http.StatusMultipleChoices {
 			t.Errorf("%s with %s: got %d\n%s", test.request, test.actions, got.status, got.body)
@@ -227,13 +238,19 @@ func TestDenyOfOneTarget(t *testing.T) {
 	who := m.newUser("limited@example.com", m.names.Replace(`,"system":true,"policy":{"Statement":[
 		{"Effect":"Allow","Action":"*","Resource":"*"},
 		{"Effect":"Deny","Action":"admin:CreateKey","Resource":"arn:aws:iam::{user}:user/till"}]}`))
-	const key = `"adopt":true,"keys":[{"name":"mine","secretKey":"12345678"}]}]}}`
+
+	// The administrator can give till a key neither directly nor through /apply, but can give one
+	// to another user.
+	const withKey = `"adopt":true,"keys":[{"name":"mine","secretKey":"12345678"}]}]}}`
 	m.refuses(who, "POST /users/{till}/keys {}",
-		`POST /apply {"account":{"email":"alice@example.com","users":[{"name":"till",`+key)
-	other := `POST /apply {"account":{"email":"alice@example.com","users":[{"name":"other",` + key
+		`POST /apply {"account":{"email":"alice@example.com","users":[{"name":"till",`+withKey)
+	other := `POST /apply {"account":{"email":"alice@example.com","users":[{"name":"other",` + withKey
 	if got := m.as(who, other); got.status != http.StatusOK {
 		t.Errorf("a key for another user: got %d\n%s", got.status, got.body)
 	}
+
+	// The administrator imports a bucket into its own account. Once a Deny statement names that
+	// account, the import of an object into the bucket must fail.
 	importing := ask{method: "PUT", target: "/imported", who: who,
 		header: []string{"X-Ostor-Import: 2020-01-02T03:04:05Z", "X-Ostor-Import-Version: null"}}
 	m.allow("/users/"+who.ID.String(), `["s3:*","admin:ImportObjects"]`, "*")
@@ -245,8 +262,8 @@ func TestDenyOfOneTarget(t *testing.T) {
 	m.want(403, "AccessDenied", importing)
 }
 
-// waysUp are requests that would lead an administrator to objects, to secret keys, or to more
-// rights.
+// waysUp are requests with which an administrator could escalate privileges: get at objects, at
+// secret keys, or at more rights.
 var waysUp = []string{
 	// These requests would give the administrator an access key.
 	`POST /users/{user}/keys {}`, `POST /users/{till}/keys {}`, `POST /users/{root}/keys {}`,
@@ -285,6 +302,8 @@ func TestRolesLeadNowhere(t *testing.T) {
 		`"roles":["read-only","customers"],"system":true,` + everything} {
 		who := m.newUser(fmt.Sprintf("role%d@example.com", i), ","+rights)
 		m.refuses(who, waysUp...)
+
+		// No reply may show a secret key, or the content of alice's object.
 		for _, request := range m.operations() {
 			if !strings.HasPrefix(request, "GET") {
 				continue
@@ -294,13 +313,18 @@ func TestRolesLeadNowhere(t *testing.T) {
 				t.Errorf("%s: %s shows too much: %s", rights, request, got.body)
 			}
 		}
+
+		// The administrator can use neither S3 nor IAM.
 		m.want(403, "AccessDenied", ask{method: "GET", target: "/invoices/a", who: who})
 		m.want(403, "AccessDenied", ask{method: "PUT", target: "/own-bucket", who: who})
+		// signedFor signs as alice, so the administrator takes her place in a copy of the site.
 		asRole := *m.site
 		asRole.alice = *who
 		if got := m.do(asRole.signedFor("iam", "Action=CreateAccessKey&Version=2010-05-08")); got.status != 403 {
 			t.Errorf("%s: IAM answers %d: %s", rights, got.status, got.body)
 		}
+
+		// A temporary key of the administrator must not have the role.
 		out, err := m.stsOf(who).GetSessionToken(t.Context(), &sts.GetSessionTokenInput{})
 		must.Succeed(t, err)
 		temporary, err := m.accounts.Session(t.Context(), *out.Credentials.AccessKeyId, *out.Credentials.SessionToken)
@@ -311,6 +335,8 @@ func TestRolesLeadNowhere(t *testing.T) {
 	}
 }
 
+// TestReadOnlyRole checks that the role read-only allows all GET requests of the management API,
+// and no others.
 func TestReadOnlyRole(t *testing.T) {
 	t.Parallel()
 	m := newManaged(t)
@@ -322,6 +348,8 @@ func TestReadOnlyRole(t *testing.T) {
 			t.Errorf("%s: got %s", request, got.body)
 		}
 	}
+
+	// The operation /explain must come to the same decisions.
 	for action, want := range map[string]bool{"admin:GetBucket": true, "admin:DeleteBucket": false} {
 		e, _ := manage[admin.Explanation](m.site, 200, "GET",
 			"/explain?resource=s3%3A%2F%2Finvoices&action="+action+"&user="+who.ID.String(), "")
@@ -329,6 +357,8 @@ func TestReadOnlyRole(t *testing.T) {
 			t.Errorf("%s is explained as %+v", action, e)
 		}
 	}
+
+	// Without the role, the account is an ordinary customer again, who can use S3.
 	manage[any](m.site, 200, "PATCH", "/users/"+who.ID.String(), `{"roles":[]}`)
 	if got := m.as(who, "GET /users"); got.status != http.StatusForbidden {
 		t.Errorf("without the role: got %d", got.status)
@@ -336,6 +366,8 @@ func TestReadOnlyRole(t *testing.T) {
 	m.want(200, "", ask{method: "PUT", target: "/own-bucket", who: who})
 }
 
+// TestCustomersRole checks that the role "customers" may manage accounts and buckets, but may not
+// see the cluster, its settings, its backups or the targets of events.
 func TestCustomersRole(t *testing.T) {
 	t.Parallel()
 	m := newManaged(t)
@@ -361,5 +393,6 @@ func TestWhoGetsNoRole(t *testing.T) {
 	m := newManaged(t)
 	manage[problem](m.site, 409, "PATCH", "/users/"+m.alice.ID.String(), `{"roles":["read-only"]}`)
 	manage[problem](m.site, 400, "PATCH", "/users/"+m.till.ID.String(), `{"roles":["read-only"]}`)
+	// There is no role named "owner".
 	manage[problem](m.site, 422, "PATCH", "/users/"+m.bob.ID.String(), `{"roles":["owner"]}`)
 }

@@ -41,9 +41,13 @@ func withBody(_ way, sm *sample) bool     { return sm.body != "" }
 // of failing as a whole.
 func notDeleteObjects(_ way, sm *sample) bool { return sm.op != "DeleteObjects" }
 
-func isBob(s *site) *account.User     { return &s.bob }
-func isIAMUser(s *site) *account.User { return &s.iamUser } // alice's IAM user, who has no policies
-func isCarol(s *site) *account.User   { return &s.carol }   // carol's account is disabled
+func isBob(s *site) *account.User { return &s.bob }
+
+// isIAMUser returns alice's IAM user, who has no policies.
+func isIAMUser(s *site) *account.User { return &s.iamUser }
+
+// isCarol returns carol, whose account is disabled before the attacks begin.
+func isCarol(s *site) *account.User { return &s.carol }
 
 // signatureAttacks change the sender or the content of a request. The reply must be the documented
 // error. The servers must not write anything.
@@ -223,6 +227,7 @@ func TestAttacks(t *testing.T) {
 				longtest.Only(t, "sends thousands of requests for each kind of signature")
 			}
 			s := newSite(t, 2, 1)
+			// A sample is a valid request for one operation.
 			samples := s.samples()
 			// The management API accepts only path-style requests with a version 4 signature in the
 			// header.
@@ -230,10 +235,13 @@ func TestAttacks(t *testing.T) {
 				samples = append(samples, sample{op: "Management",
 					ask: ask{method: "GET", target: "/?ostor-users", who: &s.root}, status: 200})
 			}
+
+			// Carol is the disabled user of the attacks.
 			must.Succeed(t, s.accounts.SetDisabled(t.Context(), s.carol.ID, true))
-			unchanged := s.contents()
+			checkUnchanged := s.contents()
 			tried := 0
-			try := longtest.Sample(t, 8)
+			// A quick run tries only one attack in eight.
+			chosen := longtest.Sample(t, 8)
 			for i := range samples {
 				sm := &samples[i]
 				if !sm.canBeSignedWith(w) {
@@ -242,13 +250,13 @@ func TestAttacks(t *testing.T) {
 				for j := range attacks {
 					a := &attacks[j]
 					applies := a.fits == nil || a.fits(w, sm)
-					if applies && try() {
+					if applies && chosen() {
 						s.try(w, sm, a)
 						tried++
 					}
 				}
 			}
-			unchanged()
+			checkUnchanged()
 
 			// After all attacks, each valid request must still succeed.
 			for i := range samples {
@@ -270,8 +278,8 @@ func TestAttacks(t *testing.T) {
 	}
 }
 
-// canBeSignedWith reports whether the test signs the sample, and whether its operation accepts the
-// signature version of w.
+// canBeSignedWith reports whether the sample can be signed in the way w. It cannot if it is marked
+// as unsigned, or if w uses signature version 2 and the operation accepts only version 4.
 func (sm *sample) canBeSignedWith(w way) bool {
 	if sm.unsigned {
 		return false
@@ -279,7 +287,8 @@ func (sm *sample) canBeSignedWith(w way) bool {
 	return !sm.onlyV4 || w.version != 2
 }
 
-// try makes one attack. It checks the reply, and that the servers wrote nothing.
+// try applies the attack a to the sample request sm, signs it in the way w, and sends it. It checks
+// that the request is refused, and that the servers wrote nothing.
 func (s *site) try(w way, sm *sample, a *attack) {
 	s.t.Helper()
 	before := s.writes()
@@ -315,7 +324,8 @@ func wantCodes(w way, codes string) []string {
 	return strings.Fields(strings.Replace(codes, "malformed", malformed, 1))
 }
 
-// refused checks the status, the code and the headers of an error, and that it shows no secrets.
+// refused checks that got is a client error with one of the codes and with the usual headers, and
+// that it shows no secrets. what names the request in the messages of failures.
 func (s *site) refused(what string, got answer, method string, codes []string) {
 	s.t.Helper()
 	isClientError := got.status >= 400 && got.status < 500
@@ -323,6 +333,8 @@ func (s *site) refused(what string, got answer, method string, codes []string) {
 	if !isClientError || !hasWantedCode {
 		s.t.Errorf("%s: got %d %s, want %s", what, got.status, got.body, codes)
 	}
+
+	// The first two strings are the contents of the objects that setUp has stored.
 	shown := got.body + fmt.Sprint(got.header)
 	for _, secret := range []string{"c0ntent", "s3cr3t", s.alice.Keys[0].Secret, s.bob.Keys[0].Secret, "alice@"} {
 		if strings.Contains(shown, secret) {
@@ -367,8 +379,9 @@ func (s *site) contents() (unchanged func()) {
 // writes describes how many transactions the servers have made. On a site from joinSite, whose
 // servers run in another process, the result never changes.
 func (s *site) writes() string {
-	// After a valid signature, the gateway stores the last use of the key in the background, once a
-	// minute. That write belongs to no request, so Close turns it off.
+	// When an access key has signed a request, the gateway stores the time of this use in the
+	// background, at most once a minute. Closing the accounts stops these writes, which would be
+	// blamed on the request under test.
 	s.accounts.Close()
 	var names, objects uint64
 	for _, n := range s.cluster.Names {
@@ -404,12 +417,15 @@ func (s *site) allServed(samples []sample) {
 func (s *site) notServed(samples []sample) (problems []string) {
 	families, err := s.metrics.Gather()
 	must.Succeed(s.t, err)
+
+	// served counts the successful requests of each operation. The metrics have the label "None"
+	// for requests that match no operation. That label needs neither a success nor a sample.
 	served := map[string]float64{"None": 1}
 	sampled := map[string]bool{"None": true}
 	for i := range samples {
 		sampled[samples[i].op] = true
 	}
-	panics := -1.0
+	panics := -1.0 // stays negative if the metric of panics is missing
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			switch f.GetName() {
@@ -434,12 +450,14 @@ func (s *site) notServed(samples []sample) (problems []string) {
 			problems = append(problems, "operation "+op+" has no sample that succeeds")
 		}
 	}
+	// The gateway has more than 50 operations, so a lower number means that metrics are missing.
 	if len(served) < 50 || panics != 0 {
 		problems = append(problems, fmt.Sprintf("%d operations, %v panics", len(served), panics))
 	}
 	return problems
 }
 
+// stripCredentials makes a signed request anonymous.
 func stripCredentials(_ *site, _ way, r *http.Request) {
 	r.Header.Del("Authorization")
 	q := r.URL.Query()
@@ -453,7 +471,7 @@ func stripCredentials(_ *site, _ way, r *http.Request) {
 
 // breakSignature changes the first character of the request's signature.
 func breakSignature(_ *site, w way, r *http.Request) {
-	bend := func(v string) string {
+	spoil := func(v string) string {
 		digit := "0"
 		if v[0] == '0' {
 			digit = "1"
@@ -462,16 +480,18 @@ func breakSignature(_ *site, w way, r *http.Request) {
 	}
 	switch {
 	case w.presigned && w.version == 4:
-		setQuery(r, "X-Amz-Signature", bend(r.URL.Query().Get("X-Amz-Signature")))
+		setQuery(r, "X-Amz-Signature", spoil(r.URL.Query().Get("X-Amz-Signature")))
 	case w.presigned:
-		setQuery(r, "Signature", bend(r.URL.Query().Get("Signature")))
+		setQuery(r, "Signature", spoil(r.URL.Query().Get("Signature")))
 	default:
-		a := r.Header.Get("Authorization")
-		i := strings.LastIndexAny(a, "=:") + 1
+		// The signature ends the header. It follows "Signature=" in version 4, and "<access key>:"
+		// in version 2.
+		auth := r.Header.Get("Authorization")
+		start := strings.LastIndexAny(auth, "=:") + 1
 		if w.version == 2 {
-			i = strings.IndexByte(a, ':') + 1
+			start = strings.IndexByte(auth, ':') + 1
 		}
-		r.Header.Set("Authorization", a[:i]+bend(a[i:]))
+		r.Header.Set("Authorization", auth[:start]+spoil(auth[start:]))
 	}
 }
 
@@ -512,6 +532,8 @@ func replaceScope(from, to string) func(*site, way, *http.Request) {
 	}
 }
 
+// setExpires returns a change that sets the expiry parameter of a presigned request to v. An empty
+// v removes the parameter.
 func setExpires(v string) func(*site, way, *http.Request) {
 	return func(_ *site, w way, r *http.Request) {
 		if w.version == 4 {
@@ -538,10 +560,11 @@ func addHeader(h string) func(*ask) {
 	return func(a *ask) { a.header = append(a.header, h) }
 }
 
-// digest replaces the Content-MD5 of a sample.
-func digest(h string) func(*ask) {
+// digest returns a function that replaces the Content-MD5 header of a request. header is the whole
+// new line, "Content-MD5: value".
+func digest(header string) func(*ask) {
 	return func(a *ask) {
 		a.header = append(slices.DeleteFunc(a.header,
-			func(h string) bool { return strings.HasPrefix(h, "Content-MD5") }), h)
+			func(h string) bool { return strings.HasPrefix(h, "Content-MD5") }), header)
 	}
 }

@@ -13,12 +13,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// benchmark measures requests over HTTP, including the client, on a file system in memory. It is
-// for profiles of the whole path. integration/bench measures servers alone.
+// benchmark repeats one request over HTTP, with an object of size bytes, on a file system in
+// memory. The time includes the client, so it suits profiles of a request's whole path.
+// integration/bench measures servers alone.
 func benchmark(b *testing.B, method, target string, size int) {
 	s := newSite(b, 1, 1)
 	s.bucket("box")
 	body := strings.Repeat("x", size)
+	// These are the keys that BenchmarkList94 lists.
 	for i := range 94 {
 		s.want(200, "", ask{method: "PUT", target: fmt.Sprintf("/box/dir/key-%d", i)})
 	}
@@ -30,6 +32,7 @@ func benchmark(b *testing.B, method, target string, size int) {
 	b.ReportAllocs()
 	for b.Loop() {
 		req := s.signed(ask{method: method, target: target, body: body})
+		// The signer needed the host in the URL, but the request line must have only the path.
 		rest := strings.TrimPrefix(req.URL.Opaque, "//")
 		req.URL.Opaque = rest[strings.IndexByte(rest, '/'):]
 		resp, err := transport.RoundTrip(req)
@@ -51,8 +54,10 @@ func BenchmarkList94(b *testing.B) { benchmark(b, "GET", "/box?list-type=2&prefi
 func BenchmarkListTree(b *testing.B) {
 	s := newSite(b, 4, 1)
 	s.bucket("box")
+	// The bucket has 20 directories with 1,000 objects each.
 	s.createEmptyObjects("box", 20_000, func(i int) string { return fmt.Sprintf("d%03d/%04d", i/1000, i%1000) })
 	b.ReportAllocs()
+	// The pages begin in one of the first 18 directories, so that each page is full.
 	for i := 0; b.Loop(); i = (i + 1) % 18 {
 		target := fmt.Sprintf("/box?list-type=2&start-after=d%03d/%04d", i, i*50)
 		if a := s.do(ask{method: "GET", target: target}); a.status != 200 {
@@ -61,7 +66,8 @@ func BenchmarkListTree(b *testing.B) {
 	}
 }
 
-// createEmptyObjects creates objects without the gateway, because that is much faster.
+// createEmptyObjects creates n empty objects, whose keys are name(0) to name(n-1). It calls the
+// name servers directly, because that is much faster than requests to the gateway.
 func (s *site) createEmptyObjects(bucket string, n int, name func(i int) string) {
 	s.t.Helper()
 	ns, err := s.topology.NameServerOfBucket(bucket)
@@ -80,7 +86,7 @@ func (s *site) createEmptyObjects(bucket string, n int, name func(i int) string)
 					_, err = ns.CreateEntry(s.t.Context(),
 						cluster.CreateEntryRequest{Bucket: box.ID, Versioning: box.Versioning,
 							Entry: cluster.Entry{Key: name(i), Modified: time.Now(), Owner: box.Owner,
-								ETag: "d41d8cd98f00b204e9800998ecf8427e"}})
+								ETag: "d41d8cd98f00b204e9800998ecf8427e"}}) // the MD5 of no bytes
 				}
 				failed = errors.Join(failed, err)
 			}

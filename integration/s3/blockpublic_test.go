@@ -21,6 +21,7 @@ func TestNothingIsPublic(t *testing.T) {
 	}
 	const policy = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::policy/*"}}`
+	// While the block is off, these requests make the buckets "acl" and "policy" public.
 	publish := []ask{
 		put("/acl?acl", "", "X-Amz-Acl: public-read-write"),
 		put("/acl/k", "content", "X-Amz-Acl: public-read"),
@@ -28,7 +29,7 @@ func TestNothingIsPublic(t *testing.T) {
 		put("/acl/k?acl", "", "X-Amz-Acl: public-read"),
 		put("/policy?policy", policy),
 	}
-	s.bucket("acl") // a bucket without any setting
+	s.bucket("acl") // This bucket is public through ACLs alone.
 	s.bucket("policy")
 	s.want(200, "", put("/policy/index.html", "content"))
 	s.want(200, "", put("/policy?website", "<WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix>"+
@@ -38,6 +39,8 @@ func TestNothingIsPublic(t *testing.T) {
 			t.Fatalf("%s: %d %s", a.target, got.status, got.body)
 		}
 	}
+
+	// These requests come from outside alice's account, so they need public access.
 	form := "--b\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\nform\r\n" +
 		"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\nbody\r\n--b--\r\n"
 	requests := []ask{
@@ -52,7 +55,7 @@ func TestNothingIsPublic(t *testing.T) {
 		{method: "GET", target: "/policy/index.html", who: &s.bob},
 		{method: "GET", target: "/", anonymous: true, host: "policy." + conform.WebsiteDomain},
 	}
-	all := func(allowed bool) {
+	wantPublicAccess := func(allowed bool) {
 		t.Helper()
 		for _, a := range requests {
 			got := s.do(a)
@@ -65,9 +68,11 @@ func TestNothingIsPublic(t *testing.T) {
 			}
 		}
 	}
-	all(true)
+	wantPublicAccess(true)
+
+	// The block ends the existing public access, and refuses to grant more.
 	blocked.Store(true)
-	all(false)
+	wantPublicAccess(false)
 	for _, a := range publish {
 		s.want(403, "AccessDenied", a)
 	}
@@ -80,7 +85,10 @@ func TestNothingIsPublic(t *testing.T) {
 	s.want(200, "", ask{method: "GET", target: "/policy/index.html"})
 	s.want(404, "NoSuchPublicAccessBlockConfiguration", ask{method: "GET", target: "/acl?publicAccessBlock"})
 	s.want(404, "NoSuchPublicAccessBlockConfiguration", ask{method: "GET", target: "/policy?publicAccessBlock"})
+
+	// Public access returns when the block is off. The ACL of the bucket "acl" was made private
+	// above, so it is set again.
 	blocked.Store(false)
 	s.want(200, "", publish[0])
-	all(true)
+	wantPublicAccess(true)
 }

@@ -38,6 +38,8 @@ func TestSettingsTooLarge(t *testing.T) {
 func TestLargeRecordCountsAsMemory(t *testing.T) {
 	t.Parallel()
 	s := newLargeSite(t)
+	// The bucket "big" gets the largest possible notification and routing rules. The bucket
+	// "copies" has only small settings.
 	for _, l := range settingLimits() {
 		if l.name == "notifications" || l.name == "routing rules" {
 			l.reach(s)

@@ -24,9 +24,9 @@ type minioSHA256 struct{ hash.Hash }
 
 func (minioSHA256) Close() {}
 
-// streamed returns a PUT request with an aws-chunked body in signed chunks of 64 KiB. It also
-// returns the encoded body in pieces: one for each chunk with data, and a last one with the empty
-// chunk and any trailer.
+// streamed returns a PUT request with an aws-chunked body in signed chunks of 64 KiB. If trailer is
+// true, a checksum follows the chunks. It also returns the encoded body in pieces: one for each
+// chunk with data, and a last one with the empty chunk and any trailer.
 func (s *site) streamed(target string, content []byte, trailer bool) (*http.Request, []string) {
 	s.t.Helper()
 	req := s.request(ask{method: "PUT", target: target})
@@ -35,6 +35,8 @@ func (s *site) streamed(target string, content []byte, trailer bool) (*http.Requ
 	if trailer {
 		req.Trailer = http.Header{"X-Amz-Checksum-Crc32": {crc32Of(string(content))}}
 	}
+
+	// minio-go's signer reads URL.Path, and not URL.Opaque, which send needs afterwards.
 	opaque := req.URL.Opaque
 	req.URL.Opaque = ""
 	req.URL.Path = target
@@ -43,7 +45,8 @@ func (s *site) streamed(target string, content []byte, trailer bool) (*http.Requ
 		req.URL.RawQuery = query
 	}
 	key := s.alice.Keys[0]
-	req = miniosigner.StreamingSignV4(req, key.AccessKey, key.Secret, "", "us-east-1", int64(len(content)),
+	const noToken = ""
+	req = miniosigner.StreamingSignV4(req, key.AccessKey, key.Secret, noToken, "us-east-1", int64(len(content)),
 		time.Now().UTC(), minioSHA256{sha256.New()})
 	req.URL.Opaque = opaque
 	wire, err := io.ReadAll(req.Body)
@@ -84,6 +87,10 @@ func TestChunkAttacks(t *testing.T) {
 	s := newSite(t, 1, 2)
 	s.bucket("box")
 	upload := s.want(200, "", ask{method: "POST", target: "/box/parts?uploads"}).between("UploadId")
+
+	// An attack gets the pieces of a valid body: one for each chunk, of which the last is the empty
+	// chunk. firstLine makes an attack that changes the first chunk. Its argument gets the chunk's
+	// size in hex, and the rest of the chunk from the ";" on.
 	firstLine := func(change func(size, rest string) string) func([]string) []string {
 		return func(p []string) []string {
 			size, rest, _ := strings.Cut(p[0], ";")
@@ -120,6 +127,7 @@ func TestChunkAttacks(t *testing.T) {
 			return p
 		}, "SignatureDoesNotMatch"},
 		{"signature changed", firstLine(func(size, rest string) string {
+			// rest[20] is a digit of the signature. It is replaced with a "0" or "1" that differs.
 			return size + rest[:20] + string('0'+(rest[20]&1^1)) + rest[21:]
 		}), "SignatureDoesNotMatch"},
 		{"signature dropped", firstLine(func(size, rest string) string {
@@ -147,6 +155,7 @@ func TestChunkAttacks(t *testing.T) {
 		{"plain body", func([]string) []string { return []string{"hello"} }, "IncompleteBody"},
 		{"empty body", func([]string) []string { return nil }, "IncompleteBody"},
 	}
+	// These attacks change the last piece, which has the empty chunk and the trailer.
 	onTrailers := []struct {
 		name   string
 		change func(end string) string
@@ -175,15 +184,17 @@ func TestChunkAttacks(t *testing.T) {
 			return end[:len(end)-2] + "x-amz-acl:public-read\r\n\r\n"
 		}, "MalformedTrailerError"},
 	}
+
 	tried := 0
-	try := longtest.Sample(t, 4)
+	// A quick run tries only one attack in four.
+	chosen := longtest.Sample(t, 4)
 	for _, target := range []string{"/box/key", "/box/parts?partNumber=1&uploadId=" + upload} {
-		// The gateway reads the whole of the smaller body before it stores anything.
+		// The gateway buffers the smaller size in full, and streams the larger one.
 		for _, size := range []int{100_000, 300_000} {
 			for _, trailer := range []bool{false, true} {
 				good := content(size)
 				for _, a := range attacks {
-					if !try() {
+					if !chosen() {
 						continue
 					}
 					req, parts := s.streamed(target, good, trailer)
@@ -204,12 +215,16 @@ func TestChunkAttacks(t *testing.T) {
 			}
 		}
 	}
+
+	// The attacks must have left no object, no part and no bytes.
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/key"})
 	got := s.want(200, "", ask{method: "GET", target: "/box/parts?uploadId=" + upload})
 	if strings.Contains(got.body, "<Part>") {
 		t.Errorf("a part was stored: %s", got.body)
 	}
 	s.nothingLeft()
+
+	// Without an attack, the same kinds of body are accepted.
 	for _, trailer := range []bool{false, true} {
 		req, parts := s.streamed("/box/key", content(300_000), trailer)
 		if got := s.sendStream(req, strings.Join(parts, "")); got.status != 200 {
@@ -228,6 +243,7 @@ func TestAnnouncedLengths(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
+	// The body has 5 bytes. 5368709121 is one byte more than the 5 GiB that a PUT may have.
 	for _, decoded := range []string{"-1", "+5", "0x5", "5368709121", "99999999999999999999", "", "5 5", "6"} {
 		a := ask{method: "PUT", target: "/box/key", body: "hello",
 			header: []string{"X-Amz-Content-Sha256: " + s3.StreamingUnsigned, "X-Amz-Trailer: x-amz-checksum-crc32",
@@ -239,6 +255,9 @@ func TestAnnouncedLengths(t *testing.T) {
 		s.refused("a decoded length of "+decoded, s.send(ways[0].sign(s, a, &s.alice, time.Now())), "PUT",
 			[]string{want})
 	}
+
+	// This request is anonymous, and sends no body. It fails for lack of rights while the bucket is
+	// private, and for its length once the bucket is public.
 	const tooLarge = "PUT /box/key HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5368709121\r\n" +
 		"Expect: 100-continue\r\n\r\n"
 	status, body := s.raw(tooLarge)

@@ -36,17 +36,18 @@ func TestConformanceDuringMoves(t *testing.T) {
 		moves := 0
 		defer func() { moved <- moves }()
 		r := rand.New(rand.NewPCG(seed, 0))
-		v := s.topology.Volume()
-		left := [2]cluster.SlotSet{v.KeySlotsOf(v.Names[0]), v.KeySlotsOf(v.Names[1])}
-		for i := 0; ctx.Err() == nil; i = 1 - i {
+		volume := s.topology.Volume()
+		unmoved := [2]cluster.SlotSet{volume.KeySlotsOf(volume.Names[0]), volume.KeySlotsOf(volume.Names[1])}
+		// The servers take turns. Each gives the other about a sixteenth of its unmoved slots.
+		for from := 0; ctx.Err() == nil; from = 1 - from {
 			var some cluster.SlotSet
-			for slot := range left[i].All() {
+			for slot := range unmoved[from].All() {
 				if r.IntN(16) == 0 {
 					some.Add(slot)
 				}
 			}
-			if err := s.cluster.Names[i].MoveSlots(ctx, some, v.Names[1-i]); err == nil {
-				left[i].RemoveAll(&some)
+			if err := s.cluster.Names[from].MoveSlots(ctx, some, volume.Names[1-from]); err == nil {
+				unmoved[from].RemoveAll(&some)
 				moves++
 			}
 			select {

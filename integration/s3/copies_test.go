@@ -16,6 +16,8 @@ func TestCopyOutlivesItsSource(t *testing.T) {
 	longtest.Only(t, "moves large objects")
 	s := newSite(t, 2, 2)
 	s.bucket("box")
+	// body is slightly larger than the smallest allowed part. Its first 1,000 bytes serve as a
+	// source that is small enough to be embedded.
 	body := strings.Repeat("copy me ", (cluster.MinPartBytes+80)/8)
 	other := strings.Repeat("another ", 1000)
 	put := func(key, body string) {
@@ -44,17 +46,20 @@ func TestCopyOutlivesItsSource(t *testing.T) {
 					header: []string{"X-Amz-Copy-Source: /box/" + key, "X-Amz-Metadata-Directive: REPLACE"}})
 			}},
 		} {
+			// Copy the source twice: as a whole object, and as the only part of an upload.
 			key := fmt.Sprintf("src-%v-%s", small, strings.ReplaceAll(end.name, " ", "-"))
 			put(key, src)
 			s.want(200, "", ask{method: "PUT", target: "/box/" + key + ".copy",
 				header: []string{"X-Amz-Copy-Source: /box/" + key}})
 			id := s.want(200, "", ask{method: "POST", target: "/box/" + key + ".parts?uploads"}).between("UploadId")
-			at := "/box/" + key + ".parts?uploadId=" + id
-			tag := s.want(200, "", ask{method: "PUT", target: at + "&partNumber=1",
+			upload := "/box/" + key + ".parts?uploadId=" + id
+			etag := s.want(200, "", ask{method: "PUT", target: upload + "&partNumber=1",
 				header: []string{"X-Amz-Copy-Source: /box/" + key}}).between("ETag")
+
+			// The source's old entry goes away before the upload is completed.
 			end.do(key)
 			s.collect()
-			s.want(200, "", ask{method: "POST", target: at, body: completeXML(tag)})
+			s.want(200, "", ask{method: "POST", target: upload, body: completeXML(etag)})
 			s.collect()
 			get(key+".copy", src)
 			get(key+".parts", src)
@@ -82,16 +87,17 @@ func TestCopyLargestObject(t *testing.T) {
 	body := strings.Repeat("part", cluster.MinPartBytes/4)
 	s.want(200, "", ask{method: "PUT", target: "/box/part", body: body})
 	id := s.want(200, "", ask{method: "POST", target: "/box/large?uploads"}).between("UploadId")
-	at := "/box/large?uploadId=" + id
+	upload := "/box/large?uploadId=" + id
 	etags := make([]string, 1001)
 	for i := range 1000 {
-		etags[i] = s.want(200, "", ask{method: "PUT", target: fmt.Sprint(at, "&partNumber=", i+1),
+		etags[i] = s.want(200, "", ask{method: "PUT", target: fmt.Sprint(upload, "&partNumber=", i+1),
 			header: []string{"X-Amz-Copy-Source: /box/part"}}).between("ETag")
 	}
-	etags[1000] = s.want(200, "", ask{method: "PUT", target: at + "&partNumber=1001"}).header.Get("Etag")
-	s.want(200, "", ask{method: "POST", target: at, body: completeXML(etags...)})
+	etags[1000] = s.want(200, "", ask{method: "PUT", target: upload + "&partNumber=1001"}).header.Get("Etag")
+	s.want(200, "", ask{method: "POST", target: upload, body: completeXML(etags...)})
 	s.want(204, "", ask{method: "DELETE", target: "/box/part"})
 
+	// The copy must keep its size and its parts after the original is deleted and collected.
 	s.want(200, "", ask{method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: /box/large"}})
 	s.want(204, "", ask{method: "DELETE", target: "/box/large"})
 	s.collect()

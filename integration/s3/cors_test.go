@@ -18,6 +18,7 @@ func TestCORSWithoutDefault(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	s = s.with(gateway.Options{DefaultCORS: func() bool { return false }})
+	// allowed checks the CORS headers of a reply. Empty strings mean that they must be absent.
 	allowed := func(got answer, origin, methods string) {
 		t.Helper()
 		if v := got.header.Get("Access-Control-Allow-Origin"); v != origin {
@@ -36,16 +37,21 @@ func TestCORSWithoutDefault(t *testing.T) {
 		page := []string{"Origin: example", "Access-Control-Request-Method: " + method}
 		preflight := ask{method: "OPTIONS", target: "/box/foo?" + query, anonymous: true, header: page}
 
+		// A preflight request without an Origin is malformed. One with an Origin is refused, and an
+		// ordinary request gets no CORS headers.
 		s.want(400, "BadRequest", ask{method: "OPTIONS", target: preflight.target, anonymous: true})
 		allowed(s.want(403, "AccessForbidden", preflight), "", "")
 		allowed(s.want(200, "", ask{method: "GET", target: "/box", header: page[:1]}), "", "")
 
+		// The bucket's own CORS rule still counts.
 		s.want(200, "", ask{method: "PUT", target: "/box?cors", body: "<CORSConfiguration><CORSRule>" +
 			"<AllowedOrigin>example</AllowedOrigin><AllowedMethod>" + method + "</AllowedMethod>" +
 			"</CORSRule></CORSConfiguration>"})
 		allowed(s.want(200, "", preflight), "example", method)
 		s.want(204, "", ask{method: "DELETE", target: "/box?cors"})
 	}
+
+	// The list of buckets and a missing bucket get no CORS headers either.
 	page := []string{"Origin: example", "Access-Control-Request-Method: POST"}
 	allowed(s.want(403, "AccessForbidden", ask{method: "OPTIONS", target: "/", anonymous: true, header: page}), "", "")
 	allowed(s.want(404, "NoSuchBucket", ask{method: "OPTIONS", target: "/none", anonymous: true, header: page}), "", "")
@@ -75,9 +81,9 @@ func TestManagementClosedToPages(t *testing.T) {
 	}
 }
 
-// TestSTSForPages checks that CORS lets a web page read temporary keys from STS, except if the
-// role's trust policy depends on the client's address. Any page could then use its visitor's
-// address to get the keys.
+// TestSTSForPages checks that CORS lets a web page read temporary keys from STS, unless the role's
+// trust policy depends on the client's address. Otherwise any page could get such keys through the
+// browser of a visitor who has a trusted address.
 func TestSTSForPages(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -95,6 +101,7 @@ func TestSTSForPages(t *testing.T) {
 	} {
 		trust := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"sts:AssumeRole",` +
 			`"Principal":{"AWS":"arn:aws:iam::` + s.bob.ID.String() + `:root"}` + tc.condition + `}]}`
+		// Alice creates a role that bob may assume. The replies of IAM are never open to pages.
 		made := fromPage("iam", &s.alice, "Action=CreateRole&Version=2010-05-08&RoleName="+role+
 			"&AssumeRolePolicyDocument="+url.QueryEscape(trust))
 		if made.status != 200 || made.header.Get(header) != "" {

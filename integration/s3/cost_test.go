@@ -33,7 +33,7 @@ const (
 	mostRecords = 55_000
 )
 
-// mostTries is how often a cost is measured before it counts as too high.
+// mostTries is how many times in a row a measurement must exceed its limit before the test fails.
 const mostTries = 5
 
 // expensive is a case of TestCosts: the most expensive known request of one kind, and its expected
@@ -52,6 +52,8 @@ type expensive struct {
 	markers uint64
 }
 
+// mostRecords returns how many records the name servers may read for this request. A listing may
+// exceed the usual limit if it has more delete markers than that to skip.
 func (e *expensive) mostRecords() uint64 {
 	const besideMarkers = 1000
 	return max(mostRecords, e.markers+besideMarkers)
@@ -98,6 +100,8 @@ func (s *site) costOf(e *expensive) (c cost) {
 	if got.status != e.status || got.code() != e.code || !strings.Contains(got.body, e.shows) {
 		s.t.Errorf("%s: got %d %.500s", e.name, got.status, got.body)
 	}
+
+	// If the costs are to be printed, the CPU time is the median of nine runs.
 	runs := 1
 	if os.Getenv("OSTOR_COSTS") != "" {
 		runs = 9
@@ -145,19 +149,20 @@ func (s *site) memoryOf(e *expensive) uint64 {
 	// Collect garbage once before the baseline is taken: a sync.Pool keeps its items until the
 	// second collection.
 	inUse()
-	m := &memory{base: inUse(), step: len(e.body) / 4}
-	s.handle(r, m)
-	return m.most - min(m.most, m.base+uint64(len(e.body)))
+	meter := &memory{base: inUse(), step: len(e.body) / 4}
+	s.handle(r, meter)
+	// Subtract the baseline and the body from the peak, without going below zero.
+	return meter.most - min(meter.most, meter.base+uint64(len(e.body)))
 }
 
 // memory measures the peak of live heap memory during a request. It collects garbage whenever it
 // measures. This happens while the request is blocked in reading its body or writing its reply, so
 // the result is exact.
 type memory struct {
-	base, most uint64
-	step       int // bytes between two measurements
-	left       int // bytes until the next measurement
-	off        bool
+	base, most uint64 // the live heap before the request, and its peak so far
+	step       int    // bytes between two measurements
+	left       int    // bytes until the next measurement
+	off        bool   // turns the measurements off
 }
 
 // passed counts n bytes of the request or the reply, and measures the memory if a measurement is
@@ -173,7 +178,7 @@ func (m *memory) passed(n int) {
 	}
 }
 
-// now makes the next call of passed take a measurement.
+// now makes a measurement due. The method passed takes it, when it is next called.
 func (m *memory) now() {
 	if m != nil {
 		m.left = 0
@@ -191,7 +196,7 @@ func inUse() uint64 {
 // processTime returns the CPU time of this process.
 func processTime() time.Duration {
 	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for other arguments
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // It fails only for invalid arguments.
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
@@ -203,8 +208,8 @@ func (s *site) recordsRead() (n uint64) {
 	return n
 }
 
-// directReply is an http.ResponseWriter without a connection. It keeps the body of the reply only
-// if m is nil, so that the body does not count in a measurement.
+// directReply is an http.ResponseWriter without a connection. During a measurement (m is not nil)
+// it discards the body of the reply, which would otherwise count as memory of the request.
 type directReply struct {
 	header http.Header
 	status int
@@ -258,7 +263,8 @@ func (s *site) direct(a *ask) *http.Request {
 	return r
 }
 
-// handle passes a request to the gateway without a connection.
+// handle passes a request to the gateway without a connection. If m is not nil, it measures the
+// memory meanwhile, and the answer has no body.
 func (s *site) handle(r *http.Request, m *memory) answer {
 	r.Body = directBody{r.Body, m}
 	w := &directReply{header: http.Header{}, m: m}

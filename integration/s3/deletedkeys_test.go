@@ -27,6 +27,7 @@ func TestManyDeletedKeys(t *testing.T) {
 	for _, key := range []string{"a", "b/1", "b/zz", "c/1", "d"} {
 		s.want(200, "", ask{method: "PUT", target: "/box/" + key, body: "x"})
 	}
+	// These delete markers come before b/zz, which remains the only visible key in its folder.
 	s.fill("box", 110_000, func(i int) string { return fmt.Sprintf("b/%06d", i) }, s.deleteKey)
 	s.want(204, "", ask{method: "DELETE", target: "/box/b/1"})
 	client := s.aws()
@@ -63,6 +64,7 @@ func pagesOfV1(t *testing.T, client *s3.Client, in s3.ListObjectsInput) (pages [
 			return pages
 		}
 		in.Marker = page.NextMarker
+		// S3 sends NextMarker only for a listing with a delimiter. Otherwise the last key serves.
 		if in.Marker == nil {
 			in.Marker = page.Contents[len(page.Contents)-1].Key
 		}
@@ -92,7 +94,8 @@ func sortedNames(objects []types.Object, prefixes []types.CommonPrefix) (names [
 	return names
 }
 
-// fill calls put for n keys of a bucket, 64 at a time.
+// fill calls put for the keys key(0) to key(n-1) of a bucket, in 64 goroutines. put also gets the
+// name server that is responsible for the key, and the bucket's id.
 func (s *site) fill(
 	bucket string, n int, key func(int) string, put func(cluster.Keys, cluster.BucketID, string) error,
 ) {

@@ -16,9 +16,9 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestAddressNeedsOwnKey checks that only an unrestricted key of the account shows its email
-// address as the display name. Credentials that are given to other people, such as presigned URLs
-// and temporary keys, show the account's id instead.
+// TestAddressNeedsOwnKey checks that a reply has the account's email address as the display name
+// only if an unrestricted access key of that account has signed the request. Credentials that are
+// given to other people, such as presigned URLs and temporary keys, show the account's id instead.
 func TestAddressNeedsOwnKey(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -31,10 +31,11 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 	temporary := session.Credentials
 	iamUser := s.newUser("member@example.com", `,"owner":"`+id+`"`)
 	s.allow("/users/"+iamUser.ID.String(), `"s3:*"`, "*")
-	with := func(key, secret string) *s3.Client { return s.s3With(&key, &secret, new("")) }
-	account := func(fields string) *s3.Client {
+	clientWith := func(key, secret string) *s3.Client { return s.s3With(&key, &secret, new("")) }
+	// keySetClient gives alice a key set with these JSON fields, and returns a client with its key.
+	keySetClient := func(fields string) *s3.Client {
 		a, _ := manage[admin.Account](s, 201, "POST", "/users/"+id+"/accounts", "{"+fields+"}")
-		return with(a.Keys[0].AccessKey, a.Keys[0].SecretKey)
+		return clientWith(a.Keys[0].AccessKey, a.Keys[0].SecretKey)
 	}
 	const policy = `{"Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}`
 	for _, tc := range []struct {
@@ -43,9 +44,9 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 		want   string
 	}{
 		{"of the user", s.aws(), s.alice.Email},
-		{"of an account", account(`"name":"full"`), s.alice.Email},
-		{"with a policy", account(`"name":"limited","policy":` + policy), id},
-		{"of a member", with(iamUser.Keys[0].AccessKey, iamUser.Keys[0].Secret), id},
+		{"of an account", keySetClient(`"name":"full"`), s.alice.Email},
+		{"with a policy", keySetClient(`"name":"limited","policy":` + policy), id},
+		{"of a member", clientWith(iamUser.Keys[0].AccessKey, iamUser.Keys[0].Secret), id},
 		{"of a session", s.s3With(temporary.AccessKeyId, temporary.SecretAccessKey, temporary.SessionToken), id},
 	} {
 		out, err := tc.client.ListBuckets(ctx, &s3.ListBucketsInput{})
@@ -55,6 +56,7 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 		}
 	}
 
+	// A presigned URL shows the id, although alice's own key has signed it.
 	list := s.request(ask{method: "GET", target: "/box?X-Amz-Expires=600"})
 	url, _, err := signer().PresignHTTP(ctx, credentials(&s.alice), list, "UNSIGNED-PAYLOAD", "s3", "us-east-1",
 		time.Now())
@@ -87,7 +89,8 @@ func TestGrantToAddress(t *testing.T) {
 					Grantee: &types.Grantee{Type: types.TypeAmazonCustomerByEmail, EmailAddress: &address}}}}})
 		return err
 	}
-	check := func(name string) {
+	// wantDisplayName checks that the grant names friend by id, with this display name.
+	wantDisplayName := func(name string) {
 		t.Helper()
 		out, err := client.GetBucketAcl(ctx, &s3.GetBucketAclInput{Bucket: box})
 		must.Succeed(t, err)
@@ -98,12 +101,15 @@ func TestGrantToAddress(t *testing.T) {
 			t.Errorf("the grantee is %s %s with the name %q", g.Type, *g.ID, aws.ToString(g.DisplayName))
 		}
 	}
+
+	// Only the address of an account can get a grant, not that of an IAM user. Case is ignored.
 	wantCode(t, "a member", grant("member@example.com"), "UnresolvableGrantByEmailAddress")
 	wantCode(t, "another spelling", grant("Friend@Example.com"), "")
 	s.want(200, "", ask{method: "GET", target: "/box", who: friend})
-	check(friend.Email)
+	wantDisplayName(friend.Email)
+
 	manage[any](s, 204, "DELETE", "/users/"+friend.ID.String(), "")
-	check(friend.ID.String())
+	wantDisplayName(friend.ID.String())
 	wantCode(t, "a deleted user", grant(friend.Email), "UnresolvableGrantByEmailAddress")
 }
 

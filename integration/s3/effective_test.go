@@ -31,6 +31,7 @@ func TestChangesAreEffective(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
 	ctx := t.Context()
+	// These functions return templates of requests, in which {b} stands for the bucket's name.
 	policy := func(effect, principal string) func(b, _ string) ask {
 		return request("PUT", "/{b}?policy", fmt.Sprintf(`{"Version":"2012-10-17","Statement":[
 			{"Effect":%q,"Principal":%s,"Action":"s3:GetObject","Resource":"arn:aws:s3:::{b}/*"}]}`, effect, principal))
@@ -79,6 +80,8 @@ func TestChangesAreEffective(t *testing.T) {
 			}
 		}
 		change(tc.before(bucket, ""))
+
+		// The first GET fills the caches of a second gateway, whose clock stands still.
 		clock := fake.ClockAt(time.Now())
 		other := s.another(clock)
 		get := ask{method: "GET", target: "/" + bucket + "/key", who: tc.who, anonymous: tc.who == nil}

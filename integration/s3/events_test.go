@@ -40,8 +40,8 @@ func (h heardEvents) Deliver(_ context.Context, b *cluster.Bucket, all []cluster
 	return make([][]byte, len(all)), nil
 }
 
-// notify sets AttrNotification on a bucket, so that the gateway's changes.Handler gets all events
-// of that bucket.
+// notify stores a dummy notification configuration in a bucket, so that the gateway offers all
+// events of that bucket to its changes.Handler.
 func (s *site) notify(bucket string) {
 	s.t.Helper()
 	ns, err := s.topology.NameServerOfBucket(bucket)
@@ -65,7 +65,8 @@ func TestEvents(t *testing.T) {
 	heard := make(heardEvents, 100)
 	s = s.with(gateway.Options{Events: heard})
 
-	// next receives one event, and checks that it belongs to the request with the reply a.
+	// next receives one event. It must have this type and key, and come from the request whose
+	// reply is a.
 	next := func(a answer, event, key string) heardEvent {
 		t.Helper()
 		select {
@@ -91,6 +92,7 @@ func TestEvents(t *testing.T) {
 	s.want(204, "", ask{method: "DELETE", target: "/box/missing"})
 	s.want(404, "NoSuchKey", ask{method: "PUT", target: "/box/missing?tagging", body: tags})
 
+	// Each change of an object, its tags or its ACL produces one event.
 	a := s.want(200, "", ask{method: "PUT", target: "/box/k", body: "small"})
 	if e := next(a, changes.ObjectPut, "k"); e.Size != 5 || `"`+e.ETag+`"` != etagOf("small") {
 		t.Errorf("%+v", e)
@@ -110,6 +112,7 @@ func TestEvents(t *testing.T) {
 	a = s.want(204, "", ask{method: "DELETE", target: "/box/k"})
 	next(a, changes.ObjectDeleted, "k")
 
+	// A multipart upload produces an event only when it is completed.
 	a = s.want(200, "", ask{method: "POST", target: "/box/parts?uploads"})
 	upload := a.between("UploadId")
 	a = s.want(200, "", ask{method: "PUT", target: "/box/parts?partNumber=1&uploadId=" + upload, body: "part"})
@@ -119,10 +122,13 @@ func TestEvents(t *testing.T) {
 	if e := next(a, changes.ObjectCompleted, "parts"); e.Size != 4 || !strings.HasSuffix(e.ETag, "-1") {
 		t.Errorf("%+v", e)
 	}
+
+	// This is an upload with a browser's form.
 	fields := signV2(&s.alice, policy(time.Minute, `{"bucket":"box"}`, `["eq","$key","form"]`))
 	a = s.want(204, "", form{fields: append([]string{"key", "form"}, fields...), file: "f"}.ask("/box"))
 	next(a, changes.ObjectPost, "form")
 
+	// With versioning, a delete marker has an event of its own type, which names the marker.
 	s.want(200, "", ask{method: "PUT", target: "/box?versioning", body: versions})
 	a = s.want(204, "", ask{method: "DELETE", target: "/box/copy"})
 	e := next(a, changes.ObjectHidden, "copy")
@@ -131,6 +137,9 @@ func TestEvents(t *testing.T) {
 	}
 	a = s.want(204, "", ask{method: "DELETE", target: "/box/copy?versionId=" + e.Version.String()})
 	next(a, changes.ObjectDeleted, "copy")
+
+	// DeleteObjects produces an event for each key, in any order. The "true" in the expected lines
+	// says that the event has the id of that request.
 	doc := "<Delete><Object><Key>large</Key></Object><Object><Key>form</Key></Object></Delete>"
 	a = s.want(200, "", ask{method: "POST", target: "/box?delete", body: doc, header: []string{md5Header(doc)}})
 	keys := []string{}

@@ -24,27 +24,33 @@ func expensiveGet(name, target string, header ...string) expensive {
 
 const emptyMD5 = "d41d8cd98f00b204e9800998ecf8427e"
 
+// expensiveListings returns the most expensive listings, and fills the buckets that they list. It
+// also returns the completion of an upload with the largest number of parts.
 func (s *site) expensiveListings() []expensive {
 	ctx := s.t.Context()
 	now := time.Now()
-	object := func(keys cluster.Keys, b cluster.BucketID, key string) error {
+	createObject := func(keys cluster.Keys, b cluster.BucketID, key string) error {
 		_, err := keys.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b,
 			Entry: cluster.Entry{Key: key, Owner: s.alice.ID, ETag: emptyMD5, Modified: now}})
 		return err
 	}
 	const markers = 60_000
 	s.fill("deleted", markers, func(i int) string { return fmt.Sprintf("%05d", i) }, s.deleteKey)
-	s.fill("box", 2000, func(i int) string { return fmt.Sprintf("%04d/%s", i, strings.Repeat("a", 1000)) }, object)
+	s.fill("box", 2000, func(i int) string { return fmt.Sprintf("%04d/%s", i, strings.Repeat("a", 1000)) },
+		createObject)
+
+	// The keys of "long" are on one name server, and those of "spread" on two.
 	s.bucketOn(1, "long")
 	s.bucketOn(2, "spread")
 	// XML escapes each "&" in these keys with five characters.
-	s.fill("long", 2000, func(i int) string { return fmt.Sprintf("%04d", i) + strings.Repeat("&", 1020) }, object)
+	s.fill("long", 2000, func(i int) string { return fmt.Sprintf("%04d", i) + strings.Repeat("&", 1020) }, createObject)
 	inDirectories := func(i int) string { return fmt.Sprintf("%04d/", i) + strings.Repeat("&", 1000) }
 	s.fill("long", 2000, inDirectories, s.startUpload)
-	s.fill("spread", 2000, inDirectories, object)
+	s.fill("spread", 2000, inDirectories, createObject)
 	s.fill("spread", 2000, inDirectories, s.startUpload)
 	s.want(200, "", ask{method: "PUT", target: "/long?acl", header: []string{"X-Amz-Acl: public-read"}})
 
+	// This upload gets all possible parts. A channel hands their numbers to fill's goroutines.
 	upload := s.want(200, "", ask{method: "POST", target: "/box/parts?uploads"}).between("UploadId")
 	id, err := cluster.ParseUploadID(upload)
 	must.Succeed(s.t, err)
@@ -90,14 +96,16 @@ func (s *site) expensiveListings() []expensive {
 	}
 }
 
+// expensiveDocuments returns requests with the XML documents that cost the most to parse. All of
+// them fail, so they store nothing.
 func (s *site) expensiveDocuments() []expensive {
-	// send returns a request with a document that is refused.
+	// send returns a case whose document must be refused with status 400 and this error code.
 	send := func(name, method, target, body, code string) expensive {
 		return expensive{name: name, status: 400, code: code,
 			ask: ask{method: method, target: target, body: body, header: []string{md5Header(body)}}}
 	}
 	const malformed = "MalformedXML"
-	// full repeats an element until the document has size bytes.
+	// full returns a document whose root contains about size bytes of copies of one element.
 	full := func(root, element string, size int) string {
 		return "<" + root + ">" + strings.Repeat(element, size/len(element)) + "</" + root + ">"
 	}
@@ -134,7 +142,8 @@ func (s *site) expensiveDocuments() []expensive {
 }
 
 // longPolicy returns a Deny policy that repeats value between before and after, as often as fits
-// into 20 KiB. A "#" in value is replaced with the number of the repetition.
+// into the 20 KiB that a policy may have. A "#" in value is replaced with the number of the
+// repetition.
 func longPolicy(before, value, after string) string {
 	var b strings.Builder
 	b.WriteString(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*",` + before)
@@ -147,13 +156,16 @@ func longPolicy(before, value, after string) string {
 	return b.String() + after
 }
 
+// expensivePolicies returns the requests and bucket policies that cost the most to evaluate. It
+// fills the bucket "ruled" with 1,000 objects that have the longest keys and ten tags each.
 func (s *site) expensivePolicies() []expensive {
 	long := strings.Repeat("a", 1020)
 	for i := range 1000 {
 		s.want(200, "", ask{method: "PUT", target: fmt.Sprintf("/ruled/%04d", i) + long,
 			header: []string{"X-Amz-Tagging: a=1&b=2&c=3&d=4&e=5&f=6&g=7&h=8&i=9&j=0"}})
 	}
-	// deletes returns a DeleteObjects for a thousand keys that the policy denies.
+	// deletes returns a case that sends DeleteObjects for 1,000 keys under the policy. Each key is
+	// a number followed by key. The reply must contain shows.
 	deletes := func(name, key, policy, shows string) expensive {
 		var b strings.Builder
 		for i := range 1000 {
@@ -163,6 +175,7 @@ func (s *site) expensivePolicies() []expensive {
 		return expensive{name: "DeleteObjects: " + name, policy: policy, status: 200, shows: shows,
 			ask: ask{method: "POST", target: "/ruled?delete", body: body, header: []string{md5Header(body)}}}
 	}
+	// keys, tags, readers and writers each begin a statement, up to the list that longPolicy fills.
 	const (
 		denied  = "<Code>AccessDenied</Code>"
 		keys    = `"Action":"s3:DeleteObject","Resource":[`
@@ -189,13 +202,18 @@ func (s *site) expensivePolicies() []expensive {
 	}
 }
 
+// expensiveHeaders returns requests that are expensive because of their headers, their form fields,
+// or the many rules of their bucket. It creates those buckets and rules.
 func (s *site) expensiveHeaders() []expensive {
+	// The bucket "box" gets 100 CORS rules with 15 patterns each.
 	cors := "<CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod>"
 	for i := range 15 {
 		cors += fmt.Sprintf("<AllowedHeader>*%x</AllowedHeader>", i)
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box?cors",
 		body: "<CORSConfiguration>" + strings.Repeat(cors+"</CORSRule>", 100) + "</CORSConfiguration>"})
+
+	// Fifty more buckets get 400 lifecycle rules each.
 	var rules strings.Builder
 	for i := range 400 {
 		fmt.Fprintf(&rules, "<Rule><ID>%d</ID><Filter><Tag><Key>a</Key><Value>%d</Value></Tag></Filter>"+
@@ -212,7 +230,10 @@ func (s *site) expensiveHeaders() []expensive {
 	for i := range 90 {
 		signed = append(signed, fmt.Sprintf("X-Amz-Meta-%d: %s", i, strings.Repeat("a ", 150)))
 	}
+	// In this preflight, each header but the last matches a pattern of every rule.
 	asked := strings.Repeat(strings.Repeat("a", 200)+"e,", 127) + "x"
+	// These are the fields of two forms: one with many conditions, and one with a key that repeats
+	// the file's name.
 	conditions := append(signV2(&s.alice, policy(time.Hour, inBox, anyKey,
 		strings.Repeat(`["starts-with","$a",""],`, 500)+`{"b":"c"}`)), "key", "form")
 	names := append(signV2(&s.alice, policy(time.Hour, inBox, anyKey)), "key", strings.Repeat("${filename}", 800))

@@ -36,6 +36,8 @@ func newReporter(t *testing.T) (r *reporter, url string) {
 	return r, server.URL
 }
 
+// ServeHTTP answers a request for events with a stream of what report sends. It passes all other
+// requests to the gateway.
 func (r *reporter) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	v := q.URL.Query()
 	if v.Has("versions") && !v.Has("prefix") {
@@ -45,6 +47,8 @@ func (r *reporter) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		r.gateway.ServeHTTP(w, q)
 		return
 	}
+
+	// The migration must ask for two kinds of events, and for keep-alive messages.
 	if len(v["events"]) != 2 || v.Get("ping") == "" {
 		r.t.Errorf("a request for %v", v)
 	}
@@ -53,6 +57,8 @@ func (r *reporter) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	r.streams[stream] = true
 	r.mu.Unlock()
 	w.Header().Set("Content-Type", "text/event-stream")
+	// An empty record, which is MinIO's keep-alive message, shows the client that the stream is
+	// open.
 	_, _ = fmt.Fprintln(w, `{"Records":null}`)
 	_ = http.NewResponseController(w).Flush()
 	for {
@@ -110,6 +116,7 @@ func TestMigrateListens(t *testing.T) {
 	}
 	do(200, "PUT", "/box/k", "old")
 
+	// Start to follow the source, and wait for the first pass, which copies everything.
 	notes := make(chan string, 100)
 	passes := make(chan migrate.Pass, 100)
 	ended := make(chan error, 1)
@@ -138,17 +145,20 @@ func TestMigrateListens(t *testing.T) {
 			}
 		}
 	}
-	before := from.listings.Load()
-	const old = "a+b c/ü%41"
-	id := ""
+
+	// Each step changes the source, and reports the change. It must reach the target without a
+	// listing of a whole bucket.
+	listingsBefore := from.listings.Load()
+	const oddKey = "a+b c/ü%41"
+	id := "" // the version that the step "a version" creates
 	for _, step := range []struct {
 		name   string
 		change func()
 	}{
 		{"new and changed objects", func() {
 			do(200, "PUT", "/plain/a%2Bb%20c/%C3%BC%2541", "new")
-			from.report("ObjectCreated:Put", "plain", old, "")
-			// The key a1 is a prefix of a10 to a19, and these keys must stay as they are.
+			from.report("ObjectCreated:Put", "plain", oddKey, "")
+			// The key a1 is a prefix of the keys a10 to a19. An event for a1 must not affect them.
 			do(200, "PUT", "/plain/a1", "changed")
 			from.report("ObjectCreated:Put", "plain", "a1", "")
 		}},
@@ -203,7 +213,7 @@ func TestMigrateListens(t *testing.T) {
 		step.change()
 		awaitCopy("plain", "box")
 	}
-	if n := from.listings.Load() - before; n > 0 {
+	if n := from.listings.Load() - listingsBefore; n > 0 {
 		t.Errorf("%d pages of listings were read for reported changes", n)
 	}
 
@@ -216,7 +226,8 @@ func TestMigrateListens(t *testing.T) {
 	awaitCopy("plain")
 	<-passes
 
-	// These changes get no events either. The last pass must find them.
+	// The following changes get no events. The last pass, which runs when the migration is stopped,
+	// must find them.
 	do(200, "PUT", "/plain/last", "x")
 	do(204, "DELETE", "/plain/lost", "")
 	do(204, "PUT", "/later?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>")
@@ -229,7 +240,7 @@ func TestMigrateListens(t *testing.T) {
 	}
 }
 
-// buckets returns the names of all buckets.
+// buckets returns the names of the buckets of the site's system account.
 func (s *site) buckets() (names []string) {
 	s.t.Helper()
 	list := s.want(200, "", ask{method: "GET", target: "/", who: &s.root}).body

@@ -17,6 +17,9 @@ func TestFormAttacks(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.setUp()
 	must.Succeed(t, s.accounts.SetDisabled(t.Context(), s.carol.ID, true))
+
+	// field returns a pointer to the value of a form's field, or to an unused string if the field
+	// is missing. f.fields alternates between names and values.
 	field := func(f *form, name string) *string {
 		for i := 0; i < len(f.fields); i += 2 {
 			if strings.EqualFold(f.fields[i], name) {
@@ -25,6 +28,8 @@ func TestFormAttacks(t *testing.T) {
 		}
 		return new(string)
 	}
+	// signature and key return the fields that have the signature and the access key. Their names
+	// differ between signature versions 2 and 4.
 	signature := func(f *form) *string {
 		if v := field(f, "Signature"); *v != "" {
 			return v
@@ -102,7 +107,8 @@ func TestFormAttacks(t *testing.T) {
 			*field(f, "Policy") = base64.StdEncoding.EncodeToString([]byte(strings.Repeat("[", 10000)))
 		}},
 	}
-	unchanged := s.contents()
+
+	checkUnchanged := s.contents()
 	tried := 0
 	try := func(name, version string, a ask, codes string) {
 		t.Helper()
@@ -129,7 +135,9 @@ func TestFormAttacks(t *testing.T) {
 		try("disabled user", version, s.goodForm(version, &s.carol).ask("/box"), "InvalidAccessKeyId")
 	}
 	try("anonymous", "", form{fields: []string{"key", "form"}, file: "x"}.ask("/box"), "AccessDenied")
-	unchanged()
+	checkUnchanged()
+
+	// Without an attack, the forms are accepted.
 	for _, version := range []string{"V2", "V4"} {
 		s.want(204, "", s.goodForm(version, &s.alice).ask("/box"))
 	}

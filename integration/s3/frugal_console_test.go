@@ -38,6 +38,9 @@ type consoleUser struct {
 func (s *frugalSite) consoleRoutes() (routes []*route) {
 	c := console.New(console.Options{Gateway: s.gateway.Gateway, Accounts: s.accounts, Region: "us-east-1",
 		Endpoint: func(*http.Request) string { return s.gateway.URL }, Logger: testcluster.Logger()})
+
+	// The console's source code tells its routes, and the names of the query parameters, form
+	// fields and JSON members that it reads.
 	patterns := s.inSource("console/*.go", `"((?:GET|POST) /[^"]*)"[:,]`)
 	patterns = append(patterns, "PUT /upload?path=/box/k&X-Amz-Signature=a")
 	parameters := s.inSource("console/*.go", `(?:q|Query\(\))\.(?:Get|Has)\("([\w-]+)"`)
@@ -45,25 +48,28 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 	templates := templatesOf(s.inSource("console/upload.go", `json:"(\w+)`), `"key":"k","uploadId":"u",`)
 	values := map[string]string{"bucket": "box", "account": s.bob.ID.String()}
 	s.makeContent()
-	for _, v := range []*consoleUser{{name: "a stranger"}, {name: "a customer", who: &s.alice},
+	for _, user := range []*consoleUser{{name: "a stranger"}, {name: "a customer", who: &s.alice},
 		{name: "an operator", who: &s.root}} {
-		v.frugalSite = s
-		v.console = c
-		v.signIn()
+		user.frugalSite = s
+		user.console = c
+		user.signIn()
 		forms := map[string]ask{}
 		for _, pattern := range patterns {
 			method, path, _ := strings.Cut(pattern, " ")
 			valid := ask{method: method, target: pathWith(path, values), header: []string{formType}}
-			reaches := v.reaches(path)
+			reaches := user.reaches(path)
 			if method == "GET" {
 				valid.target += "?key=key&name=app"
 			}
+			// Every user gets the generic inputs. The user for whom the page is meant also gets
+			// hostile values for each parameter or field.
 			in := inputsFor(valid).head()
 			switch {
 			case method == "GET" && reaches:
 				in.parameters(slices.Concat(parameters, []string{"user", "status", "slower", "id", "view"})...)
-				v.findForms(valid, forms)
+				user.findForms(valid, forms)
 			case method == "GET":
+			// The routes for uploads take JSON, and the others take forms.
 			case reaches && strings.Contains(path, "/upload") && !strings.HasSuffix(path, "/uploads"):
 				in.bodies().add(hostileJSON(templates, 1500, 2*smallBody, 2*bigBody), setBody)
 			case reaches:
@@ -71,7 +77,7 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 			default:
 				in.bodies()
 			}
-			routes = append(routes, v.route(pattern, valid, in))
+			routes = append(routes, user.route(pattern, valid, in))
 		}
 		// In a browser, a script adds the selected objects to these two forms, so the test builds
 		// them itself.
@@ -83,15 +89,15 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 			if isLargeForm(forms[name].target) {
 				in.fields(bigBody)
 			}
-			routes = append(routes, v.route("the form "+name, forms[name], in))
+			routes = append(routes, user.route("the form "+name, forms[name], in))
 		}
 	}
 	return routes
 }
 
-// reaches reports whether this user is the one whom the test sends with all hostile inputs to path.
-// The other users get only the generic inputs, because the console refuses them or shows them the
-// same page.
+// reaches reports whether the page at path is meant for this user: /login for a stranger, the pages
+// below /admin for an operator, and all others for a customer. Only that user sends all hostile
+// inputs to the page. The console would refuse the other users, or show them the same page.
 func (v *consoleUser) reaches(path string) bool {
 	if v.who == nil {
 		return path == "/login"
@@ -107,6 +113,7 @@ func (s *frugalSite) makeContent() {
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "c0ntent"})
 }
 
+// route returns a route that sends the inputs to the console, in this user's session.
 func (v *consoleUser) route(name string, valid ask, in *inputs) *route {
 	r := &route{name: name + " of " + v.name, inputs: in.all, request: v.request, handler: v.console}
 	r.prepare = func() {
@@ -119,6 +126,8 @@ func (v *consoleUser) route(name string, valid ask, in *inputs) *route {
 	return r
 }
 
+// request returns a as this user's browser would send it: without a signature, but with the cookie
+// of the session.
 func (v *consoleUser) request(a ask) *http.Request {
 	a.anonymous = true
 	a.header = append(slices.Clone(a.header), "Sec-Fetch-Site: same-origin", "Cookie: "+v.cookie)
@@ -141,13 +150,14 @@ func (v *consoleUser) signIn() {
 	keys := url.Values{"access-key": {v.who.Keys[0].AccessKey}, "secret-key": {v.who.Keys[0].Secret}}
 	reply := v.send(ask{method: "POST", target: "/login", body: keys.Encode(), header: []string{formType}})
 	v.cookie, _, _ = strings.Cut(reply.Header().Get("Set-Cookie"), ";")
+	// Fetching a page that needs a session shows whether the sign-in has worked.
 	if got := v.send(ask{method: "GET", target: "/requests?view=slow"}); got.Code != http.StatusOK {
 		v.t.Fatalf("%s cannot sign in: %d, then %d %s", v.name, reply.Code, got.Code, got.Body)
 	}
 }
 
-// findForms adds the forms of a page, one for each of their buttons. It leaves out the forms that
-// name the user's own key, because they would lock the user out.
+// findForms fetches a page, and adds to forms a POST request for each button of each form on it. It
+// leaves out the forms that name the user's own access key, because they would lock the user out.
 func (v *consoleUser) findForms(page ask, forms map[string]ask) {
 	root, err := html.Parse(v.send(page).Body)
 	must.Succeed(v.t, err)
@@ -158,19 +168,23 @@ func (v *consoleUser) findForms(page ask, forms map[string]ask) {
 			continue
 		}
 		values, buttons := fieldsOf(form)
+		// A form without a target is posted to its own page.
 		target = strings.TrimPrefix(cmp.Or(target, page.target), ".")
 		for _, button := range buttons {
 			body := values.Encode() + "&" + button
 			if v.who != nil && strings.Contains(body, v.who.Keys[0].AccessKey) {
 				continue
 			}
+			// The field "do" names the action, and so tells apart the forms with the same target.
 			forms[strings.TrimSpace(target+" "+values.Get("do")+" "+button)] =
 				ask{method: "POST", target: target, body: body, header: []string{formType}}
 		}
 	}
 }
 
-// fieldsOf returns the fields of a form, and what each of its buttons adds to them.
+// fieldsOf returns the fields of an HTML form, filled in with plausible values. It also returns the
+// encoded "name=value" that each named button adds to them, or one empty string if there is no such
+// button.
 func fieldsOf(form *html.Node) (values url.Values, buttons []string) {
 	values = url.Values{}
 	for n := range form.Descendants() {
@@ -179,10 +193,11 @@ func fieldsOf(form *html.Node) (values url.Values, buttons []string) {
 		switch {
 		case n.Data == "button" && name != "":
 			buttons = append(buttons, url.Values{name: {value}}.Encode())
-		case name == "", values.Has(name):
-		case n.Data == "textarea":
+		case name == "", values.Has(name): // This is no field, or its name has a value already.
+		case n.Data == "textarea": // The console's text areas take policies.
 			values.Set(name, allowS3)
 		case n.Data == "select":
+			// Choose the first option that has a value.
 			for option := range n.Descendants() {
 				values.Set(name, cmp.Or(values.Get(name), attribute(option, "value")))
 			}

@@ -24,7 +24,8 @@ const (
 // repeatTo repeats a text up to a size.
 func repeatTo(text string, size int) string { return strings.Repeat(text, max(size/len(text), 1)) }
 
-// numberedTo repeats a text up to a size, with another number for each # in it.
+// numberedTo repeats a text until it has at least size bytes. In the nth repetition, each "#" is
+// replaced with n.
 func numberedTo(text string, size int) string {
 	var b strings.Builder
 	for i := 1; b.Len() < size; i++ {
@@ -36,6 +37,7 @@ func numberedTo(text string, size int) string {
 // hostileText is a value for a parameter, a header or a field.
 type hostileText struct{ name, escaped string }
 
+// textsBySize caches the results of hostileTexts.
 var textsBySize = map[int][]hostileText{}
 
 // hostileTexts returns values for a URL or a form, each of at most size bytes.
@@ -62,6 +64,7 @@ func hostileForms(valid url.Values, more []string, size int) iter.Seq2[string, s
 		for _, field := range distinct(slices.Concat(slices.Collect(maps.Keys(valid)), more)) {
 			others := maps.Clone(valid)
 			delete(others, field)
+			// start has the other fields and a final "&", or is empty if there are none.
 			start := strings.TrimPrefix(others.Encode()+"&", "&")
 			for _, h := range hostileTexts(size) {
 				if !yield(field+" is "+h.name, start+field+"="+h.escaped) {
@@ -93,6 +96,7 @@ type inputs struct {
 
 func inputsFor(valid ask) *inputs { return &inputs{valid: valid} }
 
+// all yields the inputs of all generators that have been added.
 func (in *inputs) all(yield func(input) bool) {
 	for _, part := range in.parts {
 		for one := range part {
@@ -103,7 +107,8 @@ func (in *inputs) all(yield func(input) bool) {
 	}
 }
 
-// add adds an input for each text, which change puts into the valid request.
+// add adds one input for each pair of a name and a hostile text. The input is a copy of the valid
+// request, into which the function change has put the text.
 func (in *inputs) add(texts iter.Seq2[string, string], change func(a *ask, text string)) *inputs {
 	in.parts = append(in.parts, func(yield func(input) bool) {
 		for name, text := range texts {
@@ -120,6 +125,7 @@ func (in *inputs) add(texts iter.Seq2[string, string], change func(a *ask, text 
 
 func setBody(a *ask, text string) { a.body = text }
 
+// These are hostile queries, paths, headers and bodies that can be sent to any route.
 var (
 	anyQueries = map[string]string{
 		"many parameters":    numberedTo("p#&", headSize),
@@ -186,6 +192,7 @@ func (in *inputs) headers(names ...string) *inputs {
 		lines[name+" is a list"] = name + ": " + repeatTo(`id="a",a=b&`, headSize)
 	}
 	return in.add(maps.All(lines), func(a *ask, line string) {
+		// Replace the valid request's header of this name. name includes the colon.
 		name, _, _ := strings.Cut(strings.ToLower(line), " ")
 		isReplaced := func(h string) bool { return strings.HasPrefix(strings.ToLower(h), name) }
 		a.header = slices.DeleteFunc(a.header, isReplaced)
@@ -200,10 +207,11 @@ var xmlStart = regexp.MustCompile(`<(\w+)>`)
 func (in *inputs) elements() *inputs {
 	doc := in.valid.body
 	documents := func(yield func(name, doc string) bool) {
-		for _, at := range xmlStart.FindAllStringSubmatchIndex(doc, -1) {
-			name := doc[at[2]:at[3]]
-			before := doc[:at[0]]
-			content, after, _ := strings.Cut(doc[at[1]:], "</"+name+">")
+		for _, tag := range xmlStart.FindAllStringSubmatchIndex(doc, -1) {
+			// tag has the bounds of the start tag, and then those of the name in it.
+			name := doc[tag[2]:tag[3]]
+			before := doc[:tag[0]]
+			content, after, _ := strings.Cut(doc[tag[1]:], "</"+name+">")
 			start, end := "<"+name+">", "</"+name+">"
 			for _, size := range []int{smallBody, bigBody} {
 				for how, text := range map[string]string{
@@ -225,8 +233,9 @@ func (in *inputs) elements() *inputs {
 	})
 }
 
-// hostileJSON yields JSON documents with one hostile value each. A template is a document with a %
-// where that value goes.
+// hostileJSON yields JSON documents with one hostile value each, for every combination of a
+// template, a size of the value and a kind of value. A template is a document with a % where the
+// value goes.
 func hostileJSON(templates []string, sizes ...int) iter.Seq2[string, string] {
 	return func(yield func(name, doc string) bool) {
 		for _, size := range sizes {
@@ -250,8 +259,9 @@ func hostileJSON(templates []string, sizes ...int) iter.Seq2[string, string] {
 	}
 }
 
-// templatesOf returns a template for hostileJSON for each name: an object with the given members,
-// and a last member with that name and the value %.
+// templatesOf returns one template for hostileJSON for each name. The template is a JSON object. It
+// begins with the text members, which must end in a comma, and ends with a member that has the name
+// and the placeholder % as its value.
 func templatesOf(names []string, members string) (templates []string) {
 	for _, name := range names {
 		templates = append(templates, `{`+members+`"`+name+`":%}`)

@@ -27,7 +27,7 @@ type apiSchema struct {
 }
 
 // templates returns templates for hostileJSON: one for the schema's whole value, and one for each
-// value nested in it.
+// value nested in it. all has the document's named schemas, to which references point.
 func (s *apiSchema) templates(all map[string]*apiSchema) []string {
 	if s.Ref != "" {
 		s = all[filepath.Base(s.Ref)]
@@ -86,6 +86,8 @@ func (s *frugalSite) managementRoutes() (routes []*route) {
 				}
 			}
 			r := s.route(valid.method+" "+path, in)
+			// Each value in the body's schema gets hostile contents. /apply takes larger documents
+			// than the other operations, and has a larger budget.
 			for _, content := range operation.RequestBody.Content {
 				templates := content.Schema.templates(api.Components.Schemas)
 				if path != "/apply" {
@@ -96,15 +98,16 @@ func (s *frugalSite) managementRoutes() (routes []*route) {
 				in.add(hostileJSON(templates, 7<<10), setBody)
 				in.add(hostileJSON([]string{`{"account":{"users":%}}`}, 190<<10, 290<<10, bigBody), setBody)
 			}
-			routes = append(routes, r, s.asCustomer(r.name, valid, path != admin.RequestsPath))
+			refusesCustomers := path != admin.RequestsPath
+			routes = append(routes, r, s.asCustomer(r.name, valid, refusesCustomers))
 		}
 	}
 	return append(deletionsLast(routes), s.traceOfFullLog(100, usualBudget), s.traceOfFullLog(10_000, serialBudget),
 		s.searchOfAccessLog())
 }
 
-// traceOfFullLog returns a route on which a customer traces their failed requests, which fill the
-// gateway's log in memory.
+// traceOfFullLog returns a route on which a customer asks for up to limit of their failed requests.
+// The gateway's request log, which is in memory, is filled with such requests first.
 func (s *frugalSite) traceOfFullLog(limit int, most budget) *route {
 	query := map[string]string{"all requests": fmt.Sprintf(`{"limit":%d}`, limit)}
 	valid := ask{method: "POST", target: admin.Prefix + admin.RequestsPath, who: &s.carol}
@@ -133,13 +136,16 @@ func (s *frugalSite) searchOfAccessLog() *route {
 	r := s.route("a search of the access log", inputsFor(valid).add(maps.All(queries), setBody))
 	r.prepare = func() {
 		var lines bytes.Buffer
-		log := accesslog.NewWriter(&lines, false, uint64(s.cluster.Volume.ID))
+		const isJSON = false
+		log := accesslog.NewWriter(&lines, isJSON, uint64(s.cluster.Volume.ID))
 		sender := requests.Sender{AccountID: requests.ID(s.carol.ID), UserID: requests.ID(s.carol.ID), AccessKey: "key"}
 		for i := range 50_000 {
 			log.Add(&accesslog.Entry{Signer: s.carol.ID.String(), Request: requests.Request{ID: fmt.Sprintf("%032x", i),
 				Time: time.Now(), Status: 404, Sender: sender, Bucket: "box", Key: repeatTo("<", 200)}})
 		}
 		must.Succeed(s.t, os.WriteFile(s.accessLog, lines.Bytes(), 0o600))
+
+		// Make sure that searches work, because a search that fails would cost little.
 		if found := s.want(200, "", valid).body; !strings.Contains(found, fmt.Sprintf("%032x", 49_999)) {
 			s.t.Fatalf("the search has not found the newest request: %.300s", found)
 		}
@@ -148,7 +154,8 @@ func (s *frugalSite) searchOfAccessLog() *route {
 	return r
 }
 
-// asCustomer returns a route that sends an operator's request with the keys of a customer.
+// asCustomer returns a route that sends an operator's request with the keys of a customer. refused
+// says that the gateway must refuse the request without reading its body.
 func (s *frugalSite) asCustomer(name string, valid ask, refused bool) *route {
 	valid.who = &s.carol
 	r := s.route(name+" of a customer", inputsFor(valid).head().bodies())
@@ -156,8 +163,8 @@ func (s *frugalSite) asCustomer(name string, valid ask, refused bool) *route {
 	return r
 }
 
-// deletionsLast sorts routes by the first letter of their HTTP method in reverse, so that DELETE
-// comes last.
+// deletionsLast moves the DELETE routes to the end, so that they remove nothing that other routes
+// need. The name of a route begins with its method, so it sorts by the first letter, in reverse.
 func deletionsLast(routes []*route) []*route {
 	slices.SortStableFunc(routes, func(a, b *route) int { return strings.Compare(b.name[:1], a.name[:1]) })
 	return routes
@@ -172,7 +179,8 @@ func (s *frugalSite) legacyRoutes() (routes []*route) {
 			valid := ask{method: method, target: "/?" + resource, who: &s.root}
 			in := inputsFor(valid).head().bodies().parameters(parameters...)
 			name := method + " ?" + resource
-			routes = append(routes, s.route(name, in), s.asCustomer(name, valid, true))
+			const refused = true
+			routes = append(routes, s.route(name, in), s.asCustomer(name, valid, refused))
 		}
 	}
 	return deletionsLast(routes)

@@ -45,7 +45,8 @@ var frugalAPIs = []struct {
 	{"sign-on", 2, (*frugalSite).signOnRoutes},
 }
 
-// frugalSite is a site whose gateway also answers requests for a trace.
+// frugalSite is the site of TestFrugal. Its gateway also serves the management API's search for
+// past requests, called a trace.
 type frugalSite struct {
 	*site
 	requests  *requests.Log
@@ -59,7 +60,8 @@ func newFrugalSite(t *testing.T) *frugalSite {
 	log := requests.NewLog("host", uint64(volume))
 	accessLog := filepath.Join(t.TempDir(), "access.log")
 	must.Succeed(t, os.WriteFile(accessLog, nil, 0o600))
-	ask := func(ctx context.Context, q *requests.Question) (requests.Answer, error) {
+	// This function answers a trace, from the access log or from the requests in memory.
+	answerTrace := func(ctx context.Context, q *requests.Question) (requests.Answer, error) {
 		if q.Query.Log {
 			return accesslog.Search(ctx, requests.LogFile{Name: "log", Host: "host", Path: accessLog}, q)
 		}
@@ -67,12 +69,13 @@ func newFrugalSite(t *testing.T) *frugalSite {
 	}
 	return &frugalSite{s.with(gateway.Options{KMS: s.kms, Domains: []string{domain},
 		Websites: []string{conform.WebsiteDomain}, Requests: log,
-		Manage: &admin.Options{Volume: volume, Accounts: s.accounts, Settings: settings{fs}, Requests: ask,
+		Manage: &admin.Options{Volume: volume, Accounts: s.accounts, Settings: settings{fs}, Requests: answerTrace,
 			Traffic: traffic.Periods{FS: fs}, Audit: audit.New(fs, 1, nil, testcluster.Logger())}}),
 		log, accessLog}
 }
 
-// inSource returns what the first group of a pattern matches in some files of the product.
+// inSource searches the product's source files for a regular expression, and returns the distinct
+// matches of its first group. files is a glob, relative to the repository's root.
 func (s *frugalSite) inSource(files, pattern string) (found []string) {
 	names, err := filepath.Glob("../../" + files)
 	must.Succeed(s.t, err)
@@ -96,8 +99,8 @@ func (s *frugalSite) route(name string, in *inputs) *route {
 		request: func(a ask) *http.Request { return s.direct(&a) }}
 }
 
-// s3Routes returns the routes of S3, S3 Control and websites. They come from the samples, and
-// TestAttacks checks that each operation has a sample.
+// s3Routes returns the routes of S3, S3 Control and websites. It makes one from each valid request
+// of site.samples. That covers all operations, because TestAttacks checks that each has a sample.
 func (s *frugalSite) s3Routes() (routes []*route) {
 	headers := s.inSource("gateway/*.go", `"((?:[Xx]-[Aa]mz|[Xx]-[Mm]inio|If|Content|Access-Control)-[\w-]*\w|Range)"`)
 	parameters := s.inSource("gateway/op_list*.go", `(?:query|q)\.\w+\("([\w-]+)"`)
@@ -115,12 +118,13 @@ func (s *frugalSite) s3Routes() (routes []*route) {
 		if strings.HasPrefix(sm.op, "List") && !strings.HasSuffix(sm.op, "Configurations") {
 			in.parameters(parameters...)
 		}
+		// A body in JSON is a policy, which may have 20 KiB.
 		if strings.HasPrefix(sm.body, "{") {
 			in.add(hostileJSON([]string{`{"Statement":%}`, `{"Statement":{"Action":%}}`}, 19<<10), setBody)
 		}
 		r := s.route(sm.op, in)
-		// DeleteObjects may send a larger reply, because it repeats each key. That reply is
-		// streamed.
+		// DeleteObjects may send a larger reply, because it repeats each key, and XML's escapes
+		// make a key longer. That reply is streamed.
 		if sm.op == "DeleteObjects" {
 			r.budget = usualBudget
 			r.budget.reply += len("&quot;") * bigBody
@@ -130,8 +134,9 @@ func (s *frugalSite) s3Routes() (routes []*route) {
 	return append(routes, s.densePolicies(), s.largestRules())
 }
 
-// largestRules returns PutBucketLifecycleConfiguration with valid rules that take as many elements
-// and bytes as fit. Replication rules have the same limits.
+// largestRules returns a route for PutBucketLifecycleConfiguration, with valid rules that have as
+// many elements or bytes as are allowed. Replication rules have the same limits, so they need no
+// such route.
 func (s *frugalSite) largestRules() *route {
 	ruleWithTags := func(i int) string {
 		return "<Rule><Filter><And><Prefix>" + filled(i, "p", 1024) + "</Prefix>" + longestTags(8, "鍵") +
@@ -151,12 +156,13 @@ func (s *frugalSite) largestRules() *route {
 	return r
 }
 
-// densePolicies returns PutBucketPolicy with valid policies that have as many values or wildcards
-// as fit. The other APIs parse policies with the same code.
+// densePolicies returns a route for PutBucketPolicy, with valid policies that have as many values
+// or wildcards as fit. The other APIs parse policies with the same code, so they need no such
+// route.
 func (s *frugalSite) densePolicies() *route {
 	const start = `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::dense/*","Condition":`
-	const size = 20<<10 - 200
+	const size = 20<<10 - 200 // the limit of a policy, less room for the rest of the document
 	documents := map[string]string{
 		"many numbers":   start + `{"NumericEquals":{"s3:max-keys":[` + repeatTo("1,", size) + `1]}}}}`,
 		"many texts":     start + `{"StringLike":{"aws:Referer":[` + repeatTo("1,", size) + `1]}}}}`,
@@ -174,6 +180,8 @@ func (s *frugalSite) densePolicies() *route {
 	return r
 }
 
+// healthRoutes returns the routes that need no signature: ostor's own paths below "/-/", the path
+// "/" as a browser requests it, and MinIO's health checks.
 func (s *frugalSite) healthRoutes() (routes []*route) {
 	paths := append(s.inSource("gateway/request_route.go", `"(/-/[\w/]+)"`), "/")
 	for _, check := range s.inSource("gateway/op_health.go", `"(live|ready|cluster[/\w]*)"`) {
@@ -186,7 +194,8 @@ func (s *frugalSite) healthRoutes() (routes []*route) {
 	return routes
 }
 
-// formRoute returns a route of IAM or STS.
+// formRoute returns a route that posts a form to the service "iam" or "sts". more names further
+// fields that get hostile values, and lists names the fields that get very long lists.
 func (s *frugalSite) formRoute(service string, form url.Values, more, lists []string) *route {
 	valid := ask{method: "POST", target: "/", body: form.Encode(), anonymous: true, header: []string{formType}}
 	long := map[string]string{}
@@ -199,6 +208,7 @@ func (s *frugalSite) formRoute(service string, form url.Values, more, lists []st
 	r := s.route(form.Get("Action"), in)
 	r.request = func(a ask) *http.Request {
 		request := s.direct(&a)
+		// A request with a web identity token needs no signature.
 		if form.Has("WebIdentityToken") {
 			return request
 		}
@@ -234,6 +244,8 @@ func (s *frugalSite) arn(resource string) string {
 	return "arn:aws:iam::" + s.alice.ID.String() + ":" + resource
 }
 
+// iamRoutes returns a route for each action of IAM. All routes start from the same form, which has
+// the fields that most actions need.
 func (s *frugalSite) iamRoutes() (routes []*route) {
 	const source = "internal/iam/awsapi/*.go"
 	fields := s.inSource(source, `(?:required|optional|choice|flag|number|form\.Get|arn)\("(\w+)"`)
@@ -247,6 +259,7 @@ func (s *frugalSite) iamRoutes() (routes []*route) {
 	return routes
 }
 
+// stsRoutes returns a route for each action of STS that it finds in the source code.
 func (s *frugalSite) stsRoutes() (routes []*route) {
 	const source = "internal/iam/sts/*.go"
 	fields := s.inSource(source, `Form\.(?:Get|Has)\("(\w+)"\)`)
@@ -264,11 +277,13 @@ func (s *frugalSite) stsRoutes() (routes []*route) {
 	return routes
 }
 
+// minioRoutes returns a route for each call of MinIO's admin API that it finds in the source code.
 func (s *frugalSite) minioRoutes() (routes []*route) {
 	const source = "internal/iam/minioapi/*.go"
 	parameters := s.inSource(source, `(?:query|q)(?:\.Get\(|\.Has\(|\[)"(\w+)"`)
 	templates := templatesOf(s.inSource(source, `json:"(\w+)`), `"user":"app","group":"app",`)
-	sealed := s.inSource(source, `"((?:PUT|POST) [\w/-]+)":.*sealedBody`)
+	// The bodies of these calls are encrypted with the caller's secret key.
+	encrypted := s.inSource(source, `"((?:PUT|POST) [\w/-]+)":.*sealedBody`)
 	for _, call := range append(s.inSource(source, `"((?:GET|PUT|POST|DELETE) [\w/-]+)":`), "GET trace") {
 		method, name, _ := strings.Cut(call, " ")
 		valid := ask{method: method, header: []string{"User-Agent: MinIO madmin-go/3"},
@@ -277,7 +292,7 @@ func (s *frugalSite) minioRoutes() (routes []*route) {
 		if method == "PUT" || method == "POST" {
 			in.add(hostileJSON(append(templates, `{"Statement":%}`), smallBody), func(a *ask, doc string) {
 				a.body = doc
-				if slices.Contains(sealed, call) {
+				if slices.Contains(encrypted, call) {
 					a.body = string(must.Get(envelope.Seal(s.alice.Keys[0].Secret, []byte(doc))))
 				}
 			})

@@ -17,32 +17,34 @@ import (
 	"ostor/internal/testkit/testcluster"
 )
 
-// signOnRoutes has the two routes of single sign-on, which anybody can reach.
+// signOnRoutes returns the console's two routes for single sign-on: its start and its callback.
+// Anybody can reach them.
 func (s *frugalSite) signOnRoutes() []*route {
 	service := sso.New(sso.Options{Config: s.refusingIdentityProvider(), Accounts: s.accounts,
 		IAM: &iam.Service{Accounts: s.accounts}, Logger: testcluster.Logger()})
 	s.t.Cleanup(service.Close)
-	v := &consoleUser{frugalSite: s, name: "a stranger"}
-	v.console = console.New(console.Options{Gateway: s.gateway.Gateway, Accounts: s.accounts, SignOn: service,
+	stranger := &consoleUser{frugalSite: s, name: "a stranger"}
+	stranger.console = console.New(console.Options{Gateway: s.gateway.Gateway, Accounts: s.accounts, SignOn: service,
 		Endpoint: func(*http.Request) string { return s.gateway.URL }, Logger: testcluster.Logger()})
 
 	// The callback reads its parameters only if the browser has started a sign-on, so start one.
 	begin := ask{method: "GET", target: "/sign-on?next=/"}
-	begun := v.send(begin)
+	begun := stranger.send(begin)
 	if begun.Code != http.StatusSeeOther {
 		s.t.Fatalf("the sign-on begins with %d: %s", begun.Code, begun.Body)
 	}
-	v.cookie, _, _ = strings.Cut(begun.Header().Get("Set-Cookie"), ";")
+	stranger.cookie, _, _ = strings.Cut(begun.Header().Get("Set-Cookie"), ";")
 	state := must.Get(url.Parse(begun.Header().Get("Location"))).Query().Get("state")
 	finish := ask{method: "GET", target: sso.CallbackPath + "?state=" + state}
-	if got := v.send(finish); !strings.Contains(got.Body.String(), "it sent no code") {
+	// The complaint about the missing code shows that the callback has accepted cookie and state.
+	if got := stranger.send(finish); !strings.Contains(got.Body.String(), "it sent no code") {
 		s.t.Fatalf("the callback does not know the attempt: %d %s", got.Code, got.Body)
 	}
 
-	answers := s.inSource("internal/iam/sso/*.go", `answer\.(?:Get|Has)\("(\w+)"`)
+	parameters := s.inSource("internal/iam/sso/*.go", `answer\.(?:Get|Has)\("(\w+)"`)
 	return []*route{
-		v.route("GET /sign-on", begin, inputsFor(begin).head().parameters("again").bodies()),
-		v.route("GET "+sso.CallbackPath, finish, inputsFor(finish).head().parameters(answers...).bodies()),
+		stranger.route("GET /sign-on", begin, inputsFor(begin).head().parameters("again").bodies()),
+		stranger.route("GET "+sso.CallbackPath, finish, inputsFor(finish).head().parameters(parameters...).bodies()),
 	}
 }
 

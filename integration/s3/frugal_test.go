@@ -37,7 +37,8 @@ var (
 	serialBudget = budget{memory: 64 << 20, allocated: 256 << 20, reply: 24 << 20}
 )
 
-// mostOfPage bounds a reply that shows what is stored, such as a page of the audit log.
+// mostOfPage is the largest size in bytes of the reply to a successful GET, unless the route's
+// budget allows more. Such a reply shows stored data, such as a page of the audit log.
 const mostOfPage = 1 << 20
 
 // memoryCap is the live heap size at which the process of TestFrugal panics, so that a wasteful
@@ -53,6 +54,7 @@ const memoryCap = 512 << 20
 func TestFrugal(t *testing.T) {
 	longtest.Only(t, "sends tens of thousands of large requests")
 	const exact = "gcstoptheworld=1"
+	// The first call starts the test again in a child process with that setting.
 	if os.Getenv("GODEBUG") != exact {
 		t.Parallel()
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFrugal$", "-test.v")
@@ -63,7 +65,9 @@ func TestFrugal(t *testing.T) {
 		}
 		return
 	}
-	debug.SetGCPercent(400) // collections take most of the time
+
+	// This is the child. Most of its time goes into collections, so it makes them rarer.
+	debug.SetGCPercent(400)
 	watchHeap(new(gcSentinel))
 	for _, api := range frugalAPIs {
 		t.Run(api.name, func(t *testing.T) {
@@ -82,8 +86,9 @@ func TestFrugal(t *testing.T) {
 
 // route is one operation of an API, with the hostile inputs to send to it.
 type route struct {
-	name    string
-	prepare func() // creates what the request needs; an earlier route may have deleted it
+	name string
+	// prepare, if set, creates what the requests need. An earlier route may have deleted it.
+	prepare func()
 	inputs  func(yield func(input) bool)
 	request func(ask) *http.Request
 	handler http.Handler
@@ -91,7 +96,8 @@ type route struct {
 	refused bool   // the caller has no access, so the handler must not read the body
 }
 
-// input is a request with one hostile part.
+// input is a copy of a valid request in which one part, such as a header, is made costly to
+// process.
 type input struct {
 	name string
 	ask
@@ -147,10 +153,13 @@ func (r *route) excess(in *input) string {
 	case allocated <= most.memory+body: // the peak cannot be higher than the total
 		return ""
 	}
+
+	// The total was too high to tell. Send the request again, and measure the peak, which is slow.
 	request = r.request(in.ask)
 	if used := peakOf(most.memory/8, func() { r.serve(request) }); used > most.memory+body {
 		return fmt.Sprintf("status %d after using %d KiB besides the body", got.status, (used-body)>>10)
 	}
+	// The body is part of the baseline of peakOf, so it must not be freed during the measurement.
 	runtime.KeepAlive(in)
 	return ""
 }
@@ -161,10 +170,12 @@ type countedReply struct {
 	header       http.Header
 	status, size int
 	beginning    string
-	read         int // bytes that the handler read from the request's body
-	leave        context.CancelFunc
+	read         int                // bytes that the handler read from the request's body
+	leave        context.CancelFunc // cancels the request
 }
 
+// serve passes a request to the route's handler, and counts the bytes that the handler reads and
+// writes. The size of the reply includes its headers.
 func (r *route) serve(request *http.Request) *countedReply {
 	ctx, leave := context.WithCancel(request.Context())
 	defer leave()
@@ -189,6 +200,7 @@ func (w *countedReply) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// Flush cancels the request if the reply is a stream of events, which would otherwise never end.
 func (w *countedReply) Flush() {
 	if w.header.Get("Content-Type") == "text/event-stream" {
 		w.leave()
@@ -218,7 +230,8 @@ var heapPeak atomic.Uint64
 // gcSentinel is an object whose finalizer runs after each garbage collection.
 type gcSentinel struct{ _ *int }
 
-// watchHeap updates heapPeak after each collection, and enforces memoryCap.
+// watchHeap raises heapPeak to the size of the live heap, and panics if that exceeds memoryCap. It
+// makes itself the finalizer of sentinel, so that it runs again after each garbage collection.
 func watchHeap(sentinel *gcSentinel) {
 	live := heapMetric("/gc/heap/live:bytes")
 	if live > memoryCap {
@@ -231,8 +244,9 @@ func watchHeap(sentinel *gcSentinel) {
 	runtime.SetFinalizer(sentinel, watchHeap)
 }
 
-// peakOf returns the most memory that f uses at a time. It collects garbage whenever the heap has
-// grown by step bytes, or by a hundredth if that is more.
+// peakOf returns the most memory that f uses at a time, above what was in use before. The memory is
+// measured at each garbage collection. So peakOf has the runtime collect whenever the heap has
+// grown by step bytes, or by one percent if that is more.
 func peakOf(step uint64, f func()) uint64 {
 	// Collect garbage once before the baseline is taken: a sync.Pool keeps its items until the
 	// second collection.

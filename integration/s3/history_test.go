@@ -30,20 +30,26 @@ func TestUsageHistory(t *testing.T) {
 	if before.body != `{"step":"day","points":[]}`+"\n" {
 		t.Errorf("before the end of the hour: %s", before.body)
 	}
+
+	// Closing the traffic log writes its counts.
 	s.traffic.Close()
-	periods, _, err := traffic.Periods{FS: s.cluster.FS}.List("", 0, false)
+	const fromStart, noLimit, onlyEnded = "", 0, false
+	periods, _, err := traffic.Periods{FS: s.cluster.FS}.List(fromStart, noLimit, onlyEnded)
 	must.Succeed(t, err)
 	// Take the end of the hour from the recorded period, because the current hour may already be
 	// the next one.
 	end := periods[0].Start.Add(periods[0].Length)
-	r := history.New(history.Options{Topology: s.topology, Traffic: traffic.Periods{FS: s.cluster.FS},
+	// Record the history as the background job would, three minutes after that hour.
+	recorder := history.New(history.Options{Topology: s.topology, Traffic: traffic.Periods{FS: s.cluster.FS},
 		Logger: slog.New(slog.DiscardHandler), Clock: func() time.Time { return end.Add(3 * time.Minute) },
 		Space: func() (free, size uint64, err error) { return 60, 100, nil },
 		Buckets: func() (func(context.Context) (*cluster.Bucket, error), error) {
 			walk, err := admin.WalkBuckets(s.topology, cluster.ListBucketsRequest{}, 1000)
 			return walk.Next, err
 		}})
-	must.Succeed(t, r.Record(t.Context()))
+	must.Succeed(t, recorder.Record(t.Context()))
+
+	// The bucket and its owner each have one point, which shows the object and its traffic.
 	from := "&from=" + end.Add(-2*time.Hour).UTC().Format(time.RFC3339)
 	for _, of := range []string{"bucket=box", "user=" + s.alice.ID.String()} {
 		h, _ := manage[admin.UsageHistory](s, 200, "GET", "/usage-history?"+of+from, "")
@@ -54,8 +60,9 @@ func TestUsageHistory(t *testing.T) {
 			t.Errorf("%s: %+v", of, p)
 		}
 	}
-	// If one billing period ends and the next begins within an hour, only the first period counts
-	// that hour.
+
+	// If the boundary between two queries falls within an hour, only the earlier query counts that
+	// hour. So adjacent billing periods never count an hour twice.
 	middle := end.Add(-time.Hour + time.Nanosecond).UTC().Format(time.RFC3339Nano)
 	first, _ := manage[admin.UsageHistory](s, 200, "GET", "/usage-history?bucket=box&to="+middle+from, "")
 	second, _ := manage[admin.UsageHistory](s, 200, "GET", "/usage-history?bucket=box&from="+middle, "")
@@ -66,6 +73,9 @@ func TestUsageHistory(t *testing.T) {
 	if len(h.Points) > 0 {
 		t.Errorf("a user without a bucket: %+v", h)
 	}
+
+	// A parameter or a header can ask for CSV. The one row is for the whole store and the whole
+	// day: 5 bytes in 1 object, and 40 of 100 bytes of storage in use.
 	for _, a := range []ask{{target: "?format=csv"}, {header: []string{"Accept: text/csv"}}} {
 		a.method = "GET"
 		a.target = admin.Prefix + "/usage-history" + a.target
@@ -96,13 +106,15 @@ func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 	longtest.OrRace(t, "creates 10,000 buckets")
 	const many, owners = 10_000, 50
 	s := newSite(t, 1, 1)
+	// record runs the job that records the history, with a clock that is ahead by later.
 	record := func(later time.Duration) {
 		must.Succeed(t, history.New(history.Options{Topology: s.topology, Traffic: traffic.Periods{FS: s.cluster.FS},
 			Logger: slog.New(slog.DiscardHandler), Clock: func() time.Time { return time.Now().Add(later) },
 			Space: func() (free, size uint64, err error) { return 60, 100, nil }}).Record(t.Context()))
 	}
-	// check reads the usage summary. recorded says whether the summary must come from the recorded
-	// history.
+	// check reads the usage summary, and compares the total buckets and bytes, and the number of
+	// accounts that it lists. recorded says whether the figures must come from the stored daily
+	// count instead of a new count. The bucket "the-last" has all bytes, so it must come first.
 	check := func(query string, recorded bool, buckets, bytes int64, accounts int) {
 		t.Helper()
 		got, _ := manage[admin.UsageSummary](s, 200, "GET", "/usage-summary"+query, "")
@@ -121,11 +133,15 @@ func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 			t.Errorf("want the-last and its owner first, got %+v", got)
 		}
 	}
+
+	// A store with few buckets is counted anew for each summary.
 	s.bucket("the-last")
 	record(0)
 	s.want(200, "", ask{method: "PUT", target: "/the-last/a", body: "12345"})
 	check("", false, 1, 5, 1)
 
+	// A store with many buckets is also counted anew, until the job has stored a daily count. A
+	// summary lists only the 20 largest accounts.
 	ns, err := s.topology.NameServerOfBucket("any")
 	must.Succeed(t, err)
 	var work errgroup.Group
@@ -140,13 +156,18 @@ func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 	must.Succeed(t, work.Wait())
 	check("", false, many+1, 5, 20)
 	record(time.Hour)
+
+	// The daily count does not show a later upload. A query can ask for a new count.
 	s.want(200, "", ask{method: "PUT", target: "/the-last/b", body: "67"})
 	check("", true, many+1, 5, 20)
 	check("?fresh=true", false, many+1, 7, 20)
 	check("?all=true", false, many+1, 7, owners+1)
+
+	// The count of the next day shows the upload.
 	record(25 * time.Hour)
 	check("", true, many+1, 7, 20)
 
+	// One request searches 10,000 buckets, so only the second page finds "the-last".
 	first, _ := manage[admin.BucketPage](s, 200, "GET", "/buckets?find=LAST", "")
 	second, _ := manage[admin.BucketPage](s, 200, "GET", "/buckets?after="+first.Next+"&find=LAST", "")
 	if len(first.Buckets) != 0 || len(second.Buckets) != 1 || second.Next != "" {

@@ -14,8 +14,9 @@ func TestHopelessReplication(t *testing.T) {
 	s := newReplicatingSite(t)
 	far := newReplicatingSite(t)
 	const infrequent = "<StorageClass>STANDARD_IA</StorageClass>"
+	// The bucket "near" replicates within its cluster, and the bucket "far" to the other cluster.
 	for from, to := range map[string]*replicatingSite{"/near": s, "/far": far} {
-		var geo []string
+		var geo []string // the headers that name a remote destination and its keys
 		if to == far {
 			key := far.alice.Keys[0]
 			geo = []string{"X-Amz-Geo-Endpoint: " + far.gateway.URL, "X-Amz-Geo-Access-Key: " + key.AccessKey,
@@ -28,24 +29,32 @@ func TestHopelessReplication(t *testing.T) {
 		}
 		s.versionedBucket(from[1:])
 		to.versionedBucket("copies")
+
+		// The destination has only the storage class STANDARD. A disabled rule may name another.
 		s.want(400, "InvalidStorageClass", put(replicaRule("copies", "", infrequent)))
 		s.want(400, "InvalidStorageClass", put(replicaRule("copies", "", "<StorageClass>GLACIER</StorageClass>")))
 		s.want(200, "", put(strings.Replace(replicaRule("copies", "", infrequent), "Enabled", "Disabled", 1)))
 		s.want(200, "", put(replicaRule("copies", "", "<StorageClass>STANDARD</StorageClass>")))
-		// Without these headers, the gateway must check the destination server that it has stored.
+		// If a request has no X-Amz-Geo headers, the gateway must check the destination that an
+		// earlier request has stored.
 		geo = nil
 		s.want(400, "InvalidStorageClass", put(replicaRule("copies", "", infrequent)))
 
+		// The source gets object lock, which the destination lacks.
 		s.want(200, "", lock(from, ""))
 		// Without a default retention the rule is accepted, because the destination takes objects
 		// that have no lock.
 		s.want(200, "", put(replicaRule("copies", "", "")))
+		// With a default retention, every object has a lock, so the destination needs object lock
+		// too.
 		s.want(200, "", lock(from, "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days>"+
 			"</DefaultRetention></Rule>"))
 		s.want(400, "InvalidRequest", put(replicaRule("copies", "", "")))
 		to.want(200, "", lock("/copies", ""))
 		s.want(200, "", put(replicaRule("copies", "", "")))
 	}
+
+	// A rule must not name an invalid KMS key for the copies.
 	s.want(400, "InvalidArgument", ask{method: "PUT", target: "/near?replication", body: replicaRule("copies",
 		"<SourceSelectionCriteria><SseKmsEncryptedObjects><Status>Enabled</Status></SseKmsEncryptedObjects>"+
 			"</SourceSelectionCriteria>",
@@ -89,6 +98,8 @@ func TestHopelessConfigurations(t *testing.T) {
 		prefix = "<Prefix>{}</Prefix>"
 		host   = "<HostName>{}</HostName>"
 	)
+	// in puts a value into a document, in place of the first {}. Each case sends its document with
+	// the good value and with the bad one.
 	in := func(doc, value string) string { return strings.Replace(doc, "{}", value, 1) }
 	for _, tc := range []struct {
 		at                   *site

@@ -41,8 +41,9 @@ func TestDocumentBombs(t *testing.T) {
 		{"no document", func(string) string { return "{}" }},
 		{"processing instruction", func(doc string) string { return doc + "<?php echo 1 ?>" }},
 	}
-	unchanged := s.contents()
+	checkUnchanged := s.contents()
 	tried := 0
+	// send sends the sample's request with another body. It must be refused with one of the codes.
 	send := func(sm *sample, name, body string, codes ...string) {
 		t.Helper()
 		a := sm.ask
@@ -64,12 +65,15 @@ func TestDocumentBombs(t *testing.T) {
 		}
 		tried++
 	}
+
+	// The usual sample of CreateBucket has no document.
 	samples = append(samples, sample{op: "CreateBucket",
 		ask: ask{method: "PUT", target: "/bomb",
 			body: "<CreateBucketConfiguration><LocationConstraint>us-east-1</LocationConstraint>" +
 				"</CreateBucketConfiguration>"}})
-	try := longtest.Sample(t, 5)
-	kinds := 0
+	// A quick run tries only one document in five.
+	chosen := longtest.Sample(t, 5)
+	kinds := 0 // counts the operations that take an XML document
 	for i := range samples {
 		sm := &samples[i]
 		switch {
@@ -80,7 +84,7 @@ func TestDocumentBombs(t *testing.T) {
 		}
 		kinds++
 		for _, b := range bombs {
-			if !try() {
+			if !chosen() {
 				continue
 			}
 			send(sm, b.name, b.make(sm.body), "MalformedXML", "MalformedACLError", "MaxMessageLengthExceeded")
@@ -89,7 +93,8 @@ func TestDocumentBombs(t *testing.T) {
 	if kinds < 14 {
 		t.Errorf("only %d operations take documents", kinds)
 	}
-	// Policies are JSON documents.
+
+	// A bucket policy is JSON and not XML, so it gets harmful documents of its own.
 	policy := &sample{op: "PutBucketPolicy", method: "PUT", target: "/ruled?policy"}
 	good := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::ruled/x"}]}`
@@ -104,7 +109,7 @@ func TestDocumentBombs(t *testing.T) {
 	} {
 		send(policy, name, body, "MalformedPolicy", "MaxMessageLengthExceeded")
 	}
-	unchanged()
+	checkUnchanged()
 	t.Logf("%d documents to %d operations", tried, kinds+1)
 }
 
@@ -119,6 +124,7 @@ func TestHostileNames(t *testing.T) {
 		"..\\bobs\\secret",
 		"/bobs/secret", "//bobs/secret", "%00/../bobs/secret", "secret%00", "..%00/bobs/secret",
 		"%c0%ae%c0%ae/bobs/secret", "..;/bobs/secret", "%0a../bobs/secret", "....//bobs/secret"}
+	// bobs returns the listings of bob's bucket, which must not change.
 	bobs := func() string {
 		versions := s.want(200, "", ask{method: "GET", target: "/bobs?versions", who: &s.bob})
 		uploads := s.want(200, "", ask{method: "GET", target: "/bobs?uploads", who: &s.bob})
@@ -134,6 +140,10 @@ func TestHostileNames(t *testing.T) {
 		}
 		tried++
 	}
+
+	// A quick run tries only one spelling in six. Alice sends each as the key in a path, as the
+	// source of a copy, in the parameters of listings, in DeleteObjects, in a form, and with a
+	// virtual host.
 	chosen := longtest.Sample(t, 6)
 	for _, key := range spellings {
 		if !chosen() {
@@ -156,6 +166,7 @@ func TestHostileNames(t *testing.T) {
 		doc := "<Delete><Object><Key>" + html.EscapeString(key) + "</Key></Object></Delete>"
 		try(ask{method: "POST", target: "/box?delete", body: doc, header: []string{md5Header(doc)}})
 		f := s.goodForm("V4", &s.alice)
+		// The last field of the form is the value of "key".
 		f.fields[len(f.fields)-1] = key
 		try(f.ask("/box"))
 		f.fields[len(f.fields)-1] = "${filename}"
@@ -173,12 +184,15 @@ func TestHostileNames(t *testing.T) {
 	t.Logf("%d requests", tried)
 }
 
-// TestOthersUploads uses upload ids with another key, bucket or user, and ids that do not exist.
+// TestOthersUploads checks that the id of a multipart upload works only with its own key and
+// bucket, and only for a user with access. Ids that do not exist and invalid part numbers must be
+// refused too.
 func TestOthersUploads(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
 	f := s.setUp()
 	complete := completeXML(f.etag)
+	// requests returns one request for each operation that takes the id of an upload.
 	requests := func(target, id string) []ask {
 		return []ask{
 			{method: "PUT", target: target + "?partNumber=1&uploadId=" + id, body: "evil"},
@@ -189,6 +203,8 @@ func TestOthersUploads(t *testing.T) {
 			{method: "DELETE", target: target + "?uploadId=" + id},
 		}
 	}
+
+	// f.upload belongs to /box/parts, and f.aborted to /box/aborted. No pair below matches.
 	flipped := []byte(f.upload)
 	flipped[len(flipped)-1] ^= 1
 	for _, tc := range []struct{ target, id string }{
@@ -213,6 +229,8 @@ func TestOthersUploads(t *testing.T) {
 			}
 		}
 	}
+
+	// The right pair does not help bob or an anonymous client.
 	for _, a := range requests("/box/parts", f.upload) {
 		a.who = &s.bob
 		s.want(403, "AccessDenied", a)
@@ -240,7 +258,7 @@ func TestOthersUploads(t *testing.T) {
 }
 
 // TestHeaderInjection puts line breaks into every value that the gateway can echo in a header of
-// its reply.
+// its reply. No reply may have the injected Set-Cookie header.
 func TestHeaderInjection(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -255,8 +273,8 @@ func TestHeaderInjection(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box?acl", header: []string{"X-Amz-Acl: public-read"}})
 	s.want(200, "", ask{method: "PUT", target: "/box/page", body: "<script>",
 		header: []string{"X-Amz-Acl: public-read"}})
-	// An anonymous request must not override the reply's headers. A browser would otherwise run the
-	// script under the server's origin.
+	// An anonymous request must not override the reply's headers. Otherwise a link could declare
+	// this object to be HTML, and a browser would run its script under the server's origin.
 	for _, name := range []string{"cache-control", "content-disposition", "content-type"} {
 		s.want(400, "InvalidRequest", ask{method: "GET", target: "/box/page?response-" + name + "=text/html",
 			anonymous: true})
@@ -265,6 +283,8 @@ func TestHeaderInjection(t *testing.T) {
 	if page.Get("X-Content-Type-Options") != "nosniff" || page.Get("Content-Type") != "binary/octet-stream" {
 		t.Errorf("a browser may run the script: %v", page)
 	}
+
+	// Inject the header through the fields of a form, and then through keys.
 	var answers []answer
 	for _, name := range []string{"Content-Type", "x-amz-meta-a", "success_action_redirect", "Cache-Control",
 		"success_action_status"} {
@@ -273,7 +293,7 @@ func TestHeaderInjection(t *testing.T) {
 		answers = append(answers, s.do(f.ask("/box")), s.do(ask{method: "HEAD", target: "/box/k"}))
 	}
 	f := s.goodForm("V2", &s.alice)
-	f.fields[len(f.fields)-1] = "k\r\nSet-Cookie: a=b"
+	f.fields[len(f.fields)-1] = "k\r\nSet-Cookie: a=b" // the value of the field "key"
 	answers = append(answers, s.do(f.ask("/box")), s.do(ask{method: "POST", target: "/box/k" + line + "?uploads"}),
 		s.do(ask{method: "GET", target: "/box/none" + line}),
 		s.do(ask{method: "PUT", target: "/box/copied", header: []string{"X-Amz-Copy-Source: box/k" + line}}))
@@ -301,6 +321,8 @@ func TestNoSideDoors(t *testing.T) {
 			}
 		}
 	}
+
+	// The management requests of the path "/" are closed to anonymous clients.
 	for _, query := range []string{"?ostor-users", "?ostor-accounts", "?ostor-limits&id=1", "?Action=CreateUser",
 		"?ostor-settings"} {
 		for _, method := range []string{"GET", "PUT", "POST", "DELETE"} {

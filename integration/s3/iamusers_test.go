@@ -13,8 +13,9 @@ import (
 	"ostor/internal/testkit/testgateway"
 )
 
-// newUser creates a user with the management API. fields has further JSON members of the request,
-// and begins with a comma.
+// newUser creates a user with the management API. fields is inserted into the JSON request after
+// the email address, so it is empty or begins with a comma. With an "owner", the user is an IAM
+// user of that account.
 func (s *site) newUser(email, fields string) *account.User {
 	s.t.Helper()
 	u, _ := manage[admin.User](s, 201, "POST", "/users", fmt.Sprintf(`{"email":%q%s}`, email, fields))
@@ -23,8 +24,9 @@ func (s *site) newUser(email, fields string) *account.User {
 	return &out
 }
 
-// allow gives the user or group at a path of the management API a policy that allows actions on
-// resource. actions is a JSON string or array.
+// allow sets the policy of a user or a group, so that it allows actions on resource. path is that
+// of the user or group in the management API, such as "/groups/readers". actions is a JSON string
+// or array.
 func (s *site) allow(path, actions, resource string) {
 	s.t.Helper()
 	method := "PATCH"
@@ -66,6 +68,7 @@ func TestIAMUsers(t *testing.T) {
 	}
 	s.want(403, "AccessDenied", foreign)
 	s.want(403, "AccessDenied", put)
+	// Neither a group nor an account can be deleted while it is in use.
 	manage[problem](s, 409, "DELETE", "/groups/readers", "")
 	manage[problem](s, 409, "DELETE", "/users/"+s.alice.ID.String(), "")
 
@@ -89,18 +92,18 @@ func TestIAMUsers(t *testing.T) {
 		`"Principal":{"AWS":"arn:aws:iam::` + s.alice.ID.String() + `:user/` + m.ID.String() +
 		`"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::other/*"}]}`})
 	s.want(200, "", foreign)
-	s.want(403, "AccessDenied", ask{method: "GET", target: "/other/a"}) // the policy does not name alice
+	s.want(403, "AccessDenied", ask{method: "GET", target: "/other/a"}) // The policy does not name alice.
 	manage[any](s, 200, "PATCH", path, `{"groups":[]}`)
 	s.want(403, "AccessDenied", foreign)
 	// In the account's own buckets, a bucket policy that names the IAM user is enough.
 	s.want(403, "AccessDenied", get)
-	name := func(who string) ask {
+	grantTo := func(who string) ask {
 		return ask{method: "PUT", target: "/box?policy", body: `{"Statement":[{"Effect":"Allow","Principal":{"AWS":"` +
 			who + `"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::box/*"}]}`}
 	}
-	s.want(204, "", name(s.alice.ID.String()))
+	s.want(204, "", grantTo(s.alice.ID.String()))
 	s.want(403, "AccessDenied", get)
-	s.want(204, "", name(m.ID.String()))
+	s.want(204, "", grantTo(m.ID.String()))
 	s.want(200, "", get)
 
 	// A policy on the account limits both its root user and its IAM users.
@@ -112,6 +115,7 @@ func TestIAMUsers(t *testing.T) {
 	manage[any](s, 200, "PATCH", "/users/"+s.alice.ID.String(), `{"policy":null}`)
 	s.want(200, "", get)
 
+	// Disabling the account also disables the keys of its IAM users.
 	manage[any](s, 200, "PATCH", "/users/"+s.alice.ID.String(), `{"disabled":true}`)
 	s.want(403, "InvalidAccessKeyId", get)
 }
@@ -129,6 +133,7 @@ func TestUsersSeeTheirBuckets(t *testing.T) {
 	policy := func(statements string) {
 		manage[any](s, 200, "PATCH", path, `{"policy":{"Version":"2012-10-17","Statement":[`+statements+`]}}`)
 	}
+	// list returns the names of the buckets that the IAM user sees, separated by spaces.
 	list := func(query string) string {
 		var names []string
 		reply := s.want(200, "", ask{method: "GET", target: "/" + query, who: m})
@@ -138,6 +143,8 @@ func TestUsersSeeTheirBuckets(t *testing.T) {
 		}
 		return strings.Join(names[1:], " ")
 	}
+	// With these statements, the user may list "box" and the top level of "team", and may locate
+	// "logs". In "secret" the user may list only one folder, which does not make it visible.
 	const seen = `{"Effect":"Allow","Action":"s3:ListBucket","Resource":"arn:aws:s3:::box"},` +
 		`{"Effect":"Allow","Action":"s3:GetBucketLocation","Resource":"arn:aws:s3:::logs"},` +
 		`{"Effect":"Allow","Action":"s3:ListBucket","Resource":"arn:aws:s3:::team","Condition":` +
@@ -152,8 +159,8 @@ func TestUsersSeeTheirBuckets(t *testing.T) {
 	if got := list("?max-buckets=3"); got != "box logs team" {
 		t.Errorf("the member sees %s on the first page", got)
 	}
-	// The usage shows the name of each visible bucket, but the size only if the user may list the
-	// bucket.
+	// The reply to ?usage names each bucket that the user can see. It has the size only of those
+	// buckets whose objects the user may list.
 	for _, more := range []string{"", `,{"Effect":"Allow","Action":"s3:ListAllMyBuckets","Resource":"*"}`} {
 		policy(seen + more)
 		used := s.want(200, "", ask{method: "GET", target: "/?usage", who: m}).body
@@ -166,6 +173,9 @@ func TestUsersSeeTheirBuckets(t *testing.T) {
 			t.Errorf("the member sees the bucket logs, but not in the usage %s", used)
 		}
 	}
+
+	// The list is refused if a policy denies it, or if the user may neither list nor locate any
+	// bucket.
 	policy(seen + `,{"Effect":"Deny","Action":"s3:ListAllMyBuckets","Resource":"*"}`)
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/", who: m})
 	policy(`{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}`)
@@ -179,6 +189,7 @@ func TestUsersAreLimited(t *testing.T) {
 	longtest.Only(t, "waits for the caches of gateways")
 	s := newSite(t, 1, 1)
 	m := s.newUser("member@example.com", `,"owner":"`+s.alice.ID.String()+`"`)
+	// An IAM user cannot be a system account. Its owner must be an account that exists.
 	for _, body := range []string{
 		`{"email":"x@y","system":true,"owner":"` + s.alice.ID.String() + `"}`,
 		`{"email":"x@y","owner":"` + m.ID.String() + `"}`,
@@ -186,6 +197,8 @@ func TestUsersAreLimited(t *testing.T) {
 		manage[problem](s, 400, "POST", "/users", body)
 	}
 	manage[problem](s, 404, "POST", "/users", `{"email":"x@y","owner":"0000000000000009"}`)
+
+	// Each of these bodies has an invalid policy or an invalid trust.
 	path := "/users/" + m.ID.String()
 	for _, body := range []string{
 		`{"policy":{"Statement":[{"Effect":"Deny","Action":"sts:AssumeRole","Resource":"*"}]}}`,
@@ -198,11 +211,14 @@ func TestUsersAreLimited(t *testing.T) {
 	} {
 		manage[problem](s, 400, "PATCH", path, body)
 	}
+	// A group needs a policy and a valid name.
 	manage[problem](s, 400, "PUT", "/groups/g", `{"policy":null}`)
 	manage[problem](s, 400, "PUT", "/groups/a%3Ab",
 		`{"policy":{"Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}}`)
 	// A policy may name actions of other AWS services, because policies from other systems do.
 	s.allow("/groups/full", `["s3:*","s3-object-lambda:*"]`, "*")
+
+	// A change of a group with If-Match needs the current ETag.
 	_, got := manage[any](s, 200, "GET", "/groups/full", "")
 	manage[problem](s, 412, "PUT", "/groups/full",
 		`{"policy":{"Statement":[{"Effect":"Deny","Action":"*","Resource":"*"}]}}`, `If-Match: "999"`)
@@ -228,6 +244,9 @@ func TestConditionsOfUsers(t *testing.T) {
 	s.want(403, "AccessDenied", ask{method: "PUT", target: "/box/home/alice%40example.com/a", body: "x", who: m})
 	s.want(200, "", ask{method: "GET", target: "/box?prefix=home%2Fmember%40example.com%2F", who: m})
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box?prefix=home%2F", who: m})
+
+	// The key home/x is outside the user's folder, so it is always denied. The user agent "bad" is
+	// denied the other key too.
 	keys := `<Delete><Object><Key>home/member@example.com/a</Key></Object><Object><Key>home/x</Key></Object></Delete>`
 	for _, agent := range []string{"bad", "good"} {
 		wantDenied := map[string]int{"bad": 2, "good": 1}[agent]
@@ -239,7 +258,8 @@ func TestConditionsOfUsers(t *testing.T) {
 	}
 }
 
-// TestExplain asks who may do what, and compares the answers with real requests.
+// TestExplain asks the management API's /explain whether a user may perform an action, and why. It
+// compares each answer with the outcome of a real request.
 func TestExplain(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -311,15 +331,20 @@ func TestRightsReachOtherGateways(t *testing.T) {
 	s.want(200, "", get)
 	other, err := testgateway.Accounts(s.topology, nil)
 	must.Succeed(t, err)
-	// The group's epoch is 2, because the group was stored again when the user joined it.
-	_, err = other.PutGroup(t.Context(), "readers", 1,
+
+	// The group's epoch is 2, because the group was stored again when the user joined it. So a
+	// change that expects epoch 1 must fail.
+	const staleEpoch, currentEpoch = 1, 2
+	_, err = other.PutGroup(t.Context(), "readers", staleEpoch,
 		[]byte(`{"Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"*"}]}`))
 	if err == nil {
 		t.Error("the group has an old epoch")
 	}
-	_, err = other.PutGroup(t.Context(), "readers", 2,
+	_, err = other.PutGroup(t.Context(), "readers", currentEpoch,
 		[]byte(`{"Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"*"}]}`))
 	must.Succeed(t, err)
+
+	// The new policy does not allow the GET. Repeat it until the gateway's cache has expired.
 	for changed := time.Now(); ; time.Sleep(50 * time.Millisecond) {
 		asked := time.Now()
 		if s.do(get).status != 200 {

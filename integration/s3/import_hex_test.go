@@ -18,15 +18,21 @@ func TestImportHexIDs(t *testing.T) {
 	}
 	send(200, "PUT", "/box", "")
 	send(200, "PUT", "/box?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	// Each import is sent twice, which must not create a second version.
 	for range 2 {
 		s.want(200, "", s.imported("PUT", "/box/key", older, "05", "older"))
 		s.want(200, "", s.imported("PUT", "/box/key", newer, "06", "newer"))
 	}
+
+	// A version that is written here must come first, although its id is lower: it begins with
+	// zeros.
 	send(200, "PUT", "/box/key", "here")
 	if ids := s.versionsOf("box", "key"); len(ids) != 3 || !strings.HasPrefix(ids[0], "000000") ||
 		!slices.Equal(ids[1:], []string{newer, older}) {
 		t.Errorf("the versions are %q", ids)
 	}
+
+	// An imported id works for reading, as a marker of a listing, and for deleting.
 	if got := send(200, "GET", "/box/key?versionId="+older, ""); got != "older" {
 		t.Errorf("the older version has %q", got)
 	}

@@ -23,8 +23,8 @@ const (
 	amazonID = "3sL4kqtJlcpXroDTDmJ.rmSpXd3dIbrH"
 )
 
-// imported returns a request that imports a version from another store, with the given version id.
-// The version's time is 2020-01-02T03:04 and the given seconds.
+// imported returns a request of the system account that imports a version from another store. The
+// version gets the version id id, and the time 2020-01-02T03:04:<seconds>Z.
 func (s *site) imported(method, target, id, seconds, body string, header ...string) ask {
 	return ask{method: method, target: target, body: body, who: &s.root, header: append(header,
 		"X-Ostor-Import: 2020-01-02T03:04:"+seconds+"Z", "X-Ostor-Import-Version: "+id)}
@@ -52,7 +52,7 @@ func TestImport(t *testing.T) {
 		"</ObjectLockConfiguration>"})
 
 	// 1. Import the newer version before the older one. Send each import twice, as a client does
-	//    after a lost reply.
+	//    after a lost reply. The imported DELETE creates a delete marker between the two versions.
 	const etag = `X-Ostor-Import-Etag: "0123456789abcdef0123456789abcdef-7"`
 	for range 2 {
 		s.want(200, "", s.imported("PUT", "/box/key", amazonID, "06.789", "new"))
@@ -67,7 +67,8 @@ func TestImport(t *testing.T) {
 		t.Errorf("the bucket has the versions %q, want %q", got, want)
 	}
 
-	// 2. Clients find the version by its original id, with its ETag, time, metadata and tags.
+	// 2. Clients find the version by its original id, with its ETag, time, metadata and tags. The
+	//    bucket's default retention does not apply to it.
 	at := "/box/key?versionId=" + minioID
 	got := s.want(200, "", ask{method: "GET", target: at, who: &s.root})
 	for name, want := range map[string]string{"ETag": `"0123456789abcdef0123456789abcdef-7"`,
@@ -80,6 +81,7 @@ func TestImport(t *testing.T) {
 	if got.body != "old" {
 		t.Errorf("got %q", got.body)
 	}
+	// minioID2 is the id of the delete marker.
 	s.want(405, "MethodNotAllowed", ask{method: "GET", target: "/box/key?versionId=" + minioID2, who: &s.root})
 	s.want(200, "", ask{method: "PUT", target: "/box/copy", who: &s.root,
 		header: []string{"X-Amz-Copy-Source: box/key?versionId=" + minioID}})
@@ -106,6 +108,8 @@ func TestImport(t *testing.T) {
 	if etag := head.header.Get("ETag"); etag != `"`+hex.EncodeToString(sum[:])+`"` {
 		t.Errorf("got the ETag %s", etag)
 	}
+	// The retention of minioID still runs, so not even an import can delete it. That of minioID2
+	// has ended.
 	s.want(403, "AccessDenied", ask{method: "DELETE", target: "/box/locked?versionId=" + minioID, who: &s.root})
 	s.want(403, "AccessDenied", s.imported("DELETE", "/box/locked?versionId="+minioID, minioID, "01", ""))
 	deleted := s.want(204, "", ask{method: "DELETE", target: "/box/locked?versionId=" + minioID2, who: &s.root})
@@ -121,7 +125,9 @@ func TestImportedParts(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box", who: &s.root})
 	first := strings.Repeat("x", 5<<20)
-	for range 2 { // the second upload finds that the version exists
+	// The object is imported twice. The second upload finds that the version exists, and must leave
+	// nothing behind.
+	for range 2 {
 		id := s.want(200, "", s.imported("POST", "/box/key?uploads", "null", "05", "")).between("UploadId")
 		at := "/box/key?uploadId=" + id
 		for i, body := range []string{first, "end"} {
@@ -139,7 +145,7 @@ func TestImportedParts(t *testing.T) {
 		t.Errorf("part 2 is %q with %v", got.body, got.header)
 	}
 
-	// An imported null version replaces the existing null version only if it is newer.
+	// An import replaces an existing null version only if the imported version is the newer one.
 	s.want(409, "VersionAlreadyExists", s.imported("PUT", "/box/key", "null", "04", "older"))
 	s.want(200, "", s.imported("PUT", "/box/key", "null", "06", "newer"))
 	s.want(204, "", s.imported("DELETE", "/box/key?versionId=null", "null", "06", ""))
@@ -161,6 +167,7 @@ func TestImportIsNoUpload(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box", who: &s.root})
 	long := strings.Repeat("x", 5000)
+	// The map has each header, and the error that a normal upload with it gets, if any.
 	for header, code := range map[string]string{"X-Amz-Tagging: aws%3Aa=%3F": "InvalidTag",
 		"Content-Disposition: " + long: "MetadataTooLarge", "X-Amz-Meta-A: " + long: "MetadataTooLarge",
 		"X-Amz-Website-Redirect-Location: near": "InvalidRedirectLocation", "X-Minio-Meta-A: b": ""} {
@@ -170,7 +177,7 @@ func TestImportIsNoUpload(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: "/box/copy", who: &s.root,
 			header: []string{"X-Amz-Copy-Source: " + upload.target}})
 		got := s.want(200, "", ask{method: "GET", target: upload.target, who: &s.root}).header.Get(name)
-		// Tags do not return in a header, so the test reads them from the copy.
+		// A GET does not return tags in a header, so they are read from the copied object.
 		tags := s.want(200, "", ask{method: "GET", target: "/box/copy?tagging", who: &s.root})
 		hasTag := tags.between("Key")+"="+tags.between("Value") == "aws:a=?"
 		if got != value && !hasTag {
@@ -180,6 +187,8 @@ func TestImportIsNoUpload(t *testing.T) {
 			s.want(400, code, upload)
 		}
 	}
+
+	// An import may also give a bucket a tag that begins with "aws:", but no unknown "ostor:" tag.
 	s.want(400, "InvalidTag", ask{method: "PUT", target: "/box?tagging", who: &s.root, body: tagXML("aws:a", "b")})
 	s.want(204, "", s.imported("PUT", "/box?tagging", "null", "05", tagXML("aws:a", "b")))
 	s.want(400, "InvalidTag", s.imported("PUT", "/box?tagging", "null", "05", tagXML("ostor:unknown", "b")))
@@ -190,21 +199,25 @@ func TestImportIsNoUpload(t *testing.T) {
 func TestImportOfTheFuture(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
-	s.alice = s.root
+	s.alice = s.root // The helpers act as alice, but only a system account may import.
 	s.versionedBucket("box")
 	s.versionedBucket("copies")
-	of := func(year string) ask {
+	importOfYear := func(year string) ask {
 		return ask{method: "PUT", target: "/box/key", body: "x", who: &s.root,
 			header: []string{"X-Ostor-Import: " + year + "-01-02T03:04:05Z", "X-Ostor-Import-Version: " + minioID}}
 	}
-	s.want(400, "InvalidArgument", of("2500"))
-	s.want(200, "", of("2499"))
+	// 2499 is the last year that an import may have. That version stays current when older ones are
+	// imported.
+	s.want(400, "InvalidArgument", importOfYear("2500"))
+	s.want(200, "", importOfYear("2499"))
 	s.want(200, "", s.imported("PUT", "/box/key", "null", "05", "old"))
 	s.want(200, "", s.imported("PUT", "/box/key", "with+signs/of=Base64", "06", "newer"))
 	got := s.want(200, "", ask{method: "GET", target: "/box/key"})
 	if at := got.header.Get("Last-Modified"); at != "Fri, 02 Jan 2499 03:04:05 GMT" {
 		t.Errorf("the version is of %s", at)
 	}
+
+	// Replicate the existing versions. They must arrive in the same order.
 	s.replicate("box", "copies", nil)
 	manage[admin.ReplicationPage](s.site, 200, "POST", "/buckets/box/replicate", "")
 	// Change the object, so that a gateway starts to replicate at once.
@@ -213,6 +226,8 @@ func TestImportOfTheFuture(t *testing.T) {
 	if got := s.versions("copies", "key"); !slices.Equal(got, []string{etagOf("x"), etagOf("newer"), etagOf("old")}) {
 		t.Errorf("the destination has %q", got)
 	}
+
+	// A version that a client writes here becomes current, although its date is earlier.
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "here"})
 	if got := s.want(200, "", ask{method: "GET", target: "/box/key"}); got.body != "here" {
 		t.Errorf("the current version is %q", got.body)
@@ -252,6 +267,9 @@ func TestImportIsForAdministrators(t *testing.T) {
 	if got := s.send(req); got.status != http.StatusForbidden {
 		t.Errorf("an import with a header that is not signed gets %d", got.status)
 	}
+
+	// In order: a version id for a bucket without versioning, an id that is too short, an id in
+	// ostor's own range, an invalid time, a copy, and a deletion with two different ids.
 	for _, tc := range []struct {
 		status int
 		code   string

@@ -19,14 +19,16 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// through returns the site behind another gateway, which uses the topology t.
+// through returns a copy of the site whose requests go to a new gateway. That gateway reaches the
+// servers through the topology t.
 func (s *site) through(t cluster.Topology) *site {
 	s.t.Helper()
 	return s.with(gateway.Options{Topology: t, Domains: []string{domain},
 		ServiceID: cluster.NewServiceID(cluster.TypeGateway, 2)})
 }
 
-// finishInterrupted finishes interrupted operations, as another gateway does within intent.Bound.
+// finishInterrupted does the background work by which another gateway completes or undoes the
+// operations of a dead one. It simulates the time intent.Bound, after which no intent may be left.
 func (s *site) finishInterrupted() {
 	s.t.Helper()
 	clock := fake.ClockAt(time.Unix(1e9, 0))
@@ -37,9 +39,11 @@ func (s *site) finishInterrupted() {
 		}
 		clock.Advance(intent.Interval)
 	}
-	ns, err := s.topology.NameServerOfRecord("/tmp/")
+
+	const intents, fromStart, noLimit = "/tmp/", "", 0
+	ns, err := s.topology.NameServerOfRecord(intents)
 	must.Succeed(s.t, err)
-	if left, _, err := ns.ListRecords(s.t.Context(), "/tmp/", "", 0); err != nil || len(left) > 0 {
+	if left, _, err := ns.ListRecords(s.t.Context(), intents, fromStart, noLimit); err != nil || len(left) > 0 {
 		s.t.Errorf("after %v there are still records of operations: %v, %v", intent.Bound, left, err)
 	}
 }
@@ -48,7 +52,9 @@ func (s *site) finishInterrupted() {
 var changing = regexp.MustCompile(`<(LastModified|CreationDate|Initiated|UploadId|NextUploadIdMarker|VersionId|` +
 	`Name|Bucket|RequestId|HostId|Resource)>[^<]*</`)
 
-// state returns everything visible of a bucket, without ids and times.
+// state returns what clients can see of a bucket: its listings and settings, the parts of its
+// upload, and the objects and tags of stepKeys. It leaves out ids, times and the bucket's name, so
+// that the states of two buckets can be compared.
 func (s *site) state(bucket string) string {
 	s.t.Helper()
 	var out strings.Builder
@@ -79,10 +85,12 @@ func (s *site) state(bucket string) string {
 	return out.String()
 }
 
-// stepKeys are in different directories, and so on different name servers.
+// stepKeys are the keys that the interrupted operations use. They are in different directories,
+// which spreads them over the name servers.
 var stepKeys = []string{"a/1", "b/1", "c/1", "d/1", "e/1", "new/1", "up/1"}
 
-// interrupted is an operation that is interrupted at each of its steps.
+// interrupted is a case of TestGatewayKilledBetweenSteps: an S3 operation, and the state in which
+// it begins.
 type interrupted struct {
 	name    string
 	bucket  bool // the bucket exists before the operation
@@ -145,6 +153,7 @@ func (s *site) prepare(in *interrupted, bucket string) (upload string) {
 		s.want(200, "", ask{method: "PUT", target: "/" + bucket})
 	}
 	if in.objects {
+		// The last two keys are left for the objects that the operations create.
 		for _, key := range stepKeys[:5] {
 			s.want(200, "", ask{method: "PUT", target: "/" + bucket + "/" + key, body: "body of " + key})
 		}
@@ -156,8 +165,9 @@ func (s *site) prepare(in *interrupted, bucket string) (upload string) {
 }
 
 // TestGatewayKilledBetweenSteps kills the gateway before and after each step of each operation that
-// changes something. Another gateway then finishes within intent.Bound. The operation must be done
-// completely or not at all, the bucket must be usable, and the request can be repeated.
+// changes something. A step is a call to a name server or an object server. Another gateway then
+// cleans up within intent.Bound. The operation must be done completely or not at all, the bucket
+// must be usable, and the request can be repeated.
 func TestGatewayKilledBetweenSteps(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a cluster for each step")
@@ -168,24 +178,27 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 			s := *s
 			s.t = t
 			name := strings.ToLower(regexp.MustCompile(`[^A-Za-z]`).ReplaceAllString(in.name, "")) + "-"
-			// The uninterrupted operation shows the final state.
-			u := s.prepare(in, name+"whole")
+			// Run the operation without an interruption, to learn the states before and after it.
+			upload := s.prepare(in, name+"whole")
 			old := s.state(name + "whole")
-			if a := s.do(in.ask(name+"whole", u)); a.status/100 != 2 {
+			if a := s.do(in.ask(name+"whole", upload)); a.status/100 != 2 {
 				t.Fatalf("%d %s", a.status, a.body)
 			}
 			done := s.state(name + "whole")
 			if done == old {
 				t.Fatal("the operation has no visible effect")
 			}
+
+			// Kill a gateway at step n, in a new bucket each time, until the operation has no such
+			// step.
 			for n := 1; ; n++ {
 				pastLastStep := true
 				for _, after := range []bool{false, true} {
 					bucket := fmt.Sprintf("%s%d-%v", name, n, after)
-					u := s.prepare(in, bucket)
+					upload := s.prepare(in, bucket)
 					view := killed(s.topology, n, after)
 					dying := s.through(view)
-					dying.do(in.ask(bucket, u)) // any reply is possible
+					dying.do(in.ask(bucket, upload)) // Any reply is possible.
 					dying.gateway.Stop()
 					pastLastStep = pastLastStep && view.taken() < n
 					s.finishInterrupted()
@@ -193,8 +206,9 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 						t.Errorf("killed at step %d, after it: %v: got\n%s\nwant\n%s\nor\n%s", n, after, got, old, done)
 					}
 					s.checkUsable(in, bucket)
-					again := s.do(in.ask(bucket, u))
-					if in.name == "DeleteBucket" && again.status == 409 { // checkUsable has written to the bucket
+					again := s.do(in.ask(bucket, upload))
+					// checkUsable has written objects, so the bucket cannot be deleted again.
+					if in.name == "DeleteBucket" && again.status == 409 {
 						continue
 					}
 					if !slices.Contains(in.again, again.status) {
@@ -221,15 +235,16 @@ func (s *site) checkUsable(in *interrupted, bucket string) {
 	if a := s.do(ask{method: "HEAD", target: "/" + bucket}); a.status == 404 {
 		s.want(200, "", ask{method: "PUT", target: "/" + bucket})
 	}
+	// Keys in several directories spread over the name servers.
 	for i := range 6 {
 		s.want(200, "", ask{method: "PUT", target: fmt.Sprintf("/%s/after-%d/x", bucket, i), body: "x"})
 	}
 }
 
-// TestDeletionsInterleave pauses the deletion of a bucket at each of its steps. Meanwhile a second
-// deletion or a finisher runs up to each of its own steps, and clients write to the bucket. Then
-// both continue, and a third gateway finishes what is left. No acknowledged object may be lost, and
-// the bucket must be usable.
+// TestDeletionsInterleave pauses the deletion of a bucket at each of its steps, which are its calls
+// to servers. Meanwhile a second actor runs up to each of its own steps, and clients write to the
+// bucket. The second actor is another deletion, or an intent.Finisher. Then both continue, and a
+// third gateway cleans up. No acknowledged object may be lost, and the bucket must be usable.
 func TestDeletionsInterleave(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a cluster for each step")
@@ -247,6 +262,8 @@ func TestDeletionsInterleave(t *testing.T) {
 			t.Parallel()
 			s := newSite(t, 2, 1)
 			deepest := 0
+			// The first deletion pauses at step n, and the second actor at step m. Each loop ends
+			// when its actor finishes before that step.
 			for n, reached := 1, true; reached; n++ {
 				// Try only every second combination of steps n and m.
 				for m, more := 1+n%2, true; more; m += 2 {
@@ -271,17 +288,23 @@ type interleaving struct {
 	*site
 	bucket string
 	n, m   int
-	acked  map[string]bool
+	acked  map[string]bool // the keys whose upload has succeeded
 }
 
 // looksEmpty is a topology in which a deletion's first check finds no objects, as if they had all
-// arrived just after that check. The deletion then finds them only once it has closed the bucket.
+// arrived just after that check. The deletion then finds them only after it has closed the bucket
+// to requests.
 type looksEmpty struct{ cluster.Topology }
 
+// Shares reports that no name server has keys of the bucket, so that a listing finds nothing.
 func (looksEmpty) Shares(cluster.BucketID) ([]cluster.Share, error) { return nil, nil }
 
 // run deletes the bucket with both actors, and checks the result. It reports whether the first
 // actor reached step n, and whether the second reached step m.
+//
+// If finisher is set, the second actor is an intent.Finisher instead of a deletion. If object is
+// set, the bucket begins with an object. That object is deleted before the second actor starts or,
+// if late is set, after it has paused.
 func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 	s := in.site
 	s.want(200, "", ask{method: "PUT", target: "/" + in.bucket})
@@ -290,7 +313,8 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 	}
 	deleteObjectIf := func(now bool) {
 		if object && now {
-			s.do(ask{method: "DELETE", target: "/" + in.bucket + "/k0/x"}) // fails while the bucket is sealed
+			// The reply is ignored, because the request fails while the bucket is closed.
+			s.do(ask{method: "DELETE", target: "/" + in.bucket + "/k0/x"})
 		}
 	}
 
@@ -298,20 +322,21 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 	stopped := make(chan struct{})
 	goOn := make(chan struct{})
 	ended := make(chan struct{})
-	other := &steps{Topology: looksEmpty{s.topology}, before: func(step int) error {
+	secondSteps := &steps{Topology: looksEmpty{s.topology}, before: func(step int) error {
 		if step == in.m {
 			close(stopped)
 			<-goOn
 		}
 		return nil
 	}}
-	b := s.through(other)
-	defer b.gateway.Stop()
-	act := func() { b.do(ask{method: "DELETE", target: "/" + in.bucket}) }
+	secondSite := s.through(secondSteps)
+	defer secondSite.gateway.Stop()
+	act := func() { secondSite.do(ask{method: "DELETE", target: "/" + in.bucket}) }
 	if finisher {
 		act = func() {
 			clock := fake.ClockAt(time.Unix(1e9, 0))
-			f := intent.NewFinisher(intent.New(other, nil), clock.Now)
+			f := intent.NewFinisher(intent.New(secondSteps, nil), clock.Now)
+			// The first pass notices the intent, and the second takes it over.
 			for range 2 {
 				if _, err := f.Pass(context.Background()); err != nil {
 					s.t.Errorf("steps %d and %d: %v", in.n, in.m, err)
@@ -323,7 +348,7 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 
 	// At step n, the first deletion starts the second actor, and waits until that one pauses or
 	// ends.
-	one := &steps{Topology: looksEmpty{s.topology}, before: func(step int) error {
+	firstSteps := &steps{Topology: looksEmpty{s.topology}, before: func(step int) error {
 		if step != in.n {
 			return nil
 		}
@@ -340,10 +365,12 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 		in.write("one")
 		return nil
 	}}
-	a := s.through(one)
-	defer a.gateway.Stop()
-	a.do(ask{method: "DELETE", target: "/" + in.bucket})
-	first = one.taken() >= in.n
+	firstSite := s.through(firstSteps)
+	defer firstSite.gateway.Stop()
+	firstSite.do(ask{method: "DELETE", target: "/" + in.bucket})
+
+	// The first deletion has ended. If it has started the second actor, let that one finish too.
+	first = firstSteps.taken() >= in.n
 	if first {
 		in.write("two")
 		close(goOn)
@@ -357,10 +384,11 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 		}
 	}
 	s.checkUsable(nil, in.bucket)
-	return first, other.taken() >= in.m
+	return first, secondSteps.taken() >= in.m
 }
 
-// write writes objects to every name server and remembers the acknowledged ones.
+// write tries to store four objects in different directories, which spreads them over the name
+// servers. It remembers the acknowledged ones. round makes their keys unique.
 func (in *interleaving) write(round string) {
 	for i := range 4 {
 		key := fmt.Sprintf("k%d/%s", i, round)
@@ -368,15 +396,16 @@ func (in *interleaving) write(round string) {
 		switch a.status {
 		case 200:
 			in.acked[key] = true
-		case 404, 503:
+		case 404, 503: // The bucket is deleted or closed.
 		default:
 			in.t.Errorf("PUT during a deletion: %d %s", a.status, a.body)
 		}
 	}
 }
 
-// TestFinishersRace interrupts a deletion at each step. Three gateways then finish it at the same
-// time.
+// TestFinishersRace kills a gateway at each step of a bucket's deletion. Three other gateways then
+// try to finish the deletion at the same time. A forced deletion, which also deletes the objects,
+// must be completed once it has begun.
 func TestFinishersRace(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3, 1)
@@ -387,12 +416,17 @@ func TestFinishersRace(t *testing.T) {
 			if forced {
 				s.want(200, "", ask{method: "PUT", target: "/" + bucket + "/k/x", body: "x"})
 			}
-			home, err := s.topology.NameServerOfBucket(bucket)
+			ns, err := s.topology.NameServerOfBucket(bucket)
 			must.Succeed(t, err)
-			record, err := home.GetBucket(t.Context(), bucket)
+			record, err := ns.GetBucket(t.Context(), bucket)
 			must.Succeed(t, err)
-			view := killed(s.topology, n, n%2 == 0)
-			_ = intent.New(view, nil).DeleteBucket(t.Context(), record, forced) // fails, because the gateway is killed
+			afterStep := n%2 == 0
+			view := killed(s.topology, n, afterStep)
+			// The deletion fails if the gateway is killed before its end.
+			_ = intent.New(view, nil).DeleteBucket(t.Context(), record, forced)
+
+			// Each finisher notices the intent in a first pass. Their later passes race to take it
+			// over.
 			clock := fake.ClockAt(time.Unix(1e9, 0))
 			var wg sync.WaitGroup
 			for range 3 {
@@ -411,7 +445,7 @@ func TestFinishersRace(t *testing.T) {
 			wg.Wait()
 			s.finishInterrupted()
 			a := s.do(ask{method: "HEAD", target: "/" + bucket})
-			begun := n >= 2
+			begun := n >= 2 // Step 1 stores the intent.
 			if forced && begun && a.status != 404 {
 				t.Errorf("step %d: a forced deletion was not finished: %d", n, a.status)
 			}
@@ -420,43 +454,54 @@ func TestFinishersRace(t *testing.T) {
 	}
 }
 
-// TestFinisherWaits checks that a finisher waits for intent.TakeoverDelay after each change of a
-// record, and tries again when a name server was unavailable.
+// TestFinisherWaits checks that a finisher takes an intent over only when its record has not
+// changed for intent.TakeoverDelay. It must try again if a name server was unavailable.
 func TestFinisherWaits(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
 	s.want(200, "", ask{method: "PUT", target: "/patient"})
-	dying := s.through(killed(s.topology, 4, true))
+	// A gateway dies during the deletion, and leaves the bucket closed.
+	const lastStep, afterStep = 4, true
+	dying := s.through(killed(s.topology, lastStep, afterStep))
 	dying.do(ask{method: "DELETE", target: "/patient"})
 	dying.gateway.Stop()
 	s.want(503, "ServiceUnavailable", ask{method: "GET", target: "/patient?list-type=2"})
 
-	away := errors.New("away")
+	unavailable := errors.New("away")
 	view := &steps{Topology: s.topology}
 	clock := fake.ClockAt(time.Unix(1e9, 0))
 	f := intent.NewFinisher(intent.New(view, nil), clock.Now)
+	// pass runs the finisher once. want is the number of intents that must be left.
+	const succeeds, fails = false, true
 	pass := func(want int, failing bool) {
 		t.Helper()
 		if left, err := f.Pass(t.Context()); left != want || (err != nil) != failing {
 			t.Errorf("got %d records, %v; want %d, an error: %v", left, err, want, failing)
 		}
 	}
-	pass(1, false)
+
+	// The finisher leaves the intent alone until the delay has passed.
+	pass(1, succeeds)
 	clock.Advance(intent.TakeoverDelay - 1)
-	pass(1, false)
+	pass(1, succeeds)
+
+	// Then its first call takes the intent over, and all further calls fail.
 	begun := view.taken()
 	view.before = func(n int) error {
-		if n > begun+1 { // after the finisher has claimed the record
-			return away
+		if n > begun+1 {
+			return unavailable
 		}
 		return nil
 	}
 	clock.Advance(1)
-	pass(1, true)
+	pass(1, fails)
+
+	// Taking the intent over has changed its record, so the delay begins again. After it, the
+	// finisher undoes the deletion.
 	view.before = nil
-	pass(1, false) // the claim has changed the record
+	pass(1, succeeds)
 	clock.Advance(intent.TakeoverDelay)
-	pass(0, false)
+	pass(0, succeeds)
 	s.want(200, "", ask{method: "GET", target: "/patient?list-type=2"})
-	pass(0, false)
+	pass(0, succeeds)
 }

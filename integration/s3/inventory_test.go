@@ -23,7 +23,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// inventory is a manifest with the rows of its files.
+// inventory is an S3 inventory report: its manifest, and the rows of the CSV files that the
+// manifest lists.
 type inventory struct {
 	Source string `json:"sourceBucket"`
 	Target string `json:"destinationBucket"`
@@ -36,7 +37,8 @@ type inventory struct {
 	rows []map[string]string
 }
 
-// readInventory returns the first complete inventory below a prefix, nil if there is none.
+// readInventory returns the first complete inventory report below a prefix, or nil if there is
+// none. It verifies the checksums of the manifest and of each file.
 func (s *site) readInventory(client *s3.Client, bucket, prefix string) *inventory {
 	s.t.Helper()
 	ctx := s.t.Context()
@@ -47,6 +49,8 @@ func (s *site) readInventory(client *s3.Client, bucket, prefix string) *inventor
 		must.Succeed(s.t, err)
 		return b
 	}
+
+	// The file manifest.checksum marks a report as complete.
 	list, err := client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: &prefix})
 	must.Succeed(s.t, err)
 	at := slices.IndexFunc(list.Contents, func(o types.Object) bool {
@@ -114,6 +118,7 @@ func TestInventory(t *testing.T) {
 	_, err = client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: source, Key: aws.String("gone")})
 	must.Succeed(t, err)
 
+	// Only the bucket "lists" allows S3 to write reports into it. The bucket "closed" does not.
 	_, err = client.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: aws.String("lists"), Policy: aws.String(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"Service":"s3.amazonaws.com"},
 		"Action":"s3:PutObject","Resource":"arn:aws:s3:::lists/*","Condition":{
@@ -137,6 +142,7 @@ func TestInventory(t *testing.T) {
 			Id: &id, InventoryConfiguration: c})
 		must.Succeed(t, err)
 	}
+	// This rule gives the tagged object an expiration date, which is a column of the report.
 	_, err = client.PutBucketLifecycleConfiguration(ctx, &s3.PutBucketLifecycleConfigurationInput{Bucket: source,
 		LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: []types.LifecycleRule{{
 			Status: types.ExpirationStatusEnabled, ID: aws.String("x"),
@@ -152,9 +158,9 @@ func TestInventory(t *testing.T) {
 		configure(fmt.Sprint("unused", i), "closed", types.InventoryIncludedObjectVersionsCurrent, filled(i, "p", 1024))
 	}
 
-	// Choose the length of a day so that one has just begun. If the next day began during the test,
-	// its inventory could overwrite a manifest that is being read, because folders are named by the
-	// minute.
+	// Choose a length of a day, about four minutes, that divides the time since 1970, so that a day
+	// has just begun. If the next day began during the test, its inventory could overwrite a
+	// manifest that is being read, because folders are named by the minute.
 	now := time.Duration(time.Now().UnixNano())
 	day := now / (now / (4 * time.Minute))
 	for range 2 {
@@ -169,6 +175,9 @@ func TestInventory(t *testing.T) {
 	if current.Schema != "Bucket, Key" || current.Target != "arn:aws:s3:::lists" || len(current.rows) != 2 {
 		t.Errorf("the inventory of the current objects below dir/ is %+v", current)
 	}
+
+	// The report of all versions has four versions and a delete marker. It has five fixed columns,
+	// and all optional ones.
 	found := s.readInventory(client, "lists", "inv/source/all/")
 	if found == nil || len(found.rows) != 5 || len(found.rows[0]) != 5+len(all) {
 		t.Fatalf("the inventory of all versions is %+v", found)

@@ -14,8 +14,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// thousandRules returns lifecycle rules that do not fit into the record of a bucket. Rule i expires
-// the keys that begin with i, written with four digits.
+// thousandRules returns 1,000 lifecycle rules, which do not fit into the record of a bucket. Rule i
+// has the id name followed by i. It expires the keys that begin with i, written with four digits.
 func thousandRules(name string) string {
 	return element("LifecycleConfiguration", times(1000, func(i int) string {
 		return "<Rule><ID>" + name + strconv.Itoa(i) + "</ID><Filter><Prefix>" + filled(i, "", 4) +
@@ -27,6 +27,7 @@ func thousandRules(name string) string {
 // settings are stored. Background jobs can still read them.
 type piecesUnavailable struct{ cluster.Topology }
 
+// serverOfPieces is the name server of piecesUnavailable.
 type serverOfPieces struct{ cluster.NameServer }
 
 func (p piecesUnavailable) NameServerOfBucket(name string) (cluster.NameServer, error) {
@@ -34,6 +35,8 @@ func (p piecesUnavailable) NameServerOfBucket(name string) (cluster.NameServer, 
 	return serverOfPieces{ns}, err
 }
 
+// ListRecords fails if a client's request reads the stored pieces of large bucket settings. Only
+// such a request has a user in its context; a background job has none.
 func (s serverOfPieces) ListRecords(ctx context.Context, prefix, after string, limit int) (
 	[]cluster.Record, bool, error) {
 	if fair.UserOf(ctx) != 0 && strings.HasPrefix(prefix, overflow.Directory) {
@@ -63,6 +66,7 @@ func TestLargeLifecycle(t *testing.T) {
 		t.Errorf("the management API shows %d rules", n)
 	}
 
+	// These rules are within Amazon's limits, but take more bytes than a bucket's settings may.
 	tooLarge := element("LifecycleConfiguration", times(1000, func(i int) string {
 		return "<Rule><Filter><And><Prefix>" + filled(i, "p", 1024) + "</Prefix>" + longestTags(10, "鍵") +
 			"</And></Filter><Status>Enabled</Status><Expiration><Days>9</Days></Expiration></Rule>"
@@ -77,6 +81,8 @@ func TestLargeLifecycle(t *testing.T) {
 func TestManyDestinations(t *testing.T) {
 	t.Parallel()
 	s := newLargeSite(t)
+	// None of the destinations exists. With 201 of them, the gateway must not get as far as to
+	// notice that.
 	for n, want := range map[int]string{200: "Destination bucket must exist", 201: "cannot exceed 200"} {
 		got := s.want(400, "InvalidRequest", ask{method: "PUT", target: "/big?replication",
 			body: element("ReplicationConfiguration", "<Role>r</Role>"+times(n, func(i int) string {
@@ -101,23 +107,26 @@ func TestLargeReplication(t *testing.T) {
 			return "<Rule><Prefix>" + filled(i, "", 4) + "</Prefix><Status>Enabled</Status><Destination><Bucket>" +
 				"arn:aws:s3:::copies</Bucket></Destination></Rule>"
 		}))})
+
+	// With this gateway, requests that need the rules fail, but uploads succeed.
 	s = s.with(gateway.Options{Topology: piecesUnavailable{s.topology}})
 	s.want(503, "ServiceUnavailable", ask{method: "GET", target: "/big?replication"})
 	s.want(503, "ServiceUnavailable", ask{method: "PUT", target: "/big?versioning", body: versioningXML("Suspended")})
 	for _, key := range []string{"0999", "other"} {
 		s.want(200, "", ask{method: "PUT", target: "/big/" + key, body: "c0ntent"})
 	}
-	copied := func(key, status string) {
+	awaitStatus := func(key, status string) {
 		s.eventually(key+" does not get the status "+status, func() bool {
 			return s.do(ask{method: "HEAD", target: "/big/" + key}).header.Get("X-Amz-Replication-Status") == status
 		})
 	}
-	copied("other", "")
-	copied("0999", "COMPLETED")
+	// No rule selects the key "other", so it must end up without a replication status.
+	awaitStatus("other", "")
+	awaitStatus("0999", "COMPLETED")
 
 	// The replicator has loaded the rules into the gateway's cache, so requests can use them too.
 	s.want(200, "", ask{method: "PUT", target: "/big/0000", body: "c0ntent"})
-	copied("0000", "COMPLETED")
+	awaitStatus("0000", "COMPLETED")
 	if n := s.count("/copies", "<Key>"); n != 2 {
 		t.Errorf("%d objects were copied, want 2", n)
 	}

@@ -22,7 +22,8 @@ import (
 	"ostor/internal/testkit/testcluster"
 )
 
-// limit is a limit of Amazon S3, as a number of things or a size.
+// limit is a test case for one of the limits of Amazon S3. The limit is a number of things or a
+// size.
 type limit struct {
 	name string
 	most int // the largest number or size that is allowed
@@ -61,14 +62,14 @@ func TestLargestRequests(t *testing.T) {
 	}
 }
 
-// TestAllSettingsAtTheirLimits gives one bucket the largest value of each setting. A gateway that
-// has not seen the bucket reads them all, and serves objects.
+// TestAllSettingsAtTheirLimits gives one bucket the largest value of each setting. A new gateway,
+// which has nothing in its caches, must then return all settings and serve objects.
 func TestAllSettingsAtTheirLimits(t *testing.T) {
 	longtest.Only(t, "stores tens of megabytes of settings")
 	t.Parallel()
 	s := newLargeSite(t)
 	all := slices.DeleteFunc(slices.Concat(configurationLimits(), settingLimits()), func(l limit) bool {
-		return l.name == "CORS bytes" // it would overwrite the setting of "CORS rules"
+		return l.name == "CORS bytes" // This case would overwrite the setting of the case "CORS rules".
 	})
 	for _, l := range all {
 		l.reach(s)
@@ -84,6 +85,8 @@ func TestAllSettingsAtTheirLimits(t *testing.T) {
 	}
 }
 
+// newLargeSite returns a site with the versioned buckets "big" and "copies". Its gateway accepts
+// every storage class.
 func newLargeSite(t *testing.T) *site {
 	s := newSiteWithoutGateway(t, testcluster.Options{Names: 2, FullSize: true}).
 		with(gateway.Options{AnyClass: func() bool { return true }})
@@ -94,7 +97,7 @@ func newLargeSite(t *testing.T) *site {
 	return s
 }
 
-// reach sends the request at the limit, which must succeed.
+// reach sends the largest request that the limit allows. That request must succeed.
 func (l *limit) reach(s *site) answer {
 	s.t.Helper()
 	got := l.send(s, l.most)
@@ -104,7 +107,8 @@ func (l *limit) reach(s *site) answer {
 	return got
 }
 
-// check checks that the store has kept all of the request at the limit.
+// check checks that the store has kept everything that reach has sent. taken is the reply that
+// reach has returned.
 func (l *limit) check(s *site, taken answer) {
 	s.t.Helper()
 	if got := l.has(s, taken); got != l.most {
@@ -112,7 +116,7 @@ func (l *limit) check(s *site, taken answer) {
 	}
 }
 
-// times joins the texts for the numbers from 0 to n-1.
+// times returns text(0) + text(1) + ... + text(n-1).
 func times(n int, text func(i int) string) string {
 	var b strings.Builder
 	for i := range n {
@@ -121,11 +125,14 @@ func times(n int, text func(i int) string) string {
 	return b.String()
 }
 
-// filled returns i as four digits, padded with character to the given length.
+// filled returns a distinct text of the given length for each i: i as four digits, followed by
+// copies of character. character counts as one, even if it is an escape such as "&amp;".
 func filled(i int, character string, length int) string {
 	return fmt.Sprintf("%04d", i) + strings.Repeat(character, length-4)
 }
 
+// longestTags returns n <Tag> elements whose keys and values have the greatest allowed length. They
+// are padded with letter.
 func longestTags(n int, letter string) string {
 	return times(n, func(i int) string {
 		return "<Tag><Key>" + filled(i, letter, 128) + "</Key><Value>" + filled(i, letter, 256) + "</Value></Tag>"
@@ -134,8 +141,9 @@ func longestTags(n int, letter string) string {
 
 func element(name, content string) string { return "<" + name + ">" + content + "</" + name + ">" }
 
-// repeated returns the limit for a document that consists of start, n numbered parts and end. When
-// the document is read back, it must contain each part as it was sent.
+// repeated returns the test case for a bucket setting with at most `most` repeated elements. The
+// case PUTs to target a document of start, part(0) to part(n-1), and end. When the document is read
+// back, it must contain each part as it was sent. beyond is the error code for one part too many.
 func repeated(name string, most int, beyond, target, start, end string, part func(i int) string) limit {
 	return limit{name: name, most: most, beyond: beyond,
 		send: func(s *site, n int) answer {
@@ -158,12 +166,18 @@ func countParts(text string, part func(i int) string) int {
 	}
 }
 
+// slowly returns a copy of the case that runs only with the long tests.
 func (l limit) slowly() limit {
 	l.slow = true
 	return l
 }
 
+// longestLifecycleRule returns the ith of many distinct lifecycle rules. It has the longest id and
+// prefix, ten tags, and a transition to each storage class for both current and noncurrent
+// versions.
 func longestLifecycleRule(i int) string {
+	// moves returns one element named action for each storage class, 100 days apart. days is the
+	// name of the child that has the days, and more is further XML for each element.
 	moves := func(action, days, more string) string {
 		classes := []string{"STANDARD_IA", "INTELLIGENT_TIERING", "ONEZONE_IA", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE"}
 		return times(len(classes), func(k int) string {
@@ -234,6 +248,8 @@ func settingLimits() []limit {
 			has: func(s *site, _ answer) int { return s.count("/big?acl", "<Grant>") }},
 		{name: "policy bytes without space", most: 20 << 10, beyond: "MalformedPolicy",
 			send: func(s *site, n int) answer {
+				// Build a policy of exactly n bytes, and then indent it. White space must not count
+				// towards the limit.
 				const start = `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":[`
 				const resource = `"arn:aws:s3:::big/a",`
 				doc := start + strings.Repeat(resource, 950) + `"arn:aws:s3:::big/`
@@ -245,12 +261,14 @@ func settingLimits() []limit {
 	}
 }
 
+// count sends a GET for target, and returns how often text occurs in the reply.
 func (s *site) count(target, text string) int {
 	s.t.Helper()
 	return strings.Count(s.want(200, "", ask{method: "GET", target: target}).body, text)
 }
 
-// configurationLimits are the limits of the configurations that have an id.
+// configurationLimits returns the limits of the kinds of configuration of which a bucket can have
+// many, each with its own id, such as inventories.
 func configurationLimits() (limits []limit) {
 	const to = "<Bucket>arn:aws:s3:::copies</Bucket>"
 	for _, kind := range []struct{ query, root, content string }{
@@ -270,6 +288,7 @@ func configurationLimits() (limits []limit) {
 		limits = append(limits, limit{name: kind.query + " configurations", most: 1000,
 			beyond: "TooManyConfigurations", slow: true,
 			send: func(s *site, n int) (got answer) {
+				// Add configurations to those that exist, until there are n.
 				for i := len(s.pages("/big?"+kind.query, "NextContinuationToken", "<Id>")); i < n; i++ {
 					got = put(s, i)
 				}
@@ -283,7 +302,9 @@ func configurationLimits() (limits []limit) {
 	return limits
 }
 
-// pages reads all pages of a list, and returns the text behind each occurrence of start.
+// pages reads all pages of the list at target, and returns its items. It splits each page at the
+// text start, so an item is what follows one occurrence, up to the next. tokenElement names the XML
+// element that has the token for the next page.
 func (s *site) pages(target, tokenElement, start string) (items []string) {
 	s.t.Helper()
 	for query := ""; ; {
@@ -307,6 +328,8 @@ func inParallel(t testing.TB, n int, do func(i int) error) {
 	must.Succeed(t, workers.Wait())
 }
 
+// metadataBytes returns the size of the user metadata of the object big/key. As in S3, it counts
+// the values, and the names without their prefix.
 func metadataBytes(s *site, _ answer) (n int) {
 	for name, values := range s.want(200, "", ask{method: "HEAD", target: "/big/key"}).header {
 		if name, ok := strings.CutPrefix(name, "X-Amz-Meta-"); ok {
@@ -316,6 +339,7 @@ func metadataBytes(s *site, _ answer) (n int) {
 	return n
 }
 
+// objectLimits are the limits of objects and of requests, as opposed to those of bucket settings.
 var objectLimits = []limit{
 	{name: "key bytes, in each name of a listing", most: 1024, beyond: "KeyTooLongError",
 		send: func(s *site, n int) answer {
@@ -327,6 +351,7 @@ var objectLimits = []limit{
 			prefix := strings.Repeat("%22", 1023)
 			keys := s.pages("/big?list-type=2&max-keys=1&encoding-type=url&prefix="+prefix+"&start-after="+prefix+
 				"0&delimiter="+strings.Repeat("%3C", 1024), "NextContinuationToken", "<Key>")
+			// The last key ends in "b", which Cut removes, so one byte is added to the length.
 			last, _, _ := strings.Cut(keys[len(keys)-1], "b</Key>")
 			return len(must.Get(url.PathUnescape(last))) + 1
 		}},
@@ -335,7 +360,8 @@ var objectLimits = []limit{
 			return s.do(ask{method: "PUT", target: "/big/key",
 				header: []string{"X-Amz-Meta-A: " + strings.Repeat("v", n-1)}})
 		}},
-	// Amazon limits a request's headers to 8 KB. Fewer than 400 signed headers fit into that.
+	// Amazon limits a request's headers to 8 KB, which is room for fewer than 400 signed headers.
+	// So a gateway that accepts 400 accepts whatever Amazon does.
 	{name: "signed headers", most: 400,
 		send: func(s *site, n int) answer {
 			return s.do(ask{method: "PUT", target: "/big/key", header: strings.Fields(times(n, func(i int) string {
@@ -371,6 +397,7 @@ var objectLimits = []limit{
 		has: func(s *site, _ answer) int { return s.count("/big/key?tagging", strings.Repeat("/", 252)) }},
 	{name: "object tags in a document", most: 10, beyond: "InvalidTag",
 		send: func(s *site, n int) answer {
+			// Create a version. The condition always holds, because the versions are empty.
 			s.want(200, "", ask{method: "PUT", target: "/big/key", header: []string{"If-None-Match: " + etagOf("x")}})
 			got := s.do(ask{method: "PUT", target: "/big/key?tagging",
 				body: element("Tagging", element("TagSet", longestTags(n, "鍵")))})
@@ -422,8 +449,8 @@ var objectLimits = []limit{
 }
 
 // deleteLongestKeys sends a DeleteObjects for n versions, with every possible condition. The keys
-// have the greatest length, and XML needs 6 bytes for each of their characters. It creates the
-// versions only if n is within the limit.
+// have the greatest length, and consist of quotes, which take 6 bytes each in XML. It creates the
+// versions only if n is within the limit of 1,000 keys.
 func deleteLongestKeys(s *site, n int) answer {
 	objects := make([]string, n)
 	inParallel(s.t, n, func(i int) error {
@@ -449,8 +476,8 @@ func escaped(text string) string {
 	return b.String()
 }
 
-// completeLargestObject completes an upload whose parts have 5 GiB each. The name server gets the
-// parts directly, so their bytes do not exist.
+// completeLargestObject completes a multipart upload of n parts with 5 GiB each. It writes the
+// records of the parts directly to the name server, so their bytes do not exist.
 func completeLargestObject(s *site, n int) answer {
 	ctx := s.t.Context()
 	id := s.want(200, "", ask{method: "POST", target: "/big/key?uploads",
@@ -461,6 +488,8 @@ func completeLargestObject(s *site, n int) answer {
 	sum := sha512.Sum512(nil)
 	if n <= cluster.MaxParts {
 		inParallel(s.t, n, func(i int) error {
+			// The link names an object that does not exist. A name server accepts a link only if a
+			// guard protects it.
 			link := cluster.Link{Server: s.cluster.Volume.Objects()[0], Object: cluster.NewObjectID()}
 			guard := cluster.Guard{Bucket: b.ID, Key: "key", Content: link, Timeout: time.Hour}
 			if err := keys.Guard(ctx, guard); err != nil {

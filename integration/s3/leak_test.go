@@ -24,7 +24,7 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// callWith sends a request that is signed for a service. For iam and sts, the body is a form.
+// callWith signs a request with keys for a service ("s3", "iam" or "sts"), and sends it.
 func (s *site) callWith(keys aws.Credentials, service string, a ask) answer {
 	s.t.Helper()
 	r := s.request(a)
@@ -33,7 +33,8 @@ func (s *site) callWith(keys aws.Credentials, service string, a ask) answer {
 	return s.send(r)
 }
 
-// callIAM calls an action of IAM. fields are pairs of name and value.
+// callIAM calls an action of IAM, signed with keys. The reply must have the given status. fields
+// are the parameters, as pairs of name and value.
 func (s *site) callIAM(keys aws.Credentials, status int, action string, fields ...string) answer {
 	s.t.Helper()
 	form := url.Values{"Action": {action}, "Version": {"2010-05-08"}}
@@ -48,10 +49,12 @@ func (s *site) callIAM(keys aws.Credentials, status int, action string, fields .
 	return got
 }
 
+// keysIn returns the key pair in a reply to CreateAccessKey.
 func keysIn(a answer) aws.Credentials {
 	return aws.Credentials{AccessKeyID: a.between("AccessKeyId"), SecretAccessKey: a.between("SecretAccessKey")}
 }
 
+// assume returns temporary keys for the role with the given ARN.
 func (s *site) assume(keys aws.Credentials, role string) aws.Credentials {
 	s.t.Helper()
 	out, err := s.sts(keys.AccessKeyID, keys.SecretAccessKey, "").AssumeRole(s.t.Context(),
@@ -74,6 +77,7 @@ func (s *site) makeRole(keys aws.Credentials, name string) string {
 	return arn
 }
 
+// disableKey disables the first access key of u through the management API, or enables it again.
 func (s *site) disableKey(u *account.User, disabled bool) {
 	s.t.Helper()
 	manage[any](s, 204, "PATCH", "/users/"+u.ID.String()+"/keys/"+u.Keys[0].AccessKey,
@@ -87,6 +91,8 @@ func TestDisabledKeyStopsEverywhere(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "x"})
+
+	// A second gateway has its own cache of accounts. The test can put that cache's clock ahead.
 	var ahead atomic.Int64
 	accounts, err := testgateway.Accounts(s.topology, func() time.Time {
 		return time.Now().Add(time.Duration(ahead.Load()))
@@ -96,6 +102,7 @@ func TestDisabledKeyStopsEverywhere(t *testing.T) {
 	other.accounts = accounts
 	far := other.with(gateway.Options{})
 
+	// Use alice's key to obtain every other kind of credential.
 	leaked := credentials(&s.alice)
 	second := keysIn(s.callIAM(leaked, 200, "CreateAccessKey"))
 	ofRole := s.assume(leaked, s.makeRole(leaked, "admin"))
@@ -119,6 +126,8 @@ func TestDisabledKeyStopsEverywhere(t *testing.T) {
 			return reply.StatusCode
 		},
 	}
+	// onlyWorks lets the second gateway's cache expire. Then it checks that the named ways work,
+	// and that all others are refused.
 	onlyWorks := func(when string, working ...string) {
 		t.Helper()
 		ahead.Add(int64(account.MaxTTL))
@@ -136,25 +145,30 @@ func TestDisabledKeyStopsEverywhere(t *testing.T) {
 	onlyWorks("at first", "key", "second key", "role", "session", "form", "URL")
 	events := far.listenTo("/box"+allEvents, nil)
 
-	s.disableKey(&s.alice, true)
+	// Disabling the key also ends its stream of events. The customer can neither enable nor delete
+	// a key that the operator has disabled.
+	const disabled, enabled = true, false
+	s.disableKey(&s.alice, disabled)
 	onlyWorks("after disabling", "second key")
 	events.want("InvalidAccessKeyId", "unexpected EOF")
 	s.callIAM(second, 400, "UpdateAccessKey", "AccessKeyId", leaked.AccessKeyID, "Status", "Active")
 	s.callIAM(second, 400, "DeleteAccessKey", "AccessKeyId", leaked.AccessKeyID)
 	onlyWorks("after the customer's attempts", "second key")
 
-	s.disableKey(&s.alice, false)
+	// Temporary keys stay invalid when the key is enabled again.
+	s.disableKey(&s.alice, enabled)
 	onlyWorks("after enabling", "key", "second key", "form", "URL")
 }
 
 // endless is a body that goes on until done is closed.
 type endless struct{ done <-chan struct{} }
 
+// Read returns up to 8 KiB every 10 ms, so that the upload is slow. It fails once done is closed.
 func (e endless) Read(p []byte) (int, error) {
 	select {
 	case <-e.done:
 		return 0, io.ErrClosedPipe
-	case <-time.After(10 * time.Millisecond): // paces the upload
+	case <-time.After(10 * time.Millisecond):
 		return copy(p, bytes.Repeat([]byte("x"), 8<<10)), nil
 	}
 }
@@ -178,10 +192,12 @@ func checkTransfersEnd(t *testing.T, lockOut func(*site)) {
 	s.bucket("box")
 	const size = 64 << 20 // more than fits into the buffers of a connection
 	s.want(200, "", ask{method: "PUT", target: "/box/big", body: strings.Repeat("x", size)})
+	// Start a download, but do not read it yet.
 	download, err := transport.RoundTrip(s.signed(ask{method: "GET", target: "/box/big"}))
 	must.Succeed(t, err)
 	defer download.Body.Close()
 
+	// Start a slow upload of 1 GiB. "100 Continue" shows that the gateway has begun to read it.
 	begun := make(chan struct{})
 	r := s.request(ask{method: "PUT", target: "/box/slow",
 		header: []string{"X-Amz-Content-Sha256: UNSIGNED-PAYLOAD", "Expect: 100-continue"}})
@@ -226,6 +242,8 @@ func TestAuditHidesUnknownKeys(t *testing.T) {
 	keys := credentials(&s.root)
 	secret := keys.SecretAccessKey
 	path := "/users/" + s.alice.ID.String() + "/keys/"
+	// The secret is sent as the access key of a signature, and in the paths of a refused and of a
+	// failed request. Each of the three gets an entry.
 	s.callWith(aws.Credentials{AccessKeyID: secret, SecretAccessKey: keys.AccessKeyID}, "s3",
 		ask{method: "GET", target: admin.Prefix + "/users"})
 	s.do(ask{method: "DELETE", target: admin.Prefix + path + secret})
@@ -236,16 +254,19 @@ func TestAuditHidesUnknownKeys(t *testing.T) {
 	}
 }
 
-// leftBy returns a sorted line for each change that was made with a key and is still in effect.
+// leftBy returns the leftovers of an access key: the changes that were made with it and are still
+// in effect. Each is a line such as "made user ann membership staff". The lines are sorted.
 func (s *site) leftBy(key string) (lines []string) {
 	s.t.Helper()
 	found, _ := manage[admin.Leftovers](s, 200, "GET", "/keys/"+key+"/leftovers", "")
 	for _, l := range found.Items {
+		// The name of a new key is random, so the line names its owner instead.
 		if l.Kind == "key" {
 			l.Name = l.Owner
 		}
 		lines = append(lines, strings.Join(strings.Fields(l.Change+" "+l.Kind+" "+l.Name+" "+l.Part+" "+l.Item), " "))
 	}
+	// The site has no access log, which must be the only warning.
 	if len(found.Warnings) != 1 || !strings.Contains(found.Warnings[0], "No access log") {
 		s.t.Errorf("warnings: %q", found.Warnings)
 	}
@@ -253,6 +274,8 @@ func (s *site) leftBy(key string) (lines []string) {
 	return lines
 }
 
+// wantLeft checks that the changes that were made with an access key, and are still in effect, are
+// exactly those in want. See leftBy for their form.
 func (s *site) wantLeft(key string, want ...string) {
 	s.t.Helper()
 	slices.Sort(want)
@@ -262,8 +285,8 @@ func (s *site) wantLeft(key string, want ...string) {
 }
 
 // TestLeftoversOfCustomersKey makes changes with a leaked key, with the key of a user that it
-// creates, and with a role that this user assumes. All of them must be listed as leftovers of the
-// leaked key.
+// creates, and with a role that this user assumes. The management API must list all of them as
+// leftovers of the leaked key, that is, as its changes that are still in effect.
 func TestLeftoversOfCustomersKey(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -277,6 +300,8 @@ func TestLeftoversOfCustomersKey(t *testing.T) {
 			t.Fatalf("%s %s: %s", method, target, got.body)
 		}
 	}
+
+	// The owner's own changes must not be listed.
 	const block = `<PublicAccessBlockConfiguration><BlockPublicPolicy>true</BlockPublicPolicy>` +
 		`</PublicAccessBlockConfiguration>`
 	put(owner, "PUT", "/box?publicAccessBlock", block)
@@ -285,6 +310,7 @@ func TestLeftoversOfCustomersKey(t *testing.T) {
 	leaked := keysIn(s.callIAM(owner, 200, "CreateAccessKey"))
 	s.wantLeft(leaked.AccessKeyID)
 
+	// The thief uses the leaked key, the key of a new user, and a new role.
 	s.callIAM(leaked, 200, "CreateUser", "UserName", "backup")
 	s.callIAM(leaked, 200, "PutUserPolicy", "UserName", "backup", "PolicyName", "all", "PolicyDocument", allowAll)
 	ofUser := keysIn(s.callIAM(leaked, 200, "CreateAccessKey", "UserName", "backup"))
@@ -307,6 +333,7 @@ func TestLeftoversOfCustomersKey(t *testing.T) {
 	s.wantLeft(leaked.AccessKeyID, append([]string{"made key alice@example.com/backup", "made bucket box policy",
 		"made user ann attached-policy " + readOnly, "removed bucket box public-access-block"}, stays...)...)
 
+	// The audit log links a change by the role to the key that has assumed the role.
 	page, _ := manage[admin.AuditPage](s, 200, "GET", "/audit?action=PutBucketAcl&key="+ofUser.AccessKeyID, "")
 	if e := page.Entries; len(e) != 1 || e[0].AccessKey != ofRole.AccessKeyID || e[0].ParentKey != ofUser.AccessKeyID {
 		t.Errorf("the audit log has %+v", e)
@@ -322,6 +349,7 @@ func TestLeftoversOfCustomersKey(t *testing.T) {
 	put(owner, "PUT", "/box?publicAccessBlock", block)
 	s.wantLeft(leaked.AccessKeyID, stays...)
 
+	// The history of the user's deleted key shows who has created it and who has deleted it.
 	h, _ := manage[admin.KeyHistory](s, 200, "GET", "/keys/"+ofUser.AccessKeyID+"/history", "")
 	if h.Holder.String() != "alice@example.com/backup" || h.Created.AccessKey != leaked.AccessKeyID ||
 		h.Deleted.By != "alice@example.com" {
@@ -330,13 +358,16 @@ func TestLeftoversOfCustomersKey(t *testing.T) {
 }
 
 // TestLeftoversOfOperatorsKey makes changes with an operator's leaked key, through the JSON API and
-// the older ?ostor- API. All of them must be listed as leftovers of that key.
+// the older ?ostor- API. The management API must list all of them as leftovers of that key, that
+// is, as its changes that are still in effect.
 func TestLeftoversOfOperatorsKey(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	bob := "/users/" + s.bob.ID.String()
 	manage[any](s, 201, "POST", bob+"/keys", `{"accessKey":"bobs-key","secretKey":"first-secret"}`)
+	// manage signs as the site's root, so the thief gets a copy of the site with the leaked account
+	// as root.
 	thief := *s
 	thief.root = *s.newUser("stolen@example.com", `,"system":true`)
 	key := thief.root.Keys[0].AccessKey
@@ -348,6 +379,7 @@ func TestLeftoversOfOperatorsKey(t *testing.T) {
 	manage[any](&thief, 200, "PATCH", "/settings", `{"ostor.default_cors.enabled":0}`)
 	manage[any](&thief, 200, "PUT", "/targets/out", `{"url":"https://events.example.com/"}`)
 	thief.allow("/groups/all", `"s3:*"`, "*")
+	// The thief has replaced the secret of bob's key, so what that key does counts too.
 	s.callIAM(aws.Credentials{AccessKeyID: "bobs-key", SecretAccessKey: "other-secret"}, 200, "CreateUser",
 		"UserName", "hidden")
 	s.wantLeft(key, "made account new@example.com", "made key new@example.com", "changed key bob@example.com secret",

@@ -30,12 +30,12 @@ func TestLegacyManagement(t *testing.T) {
 		user    = `"UserEmail":"new@email.com","UserId":"$USER","State":"enabled","OwnerId":"0{16}","Flags":\[\]`
 		nothing = ``
 	)
-	id := ""
-	made := ""
+	id := ""     // the value of $USER
+	newKey := "" // the value of $KEY
 	for _, tc := range []struct {
 		method, target string
 		status         int
-		form           string
+		form           string // the expression for the body, or the code of an error
 	}{
 		{"PUT", "ostor-users&emailAddress=new@email.com", 200,
 			`\{"UserEmail":"new@email.com","UserId":"([0-9a-f]{16})","AWSAccessKeys":\[` + key + `\]\}`},
@@ -101,7 +101,7 @@ func TestLegacyManagement(t *testing.T) {
 		{"DELETE", "ostor-users&emailAddress=new@email.com", 204, nothing},
 		{"DELETE", "ostor-users&emailAddress=new@email.com", 404, "NoSuchEntity"},
 	} {
-		fill := strings.NewReplacer("$USER", id, "$KEY", made)
+		fill := strings.NewReplacer("$USER", id, "$KEY", newKey)
 		got := s.do(ask{method: tc.method, target: "/?" + fill.Replace(tc.target), who: &s.root})
 		if got.status != tc.status {
 			t.Errorf("%s %s: %d, want %d\n%s", tc.method, tc.target, got.status, tc.status, got.body)
@@ -119,12 +119,13 @@ func TestLegacyManagement(t *testing.T) {
 			t.Errorf("%s %s: got %s\nwant %s", tc.method, tc.target, got.body, tc.form)
 		}
 
-		// Remember the user id or the access key that the expression has captured, for later rows.
+		// Remember captured values for later rows. The row that creates the user captures the
+		// user's id and a key. The POST rows that create a key capture only that key.
 		if len(m) == 3 {
 			id = m[1]
 		}
 		if len(m) == 2 && tc.method == "POST" {
-			made = m[1]
+			newKey = m[1]
 		}
 	}
 }
@@ -142,6 +143,8 @@ func legacyV2(s *site, method, target string, who *account.User) *http.Request {
 	return req
 }
 
+// TestLegacyManagementV2 checks that the older management API accepts signature version 2 only
+// after the operator has allowed it. Such a signature covers only the first query parameter.
 func TestLegacyManagementV2(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

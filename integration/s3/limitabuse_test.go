@@ -23,7 +23,9 @@ func TestStrangersUseNoLimits(t *testing.T) {
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "12345"})
 	manage[admin.Bucket](s, 200, "PATCH", "/buckets/box", `{"limits":{"get":10,"put":10,"list":10,"delete":10}}`)
-	time.Sleep(1100 * time.Millisecond)
+	time.Sleep(1100 * time.Millisecond) // The gateway caches a bucket's record for a second.
+
+	// Bob and an anonymous client exceed the limits. They must be denied, and never get SlowDown.
 	deletion := "<Delete><Object><Key>x</Key></Object></Delete>"
 	for _, a := range []ask{
 		{method: "GET", target: "/box/a", anonymous: true}, {method: "GET", target: "/box/a", who: &s.bob},
@@ -36,6 +38,8 @@ func TestStrangersUseNoLimits(t *testing.T) {
 			}
 		}
 	}
+
+	// Alice's requests are still within the limits.
 	s.want(200, "", ask{method: "GET", target: "/box/a"})
 	s.want(204, "", ask{method: "DELETE", target: "/box/b"})
 }
@@ -48,7 +52,10 @@ func TestSlowTransfers(t *testing.T) {
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: strings.Repeat("x", 5<<20)})
 	manage[admin.Bucket](s, 200, "PATCH", "/buckets/box", `{"limits":{"bytesOut":100000}}`)
-	time.Sleep(1100 * time.Millisecond)
+	time.Sleep(1100 * time.Millisecond) // The gateway caches a bucket's record for a second.
+
+	// A gateway runs 1024 requests at a time. The slowed transfers of one bucket may be an eighth
+	// of them. Start 20 more than that, and wait until 20 are refused.
 	const most = 1024 / 8
 	var served, refused atomic.Int64
 	ctx, stop := context.WithCancel(t.Context())
@@ -109,10 +116,14 @@ func BenchmarkBoundQuota(b *testing.B) {
 	}
 }
 
+// overwriteWithoutNameServer writes one object five times for a user with a quota, while a name
+// server fails the calls for usage. Each write must succeed. It returns the time of the slowest.
 func overwriteWithoutNameServer(t testing.TB) (slowest time.Duration) {
 	s := newSite(t, 3, 1)
 	s.bucket("box")
 	manage[any](s, 200, "PATCH", "/users/"+s.alice.ID.String(), `{"limits":{"quotaBytes":1000000}}`)
+
+	// Choose a name server that does not have the bucket's record, and make it unavailable.
 	for n, id := range s.topology.Volume().Names {
 		b, err := s.cluster.Names[n].ListBuckets(t.Context(), cluster.ListBucketsRequest{Limit: 10})
 		must.Succeed(t, err)
@@ -140,11 +151,12 @@ func TestLimitOfDeletes(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	manage[admin.Bucket](s, 200, "PATCH", "/buckets/box", `{"limits":{"delete":1}}`)
-	time.Sleep(1100 * time.Millisecond)
+	time.Sleep(1100 * time.Millisecond) // The gateway caches a bucket's record for a second.
 	deletion := "<Delete><Object><Key>x</Key></Object></Delete>"
 	a := ask{method: "POST", target: "/box?delete", body: deletion, header: []string{md5Header(deletion)}}
 	s.want(200, "", a)
-	// Try several times, because the limit allows one more request each second.
+	// Repeat the request until it is refused. A repetition may pass, because the limit allows one
+	// more request each second.
 	for range 50 {
 		x := s.do(a)
 		if x.status == 503 {
@@ -164,7 +176,7 @@ func TestLimitOfMissingKeys(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	manage[admin.Bucket](s, 200, "PATCH", "/buckets/box", `{"limits":{"get":1}}`)
-	time.Sleep(1100 * time.Millisecond)
+	time.Sleep(1100 * time.Millisecond) // The gateway caches a bucket's record for a second.
 	for range 50 {
 		if s.do(ask{method: "GET", target: "/box/none"}).status == 503 {
 			return

@@ -25,11 +25,15 @@ const (
 	putEvents = "?events=s3%3AObjectCreated%3APut"
 )
 
+// TestListenShowsNoMoreThanListing checks that a stream of events reveals no key that its user
+// could not list, and no metadata that the user could not read.
 func TestListenShowsNoMoreThanListing(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
-	with := func(key, value string) *account.User {
+	// userWithCondition returns an IAM user who may do everything in S3, but only if the condition
+	// key has this value.
+	userWithCondition := func(key, value string) *account.User {
 		return s.iamUserWith(key, `{"Effect":"Allow","Action":"s3:*","Resource":"*",
 			"Condition":{"StringEquals":{"s3:`+key+`":"`+value+`"}}}`)
 	}
@@ -37,9 +41,12 @@ func TestListenShowsNoMoreThanListing(t *testing.T) {
 	// policy.
 	for key, value := range map[string]string{"delimiter": "x", "max-keys": "1"} {
 		s.want(403, "AccessDenied", ask{method: "GET", target: "/box" + allEvents + "&" + key + "=" + value,
-			who: with(key, value)})
+			who: userWithCondition(key, value)})
 	}
-	m := with("prefix", "a")
+
+	// The lister may list only the prefix "a". The reader may do everything but read the object
+	// "b".
+	m := userWithCondition("prefix", "a")
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box" + allEvents, who: m})
 	lister := s.listenTo("/box"+allEvents+"&prefix=a&delimiter=x", m)
 	reader := s.listenTo("/"+allEvents, s.iamUserWith("reader", allOfS3+`,{"Effect":"Deny","Action":"s3:GetObject",
@@ -48,14 +55,18 @@ func TestListenShowsNoMoreThanListing(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: "/box/" + key,
 			header: []string{"X-Amz-Meta-Color: red", "X-Amz-Tagging: name=" + key}})
 	}
-	// The event has no metadata. That needs the right to read the object, and a read has no
-	// s3:prefix to satisfy the condition.
+	// The lister's event has no metadata, because that needs the right to read the object. The
+	// lister's policy depends on s3:prefix, which the read of an object does not have.
 	lister.want("Put box/a map[]")
 	reader.want("Put box/b map[]", "Put box/a map[X-Amz-Meta-Color:red")
 
+	// The open stream ends when the policy no longer allows it. Its parameter delimiter=x does not
+	// satisfy the new condition.
 	manage[any](s, 200, "PATCH", "/users/"+m.ID.String(), `{"policy":{"Statement":[{"Effect":"Allow",
 		"Action":"s3:*","Resource":"*","Condition":{"StringEquals":{"s3:delimiter":"x"}}}]}}`)
 	lister.want("AccessDenied")
+
+	// A request for events must be signed in its header. A presigned URL is refused.
 	for _, w := range ways {
 		got := s.send(w.sign(s, ask{method: "GET", target: "/box" + putEvents}, &s.alice, time.Now()))
 		if (got.status == 200) == w.presigned {
@@ -64,10 +75,14 @@ func TestListenShowsNoMoreThanListing(t *testing.T) {
 	}
 }
 
+// TestListenEndsWithSecretOrBucket checks that a stream of events ends with an error when its
+// bucket is deleted, when its key gets another secret, and when its key passes to another user.
 func TestListenEndsWithSecretOrBucket(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
+	// keyOf sets the key pair that a user has chosen. It returns a copy of the user who signs with
+	// it.
 	keyOf := func(u account.User, accessKey, secret string) *account.User {
 		err := s.accounts.SetChosenKey(t.Context(), u.ID, account.NewKey{AccessKey: accessKey, Secret: secret})
 		must.Succeed(t, err)
@@ -77,6 +92,9 @@ func TestListenEndsWithSecretOrBucket(t *testing.T) {
 	owners := s.listenTo("/box"+allEvents, nil)
 	changed := s.listenTo("/"+putEvents, keyOf(s.bob, "changed", "the-secret"))
 	moved := s.listenTo("/"+putEvents, keyOf(s.carol, "moved", "the-secret"))
+
+	// Bob's key gets another secret. Carol's key is replaced, and alice takes it over with the same
+	// secret. The bucket is replaced by a new one with the same name.
 	keyOf(s.bob, "changed", "another-secret")
 	keyOf(s.carol, "other", "the-secret")
 	keyOf(s.alice, "moved", "the-secret")
@@ -87,6 +105,8 @@ func TestListenEndsWithSecretOrBucket(t *testing.T) {
 	moved.want("key")
 }
 
+// TestListenToAccountHidesBuckets listens to all buckets of an account as an IAM user. The user
+// must hear nothing of a bucket that they may not list, or whose policy denies listening.
 func TestListenToAccountHidesBuckets(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -129,6 +149,9 @@ func TestListenOfSlowClient(t *testing.T) {
 			t.Errorf("want only the first event: %s", got)
 		}
 	}()
+
+	// The first write to the client is a keep-alive line. Two objects are stored during it, so that
+	// the gateway fetches both events at once. The key is revoked while the first event is written.
 	s.gateway.ServeHTTP(hookedReply{reply, func(text string) {
 		if reply.Body.Len() == 0 {
 			s.want(200, "", ask{method: "PUT", target: "/box/first"})
@@ -182,6 +205,7 @@ func TestListedDetailsOfStrangers(t *testing.T) {
 		"sse-c": {public, customer + "Algorithm: AES256", customer + "Key: " + encode(key),
 			customer + "Key-MD5: " + encode(sum[:])},
 	} {
+		// The request is passed to the gateway directly, and marked as TLS, which SSE-C needs.
 		r := s.direct(&ask{method: "PUT", target: "/box/" + name, header: append(header, "X-Amz-Meta-A: of-"+name)})
 		r.Header.Set("Content-Length", "0")
 		r.TLS = &tls.ConnectionState{}
@@ -191,6 +215,9 @@ func TestListedDetailsOfStrangers(t *testing.T) {
 			t.Fatalf("%s: %s", name, reply.Body)
 		}
 	}
+
+	// check checks that the reply has the texts that are named in want, and none of the others.
+	// "of-NAME" is the metadata of an object, and ">ON<" is the legal hold.
 	check := func(got answer, want string) {
 		t.Helper()
 		for _, text := range []string{"of-private", "of-public", "of-sse-s3", "of-sse-c", ">ON<", "InvalidRequest"} {
@@ -202,10 +229,13 @@ func TestListedDetailsOfStrangers(t *testing.T) {
 	check(s.do(ask{method: "GET", target: "/box?metadata=true"}), "of-private of-public of-sse-s3 >ON<")
 	check(s.do(ask{method: "GET", target: "/box?metadata=true", anonymous: true}), "of-public of-sse-s3")
 	check(s.want(200, "", ask{method: "GET", target: "/box"}), "")
+	// A version 2 signature does not cover the parameter, so anybody could add it to a presigned
+	// URL.
 	link := way{version: 2, presigned: true}.sign(s, ask{method: "GET", target: "/box/"}, &s.alice, time.Now())
 	addQuery(link, "metadata=true")
 	check(s.send(link), "InvalidRequest")
 
+	// If the gateway cannot decode an object's ACL or encryption, the listing must fail.
 	b, err := s.cluster.Names[0].GetBucket(t.Context(), "box")
 	must.Succeed(t, err)
 	for name, unreadable := range map[string]cluster.Attribute{"private": {ID: cluster.AttrACL, Value: []byte("?")},

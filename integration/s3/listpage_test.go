@@ -18,13 +18,13 @@ import (
 
 const browserAccept = "Accept: text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,image/webp,*/*;q=0.8"
 
-// pageSeen is the part of a page that a browser sees.
+// pageSeen is what the tests look at in the HTML page of a listing.
 type pageSeen struct {
-	links    []string // as absolute URLs, in the order of the page
-	texts    map[string]bool
-	elements map[string]int
-	text     string
-	style    string
+	links    []string        // as absolute URLs, in the order of the page
+	texts    map[string]bool // the names of buckets, folders and objects, which are in <bdi> elements
+	elements map[string]int  // the number of elements with each tag name
+	text     string          // all text of the page
+	style    string          // the content of the <style> element
 }
 
 // seePage parses a page whose URL is base. It fails the test if an element has an event handler.
@@ -34,7 +34,7 @@ func seePage(t *testing.T, base, body string) pageSeen {
 	if err != nil {
 		t.Fatal(err)
 	}
-	at, err := url.Parse(base)
+	baseURL, err := url.Parse(base)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func seePage(t *testing.T, base, body string) pageSeen {
 						t.Errorf("link %q: %v", a.Val, err)
 						continue
 					}
-					p.links = append(p.links, at.ResolveReference(u).String())
+					p.links = append(p.links, baseURL.ResolveReference(u).String())
 				}
 			}
 			if n.Data == "style" {
@@ -119,14 +119,16 @@ func TestListingInBrowser(t *testing.T) {
 		}
 		got := s.want(200, "", a)
 		kind := got.header.Get("Content-Type")
-		wantKind := kind == "application/xml"
+		rightKind := kind == "application/xml"
 		if tc.page {
-			wantKind = strings.HasPrefix(kind, "text/html")
+			rightKind = strings.HasPrefix(kind, "text/html")
 		}
-		if !wantKind {
+		if !rightKind {
 			t.Errorf("%s: got %s", tc.name, kind)
 		}
 	}
+
+	// A browser gets the usual errors.
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/shelf?uploads", anonymous: true,
 		header: []string{browserAccept}})
 	s.want(200, "", ask{method: "PUT", target: "/private"})
@@ -135,6 +137,8 @@ func TestListingInBrowser(t *testing.T) {
 	s.want(404, "NoSuchBucket", ask{method: "GET", target: "/nothing-there", anonymous: true,
 		header: []string{browserAccept}})
 
+	// The page of a folder links to the bucket, to the parent folder (which is the bucket again),
+	// and to its own entries.
 	got := s.want(200, "", ask{method: "GET", target: "/shelf?prefix=photos/", anonymous: true,
 		header: []string{browserAccept}})
 	p := seePage(t, "http://h/shelf?prefix=photos/", got.body)
@@ -148,6 +152,8 @@ func TestListingInBrowser(t *testing.T) {
 	if !showsNames || !showsDetails || !strings.Contains(p.text, "1 folder, 1 object") {
 		t.Errorf("page shows %v\n%s", p.texts, p.text)
 	}
+
+	// The Content-Security-Policy allows nothing but the page's own style sheet, by its hash.
 	sum := sha256.Sum256([]byte(p.style))
 	rules := got.header.Get("Content-Security-Policy")
 	if !strings.Contains(rules, "default-src 'none'") ||
@@ -159,7 +165,8 @@ func TestListingInBrowser(t *testing.T) {
 		!strings.Contains(strings.Join(got.header["Vary"], ","), "Accept") {
 		t.Errorf("headers %v", got.header)
 	}
-	// The bucket can be in the host name.
+
+	// If the bucket is in the host name, the links must not have it in their paths.
 	got = s.want(200, "", ask{method: "GET", target: "/", host: "shelf." + domain, anonymous: true,
 		header: []string{browserAccept}})
 	p = seePage(t, "http://shelf/", got.body)
@@ -179,6 +186,7 @@ func TestListingPages(t *testing.T) {
 	seen := map[string]int{}
 	next := "/long?prefix=d/&max-keys=10"
 	pages := 0
+	// Three pages are expected. The bound of nine only keeps wrong links from looping for ever.
 	for ; next != "" && pages < 9; pages++ {
 		got := s.want(200, "", ask{method: "GET", target: next, anonymous: true, header: []string{browserAccept}})
 		p := seePage(t, "http://h/", got.body)
@@ -217,7 +225,7 @@ func TestListingPageIsBounded(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		name, query string
-		page        bool
+		page        bool // The reply is HTML. Otherwise the gateway falls back to XML.
 	}{
 		{"as deep as a key can be", "max-keys=0&prefix=" + strings.Repeat("/", 1024), true},
 		{"deeper", "max-keys=0&prefix=" + strings.Repeat("/", 1025), false},
@@ -230,13 +238,13 @@ func TestListingPageIsBounded(t *testing.T) {
 		if page := strings.HasPrefix(got.header.Get("Content-Type"), "text/html"); page != tc.page {
 			t.Errorf("%s: the reply is a page: %v", tc.name, page)
 		}
-		// The largest page has 16 directories, with escaped paths of a kilobyte.
+		// The largest page links to 16 levels of its path, and each link is an escaped kilobyte.
 		if limit := 100<<10 + len(tc.query); len(got.body) > limit {
 			t.Errorf("%s: a request of %d bytes got %d, want at most %d", tc.name, len(tc.query), len(got.body), limit)
 		}
 	}
 
-	// The page shows the end of a deep path.
+	// Of a path with 40 levels, the page shows the bucket, an ellipsis, and the last 16 levels.
 	var names []string
 	for i := range 40 {
 		names = append(names, fmt.Sprintf("d%02d", i))
@@ -252,8 +260,8 @@ func TestListingPageIsBounded(t *testing.T) {
 	}
 }
 
-// TestListingOfOddKeys lists keys that try to break out of the page. They must not add elements.
-// Each link must lead to its object, and none out of the bucket.
+// TestListingOfOddKeys requests the HTML listing of keys that try to inject markup. They must not
+// add elements to the page. Each link must lead to its object, and none out of the bucket.
 func TestListingOfOddKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -265,6 +273,7 @@ func TestListingOfOddKeys(t *testing.T) {
 		"tab\there\nand\rthere",
 		"\x01\x7f", "{{.}}", "äöü ☃ \u202egnp.exe", "..", "../x", "a/../../b", "./y", "x/", "&lt;b&gt;", "'single'",
 		"`tick`", "\u2028", "data:text/html,x", "%2e%2e/z", "-", "a:b"}
+	// Add random keys of up to 12 characters, which include control characters but not NUL.
 	for range 40 {
 		b := make([]rune, 1+rng.IntN(12))
 		for i := range b {

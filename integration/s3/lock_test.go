@@ -37,6 +37,7 @@ func TestDefaultRetention(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: the retention date is not valid: %v", key, err)
 		}
+		// Two years are 730 or 731 days.
 		if d := time.Until(until); d < 729*24*time.Hour || d > 732*24*time.Hour {
 			t.Errorf("%s is retained until %s, want two years", key, until)
 		}
@@ -46,8 +47,9 @@ func TestDefaultRetention(t *testing.T) {
 	}
 }
 
-// interposed is a topology that calls the hook before ahead of each UpdateEntry, ApplyRecords and
-// SealBucket. An error from the hook fails the call.
+// interposed is a topology with a hook. The hook, its field before, runs ahead of each call of
+// UpdateEntry, ApplyRecords and SealBucket, and gets the name of the call. If it returns an error,
+// the call fails.
 type interposed struct {
 	cluster.Topology
 	before func(call string) error
@@ -99,15 +101,17 @@ func (n interposedNames) SealBucket(ctx context.Context, id cluster.BucketID, ep
 }
 
 // TestLockDuringChangeOfKey sets a legal hold on a version after the gateway has read it for a
-// change of its encryption key. The change must be refused. The gateway must refuse a second
-// attempt without calling the name server, because a name server of release 0.4.0 would not refuse
-// it.
+// change of its encryption key. The name server must refuse the change. The gateway itself must
+// refuse a second attempt, without asking the name server to update the entry, because a name
+// server of release 0.4.0 does not check the hold.
 func TestLockDuringChangeOfKey(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}})
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x",
 		header: []string{"X-Amz-Server-Side-Encryption: AES256"}})
+
+	// This gateway has the legal hold set just before it updates the entry.
 	var updates atomic.Int32
 	slow := s.with(gateway.Options{KMS: s.kms,
 		Topology: interposed{s.topology, func(string) error {
@@ -139,14 +143,17 @@ func TestLockDuringForcedDeletion(t *testing.T) {
 		return ask{method: "PUT", target: "/" + bucket + "?object-lock",
 			body: "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"}
 	}
+	// remove deletes a bucket with its objects. The hook before runs ahead of the deletion's calls.
 	remove := func(bucket string, before func(call string) error) error {
 		ns, err := s.topology.NameServerOfBucket(bucket)
 		must.Succeed(t, err)
 		b, err := ns.GetBucket(t.Context(), bucket)
 		must.Succeed(t, err)
-		return intent.New(interposed{s.topology, before}, nil).DeleteBucket(t.Context(), b, true)
+		const force = true
+		return intent.New(interposed{s.topology, before}, nil).DeleteBucket(t.Context(), b, force)
 	}
 
+	// The lock comes first, just ahead of the deletion's first step. The deletion must fail.
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"})
 	lockFirst := sync.OnceFunc(func() { s.want(200, "", lock("box")) })
 	err := remove("box", func(string) error {
@@ -157,6 +164,8 @@ func TestLockDuringForcedDeletion(t *testing.T) {
 		t.Errorf("the deletion of a bucket that has got object lock: %v", err)
 	}
 
+	// The deletion comes first, and is interrupted. The lock must be refused, and another gateway
+	// completes the deletion.
 	err = remove("late", func(call string) error {
 		if call == "SealBucket" {
 			return fault.Unavailable

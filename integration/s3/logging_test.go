@@ -16,8 +16,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// logLine is the pattern that Amazon gives for Athena (S3 User Guide, "Using Amazon S3 server
-// access logs to identify requests").
+// logLine matches a line of a bucket's access log. It is the pattern that Amazon gives for Athena
+// (S3 User Guide, "Using Amazon S3 server access logs to identify requests").
 var logLine = regexp.MustCompile(`^([^ ]*) ([^ ]*) \[(.*?)\] ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ("[^"]*"|-) ` +
 	`(-|[0-9]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ("[^"]*"|-) ("[^"]*"|-) ([^ ]*)` +
 	`(?: ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*))?.*$`)
@@ -52,7 +52,8 @@ const (
 	logByACL
 )
 
-// readLogs returns the lines of all log objects below a prefix, and the names of the objects.
+// readLogs returns the lines of all log objects below a prefix, and the keys of these objects. Each
+// line is split into its submatches of logLine.
 func (s *site) readLogs(client *s3.Client, bucket, prefix string) (lines [][]string, keys []string) {
 	s.t.Helper()
 	ctx := s.t.Context()
@@ -90,6 +91,7 @@ func TestAccessLogs(t *testing.T) {
 	for _, name := range []string{"source", "other", "logs"} {
 		s.bucket(name)
 	}
+	// The logging service may write into "logs". The Deny checks that its writes count as secure.
 	_, err := client.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: aws.String("logs"), Policy: aws.String(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"Service":"logging.s3.amazonaws.com"},
 		"Action":"s3:PutObject","Resource":"arn:aws:s3:::logs/access/*",
@@ -108,6 +110,7 @@ func TestAccessLogs(t *testing.T) {
 		must.Succeed(t, err)
 	}
 
+	// Send requests of many kinds, which succeed or fail.
 	source := aws.String("source")
 	key := aws.String("dir/a b+ü")
 	_, err = client.PutObject(ctx, &s3.PutObjectInput{Bucket: source, Key: key, Body: strings.NewReader("12345")})
@@ -134,7 +137,7 @@ func TestAccessLogs(t *testing.T) {
 	_, err = client.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: source, Delete: &types.Delete{
 		Objects: []types.ObjectIdentifier{{Key: key}, {Key: aws.String("public"), ETag: aws.String("x")}}}})
 	must.Succeed(t, err)
-	stop()
+	stop() // A gateway delivers its remaining lines when it stops.
 
 	lines, keys := s.readLogs(client, "logs", "access/"+alice+"/us-east-1/source/")
 	more, _ := s.readLogs(client, "logs", "access/"+alice+"/us-east-1/other/")
@@ -143,6 +146,9 @@ func TestAccessLogs(t *testing.T) {
 			t.Errorf("log object %q", k)
 		}
 	}
+
+	// Each request must have a line. As at Amazon, keys are URL-encoded twice, except in the lines
+	// of BATCH.DELETE.OBJECT. If sent is empty, the test ignores that field.
 	const encoded = "dir/a%2Bb%252B%25C3%25BC"
 	for _, want := range []struct {
 		operation, key, requester, status, code, sent, size, auth string
@@ -215,6 +221,8 @@ func TestLogsOfLogs(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Acl: log-delivery-write"}})
 	s.want(200, "", ask{method: "PUT", target: "/box?logging",
 		body: strings.Replace(loggingXML, ">logs<", ">box<", 1)})
+	// byService reports whether a line records the delivery of a log object. The key of such an
+	// object begins with its year.
 	byService := func(l []string) bool {
 		return l[logRequester] == "svc:logging.s3.amazonaws.com" && l[logOperation] == "REST.PUT.OBJECT" &&
 			l[logStatus] == "200" && l[logByACL] == "Yes" && strings.HasPrefix(l[logURI], `"PUT /box/20`)
@@ -223,6 +231,8 @@ func TestLogsOfLogs(t *testing.T) {
 		lines, _ := s.readLogs(client, "box", "")
 		return slices.ContainsFunc(lines, byService)
 	})
+
+	// Forbid the delivery, and cause another line. The gateway tries to deliver it when it stops.
 	s.want(200, "", ask{method: "PUT", target: "/box?acl", header: []string{"X-Amz-Acl: private"}})
 	s.want(200, "", ask{method: "GET", target: "/box"})
 	stop()

@@ -17,11 +17,12 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// shortTimeoutAgent is the user agent with the shortest timeout. During a long request, the gateway
-// starts to send it keep-alive white space soonest.
+// shortTimeoutAgent is the header of the client with the shortest timeout. The gateway keeps a long
+// request alive by sending white space, and begins with that soonest for this client. So the tests
+// need to wait the least.
 const shortTimeoutAgent = "User-Agent: aws-sdk-cpp/1.11"
 
-// stalled is a topology whose writes block until the test closes open.
+// stalled is a topology whose writes block until the test closes the channel in its field open.
 type stalled struct {
 	cluster.Topology
 	open chan struct{}
@@ -86,7 +87,8 @@ func (k stalledKeys) DeleteEntry(ctx context.Context, r cluster.DeleteEntryReque
 	return k.Keys.DeleteEntry(ctx, r)
 }
 
-// longRequest is a request whose writes are stalled, and whose reply has begun.
+// longRequest is a request whose writes to the servers are blocked. The gateway has already begun
+// the reply, to keep the client from timing out.
 type longRequest struct {
 	t       testing.TB
 	header  http.Header
@@ -105,6 +107,9 @@ func (s *site) beginLong(a ask) *longRequest {
 	l := &longRequest{t: s.t, stalled: &stalled{Topology: s.topology, open: make(chan struct{})},
 		hungUp: make(chan struct{}), ended: make(chan struct{})}
 	l.release = sync.OnceFunc(func() { close(l.stalled.open) })
+
+	// Put a server in front of the gateway, to learn when the client leaves and when the request
+	// ends.
 	slow := s.with(gateway.Options{Topology: l.stalled})
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer close(l.ended)
@@ -116,6 +121,7 @@ func (s *site) beginLong(a ask) *longRequest {
 	slow.gateway.URL = front.URL
 
 	req := slow.signed(a)
+	// The signer needed the host in the URL, but the request line must have only the path.
 	req.URL.Opaque = strings.TrimPrefix(req.URL.Opaque, "//"+req.URL.Host)
 	resp, err := transport.RoundTrip(req) //nolint:bodyclose // Cleanup closes it
 	must.Succeed(s.t, err)
@@ -149,8 +155,9 @@ func (l *longRequest) finish(err error) answer {
 
 var longContent = strings.Repeat("long", 100_000)
 
-// newLongSite returns a site with the versioned bucket "box", whose large objects expire. The
-// object "source" is encrypted, so a copy of it must write the bytes again.
+// newLongSite returns a site with the versioned bucket "box", whose large objects have an
+// expiration date. The bucket has the objects "plain" and "source". The latter is encrypted, so a
+// copy of it must write the bytes again.
 func newLongSite(t *testing.T) *site {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
@@ -166,12 +173,15 @@ func newLongSite(t *testing.T) *site {
 
 const encrypted = "X-Amz-Server-Side-Encryption: AES256"
 
+// longCopy returns a request that copies the encrypted object box/source to key, from the client
+// with the shortest timeout.
 func longCopy(key string, header ...string) ask {
 	return ask{method: "PUT", target: "/box/" + key,
 		header: append(header, shortTimeoutAgent, encrypted, "X-Amz-Copy-Source: /box/source")}
 }
 
-// onLongSites runs the cases at the same time, because each of them mostly waits.
+// onLongSites runs each case as a subtest on its own site from newLongSite. The cases run at the
+// same time, because each of them mostly waits.
 func onLongSites(t *testing.T, cases map[string]func(t *testing.T, s *site)) {
 	var all sync.WaitGroup
 	for name, run := range cases {
@@ -182,8 +192,9 @@ func onLongSites(t *testing.T, cases map[string]func(t *testing.T, s *site)) {
 	all.Wait()
 }
 
-// wantWritten checks that the reply to a long write has the headers that GetObject shows
-// afterwards.
+// wantWritten checks that the object with this key contains longContent. got is the reply to the
+// request that has written it. That reply must have the same version id, expiration and encryption
+// as a GetObject shows.
 func (s *site) wantWritten(got answer, key string) {
 	s.t.Helper()
 	stored := s.want(200, "", ask{method: "GET", target: "/box/" + key})
@@ -259,6 +270,7 @@ func TestLateErrors(t *testing.T) {
 			s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/copy"})
 		},
 		"a client that would miss the error": func(t *testing.T, s *site) {
+			// This library ignores most errors that follow a status 200.
 			got := s.beginLong(longCopy("copy", "X-Amz-User-Agent: object_store/0.12")).finish(full)
 			if !strings.HasPrefix(got.body, "cut off") {
 				t.Errorf("got %s, want the connection to break", got.body)
@@ -270,11 +282,14 @@ func TestLateErrors(t *testing.T) {
 			wantCode(t, l.finish(nil), "PreconditionFailed")
 		},
 		"a wrong version id": func(t *testing.T, s *site) {
+			// The headers of the copy's reply have a version id, which the other write makes wrong.
+			// SlowDown makes the client send the request again.
 			l := s.beginLong(longCopy("copy"))
 			s.want(200, "", other)
 			wantCode(t, l.finish(nil), "SlowDown")
 		},
 		"an early error": func(_ *testing.T, s *site) {
+			// An error that is known before the reply begins has its usual status.
 			s.want(412, "PreconditionFailed", longCopy("copy", "X-Amz-Copy-Source-If-Match: other"))
 		},
 	})
@@ -284,8 +299,8 @@ func TestLateErrors(t *testing.T) {
 // status 200, but does not overwrite a later write.
 func TestCopyOutlivesItsClient(t *testing.T) {
 	t.Parallel()
-	// leave starts a copy, disconnects, and sends another request meanwhile. It returns the content
-	// of the copy's key once the gateway is done with the copy.
+	// leave starts a copy, disconnects, and sends the request meanwhile while the copy is blocked.
+	// When the gateway is done with the copy, leave returns what box/copy contains.
 	leave := func(s *site, meanwhile ask) string {
 		l := s.beginLong(longCopy("copy"))
 		must.Succeed(s.t, l.body.Close())

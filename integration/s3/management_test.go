@@ -11,7 +11,8 @@ import (
 	"ostor/gateway/limits"
 )
 
-// manage sends a request of the management API and decodes the reply.
+// manage sends a request of the management API as the site's system account, and decodes the JSON
+// reply into an R. It ends the test unless the reply has the given status.
 func manage[R any](s *site, status int, method, path, body string, header ...string) (out R, got answer) {
 	s.t.Helper()
 	if body != "" {
@@ -29,11 +30,14 @@ func manage[R any](s *site, status int, method, path, body string, header ...str
 	return out, got
 }
 
+// problem is an error document of the management API.
 type problem struct {
 	Status int
 	Detail string
 }
 
+// TestManageUsers takes an account through its life with the management API: it creates, lists and
+// changes the account, gives it keys, and deletes it.
 func TestManageUsers(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3, 1)
@@ -49,6 +53,8 @@ func TestManageUsers(t *testing.T) {
 	manage[problem](s, 422, "POST", "/users", `{"mail":"x"}`)
 	manage[problem](s, 404, "GET", "/users/0000000000000001", "")
 	manage[problem](s, 400, "GET", "/users/xyz", "")
+
+	// The pages list the site's four accounts and the new one, each once and without secret keys.
 	seen := map[string]bool{}
 	for after, pages := "", 0; pages == 0 || after != ""; pages++ {
 		page, _ := manage[admin.UserPage](s, 200, "GET", "/users?limit=2&after="+after, "")
@@ -67,6 +73,8 @@ func TestManageUsers(t *testing.T) {
 	if len(page.Users) != 1 || page.Users[0].ID != u.ID {
 		t.Errorf("by e-mail: %+v", page)
 	}
+
+	// A change leaves the other fields alone. With If-Match, it needs the current ETag.
 	path := "/users/" + u.ID
 	_, got = manage[admin.User](s, 200, "GET", path, "")
 	tag := got.header.Get("ETag")
@@ -80,10 +88,14 @@ func TestManageUsers(t *testing.T) {
 		t.Errorf("changed to %+v", changed)
 	}
 	manage[admin.User](s, 200, "PATCH", path, `{"disabled":false}`)
+
+	// The operator can choose a key pair, such as one from another store.
 	k, _ := manage[admin.Key](s, 201, "POST", path+"/keys", `{"accessKey":"minio","secretKey":"minio123"}`)
-	brought := account.User{Keys: []account.KeyPair{{AccessKey: k.AccessKey, Secret: k.SecretKey}}}
-	s.want(200, "", ask{method: "GET", target: "/", who: &brought})
+	withChosenKey := account.User{Keys: []account.KeyPair{{AccessKey: k.AccessKey, Secret: k.SecretKey}}}
+	s.want(200, "", ask{method: "GET", target: "/", who: &withChosenKey})
 	manage[struct{}](s, 204, "DELETE", path+"/keys/minio", "")
+
+	// The API's "accounts" of a user are key sets. A new one has one key.
 	a, _ := manage[admin.Account](s, 201, "POST", path+"/accounts", `{"name":"backup"}`)
 	if len(a.Keys) != 1 {
 		t.Errorf("account %+v", a)
@@ -93,6 +105,7 @@ func TestManageUsers(t *testing.T) {
 	manage[problem](s, 404, "GET", path, "")
 }
 
+// TestManageBuckets lists, shows, reassigns and deletes buckets with the management API.
 func TestManageBuckets(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3, 1)
@@ -126,6 +139,7 @@ func TestManageBuckets(t *testing.T) {
 	if used.Buckets != 5 || used.TotalBytes != 5005 {
 		t.Errorf("%+v", used)
 	}
+	// No account has the id 1.
 	manage[problem](s, 404, "PATCH", "/buckets/one", `{"owner":"1"}`)
 	manage[problem](s, 404, "GET", "/buckets/none", "")
 
@@ -140,6 +154,8 @@ func TestManageBuckets(t *testing.T) {
 	if strings.Contains(acl.body, s.alice.ID.String()) {
 		t.Errorf("the ACL has the former owner: %s", acl.body)
 	}
+
+	// The operator can delete a bucket that has objects. One with object lock needs locked=true.
 	manage[struct{}](s, 204, "DELETE", "/buckets/one", "")
 	manage[problem](s, 404, "GET", "/buckets/one", "")
 	s.want(200, "", ask{method: "PUT", target: "/locked", header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}})
@@ -147,6 +163,8 @@ func TestManageBuckets(t *testing.T) {
 	manage[struct{}](s, 204, "DELETE", "/buckets/locked?locked=true", "")
 }
 
+// TestManageCluster changes settings and default limits with the management API, and reads its
+// OpenAPI document.
 func TestManageCluster(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -161,6 +179,8 @@ func TestManageCluster(t *testing.T) {
 		t.Errorf("%+v", list)
 	}
 	manage[problem](s, 400, "PATCH", "/settings", `{"no.such":0}`)
+
+	// A null removes one default limit, and leaves the others.
 	manage[any](s, 200, "PATCH", "/defaults", `{"user":{"quotaObjects":5,"get":1},"bucket":{"list":2}}`)
 	manage[any](s, 200, "PATCH", "/defaults", `{"user":{"get":null}}`)
 	d, _ := manage[limits.Defaults](s, 200, "GET", "/defaults", "")
@@ -168,6 +188,8 @@ func TestManageCluster(t *testing.T) {
 		t.Errorf("%+v", d)
 	}
 	manage[problem](s, 400, "PATCH", "/defaults", `{"user":{"gets":null}}`)
+
+	// A change of limits through the older API must keep the limits that only the new API knows.
 	s.bucket("box")
 	manage[any](s, 200, "PATCH", "/buckets/box", `{"limits":{"bytesIn":5000000}}`)
 	s.want(200, "", ask{method: "PUT", target: "/?ostor-limits&bucket=box&bandwidth&out=100", who: &s.root})
@@ -194,6 +216,8 @@ func TestManagementErrors(t *testing.T) {
 	}
 	manage[problem](s, 400, "POST", keys, `{}`, `If-Match: "1"`)
 	manage[problem](s, 404, "GET", "/users/00000000000000ff/usage", "")
+
+	// The management APIs refuse presigned URLs.
 	w := way{version: 4, presigned: true}
 	for _, target := range []string{admin.Prefix + "/users?x-amz-acl=private", "/?ostor-users=&x-amz-acl=private"} {
 		if got := s.send(w.sign(s, ask{method: "GET", target: target}, &s.root, time.Now())); got.status != 403 {
@@ -222,6 +246,7 @@ func TestManagementIsClosed(t *testing.T) {
 	s := newSite(t, 1, 1)
 	for _, path := range []string{"/users", "/buckets", "/settings", "/openapi.json", "/info", "/x"} {
 		for _, method := range []string{"GET", "POST", "PUT", "DELETE", "PATCH"} {
+			// The zero ask is signed by alice.
 			for _, a := range []ask{{}, {anonymous: true}, {who: &s.carol}} {
 				a.method = method
 				a.target = admin.Prefix + path
@@ -235,6 +260,9 @@ func TestManagementIsClosed(t *testing.T) {
 		s.want(403, "AccessDenied", ask{method: "GET", target: target})
 		s.want(403, "AccessDenied", ask{method: "GET", target: target, anonymous: true})
 	}
+
+	// Even the system account cannot combine two resources, misspell one, or add one to a bucket's
+	// path.
 	for _, target := range []string{"/?ostor-buckets&ostor-users", "/?Ostor-users=",
 		"/box?ostor-users", "/box/key?ostor-users"} {
 		s.want(400, "InvalidArgument", ask{method: "GET", target: target, who: &s.root})

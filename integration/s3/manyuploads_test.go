@@ -25,7 +25,8 @@ func (s *site) bucketOn(servers int, name string) {
 	must.Succeed(s.t, err)
 	b.Name = name
 	b.Epoch = 0
-	for n := 0; n != servers; { // one id in 33 spreads the keys over both servers
+	// About one id in 33 spreads the keys over both servers, so the loop ends soon.
+	for n := 0; n != servers; {
 		b.ID = cluster.BucketID(cluster.RandomID())
 		shares, err := s.topology.Shares(b.ID)
 		must.Succeed(s.t, err)
@@ -41,9 +42,10 @@ func (s *site) startUpload(keys cluster.Keys, b cluster.BucketID, key string) er
 		Owner: s.alice.ID, Initiated: time.Now()})
 }
 
-// TestManyLongUploads lists uploads whose keys are so long that the name servers cut their pages
-// short. One name server has all uploads of the first directory, so the other one's page can be far
-// ahead in the order of keys. Each upload must be listed once.
+// TestManyLongUploads lists multipart uploads from two name servers. The keys are so long that the
+// servers return fewer uploads than they were asked for. Each directory is on one server, so the
+// two servers' pages can end at very different keys. The merged listing must still have each upload
+// once.
 func TestManyLongUploads(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
@@ -69,6 +71,7 @@ func TestManyLongUploads(t *testing.T) {
 			target = first + "&key-marker=" + got.between("NextKeyMarker") +
 				"&upload-id-marker=" + got.between("NextUploadIdMarker")
 		}
+		// Short pages are allowed, but not many more than a limit of 300 needs.
 		if len(seen) != total || pages > total/300+3 {
 			t.Errorf("%d uploads are listed on %d pages of %d, want %d", len(seen), pages, limit, total)
 		}

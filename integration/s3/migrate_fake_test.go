@@ -26,7 +26,8 @@ import (
 type foreignStore struct {
 	mu      sync.Mutex
 	objects []*foreignObject // in the order of the listing
-	// quirk sees each request first, and may change it. It returns true if it has answered.
+	// quirk, if set, makes the store deviate from S3. It is called before the store handles a
+	// request, and may change that request. It returns true if it has answered the request itself.
 	quirk func(w http.ResponseWriter, r *http.Request) bool
 }
 
@@ -65,6 +66,8 @@ func (f *foreignStore) set(objects ...*foreignObject) {
 	f.objects = objects
 }
 
+// ServeHTTP answers ListBuckets, listings of objects, and reads of objects. It refuses tags, ACLs,
+// listings of versions and all bucket settings as not implemented.
 func (f *foreignStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if f.quirk != nil && f.quirk(w, r) {
 		return
@@ -76,6 +79,8 @@ func (f *foreignStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	key, isObject := strings.CutPrefix(r.URL.Path, "/box/")
 	i := slices.IndexFunc(objects, func(o *foreignObject) bool { return o.key == key })
 	isSubresource := q.Has("versions") || q.Has("tagging") || q.Has("acl")
+	// The migration's listings always have max-keys, so other requests for the bucket ask for a
+	// setting.
 	isBucketSetting := !isObject && !q.Has("max-keys")
 	switch {
 	case r.URL.Path == "/":
@@ -92,13 +97,16 @@ func (f *foreignStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// refuseWith sends an S3 error. It returns true, so that a quirk can return its result.
+// refuseWith sends an S3 error. It always returns true, which a foreignStore.quirk can return to
+// say that it has answered.
 func refuseWith(w http.ResponseWriter, status int, code string) bool {
 	w.WriteHeader(status)
 	fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
 	return true
 }
 
+// listForeign answers ListObjects or ListObjectsV2 with a page of up to two objects. The
+// continuation token is the last key of the page.
 func listForeign(w http.ResponseWriter, q url.Values, objects []*foreignObject) {
 	after := q.Get("marker")
 	if q.Has("list-type") {
@@ -107,6 +115,9 @@ func listForeign(w http.ResponseWriter, q url.Values, objects []*foreignObject) 
 			after = q.Get("start-after")
 		}
 	}
+
+	// Skip the objects up to the key after. If there is no such key, IndexFunc returns -1, and none
+	// are skipped.
 	objects = objects[1+slices.IndexFunc(objects, func(o *foreignObject) bool { return o.key == after }):]
 	objects = slices.DeleteFunc(slices.Clone(objects), func(o *foreignObject) bool {
 		return !strings.HasPrefix(o.key, q.Get("prefix"))
@@ -130,29 +141,31 @@ func listForeign(w http.ResponseWriter, q url.Values, objects []*foreignObject) 
 	fmt.Fprint(w, "</ListBucketResult>")
 }
 
+// serve answers a GET or HEAD for the object, for a range of it, or for one of its parts.
 func (o *foreignObject) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("ETag", `"`+o.etag+`"`)
 	w.Header().Set("Content-Type", "text/x-foreign")
 	maps.Copy(w.Header(), o.header)
+	// A request for a part becomes a request for that part's range.
 	if n, err := strconv.Atoi(r.FormValue("partNumber")); err == nil && o.parts != nil {
 		if _, ok := o.parts[n]; !ok {
 			refuseWith(w, http.StatusRequestedRangeNotSatisfiable, "InvalidPartNumber")
 			return
 		}
-		at := 0
+		offset := 0
 		for other, size := range o.parts {
 			if other < n {
-				at += size
+				offset += size
 			}
 		}
 		w.Header().Set("X-Amz-Mp-Parts-Count", strconv.Itoa(len(o.parts)))
-		r.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", at, at+o.parts[n]-1))
+		r.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+o.parts[n]-1))
 	}
 	http.ServeContent(w, r, "", foreignTime, bytes.NewReader(o.body))
 }
 
 // without removes a parameter from a request, to act like a store that ignores the parameter. It
-// returns false, so that a quirk can return its result.
+// always returns false, which a foreignStore.quirk can return to say that it has not answered.
 func without(r *http.Request, name string) bool {
 	q := r.URL.Query()
 	q.Del(name)
@@ -165,25 +178,30 @@ type foreignMigration struct {
 	*site
 	from     *migrate.Store
 	target   string // the URL to copy to; "" means the site's gateway
-	findings string
+	findings string // what the latest migration has reported, one finding on each line
 }
 
 func newForeignMigration(t *testing.T, to *site, f *foreignStore) *foreignMigration {
 	server := httptest.NewServer(f)
 	t.Cleanup(server.Close)
-	from, err := migrate.NewStore(server.URL, "", func(context.Context) (migrate.Keys, error) {
+	const defaultRegion = ""
+	from, err := migrate.NewStore(server.URL, defaultRegion, func(context.Context) (migrate.Keys, error) {
 		return migrate.Keys{AccessKey: "a", SecretKey: "s"}, nil
 	})
 	must.Succeed(t, err)
 	return &foreignMigration{site: to, from: from}
 }
 
+// migration returns a new migration from the foreign store into the site. It empties m.findings,
+// where that migration then collects its findings.
 func (m *foreignMigration) migration() *migrate.Migration {
 	m.findings = ""
 	return &migrate.Migration{From: m.from, To: m.store(m.target),
 		Found: func(f migrate.Finding) { m.findings += f.String() + "\n" }}
 }
 
+// run runs a new migration to its end. With readBack, the final comparison also reads the copied
+// bytes.
 func (m *foreignMigration) run(readBack bool) migrate.Report {
 	m.t.Helper()
 	run := m.migration()
@@ -193,7 +211,8 @@ func (m *foreignMigration) run(readBack bool) migrate.Report {
 	return r
 }
 
-// has checks that the copy of an object has its bytes, ETag, time and type.
+// has checks that the site has a copy of the foreign object o, with the same bytes, ETag, time and
+// content type. It returns the reply to the GET.
 func (m *foreignMigration) has(o *foreignObject) answer {
 	m.t.Helper()
 	got := m.do(ask{method: "GET", target: "/box/" + url.PathEscape(o.key), who: &m.root,
@@ -206,19 +225,20 @@ func (m *foreignMigration) has(o *foreignObject) answer {
 	return got
 }
 
-// copies checks that a run copies the objects, and that a second one has nothing to do. It returns
-// the findings of the first run.
+// copies checks that a migration copies exactly these objects, and that a second one has nothing to
+// do. It returns the findings of the first.
 func (m *foreignMigration) copies(objects ...*foreignObject) string {
 	m.t.Helper()
 	n := int64(len(objects))
-	if r := m.run(false); r.Copied != n || r.Keys != n || r.Failed+r.Different > 0 {
+	const readBack = true
+	if r := m.run(!readBack); r.Copied != n || r.Keys != n || r.Failed+r.Different > 0 {
 		m.t.Fatalf("the first run: %+v\n%s", r, m.findings)
 	}
 	for _, o := range objects {
 		m.has(o)
 	}
 	found := m.findings
-	if r := m.run(true); r.Copied+r.Failed+r.Different > 0 {
+	if r := m.run(readBack); r.Copied+r.Failed+r.Different > 0 {
 		m.t.Errorf("the second run: %+v\n%s", r, m.findings)
 	}
 	return found

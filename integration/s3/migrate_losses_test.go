@@ -15,7 +15,8 @@ import (
 	"ostor/migrate"
 )
 
-// follow runs Follow until a pass has ended, and returns the report of the last pass.
+// follow runs a migration that follows the source, and stops it after its first pass. A stopped
+// migration compares all keys once more. follow returns the report of that last pass.
 func (m *foreignMigration) follow() (last migrate.Report) {
 	m.t.Helper()
 	ctx, stop := context.WithCancel(m.t.Context())
@@ -39,21 +40,25 @@ func TestMigrateFailsForLosses(t *testing.T) {
 	var reads atomic.Int64
 	for _, tc := range []struct {
 		object  *foreignObject
-		quirk   quirk
-		follows bool
+		quirk   quirk // answers the requests for the object
+		follows bool  // The test uses Follow instead of Run.
 		finding string
 	}{
+		// The source refuses to send the tags.
 		{tagged, func(w http.ResponseWriter, r *http.Request) bool {
 			return r.URL.Query().Has("tagging") && refuseWith(w, 403, "AccessDenied")
 		}, false, "s3:GetObjectTagging"},
+		// The source sends other bytes each time.
 		{foreignPut("damaged", []byte("0")), func(w http.ResponseWriter, _ *http.Request) bool {
 			fmt.Fprint(w, reads.Add(1))
 			return true
 		}, false, "BadDigest"},
+		// The source cleans the path, and so sends another object.
 		{foreignPut("a/../b", []byte("right")), func(w http.ResponseWriter, r *http.Request) bool {
 			other.serve(w, r)
 			return true
 		}, false, "shortens"},
+		// The source lists an object that it cannot find.
 		{foreignPut("only listed", []byte("x")), func(w http.ResponseWriter, _ *http.Request) bool {
 			return refuseWith(w, 404, "NoSuchKey")
 		}, true, "does not send it"},
@@ -80,6 +85,7 @@ func TestMigrateOddNames(t *testing.T) {
 	for _, key := range []string{".", "..", "../other/k", "./a", "a/..", "a/./b", "a/b"} {
 		objects = append(objects, foreignPut(key, []byte(key)))
 	}
+	// This header says that the source cannot send two entries of the object's metadata.
 	objects[0].header.Set("X-Amz-Missing-Meta", "2")
 	m := newForeignMigration(t, newSite(t, 1, 1), &foreignStore{objects: objects})
 	if found := m.copies(objects...); !strings.Contains(found, "cannot send 2 of its entries") {
@@ -114,8 +120,9 @@ func TestMigrateOddNames(t *testing.T) {
 	}
 }
 
-// TestMigrateFollowsHiddenVersions follows a source that refuses to list versions, after some were
-// copied. The copied versions must stay, and new ones must be added.
+// TestMigrateFollowsHiddenVersions follows a source that refuses to list versions. The target
+// already has some versions from an earlier migration. They must stay, although no listing shows
+// them, and a new version must be added.
 func TestMigrateFollowsHiddenVersions(t *testing.T) {
 	t.Parallel()
 	to := newSite(t, 1, 1)
@@ -126,21 +133,24 @@ func TestMigrateFollowsHiddenVersions(t *testing.T) {
 	to.want(200, "", to.imported("PUT", "/box/replaced", minioID2, "05", "old"))
 	o := foreignPut("replaced", []byte("new"))
 	o.header.Set("X-Amz-Version-Id", amazonID)
+
+	// The source has versioning, and lists no object at first. It lists o after the first copy.
 	var passes atomic.Int64
 	f := &foreignStore{}
 	f.quirk = func(w http.ResponseWriter, r *http.Request) bool {
 		switch q := r.URL.Query(); {
 		case q.Has("versioning"):
 			fmt.Fprint(w, versioningXML("Enabled"))
-			// The first request for the lifecycle rules shows that the first copy has ended.
 		case q.Has("lifecycle") && passes.Add(1) == 1:
+			// The first request for the lifecycle rules shows that the first copy has ended.
 			f.set(o)
 			return false
 		case q.Has("versions"), q.Get("versionId") == minioID2:
 			refuseWith(w, 403, "AccessDenied")
 		case q.Get("versionId") == "null":
-			// Ceph answers with this 404 even if the request names the delete marker's version.
+			// An empty reply with status 200 says that the version still exists.
 		case r.URL.Path == "/box/deleted":
+			// Ceph answers with this 404 even if the request names the delete marker's version.
 			w.Header().Set("X-Amz-Delete-Marker", "true")
 			w.WriteHeader(404)
 		default:
@@ -157,7 +167,8 @@ func TestMigrateFollowsHiddenVersions(t *testing.T) {
 }
 
 // TestMigrateKeepsConditionsOnBucketTags copies a bucket whose policy denies reads because of the
-// bucket's tag. That Deny applies only while the bucket has the tag, and ABAC is on.
+// bucket's tag. Such a Deny works only if the bucket has the tag and attribute-based access control
+// (ABAC) is on, so the migration must copy both.
 func TestMigrateKeepsConditionsOnBucketTags(t *testing.T) {
 	t.Parallel()
 	documents := map[string]string{

@@ -23,12 +23,14 @@ import (
 	"ostor/migrate"
 )
 
+// quirk is a way in which a foreignStore deviates from S3. See foreignStore.quirk.
 type quirk = func(w http.ResponseWriter, r *http.Request) bool
 
 // unsortedObjects returns objects in the order in which SeaweedFS lists them. It walks folders, so
 // the keys are not sorted by their bytes.
 func unsortedObjects() (all []*foreignObject) {
 	for _, key := range []string{"a/1", "a/2", "a/3", "a b+%20", "a.txt", "dir/"} {
+		// Each object contains its key, except for the folder marker "dir/", which is empty.
 		all = append(all, foreignPut(key, []byte(strings.TrimSuffix(key, "dir/"))))
 	}
 	return all
@@ -49,6 +51,7 @@ func (m *foreignMigration) empty(objects []*foreignObject) {
 func TestMigrateWithoutVersions(t *testing.T) {
 	t.Parallel()
 	to := newSite(t, 1, 1)
+	// refusing returns a quirk that refuses each request with one of the named parameters.
 	refusing := func(status int, names ...string) quirk {
 		return func(w http.ResponseWriter, r *http.Request) bool {
 			for _, name := range names {
@@ -60,6 +63,7 @@ func TestMigrateWithoutVersions(t *testing.T) {
 		}
 	}
 	for name, q := range map[string]quirk{
+		// Garage refuses a signature for any region but its own, and names that region.
 		"Garage": func(w http.ResponseWriter, r *http.Request) bool {
 			if strings.Contains(r.Header.Get("Authorization"), "/garage/") {
 				return false
@@ -85,6 +89,8 @@ func TestMigrateWithoutVersions(t *testing.T) {
 		objects := unsortedObjects()
 		m := newForeignMigration(t, to, &foreignStore{objects: objects, quirk: q})
 		found := m.copies(objects...)
+		// Only if the listing of versions is denied may old versions be missing, and a finding must
+		// say so.
 		if strings.Contains(found, "old versions") != (name == "only ListBucket") {
 			t.Errorf("%s: the findings are %q", name, found)
 		}
@@ -97,11 +103,14 @@ func TestMigrateWithoutVersions(t *testing.T) {
 func TestMigrateResumesAndFollowsObjects(t *testing.T) {
 	t.Parallel()
 	objects := unsortedObjects()
+	// While broken is set, the source refuses listings.
 	var broken atomic.Bool
 	f := &foreignStore{objects: objects[:3], quirk: func(w http.ResponseWriter, r *http.Request) bool {
 		return broken.Load() && r.URL.Query().Has("max-keys") && refuseWith(w, 403, "AccessDenied")
 	}}
 	m := newForeignMigration(t, newSite(t, 1, 1), f)
+
+	// Copy the first three objects. Then resume from a state file that names the last of them.
 	m.copies(objects[:3]...)
 	f.set(objects...)
 	run := m.migration()
@@ -112,13 +121,15 @@ func TestMigrateResumesAndFollowsObjects(t *testing.T) {
 		t.Fatalf("the resumed run: %+v, %v\n%s", r, err, m.findings)
 	}
 
+	// Follow the source. Its listings begin to fail after the first pass.
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	changed := foreignPut("a.txt", []byte("changed"))
 	failed := false
 	run = m.migration()
-	// When the listing fails, the migration must not take the source for empty and delete its
-	// copies.
+	// A failed listing is reported as a finding. The copies must still be there, because the
+	// migration must not take the source for empty. Then the source recovers with changed contents,
+	// which the last pass must copy.
 	run.Found = func(migrate.Finding) {
 		if broken.Swap(false) {
 			failed = true
@@ -150,6 +161,8 @@ func TestMigrateHiddenVersions(t *testing.T) {
 			isAboutVersions := q.Has("versions") || q.Has("versionId")
 			return isAboutVersions && refuseWith(w, 403, "AccessDenied")
 		}})
+
+	// The first run copies the current version, and the second copies nothing.
 	for _, copied := range []int64{1, 0} {
 		r := m.run(true)
 		if r.Copied != copied || r.Different != 1 || !strings.Contains(m.findings, "ListBucketVersions") {
@@ -178,12 +191,15 @@ func TestMigrateOddETags(t *testing.T) {
 		foreignUpload("small parts", []byte("abcdefg"), map[int]int{1: 3, 2: 4}), odd("too many", hex+"-20000", "x"),
 		foreignPut("wrongly listed", []byte("x")), foreignPut("xlisted without ETag", []byte("x")),
 	}
+	// Two objects are listed with a wrong or an empty ETag. One has a checksum, and one claims to
+	// have a tag.
 	objects[9].listed = &hex
 	objects[10].listed = new(string)
 	objects[6].header.Set("X-Amz-Checksum-Sha256", base64.StdEncoding.EncodeToString(sum[:]))
 	objects[0].header.Set("X-Amz-Tagging-Count", "1")
 	m := newForeignMigration(t, newSite(t, 1, 1), &foreignStore{objects: objects,
 		quirk: func(w http.ResponseWriter, r *http.Request) bool {
+			// The source decompresses the object "packed", unless the client accepts its encoding.
 			if r.URL.Path != "/box/packed" || strings.Contains(r.Header.Get("Accept-Encoding"), "br") {
 				return false
 			}
@@ -200,8 +216,9 @@ func TestMigrateOddETags(t *testing.T) {
 	if got := m.has(objects[6]).header; got.Get("X-Amz-Checksum-Sha256") == "" {
 		t.Errorf("the checksum is lost: %v", got)
 	}
-	// A part that is copied from an object with a foreign ETag must get the MD5 of its bytes as its
-	// ETag.
+
+	// The object "azure" has kept its foreign ETag. A part that is copied from it must get the MD5
+	// of its bytes as its ETag, or else this completion would fail.
 	at := "/box/joined?uploadId=" + m.want(200, "", ask{method: "POST", target: "/box/joined?uploads",
 		who: &m.root}).between("UploadId")
 	m.want(200, "", ask{method: "PUT", target: at + "&partNumber=1", who: &m.root,
@@ -210,13 +227,13 @@ func TestMigrateOddETags(t *testing.T) {
 }
 
 // TestMigrateRandomETags copies many objects whose ETags only look like MD5 sums. The migration
-// must list only the first few of them as findings.
+// must report only the first five of them, and then say that there are more.
 func TestMigrateRandomETags(t *testing.T) {
 	t.Parallel()
 	var objects []*foreignObject
 	for i := range 12 {
 		o := foreignPut(fmt.Sprintf("%02d", i), []byte("x"))
-		o.etag = fmt.Sprintf("%012x4000%016x", i, uint64(8<<60)) // a UUID
+		o.etag = fmt.Sprintf("%012x4000%016x", i, uint64(8<<60)) // a random (version 4) UUID without hyphens
 		objects = append(objects, o)
 	}
 	found := newForeignMigration(t, newSite(t, 1, 1), &foreignStore{objects: objects}).copies(objects...)
@@ -251,6 +268,10 @@ func TestMigrateRanges(t *testing.T) {
 	const part = 5 << 20
 	data := make([]byte, 2*part+100)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+
+	// gaps has part numbers that are not consecutive. In even, the first part has the usual size of
+	// 5 MiB, and in uneven it does not. random has an ETag that does not come from its parts.
+	// single was written with one PUT.
 	gaps := foreignUpload("key", data, map[int]int{2: part + 1, 5: part, 90: 99})
 	even := foreignUpload("key", data, map[int]int{1: part, 2: 100})
 	uneven := foreignUpload("key", data, map[int]int{1: part + 7, 2: 100})
@@ -299,6 +320,7 @@ func TestMigrateRanges(t *testing.T) {
 			if !strings.HasPrefix(r.Header.Get("Range"), fmt.Sprint("bytes=", part)) || spoiled.Swap(true) {
 				return false
 			}
+			// Send the second range from bytes that are shifted by one.
 			(&foreignObject{etag: even.etag, body: data[1 : 1+len(even.body)]}).serve(w, r)
 			return true
 		}, ""},
@@ -313,6 +335,9 @@ func TestMigrateRanges(t *testing.T) {
 		if unexpected || !strings.Contains(found, tc.finding) {
 			t.Errorf("%s: the findings are %q", tc.name, found)
 		}
+
+		// The part numbers of gaps must be kept. single had to be uploaded in parts, but must keep
+		// its ETag and checksum, and work as the source of a copy.
 		switch tc.object {
 		case gaps:
 			got := m.want(206, "", ask{method: "GET", target: "/box/key?partNumber=90", who: &m.root})
@@ -335,7 +360,8 @@ func TestMigrateRanges(t *testing.T) {
 		m.empty([]*foreignObject{tc.object})
 	}
 
-	// The object is replaced between two ranges, and the store ignores If-Match.
+	// The source replaces an object between the reads of two ranges, and ignores If-Match. The
+	// migration must not join the ranges into one object. The next run copies the new object.
 	f := &foreignStore{objects: []*foreignObject{even}}
 	replaced := foreignUpload("key", data[1:], even.parts)
 	f.quirk = func(_ http.ResponseWriter, r *http.Request) bool {

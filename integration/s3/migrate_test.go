@@ -21,15 +21,16 @@ import (
 	"ostor/migrate"
 )
 
-// store returns the site as the source or target of a migration. If at is not empty, it replaces
-// the gateway's URL.
-func (s *site) store(at string) *migrate.Store {
+// store returns the site as the source or target of a migration, with the keys of its system
+// account. The migration connects to endpoint, or to the site's gateway if endpoint is empty.
+func (s *site) store(endpoint string) *migrate.Store {
 	s.t.Helper()
-	if at == "" {
-		at = s.gateway.URL
+	if endpoint == "" {
+		endpoint = s.gateway.URL
 	}
 	k := s.root.Keys[0]
-	st, err := migrate.NewStore(at, "", func(context.Context) (migrate.Keys, error) {
+	const defaultRegion = ""
+	st, err := migrate.NewStore(endpoint, defaultRegion, func(context.Context) (migrate.Keys, error) {
 		return migrate.Keys{AccessKey: k.AccessKey, SecretKey: k.Secret}, nil
 	})
 	must.Succeed(s.t, err)
@@ -44,6 +45,8 @@ func (s *site) likeMinIO() {
 		s.t.Helper()
 		return s.want(status, "", ask{method: method, target: target, body: body, who: &s.root, header: header})
 	}
+
+	// The bucket "plain" has settings, more objects than fit on a page, and a folder marker.
 	root(200, "PUT", "/plain", "")
 	root(204, "PUT", "/plain?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>")
 	root(200, "PUT", "/plain?lifecycle", "<LifecycleConfiguration><Rule><ID>old</ID><Status>Enabled</Status>"+
@@ -59,11 +62,14 @@ func (s *site) likeMinIO() {
 	all.Wait()
 	root(200, "PUT", "/plain/a%20b%2B%C3%BC%25/", "", "Content-Type: application/x-directory")
 
+	// The bucket "public" has objects with ACLs.
 	root(200, "PUT", "/public", "", "X-Amz-Object-Ownership: ObjectWriter")
 	root(200, "PUT", "/public/key", "x", "X-Amz-Acl: public-read")
 	root(200, "PUT", "/public/to-bob", "x", "X-Amz-Grant-Read: id="+s.bob.ID.String(),
 		"X-Amz-Grant-Full-Control: id="+s.root.ID.String())
 
+	// The bucket "box" has a null version, a version and a delete marker with MinIO's ids, and a
+	// multipart object.
 	root(200, "PUT", "/box", "")
 	root(200, "PUT", "/box/key", "before versioning", "X-Amz-Meta-Number: 0")
 	root(200, "PUT", "/box?versioning", versioningXML("Enabled"))
@@ -81,34 +87,38 @@ func (s *site) likeMinIO() {
 	s.want(200, "", s.imported("POST", at, amazonID, "07", completeXML(strings.Trim(etagOf(part), `"`),
 		strings.Trim(etagOf(part+"longer"), `"`), strings.Trim(etagOf("end"), `"`))))
 
+	// The bucket "locked" has an object with a retention, a legal hold and a checksum.
 	root(200, "PUT", "/locked", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
 	root(200, "PUT", "/locked/key", "x", "X-Amz-Object-Lock-Mode: GOVERNANCE", "X-Amz-Object-Lock-Legal-Hold: ON",
 		"X-Amz-Object-Lock-Retain-Until-Date: 2100-01-01T00:00:00Z",
 		"X-Amz-Checksum-Sha256: LXEWQrcmsEQBYnyp+6wy9chTD7GQPMTbAiWHF5IaSIE=")
 }
 
-// everything returns what clients see of a bucket: its versions and their headers.
+// everything returns what clients see of a bucket: the pages of its listing of versions, and the
+// headers and size of its versions. It leaves out what differs between a bucket and its migrated
+// copy, such as owners and request ids.
 func (s *site) everything(bucket string) (all []string) {
 	s.t.Helper()
-	own := regexp.MustCompile(`<Owner>.*?</Owner>|<(Next)?VersionIdMarker>[^<]*`)
+	siteSpecific := regexp.MustCompile(`<Owner>.*?</Owner>|<(Next)?VersionIdMarker>[^<]*`)
 	marker := ""
 	for {
 		got := s.want(200, "", ask{method: "GET", target: "/" + bucket + "?versions" + marker, who: &s.root})
-		all = append(all, own.ReplaceAllString(got.body, ""))
+		all = append(all, siteSpecific.ReplaceAllString(got.body, ""))
 		for _, m := range regexp.MustCompile(`<Version><Key>([^<]*)</Key><VersionId>([^<]*)<`).
 			FindAllStringSubmatch(got.body, -1) {
-			if bucket == "plain" && !strings.HasSuffix(m[1], "7") {
-				continue // reading a tenth of the objects is enough
+			key, version := m[1], m[2]
+			if bucket == "plain" && !strings.HasSuffix(key, "7") {
+				continue // This bucket is large, and reading a tenth of its objects is enough.
 			}
 			// This request may get 404, because the version may have been deleted since the
 			// listing.
-			h := s.do(ask{method: "GET", who: &s.root, header: []string{"X-Amz-Checksum-Mode: ENABLED"},
-				target: "/" + bucket + "/" + url.PathEscape(m[1]) + "?versionId=" + m[2]})
+			reply := s.do(ask{method: "GET", who: &s.root, header: []string{"X-Amz-Checksum-Mode: ENABLED"},
+				target: "/" + bucket + "/" + url.PathEscape(key) + "?versionId=" + version})
 			for _, name := range []string{"Date", "X-Amz-Request-Id", "X-Amz-Id-2", "X-Amz-Req-Time-Micros",
 				"X-Amz-Expiration"} {
-				h.header.Del(name)
+				reply.header.Del(name)
 			}
-			all = append(all, fmt.Sprint(m[1], h.status, h.header, len(h.body)))
+			all = append(all, fmt.Sprint(key, reply.status, reply.header, len(reply.body)))
 		}
 		if got.between("IsTruncated") != "true" {
 			return all
@@ -118,7 +128,7 @@ func (s *site) everything(bucket string) (all []string) {
 	}
 }
 
-// same checks that the buckets look the same to clients here as on the site from.
+// same checks that each of the buckets looks the same to clients on the site s as on the site from.
 func (s *site) same(from *site, buckets ...string) {
 	s.t.Helper()
 	for _, b := range buckets {
@@ -139,6 +149,9 @@ func TestMigrate(t *testing.T) {
 	from := newSite(t, 1, 1)
 	to := newSite(t, 2, 1)
 	from.likeMinIO()
+
+	// The server middle stands in front of the source. It stops the first run at the 600th request,
+	// which is about half of the 1,108 versions.
 	ctx, kill := context.WithCancel(t.Context())
 	defer kill()
 	var reads atomic.Int64
@@ -161,26 +174,30 @@ func TestMigrate(t *testing.T) {
 	if r, err := refused.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "system user") || r.Failed > 0 {
 		t.Errorf("a migration with the keys of a customer: %+v, %v", r, err)
 	}
-	to.want(204, "", ask{method: "DELETE", target: "/locked"})
+	to.want(204, "", ask{method: "DELETE", target: "/locked"}) // The refused migration has created this bucket.
 
 	var findings []migrate.Finding
-	m := func(at string) *migrate.Migration {
+	newMigration := func(source string) *migrate.Migration {
 		findings = nil
-		return &migrate.Migration{From: from.store(at), To: to.store(""), State: filepath.Join(t.TempDir(), "state"),
+		return &migrate.Migration{From: from.store(source), To: to.store(""),
+			State: filepath.Join(t.TempDir(), "state"),
 			Found: func(f migrate.Finding) { findings = append(findings, f) }}
 	}
-	killed := m(middle.URL)
+	const direct = "" // The migration reads from the source's gateway.
+	killed := newMigration(middle.URL)
 	if _, err := killed.Run(ctx); err == nil {
 		t.Fatal("the first run was not stopped")
 	}
-	// A killed run can also leave a multipart upload at the target. The next run must abort it.
+	// A killed run can also leave a multipart upload at the target, which the next run must abort.
+	// Create such an upload, and enter it in the state file.
 	to.want(200, "", ask{method: "POST", target: "/plain/n/0001?uploads", who: &to.root})
 	text, err := os.ReadFile(killed.State)
 	must.Succeed(t, err)
 	must.Succeed(t, os.WriteFile(killed.State, []byte(strings.Replace(string(text), "{",
 		`{"uploads":[{"bucket":"plain","key":"n/0001"}],`, 1)), 0o600))
 
-	again := m(middle.URL)
+	// The second run resumes from the state file, so it copies only a part of the versions.
+	again := newMigration(middle.URL)
 	again.State = killed.State
 	again.ReadBack = true
 	r, err := again.Run(t.Context())
@@ -203,8 +220,8 @@ func TestMigrate(t *testing.T) {
 		}
 	}
 
-	// ACLs for everybody are copied. ACLs for single users are reported.
-	public := m("")
+	// An ACL that grants access to everybody is copied. A grant to a single user is only reported.
+	public := newMigration(direct)
 	public.Buckets = []string{"public"}
 	public.ACLs = true
 	to.want(204, "", ask{method: "DELETE", target: "/public/key", who: &to.root})
@@ -216,18 +233,21 @@ func TestMigrate(t *testing.T) {
 	to.want(403, "AccessDenied", ask{method: "GET", target: "/public/to-bob", anonymous: true})
 
 	// Another run copies nothing again. A comparison finds a version that is missing at the target.
-	if r, err := m("").Run(t.Context()); err != nil || r.Copied+r.Different > 0 {
+	if r, err := newMigration(direct).Run(t.Context()); err != nil || r.Copied+r.Different > 0 {
 		t.Errorf("another run: %+v, %v", r, err)
 	}
 	to.want(204, "", ask{method: "DELETE", target: "/box/parts?versionId=" + amazonID, who: &to.root})
-	compare := m("")
+	compare := newMigration(direct)
 	compare.CompareOnly = true
 	if r, err := compare.Run(t.Context()); err != nil || r.Copied > 0 || r.Different != 1 {
 		t.Errorf("a comparison: %+v, %v", r, err)
 	}
+
+	// A run copies the two missing versions again, but keeps an object that a client has written at
+	// the target.
 	to.want(204, "", ask{method: "DELETE", target: "/box/key?versionId=" + minioID, who: &to.root})
 	to.want(200, "", ask{method: "PUT", target: "/plain/n/0007", body: "newer", who: &to.root})
-	r, err = m("").Run(t.Context())
+	r, err = newMigration(direct).Run(t.Context())
 	if err != nil || r.Copied != 2 || r.Newer != 1 || r.Different > 0 {
 		t.Errorf("after changes at the target: %+v, %v, %v", r, err, findings)
 	}
@@ -271,6 +291,7 @@ func TestMigrateFollows(t *testing.T) {
 	following := migrate.Following{Every: time.Millisecond,
 		Behind: func(b migrate.Behind) { t.Errorf("behind: %+v", b) },
 		Note:   func(text string) { notes = append(notes, text) }}
+	// After each pass, the target must equal the source. Then the next step changes the source.
 	following.Synced = func(p migrate.Pass) {
 		if p.Failed > 0 {
 			t.Errorf("pass %d: %+v", pass, p)
@@ -284,6 +305,7 @@ func TestMigrateFollows(t *testing.T) {
 		pass++
 	}
 	must.Succeed(t, m.Follow(ctx, following))
+	// There is a first pass, one for each step, and a last one after the stop.
 	if pass < len(steps)+2 {
 		t.Errorf("stopped after %d passes", pass)
 	}

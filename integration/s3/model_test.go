@@ -35,10 +35,10 @@ var leftOut = []struct{ members, reason string }{
 		"the header comes only with an error, for which the SDK has no output"},
 }
 
-// TestRepliesOfModel compares the replies with Amazon's current model, as the AWS SDK has it. It
-// uses each operation in several ways, and notes which members of its output the SDK has filled.
-// Each member must have been filled at least once, or be in leftOut. After an update of the SDK,
-// the test therefore shows what Amazon has added.
+// TestRepliesOfModel compares ostor's replies with Amazon's API model, as the types of the AWS SDK
+// have it. It calls each operation in several ways, and records which members (fields) of its
+// output the SDK has filled. Each member must have been filled at least once, or be in leftOut.
+// After an update of the SDK, the test therefore shows what Amazon has added.
 func TestRepliesOfModel(t *testing.T) {
 	t.Parallel()
 	s := newSiteWithoutGateway(t, serversOfSite(1, 1))
@@ -54,6 +54,9 @@ func TestRepliesOfModel(t *testing.T) {
 			}
 		}
 	}
+
+	// Remove the members that are known to be missing. Each pattern of leftOut must still be
+	// needed.
 	for _, l := range leftOut {
 		before := len(missing)
 		missing = slices.DeleteFunc(missing, regexp.MustCompile(l.members).MatchString)
@@ -83,16 +86,20 @@ func supportedOutputs(t *testing.T) (outputs []reflect.Type) {
 	return outputs
 }
 
+// operationOf returns the name of an operation from the type of its output: "GetObject" for
+// *GetObjectOutput.
 func operationOf(output reflect.Type) string {
 	return strings.TrimSuffix(output.Elem().Name(), "Output")
 }
 
-// membersOf returns the paths of all leaf members of a type of the SDK.
+// membersOf returns the paths of all leaf members of the SDK's type t, such as
+// "ListObjects.Contents.Key". path is the path of t itself.
 func membersOf(path string, t reflect.Type) (members []string) {
 	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		return membersOf(path, t.Elem())
 	}
 	fields := memberTypes(t)
+	// A type without members is a leaf, unless it is the whole output of an operation.
 	if len(fields) == 0 && strings.Contains(path, ".") {
 		return []string{path}
 	}
@@ -102,7 +109,8 @@ func membersOf(path string, t reflect.Type) (members []string) {
 	return members
 }
 
-// memberTypes returns the types of the members of a structure of the model.
+// memberTypes returns the types of the fields of an SDK struct that belong to Amazon's API model,
+// by their names. It returns nil for other types, and for time.Time.
 func memberTypes(t reflect.Type) map[string]reflect.Type {
 	if t.Kind() != reflect.Struct || t == reflect.TypeFor[time.Time]() {
 		return nil
@@ -132,6 +140,8 @@ func (f filledMembers) note(stack *middleware.Stack) error {
 		}), middleware.Before)
 }
 
+// add records that the member at path is filled, unless its value v is zero. It does the same for
+// all members within v.
 func (f filledMembers) add(path string, v reflect.Value) {
 	if v.IsZero() {
 		return

@@ -22,11 +22,11 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// modelTour calls the operations of the SDK with enough different inputs that every member of a
-// reply appears at least once.
+// modelTour calls the operations of the AWS SDK with enough different inputs that every member
+// (field) of their outputs is filled at least once. TestRepliesOfModel runs it.
 type modelTour struct {
 	*site
-	owner, payer *awss3.Client // alice and bob
+	owner, payer *awss3.Client // the clients of alice, and of bob, who pays for his requests
 }
 
 func newModelTour(s *site, option func(*middleware.Stack) error) *modelTour {
@@ -47,11 +47,13 @@ func newModelTour(s *site, option func(*middleware.Stack) error) *modelTour {
 // members are values for the input of an operation, by the names of its fields.
 type members map[string]any
 
-// call calls an operation, and returns its output. It sets each given member that the operation's
-// input has, and ignores the others. A later value for a member replaces an earlier one.
+// call calls the SDK's operation with this name, and returns its output struct. It builds the input
+// from all, and ignores the members that the operation's input does not have. A later value for a
+// member replaces an earlier one.
 func (m *modelTour) call(client *awss3.Client, operation string, all ...members) reflect.Value {
 	m.t.Helper()
 	method := reflect.ValueOf(client).MethodByName(operation)
+	// The method takes a context and a pointer to its input. It returns its output and an error.
 	in := reflect.New(method.Type().In(1).Elem())
 	for _, some := range all {
 		for name, value := range some {
@@ -69,10 +71,12 @@ func (m *modelTour) call(client *awss3.Client, operation string, all ...members)
 	return out
 }
 
+// setMember stores value in a field of an SDK input, and converts it as needed: a string to a
+// reader, or a plain value to a pointer.
 func setMember(field reflect.Value, value any) {
 	v := reflect.ValueOf(value)
 	switch {
-	case !field.IsValid():
+	case !field.IsValid(): // The input has no such field.
 	case field.Type() == reflect.TypeFor[io.Reader]():
 		field.Set(reflect.ValueOf(strings.NewReader(v.String())))
 	case field.Kind() == reflect.Pointer && v.Kind() != reflect.Pointer:
@@ -83,7 +87,8 @@ func setMember(field reflect.Value, value any) {
 	}
 }
 
-// each calls several operations as the owner. White space separates their names.
+// each calls several operations as alice, with the same members as input. operations has their
+// names, separated by white space.
 func (m *modelTour) each(operations string, all ...members) {
 	m.t.Helper()
 	for operation := range strings.FieldsSeq(operations) {
@@ -99,8 +104,10 @@ func (m *modelTour) configure(query, doc string, header ...string) {
 	}
 }
 
+// inModel names the bucket and the key that most calls of the tour use.
 var inModel = members{"Bucket": "model", "Key": "a/key"}
 
+// run creates the tour's buckets, and calls all operations.
 func (m *modelTour) run() {
 	m.each("CreateBucket HeadBucket", inModel, members{"ObjectLockEnabledForBucket": true,
 		"CreateBucketConfiguration": &types.CreateBucketConfiguration{LocationConstraint: "eu-west-1"}})
@@ -127,6 +134,7 @@ var modelFilters = []string{"<Prefix>p</Prefix>", modelTag, modelAnd}
 // rules stores and reads lifecycle and replication rules of each form. The last rule of each kind
 // stays, and applies to the objects that the tour writes next.
 func (m *modelTour) rules() {
+	// lifecycle stores a configuration with these contents of <Rule> elements, and reads it.
 	lifecycle := func(rules ...string) {
 		m.configure("lifecycle", "<LifecycleConfiguration><Rule>"+modelEnabled+
 			strings.Join(rules, "</Rule><Rule>"+modelEnabled)+"</Rule></LifecycleConfiguration>")
@@ -149,6 +157,8 @@ func (m *modelTour) rules() {
 			AbortIncompleteMultipartUpload: &types.AbortIncompleteMultipartUpload{DaysAfterInitiation: aws.Int32(9)},
 		}}}})
 
+	// replication stores a configuration with one rule, and reads it. Its arguments are further XML
+	// for <Rule> and for <Destination>.
 	replication := func(rule, destination string) {
 		m.configure("replication", "<ReplicationConfiguration><Role>r</Role><Rule>"+modelEnabled+rule+
 			"<Destination><Bucket>arn:aws:s3:::more</Bucket>"+destination+"</Destination></Rule>"+
@@ -174,6 +184,7 @@ func (m *modelTour) rules() {
 // objects writes and reads objects with each checksum and each kind of encryption, and as the payer
 // in a Requester Pays bucket.
 func (m *modelTour) objects() {
+	// A copy makes the gateway compute each kind of checksum. The writes then send that checksum.
 	for _, algorithm := range types.ChecksumAlgorithm("").Values() {
 		m.each("PutObject", inModel, members{"Body": "c0ntent"})
 		copied := m.call(m.owner, "CopyObject", inModel,
@@ -182,6 +193,8 @@ func (m *modelTour) objects() {
 		sum := copied.FieldByName("CopyObjectResult").Elem().FieldByName(name).Interface()
 		m.writeAndRead(m.owner, members{name: sum}, members{"ChecksumAlgorithm": algorithm})
 	}
+
+	// With SSE-C, the source of a copy needs the same key, in members that begin with "CopySource".
 	key := strings.Repeat("k", 32)
 	digest := md5.Sum([]byte(key))
 	customer := members{"SSECustomerAlgorithm": "AES256",
@@ -192,6 +205,7 @@ func (m *modelTour) objects() {
 	}
 	m.writeAndRead(m.owner, customer, nil)
 
+	// Bob gets access to the bucket, and pays for his requests. His objects use SSE-KMS.
 	m.configure("requestPayment", "<RequestPaymentConfiguration><Payer>Requester</Payer></RequestPaymentConfiguration>")
 	m.configure("policy", fmt.Sprintf(`{"Statement":{"Effect":"Allow","Principal":{"AWS":%q},"Action":"s3:*",
 		"Resource":["arn:aws:s3:::model","arn:aws:s3:::model/*"]}}`, m.bob.ID))
@@ -201,6 +215,7 @@ func (m *modelTour) objects() {
 	m.call(m.payer, "UpdateObjectEncryption", inModel, paying, members{"ObjectEncryption": &types.
 		ObjectEncryptionMemberSSEKMS{Value: types.SSEKMSEncryption{KMSKeyArn: aws.String(modelKMSKey)}}})
 
+	// This object has all standard headers, metadata, tags and locks.
 	until := time.Now().Add(time.Hour)
 	described := members{"CacheControl": "no-cache", "ContentDisposition": "inline", "ContentEncoding": "br",
 		"ContentLanguage": "de", "Expires": until, "Metadata": map[string]string{"a": "b"},
@@ -209,6 +224,8 @@ func (m *modelTour) objects() {
 	m.each("PutObject GetObject HeadObject", inModel, described, members{"Tagging": "k=v"})
 	m.each("GetObjectTagging DeleteObjectTagging GetObjectAcl GetObjectRetention GetObjectLegalHold", inModel)
 	m.each("PutObjectTagging", inModel, members{"Tagging": &types.Tagging{TagSet: []types.Tag{}}})
+
+	// The replies of these operations say that the requester was charged.
 	for operation := range strings.FieldsSeq(`PutObjectAcl GetObjectAcl PutObjectLegalHold PutObjectRetention
 		PutObjectLockConfiguration ListObjectAnnotations GetBucketAccelerateConfiguration ListObjects ListObjectsV2
 		ListObjectVersions ListMultipartUploads DeleteObject`) {
@@ -217,13 +234,15 @@ func (m *modelTour) objects() {
 			"Retention":               &types.ObjectLockRetention{Mode: "GOVERNANCE", RetainUntilDate: &until},
 			"ObjectLockConfiguration": &types.ObjectLockConfiguration{ObjectLockEnabled: "Enabled"}})
 	}
+	// These three entries produce a delete marker, a deleted version and an error.
 	m.call(m.payer, "DeleteObjects", inModel, paying, members{"Delete": &types.Delete{Objects: []types.ObjectIdentifier{
 		{Key: aws.String("a/gone")}, {Key: aws.String("a/gone"), VersionId: aws.String("null")},
 		{Key: aws.String("a/gone"), VersionId: aws.String("no version")}}}})
 }
 
-// writeAndRead creates an object with a PUT, a copy and a multipart upload, and reads it. Every
-// request gets the members in always. The requests that start an object also get those in creating.
+// writeAndRead creates an object with a PUT, a copy and a multipart upload, and reads it. The input
+// of every request has the members in the argument always. PutObject, CopyObject and
+// CreateMultipartUpload also get those in the argument creating.
 func (m *modelTour) writeAndRead(client *awss3.Client, always, creating members) {
 	m.t.Helper()
 	call := func(operation string, more ...members) reflect.Value {
@@ -250,6 +269,7 @@ func (m *modelTour) writeAndRead(client *awss3.Client, always, creating members)
 	uploaded := call("UploadPart", upload, body, members{"PartNumber": 1})
 	call("ListParts", upload)
 	call("ListMultipartUploads")
+	// The completion repeats the ETag and the checksums from the reply to UploadPart.
 	part := types.CompletedPart{PartNumber: aws.Int32(1)}
 	for f, field := range reflect.ValueOf(&part).Elem().Fields() {
 		if from := uploaded.FieldByName(f.Name); f.IsExported() && from.IsValid() {
@@ -268,7 +288,8 @@ func (m *modelTour) writeAndRead(client *awss3.Client, always, creating members)
 	read(members{"PartNumber": 1})
 }
 
-// listings reads pages in the middle of each listing.
+// listings reads truncated pages of each kind of listing, so that the replies have markers, common
+// prefixes and delete markers.
 func (m *modelTour) listings() {
 	for _, key := range []string{"l/1", "l/2", "l/3/a", "l/4", "l/5"} {
 		m.each("PutObject CreateMultipartUpload", inModel, members{"Key": key})
@@ -339,8 +360,9 @@ func (m *modelTour) settings() {
 	}
 }
 
-// configurations stores 101 of each kind of configuration that has an id, and reads both pages of
-// their list.
+// configurations stores and reads the kinds of configuration that have an id, such as inventories.
+// It stores 101 of each kind, which is one more than fits on a page, and reads both pages of the
+// list.
 func (m *modelTour) configurations() {
 	const to = "<Format>CSV</Format><Bucket>arn:aws:s3:::more</Bucket><Prefix>p</Prefix>"
 	encryptions := []string{"<SSE-S3/>", "<SSE-KMS><KeyId>" + modelKMSKey + "</KeyId></SSE-KMS>"}

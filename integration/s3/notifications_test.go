@@ -35,6 +35,7 @@ func TestWebhook(t *testing.T) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
+		// The test event is the document itself. All other events are in its Records.
 		for _, e := range append(doc.Records, doc.event) {
 			if e.Event+e.EventName != "" {
 				got <- e
@@ -45,6 +46,7 @@ func TestWebhook(t *testing.T) {
 	must.Succeed(t, s.accounts.PutTarget(t.Context(), account.Target{Name: "t", URL: hook.URL}))
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box?notification", body: notificationXML})
+	// next receives one event, which must have this name and key.
 	next := func(name, key string) event {
 		t.Helper()
 		select {
@@ -58,13 +60,16 @@ func TestWebhook(t *testing.T) {
 		}
 		return event{}
 	}
+
+	// Storing the configuration sends a test event.
 	next("s3:TestEvent", "")
 	a := s.want(200, "", ask{method: "PUT", target: "/box/a%20b", body: "x"})
 	if e := next("ObjectCreated:Put", "a+b"); `"`+e.S3.Object.ETag+`"` != a.header.Get("ETag") {
 		t.Errorf("the event has the ETag %s", e.S3.Object.ETag)
 	}
-	s.want(204, "", ask{method: "DELETE", target: "/box/a%20b"}) // the bucket's rule does not select this event
+	s.want(204, "", ask{method: "DELETE", target: "/box/a%20b"}) // The bucket's rule does not select this event.
 
+	// The webhook refuses the events of three writes, and then recovers.
 	refusing.Store(true)
 	for range 3 {
 		s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"})
@@ -77,6 +82,8 @@ func TestWebhook(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"})
 		time.Sleep(200 * time.Millisecond)
 	}
+
+	// Every write must have an event, in the order of their sequencers.
 	last := ""
 	for range wrote {
 		e := next("ObjectCreated:Put", "k")

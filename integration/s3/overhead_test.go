@@ -33,12 +33,12 @@ func (o countingOwner) Check() error {
 // and the CPU time of one check.
 func BenchmarkOwnership(b *testing.B) {
 	var checks atomic.Int64
-	var one *lease.Lease
+	var lastLease *lease.Lease
 	fs := memfs.New()
 	own := func(ctx context.Context, id cluster.ServiceID) (testcluster.Owner, error) {
 		l, err := lease.Acquire(ctx, lease.Options{FS: fs, Dir: discovery.ServiceDir(id), Host: 1, Boot: 1,
 			Local: memfs.New(), Profile: lease.Profile{N: time.Minute}})
-		one = l
+		lastLease = l
 		return countingOwner{l, &checks}, err
 	}
 	s := newSiteWith(b, testcluster.Options{FS: fs, FullSize: true, Own: own})
@@ -46,6 +46,7 @@ func BenchmarkOwnership(b *testing.B) {
 	body := strings.Repeat("x", 4096)
 	put := func(n int) {
 		req := s.signed(ask{method: "PUT", target: fmt.Sprintf("/box/key%d", n%1000), body: body})
+		// The signer needed the host in the URL, but the request line must have only the path.
 		rest := strings.TrimPrefix(req.URL.Opaque, "//")
 		req.URL.Opaque = rest[strings.IndexByte(rest, '/'):]
 		resp, err := transport.RoundTrip(req)
@@ -55,6 +56,8 @@ func BenchmarkOwnership(b *testing.B) {
 		}
 		_ = resp.Body.Close()
 	}
+
+	// After one PUT to warm up, count the checks and the CPU time of each PUT.
 	put(0)
 	checks.Store(0)
 	begin := cpuTime(b)
@@ -62,17 +65,19 @@ func BenchmarkOwnership(b *testing.B) {
 		put(n)
 	}
 	perPut := float64(cpuTime(b)-begin) / float64(b.N)
-	asked := float64(checks.Load()) / float64(b.N)
+	checksPerPut := float64(checks.Load()) / float64(b.N)
+
+	// Measure a check on its own, and derive its share of a PUT.
 	const calls = 1_000_000
 	begin = cpuTime(b)
 	for range calls {
-		must.Succeed(b, one.Check())
+		must.Succeed(b, lastLease.Check())
 	}
 	perCheck := float64(cpuTime(b)-begin) / calls
-	b.ReportMetric(asked, "checks/op")
+	b.ReportMetric(checksPerPut, "checks/op")
 	b.ReportMetric(perCheck, "cpu-ns/check")
 	b.ReportMetric(perPut/1000, "cpu-us/op")
-	b.ReportMetric(100*asked*perCheck/perPut, "%-of-cpu")
+	b.ReportMetric(100*checksPerPut*perCheck/perPut, "%-of-cpu")
 }
 
 // cpuTime returns the CPU time of this process.

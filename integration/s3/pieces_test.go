@@ -38,6 +38,8 @@ type faultyObjects struct {
 	f *faulty
 }
 
+// CloneObject lets the test's hook onClone, if there is one, decide whether the real call is made
+// and what error is returned.
 func (o *faultyObjects) CloneObject(ctx context.Context, id, from cluster.ObjectID, offset, length int64) (
 	info cluster.ObjectInfo, err error) {
 	clone := func() error {
@@ -57,6 +59,8 @@ type faultyKeys struct {
 	f *faulty
 }
 
+// PutPart lets the test's hook onPart, if there is one, decide whether the real call is made and
+// what error is returned.
 func (k *faultyKeys) PutPart(ctx context.Context, b cluster.BucketID, key string, id cluster.UploadID,
 	p cluster.Part) error {
 	put := func() error { return k.Keys.PutPart(ctx, b, key, id, p) }
@@ -66,6 +70,8 @@ func (k *faultyKeys) PutPart(ctx context.Context, b cluster.BucketID, key string
 	return k.f.onPart(&p, put)
 }
 
+// CreateFromParts lets the test's hook onPart, if there is one, decide whether the real call is
+// made and what error is returned. The hook sees the first part.
 func (k *faultyKeys) CreateFromParts(ctx context.Context, r cluster.CreateEntryRequest, parts []cluster.Part) (
 	e cluster.Entry, err error) {
 	create := func() error {
@@ -80,15 +86,16 @@ func (k *faultyKeys) CreateFromParts(ctx context.Context, r cluster.CreateEntryR
 	return e, err
 }
 
-// TestCopiesOfPiecesFail copies a range that spans several parts of an object into a new part, and
-// then copies the object with that part. One step of each copy fails. A copy must have the right
-// bytes, or not exist. After all objects are deleted, nothing may be left on the object servers.
+// TestCopiesOfPiecesFail copies a range that spans several parts of an object into a new part,
+// which then consists of pieces: one clone for each source part. Then it copies the object with
+// that part. One step of each copy fails. A copy must have the right bytes, or not exist. After all
+// objects are deleted, nothing may be left on the object servers.
 func TestCopiesOfPiecesFail(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "moves large objects")
 	lost := fault.New(fault.Unavailable, "the connection was lost")
-	// second makes the second clone fail with err. If done is set, the clone is made, and only its
-	// reply is lost.
+	// second returns a hook that makes the second clone fail with err. If done is set, the clone is
+	// made, and only its reply is lost.
 	second := func(err error, done bool) func(int32, func() error) error {
 		return func(n int32, clone func() error) error {
 			if n != 2 {
@@ -104,7 +111,7 @@ func TestCopiesOfPiecesFail(t *testing.T) {
 		name    string
 		onClone func(int32, func() error) error
 		onPart  func(*cluster.Part, func() error) error
-		fails   bool
+		fails   bool // The copy fails. Otherwise the gateway works around the fault.
 	}{
 		{name: "nothing"},
 		{name: "a clone", onClone: second(lost, false)},
@@ -129,6 +136,7 @@ func TestCopiesOfPiecesFail(t *testing.T) {
 			t.Parallel()
 			s := newSite(t, 1, 2)
 			s.bucket("box")
+			// The source has three parts. The range leaves out its first and last 100 bytes.
 			body := strings.Repeat("0123456789abcdefg", cluster.MinPartBytes/17+1)
 			etags := make([]string, 3)
 			id := s.want(200, "", ask{method: "POST", target: "/box/from?uploads"}).between("UploadId")
@@ -139,7 +147,8 @@ func TestCopiesOfPiecesFail(t *testing.T) {
 			s.want(200, "", ask{method: "POST", target: "/box/from?uploadId=" + id, body: completeXML(etags...)})
 			all := strings.Repeat(body, 3)[100 : 3*len(body)-100]
 
-			// 1. Copy the range, first while the step fails, then again.
+			// 1. Copy the range through the faulty gateway. If that fails, repeat it without the
+			//    fault.
 			f := &faulty{Topology: s.topology, onClone: tc.onClone, onPart: tc.onPart}
 			other := s.through(f)
 			defer other.gateway.Stop()
@@ -160,7 +169,7 @@ func TestCopiesOfPiecesFail(t *testing.T) {
 				body: completeXML(got.between("ETag"), last.header.Get("Etag"))})
 			s.want(204, "", ask{method: "DELETE", target: "/box/from"})
 
-			// 2. Copy the object.
+			// 2. Copy the whole new object through the faulty gateway.
 			f.clones.Store(0)
 			got = other.do(ask{method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: /box/to"}})
 			if failed := got.between("ETag") == ""; failed != tc.fails {
@@ -170,6 +179,8 @@ func TestCopiesOfPiecesFail(t *testing.T) {
 			if n := s.compareObjects(); n < 2 {
 				t.Errorf("there are only %d objects", n)
 			}
+
+			// 3. Read and delete both objects. A copy that has failed need not exist.
 			for _, key := range []string{"to", "copy"} {
 				got := s.do(ask{method: "GET", target: "/box/" + key})
 				if got.status == 404 && tc.fails && key == "copy" {
@@ -193,17 +204,20 @@ func TestCopiesOfPiecesFail(t *testing.T) {
 func (s *site) compareObjects() (n int) {
 	s.t.Helper()
 	var sizes sync.Map
+	// Collect the sizes of all stored objects.
 	for _, o := range s.cluster.Objects {
 		must.Succeed(s.t, o.EachObject(s.t.Context(), func(id cluster.ObjectID, size int64) error {
 			sizes.Store(id, size)
 			return nil
 		}))
 	}
+
+	// Each link must find its object, which is then crossed off. What remains are orphans.
 	var found atomic.Int64
 	for _, ns := range s.cluster.Names {
-		must.Succeed(s.t, ns.EachLink(s.t.Context(), func(_ cluster.ServiceID, h cluster.Referrer, size int64) error {
-			if got, _ := sizes.LoadAndDelete(h.Object); got != size {
-				s.t.Errorf("an object of part %d of %q has %v bytes, want %d", h.Part, h.Key, got, size)
+		must.Succeed(s.t, ns.EachLink(s.t.Context(), func(_ cluster.ServiceID, ref cluster.Referrer, size int64) error {
+			if got, _ := sizes.LoadAndDelete(ref.Object); got != size {
+				s.t.Errorf("an object of part %d of %q has %v bytes, want %d", ref.Part, ref.Key, got, size)
 			}
 			found.Add(1)
 			return nil

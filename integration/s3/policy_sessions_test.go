@@ -21,12 +21,15 @@ func TestPoliciesAboutTemporaryKeys(t *testing.T) {
 	out, err := s.stsOf(&s.alice).GetSessionToken(t.Context(), &sts.GetSessionTokenInput{})
 	must.Succeed(t, err)
 	temporary := s.s3With(out.Credentials.AccessKeyId, out.Credentials.SecretAccessKey, out.Credentials.SessionToken)
-	before := func(d time.Duration) string {
+	// issuedBefore returns the condition that a temporary key was issued before the time now+d.
+	issuedBefore := func(d time.Duration) string {
 		return `"DateLessThan":{"aws:TokenIssueTime":"` + time.Now().Add(d).UTC().Format(time.RFC3339) + `"}`
 	}
+	// The map has the condition of a Deny statement, and the error that the temporary key must get.
+	// Alice's permanent key must never be denied.
 	for condition, code := range map[string]string{
-		before(time.Hour):  "AccessDenied",
-		before(-time.Hour): "",
+		issuedBefore(time.Hour):                       "AccessDenied",
+		issuedBefore(-time.Hour):                      "",
 		`"Bool":{"aws:MultiFactorAuthPresent":false}`: "AccessDenied",
 	} {
 		s.want(204, "", ask{method: "PUT", target: "/box?policy", body: `{"Statement":{"Effect":"Deny","Principal":"*",
@@ -48,6 +51,7 @@ func TestCreateBucketAlone(t *testing.T) {
 		"X-Amz-Acl: private": "", "X-Amz-Acl: authenticated-read": "AccessDenied",
 		"X-Amz-Bucket-Object-Lock-Enabled: false": "", "X-Amz-Bucket-Object-Lock-Enabled: True": "AccessDenied",
 	} {
+		// The header's value serves as a distinct name for the bucket.
 		_, value, _ := strings.Cut(strings.ToLower(header), " ")
 		status := map[string]int{"": 200, "AccessDenied": 403}[code]
 		s.want(status, code, ask{method: "PUT", target: "/" + value, header: []string{header}, who: m})

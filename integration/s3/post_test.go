@@ -25,12 +25,14 @@ type form struct {
 	noFile   bool
 }
 
+// ask encodes the form as multipart/form-data, and returns the request that posts it to target. The
+// request has no signature of its own, because a form carries that in its fields.
 func (f form) ask(target string) ask {
 	var b bytes.Buffer
 	w := multipart.NewWriter(&b)
-	_ = w.SetBoundary("a-boundary") // the boundary is valid
+	_ = w.SetBoundary("a-boundary") // This fails only for an invalid boundary.
 	for i := 0; i+1 < len(f.fields); i += 2 {
-		_ = w.WriteField(f.fields[i], f.fields[i+1]) // a buffer does not fail
+		_ = w.WriteField(f.fields[i], f.fields[i+1]) // Writes to a buffer do not fail.
 	}
 	if !f.noFile {
 		name := f.filename
@@ -48,7 +50,8 @@ func (f form) ask(target string) ask {
 		header: []string{"Content-Type: " + w.FormDataContentType()}}
 }
 
-// policy returns an encoded policy with these conditions that expires after life.
+// policy returns the base64-encoded policy of a POST form. It has these conditions, and expires
+// after the duration life.
 func policy(life time.Duration, conditions ...string) string {
 	doc := fmt.Sprintf(`{"expiration": %q, "conditions": [%s]}`,
 		time.Now().Add(life).UTC().Format("2006-01-02T15:04:05.000Z"), strings.Join(conditions, ","))
@@ -80,7 +83,10 @@ func v4Fields(u *account.User) (fields []string, conditions []string) {
 // signature.
 func signV4(u *account.User, fields []string, policy string) []string {
 	key := []byte("AWS4" + u.Keys[0].Secret)
-	for _, part := range append(strings.Split(fields[3], "/")[1:], policy) {
+	// A chain of HMACs over the credential's date, region, service and terminator derives the
+	// signing key. One more over the policy gives the signature.
+	credential := fields[3]
+	for _, part := range append(strings.Split(credential, "/")[1:], policy) {
 		h := hmac.New(sha256.New, key)
 		h.Write([]byte(part))
 		key = h.Sum(nil)
@@ -114,6 +120,9 @@ func TestLargeForms(t *testing.T) {
 	if got := s.want(200, "", ask{method: "GET", target: "/box/big"}); got.body != big {
 		t.Errorf("with a field after the file, the object has %d bytes and is wrong", len(got.body))
 	}
+
+	// These forms are refused: one is cut off, and two have a file outside the policy's range of
+	// sizes.
 	cut := form{fields: fields, file: big}.ask("/box")
 	cut.body = cut.body[:len(cut.body)-10]
 	s.want(400, "MalformedPOSTRequest", cut)

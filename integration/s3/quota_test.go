@@ -19,12 +19,14 @@ func TestQuotas(t *testing.T) {
 	}
 	data := strings.Repeat("x", 40_000)
 	s.want(200, "", ask{method: "PUT", target: "/source/a", body: data})
+	// set sets the quota of a bucket, in which zero means no limit, and waits until it applies.
 	set := func(path string, q limits.Quota) {
 		t.Helper()
 		manage[any](s, 200, "PATCH", path, fmt.Sprintf(`{"limits":{"quotaBytes":%d,"quotaObjects":%d}}`, q.Bytes,
 			q.Objects))
 		time.Sleep(1100 * time.Millisecond) // gateways cache the record of a bucket for a second
 	}
+	// put stores an object in "box". code is the expected error, or "" for success.
 	put := func(code, key, body string) answer {
 		t.Helper()
 		status := 200
@@ -33,6 +35,8 @@ func TestQuotas(t *testing.T) {
 		}
 		return s.want(status, code, ask{method: "PUT", target: "/box/" + key, body: body})
 	}
+
+	// The bucket's quota of bytes refuses a PUT, a form, a copy and a part that do not fit.
 	set("/buckets/box", limits.Quota{Bytes: 100_000})
 	put("", "a", data)
 	put("", "b", data)
@@ -51,13 +55,15 @@ func TestQuotas(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/free/a", body: data})
 	s.want(204, "", ask{method: "DELETE", target: "/box/a"})
 	time.Sleep(300 * time.Millisecond)
-	put("", "c", data) // the deletion has freed the quota at once
+	put("", "c", data) // The deletion has made room for this object.
 
-	set("/buckets/box", limits.Quota{Objects: 5}) // the unfinished upload counts as an object
+	// The bucket has three objects. Its unfinished upload counts as a fourth.
+	set("/buckets/box", limits.Quota{Objects: 5})
 	put("", "d", "x")
 	put("QuotaExceeded", "e", "x")
-	put("", "d", "xx") // replacing an object does not raise the count
+	put("", "d", "xx") // Replacing an object does not raise the count.
 
+	// Remove the bucket's quota, and set one for the account, which covers all its buckets.
 	set("/buckets/box", limits.Quota{})
 	put("", "e", "x")
 	alice := "/users/" + s.alice.ID.String()

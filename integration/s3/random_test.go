@@ -45,7 +45,7 @@ var oddText = []string{"", "0", "1", "-1", "+1", "00", "0x10", "2147483648", "92
 	"Tue, 99 Mar 2007 21:15:45 GMT", "gzip,aws-chunked", "text/html", "url", strings.Repeat("x", 300),
 	strings.Repeat("k/", 513), "0000000000000000"}
 
-// oddKeys are escaped paths.
+// oddKeys are odd object keys, as the escaped part of a path that follows the bucket.
 var oddKeys = []string{"", "/", "/key", "/key/", "//key", "/..", "/../x", "/a/../../b", "/%2e%2e%2f", "/%252e", "/%00",
 	"/%01%1f", "/%ff", "/%5c..%5c", "/" + strings.Repeat("k", 1024), "/" + strings.Repeat("k", 1025), "/%F0%9F%98%80",
 	"/+", "/%2B", "/a%20b", "/.", "/old", "/parts", "/aborted", "/begun", "/put", "/none"}
@@ -91,7 +91,8 @@ func pick[T any](g *generator, list []T) T { return list[g.rng.IntN(len(list))] 
 
 func (g *generator) chance(percent int) bool { return g.rng.IntN(100) < percent }
 
-// next returns a request.
+// next returns a random request. It starts with a valid sample, and may change its method, path,
+// query, headers and body.
 func (g *generator) next() ask {
 	a := pick(g, g.samples).ask
 	a.header = append([]string(nil), a.header...)
@@ -118,6 +119,7 @@ func (g *generator) next() ask {
 	for g.chance(45) {
 		a.header = append(a.header, pick(g, headerNames)+": "+pick(g, oddText))
 	}
+	// Half of the requests keep their body.
 	switch g.rng.IntN(8) {
 	case 0:
 		a.body = pick(g, g.samples).body
@@ -129,7 +131,8 @@ func (g *generator) next() ask {
 	return a
 }
 
-// mutate replaces, removes, repeats and extends parts of a document.
+// mutate makes one to three random changes to an XML document. Each change affects one tag, or one
+// text between tags.
 func (g *generator) mutate(doc string) string {
 	parts := regexp.MustCompile(`<[^>]*>|[^<]+`).FindAllString(doc, -1)
 	for range 1 + g.rng.IntN(3) {
@@ -138,21 +141,23 @@ func (g *generator) mutate(doc string) string {
 		}
 		i := g.rng.IntN(len(parts))
 		switch g.rng.IntN(5) {
-		case 0:
+		case 0: // Replace the part.
 			parts[i] = pick(g, oddText)
-		case 1:
+		case 1: // Remove it.
 			parts = append(parts[:i:i], parts[i+1:]...)
-		case 2:
+		case 2: // Double it.
 			parts = append(parts[:i:i], append([]string{parts[i]}, parts[i:]...)...)
-		case 3:
+		case 3: // Append text to it.
 			parts[i] += html.EscapeString(pick(g, oddText))
-		case 4:
+		case 4: // Repeat it up to 39 times.
 			parts[i] = strings.Repeat(parts[i], g.rng.IntN(40))
 		}
 	}
 	return strings.Join(parts, "")
 }
 
+// escapeSpaces escapes only the characters that cannot stand in the query of a request line, such
+// as spaces. It leaves "%" and "&" alone, so that odd values stay odd.
 func escapeSpaces(s string) string {
 	return strings.NewReplacer(" ", "%20", "#", "%23", "\"", "%22", "<", "%3C", ">", "%3E").Replace(s)
 }
@@ -168,7 +173,7 @@ func TestRandomRequests(t *testing.T) {
 	}
 	s := newSite(t, 2, 2)
 	g := &generator{rng: rand.New(rand.NewPCG(seed, 0)), samples: s.samples()}
-	classes := map[int]int{}
+	classes := map[int]int{} // counts the replies by the first digit of their status
 	failures := 0
 	for i := range count {
 		// Now and then, recreate the buckets and objects that the random requests may have deleted.
@@ -178,6 +183,7 @@ func TestRandomRequests(t *testing.T) {
 			}
 		}
 		a := g.next()
+		// Alice signs three requests in five, bob signs one, and one is anonymous.
 		who := pick(g, []*account.User{&s.alice, &s.alice, &s.alice, &s.bob, nil})
 		w := pick(g, ways)
 		req := s.request(a)
@@ -192,7 +198,8 @@ func TestRandomRequests(t *testing.T) {
 			continue
 		}
 		classes[got.status/100]++
-		// A health check gets a reply without a request id (see gateway/request_route.go).
+		// The gateway takes OPTIONS / and HEAD / for health checks, whose replies have no request
+		// id (see gateway/request_route.go).
 		isProbeMethod := a.method == "OPTIONS" || a.method == "HEAD"
 		if a.target == "/" && isProbeMethod {
 			continue
@@ -206,6 +213,7 @@ func TestRandomRequests(t *testing.T) {
 		}
 	}
 	t.Logf("%d requests: %v", count, classes)
+	// The requests must be neither too odd nor too tame: at least 5% succeed, and 5% are refused.
 	if classes[2] < count/20 || classes[4] < count/20 {
 		t.Errorf("too few replies of a class: %v", classes)
 	}
@@ -215,6 +223,7 @@ func TestRandomRequests(t *testing.T) {
 // exchange sends a request. Unlike send, it returns an error of the HTTP client instead of ending
 // the test.
 func (s *site) exchange(req *http.Request) (answer, error) {
+	// The signer needed the host in the URL, but the request line must have only the path.
 	if rest, ok := strings.CutPrefix(req.URL.Opaque, "//"); ok {
 		req.URL.Opaque = rest[strings.IndexByte(rest, '/'):]
 	}
@@ -228,8 +237,9 @@ func (s *site) exchange(req *http.Request) (answer, error) {
 	return answer{resp.StatusCode, resp.Header, string(b)}, err
 }
 
-// controlReference matches references to characters that XML 1.0 forbids. Listings contain them,
-// as in S3 (docs/reference/s3.md).
+// controlReference matches numeric character references in XML. As in S3, a listing uses them even
+// for control characters, which XML 1.0 forbids (docs/reference/s3.md). So they must be removed
+// before a reply is parsed.
 var controlReference = regexp.MustCompile(`&#x?[0-9A-Fa-f]+;`)
 
 // wellFormed describes what is wrong with a reply. It returns "" if the reply is well-formed.
@@ -256,6 +266,8 @@ func wellFormed(method string, got answer) string {
 	case got.status >= 400 && !hasErrorDocument:
 		return "an error without a document"
 	}
+
+	// A body that claims to be XML must parse to its end.
 	if got.header.Get("Content-Type") == "application/xml" && strings.HasPrefix(got.body, "<?xml") {
 		dec := xml.NewDecoder(strings.NewReader(controlReference.ReplaceAllString(got.body, "")))
 		for {
