@@ -38,10 +38,10 @@ func TestDownloadIsTriedAgain(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		fault  http.HandlerFunc
-		faults int32  // how many requests get the fault
+		faults int32  // how many of the first requests the proxy answers with fault
 		limit  string // the timeout of each try, in seconds
-		want   string
-		exit   int
+		want   string // a text that retry.sh must print
+		exit   int    // the exit code that retry.sh must have
 	}{
 		{"stalls once", stall, 1, "5", "go timed out in try 1 of 4", 0},
 		{"fails three times", fail, 3, "300", "go failed in try 3 of 4", 0},
@@ -93,6 +93,8 @@ func stepsOf(t *testing.T, tier string) []string {
 // checkSteps checks that a CI script runs the steps that its help lists, that the manual names
 // them, and that the script refuses an unknown step.
 func checkSteps(t *testing.T, tier string) {
+	// In the script, each step is a line that calls the shell function "suite" with the step's
+	// name.
 	var suites []string
 	calls := regexp.MustCompile(`\bsuite ([a-z0-9]+) (?:make|run|faults) `)
 	for _, call := range calls.FindAllStringSubmatch(readDocument(t, tier), -1) {
@@ -109,6 +111,8 @@ func checkSteps(t *testing.T, tier string) {
 			t.Errorf("docs/reference/testing.md lacks the step %s", step)
 		}
 	}
+
+	// None of these is the name of a step, although some contain one or are a part of one.
 	for _, name := range []string{"rac", "", "cross long", "chart upgrades", "*"} {
 		if out, exit := script(t, nil, tier, steps[0], name); exit != 2 || !strings.Contains(out, "no step") {
 			t.Errorf("the step %q: exit code %d, want 2:\n%s", name, exit, out)
@@ -121,9 +125,11 @@ func checkSteps(t *testing.T, tier string) {
 // exist. Otherwise a change in a folder that was moved would not run its step.
 func TestConcernedSteps(t *testing.T) {
 	t.Parallel()
+
+	// Each row of the table in the script has the name of a step, and then prefixes of paths.
 	_, table, _ := strings.Cut(readDocument(t, ".ci/concerned"), "table='\n")
 	table, _, _ = strings.Cut(table, "'")
-	var all strings.Builder
+	var allPaths strings.Builder
 	for row := range strings.Lines(table) {
 		for _, path := range strings.Fields(row)[1:] {
 			files, err := filepath.Glob("../" + path + "*")
@@ -131,15 +137,17 @@ func TestConcernedSteps(t *testing.T) {
 			if len(files) == 0 {
 				t.Errorf(".ci/concerned names %s, and no path begins like that", path)
 			}
-			all.WriteString(path + "\n")
+			allPaths.WriteString(path + "\n")
 		}
 	}
+
+	// The script reads the changed files, one on each line, and prints the steps to run.
 	for changed, want := range map[string]string{
 		"": "",
 		"nameserver/cut.go\ndocs/design/names.md\n": "",
 		"docs/backup.md\n":                          "packages",
 		"contrib/helm/a\ngateway/kms/b\n":           "chart kubelet vault",
-		all.String():                                strings.Join(stepsOf(t, ".ci/nightly"), " "),
+		allPaths.String():                           strings.Join(stepsOf(t, ".ci/nightly"), " "),
 	} {
 		cmd := exec.CommandContext(t.Context(), "../.ci/concerned")
 		cmd.Stdin = strings.NewReader(changed)

@@ -27,12 +27,13 @@ func TestDocLinks(t *testing.T) {
 			LookupSym: func(_, _ string) bool { return true },
 		}
 		for _, link := range docLinks(p.Parse(pkg.comment)) {
+			// A link without an import path refers to the package of the comment itself.
 			target := pkg
 			name := link.Name
 			if link.ImportPath != "" {
 				target = packages[link.ImportPath]
 				if target == nil {
-					continue
+					continue // The link leads out of this module.
 				}
 			}
 			if link.Recv != "" {
@@ -55,11 +56,11 @@ type packageNames struct {
 	comment string              // the package comment
 	names   map[string]bool     // what the package declares, as doc links spell it: "Name" or "Type.Method"
 	embeds  map[string][]string // for each interface or struct, the types of this package that it embeds
-	imports map[string]bool
+	imports map[string]bool     // the import paths that the package's files use
 }
 
-// imported resolves the package name in a doc link to an import path, as Go does: either p imports
-// a package of that name, or the name is an import path itself.
+// imported resolves the package name in a doc link to an import path, as Go does. The name can be
+// that of a package which p imports, an import path of this module, or that of a standard package.
 func (p *packageNames) imported(name string, all map[string]*packageNames) (string, bool) {
 	for importPath := range p.imports {
 		if path.Base(importPath) == name {
@@ -143,7 +144,8 @@ func (p *packageNames) add(f *ast.File) {
 	}
 }
 
-// addType adds a type with its fields, or with its methods if it is an interface.
+// addType records the name of a type, and the names of its fields, or of its methods if it is an
+// interface. It also records which types it embeds.
 func (p *packageNames) addType(s *ast.TypeSpec) {
 	p.names[s.Name.Name] = true
 	var members *ast.FieldList

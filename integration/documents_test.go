@@ -12,6 +12,7 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
+// readDocument returns the text of a file, whose name is relative to the root of the repository.
 func readDocument(t *testing.T, name string) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("..", name))
@@ -39,6 +40,8 @@ func block(t *testing.T, document, start string) string {
 // longest one counts.
 func TestPackagePicture(t *testing.T) {
 	t.Parallel()
+
+	// Read the line and the column of each name in the picture.
 	type position struct {
 		pattern      string
 		line, column int
@@ -57,6 +60,8 @@ func TestPackagePicture(t *testing.T) {
 			picture = append(picture, position{name, i, j})
 		}
 	}
+
+	// find returns the longest name in the picture that covers a package, and marks it as used.
 	used := map[string]bool{}
 	find := func(name string) (found position, ok bool) {
 		for _, p := range picture {
@@ -100,6 +105,8 @@ func TestPackagePicture(t *testing.T) {
 func TestLibraries(t *testing.T) {
 	t.Parallel()
 	_, table, _ := strings.Cut(readDocument(t, "ARCHITECTURE.md"), "\n| for | modules |\n")
+	// The table may shorten the path of a module to some of its elements. In go.mod, the lines of
+	// direct dependencies are those without a comment.
 	named := regexp.MustCompile(`[\w.-]+[./][\w./-]+|chromedp`).FindAllString(table, -1)
 	direct := regexp.MustCompile(`(?m)^\t(\S+) v\S+$`).FindAllStringSubmatch(readDocument(t, "go.mod"), -1)
 	if len(direct) == 0 {
@@ -147,6 +154,9 @@ func TestReadmeProgram(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// The README's two commands add ostor to the module. Run them with the path of this source
+	// tree, and then build and vet the program. Each command is at index 1, as in a submatch.
 	commands := regexp.MustCompile(`(?m)^    (go (?:mod edit|get) .*)$`).FindAllStringSubmatch(readme, -1)
 	if len(commands) != 2 {
 		t.Fatalf("README.md has %d commands for a module, want 2", len(commands))
@@ -210,7 +220,8 @@ func TestSite(t *testing.T) {
 			t.Errorf("no message %q in\n%s", want, out)
 		}
 	}
-	if n := strings.Count(out, "docs/"); n != 9 {
+	const pathsInWantedMessages = 9
+	if n := strings.Count(out, "docs/"); n != pathsInWantedMessages {
 		t.Errorf("there are other messages too:\n%s", out)
 	}
 }

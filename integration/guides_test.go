@@ -13,7 +13,8 @@ import (
 // maxGuideWords limits the total length of the guides to what one can read in about two hours.
 const maxGuideWords = 22000
 
-// notFollowed has the sections of guides whose commands no test can run, with the reason.
+// notFollowed lists the sections of the guides whose commands no test can run. Each key is "page:
+// title", and its value is the reason.
 var notFollowed = map[string]string{}
 
 // TestGuides checks that the guides stay short, and that some test runs the commands of each
@@ -29,6 +30,8 @@ func TestGuides(t *testing.T) {
 		t.Errorf("the guides have %d words, want at most %d: move a topic to docs/reference", words, maxGuideWords)
 	}
 
+	// Join the source of all tests, with single spaces, so that a call is found even if it is
+	// wrapped.
 	var tests string
 	for _, text := range readAll(t, "*/*_test.go") {
 		tests += strings.Join(strings.Fields(text), " ")

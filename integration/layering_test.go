@@ -11,12 +11,13 @@ import (
 	"testing"
 )
 
-// arrows says what the packages of this module may import. A name that ends in /... stands for a
-// folder and all packages below it, and "base" stands for the names in the constant base. If
-// several rows cover a package, the row with the longest name counts. So a new package in a folder
-// with a /... row needs its own row only if it must have other imports than its neighbours.
+// arrows maps each package of this module to the packages that it may import. A name that ends in
+// /... stands for a folder and all packages below it. "base" stands for the packages of the lowest
+// layer, and "all" for any package. If several rows cover a package, the row with the longest name
+// counts. So a new package in a folder with a /... row needs its own row only if it must have other
+// imports than its neighbours.
 var arrows = map[string]string{
-	// The lowest layer. No package here knows S3, a server or a store.
+	// These packages are the lowest layer. None of them knows S3, a server or a store.
 	"internal/fault":           "",
 	"internal/version":         "",
 	"internal/text/...":        "internal/text/parse internal/fault",
@@ -27,11 +28,11 @@ var arrows = map[string]string{
 	"internal/mounts":          "base",
 	"internal/settings":        "base",
 
-	// These parts of observe and base use each other.
+	// These two packages need more than the row for internal/observe/... allows.
 	"internal/observe/accesslog": "base",
 	"internal/observe/metrics":   "internal/cluster base",
 
-	// Vocabulary, formats and calls.
+	// These packages define the shared types, the formats and the remote calls.
 	"internal/cluster/...":  "internal/cluster internal/cluster/overflow internal/testkit/longtest base",
 	"internal/control/...":  "internal/control base",
 	"internal/rpc/...":      "internal/rpc/role internal/rpc/unauthenticated base", // It only carries bytes.
@@ -49,7 +50,7 @@ var arrows = map[string]string{
 		"fsbackend fsbackend/lease internal/ops/loss internal/settings/stored internal/cluster base",
 	"internal/health/report": "internal/health/... discovery/... fsbackend internal/observe/... internal/cluster base",
 
-	// The engine.
+	// These packages are the storage engine.
 	"fsbackend":            "base",
 	"fsbackend/...":        "fsbackend base",
 	"fsbackend/attributes": "internal/mounts base",
@@ -63,7 +64,7 @@ var arrows = map[string]string{
 	"objserver/objrpc": "internal/cluster internal/rpc internal/rpc/wire base",
 	"nameserver": "nameserver/internal/... nameserver/replica fsbackend fsbackend/store discovery " +
 		"internal/ops/relocate internal/space/... internal/cluster/... base",
-	"nameserver/internal/...": "internal/cluster base", // These define formats, and read no store.
+	"nameserver/internal/...": "internal/cluster base", // These packages define formats, and read no store.
 	"nameserver/replica":      "fsbackend fsbackend/store internal/cluster base",
 	"nameserver/namerpc":      "internal/cluster internal/rpc internal/rpc/wire base",
 
@@ -79,8 +80,8 @@ var arrows = map[string]string{
 	"discovery/cfgd/...": "discovery/cfgd/raftlog discovery/authority discovery/configuration internal/control " +
 		"internal/rpc/role internal/rpc/unauthenticated internal/cluster base",
 
-	// The gateway knows the servers only through the contracts, and its parts do not know the
-	// gateway.
+	// The gateway knows the servers only through the contracts in internal/cluster. The packages
+	// below gateway/ do not import package gateway itself.
 	"gateway":     "gateway/... discovery internal/iam/... internal/cluster/... base",
 	"gateway/...": "gateway/*/... fsbackend internal/control/... internal/s3client internal/cluster/... base",
 	// Protocol and access decisions are pure functions.
@@ -99,7 +100,8 @@ var arrows = map[string]string{
 		"internal/health internal/health/maintenance internal/cluster/... base",
 	"gateway/internal/controlplane": "gateway/*/... internal/iam/... internal/cluster base",
 
-	// Features. The packages for IAM's protocols only translate requests, and package iam decides.
+	// The rest are features. The packages for IAM's protocols only translate requests, and package
+	// iam decides.
 	"internal/iam/...": "internal/iam/... gateway/*/... internal/control/... internal/cluster base",
 	"internal/iam": "internal/iam/entity internal/iam/miniopolicy gateway/access gateway/account gateway/audit " +
 		"internal/iam/adminpolicy gateway/policy gateway/s3 discovery internal/cluster base",
@@ -108,7 +110,7 @@ var arrows = map[string]string{
 	"internal/iam/adminpolicy": "gateway/policy gateway/s3 internal/iam/entity internal/iam/miniopolicy base",
 	"internal/backup/...": "internal/backup/... internal/ops/... daemon backups discovery nameserver/... " +
 		"fsbackend/... gateway/*/... internal/settings/... internal/cli/... internal/cluster/... base",
-	// A repository does not know what it stores, and a backend not what its files mean.
+	// A repository does not know what it stores, and a backend does not know what its files mean.
 	"internal/backup/repository": "internal/backup/backend internal/backup/spill fsbackend internal/cluster base",
 	"internal/backup/spill":      "fsbackend base",
 	"internal/backup/backend":    "fsbackend gateway/s3 internal/s3client/... base",
@@ -146,7 +148,7 @@ var arrows = map[string]string{
 	// The console and migrate are clients of the gateway.
 	"console": "gateway/*/... internal/iam/... internal/s3client internal/s3client/s3api " +
 		"internal/cluster/lifecycle base",
-	"console/internal/pagetest": "", // has only tests
+	"console/internal/pagetest": "", // This package has only tests.
 	"migrate/...": "gateway/*/... internal/iam/miniopolicy internal/s3client internal/cli/progress " +
 		"internal/miniodrive internal/cluster internal/cluster/lifecycle base",
 	"internal/miniodrive": "gateway/s3 fsbackend internal/iam/miniopolicy internal/iam/minioapi/envelope base",
@@ -154,7 +156,7 @@ var arrows = map[string]string{
 	// The empty name is the root package of the module.
 	"": "daemon discovery fsbackend gateway/account internal/backup/... " +
 		"internal/cluster base",
-	"daemon":                     "all", // starts the servers of one process
+	"daemon":                     "all", // It starts the servers of one process.
 	"cmd/...":                    "all",
 	"integration/...":            "all",
 	"internal/testkit/...":       "",
@@ -166,7 +168,7 @@ var arrows = map[string]string{
 	"internal/testkit/storetest": "daemon internal/cluster internal/base/passwordcost internal/testkit/shortdir",
 	"internal/testkit/shortdir":  "internal/testkit/must",
 	"internal/testkit/latetest":  "fsbackend fsbackend/fstest/faultfs internal/testkit/...",
-	// A test that needs no gateway must not link one.
+	// testcluster may not import the gateway, so that tests which need no gateway do not link one.
 	"internal/testkit/testcluster": "nameserver objserver discovery fsbackend/... internal/cluster " +
 		"internal/testkit/cleanup internal/testkit/fake internal/testkit/must",
 	"internal/testkit/testgateway": "gateway gateway/account internal/cluster internal/testkit/...",
@@ -239,6 +241,8 @@ func rule(from string) (allowed string, listed bool) {
 	if listed {
 		return allowed, true
 	}
+
+	// Take the /... row of the nearest folder, starting with the package's own.
 	for dir := from; dir != "." && !listed; dir = path.Dir(dir) {
 		allowed, listed = arrows[dir+"/..."]
 	}

@@ -6,19 +6,18 @@ package gorules
 
 import "github.com/quasilyte/go-ruleguard/dsl"
 
-// stepAfterFailure finds calls of cmp.Or on errors in which an argument after the first one calls a
-// function. Go evaluates all arguments, so that function runs although the step before it has
-// failed.
+// stepAfterFailure is a lint rule against chains such as cmp.Or(first(), second()) on errors. Go
+// evaluates all arguments, so second runs even if first has failed.
 func stepAfterFailure(m dsl.Matcher) {
 	m.Match(`cmp.Or($_, $*later)`, `cmp.Or[$_]($_, $*later)`).
 		Where(m["$$"].Type.Implements("error") && m["later"].Contains(`$_($*_)`)).
 		Report(`cmp.Or evaluates all arguments, also after an error: check each step with if`)
 }
 
-// decisionByWording finds product code that searches the text of an error. Such code changes its
-// behaviour when somebody rewords the error, or when the error quotes a key or a file name with the
-// same words. A search for a line break is allowed. Where another program, or a release of ostor,
-// offers nothing but a text, say so with nolint.
+// decisionByWording is a lint rule against product code that searches the text of an error. Such
+// code changes its behaviour when somebody rewords the error, or when the error quotes a key or a
+// file name with the same words. A search for a line break is allowed. Code that has only a text to
+// go by, because the error comes from another program or an older release, needs a nolint comment.
 func decisionByWording(m dsl.Matcher) {
 	isProduct := func(text dsl.Var) bool {
 		return !m.File().Name.Matches(`_test\.go$`) &&
@@ -26,6 +25,8 @@ func decisionByWording(m dsl.Matcher) {
 	}
 	const advice = `decide by the kind or the type of an error, not by its wording: see fault.Tag`
 
+	// The text of the error is used directly: by a function of package strings, in a comparison or
+	// a scan, by a regular expression, or in a switch.
 	m.Match(`strings.$f($err.Error(), $text, $*_)`, `strings.$f(strings.ToLower($err.Error()), $text, $*_)`).
 		Where(m["err"].Type.Implements("error") && isProduct(m["text"]) &&
 			m["f"].Text.Matches(`^(Contains|Has|Cut|Index|LastIndex|Equal|Replace|Split|Trim(Prefix|Suffix))`)).
@@ -51,9 +52,9 @@ func decisionByWording(m dsl.Matcher) {
 		Report(advice)
 }
 
-// stepInCondition finds an assignment, a send or a bare call in the head of an if or a switch. Such
-// a step has a lasting effect, but looks like a part of the condition. A declaration with := is
-// allowed there.
+// stepInCondition is a lint rule against an assignment, a send or a bare call in the head of an if
+// or a switch. Such a statement has a lasting effect, but looks like a part of the condition. A
+// declaration with := is allowed there.
 func stepInCondition(m dsl.Matcher) {
 	const advice = `this step hides in a condition: give it a line of its own`
 

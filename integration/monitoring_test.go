@@ -22,24 +22,29 @@ func TestAlerts(t *testing.T) {
 	if err != nil || len(tests) == 0 {
 		t.Fatalf("tests of the alerts: %v, %v", tests, err)
 	}
-	fired := ""
+
+	// A test that makes an alert fire has the alert's name in the labels that it expects.
+	testTexts := ""
 	for _, name := range tests {
-		fired += readDocument(t, strings.TrimPrefix(name, "../"))
+		testTexts += readDocument(t, strings.TrimPrefix(name, "../"))
 	}
 	alerts := readDocument(t, "contrib/monitoring/ostor.alerts.yml")
 	names := regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(alerts, -1)
 	for _, n := range names {
-		if !strings.Contains(fired, `{alertname="`+n[1]+`"}`) {
+		if !strings.Contains(testTexts, `{alertname="`+n[1]+`"}`) {
 			t.Errorf("no test makes the alert %s fire", n[1])
 		}
 	}
-	books := regexp.MustCompile(`runbook: (\S+)#(\S+)`).FindAllStringSubmatch(alerts, -1)
-	if len(names) == 0 || len(books) != len(names) {
-		t.Errorf("%d alerts have %d runbooks", len(names), len(books))
+
+	// The runbook of an alert is a link to a section of a document.
+	runbooks := regexp.MustCompile(`runbook: (\S+)#(\S+)`).FindAllStringSubmatch(alerts, -1)
+	if len(names) == 0 || len(runbooks) != len(names) {
+		t.Errorf("%d alerts have %d runbooks", len(names), len(runbooks))
 	}
-	for _, b := range books {
-		if !hasSection(readDocument(t, b[1]), b[2]) {
-			t.Errorf("%s has no section #%s", b[1], b[2])
+	for _, link := range runbooks {
+		page, anchor := link[1], link[2]
+		if !hasSection(readDocument(t, page), anchor) {
+			t.Errorf("%s has no section #%s", page, anchor)
 		}
 	}
 
@@ -53,8 +58,8 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// repairsTest is a test for promtool. Two gateways report the same damage of the volume v1, and v2
-// has none.
+// repairsTest is the start of a test file for promtool, with made-up metrics. In them, two gateways
+// report the same damage of the volume v1, and the volume v2 has no damage.
 const repairsTest = `tests:
   - interval: 1m
     input_series:
@@ -92,6 +97,10 @@ func TestPanelsOfRepairs(t *testing.T) {
 			queries[p.Title] = p.Targets[0].Expr
 		}
 	}
+
+	// Add a case for each panel and each choice of the dashboard's variable $volume. Damage that
+	// two gateways report must count once. The volume "silent" has no metrics at all, so its panels
+	// must show no value instead of 0.
 	test := repairsTest
 	for _, tc := range []struct{ panel, volume, want string }{
 		{"Repaired objects", ".*", "{value: 7}"},
@@ -111,8 +120,8 @@ func TestPanelsOfRepairs(t *testing.T) {
 			strings.ReplaceAll(queries[tc.panel], "$volume", tc.volume), tc.want)
 	}
 
-	// The table in the manual is generated from the real metrics, so it shows whether a name
-	// exists.
+	// Check that the made-up metrics and the queries use real names. The table in the manual is
+	// generated from the real metrics, so it has all names that exist.
 	manual := readDocument(t, "docs/reference/metrics.md")
 	for _, name := range regexp.MustCompile(`ostor_\w+`).FindAllString(test, -1) {
 		if !strings.Contains(manual, "| `"+name+"`") && !strings.Contains(manual, "| `"+name+"{") {

@@ -14,10 +14,12 @@ import (
 const viperModule = "github.com/spf13/viper"
 
 // TestPrescribedModules checks that ostor uses the libraries that it is required to use. go.mod
-// must require each of them directly, and our code in the program or the simulator must import it.
-// A blank import does not count.
+// must require each of them directly, and our code in the program ostor or in the simulator
+// ostor-fuse must import it. A blank import does not count. Only one file may import viper.
 func TestPrescribedModules(t *testing.T) {
 	t.Parallel()
+
+	// List the source files of this module that are compiled into the two programs.
 	list := exec.Command("go", "list", "-deps", "-f",
 		`{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`,
 		"./cmd/ostor", "./integration/ostor-fuse")
@@ -25,6 +27,8 @@ func TestPrescribedModules(t *testing.T) {
 	list.Stderr = t.Output()
 	files, err := list.Output()
 	must.Succeed(t, err)
+
+	// For each of the libraries, collect the files that import it.
 	users := map[string][]string{"github.com/hanwen/go-fuse/v2": nil, "github.com/dgraph-io/badger/v4": nil,
 		"github.com/gorilla/mux": nil, "github.com/prometheus/client_golang": nil, viperModule: nil}
 	for line := range strings.Lines(string(files)) {

@@ -25,6 +25,9 @@ func TestReadsHaveLimits(t *testing.T) {
 	if err != nil {
 		t.Skipf("this is no git checkout: %v", err)
 	}
+
+	// Besides the files in ownFiles, allow reads of /proc and /etc, the loading of AWS profiles by
+	// package profile, and the gateway's calls of ReadAll.
 	limited := regexp.MustCompile(`"/(proc|etc)/|^internal/s3client/profile/.*LoadDefaultConfig|^gateway/.*ReadAll`)
 	for line := range strings.Lines(string(out)) {
 		if file, _, _ := strings.Cut(line, ":"); !slices.Contains(ownFiles, file) && !limited.MatchString(line) {

@@ -11,7 +11,7 @@ import (
 )
 
 // TestUnits lets systemd-analyze check the systemd units in contrib. The exposure score that its
-// security check gives each unit must stay below 2 of 10.
+// security check gives each unit must be at most 2 of 10.
 func TestUnits(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
@@ -38,6 +38,8 @@ func TestUnits(t *testing.T) {
 		if reloads != wantReload {
 			t.Errorf("%s has ExecReload: %t", name, reloads)
 		}
+
+		// Each unit that can make backups must first check that systemd has read their passphrase.
 		const guard = "+/usr/local/bin/ostor --guard-passphrase /etc/ostor/backup.env"
 		backsUp := !strings.Contains(name, "cfgd") && !strings.Contains(name, "verify")
 		if guarded := bytes.Contains(unit, []byte(guard)); guarded != backsUp {

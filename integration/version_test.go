@@ -32,6 +32,7 @@ func TestVersionNumber(t *testing.T) {
 		}
 	}
 
+	// The changelog has a heading for each version, the newest first.
 	if unreleased {
 		numbers[len(numbers)-1] += " (not released yet)"
 	}
@@ -57,6 +58,7 @@ func TestVersionNumber(t *testing.T) {
 	}
 }
 
+// versionParts returns the three numbers of a version such as 1.2.0.
 func versionParts(t *testing.T, number string) (parts []int) {
 	t.Helper()
 	for word := range strings.SplitSeq(number, ".") {
@@ -81,6 +83,8 @@ func TestVersionOfBuilds(t *testing.T) {
 		t.Helper()
 		cmd := exec.Command("sh", "-ec", script)
 		cmd.Dir = dir
+		// The time zones differ from UTC, to show that the time in the version does not depend on
+		// them.
 		cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "ROOT=" + releases.Root(t), "TZ=JST-9",
 			"GIT_COMMITTER_DATE=2030-01-02T05:04:05+02:00"}
 		out, err := cmd.CombinedOutput()
@@ -89,6 +93,9 @@ func TestVersionOfBuilds(t *testing.T) {
 		}
 		return strings.TrimSpace(string(out))
 	}
+
+	// expect checks the version that make's script computes in dir, and the version that a program
+	// derives from build information with this main module and these settings.
 	expect := func(want, module string, settings ...debug.BuildSetting) {
 		t.Helper()
 		byMake := shell(`"$ROOT/contrib/packages/version.sh"`)
@@ -97,9 +104,13 @@ func TestVersionOfBuilds(t *testing.T) {
 			t.Errorf("make gives %s and go build gives %s, want %s", byMake, byGo, want)
 		}
 	}
+
+	// Without git, the version is only the number.
 	shell(`mkdir internal && cp -r "$ROOT/internal/version" internal`)
 	expect(version.Number, "ostor")
 
+	// In a checkout, an unreleased version also has the time and the hash of the commit. A change
+	// that is not committed adds "+dirty".
 	hash := shell("git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -q -m a && " +
 		"git rev-parse HEAD")
 	commit := []debug.BuildSetting{{Key: "vcs.revision", Value: hash}, {Key: "vcs.time", Value: "2030-01-02T03:04:05Z"}}
@@ -111,7 +122,8 @@ func TestVersionOfBuilds(t *testing.T) {
 	shell("touch new")
 	expect(want+"+dirty", "ostor", append(commit, debug.BuildSetting{Key: "vcs.modified", Value: "true"})...)
 
-	// Next, the source is a copy in the git repository of a program that embeds ostor.
+	// If the source is a copy in the git repository of a program that embeds ostor, that
+	// repository's commit must not show in the version.
 	shell("mkdir copy && cp -r internal copy")
 	dir = filepath.Join(dir, "copy")
 	expect(version.Number, "example.com/app", commit...)

@@ -49,6 +49,7 @@ func TestWidths(t *testing.T) {
 	}
 }
 
+// columns returns the width of a line, in which a tab counts as four columns.
 func columns(line string) int {
 	return utf8.RuneCountInString(strings.ReplaceAll(line, "\t", "    "))
 }
@@ -56,12 +57,14 @@ func columns(line string) int {
 // textLimits returns the maximum width of each line of a Markdown document. Zero means no limit.
 func textLimits(lines []string) []int {
 	limits := make([]int, len(lines))
-	code := false
+	inCodeBlock := false
 	for i, line := range lines {
 		if strings.HasPrefix(strings.TrimSpace(line), "```") {
-			code = !code
+			inCodeBlock = !inCodeBlock
 		}
-		if !code && !strings.HasPrefix(line, "|") && !strings.HasPrefix(line, "    ") {
+
+		// Code blocks, rows of tables and indented code have no limit.
+		if !inCodeBlock && !strings.HasPrefix(line, "|") && !strings.HasPrefix(line, "    ") {
 			limits[i] = maxText
 		}
 	}
@@ -69,7 +72,7 @@ func textLimits(lines []string) []int {
 }
 
 // codeLimits returns the maximum width of each line of a Go file. Zero means no limit.
-func codeLimits(src []byte, lines int, test bool) []int {
+func codeLimits(src []byte, lines int, isTest bool) []int {
 	limits := make([]int, lines)
 	for i := range limits {
 		limits[i] = maxCode
@@ -97,7 +100,8 @@ func codeLimits(src []byte, lines int, test bool) []int {
 					limits[i] = maxText
 				}
 			}
-		case tok == token.STRING && last > first && test:
+		case tok == token.STRING && last > first && isTest:
+			// In a test, a raw string of several lines has no limit.
 			for i := first; i <= last; i++ {
 				limits[i] = 0
 			}
