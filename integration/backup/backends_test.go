@@ -26,6 +26,8 @@ import (
 // new host. Then it backs up the restored store to the same repository, prunes, and restores once
 // more. It returns the host of that last restore.
 func roundTrip(t *testing.T, repo repository) *host {
+	// The first snapshot has an unfinished upload. The second has three changes, and the last write
+	// is in neither.
 	h := newHost(t).serve("--ns", "2", "--os", "2")
 	h.fill()
 	complete := h.upload("photos/unfinished", content("part", 300_000))
@@ -39,16 +41,23 @@ func roundTrip(t *testing.T, repo repository) *host {
 	h.put("photos/too-late", "x")
 	h.lose()
 
+	// Restore each snapshot with other numbers of servers than the lost store had. The ids of name
+	// servers begin with 08.
 	h.restores(atFirst, repo, "--at", first.Time, "--ns", "1", "--os", "3")
 	h = h.restored(repo, "--ns", "3", "--os", "1")
 	h.shows(atSecond)
 	if servers, _ := filepath.Glob(h.Dir + "/services/08*"); len(servers) != 3 {
 		t.Errorf("the restored store has the name servers %v, want 3", servers)
 	}
+
+	// On the restored store, the upload can be completed, and the deleted object can be brought
+	// back from the first snapshot.
 	complete(h.client)
 	h.run(h.bucketCommand(repo, "photos/holiday/small", "--at", first.Time))
 	h.wantContent("photos/holiday/small", content("small", 5000))
 
+	// The restored store continues the repository. With --backup-keep, a backup prunes older
+	// snapshots.
 	if third := h.backUp(repo); third.Written > first.Written/4 {
 		t.Errorf("the backup of the restored store writes its contents again: %+v after %+v", third, first)
 	}
@@ -62,8 +71,12 @@ func roundTrip(t *testing.T, repo repository) *host {
 	return last
 }
 
+// now returns the present time in the form that flags such as --backup-keep take.
 func now() string { return time.Now().UTC().Format(time.RFC3339Nano) }
 
+// TestBackupToEncryptedDirectory checks a backup and restore through an encrypted repository, whose
+// passphrase can come from a file or a variable. No file of the repository may reveal a name,
+// contents or a key.
 func TestBackupToEncryptedDirectory(t *testing.T) {
 	begin(t)
 	repo := newDirectory(t)
@@ -96,7 +109,8 @@ func TestBackupToLockedBucket(t *testing.T) {
 		"<DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule></ObjectLockConfiguration>")
 	roundTrip(t, vault.byProfile("s3://vault/site one"))
 
-	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", 1000)
+	const pageSize = 1000
+	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", pageSize)
 	must.Succeed(t, err)
 	for key, e := range listing {
 		if len(e.Versions) > 1 || len(e.Uploads) > 0 || !strings.HasPrefix(key, "site one/") {
@@ -105,6 +119,8 @@ func TestBackupToLockedBucket(t *testing.T) {
 	}
 }
 
+// TestBackupToOtherStores checks backups and restores with a repository on MinIO, and one on
+// Garage.
 func TestBackupToOtherStores(t *testing.T) {
 	minio := os.Getenv("OSTOR_MINIO")
 	others := os.Getenv("OSTOR_STORES")
@@ -117,10 +133,13 @@ func TestBackupToOtherStores(t *testing.T) {
 	}
 	t.Run("minio", func(t *testing.T) {
 		t.Parallel()
-		s, c := newSite(t, "")
+		const defaultRegion = ""
+		s, c := newSite(t, defaultRegion)
 		cmd := s.MinIO(t.Context(), filepath.Join(minio, "minio"))
 		cmd.Env = append(cmd.Env, "MINIO_CI_CD=on")
 		harness.Start(t, cmd, syscall.SIGKILL)
+
+		// Wait until MinIO is healthy and lists its buckets.
 		c.await(200, "GET", "minio/health/cluster")
 		c.await(200, "GET", "")
 		c.put("vault", "", "X-Amz-Bucket-Object-Lock-Enabled: true")

@@ -25,12 +25,15 @@ func backedUp(t *testing.T) (*host, repository, facts) {
 	return h, repo, h.view()
 }
 
+// stopAndCheck stops the store, and lets fsck check it, including the contents of all objects.
 func (h *host) stopAndCheck() {
 	h.Helper()
 	h.Stop()
 	h.ctl("fsck", "--payloads")
 }
 
+// TestPrefixReturns checks that a restore of one prefix into a running store brings back the
+// deleted and overwritten objects below it, and changes nothing else.
 func TestPrefixReturns(t *testing.T) {
 	h, repo, want := backedUp(t)
 	for _, key := range []string{"holiday/large", "holiday/sse-kms", "holiday/sse-s3-parts", "copy"} {
@@ -41,6 +44,7 @@ func TestPrefixReturns(t *testing.T) {
 	h.delete("ledger/year")
 	damaged := h.view()
 
+	// A dry run names the objects that a restore would change, and changes none.
 	plan := h.run(h.bucketCommand(repo, "photos/holiday/", "--dry-run"))
 	for key, changes := range map[string]bool{"large": true, "small": true, "tiny": false} {
 		if strings.Contains(plan, "holiday/"+key) != changes {
@@ -50,10 +54,13 @@ func TestPrefixReturns(t *testing.T) {
 	h.run(h.bucketCommand(repo, "photos", "--as", "other", "--dry-run"))
 	h.shows(damaged)
 
+	// With --keep-newer, the deleted objects come back, but the overwritten one stays as it is.
 	h.run(h.bucketCommand(repo, "photos/holiday/", "--keep-newer"))
 	h.wantContent("photos/holiday/small", "overwritten")
 	h.wantContent("photos/holiday/large", content("large", 1500_000))
 
+	// Without that flag, the overwritten object comes back too. An object that the snapshot lacks
+	// stays.
 	h.run(h.bucketCommand(repo, "photos/holiday/"))
 	h.wantContent("photos/holiday/new", "stays")
 	got := h.view()
@@ -64,6 +71,7 @@ func TestPrefixReturns(t *testing.T) {
 	h.stopAndCheck()
 }
 
+// TestVersionsReturn checks the restore of a versioned bucket into a running store.
 func TestVersionsReturn(t *testing.T) {
 	h, repo, _ := backedUp(t)
 	var versions []string
@@ -73,11 +81,16 @@ func TestVersionsReturn(t *testing.T) {
 	h.put("ledger/secret", content("secret", 9000), sse+": AES256")
 	h.backUp(repo)
 	want := h.view()
+
+	// Versions that were deleted for good come back with their ids.
 	h.delete(versions[0])
 	h.delete(versions[2])
 	h.run(h.bucketCommand(repo, "ledger"))
 	h.shows(want)
 
+	// Keys that were hidden or overwritten since the backup show their saved contents again. The
+	// overwriting version stays in the history, and a key that was hidden at the backup stays
+	// hidden.
 	h.delete("ledger/year")
 	ransom := h.put("ledger/secret", "pay")
 	h.run(h.bucketCommand(repo, "ledger"))
@@ -86,19 +99,23 @@ func TestVersionsReturn(t *testing.T) {
 	h.wantContent("ledger/secret?versionId="+ransom, "pay")
 	h.do(404, "GET", "ledger/hidden", "")
 
+	// A second restore changes nothing.
 	once := h.view()
 	h.run(h.bucketCommand(repo, "ledger"))
 	h.shows(once)
 	h.stopAndCheck()
 }
 
+// TestRestoreUnderAnotherName checks that --as restores a bucket or a prefix under a new name and
+// leaves the original alone, even though the cluster key was rotated after the backup.
 func TestRestoreUnderAnotherName(t *testing.T) {
 	h, repo, want := backedUp(t)
 	h.ctl("rotate-cluster-key")
-	for _, c := range [][2]string{{"photos", "new-photos"}, {"ledger", "new-ledger"},
+	for _, pair := range [][2]string{{"photos", "new-photos"}, {"ledger", "new-ledger"},
 		{"photos/holiday/", "photos/restored/"}, {"photos/holiday/", "new-prefix/2020/"}} {
-		h.run(h.bucketCommand(repo, c[0], "--as", c[1]))
-		same(t, h.view().below(path.Clean(c[1])+"/"), want.below(path.Clean(c[0])+"/"))
+		from, to := pair[0], pair[1]
+		h.run(h.bucketCommand(repo, from, "--as", to))
+		same(t, h.view().below(path.Clean(to)+"/"), want.below(path.Clean(from)+"/"))
 	}
 	same(t, h.view().without("new-").without("photos/restored/"), want)
 
@@ -113,6 +130,7 @@ func TestRestoreUnderAnotherName(t *testing.T) {
 	h.stopAndCheck()
 }
 
+// deleteBucket deletes all versions and uploads in a bucket, and then the bucket itself.
 func (h *host) deleteBucket(name string) {
 	h.Helper()
 	for version := range h.view().below(name + "/") {
@@ -139,6 +157,8 @@ func TestDeletedBucketReturns(t *testing.T) {
 	h.stopAndCheck()
 }
 
+// TestLostContentsReturn removes the files of both object servers. A restore of the buckets must
+// bring back all contents, even though the newest backup was made after the loss.
 func TestLostContentsReturn(t *testing.T) {
 	h, repo, want := backedUp(t)
 	h.Stop()
@@ -146,6 +166,8 @@ func TestLostContentsReturn(t *testing.T) {
 		must.Succeed(t, os.RemoveAll(filepath.Join(h.Dir, "services", server)))
 		h.ctl("accept-loss", "--service", server)
 	}
+
+	// The names are still there, but an object whose bytes are lost answers 410 Gone.
 	h.serve().await(410, "GET", "photos/holiday/large")
 	h.backUp(repo) // A scheduled backup runs before the administrator notices the loss.
 	h.run(h.bucketCommand(repo, "photos"))

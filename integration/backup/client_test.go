@@ -71,6 +71,7 @@ func (c client) await(status int, method, target string) {
 	})
 }
 
+// put creates a bucket, an object or a setting. It returns the id of the new version, if any.
 func (c client) put(target, body string, header ...string) (version string) {
 	c.Helper()
 	return c.do(200, "PUT", target, body, header...).Header.Get("X-Amz-Version-Id")
@@ -81,6 +82,7 @@ func (c client) delete(target string) {
 	c.do(204, "DELETE", target, "")
 }
 
+// wantContent checks that an object has the given content.
 func (c client) wantContent(target, want string) {
 	c.Helper()
 	if got := c.do(200, "GET", target, "").Body; got != want {
@@ -104,29 +106,31 @@ func (c client) upload(target, body string, header ...string) (complete func(cli
 		ID string `xml:"UploadId"`
 	}
 	must.Succeed(c.T, xml.Unmarshal([]byte(c.do(200, "POST", target+"?uploads", "", header...).Body), &begun))
-	running := target + "?uploadId=" + begun.ID
-	etag := c.do(200, "PUT", running+"&partNumber=1", body).Header.Get("ETag")
+	uploadTarget := target + "?uploadId=" + begun.ID
+	etag := c.do(200, "PUT", uploadTarget+"&partNumber=1", body).Header.Get("ETag")
 	return func(c client) {
 		c.Helper()
-		c.do(200, "POST", running, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+
+		c.do(200, "POST", uploadTarget, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+
 			"</ETag></Part></CompleteMultipartUpload>")
 		c.wantContent(target, body)
 	}
 }
 
-// copyRange creates the object to with a multipart upload, whose only part is a copied range of the
-// object from.
-func (c client) copyRange(from, to string, offset, size int) {
+// copyRange copies size bytes of the object source, from offset on, into a new object target. It
+// uses a multipart upload with one copied part.
+func (c client) copyRange(source, target string, offset, size int) {
 	c.Helper()
+
+	// The reply to the start of the upload sets ID, and the reply to the copy sets ETag.
 	var reply struct {
 		ID   string `xml:"UploadId"`
 		ETag string
 	}
-	must.Succeed(c.T, xml.Unmarshal([]byte(c.do(200, "POST", to+"?uploads", "").Body), &reply))
-	running := to + "?uploadId=" + reply.ID
-	must.Succeed(c.T, xml.Unmarshal([]byte(c.do(200, "PUT", running+"&partNumber=1", "", "X-Amz-Copy-Source: "+from,
+	must.Succeed(c.T, xml.Unmarshal([]byte(c.do(200, "POST", target+"?uploads", "").Body), &reply))
+	upload := target + "?uploadId=" + reply.ID
+	must.Succeed(c.T, xml.Unmarshal([]byte(c.do(200, "PUT", upload+"&partNumber=1", "", "X-Amz-Copy-Source: "+source,
 		fmt.Sprintf("X-Amz-Copy-Source-Range: bytes=%d-%d", offset, offset+size-1)).Body), &reply))
-	c.do(200, "POST", running, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+reply.ETag+
+	c.do(200, "POST", upload, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+reply.ETag+
 		"</ETag></Part></CompleteMultipartUpload>")
 }
 
@@ -141,10 +145,14 @@ func (c client) fill() {
 	}
 	c.put("photos/copy", "", "X-Amz-Copy-Source: photos/holiday/large")
 	c.put("photos/holiday/a%20%2B%C3%BC", content("escaped", 3000))
+
+	// Each kind of encryption gets a large, a tiny and a multipart object. SSE-C needs no header
+	// here, because the client adds the customer's key for names that start with "sse-c".
 	for name, header := range map[string][]string{"s3": {sse + ": AES256"}, "kms": {sse + ": aws:kms"}, "c": nil} {
 		c.put("photos/holiday/sse-"+name, content(name, 150_000), header...)
 		c.put("photos/holiday/sse-"+name+"-tiny", name, header...)
-		c.upload("photos/holiday/sse-"+name+"-parts", content(name, 70_000), header...)(c)
+		complete := c.upload("photos/holiday/sse-"+name+"-parts", content(name, 70_000), header...)
+		complete(c)
 	}
 	c.put("ledger/year", content("old", 9000))
 	c.put("ledger/year", content("new", 9000), "X-Amz-Object-Lock-Legal-Hold: ON", "X-Amz-Object-Lock-Mode: COMPLIANCE",
@@ -175,13 +183,16 @@ func (c client) view() facts {
 	for _, b := range all.Buckets {
 		seen[*b.Name] = b.CreationDate.String()
 		c.await(200, "HEAD", *b.Name) // The gateway may have cached that the bucket is missing.
-		listing, err := harness.ListAll(c.Context(), sdk, *b.Name, 1000)
+		const pageSize = 1000
+		listing, err := harness.ListAll(c.Context(), sdk, *b.Name, pageSize)
 		must.Succeed(c.T, err)
 		for key, e := range listing {
 			target := *b.Name + "/" + strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(key))
 			for _, v := range e.Versions {
 				version := target + "?versionId=" + *v.VersionId
 				r := c.do(200, "GET", version, "")
+
+				// Leave out the headers that differ in each reply.
 				for _, name := range []string{"Date", "X-Amz-Request-Id", "X-Amz-Id-2", "X-Amz-Req-Time-Micros"} {
 					r.Header.Del(name)
 				}
@@ -215,12 +226,15 @@ func (f facts) below(prefix string) facts {
 	return some
 }
 
+// without returns a copy of f that lacks the facts whose names start with prefix.
 func (f facts) without(prefix string) facts {
 	f = maps.Clone(f)
 	maps.DeleteFunc(f, func(name, _ string) bool { return strings.HasPrefix(name, prefix) })
 	return f
 }
 
+// bytes returns the total length of the values. For the result of filesOf, that is the size of all
+// files.
 func (f facts) bytes() (n int) {
 	for _, value := range f {
 		n += len(value)

@@ -14,7 +14,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// flip changes one bit of a file.
+// flip changes one bit in the byte at offset at of a file.
 func flip(t *testing.T, name string, at int) {
 	b, err := os.ReadFile(name)
 	must.Succeed(t, err)
@@ -23,10 +23,15 @@ func flip(t *testing.T, name string, at int) {
 	harness.WriteFile(t, name, string(b))
 }
 
+// TestDamagedContentHeals damages the contents of one object in the repository. Verification and
+// restores must report the damage, and the next backup must repair it.
 func TestDamagedContentHeals(t *testing.T) {
 	h, repo, want := backedUp(t)
 	first := h.snapshots(repo)[0]
 	h.run(h.verifyCommand(repo, "--sample", "2%"))
+
+	// Find the large object in the repository by its first 32 bytes. photos/copy has the same
+	// contents.
 	for name, text := range filesOf(t, repo.name+"/contents") {
 		if at := strings.Index(text, content("large", 32)); at >= 0 {
 			flip(t, name, at)
@@ -37,6 +42,8 @@ func TestDamagedContentHeals(t *testing.T) {
 		t.Error("the report must name the object and its copy, and no other")
 	}
 
+	// A full restore fails, unless it may skip the damaged objects. All other objects are then
+	// intact.
 	partial := newHost(t)
 	partial.exits(1, "(?s)damaged.*--skip-damaged", partial.restoreCommand(repo))
 	out, _ := partial.restoreCommand(repo, "--skip-damaged").CombinedOutput()
@@ -52,10 +59,12 @@ func TestDamagedContentHeals(t *testing.T) {
 	}
 	partial.shows(want.without("photos/holiday/large").without("photos/copy"))
 
+	// A restore into the running store must not replace an object with damaged contents.
 	h.put("photos/copy", "newer")
 	h.exits(1, "damaged", h.bucketCommand(repo, "photos/copy"))
 	h.wantContent("photos/copy", "newer")
 
+	// The store still has the right bytes, so the next backup repairs the first snapshot too.
 	if made := h.backUp(repo); made.Healed == 0 || made.Lost != 0 {
 		t.Errorf("the next backup heals nothing: %+v", made)
 	}
@@ -64,7 +73,8 @@ func TestDamagedContentHeals(t *testing.T) {
 }
 
 // TestAnyFileHeals checks that verification notices a damaged file in the repository, and that the
-// next backup repairs it. It flips a bit in, removes and truncates the largest file of each kind.
+// next backup repairs it. It takes the largest file of each kind, and damages it in three ways: by
+// a flipped bit, by removal and by truncation.
 func TestAnyFileHeals(t *testing.T) {
 	h, original, want := backedUp(t)
 	first := h.snapshots(original)[0]
@@ -78,18 +88,26 @@ func TestAnyFileHeals(t *testing.T) {
 			},
 		} {
 			t.Logf("a file of %s is %s", kind, way)
+
+			// Each case damages a fresh copy of the repository.
 			repo := newDirectory(t)
 			must.Succeed(t, os.CopyFS(repo.name, os.DirFS(original.name)))
 			files := filesOf(t, filepath.Join(repo.name, kind))
 			name := slices.MaxFunc(slices.Sorted(maps.Keys(files)),
 				func(a, b string) int { return len(files[a]) - len(files[b]) })
 			damage(name, files[name])
+
+			// The repository has two copies of each file that holds no contents, so a restore can
+			// use the intact one.
 			hasSecondCopy := kind != "contents"
-			if hasSecondCopy && way == "flipped" { // A restore can use the second copy.
+			if hasSecondCopy && way == "flipped" {
 				h.restores(want, repo)
 			}
+
+			// A missing copy does not count as damage, because a killed backup can also leave only
+			// one.
 			const incomplete = "lack their second copy"
-			if hasSecondCopy && way == "removed" { // This is no damage: a killed backup can also leave one copy.
+			if hasSecondCopy && way == "removed" {
 				h.exits(0, incomplete, h.verifyCommand(repo))
 			} else {
 				h.exits(1, "damaged", h.verifyCommand(repo))

@@ -29,13 +29,19 @@ func TestFsckBesideEverything(t *testing.T) {
 	seed := testseed.New(t)
 	h.fill()
 	h.putMany("photos/old/", 200, 70_000)
-	h.Kill() // After a kill, the janitor has the files of an old generation to empty.
+
+	// Kill and restart the store, so that the janitor is busy too: it empties the files that the
+	// killed process has written.
+	h.Kill()
 	h.serve(flags...)
 
 	var others sync.WaitGroup
 	var stop atomic.Bool
 	defer others.Wait()
 	defer stop.Store(true)
+
+	// repeat calls work in the background until the test ends, and returns the counter of the
+	// calls.
 	repeat := func(work func(n int64)) *atomic.Int64 {
 		var n atomic.Int64
 		others.Go(func() {
@@ -51,6 +57,7 @@ func TestFsckBesideEverything(t *testing.T) {
 	}
 	backups := repeat(func(int64) { h.backUp(repo) })
 	moves := repeat(func(n int64) {
+		// 30 moves of 64 slots leave the first name server a few of its 2048.
 		if n < 30 {
 			h.ctl("slots move", "--service", "0800000000000000", "--to", "0800000000000001", "--count", "64")
 		} else {
@@ -58,13 +65,16 @@ func TestFsckBesideEverything(t *testing.T) {
 			time.Sleep(time.Second) // Leave the processors to fsck.
 		}
 	})
+
+	// Every other run of fsck also reads the contents of the objects.
 	enough := func(checks int) bool { return checks >= 40 && moves.Load() >= 10 && backups.Load() >= 3 }
 	for n := 0; !t.Failed() && !enough(n); n++ {
 		h.ctl("fsck", "--share", "50", "--orphan-age", "10s", fmt.Sprint("--payloads=", n%2 == 0))
 	}
 }
 
-// changeSomething changes a key or a bucket that only this client uses.
+// changeSomething makes one random change. name identifies the client, and is a part of the keys
+// and the bucket that it writes, so that clients do not write the same ones.
 func (c client) changeSomething(r *rand.Rand, name string) {
 	key := fmt.Sprintf("photos/%d/%s", r.IntN(40), name)
 	body := content(key, []int{100, 5000, 70_000, 1500_000}[r.IntN(4)])
@@ -73,13 +83,15 @@ func (c client) changeSomething(r *rand.Rand, name string) {
 		c.delete(key)
 		c.delete(fmt.Sprint("photos/old/", r.IntN(200)))
 	case 1:
-		c.upload(key, body)(c)
+		complete := c.upload(key, body)
+		complete(c)
 	case 2:
 		c.put(key, body)
 		c.put(key+"-copy", "", "X-Amz-Copy-Source: "+key)
 	case 3:
 		c.copyRange("photos/holiday/large", key, r.IntN(1000), 1400_000)
 	case 4:
+		// Create a bucket, and delete it while it has an unfinished upload.
 		c.put(name, "")
 		c.upload(name+"/unfinished", body)
 		c.deleteMovingBucket(name)
@@ -111,9 +123,12 @@ func TestFsckContinues(t *testing.T) {
 	h := newHost(t).serve()
 	h.fill()
 	want := h.ctl("fsck")
+
+	// fsck --repair refuses a running store, and --share must be a percentage.
 	h.exits(1, "need a stopped volume", h.Command("ostor-ctl", "fsck", h.Dir, "--repair"))
 	h.exits(2, "want 1 to 100", h.Command("ostor-ctl", "fsck", h.Dir, "--share", "0"))
 
+	// An fsck that a signal has ended fails. The next one continues its work, with the same result.
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {
 		if err := h.strandedFsck().Stop(sig, rig.Timeout); err == nil {
 			t.Errorf("exit code 0 after %v", sig)
@@ -121,6 +136,8 @@ func TestFsckContinues(t *testing.T) {
 		h.serve()
 		h.exits(0, "(?s)continuing the check.*"+want, h.Command("ostor-ctl", "fsck", h.Dir))
 	}
+
+	// An fsck that is left running finishes by itself once the server is back.
 	waiting := h.strandedFsck()
 	h.serve()
 	if err := waiting.Wait(); err != nil || waiting.Printed() != want || strings.Contains(waiting.Log(), "continuing") {
@@ -133,6 +150,8 @@ func TestFsckContinues(t *testing.T) {
 func (h *host) strandedFsck() (p *harness.Process) {
 	rig.Wait.Until(h.T, "a check that is slower than the kill", func() bool {
 		p = harness.Start(h.T, h.Command("ostor-ctl", "fsck", h.Dir, "--share", "1"), syscall.SIGKILL)
+
+		// says returns a condition that holds once fsck has logged the text, or has exited.
 		says := func(text string) func() bool {
 			return func() bool { return !p.Running() || strings.Contains(p.Log(), text) }
 		}
@@ -153,6 +172,8 @@ func (h *host) strandedFsck() (p *harness.Process) {
 func TestFsckOfACopy(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve()
+
+	// Copy the store while it is empty, and then fill the original, so that the two differ.
 	h.Server.Freeze()
 	h.run(exec.Command("cp", "-a", h.Dir, h.Path("copy")))
 	h.Server.Thaw()

@@ -34,6 +34,8 @@ type host struct {
 	client
 }
 
+// newHost returns a host whose store is not started yet. The store trusts proxy headers from this
+// machine, frees garbage at once, and has a KMS that is a file with one key.
 func newHost(t *testing.T) *host {
 	s := rig.NewSmallStore(t)
 	s.Flags = []string{"--trusted-proxy", "127.0.0.0/8", "--garbage-delay", "0s"}
@@ -42,6 +44,7 @@ func newHost(t *testing.T) *host {
 	return &host{Store: s, T: t, s3: &s.Client}
 }
 
+// serve starts the store with additional flags, and returns h.
 func (h *host) serve(flags ...string) *host {
 	h.Helper()
 	h.Serve(flags...)
@@ -54,6 +57,7 @@ func (h *host) lose() {
 	must.Succeed(h.T, os.RemoveAll(h.Home))
 }
 
+// run runs a command that must succeed, and returns its standard output.
 func (h *host) run(cmd *exec.Cmd) string {
 	h.Helper()
 	return harness.Run(h.T, cmd)
@@ -79,6 +83,7 @@ type repository struct {
 	flags, env []string
 }
 
+// newDirectory returns an empty repository in a temporary directory.
 func newDirectory(t *testing.T) repository { return repository{name: shortdir.New(t)} }
 
 func (r repository) withEnv(env ...string) repository {
@@ -96,7 +101,7 @@ func (r repository) withPassphrase(text string) repository {
 }
 
 // shell returns a command that runs script with the environment variables of repo. Its PATH has
-// ostor's programs and Debian's.
+// only ostor's programs, /usr/bin and /bin.
 func (h *host) shell(repo repository, script string) *exec.Cmd {
 	cmd := h.Shell(script)
 	cmd.Env = slices.Concat(cmd.Env, repo.env, []string{"PATH=" + string(h.Programs) + ":/usr/bin:/bin"})
@@ -110,18 +115,24 @@ func (h *host) at(repo repository, args ...string) *exec.Cmd {
 	return cmd
 }
 
+// backupCommand returns the command that backs up the whole store, with contents, to repo.
 func (h *host) backupCommand(repo repository, flags ...string) *exec.Cmd {
 	return h.at(repo.withFlags(flags...), "backup", h.Dir, "--all", "--contents", "--json")
 }
 
+// restoreCommand returns the command that restores a whole store from repo into the host's
+// directory.
 func (h *host) restoreCommand(repo repository, flags ...string) *exec.Cmd {
 	return h.at(repo.withFlags(flags...), "restore", h.Dir, "--all")
 }
 
+// bucketCommand returns the command that restores a bucket, or "bucket/prefix", from repo into the
+// running store.
 func (h *host) bucketCommand(repo repository, bucket string, flags ...string) *exec.Cmd {
 	return h.at(repo.withFlags(flags...), "restore", h.Dir, "--bucket", bucket)
 }
 
+// verifyCommand returns the command that checks repo for damage.
 func (h *host) verifyCommand(repo repository, flags ...string) *exec.Cmd {
 	return h.at(repo.withFlags(flags...), "backup", "--verify")
 }
@@ -134,6 +145,7 @@ type snapshot struct {
 	Written                        int `json:"written_bytes"`
 }
 
+// backUp backs up the store to repo, and returns what the command reports.
 func (h *host) backUp(repo repository, flags ...string) snapshot {
 	h.Helper()
 	return harness.Decode[snapshot](h.T, h.run(h.backupCommand(repo, flags...)))

@@ -30,6 +30,8 @@ func (h *host) refusedEverywhere(repo repository, cause string) {
 	same(h.T, filesOf(h.T, next.Dir), nil)
 }
 
+// TestWrongPassphrase checks that commands refuse a passphrase that is wrong, missing or not
+// needed, and leave the repository and the store unchanged.
 func TestWrongPassphrase(t *testing.T) {
 	h, plain, want := backedUp(t)
 	repo := newDirectory(t)
@@ -38,12 +40,15 @@ func TestWrongPassphrase(t *testing.T) {
 	h.refusedEverywhere(repo.withPassphrase("another horse, another staple"), "wrong passphrase")
 	h.refusedEverywhere(repo, "are encrypted")
 	h.refusedEverywhere(plain.withPassphrase(passphrase), "not encrypted")
+
+	// With --every, the command must exit at once instead of starting its schedule.
 	h.exits(2, "wrong passphrase", h.backupCommand(repo.withPassphrase("another horse"), "--every", "1m"))
 	h.exits(2, "are encrypted", h.backupCommand(repo, "--every", "1m"))
 	h.exits(2, "not encrypted", h.backupCommand(plain.withPassphrase(passphrase), "--every", "1m"))
 	same(t, filesOf(t, repo.name), before)
 	h.shows(want)
 
+	// A key file that is missing or empty is refused before anything is written.
 	unused := newDirectory(t).withFlags("--backup-key-file", h.Path("key"))
 	h.exits(2, h.Path("key"), h.backupCommand(unused))
 	harness.WriteFile(t, h.Path("key"), "\n")
@@ -51,18 +56,24 @@ func TestWrongPassphrase(t *testing.T) {
 	same(t, filesOf(t, unused.name), nil)
 }
 
+// TestUnusableDirectory checks that commands refuse a directory that cannot serve as the store's
+// repository, and change nothing.
 func TestUnusableDirectory(t *testing.T) {
 	h, repo, want := backedUp(t)
+
+	// The path does not exist, or is a regular file.
 	missing := repository{name: h.Path("unmounted/backups")}
 	h.refusedEverywhere(missing, "does not exist|no directory")
 	same(t, filesOf(t, missing.name), nil)
 	h.refusedEverywhere(repository{name: h.Path("kms")}, "not a directory")
 
+	// The repository belongs to another store.
 	before := filesOf(t, repo.name)
 	other := newHost(t).serve()
 	other.exits(1, "another (store|cluster)", other.backupCommand(repo, "--backup-keep", now()))
 	same(t, filesOf(t, repo.name), before)
 
+	// All copies of the repository's header are damaged.
 	for name := range filesOf(t, repo.name+"/header") {
 		flip(t, name, 10)
 	}
@@ -72,6 +83,7 @@ func TestUnusableDirectory(t *testing.T) {
 	h.shows(want)
 }
 
+// TestFullDirectory checks backups to a file system that runs full, and is then enlarged.
 func TestFullDirectory(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to mount a small file system")
@@ -103,6 +115,8 @@ func outgrow(t *testing.T, repo repository, enlarge func()) *host {
 	return h
 }
 
+// TestUnusableBucket checks backups to a bucket that is over its quota, missing, refuses the keys
+// or cannot be reached.
 func TestUnusableBucket(t *testing.T) {
 	begin(t)
 	vault := newHost(t).serve()
@@ -124,9 +138,13 @@ func TestUnusableBucket(t *testing.T) {
 	h.refusedEverywhere(repo, "cannot reach")
 }
 
+// TestBadTargetsAndFlags checks that commands with wrong arguments fail with a message that names
+// the mistake, and change neither the repository nor the store.
 func TestBadTargetsAndFlags(t *testing.T) {
 	h, repo, want := backedUp(t)
 	before := filesOf(t, repo.name)
+
+	// A full restore needs a snapshot from the time that --at names, and an empty directory.
 	next := newHost(t)
 	next.exits(1, "no .*backup", next.restoreCommand(repo, "--at", "2001-01-01T00:00:00Z"))
 	same(t, filesOf(t, next.Dir), nil)
@@ -143,6 +161,8 @@ func TestBadTargetsAndFlags(t *testing.T) {
 	h.exits(2, "backup-keep", h.backupCommand(repo, "--backup-keep", "30"))
 	h.exits(2, "every", h.backupCommand(repo, "--every", "-1m"))
 	h.exits(2, "sample", h.verifyCommand(repo, "--sample", "200%"))
+
+	// A full restore does not overwrite a stopped store either.
 	h.Stop()
 	h.exits(1, "not empty", h.restoreCommand(repo))
 	same(t, filesOf(t, repo.name), before)

@@ -38,7 +38,9 @@ func TestRansomware(t *testing.T) {
 	setUp := blocks[0]
 	backUp := blocks[1]
 	restore := blocks[2]
-	goOn := blocks[3]
+	startNewRepository := blocks[3]
+
+	// The vault is a second store, which holds the repository.
 	vault := newHost(t).serve()
 	repo := vault.byProfile("s3://vault/ostor").withPassphrase(passphrase).withEnv("VAULT=" + vault.Endpoint)
 	h := newHost(t).serve()
@@ -47,28 +49,36 @@ func TestRansomware(t *testing.T) {
 	h.put("photos/later", content("later", 20_000))
 	h.run(h.shell(repo, backUp))
 	want := h.view()
+
+	// Choose a whole second that lies after the last good backup, and before the attack.
 	before := time.Now().Add(time.Second).UTC().Truncate(time.Second)
 	time.Sleep(time.Until(before) + time.Second) // Some S3 servers keep times only to the second.
 
-	// The attack begins.
+	// The attacker overwrites an object, and later destroys the host.
 	h.put("photos/later", "pay")
 	h.backUp(repo) // A scheduled backup saves the damaged object too.
 	h.lose()
-	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", 1000)
+
+	// In the repository, the attacker cannot delete any version, not even a new one. But the
+	// attacker overwrites every file, hides every other one behind a delete marker, and adds a
+	// false header.
+	const pageSize = 1000
+	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", pageSize)
 	must.Succeed(t, err)
-	n := 0
+	attacked := 0
 	for key, e := range listing {
 		target := "vault/" + (&url.URL{Path: key}).EscapedPath()
 		vault.do(403, "DELETE", target+"?versionId="+*e.Versions[0].VersionId, "")
 		vault.do(403, "DELETE", target+"?versionId="+vault.put(target, "encrypted"), "")
-		n++
-		if n%2 == 0 {
+		attacked++
+		if attacked%2 == 0 {
 			vault.delete(target)
 		}
 	}
 	vault.put("vault/ostor/header/0123456789abcdef.7fffffffffff0123456789abcdef", "pay")
 
-	// The operator recovers on a new host.
+	// The operator recovers on a new host. A plain restore fails, and points to --repository-at.
+	// The manual's commands need the variable from the first line of its backup block.
 	next := newHost(t)
 	next.Keys = h.Keys
 	next.exits(1, "--repository-at", next.restoreCommand(repo))
@@ -76,8 +86,10 @@ func TestRansomware(t *testing.T) {
 	restore = regexp.MustCompile(`before=\S+`).ReplaceAllString(restore, "before="+before.Format(time.RFC3339))
 	next.run(next.shell(repo, exports+"\n"+restore))
 	next.serve().shows(want)
+
+	// The damaged repository takes no more backups, so the manual starts a new one.
 	next.exits(1, "damaged", next.backupCommand(repo))
-	next.run(next.shell(repo, exports+"\n"+goOn))
+	next.run(next.shell(repo, exports+"\n"+startNewRepository))
 	next.run(next.verifyCommand(vault.byProfile("s3://vault/ostor-2").withPassphrase(passphrase)))
 
 	// With --at, a restore finds the earlier state of the repository without --repository-at.
@@ -98,8 +110,11 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	first := h.backUp(repo)
 	h.put("photos/a", "saved later")
 	newest := h.backUp(repo)
-	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", 1000)
+	const pageSize = 1000
+	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", pageSize)
 	must.Succeed(t, err)
+
+	// hide puts a delete marker on each file of the repository whose name contains part.
 	hide := func(part string) {
 		for key := range listing {
 			if strings.Contains(key, part) {
@@ -107,21 +122,29 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 			}
 		}
 	}
+
+	// With the newest snapshot hidden, only a restore that asks for the first one works.
 	hide(strings.ReplaceAll(newest.Time, ":", "-"))
 	h.exits(1, "behind a delete marker", h.verifyCommand(repo))
 	h.exits(1, "behind a delete marker", h.bucketCommand(repo, "photos"))
 	h.run(h.bucketCommand(repo, "photos", "--at", first.Time))
+
+	// With all snapshots hidden, a backup must not start afresh unless it is told to.
 	hide("points/")
 	h.exits(1, "(?s)behind delete markers.*--new-repository", h.backupCommand(repo))
-	hide("")
+
+	// The same holds if all files are hidden, and the store has lost its record of the repository.
+	const allFiles = ""
+	hide(allFiles)
 	for name := range filesOf(t, h.Dir+"/control/backups") {
 		if strings.Contains(name, "/place.") {
 			must.Succeed(t, os.Remove(name))
 		}
 	}
 	h.exits(1, "(?s)behind delete markers.*--new-repository", h.backupCommand(repo))
-	// At the time of the newest snapshot, the repository did not have all of that backup yet. The
-	// restore must fail, and not fall back to the snapshot before it.
+
+	// A restore with --at reads the repository as it was at that time, when it did not have all of
+	// the newest backup yet. The restore must fail, and not fall back to the snapshot before it.
 	h.exits(1, "--repository-at", h.bucketCommand(repo, "photos", "--at", newest.Time))
 	h.backUp(repo, "--new-repository")
 	h.run(h.verifyCommand(repo))

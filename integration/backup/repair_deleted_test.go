@@ -28,6 +28,8 @@ func (h *host) repairDeletedFilm() repository {
 	h.put("photos/film", film)
 	h.copyRange("photos/film", "photos/clip", 5, 1<<20)
 	h.backUp(repo)
+
+	// Make the name backup, delete the film, and wait until its object server has learned of that.
 	h.run(h.at(names, "backup", h.Dir, "--all", "--contents=false"))
 	h.delete("photos/film")
 	h.backUp(repo)
@@ -35,6 +37,8 @@ func (h *host) repairDeletedFilm() repository {
 		out, _ := h.Command("ostor-ctl", "inspect", "dump", h.Dir+"/services/1000000000000000").Output()
 		return bytes.Contains(out, []byte("deleted, has clones"))
 	})
+
+	// Damage the last MiB of the film, which the clip does not use.
 	h.Stop()
 	h.rot(film[3<<20:])
 	h.ctl("fsck", "--payloads", "--repair")
@@ -42,10 +46,11 @@ func (h *host) repairDeletedFilm() repository {
 	return repo
 }
 
-// TestDeletedSourceOfACopyComesBack checks that the film which repairDeletedFilm leaves without its
-// bytes can be repaired from the repository, although its object id is still in use. A rebuild must
-// refuse to bring it back. The first repair is made by today's programs and by each release since
-// 0.4.0.
+// TestDeletedSourceOfACopyComesBack starts with an object that was deleted and damaged, and whose
+// name a name backup has brought back: see repairDeletedFilm. fsck --repair must restore its bytes
+// from the repository, although a copy of a range still uses its object id. fsck --rebuild must
+// refuse to bring it back. The programs of the working tree prepare that state, and so does each
+// release since 0.4.0.
 func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 	begin(t)
 	repairers := []string{"today"}
