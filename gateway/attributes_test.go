@@ -16,7 +16,8 @@ import (
 func TestEveryAttributeHasAnExample(t *testing.T) {
 	t.Parallel()
 	examples := slices.Collect(maps.Values(storedAttributes(t)))
-	for name, id := range clustertest.Attributes(t, "..") {
+	const repositoryRoot = ".."
+	for name, id := range clustertest.Attributes(t, repositoryRoot) {
 		if !slices.ContainsFunc(examples, func(a storedAttribute) bool { return a.id == id }) {
 			t.Errorf("cluster.%s has no golden file: add an example to storedAttributes in gateway/golden_test.go",
 				name)
@@ -25,19 +26,23 @@ func TestEveryAttributeHasAnExample(t *testing.T) {
 }
 
 // TestEveryBucketAttributeHasAName checks that the audit log has a name for each setting of a
-// bucket. The log stores a number for a setting without a name. That can't be corrected after a
-// release, because later changes are compared with the stored ones.
+// bucket. For a setting without a name, the log stores the attribute's number. A name cannot be
+// added after a release, because the log compares later changes with the entries that it has
+// stored.
 func TestEveryBucketAttributeHasAName(t *testing.T) {
 	t.Parallel()
-	// Only objects have these attributes, except AttrAddressees. Audit logs already have that one
-	// under its number.
+	// These attributes need no name, because only objects have them. The exception is
+	// AttrAddressees: buckets have it, but existing audit logs already know it by its number.
 	unnamed := []uint16{cluster.AttrRetention, cluster.AttrLegalHold, cluster.AttrSSE, cluster.AttrReplica,
 		cluster.AttrImported, cluster.AttrBegun, cluster.AttrAddressees, cluster.AttrOrder, cluster.AttrACLStamp,
 		cluster.AttrTagsStamp, cluster.AttrRetentionStamp, cluster.AttrLegalHoldStamp}
-	for name, id := range clustertest.Attributes(t, "..") {
+	const repositoryRoot = ".."
+	for name, id := range clustertest.Attributes(t, repositoryRoot) {
 		if slices.Contains(unnamed, id) {
 			continue
 		}
+		// Describe a bucket with only this attribute, as the audit log would. An attribute without
+		// a name appears as "attribute-" and its number.
 		bucket := cluster.Bucket{Attrs: []cluster.Attribute{{ID: id, Value: []byte{1}}}}
 		for spot := range footprint.OfBucket(&bucket) {
 			if strings.HasPrefix(spot.Part, "attribute-") {

@@ -23,7 +23,8 @@ func (w *nullWriter) Write(p []byte) (int, error) { return len(p), nil }
 // benchmark sends the same signed request again and again to a gateway with a fake cluster. The
 // cluster has the bucket "box" with the given attributes.
 func benchmark(b *testing.B, method, target, body string, bucketAttrs ...cluster.Attribute) {
-	fake := newFake(1)
+	const nameServers = 1
+	fake := newFake(nameServers)
 	users := fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}
 	g, err := New(Options{EmbedBytes: -1, Topology: fake, Accounts: users, HoldFor: time.Minute})
 	if err != nil {
@@ -32,18 +33,19 @@ func benchmark(b *testing.B, method, target, body string, bucketAttrs ...cluster
 	id := cluster.BucketID(7)
 	fake.buckets["box"] = cluster.Bucket{Name: "box", ID: id, Owner: 1, Attrs: bucketAttrs}
 
-	// All methods but PUT need objects in the bucket: "key", and 93 more for the listing.
+	// For all methods but PUT, fill the bucket with 94 objects: "key", which GET and HEAD read, and
+	// 93 more for the listing.
 	if method != http.MethodPut {
-		n := fake.names[0]
-		n.entries[id] = map[string]cluster.Entry{}
+		nameServer := fake.names[0]
+		nameServer.entries[id] = map[string]cluster.Entry{}
 		link := cluster.Link{Object: cluster.NewObjectID()}
 		fake.bytes[link] = make([]byte, 4096)
-		n.entries[id]["key"] = cluster.Entry{
+		nameServer.entries[id]["key"] = cluster.Entry{
 			Key: "key", Size: 4096, Content: link, ETag: "d41d8cd98f00b204e9800998ecf8427e",
 		}
 		for i := range 93 {
 			k := "key" + string(rune('a'+i%26)) + string(rune('a'+i/26))
-			n.entries[id][k] = cluster.Entry{
+			nameServer.entries[id][k] = cluster.Entry{
 				Key: k, Size: 4096, Content: link, ETag: "d41d8cd98f00b204e9800998ecf8427e",
 			}
 		}

@@ -12,11 +12,11 @@ import (
 	"ostor/gateway/s3"
 )
 
-// The tests in this file check that what an early step of a request finds out reaches the later
-// steps that need it.
+// The tests in this file check how the steps of a request, such as admission and logging, pass
+// their results to each other.
 
-// sendDirectly lets the gateway answer a signed GET without a connection. When it returns, the
-// request is in the metrics and the log.
+// sendDirectly passes a GET that alice has signed to the gateway's ServeHTTP, without a connection.
+// When sendDirectly returns, the request is already in the metrics and the log.
 func sendDirectly(t *testing.T, g *Gateway, target string) *httptest.ResponseRecorder {
 	t.Helper()
 	cred, err := g.lookup(t.Context(), alice)
@@ -25,7 +25,8 @@ func sendDirectly(t *testing.T, g *Gateway, target string) *httptest.ResponseRec
 	}
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+target, nil)
 	path, query, _ := strings.Cut(target, "?")
-	sign(r, path, query, alice, cred, "")
+	const body = ""
+	sign(r, path, query, alice, cred, body)
 	w := httptest.NewRecorder()
 	g.ServeHTTP(w, r)
 	return w
@@ -39,9 +40,10 @@ func TestLimitIsNoFailureOfTheServer(t *testing.T) {
 	var logged bytes.Buffer
 	s.gateway.log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
 
-	// Take all seats for watchers that alice's account may have.
+	// Admit watchers of events for alice's account until it has reached its limit.
+	const aliceAccount, isOperator = 0xa11ce, false
 	for {
-		_, leave, err := s.gateway.watchers.Take(t.Context(), 0xa11ce, false)
+		_, leave, err := s.gateway.watchers.Take(t.Context(), aliceAccount, isOperator)
 		if err != nil {
 			break
 		}
@@ -59,26 +61,31 @@ func TestLimitIsNoFailureOfTheServer(t *testing.T) {
 	}
 }
 
-// TestWatcherKeepsItsSeat checks that a request counts as a watcher of events only once it has
-// taken one of the limited seats for watchers, and that call.leave frees that seat.
+// TestWatcherKeepsItsSeat checks the limit on watchers, the requests that stream events. Each
+// watcher takes one of a limited number of seats. A request counts as a watcher only once it has a
+// seat, and call.leave frees the seat.
 func TestWatcherKeepsItsSeat(t *testing.T) {
 	t.Parallel()
-	c := callFor(t, newSite(t, 1).gateway, "ListenNotification", principal{user: 1}, "")
+	const noHeaders = ""
+	c := callFor(t, newSite(t, 1).gateway, "ListenNotification", principal{user: 1}, noHeaders)
 	if c.isWatcher() {
 		t.Error("a request without a seat counts as a watcher")
 	}
-	seat, err := c.admitWatcher()
+	seatContext, err := c.admitWatcher()
 	if err != nil || !c.isWatcher() {
 		t.Fatalf("the request does not count as a watcher: %v", err)
 	}
+
+	// Freeing the seat cancels its context.
 	c.leave()
-	if seat.Err() == nil {
+	if seatContext.Err() == nil {
 		t.Error("the seat is still taken")
 	}
 }
 
-// TestPollOfTraceIsWatcher checks that the call with which ostor trace polls for requests counts as
-// a watcher, whereas another call of the management API does not.
+// TestPollOfTraceIsWatcher checks that the request with which the command "ostor trace" polls
+// counts as a watcher, a request that observes others. Another request of the management API must
+// not count as one.
 func TestPollOfTraceIsWatcher(t *testing.T) {
 	t.Parallel()
 	for path, want := range map[string]bool{admin.RequestsPath: true, "/users": false} {
@@ -95,6 +102,9 @@ func TestErrorVariesByOrigin(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
+
+	// Only the unsigned request needs Vary. It could come from an <img>, and a cache could later
+	// give its reply to a script.
 	unsigned := s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: nobody})
 	if got := unsigned.header.Get("Vary"); got != "Origin" {
 		t.Errorf("the reply to an unsigned request has Vary %q, want Origin", got)
@@ -105,11 +115,14 @@ func TestErrorVariesByOrigin(t *testing.T) {
 	}
 }
 
-// TestAdministrationHasNoCORS: pages of other origins may read only the replies of S3 and STS.
+// TestAdministrationHasNoCORS checks that web pages of other origins may read only the replies of
+// S3 and STS. The management APIs, IAM and the console send no CORS headers.
 func TestAdministrationHasNoCORS(t *testing.T) {
 	t.Parallel()
 	r := httptest.NewRequest(http.MethodPost, "/", nil)
 	r.Header.Set("Origin", "https://app.test")
+
+	// The nil operation stands for a request whose operation is not known.
 	for op, want := range map[*operation]bool{
 		nil: true, operationNamed(t, "SecurityToken"): true,
 		management: false, legacyManagement: false, minioAdmin: false, iamRequest: false,
@@ -119,6 +132,8 @@ func TestAdministrationHasNoCORS(t *testing.T) {
 			t.Errorf("%s gets CORS headers: %v, want %v", op, got, want)
 		}
 	}
+
+	// The console passes the request of a browser to the gateway. Its Origin must have no effect.
 	err := newSite(t, 1).gateway.asConsoleUser(r, s3.Credential{UserID: 1}, func(_ *Gateway, c *call) error {
 		if got := c.w.Header().Get(allowedOrigin); got != "" {
 			t.Errorf("a request of the console allows the origin %s", got)
@@ -146,6 +161,7 @@ func TestBucketScope(t *testing.T) {
 		s := newSite(t, 1)
 		s.want(200, "", ask{method: "PUT", target: "/first"})
 		s.want(200, "", ask{method: "PUT", target: "/second"})
+		// Add an IAM user to alice's account. The statement is the user's only policy.
 		s.gateway.accounts.(fakeAccounts)["AKUSER"] = s3.Credential{AccessKey: "AKUSER", Secret: "secret",
 			UserID: 0xa11ce, Member: 5, Identity: identityOf(t, `{"Effect":"Allow",`+tc.statement+`}`)}
 		got := s.do(ask{method: "GET", target: "/", key: "AKUSER"})

@@ -22,6 +22,8 @@ func TestContinueWithoutBody(t *testing.T) {
 	}
 	defer conn.Close()
 	fmt.Fprint(conn, "PUT /bucket/empty HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\nExpect: 100-continue\r\n\r\n")
+
+	// The final reply after 100 Continue is 404, because the bucket does not exist.
 	r := bufio.NewReader(conn)
 	for _, want := range []int{http.StatusContinue, http.StatusNotFound} {
 		resp, err := http.ReadResponse(r, &http.Request{Method: http.MethodPut})

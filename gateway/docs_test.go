@@ -38,8 +38,9 @@ func tableRows(t *testing.T, name string) [][]string {
 func TestOperationsAreDocumented(t *testing.T) {
 	t.Parallel()
 	const doc = "../docs/reference/s3.md"
-	documented := map[string]bool{}
+	documented := map[string]bool{} // whether the page says that an operation is implemented
 	for _, row := range tableRows(t, doc) {
+		// The first cell has the names of operations, and the second says if they are supported.
 		if len(row) < 2 || !slices.Contains([]string{"yes", "partly", "no"}, row[1]) {
 			continue
 		}
@@ -69,6 +70,9 @@ func TestAttributesAreDocumented(t *testing.T) {
 	}
 	rows := tableRows(t, "FORMAT.md")
 	attributes := 0
+
+	// Find each constant whose name begins with Attr. The first cell of its row must have the
+	// constant's value in parentheses.
 	ast.Inspect(source, func(n ast.Node) bool {
 		spec, ok := n.(*ast.ValueSpec)
 		if !ok || !strings.HasPrefix(spec.Names[0].Name, "Attr") {
@@ -81,6 +85,8 @@ func TestAttributesAreDocumented(t *testing.T) {
 		}
 		return true
 	})
+
+	// Fail if the search has missed the constants, for example because they have moved.
 	if attributes < 10 {
 		t.Errorf("found only %d attributes", attributes)
 	}

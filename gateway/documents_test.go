@@ -28,6 +28,8 @@ func TestDocumentsOfSDK(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("testdata/sdk-documents.txt")
 	must.Succeed(t, err)
+
+	// Each line of the file has the name of an operation, a space, and a document.
 	recorded := map[string][]string{}
 	for line := range strings.Lines(string(text)) {
 		operation, document, _ := strings.Cut(line, " ")
@@ -96,7 +98,7 @@ var (
 	emptyOfSDK = []string{"/Quiet", "/MaxAgeSeconds", "/Priority", "/BucketKeyEnabled", "/ExpiredObjectDeleteMarker",
 		"PublicAcls", "/BlockPublicPolicy", "/RestrictPublicBuckets"}
 
-	// lenientOfSDK has the elements that may contain unknown elements.
+	// lenientOfSDK has the elements in which the parser accepts unknown child elements.
 	lenientOfSDK = []string{"/Part", "AccessControlPolicy/Owner", "/Grantee"}
 
 	// singleOfSDK has the lists that may have only one item.
@@ -121,14 +123,17 @@ type anyACL struct{}
 
 func (*anyACL) XMLRoot() string { return "AccessControlPolicy" }
 
-// sdkDocument creates empty values of the type into which the gateway decodes a document.
+// sdkDocument stands for one kind of request document. Its function empty returns a new value of
+// the type into which the gateway decodes that document.
 type sdkDocument struct{ empty func() s3.Document }
 
+// documentOf returns the sdkDocument for the type Doc. *Doc must implement s3.Document.
 func documentOf[Doc any]() sdkDocument {
 	return sdkDocument{empty: func() s3.Document { return any(new(Doc)).(s3.Document) }}
 }
 
-// check tests how the parser treats right and wrong forms of the last element of a path.
+// check tests how the parser treats valid and malformed variants of one element. path leads from
+// the root of a recorded document to that element.
 func (d sdkDocument) check(t *testing.T, path []*node) {
 	if isLeaf := len(path[len(path)-1].Children) == 0; isLeaf {
 		d.checkValues(t, path)
@@ -138,9 +143,11 @@ func (d sdkDocument) check(t *testing.T, path []*node) {
 	}
 }
 
-// decodeWith decodes a valid document in which the text element replaces the last element of path.
-// It also returns the words with which an error should name the line of that element.
+// decodeWith renders a valid document, replaces the last element of path with the XML in element,
+// and decodes the result. line is the text, such as "line 3:", with which an error should point to
+// the replaced element.
 func (d sdkDocument) decodeWith(path []*node, element string) (doc s3.Document, line string, err error) {
+	// render leaves a NUL byte where the last element of path would be.
 	before, after, _ := strings.Cut(render(path[:1], path), "\x00")
 	line = fmt.Sprintf("line %d:", 1+strings.Count(before, "\n"))
 	doc = d.empty()
@@ -152,10 +159,13 @@ func (d sdkDocument) decodeWith(path []*node, element string) (doc s3.Document, 
 // value if refusedOfSDK says so, and otherwise pass it on to the handler.
 func (d sdkDocument) checkValues(t *testing.T, path []*node) {
 	n := path[len(path)-1]
+	// The recorded text of an enumeration has all its values, joined by "|".
 	for value := range strings.SplitSeq(n.Text, "|") {
 		doc, _, err := d.decodeWith(path, xmlElement(n.XMLName.Local, value))
 		switch at := pathName(path) + "=" + value; {
 		case within(path, refusedOfSDK) || endsWith(at, refusedOfSDK):
+			// An empty value or OFF does not ask for the missing feature, so the parser may accept
+			// it.
 			asksForNothing := value == "" || value == "OFF"
 			if err == nil && !asksForNothing {
 				t.Errorf("%s is accepted", at)
@@ -168,10 +178,12 @@ func (d sdkDocument) checkValues(t *testing.T, path []*node) {
 	}
 }
 
-// checkWrongForms tries the wrong forms of the last element of path. Each must cause MalformedXML
-// with the line and the cause, unless emptyOfSDK or lenientOfSDK allows the form.
+// checkWrongForms tries malformed variants of the last element of path. Each must cause
+// MalformedXML with the line and the cause, unless emptyOfSDK or lenientOfSDK allows the variant.
 func (d sdkDocument) checkWrongForms(t *testing.T, path []*node) {
 	name := path[len(path)-1].XMLName.Local
+	// harmless says whether the parser accepts the empty element, and the element with an unknown
+	// child. Its keys are those that wrongForms gives to these two variants.
 	harmless := map[string]bool{
 		name + ` is ""`: endsWith(pathName(path), emptyOfSDK),
 		"Stray":         endsWith(pathName(path), lenientOfSDK),
@@ -196,11 +208,13 @@ func (d sdkDocument) checkWrongForms(t *testing.T, path []*node) {
 func wrongForms(path []*node) map[string]string {
 	n := path[len(path)-1]
 	name := n.XMLName.Local
-	content := n.content(path, nil)
+	content := n.content(path, nil) // the valid XML inside the element
 	isRoot := len(path) == 1
 
+	// Add an unknown child, a name in lower case, an unknown attribute, and unexpected text.
 	wrong := map[string]string{"Stray": xmlElement(name, "<Stray/>"+content)}
-	if !isRoot { // TestNamesOfRoots in package s3 misspells the root elements.
+	// Root elements are not misspelled here, because TestNamesOfRoots in package s3 does that.
+	if !isRoot {
 		wrong[strings.ToLower(name)] = xmlElement(strings.ToLower(name), content)
 	}
 	if name != "Grantee" { // Only a Grantee may have XML attributes.
@@ -210,13 +224,17 @@ func wrongForms(path []*node) map[string]string {
 		wrong[`text "stray"`] = xmlElement(name, "stray"+content)
 	}
 
-	// In the recorded documents, every number is 7 and every boolean is true.
+	// Give a number or boolean an empty and an invalid value. In the recorded documents, every
+	// number is 7 and every boolean is true. The parser reads SSE-KMS/BucketKeyEnabled as text, and
+	// leaves the check to the handler.
 	isNumberOrBool := n.Text == "7" || n.Text == "true"
 	if isNumberOrBool && !strings.HasSuffix(pathName(path), "KMS/BucketKeyEnabled") {
 		wrong[name+` is ""`] = xmlElement(name, "")
 		wrong[name+` is "7d"`] = xmlElement(name, "7d")
 	}
 
+	// Repeat the element, unless it is an item of a list. A recorded list has two items. Both
+	// copies are on one line, so that the error names the expected line.
 	mayRepeat := !isRoot && path[len(path)-2].count(name) != 1 && !endsWith(pathName(path), singleOfSDK)
 	if !mayRepeat {
 		oneLine := xmlElement(name, strings.ReplaceAll(content, "\n", ""))
@@ -227,7 +245,8 @@ func wrongForms(path []*node) map[string]string {
 
 func xmlElement(name, content string) string { return "<" + name + ">" + content + "</" + name + ">" }
 
-// hasValue reports whether a decoded document has a value at a path.
+// hasValue reports whether the decoded document doc has value in the element at path. It finds out
+// by encoding doc as XML again.
 func hasValue(t *testing.T, doc s3.Document, path []*node, value string) (found bool) {
 	var b strings.Builder
 	if err := xml.NewEncoder(&b).EncodeElement(doc, xml.StartElement{Name: path[0].XMLName}); err != nil {
@@ -248,6 +267,7 @@ type node struct {
 	Children []*node `xml:",any"`
 }
 
+// parseNode parses an XML document, and returns its root element.
 func parseNode(t *testing.T, doc []byte) *node {
 	n := new(node)
 	if err := xml.Unmarshal(doc, n); err != nil {
@@ -256,8 +276,9 @@ func parseNode(t *testing.T, doc []byte) *node {
 	return n
 }
 
-// walk calls visit with the path to n, and with the path to each element below n. In a list, it
-// visits only the first item.
+// walk calls visit with the path to n, and with the path to each element below n. above has the
+// ancestors of n, beginning with the root. Of adjacent elements with the same name, walk visits
+// only the first.
 func (n *node) walk(above []*node, visit func(path []*node)) {
 	path := append(slices.Clip(above), n)
 	visit(path)
@@ -278,8 +299,8 @@ func (n *node) count(name string) (count int) {
 	return count
 }
 
-// render returns the XML of the last element of path. If that XML contains the last element of
-// target, a NUL byte stands in for that element, so that the caller can put its own text there.
+// render returns the XML of the last element of path. target is the path to an element that the
+// caller wants to replace, or nil. The XML has a NUL byte in place of that element.
 func render(path, target []*node) string {
 	n := path[len(path)-1]
 	if len(target) > 0 && n == target[len(target)-1] {
@@ -288,9 +309,9 @@ func render(path, target []*node) string {
 	return "<" + n.XMLName.Local + ">" + n.content(path, target) + "</" + n.XMLName.Local + ">"
 }
 
-// content returns the XML inside of n: the first of its recorded values, and its children, each on
-// a line. It leaves out the children that would make the document invalid, unless they are on the
-// path target.
+// content returns the XML between the tags of n: the first of its recorded values, and then each
+// child on a new line. path leads from the root to n. content leaves out the children that would
+// make the document invalid, unless they are in target, the path to the element under test.
 func (n *node) content(path, target []*node) string {
 	text, _, _ := strings.Cut(n.Text, "|")
 	var exclusive []string
@@ -301,8 +322,8 @@ func (n *node) content(path, target []*node) string {
 	}
 	isExclusive := func(c *node) bool { return slices.Contains(exclusive, c.XMLName.Local) }
 
-	// Only one of the children that exclude each other may appear: the child on the path target if
-	// there is such a child, and otherwise the first.
+	// Only one of the children that exclude each other may appear. That is the child which leads to
+	// the element under test, or else the first of them.
 	exclusiveChosen := slices.ContainsFunc(n.Children, func(c *node) bool {
 		return isExclusive(c) && slices.Contains(target, c)
 	})
@@ -321,6 +342,7 @@ func (n *node) content(path, target []*node) string {
 	return text
 }
 
+// pathName joins the names of the elements in path, as in "/Tagging/TagSet/Tag".
 func pathName(path []*node) (name string) {
 	for _, n := range path {
 		name += "/" + n.XMLName.Local

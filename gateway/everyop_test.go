@@ -22,7 +22,8 @@ func operationNamed(t *testing.T, name string) *operation {
 	return nil
 }
 
-// everyOperation returns a request for each operation whose signature is in a header or the query.
+// everyOperation returns an example request for each operation that is signed in the usual way, in
+// a header or the query. Requests for a bucket use the bucket "box".
 func everyOperation() map[*operation]ask {
 	all := map[*operation]ask{}
 	for i := range operations {
@@ -32,17 +33,23 @@ func everyOperation() map[*operation]ask {
 		}
 		method, target, _ := strings.Cut(op.request, " ")
 		a := ask{method: method, target: strings.Replace(target, "/bucket", "/box", 1)}
+
+		// op.given names the header, or after "?" the query parameter, that selects the operation
+		// among those with the same method and URL. Add it to the request.
 		switch {
-		case strings.HasPrefix(target, controlTags):
+		case strings.HasPrefix(target, controlTags): // The operation belongs to the API S3 Control.
 			a.target = tagsOfBox
 			a.header = []string{accountHeader}
 		case op.given == "?list-type":
 			a.target += "?list-type=2"
-		case op.given == "?events": // Without a value, the request is refused and starts no endless watch.
+		case op.given == "?events":
+			// Give the parameter no value, so that the gateway refuses the request instead of
+			// streaming events for ever.
 			a.target += op.given
 		case strings.HasPrefix(op.given, "?"):
 			a.target += "&" + op.given[1:] + "=one"
 		case op.given != "":
+			// The header names the source of a copy.
 			a.header = []string{op.given + ": box/other"}
 		}
 		all[op] = a
@@ -50,9 +57,9 @@ func everyOperation() map[*operation]ask {
 	return all
 }
 
-// TestActions: a policy that allows only the action of an operation opens the operation to another
-// user, and a policy that allows everything else does not. An operation without a handler is
-// NotImplemented only for users that may do it.
+// TestActions checks which policy action each operation needs. A bucket policy that allows only
+// this action must let another account use the operation. A policy that allows all other actions
+// must not. An operation without a handler answers NotImplemented only to callers who are allowed.
 func TestActions(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -60,9 +67,13 @@ func TestActions(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/bobs", key: bob})
 	s.want(200, "", ask{method: "PUT", target: "/bobs/other", body: "x", key: bob})
 	for op, a := range everyOperation() {
+		// Skip the operations that no bucket policy can allow.
 		if op.record == noRecord || op.needs.Name == "" {
 			continue
 		}
+
+		// Bob sends the request. A copy reads from his own bucket, so that only its target needs
+		// the policy. GetObjectAttributes requires the header that is added here.
 		for i, h := range a.header {
 			a.header[i] = strings.Replace(h, "box/other", "bobs/other", 1)
 		}
@@ -78,6 +89,9 @@ func TestActions(t *testing.T) {
 			if decidedLater && !wantAllowed {
 				continue
 			}
+
+			// Store the object anew, because an earlier request may have deleted it. Then send the
+			// request while the policy is in place.
 			s.want(200, "", ask{method: "PUT", target: "/box/key", body: "x"})
 			actions := op.needs.Name
 			if wantAllowed && op.name == "GetObjectAttributes" { // Only this operation needs two actions.
@@ -109,9 +123,9 @@ func TestUnsupportedHeaders(t *testing.T) {
 		if op.handle == nil {
 			continue
 		}
-		given := a.header
+		ownHeaders := a.header
 		for _, name := range refusedHeaders {
-			a.header = append(slices.Clone(given), name+": x")
+			a.header = append(slices.Clone(ownHeaders), name+": x")
 			got := s.do(a)
 			namesHeader := got.code() == "NotImplemented" && strings.Contains(got.body, strings.ToLower(name))
 			isExplained := namesHeader || a.method == "HEAD" // The reply to a HEAD has no body.
@@ -121,8 +135,9 @@ func TestUnsupportedHeaders(t *testing.T) {
 			tried++
 		}
 
-		// An anonymous request usually gets 403. It gets 501 if the object's ACL would decide,
-		// because the gateway refuses the header before it reads that ACL.
+		// Send the request with the last of these headers again, anonymously. It usually gets 403.
+		// It gets 501 if access depends on the object's ACL, because the gateway refuses the header
+		// before it reads that ACL.
 		a.key = nobody
 		if got := s.do(a); got.status != 403 && got.status != 501 {
 			t.Errorf("%s with an unsupported header, anonymous: %d %s", op, got.status, got.body)
@@ -131,16 +146,18 @@ func TestUnsupportedHeaders(t *testing.T) {
 	t.Logf("%d requests", tried)
 }
 
-// TestExpectedBucketOwner: with x-amz-expected-bucket-owner, every operation on a bucket of another
-// owner is AccessDenied. x-amz-request-payer changes nothing.
+// TestExpectedBucketOwner checks that every operation on a bucket answers AccessDenied if
+// x-amz-expected-bucket-owner does not name the bucket's owner. The header x-amz-request-payer must
+// make no difference.
 func TestExpectedBucketOwner(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	for op, a := range everyOperation() {
-		if op.record == noRecord {
+		if needsNoBucket := op.record == noRecord; needsNoBucket {
 			continue
 		}
+		// The bucket belongs to alice, but the header has the id of bob's account.
 		a.header = append(a.header, "X-Amz-Expected-Bucket-Owner: 0000000000000b0b", "X-Amz-Request-Payer: requester")
 		got := s.do(a)
 		hasCode := got.code() == "AccessDenied" || a.method == "HEAD" // The reply to a HEAD has no body.
@@ -148,6 +165,8 @@ func TestExpectedBucketOwner(t *testing.T) {
 			t.Errorf("%s: %d %s", op, got.status, got.body)
 		}
 	}
+
+	// With the id of alice's account, a request succeeds.
 	s.want(200, "", ask{
 		method: "GET", target: "/box",
 		header: []string{"X-Amz-Expected-Bucket-Owner: 00000000000a11ce", "X-Amz-Request-Payer: requester"},
@@ -162,19 +181,20 @@ func TestInvalidSignatures(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	scope := "/20300101/us-east-1/s3/aws4_request"
 	for op, a := range everyOperation() {
-		given := a.header
+		ownHeaders := a.header
 		for _, header := range []string{
 			"Authorization: AWS " + alice + ":c2lnbmF0dXJl",
 			"Authorization: AWS4-HMAC-SHA256 Credential=" + alice + scope + ", SignedHeaders=host, Signature=" +
 				strings.Repeat("0", 64),
 			"Authorization: AWS AKNOBODY:c2lnbmF0dXJl", "Authorization: Basic eDp5", "Authorization: ", "",
 		} {
-			a.key = nobody
-			a.header = slices.Clone(given)
+			a.key = nobody // Keep s.do from adding a valid signature.
+			a.header = slices.Clone(ownHeaders)
 			if header != "" {
 				a.header = append(a.header, header, "Date: Tue, 27 Mar 2007 19:36:42 +0000")
 			}
 			got := s.do(a)
+			// 404 and 405 do not count, because they say nothing about the signature.
 			isRefused := got.status/100 == 4 && got.status != 404 && got.status != 405
 			if !isRefused {
 				t.Errorf("%s with %q: %d %s", op, header, got.status, got.body)
@@ -183,8 +203,9 @@ func TestInvalidSignatures(t *testing.T) {
 	}
 }
 
-// TestHandlersRunAuthorized reads the source code. Only serveSigned may call the handlers of
-// operations, and only after authenticate and enterBucket, unless the operation is open to all.
+// TestHandlersRunAuthorized checks in the source code that only serveSigned calls the handlers of
+// operations. It must first call authenticate, and enterBucket, which authorises the request. Only
+// the operations that are open to all are exempt.
 func TestHandlersRunAuthorized(t *testing.T) {
 	t.Parallel()
 	files := token.NewFileSet()
@@ -202,12 +223,15 @@ func TestHandlersRunAuthorized(t *testing.T) {
 			if !ok {
 				continue
 			}
+
+			// Walk through the function in the order of its source, and remember what has come
+			// before each call of a handler.
 			var authenticated, entered, openToAll bool
 			ast.Inspect(f, func(n ast.Node) bool {
 				switch n := n.(type) {
 				case *ast.Ident:
-					// The branch for operations that are open to all begins where the source
-					// mentions openToAll, and ends at the call of authenticate.
+					// Treat the code from a mention of openToAll up to the call of authenticate as
+					// the branch for the operations that are open to all.
 					if n.Name == "openToAll" {
 						openToAll = true
 					} else if authenticated {
@@ -253,13 +277,19 @@ func TestCreateBucketWithTags(t *testing.T) {
 	if !strings.Contains(got.body, "<Key>team</Key><Value>red</Value>") {
 		t.Errorf("got %s", got.body)
 	}
+
+	// Tags that begin with "aws:" are reserved.
 	s.want(400, "InvalidTag", ask{
 		method: "PUT", target: "/other", body: conf("<Tag><Key>aws:x</Key><Value>red</Value></Tag>"),
 	})
+
+	// The owner may create the bucket again, but not with other tags.
 	s.want(409, "BucketAlreadyOwnedByYou", ask{
 		method: "PUT", target: "/box", body: conf("<Tag><Key>team</Key><Value>blue</Value></Tag>"),
 	})
 	s.want(200, "", ask{method: "PUT", target: "/box", body: conf("<Tag><Key>team</Key><Value>red</Value></Tag>")})
+
+	// The same document can ask for a directory bucket, which ostor does not have.
 	s.want(501, "NotImplemented", ask{
 		method: "PUT", target: "/third",
 		body: "<CreateBucketConfiguration><Bucket><Type>Directory</Type></Bucket></CreateBucketConfiguration>",

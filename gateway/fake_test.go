@@ -20,14 +20,15 @@ import (
 // tests need; integration/s3 uses the real servers.
 type fakeCluster struct {
 	mu      sync.Mutex
-	names   []*fakeNames
-	bytes   map[cluster.Link][]byte // the contents of all object servers
-	guards  map[cluster.Link]bool
-	dropped int // how many guards were dropped
-	buckets map[string]cluster.Bucket
-	sealed  map[cluster.BucketID]bool
-	seq     uint64 // the sequence number of the latest version
+	names   []*fakeNames              // the name servers
+	bytes   map[cluster.Link][]byte   // the contents of the objects on all object servers
+	guards  map[cluster.Link]bool     // the objects that have a guard
+	dropped int                       // how many guards DropGuard has removed
+	buckets map[string]cluster.Bucket // the records of the buckets, by name
+	sealed  map[cluster.BucketID]bool // the buckets that refuse requests because of their deletion
+	seq     uint64                    // the sequence number of the latest version
 
+	// A test can set these hooks. If a hook returns an error, the call fails with that error.
 	onRead   func(cluster.Link) error   // runs before each read of an object
 	onGuard  func() error               // runs before each Guard
 	onCreate func() error               // runs before each CreateEntry
@@ -40,7 +41,7 @@ type fakeNames struct {
 	cluster.NameServer // nil, so that the methods which fakeNames lacks panic
 	c                  *fakeCluster
 	entries            map[cluster.BucketID]map[string]cluster.Entry
-	parts              func() []cluster.Part // returns the parts, whichever part table is asked for
+	parts              func() []cluster.Part // supplies the result of every call of Parts
 }
 
 // Usage reports zero usage for every bucket.
@@ -74,6 +75,7 @@ func (c *fakeCluster) KeysFor(_ cluster.BucketID, key string) (cluster.Keys, err
 	return c.names[h.Sum32()%uint32(len(c.names))], nil
 }
 
+// Shares returns all name servers, because each of them can have keys of any bucket.
 func (c *fakeCluster) Shares(cluster.BucketID) (all []cluster.Share, err error) {
 	for _, n := range c.names {
 		all = append(all, cluster.Share{NameServer: n})
@@ -81,6 +83,7 @@ func (c *fakeCluster) Shares(cluster.BucketID) (all []cluster.Share, err error) 
 	return all, nil
 }
 
+// RetryMoved never asks for a retry, because keys do not move between the fake's name servers.
 func (c *fakeCluster) RetryMoved(context.Context, int, error) bool { return false }
 
 func (c *fakeCluster) NameServerOfBucket(string) (cluster.NameServer, error) { return c.names[0], nil }
@@ -103,6 +106,7 @@ func (c *fakeCluster) EachNameServer(f func(cluster.NameServer) error) error {
 	return nil
 }
 
+// PlaceObject chooses the object servers in rotation, whatever the storage class is.
 func (c *fakeCluster) PlaceObject(uint8, uint64) (cluster.ServiceID, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,6 +123,7 @@ func (c *fakeCluster) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, 
 	return &fakeBytes{c: c, id: id}, nil
 }
 
+// TakeChanges returns nothing, because the fake queues no changes for events or replication.
 func (n *fakeNames) TakeChanges(context.Context, cluster.TakeChangesRequest) ([]cluster.Change, error) {
 	return nil, nil
 }
@@ -144,6 +149,8 @@ func (n *fakeNames) GetBucket(_ context.Context, name string) (cluster.Bucket, e
 	return b, nil
 }
 
+// GetBucketSince returns the record of a bucket. If the record still has the given id and epoch, it
+// returns an empty record and true instead.
 func (n *fakeNames) GetBucketSince(
 	ctx context.Context, name string, id cluster.BucketID, epoch cluster.Epoch,
 ) (cluster.Bucket, bool, error) {
@@ -164,10 +171,13 @@ func (n *fakeNames) DeleteBucket(_ context.Context, name string, _ cluster.Bucke
 	return nil
 }
 
+// ListOwned returns a page of the buckets that r.Owner owns.
 func (n *fakeNames) ListOwned(_ context.Context, r cluster.ListBucketsRequest) (cluster.OwnedPage, error) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	var p cluster.OwnedPage
+	// All fake name servers share one map of buckets. Only the first reports them, so that a merged
+	// listing has each bucket once.
 	if n != n.c.names[0] {
 		return p, nil
 	}
@@ -183,6 +193,8 @@ func (n *fakeNames) ListOwned(_ context.Context, r cluster.ListBucketsRequest) (
 	return p, nil
 }
 
+// SealBucket makes the whole cluster refuse requests for the bucket. Without force, it fails if
+// this name server has objects of the bucket.
 func (n *fakeNames) SealBucket(_ context.Context, id cluster.BucketID, _ cluster.Epoch, force bool) error {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
@@ -193,8 +205,11 @@ func (n *fakeNames) SealBucket(_ context.Context, id cluster.BucketID, _ cluster
 	return nil
 }
 
+// HoldBucket closes an empty bucket before its deletion. The fake treats a closed bucket like a
+// sealed one.
 func (n *fakeNames) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
-	return n.SealBucket(ctx, id, epoch, false)
+	const force = false
+	return n.SealBucket(ctx, id, epoch, force)
 }
 
 // ListVersions returns an empty page. The tests that list versions use real servers.
@@ -212,16 +227,19 @@ func (n *fakeNames) UnsealBucket(_ context.Context, id cluster.BucketID, _ clust
 // ApplyRecords discards the changes. The tests that need stored records use real servers.
 func (n *fakeNames) ApplyRecords(context.Context, []cluster.RecordChange) error { return nil }
 
+// GetUpload pretends that every upload exists, and belongs to account 1.
 func (n *fakeNames) GetUpload(
 	_ context.Context, _ cluster.BucketID, key string, id cluster.UploadID,
 ) (cluster.Upload, error) {
 	return cluster.Upload{ID: id, Key: key, Owner: 1}, nil
 }
 
+// ListRecords returns an empty last page, because the fake stores no records.
 func (n *fakeNames) ListRecords(context.Context, string, string, int) ([]cluster.Record, bool, error) {
 	return nil, false, nil
 }
 
+// UpdateBucket replaces the record of a bucket, unless it has changed since the caller read b.
 func (n *fakeNames) UpdateBucket(_ context.Context, b cluster.Bucket) (cluster.Bucket, error) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
@@ -237,6 +255,7 @@ func (n *fakeNames) UpdateBucket(_ context.Context, b cluster.Bucket) (cluster.B
 	return b, nil
 }
 
+// Guard runs the hook onGuard, and then stores a guard for the object that is about to be written.
 func (n *fakeNames) Guard(_ context.Context, g cluster.Guard) error {
 	if n.c.onGuard != nil {
 		if err := n.c.onGuard(); err != nil {
@@ -252,6 +271,8 @@ func (n *fakeNames) Guard(_ context.Context, g cluster.Guard) error {
 	return nil
 }
 
+// DropGuard removes the guards of abandoned writes. It deletes their contents at once, because the
+// fake has no garbage collection.
 func (n *fakeNames) DropGuard(_ context.Context, links []cluster.Link) error {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
@@ -265,6 +286,8 @@ func (n *fakeNames) DropGuard(_ context.Context, links []cluster.Link) error {
 	return nil
 }
 
+// CreateEntry runs the hook onCreate, checks the conditions of the request, and stores the entry.
+// The fake keeps only one version of each key.
 func (n *fakeNames) CreateEntry(_ context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
 	if n.c.onCreate != nil {
 		if err := n.c.onCreate(); err != nil {
@@ -287,6 +310,9 @@ func (n *fakeNames) CreateEntry(_ context.Context, r cluster.CreateEntryRequest)
 	case !e.Content.IsZero() && !n.c.guards[e.Content]:
 		return e, fault.GuardGone
 	}
+
+	// The new content has a name from here on, and needs no guard. Free the content that it
+	// replaces.
 	delete(n.c.guards, e.Content)
 	delete(n.c.bytes, old.Content)
 	if n.entries[r.Bucket] == nil {
@@ -299,6 +325,7 @@ func (n *fakeNames) CreateEntry(_ context.Context, r cluster.CreateEntryRequest)
 	return e, nil
 }
 
+// ReadEntry is Lookup. It returns no bytes with the entry, because the fake embeds no objects.
 func (n *fakeNames) ReadEntry(ctx context.Context, r cluster.LookupRequest) (cluster.Entry, []byte, error) {
 	e, err := n.Lookup(ctx, r)
 	return e, nil, err
@@ -317,6 +344,7 @@ func (n *fakeNames) Lookup(_ context.Context, r cluster.LookupRequest) (cluster.
 	return e, nil
 }
 
+// Parts ignores its arguments, and returns what the test's function n.parts supplies.
 func (n *fakeNames) Parts(
 	context.Context, cluster.BucketID, string, cluster.ObjectID, int64, int,
 ) ([]cluster.Part, error) {
@@ -343,11 +371,14 @@ func (n *fakeNames) List(_ context.Context, r cluster.ListRequest) (cluster.List
 	if n.c.sealed[r.Bucket] {
 		return p, fault.NoBucket
 	}
-	last := ""
+	last := "" // the key or common prefix that was added to the page last
 	for _, key := range slices.Sorted(maps.Keys(n.entries[r.Bucket])) {
 		if !strings.HasPrefix(key, r.Prefix) || key <= r.After {
 			continue
 		}
+
+		// A key with the delimiter after the prefix is listed as its common prefix, and each common
+		// prefix only once.
 		name := key
 		isPrefix := false
 		if i := strings.Index(key[len(r.Prefix):], r.Delimiter); r.Delimiter != "" && i >= 0 {
@@ -380,6 +411,7 @@ type fakeBytes struct {
 	id cluster.ServiceID
 }
 
+// CreateObject reads the body into memory, and stores it if it has the announced size.
 func (f *fakeBytes) CreateObject(
 	ctx context.Context, id cluster.ObjectID, size int64, body io.Reader,
 ) (cluster.ObjectInfo, error) {
@@ -407,6 +439,8 @@ func (f *fakeBytes) CreateObject(
 	return cluster.ObjectInfo{Size: size}, nil
 }
 
+// CloneObject stores a range of the object from as the new object id. That counts as a read, so the
+// hook onRead runs first.
 func (f *fakeBytes) CloneObject(
 	_ context.Context, id, from cluster.ObjectID, offset, length int64,
 ) (cluster.ObjectInfo, error) {
@@ -456,9 +490,10 @@ func (f *fakeBytes) DeleteObjects(_ context.Context, ids []cluster.ObjectID) err
 	return nil
 }
 
-// fakeAccounts has the users of a test by access key.
+// fakeAccounts has the users of a test, indexed by their access keys.
 type fakeAccounts map[string]s3.Credential
 
+// Session refuses every token, because the fake has no temporary keys.
 func (f fakeAccounts) Session(context.Context, string, string) (s3.Credential, error) {
 	return s3.Credential{}, s3.ErrInvalidToken
 }
@@ -467,12 +502,14 @@ func (f fakeAccounts) CreateSession(context.Context, account.NewSession) (accoun
 	return account.Temporary{}, fault.New(fault.Unavailable, "there are no sessions here")
 }
 
+// ObjectKey returns the key that encrypts SSE-S3 objects. In the fake it is all zeros.
 func (f fakeAccounts) ObjectKey() (account.ObjectKeyID, []byte) {
 	return account.ObjectKeyID{1}, make([]byte, account.KeyBytes)
 }
 
 func (f fakeAccounts) Targets(context.Context) ([]account.Target, error) { return nil, nil }
 
+// ObjectKeyOf returns the same all-zero encryption key for every id.
 func (f fakeAccounts) ObjectKeyOf(context.Context, account.ObjectKeyID) ([]byte, error) {
 	return make([]byte, account.KeyBytes), nil
 }
@@ -507,6 +544,7 @@ func (f fakeAccounts) Email(_ context.Context, id cluster.UserID) (string, error
 	return "", fault.New(fault.NotFound, "no user %s", id)
 }
 
+// Used does nothing: the fake does not record when an access key was last used.
 func (f fakeAccounts) Used(string) {}
 
 func (f fakeAccounts) Limits(context.Context, cluster.UserID) (account.Effective, error) {

@@ -38,6 +38,8 @@ func TestUnsentBody(t *testing.T) {
 func TestOneFront(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
+
+	// settings.front returns the domains. Count how often the gateway calls it.
 	front := s.gateway.settings.front
 	calls := 0
 	s.gateway.settings.front = func() *Front {

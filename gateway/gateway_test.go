@@ -25,9 +25,12 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
+// TestObjectRoundTrip stores and reads objects of several sizes, and then deletes the object and
+// its bucket. The object servers must be empty afterwards.
 func TestObjectRoundTrip(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 3)
+	const nameServers = 3
+	s := newSite(t, nameServers)
 	s.want(404, "NoSuchBucket", ask{method: "GET", target: "/box/a"})
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/a"})
@@ -61,6 +64,8 @@ func TestObjectRoundTrip(t *testing.T) {
 			t.Errorf("request id %q after %q", id, putID)
 		}
 	}
+
+	// Deleting an object succeeds even if it is already gone.
 	s.want(204, "", ask{method: "DELETE", target: "/box/dir/a"})
 	s.want(204, "", ask{method: "DELETE", target: "/box/dir/a"})
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/dir/a"})
@@ -80,14 +85,14 @@ func TestEverySubresource(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "x"})
 	methods := []string{"GET", "HEAD", "PUT", "POST", "DELETE"}
-	for i, path := range []string{"/", "/box", "/box/key"} {
-		for name, ops := range routes.levels[i].subresources {
+	for level, path := range []string{"/", "/box", "/box/key"} {
+		for name, byMethod := range routes.levels[level].subresources {
 			for _, method := range methods {
 				want := 405
-				if c := ops[methodIndex(method)]; c != nil {
+				if route := byMethod[methodIndex(method)]; route != nil {
 					want = 501
-					if c.op.handle != nil {
-						continue
+					if route.op.handle != nil {
+						continue // The operation is implemented, so other tests cover it.
 					}
 				}
 				if got := s.do(ask{method: method, target: path + "?" + name}); got.status != want {
@@ -96,15 +101,22 @@ func TestEverySubresource(t *testing.T) {
 			}
 		}
 	}
+
 	// A sub-resource of buckets is refused on an object, and a sub-resource of objects on a bucket.
 	s.want(405, "MethodNotAllowed", ask{method: "PUT", target: "/box/key?policy", body: "{}"})
 	s.want(405, "MethodNotAllowed", ask{method: "DELETE", target: "/box?uploadId=1"})
+
+	// A query with two sub-resources, an invalid escape or a repeated parameter is refused too.
 	s.want(400, "InvalidArgument", ask{method: "GET", target: "/box?acl&policy"})
 	s.want(400, "InvalidURI", ask{method: "GET", target: "/box?prefix=%zz"})
 	s.want(400, "InvalidArgument", ask{method: "GET", target: "/box?prefix=a&prefix=b"})
+
+	// None of the refused requests has changed the object.
 	if got := s.want(200, "", ask{method: "GET", target: "/box/key"}); got.body != "x" {
 		t.Errorf("the object is now %q", got.body)
 	}
+
+	// A PUT with an unsupported header or storage class is refused, and stores nothing.
 	for _, h := range []string{"X-Amz-Write-Offset-Bytes: 1", "X-Amz-Acl: aws-exec-read"} {
 		s.want(501, "NotImplemented", ask{method: "PUT", target: "/box/other", body: "x", header: []string{h}})
 	}
@@ -118,7 +130,8 @@ func TestEverySubresource(t *testing.T) {
 // bucket or its objects.
 func TestOwnersOnly(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 2)
+	const nameServers = 2
+	s := newSite(t, nameServers)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "x"})
 	s.want(200, "", ask{method: "PUT", target: "/bobs", key: bob})
@@ -135,11 +148,13 @@ func TestOwnersOnly(t *testing.T) {
 			a.key = who
 			code := "AccessDenied"
 			if a.method == "HEAD" {
-				code = ""
+				code = "" // The reply to a HEAD has no body, and so no error code.
 			}
 			s.want(403, code, a)
 		}
 	}
+
+	// Bob cannot copy the object or take the bucket's name, and anonymous clients list no buckets.
 	s.want(403, "AccessDenied", ask{
 		method: "PUT", target: "/bobs/copy", key: bob, header: []string{"X-Amz-Copy-Source: /box/key"},
 	})
@@ -147,9 +162,13 @@ func TestOwnersOnly(t *testing.T) {
 	s.want(409, "BucketAlreadyExists", ask{method: "PUT", target: "/box", key: bob})
 	// As in Amazon's region us-east-1, an owner may create their own bucket again.
 	s.want(200, "", ask{method: "PUT", target: "/box"})
+
+	// Even the owner is refused if the request expects the bucket to have another owner.
 	s.want(403, "AccessDenied", ask{
 		method: "GET", target: "/box/key", header: []string{"X-Amz-Expected-Bucket-Owner: 1"},
 	})
+
+	// The object is unchanged, and bob's list of buckets has only his own.
 	if got := s.want(200, "", ask{method: "GET", target: "/box/key"}); got.body != "x" {
 		t.Errorf("the object is now %q", got.body)
 	}
@@ -159,10 +178,14 @@ func TestOwnersOnly(t *testing.T) {
 	}
 }
 
+// TestVirtualHosts checks requests that name their bucket in the host name.
 func TestVirtualHosts(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/", host: "my.box.s3.example.com"})
+
+	// The case and the port of the host do not matter. The whole path is the key, even if it begins
+	// with the bucket's name. A path-style request must find the object under that key.
 	s.want(200, "", ask{method: "PUT", target: "/my.box//key", body: "x", host: "MY.BOX.S3.example.com:9000"})
 	if got := s.want(200, "", ask{method: "GET", target: "/my.box/my.box//key"}); got.body != "x" {
 		t.Errorf("got %q", got.body)
@@ -197,6 +220,8 @@ func TestReplacedWhileRead(t *testing.T) {
 	if got.body != "newer" || got.header.Get("Content-Length") != "5" {
 		t.Errorf("got %q", got.body)
 	}
+
+	// Reset the counter, so that the source of the copy is replaced in the same way.
 	reads.Store(0)
 	copied := s.want(200, "", ask{
 		method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: box/key"},
@@ -205,8 +230,10 @@ func TestReplacedWhileRead(t *testing.T) {
 		t.Errorf("got %s", copied.body)
 	}
 	s.cluster.onRead = nil
-	// If a second lookup finds the same content missing, that content is lost. The error must not
-	// be NoSuchKey, and must not ask the client to try again.
+
+	// Remove all content, so that the second lookup leads to the same missing bytes as the first.
+	// The content is lost then. The error must not be NoSuchKey, and must not ask the client to try
+	// again.
 	clear(s.cluster.bytes)
 	s.want(410, "ContentLost", ask{method: "GET", target: "/box/key"})
 	s.want(410, "ContentLost", ask{method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: box/key"}})
@@ -298,11 +325,18 @@ func TestDamageIsNeverSent(t *testing.T) {
 // gateway has the old record in its cache. The next request must use the new bucket.
 func TestBucketMadeAnew(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 2)
-	other := newSite(t, 2)
+	const nameServers = 2
+	s := newSite(t, nameServers)
+
+	// Connect a second gateway to the cluster of the first.
+	other := newSite(t, nameServers)
 	other.cluster = s.cluster
-	other.useCluster(s.cluster, -1)
+	const embedNothing = -1
+	other.useCluster(s.cluster, embedNothing)
 	other.gateway.intents = intent.New(s.cluster, nil)
+
+	// The first gateway caches the bucket's record. It must notice that the second deletes the
+	// bucket, and later that the bucket exists again.
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/old", body: "x"})
 	other.want(204, "", ask{method: "DELETE", target: "/box/old"})
@@ -313,10 +347,13 @@ func TestBucketMadeAnew(t *testing.T) {
 		{method: "PUT", target: "/box/new", body: "x"}, {method: "GET", target: "/box/new"},
 		{method: "GET", target: "/box"}, {method: "DELETE", target: "/box/new"},
 	} {
-		if i > 0 { // Make the gateway's cached record stale again.
+		if i > 0 {
+			// Before each further request, put the record of a deleted bucket with the same name
+			// into the gateway's cache.
+			const deletedID = 999
 			b := s.cluster.buckets["box"]
-			b.ID = 999
-			s.cluster.sealed[999] = true
+			b.ID = deletedID
+			s.cluster.sealed[deletedID] = true
 			s.gateway.buckets.put(&b, s.gateway.clock())
 		}
 		if got := s.do(a); got.status > 204 {
@@ -333,6 +370,7 @@ func TestFailedWritesLeaveNothing(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	large := strings.Repeat("y", content.SmallBytes+1)
 	for _, body := range []string{"x", large} {
+		// Send wrong checksums, and then conditions that do not hold.
 		s.want(400, "BadDigest", ask{
 			method: "PUT", target: "/box/key", body: body, header: []string{"Content-MD5: 1B2M2Y8AsgTpgAmY7PhCfg=="},
 		})
@@ -370,8 +408,9 @@ func TestFailedWritesLeaveNothing(t *testing.T) {
 			t.Errorf("%d objects and %d guards are left", len(s.cluster.bytes), len(s.cluster.guards))
 		}
 	}
-	// When one object server is unavailable, writes go to another one. That also works for long
-	// bodies, because the unavailable server has read none of their bytes.
+
+	// Make one object server unavailable. All writes must go to the other one. That also works for
+	// large bodies, because the unavailable server has read none of their bytes.
 	s.cluster.refuse[cluster.NewServiceID(cluster.TypeObject, 0)] = true
 	stored := 0
 	for _, body := range slices.Repeat([]string{"x", "x", large, large}, 2) {
@@ -395,6 +434,9 @@ func TestFullStorageLogsLittle(t *testing.T) {
 	now := time.Now()
 	s.gateway.clock = func() time.Time { return now }
 	s.cluster.onGuard = func() error { return fault.NoSpace }
+
+	// The writes fail half an interval of the warning apart, so every second one adds a warning.
+	// want is the total number of warnings so far.
 	for _, want := range []int{1, 1, 2, 2} {
 		s.want(507, "InsufficientStorage", ask{method: "PUT", target: "/box/key", body: "x"})
 		if got := strings.Count(log.String(), "request failed"); got != want {
@@ -409,7 +451,8 @@ func TestFullStorageLogsLittle(t *testing.T) {
 func TestShed(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
-	s.gateway.admission.queue = fair.New(0, 1<<30) // This queue lets no request run.
+	const maxRunning, maxBytes = 0, 1 << 30 // The queue lets no request run.
+	s.gateway.admission.queue = fair.New(maxRunning, maxBytes)
 	if got := s.want(503, "SlowDown", ask{method: "GET", target: "/"}); got.header.Get("Retry-After") == "" {
 		t.Error("no Retry-After")
 	}
@@ -427,7 +470,8 @@ func TestShedLogsLittle(t *testing.T) {
 	s.gateway.log = slog.New(slog.NewTextHandler(&log, nil))
 	now := time.Now()
 	s.gateway.clock = func() time.Time { return now }
-	s.gateway.admission.queue = fair.New(0, 1<<30) // This queue lets no request run.
+	const maxRunning, maxBytes = 0, 1 << 30 // The queue lets no request run.
+	s.gateway.admission.queue = fair.New(maxRunning, maxBytes)
 	for range 3 {
 		s.want(503, "SlowDown", ask{method: "GET", target: "/"})
 	}
@@ -456,8 +500,11 @@ func TestListMerge(t *testing.T) {
 	seed := testseed.New(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for round := range 30 {
-		s := newSite(t, 1+round%4)
+		nameServers := 1 + round%4
+		s := newSite(t, nameServers)
 		id := cluster.BucketID(7)
+
+		// Make up keys from few characters, so that many of them share a prefix.
 		keys := map[string]bool{}
 		for range 60 {
 			parts := make([]string, 1+rng.IntN(3))
@@ -466,6 +513,8 @@ func TestListMerge(t *testing.T) {
 			}
 			keys[strings.Join(parts, "/")] = true
 		}
+
+		// Store each key directly in the name server that is responsible for it.
 		for k := range keys {
 			ns, _ := s.cluster.KeysFor(id, k)
 			n := ns.(*fakeNames)
@@ -474,6 +523,7 @@ func TestListMerge(t *testing.T) {
 			}
 			n.entries[id][k] = cluster.Entry{Key: k}
 		}
+
 		for _, prefix := range []string{"", "a", "a0/", "-"} {
 			for _, delimiter := range []string{"", "/", "0/"} {
 				want := plainList(keys, prefix, delimiter)
@@ -543,7 +593,8 @@ func plainList(keys map[string]bool, prefix, delimiter string) []string {
 	return out
 }
 
-// TestErrorTable checks that each kind of fault has an S3 error, also when the fault is wrapped.
+// TestErrorTable checks that each kind of fault from NotFound to MethodNotAllowed has an S3 error,
+// also when the fault is wrapped.
 func TestErrorTable(t *testing.T) {
 	t.Parallel()
 	for k := fault.NotFound; k <= fault.MethodNotAllowed; k++ {
@@ -560,6 +611,7 @@ func TestErrorTable(t *testing.T) {
 	}
 }
 
+// valueOf returns the current value of a Prometheus counter.
 func valueOf(t *testing.T, c prometheus.Counter) float64 {
 	t.Helper()
 	var m dto.Metric

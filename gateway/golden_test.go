@@ -24,7 +24,7 @@ import (
 type storedAttribute struct {
 	id     uint16
 	value  []byte
-	decode func([]byte) error // nil if the readers of the attribute cannot fail
+	decode func([]byte) error // nil if the attribute has no decoder that can fail
 }
 
 // storedAttributes returns an example of each attribute in FORMAT.md, by the name of its golden
@@ -36,12 +36,16 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 		}
 		return b
 	}
+
+	// setting makes the example of an attribute that access.ParseSettings decodes.
 	setting := func(id uint16, value []byte) storedAttribute {
 		return storedAttribute{id, value, func(b []byte) error {
 			_, err := access.ParseSettings(&cluster.Bucket{Attrs: []cluster.Attribute{{ID: id, Value: b}}})
 			return err
 		}}
 	}
+	// list makes the example of an attribute that is a list of configurations. The list has one,
+	// with the id "a".
 	list := func(kind *bucketconf.Kind) storedAttribute {
 		var b cluster.Bucket
 		if err := kind.Put(&b, "a", "<Id>a</Id>"); err != nil {
@@ -52,17 +56,25 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 			return err
 		}}
 	}
-	stamp := func(of uint16) storedAttribute {
-		a := goldentest.Full[replicaorder.Stamp]().Attribute(of)
+	// stamp makes the example of the attribute that orders the changes of another attribute between
+	// replicas.
+	stamp := func(stamped uint16) storedAttribute {
+		a := goldentest.Full[replicaorder.Stamp]().Attribute(stamped)
 		return storedAttribute{a.ID, a.Value, nil}
 	}
 	grants := acl.ACL{{Grantee: acl.Grantee{Kind: acl.User, User: 7}, Permission: acl.Read}}
 	encryption := bucketconf.Encryption{Method: sse.KMS, BucketKey: true, Blocked: true, KeyID: "key"}
 	logging := bucketconf.LogTarget{Bucket: "logs", Prefix: "prefix/", Format: s3.LogKeyByDeliveryTime, Grants: grants}
 	lock := s3.DefaultRetention{Mode: s3.Compliance, Years: new(int64(3))}
+
+	// Moving the content of an entry whose upload took long gives the entry the attribute
+	// AttrBegun.
 	moved := cluster.Entry{Content: cluster.Link{Server: 1 << 60, Object: cluster.ObjectID{1, 2, 3, 4, 5, 6, 7}},
 		Modified: time.UnixMilli(1 << 41)}
 	moved.MoveTo(cluster.Link{})
+
+	// The golden file "replication" has a configuration without the field Owners. The file
+	// "replication-0.6.0" has one with that field.
 	withoutOwners := goldentest.Full[replication.Configuration]()
 	withoutOwners.Owners = nil
 	return map[string]storedAttribute{
@@ -141,13 +153,14 @@ func TestGoldenAttributes(t *testing.T) {
 	}
 }
 
-// TestGoldenNotes compares the notes that jobs store with a change, in their current and older
-// formats, with the golden files.
+// TestGoldenNotes compares the encoding of notes with the golden files. A note is the state that
+// the jobs for events and replication store with a queued change of an object.
 func TestGoldenNotes(t *testing.T) {
 	t.Parallel()
 	goldentest.CheckJSON[changes.Note](t, "note-event")
 	goldentest.CheckJSON[replication.Note](t, "note-replication-0.5.0")
 
+	// Clearing the fields that later releases have added must give the older formats.
 	older := goldentest.Full[replication.Note]()
 	older.Made = nil
 	goldentest.Check(t, "note-replication", older.Encode())

@@ -67,12 +67,12 @@ func newSite(t *testing.T, names int) *site {
 type ask struct {
 	method, target string
 	host           string   // the Host header; "" for the address of the test's server
-	key            string   // the access key that signs the request; "" stands for alice
+	key            string   // the access key that signs the request; "" stands for alice's
 	header         []string // lines of the form "Name: value"
 	body           string
 }
 
-// answer is the reply to an ask.
+// answer is the gateway's reply to a request of a test.
 type answer struct {
 	status int
 	header http.Header
@@ -92,7 +92,8 @@ func (a answer) code() string {
 	return e.Code
 }
 
-// do signs and sends a request with the path exactly as given.
+// do signs and sends a request, with the path exactly as given. If the body of the reply breaks
+// off, the answer's body is "cut off: " and the error.
 func (s *site) do(a ask) answer {
 	s.t.Helper()
 	req, err := http.NewRequestWithContext(s.t.Context(), a.method, s.url, bytes.NewReader([]byte(a.body)))
@@ -113,6 +114,7 @@ func (s *site) do(a ask) answer {
 		if a.key == "" {
 			a.key = alice
 		}
+		// An unknown access key gives an empty secret, so that a test can sign with such a key too.
 		cred, _ := s.gateway.lookup(s.t.Context(), a.key)
 		sign(req, path, query, a.key, cred, a.body)
 	}
@@ -128,7 +130,8 @@ func (s *site) do(a ask) answer {
 	return answer{resp.StatusCode, resp.Header, string(b)}
 }
 
-// want sends a request and checks the status and, for errors, the code.
+// want sends a request, and checks the HTTP status and the S3 error code of the reply. code is ""
+// for a reply without an error document.
 func (s *site) want(status int, code string, a ask) answer {
 	s.t.Helper()
 	got := s.do(a)
@@ -139,7 +142,8 @@ func (s *site) want(status int, code string, a ask) answer {
 	return got
 }
 
-// sign is a simple SigV4 signer that shares no code with the gateway.
+// sign adds a SigV4 signature to r, for the access key named key and the secret in cred. It shares
+// no code with the gateway, so that the two cannot have the same bug.
 func sign(r *http.Request, path, query, key string, cred s3.Credential, body string) {
 	now := time.Now().UTC()
 	sum := sha256.Sum256([]byte(body))
@@ -162,14 +166,16 @@ func sign(r *http.Request, path, query, key string, cred s3.Credential, body str
 	slices.Sort(names)
 	var canonical strings.Builder
 	decoded, _ := url.PathUnescape(path)
-	canonical.WriteString(r.Method + "\n" + escapeSigned(decoded, true) + "\n" + canonicalQuery(query) + "\n")
+	const keepSlash = true
+	canonical.WriteString(r.Method + "\n" + escapeSigned(decoded, keepSlash) + "\n" + canonicalQuery(query) + "\n")
 	for _, n := range names {
 		canonical.WriteString(n + ":" + strings.TrimSpace(lines[n]) + "\n")
 	}
 	signed := strings.Join(names, ";")
 	canonical.WriteString("\n" + signed + "\n" + hex.EncodeToString(sum[:]))
 
-	// Derive the signing key from the parts of the scope. The last round signs the text with it.
+	// Derive the signing key by one HMAC for each part of the scope. One more HMAC, of the text,
+	// gives the signature.
 	scope := now.Format("20060102") + "/us-east-1/s3/aws4_request"
 	hashed := sha256.Sum256([]byte(canonical.String()))
 	text := "AWS4-HMAC-SHA256\n" + now.Format("20060102T150405Z") + "\n" + scope + "\n" + hex.EncodeToString(hashed[:])
@@ -189,12 +195,13 @@ func canonicalQuery(query string) string {
 	if query == "" {
 		return ""
 	}
+	const keepSlash = false
 	parts := strings.Split(query, "&")
 	for i, p := range parts {
 		name, value, _ := strings.Cut(p, "=")
 		name, _ = url.QueryUnescape(name)
 		value, _ = url.QueryUnescape(value)
-		parts[i] = escapeSigned(name, false) + "=" + escapeSigned(value, false)
+		parts[i] = escapeSigned(name, keepSlash) + "=" + escapeSigned(value, keepSlash)
 	}
 	slices.Sort(parts)
 	return strings.Join(parts, "&")
@@ -215,10 +222,10 @@ func escapeSigned(s string, keepSlash bool) string {
 	return b.String()
 }
 
-// useCluster connects the gateway to another cluster. embedBytes has the meaning of
-// Options.EmbedBytes.
-func (s *site) useCluster(t cluster.Topology, embedBytes int64) {
+// useCluster connects the gateway to another cluster. Name servers embed the objects of up to
+// embedBytes bytes, and none if it is negative.
+func (s *site) useCluster(topology cluster.Topology, embedBytes int64) {
 	g := s.gateway
-	g.topology = t
-	g.content = content.New(content.Options{Topology: t, Clock: g.clock, Logger: g.log, EmbedBytes: embedBytes})
+	g.topology = topology
+	g.content = content.New(content.Options{Topology: topology, Clock: g.clock, Logger: g.log, EmbedBytes: embedBytes})
 }

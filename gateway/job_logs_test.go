@@ -43,6 +43,8 @@ func TestLogOperations(t *testing.T) {
 		}
 		delete(known, op.name)
 	}
+
+	// The loop has deleted each operation that it has met, so a remaining name is wrong.
 	for name := range known {
 		t.Errorf("there is no %s", name)
 	}
@@ -52,6 +54,7 @@ func TestLogOperations(t *testing.T) {
 	}
 }
 
+// TestCipherNames checks that the access log names TLS cipher suites as OpenSSL does.
 func TestCipherNames(t *testing.T) {
 	t.Parallel()
 	for id, want := range map[uint16]string{
@@ -67,8 +70,8 @@ func TestCipherNames(t *testing.T) {
 	}
 }
 
-// loggedBucket returns a gateway and a bucket that has access logging. closeLog flushes the access
-// log, and returns all of its lines.
+// loggedBucket returns a gateway and a bucket that has access logging. The function closeLog makes
+// the gateway store its buffered access log, and returns all lines of that log.
 func loggedBucket(t *testing.T) (_ *Gateway, _ *cluster.Bucket, closeLog func() string) {
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/logs", header: []string{"X-Amz-Acl: log-delivery-write"}})
@@ -84,6 +87,7 @@ func loggedBucket(t *testing.T) (_ *Gateway, _ *cluster.Bucket, closeLog func() 
 	}
 	return g, b, func() string {
 		g.jobs.logs.Close(t.Context())
+		// The log files are the only objects in the cluster.
 		var log strings.Builder
 		for _, stored := range s.cluster.bytes {
 			log.Write(stored)
@@ -92,28 +96,34 @@ func loggedBucket(t *testing.T) (_ *Gateway, _ *cluster.Bucket, closeLog func() 
 	}
 }
 
-// TestLogExpiry delivers the changes of lifecycle rules twice, as happens when a target for events
-// is unreachable. The access log must have each change once.
+// TestLogExpiry passes each change that a lifecycle rule has made to logExpiry twice, as happens
+// when a target for events is unreachable. The access log must have each change once.
 func TestLogExpiry(t *testing.T) {
 	t.Parallel()
 	g, b, closeLog := loggedBucket(t)
+
+	// The last kind, ChangeCreated, does not come from a lifecycle rule, and must not be logged.
 	for i, kind := range []cluster.ChangeKind{cluster.ChangeExpired, cluster.ChangeExpiredHidden, cluster.ChangeMoved,
 		cluster.ChangeCreated} {
-		c := cluster.Change{ID: cluster.VersionID{Sequence: uint64(i + 1)}, Kind: kind, Key: "old", Time: time.Now(),
-			Size: 77, StorageClass: 1}
-		n, err := changes.NoteOf(&c)
+		change := cluster.Change{ID: cluster.VersionID{Sequence: uint64(i + 1)}, Kind: kind, Key: "old",
+			Time: time.Now(), Size: 77, StorageClass: 1}
+		note, err := changes.NoteOf(&change)
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The second delivery gets the note that the first one has left on the change.
-		g.logExpiry(b, &c, &n)
-		c.Note = n.Encode()
-		n, err = changes.NoteOf(&c)
+
+		// logExpiry records in the change's note that it has logged the change. Store the note with
+		// the change, so that the second attempt finds that record.
+		g.logExpiry(b, &change, &note)
+		change.Note = note.Encode()
+		note, err = changes.NoteOf(&change)
 		if err != nil {
 			t.Fatal(err)
 		}
-		g.logExpiry(b, &c, &n)
+		g.logExpiry(b, &change, &note)
 	}
+
+	// The lines of lifecycle rules have the requester AmazonS3, and the object's key and size.
 	log := closeLog()
 	for _, operation := range []string{"S3.EXPIRE.OBJECT", "S3.CREATE.DELETEMARKER", "S3.TRANSITION_SIA.OBJECT"} {
 		allChanges := strings.Count(log, " - AmazonS3 ")
@@ -124,11 +134,14 @@ func TestLogExpiry(t *testing.T) {
 	}
 }
 
-// TestExpiryLoggedOnce lets the events of an expiry fail, so that the same change is delivered
-// again. The access log must still have the expiry only once.
+// TestExpiryLoggedOnce lets the delivery of an expiry's event fail, and then delivers the same
+// change again. The access log must still have the expiry only once.
 func TestExpiryLoggedOnce(t *testing.T) {
 	t.Parallel()
 	g, b, closeLog := loggedBucket(t)
+
+	// The first delivery fails, because its bucket has a notification setting that cannot be
+	// decoded.
 	unreadable := *b
 	unreadable.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrNotification, []byte{0xff})
 	for _, record := range []*cluster.Bucket{&unreadable, b} {

@@ -11,13 +11,15 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestEveryJobIsStartedShownAndStopped reads job.go, and checks that startJobs, status and stop
-// each use every job. A job that status leaves out would run, but nobody would see its failures.
+// TestEveryJobIsStartedShownAndStopped reads job.go, and checks that the functions startJobs,
+// status and stop each use every background job. For example, a job that status leaves out would
+// run, but nobody would see its failures.
 func TestEveryJobIsStartedShownAndStopped(t *testing.T) {
 	t.Parallel()
 	source := must.Get(parser.ParseFile(token.NewFileSet(), "job.go", nil, 0))
 	for _, function := range []string{"startJobs", "status", "stop"} {
 		used := selectedIn(source, function)
+		// A function that calls the method readers uses the jobs that this method returns.
 		if slices.Contains(used, "readers") {
 			used = append(used, selectedIn(source, "readers")...)
 		}

@@ -18,9 +18,9 @@ func TestNewerAttributes(t *testing.T) {
 		if a.decode == nil {
 			continue
 		}
-		unknownVersion := a.value[0] + 1
-		// The example of the envelope has version 1, but version 2 exists too, for restored
-		// objects.
+		unknownVersion := a.value[0] + 1 // The first byte of a value is its format version.
+		// The example of the encryption envelope has format version 1. Skip version 2, which exists
+		// for restored objects.
 		if name == "envelope" {
 			unknownVersion++
 		}
@@ -34,6 +34,9 @@ func TestNewerAttributes(t *testing.T) {
 			t.Errorf("%s: the client gets %v", name, e)
 		}
 	}
+
+	// A replication status in an unknown format must count as pending, so that lifecycle rules keep
+	// the version.
 	if !cluster.CopyPending(cluster.SetAttribute(nil, cluster.AttrReplica, []byte{2})) {
 		t.Error("lifecycle rules may remove a version whose replication status is unknown")
 	}

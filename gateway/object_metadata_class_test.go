@@ -7,8 +7,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// twoClasses is a cluster with the storage classes 0 and 1. It counts the objects that are placed
-// in class 1.
+// twoClasses is a cluster with the storage classes 0 (STANDARD) and 1 (STANDARD_IA). It counts the
+// objects that are placed in class 1.
 type twoClasses struct {
 	*fakeCluster
 	placed int
@@ -27,11 +27,14 @@ func (c *twoClasses) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, e
 // test in integration/guide covers multipart uploads.
 func TestStorageClass(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 2)
+	const nameServers, embedNothing = 2, -1
+	s := newSite(t, nameServers)
 	c := &twoClasses{fakeCluster: s.cluster}
-	s.useCluster(c, -1)
+	s.useCluster(c, embedNothing)
 	cheap := []string{"X-Amz-Storage-Class: STANDARD_IA"}
 	s.want(200, "", ask{method: "PUT", target: "/box"})
+
+	// wantPlaced checks how many objects have gone to the servers of STANDARD_IA so far.
 	wantPlaced := func(what string, want int) {
 		t.Helper()
 		if c.placed != want {
@@ -45,9 +48,10 @@ func TestStorageClass(t *testing.T) {
 	// must go to an object server of its class.
 	s.useCluster(c, cluster.MaxEmbeddedBytes)
 	s.want(200, "", ask{method: "PUT", target: "/box/cheap", body: "tiny", header: cheap})
-	s.useCluster(c, -1)
+	s.useCluster(c, embedNothing)
 	wantPlaced("a tiny object", 1)
 
+	// HEAD and listings show the class, except that HEAD leaves out STANDARD.
 	got := s.want(200, "", ask{method: "HEAD", target: "/box/cheap"})
 	if got.header.Get("X-Amz-Storage-Class") != "STANDARD_IA" {
 		t.Errorf("HEAD: %v", got.header)
@@ -60,10 +64,14 @@ func TestStorageClass(t *testing.T) {
 	if !strings.Contains(got.body, "<StorageClass>STANDARD_IA</StorageClass>") {
 		t.Errorf("the listing: %s", got.body)
 	}
+
+	// A copy gets the class of its request, and not that of its source.
 	s.want(200, "", ask{method: "PUT", target: "/box/plain", header: append(cheap, "X-Amz-Copy-Source: /box/plain")})
 	wantPlaced("an object copied to itself", 2)
 	s.want(200, "", ask{method: "PUT", target: "/box/back", header: []string{"X-Amz-Copy-Source: /box/cheap"}})
 	wantPlaced("a copy without a class", 2)
+
+	// A class for which the cluster has no servers is refused.
 	s.want(400, "InvalidStorageClass", ask{method: "PUT", target: "/box/x", body: "x",
 		header: []string{"X-Amz-Storage-Class: ONEZONE_IA"}})
 }

@@ -15,11 +15,16 @@ func TestUploadFollowsTheOwner(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
+
+	// Prepare the record that the bucket has after it was given to bob's account.
 	b := s.cluster.buckets["box"]
 	former := access.FormerOwner{User: b.Owner, Until: time.Now()}
 	b.Owner = 0xb0b
 	b.Epoch++
 	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners([]access.FormerOwner{former}))
+
+	// The guard is set in the middle of the upload. Put the new record into the gateway's cache
+	// then.
 	s.cluster.onGuard = func() error {
 		s.gateway.buckets.put(&b, s.gateway.clock())
 		return nil

@@ -11,19 +11,22 @@ import (
 // and gives up if that takes too long.
 func TestBucketLocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		const bucket, otherBucket = 7, 8
 		locks := newBucketLocks()
-		unlock, err := locks.lock(t.Context(), 7)
+		unlock, err := locks.lock(t.Context(), bucket)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if unlockOther, err := locks.lock(t.Context(), 8); err != nil {
+		if unlockOther, err := locks.lock(t.Context(), otherBucket); err != nil {
 			t.Errorf("another bucket waits: %v", err)
 		} else {
 			unlockOther()
 		}
+
+		// A second change of the same bucket gets the lock only after the first has released it.
 		second := make(chan error, 1)
 		go func() {
-			unlock, err := locks.lock(t.Context(), 7)
+			unlock, err := locks.lock(t.Context(), bucket)
 			if err == nil {
 				unlock()
 			}
@@ -39,12 +42,12 @@ func TestBucketLocks(t *testing.T) {
 		}
 
 		// The wait for a lock that is never released times out.
-		unlock, err = locks.lock(t.Context(), 7)
+		unlock, err = locks.lock(t.Context(), bucket)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer unlock()
-		if _, err := locks.lock(t.Context(), 7); fault.KindOf(err) != fault.Unavailable {
+		if _, err := locks.lock(t.Context(), bucket); fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("waiting for ever: %v", err)
 		}
 	})

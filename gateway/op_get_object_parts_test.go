@@ -16,6 +16,9 @@ func TestFindPart(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
+
+	// table returns n parts and their total size. The functions number and size describe the part
+	// with the index i.
 	table := func(n int, number, size func(i int) int64) (parts []cluster.Part, total int64) {
 		for i := range n {
 			p := cluster.Part{Number: int32(number(i)), Offset: total, Size: size(i)}
@@ -33,7 +36,7 @@ func TestFindPart(t *testing.T) {
 	equal := func(int) int64 { return 5 << 20 }
 	for _, tc := range []struct {
 		name         string
-		n            int
+		n            int // how many parts the table has
 		number, size func(i int) int64
 		maxCalls     int // the most calls to the name server that one lookup may make
 	}{
@@ -49,6 +52,9 @@ func TestFindPart(t *testing.T) {
 	} {
 		parts, size := table(tc.n, tc.number, tc.size)
 		calls := 0
+
+		// get stands in for the name server. It returns up to limit parts, beginning with the one
+		// that contains offset.
 		get := func(offset int64, limit int) ([]cluster.Part, error) {
 			calls++
 			i := 0

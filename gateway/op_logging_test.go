@@ -13,6 +13,9 @@ import (
 // a refused delivery names the service that the target must admit.
 func TestLogsNeedConsentOfTarget(t *testing.T) {
 	t.Parallel()
+
+	// policy and grant return requests that change the policy or the ACL of the target bucket. The
+	// policy is about writes of a service to certain keys, on behalf of the bucket source.
 	policy := func(effect, service, keys, source string) ask {
 		return ask{target: "/logs?policy", body: `{"Statement":[{"Effect":"` + effect + `","Principal":{"Service":"` +
 			service + `.amazonaws.com"},"Action":"s3:PutObject","Resource":"arn:aws:s3:::logs/` + keys +
@@ -47,6 +50,8 @@ func TestLogsNeedConsentOfTarget(t *testing.T) {
 				t.Fatalf("%s: %s failed", tc.name, a.target)
 			}
 		}
+
+		// Deliver a line of the log of "box".
 		source, err := s.gateway.freshBucket(t.Context(), "box")
 		if err != nil {
 			t.Fatal(err)
@@ -56,6 +61,9 @@ func TestLogsNeedConsentOfTarget(t *testing.T) {
 		if (err == nil) != tc.admits || !namesService {
 			t.Errorf("%s: got %v", tc.name, err)
 		}
+
+		// Make the target private again. It must have a log file only if it has admitted the
+		// service.
 		s.want(200, "", ask{method: "PUT", target: "/logs?acl", header: []string{"X-Amz-Acl: private"}})
 		if got := s.do(ask{method: "GET", target: "/logs"}); strings.Contains(got.body, "<Key>") != tc.admits {
 			t.Errorf("%s: the target has %s", tc.name, got.body)
