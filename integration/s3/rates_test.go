@@ -12,11 +12,11 @@ import (
 )
 
 // TestRates sends as many requests as possible through two gateways. Together they must stay within
-// the limit.
+// the account's limit of 50 GETs a second.
 func TestRates(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "waits for the caches of gateways")
-	// The limiter starts with a burst of one second's requests. The bound also allows an error of
+	// Besides 50 requests for each second, the bound allows an initial burst of 50, and an error of
 	// 20%.
 	if n, took := loadAtLimit(t); float64(n) > 50*(took.Seconds()+1)*1.2 {
 		t.Errorf("%d requests in %v, the limit is 50 a second", n, took)
@@ -43,8 +43,9 @@ func loadAtLimit(t testing.TB) (int64, time.Duration) {
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "12345"})
 	manage[admin.User](s, 200, "PATCH", "/users/"+s.alice.ID.String(), `{"limits":{"get":50}}`)
 	gateways := []*site{s, s.through(s.topology)}
-	time.Sleep(5100 * time.Millisecond) // until all gateways have read the limits
+	time.Sleep(5100 * time.Millisecond) // A gateway caches an account's limits for five seconds.
 
+	// Eight clients, four at each gateway, repeat the GET. They pause briefly after a refusal.
 	var served, refused atomic.Int64
 	var clients sync.WaitGroup
 	begin := time.Now()
@@ -67,7 +68,9 @@ func loadAtLimit(t testing.TB) (int64, time.Duration) {
 	clients.Wait()
 	took := time.Since(begin)
 	t.Logf("%d served, %d refused", served.Load(), refused.Load())
-	s.want(200, "", ask{method: "GET", target: "/box"}) // the limit on GETs does not apply to listings
+
+	// The limit on GETs applies neither to alice's listings nor to the requests of others.
+	s.want(200, "", ask{method: "GET", target: "/box"})
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/a", who: &s.bob})
 	return served.Load(), took
 }
@@ -88,19 +91,21 @@ func BenchmarkBoundBandwidth(b *testing.B) {
 	}
 }
 
-// transferAtLimit fails if a GET or a PUT is faster than its limit. It returns the longer time.
+// transferAtLimit downloads and uploads 600 KB under a bandwidth limit of 200 KB/s. It fails the
+// test if a transfer is too fast, and returns the time of the slower one.
 func transferAtLimit(t testing.TB) (slowest time.Duration) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	data := strings.Repeat("x", 600_000)
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: data})
 	manage[admin.Bucket](s, 200, "PATCH", "/buckets/box", `{"limits":{"bytesOut":200000,"bytesIn":200000}}`)
-	time.Sleep(1100 * time.Millisecond)
+	time.Sleep(1100 * time.Millisecond) // The gateway caches a bucket's record for a second.
 	for _, a := range []ask{{method: "GET", target: "/box/a"}, {method: "PUT", target: "/box/b", body: data}} {
 		begin := time.Now()
 		got := s.want(200, "", a)
 		took := time.Since(begin)
 		slowest = max(slowest, took)
+		// The limit alone would mean 3 s. The bound leaves room for an initial burst.
 		if took < 1500*time.Millisecond {
 			t.Errorf("%s of 600 KB at 200 KB/s took %v", a.method, took)
 		}

@@ -13,8 +13,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// raw sends bytes and returns the first reply. The status is 0 if the server closes the connection
-// without one.
+// raw writes text to a new connection to the gateway, and returns the first HTTP reply. The status
+// is 0 if the server closes the connection without a reply.
 func (s *site) raw(text string) (status int, body string) {
 	s.t.Helper()
 	sent.Add(1)
@@ -33,7 +33,7 @@ func (s *site) raw(text string) (status int, body string) {
 	return resp.StatusCode, string(b)
 }
 
-// TestHugeHeader sends a header of 2 MiB. The server replies or closes the connection.
+// TestHugeHeader sends a header of 2 MiB. The server must reply with 431, or close the connection.
 func TestHugeHeader(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -43,7 +43,8 @@ func TestHugeHeader(t *testing.T) {
 	}
 }
 
-// TestEarlyEnd sends bodies that are shorter than announced. No bytes may remain.
+// TestEarlyEnd sends uploads whose body ends after half of its Content-Length. They must be
+// refused, and leave no bytes on the object servers.
 func TestEarlyEnd(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 2)
@@ -51,6 +52,9 @@ func TestEarlyEnd(t *testing.T) {
 	for _, size := range []int{100, 1 << 20} {
 		body := strings.Repeat("x", size)
 		req := s.signed(ask{method: "PUT", target: "/box/key", body: body})
+
+		// Go's client cannot send such a request, so write it by hand, and then close the sending
+		// side.
 		conn, err := net.Dial("tcp", strings.TrimPrefix(s.gateway.URL, "http://"))
 		must.Succeed(t, err)
 		text := fmt.Sprintf("PUT /box/key HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n",
@@ -76,8 +80,8 @@ func TestEarlyEnd(t *testing.T) {
 	s.nothingLeft()
 }
 
-// TestFormEndsEarly cuts off forms at many positions. It tries a small and a large file, because
-// only large files stream to the object servers.
+// TestFormEndsEarly cuts off POST forms at many positions. Each must be refused, and leave nothing
+// behind. It tries a small and a large file, because only large files stream to the object servers.
 func TestFormEndsEarly(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -86,6 +90,7 @@ func TestFormEndsEarly(t *testing.T) {
 		f := s.goodForm("V4", &s.alice)
 		f.file = string(content(size))
 		a := f.ask("/box")
+		// The steps are small near both ends of the body, where the fields and boundaries are.
 		for end := 0; end < len(a.body); end += 1 + min(end, len(a.body)-end)/8 {
 			conn, err := net.Dial("tcp", strings.TrimPrefix(s.gateway.URL, "http://"))
 			must.Succeed(t, err)
@@ -106,7 +111,8 @@ func TestFormEndsEarly(t *testing.T) {
 	s.nothingLeft()
 }
 
-// replies sends bytes and returns all replies until the server closes the connection.
+// replies writes text to a new connection to the gateway, and reads replies until the server closes
+// the connection. It returns their statuses and their joined bodies, without "100 Continue".
 func (s *site) replies(text string) (statuses []int, bodies string) {
 	s.t.Helper()
 	sent.Add(1)
@@ -129,8 +135,9 @@ func (s *site) replies(text string) (statuses []int, bodies string) {
 	}
 }
 
-// TestNothingSmuggled hides a request in the body of a refused one. It uses every framing that two
-// servers could read differently. The hidden request must get no reply.
+// TestNothingSmuggled tries HTTP request smuggling: it hides a request in the body of a refused
+// one. It uses every framing that a proxy and a server could read differently. The hidden request
+// must get no reply.
 func TestNothingSmuggled(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -180,13 +187,15 @@ func TestNothingSmuggled(t *testing.T) {
 		"unknown method and body": "BREW /box HTTP/1.1\r\nHost: localhost\r\n" +
 			fmt.Sprintf("Content-Length: %d\r\n\r\n", len(hidden)) + hidden,
 	} {
+		// An honest request follows on the same connection. It gets a 404, unless the server has
+		// closed the connection.
 		statuses, bodies := s.replies(text + last)
 		if len(statuses) == 0 || len(statuses) > 2 || strings.Contains(bodies, "public page") {
 			t.Errorf("%s: %v %s", name, statuses, bodies)
 			continue
 		}
 		firstRefused := statuses[0]/100 == 4 || statuses[0] == 501
-		secondIsWrong := len(statuses) == 2 && statuses[1] != 404 // only the last request may follow
+		secondIsWrong := len(statuses) == 2 && statuses[1] != 404
 		if !firstRefused || secondIsWrong {
 			t.Errorf("%s: %v %s", name, statuses, bodies)
 		}

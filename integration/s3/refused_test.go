@@ -11,9 +11,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestRefusedDeleteKeepsUploads disturbs the deletion of a bucket that has uploads on several name
-// servers, at each step. A bucket that stays must have all its uploads. A deleted one must leave
-// none behind.
+// TestRefusedDeleteKeepsUploads deletes a bucket that has multipart uploads on several name
+// servers. At each step of the deletion, it kills the gateway or writes objects to the bucket. A
+// bucket that stays must have all its uploads. A deleted one must leave none behind.
 func TestRefusedDeleteKeepsUploads(t *testing.T) {
 	t.Parallel()
 	s := newSpreadSite(t)
@@ -22,8 +22,8 @@ func TestRefusedDeleteKeepsUploads(t *testing.T) {
 		"killed": func(_ string, n int) *steps { return killed(s.topology, n, n%2 == 0) },
 		"written": func(bucket string, n int) *steps {
 			return &steps{Topology: s.topology, before: func(step int) error {
-				// At step n, write objects to several directories. Some name servers refuse these
-				// writes.
+				// At step n, write objects to several directories. The name servers that have
+				// already closed the bucket refuse these writes.
 				for i := 0; step == n && i < 8; i++ {
 					s.do(ask{method: "PUT", target: fmt.Sprintf("/%s/dir%d/object", bucket, i), body: "x"})
 				}
@@ -51,25 +51,27 @@ func TestRefusedDeleteKeepsUploads(t *testing.T) {
 				}
 			}
 		}
+		// Both outcomes must occur: early disturbances keep the bucket, and late ones do not.
 		if stayed < 3 || stayed == most {
 			t.Errorf("%s: %d of %d buckets have stayed", name, stayed, most)
 		}
 	}
 }
 
-// newSpreadSite returns a site whose two name servers both have keys of each bucket.
+// newSpreadSite returns a site whose two name servers both have keys of each bucket. It moves the
+// even slots to the first server, and the odd slots to the second.
 func newSpreadSite(t *testing.T) *site {
 	s := newSite(t, 2, 1)
-	v := s.topology.Volume()
-	for from, id := range v.Names {
+	volume := s.topology.Volume()
+	for from, id := range volume.Names {
 		var moved cluster.SlotSet
-		here := v.KeySlotsOf(id)
+		here := volume.KeySlotsOf(id)
 		for slot := range here.All() {
 			if slot%2 != from {
 				moved.Add(slot)
 			}
 		}
-		must.Succeed(t, s.cluster.Names[from].MoveSlots(t.Context(), moved, v.Names[1-from]))
+		must.Succeed(t, s.cluster.Names[from].MoveSlots(t.Context(), moved, volume.Names[1-from]))
 		harness.Within(10*time.Minute).Every(time.Millisecond).Until(t, "the slots to move", func() bool {
 			now := s.topology.Volume()
 			here = now.KeySlotsOf(id)
@@ -90,21 +92,22 @@ func (s *site) bucketWithUploads(bucket string) (id cluster.BucketID, uploads []
 		s.want(200, "", ask{method: "PUT", target: u + "&partNumber=1", body: "part"})
 		uploads = append(uploads, u)
 	}
-	home, err := s.topology.NameServerOfBucket(bucket)
+	ns, err := s.topology.NameServerOfBucket(bucket)
 	must.Succeed(s.t, err)
-	b, err := home.GetBucket(s.t.Context(), bucket)
+	b, err := ns.GetBucket(s.t.Context(), bucket)
 	must.Succeed(s.t, err)
 	return b.ID, uploads
 }
 
-// checkNoUploads checks that no name server still has uploads of a deleted bucket. It unseals the
-// bucket first, so that a server that has only closed the bucket shows its uploads.
+// checkNoUploads checks that no name server still has multipart uploads of a deleted bucket. A
+// server refuses to list them while the bucket is closed or sealed, so it reopens the bucket first.
 func (s *site) checkNoUploads(id cluster.BucketID) {
 	s.t.Helper()
 	shares, err := s.topology.Shares(id)
 	must.Succeed(s.t, err)
 	for _, ns := range shares {
-		must.Succeed(s.t, ns.UnsealBucket(s.t.Context(), id, 100))
+		const laterEpoch = 100 // higher than any epoch that the bucket has had
+		must.Succeed(s.t, ns.UnsealBucket(s.t.Context(), id, laterEpoch))
 		page, err := ns.ListUploads(s.t.Context(), cluster.ListUploadsRequest{Bucket: id, Slots: ns.Slots})
 		must.Succeed(s.t, err)
 		if len(page.Uploads) > 0 {
@@ -120,12 +123,12 @@ func TestRefusedDeleteOnlyReads(t *testing.T) {
 	s := newSpreadSite(t)
 	s.bucketWithUploads("used")
 	s.want(200, "", ask{method: "PUT", target: "/used/dir1/object", body: "x"})
-	home, err := s.topology.NameServerOfBucket("used")
+	ns, err := s.topology.NameServerOfBucket("used")
 	must.Succeed(t, err)
-	before, err := home.GetBucket(t.Context(), "used")
+	before, err := ns.GetBucket(t.Context(), "used")
 	must.Succeed(t, err)
 	s.want(409, "BucketNotEmpty", ask{method: "DELETE", target: "/used"})
-	if after, err := home.GetBucket(t.Context(), "used"); err != nil || after.Epoch != before.Epoch {
+	if after, err := ns.GetBucket(t.Context(), "used"); err != nil || after.Epoch != before.Epoch {
 		t.Errorf("the record has epoch %d after %d, %v", after.Epoch, before.Epoch, err)
 	}
 }

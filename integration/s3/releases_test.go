@@ -17,10 +17,13 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// changedReply is a reply that differs from a release's reply on purpose.
+// changedReply describes a reply that has changed on purpose since a release. It excuses the
+// failures that the change causes in the conformance table of that release.
 type changedReply struct {
 	version string // the releases that answered differently, separated by spaces
-	failure string // regular expression for "SECTION/CASE: what the table of the release reports"
+	// failure is a regular expression for the excused failures. The text of a failure is
+	// "SECTION/CASE: message".
+	failure string
 	reason  string
 }
 
@@ -77,11 +80,13 @@ var changedReplies = []changedReply{
 		"one of its bad documents has 20 KB of spaces, which Amazon does not count"},
 }
 
-// TestConformanceOfReleases runs the conformance table of each release on today's gateway. A case
-// that is the same in the next release runs only once, and its result counts for both.
+// TestConformanceOfReleases runs the conformance table of each release on today's gateway. Each
+// failure needs an excuse in changedReplies. A case that is the same in the next release runs only
+// once, and its result counts for both.
 func TestConformanceOfReleases(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds and runs the table of each release")
+	// Go from the newest release to the oldest, so that next has the results of the following one.
 	next := tableRun{cases: t.TempDir()}
 	for _, r := range slices.Backward(releases.All(t)) {
 		run := tableRun{cases: t.TempDir()}
@@ -90,6 +95,8 @@ func TestConformanceOfReleases(t *testing.T) {
 			next = run
 			failures := slices.Concat(slices.Collect(maps.Values(run.failures))...)
 			slices.Sort(failures)
+
+			// Remove the excused failures. Each excuse for this release must be needed.
 			for _, c := range changedReplies {
 				if !slices.Contains(strings.Fields(c.version), r.Version) {
 					continue
@@ -108,15 +115,15 @@ func TestConformanceOfReleases(t *testing.T) {
 	}
 }
 
-// tableRun is the result of a release's table.
+// tableRun is the result of running the conformance table of one release.
 type tableRun struct {
 	cases    string              // a directory with an empty file for each case, named by its hash
 	failures map[string][]string // by the name of the case
 }
 
-// tableEdits returns the edits to the source of a release's table. They let a case continue after a
-// failure, so that an intended change does not hide the case's later steps. They also make the
-// table call the functions in testdata/release_test.go.
+// tableEdits returns the replacements to make in the source code of a release's conformance table.
+// They let a case continue after a failure, so that an intended change does not hide the case's
+// later steps. They also make the table call the functions in testdata/release_test.go.
 func tableEdits(t *testing.T, r releases.Release) *strings.Replacer {
 	edits := []string{"if t.Failed() {", "if false {", "s.runCase(t, c)", "s.runChangedCase(t, c)"}
 	if !r.AtLeast(t, "0.3.0") {
@@ -125,15 +132,17 @@ func tableEdits(t *testing.T, r releases.Release) *strings.Replacer {
 	return strings.NewReplacer(edits...)
 }
 
-// runTableOf runs the table of a release against a new site, and returns the failures by case. It
-// records the table's cases in the directory cases. For a case that is unchanged in the next
-// release, it takes the result from next.
+// runTableOf runs the conformance table of a release against a new site, and returns the failures
+// by case. It creates a file for each case in the directory cases. next is the run of the following
+// release. A case that is unchanged there is skipped, and gets its result from next.
 func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) map[string][]string {
 	s := newSite(t, 1, 1)
 	sources, err := filepath.Glob(filepath.Join(r.Source(t), "integration/conform/*.go"))
 	must.Succeed(t, err)
 	scratch := t.TempDir()
-	// Optimising the table would take longer than running it.
+
+	// Copy the edited table and its runner to a scratch directory, and name the files in the
+	// arguments of go test. The compiler's optimisations would take longer than they save.
 	args := []string{"test", "-json", "-count=1", "-vet=off", "-gcflags=-N -l", "-run", "^TestRelease$"}
 	args = append(args, "-timeout=0") // the timeout of the outer test applies instead
 	add := func(name, text string) {
@@ -157,7 +166,8 @@ func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) m
 		"CONFORM_NEXT_CASES="+next.cases)
 	out, err := test.CombinedOutput()
 
-	// Collect the failures of each case from the JSON events of go test.
+	// Collect the failures of each case from the JSON events of go test. The messages of a test are
+	// the indented lines of its output.
 	failures := map[string][]string{}
 	printed := map[string]string{}
 	var passed, unchanged int

@@ -15,7 +15,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// putInParts stores an object with one part.
+// putInParts stores an object with a multipart upload that has one part.
 func (s *replicatingSite) putInParts(path, body string, header ...string) {
 	s.t.Helper()
 	id := s.want(200, "", ask{method: "POST", target: path + "?uploads", header: header}).between("UploadId")
@@ -31,6 +31,7 @@ func TestEncryptedReplicas(t *testing.T) {
 	t.Parallel()
 	a := newReplicatingSite(t)
 	b := newReplicatingSite(t)
+	// strict stands in front of the other cluster, and checks that each body has a digest.
 	strict := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength != 0 && r.Header.Get("Content-Md5") == "" {
 			t.Errorf("%s %s has no digest", r.Method, r.URL)
@@ -39,10 +40,11 @@ func TestEncryptedReplicas(t *testing.T) {
 	}))
 	defer strict.Close()
 	const method, keyID = "X-Amz-Server-Side-Encryption", "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"
+	// The bucket "near" replicates within its cluster, and the bucket "far" to the other cluster.
 	for from, to := range map[string]*replicatingSite{"near": a, "far": b} {
 		a.versionedBucket(from)
 		to.versionedBucket("copies")
-		var geo []string
+		var geo []string // the headers that name a remote destination and its keys
 		if to == b {
 			key := b.alice.Keys[0]
 			geo = []string{"X-Amz-Geo-Endpoint: " + strict.URL, "X-Amz-Geo-Access-Key: " + key.AccessKey,
@@ -55,8 +57,8 @@ func TestEncryptedReplicas(t *testing.T) {
 		for i, how := range []string{"AES256", "aws:kms"} {
 			whole := fmt.Sprint("/whole", i)
 			parts := fmt.Sprint("/parts", i)
-			// The second body is so large that the replicator reads it twice: for its digest, and
-			// to send it.
+			// The multipart object is so large that the replicator reads it twice: to compute its
+			// digest, and to send it.
 			bodies := map[string]string{whole: "secret", parts: strings.Repeat("secret", 200_000)}
 			a.want(200, "", ask{method: "PUT", target: "/" + from + whole, body: bodies[whole],
 				header: []string{method + ": " + how}})
@@ -77,8 +79,8 @@ func TestEncryptedReplicas(t *testing.T) {
 	}
 }
 
-// TestReplicaWithLargeTags replicates an object whose tags are too large for the note that is
-// queued with a change.
+// TestReplicaWithLargeTags replicates an object whose tags are too large to be stored with the
+// change in the name server's queue. The replica must still get them.
 func TestReplicaWithLargeTags(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
@@ -106,6 +108,8 @@ func TestRetryFailedCopies(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: name, header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}})
 	}
 	s.replicate("box", "copies", nil)
+
+	// The destination's policy refuses the replicas of two versions.
 	s.want(204, "", ask{method: "PUT", target: "/copies?policy", body: `{"Version":"2012-10-17","Statement":[` +
 		`{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::copies/*"}]}`})
 	var until time.Time
@@ -120,10 +124,13 @@ func TestRetryFailedCopies(t *testing.T) {
 	locked := s.wait("/box/locked", "FAILED")
 	old := s.want(200, "", ask{method: "PUT", target: "/box/k", body: "old"}).header.Get("X-Amz-Version-Id")
 	s.wait("/box/k", "FAILED")
+
+	// Without the policy, a newer version is replicated. The two failed ones stay FAILED.
 	s.want(204, "", ask{method: "DELETE", target: "/copies?policy"})
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "new"})
 	s.wait("/box/k", "COMPLETED")
 
+	// The management API lists them. It refuses an invalid value of after.
 	const failed = "/buckets/box/failed-copies"
 	manage[problem](s.site, 400, "GET", failed+"?after=k", "")
 	page, _ := manage[admin.FailedCopyPage](s.site, 200, "GET", failed, "")
@@ -135,12 +142,18 @@ func TestRetryFailedCopies(t *testing.T) {
 	if !isOldVersion || c.Status != "FAILED" || !slices.Equal(c.Lacking, []string{"copies"}) {
 		t.Errorf("got %+v", c)
 	}
+
+	// Retry both, after the retention has expired. The gateway's reader of changes must run for
+	// that, as it does in a real server.
 	s.eventually("the retention does not pass", func() bool { return time.Now().After(until) })
-	// Start the background job of replication, as a real server does.
-	s.current.Load().Changes()[1].Start()
+	const replicationReader = 1
+	s.current.Load().Changes()[replicationReader].Start()
 	if got, _ := manage[admin.RetryPage](s.site, 200, "POST", failed+"/retry", ""); got.Retried != 2 {
 		t.Errorf("got %+v", got)
 	}
+
+	// The old version must arrive behind the newer one, and the locked one with its expired
+	// retention.
 	s.wait("/box/k?versionId="+old, "COMPLETED")
 	if got := s.versions("copies", "k"); !slices.Equal(got, []string{etagOf("new"), etagOf("old")}) {
 		t.Errorf("the destination has %q", got)
@@ -168,6 +181,9 @@ func TestFailedCopiesInPages(t *testing.T) {
 	must.Succeed(t, err)
 	b, err := records.GetBucket(t.Context(), "box")
 	must.Succeed(t, err)
+
+	// Create the versions directly at the name servers. The attribute is the stored form of the
+	// status FAILED: a format byte, the status, and the destination that lacks a copy.
 	for key, n := range map[string]int{"a": 2, "b": 1001, "c": 1} {
 		ns, err := s.topology.KeysFor(b.ID, key)
 		must.Succeed(t, err)
@@ -178,6 +194,9 @@ func TestFailedCopiesInPages(t *testing.T) {
 			must.Succeed(t, err)
 		}
 	}
+
+	// The first page ends before the key "b". The second has 1,000 of its versions, and the third
+	// the rest.
 	var sizes []int
 	seen := map[string]bool{}
 	for after := ""; len(sizes) == 0 || after != ""; {

@@ -15,12 +15,14 @@ import (
 	"ostor/internal/testkit/testgateway"
 )
 
-// moveTime is how long a name server of the topology moving is unavailable during a move.
+// moveTime is how long a simulated move of a name server to another host takes. See the type
+// moving.
 const moveTime = 2 * time.Minute
 
-// moving is a topology that simulates a move of the name server during each change of a key. As in
-// package discovery, a call gets its answer only if its context lets it wait for the whole move.
-// Tests send the writes of clients through another gateway.
+// moving is a topology in which the name server seems to move to another host during each change of
+// a key. As with a real topology, a call gets its answer only if its context lets it wait for the
+// whole move. It is meant for a gateway's background jobs, so tests send the writes of clients
+// through another gateway.
 type moving struct{ cluster.Topology }
 
 func (t moving) KeysFor(b cluster.BucketID, key string) (cluster.Keys, error) {
@@ -30,8 +32,9 @@ func (t moving) KeysFor(b cluster.BucketID, key string) (cluster.Keys, error) {
 
 type movingKeys struct{ cluster.Keys }
 
-// answered returns the result of a call that the name server has executed just before its move. If
-// the caller cannot wait for the move, the result is lost, and the call fails as unavailable.
+// answered returns what the caller gets from a call that the name server has executed just before
+// it moves to another host. If the caller's context lets it wait for moveTime, that is result and
+// err. Otherwise the result is lost, and the call fails as unavailable.
 func answered[T any](ctx context.Context, result T, err error) (T, error) {
 	if r := hold.Of(ctx); r == nil || hold.SettleLimit(r) < moveTime {
 		return *new(T), fault.Unavailable
@@ -60,7 +63,8 @@ func (k movingKeys) DeleteEntry(ctx context.Context, r cluster.DeleteEntryReques
 	return answered(ctx, d, err)
 }
 
-// UpdateEntry arrives after the move has begun, so it is executed only if the caller can wait.
+// UpdateEntry acts as if the call arrived when the name server is already moving to another host.
+// So it is executed only if the caller's context lets it wait for the whole move.
 func (k movingKeys) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) (cluster.Entry, error) {
 	if held := hold.Of(ctx); held == nil || held.Limit() < moveTime {
 		return cluster.Entry{}, fault.Unavailable
@@ -68,27 +72,30 @@ func (k movingKeys) UpdateEntry(ctx context.Context, r cluster.UpdateEntryReques
 	return k.Keys.UpdateEntry(ctx, r)
 }
 
-// TestReplicasOnceDuringMoves replicates within the cluster, while each name server moves as soon
-// as it has stored a replica. No replica may be stored twice.
+// TestReplicasOnceDuringMoves replicates within the cluster, while each name server moves to
+// another host as soon as it has stored a replica. No replica may be stored twice.
 func TestReplicasOnceDuringMoves(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
 	s.versionedBucket("box")
 	s.versionedBucket("copies")
 	s.replicate("box", "copies", nil)
-	// Stop this gateway's readers, so that the changes stay queued for the other gateway.
+	// Keep this gateway from replicating, so that the changes stay queued for the other gateway.
 	testgateway.CloseReaders(s.current.Load())
 	large := string(content(300_000))
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "small"})
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: large})
 	s.want(204, "", ask{method: "DELETE", target: "/box/k"})
 	s.putInParts("/box/k", "part")
+
+	// Tell a gateway that sees the moves to replicate the key.
 	other := s.with(gateway.Options{Topology: moving{s.topology}})
 	ns, err := s.topology.NameServerOfBucket("box")
 	must.Succeed(t, err)
 	b, err := ns.GetBucket(t.Context(), "box")
 	must.Succeed(t, err)
-	other.gateway.Changes()[1].Add(b.ID, "k")
+	const replicationReader = 1
+	other.gateway.Changes()[replicationReader].Add(b.ID, "k")
 	s.wait("/box/k", "COMPLETED")
 	if got, want := s.versions("copies", "k"), s.versions("box", "k"); !slices.Equal(got, want) {
 		t.Errorf("the destination has %q, want %q", got, want)
@@ -99,8 +106,8 @@ func TestReplicasOnceDuringMoves(t *testing.T) {
 	}
 }
 
-// TestLogOnceDuringMoves checks that a log object is stored only once, although the name server
-// moves as soon as it has stored it.
+// TestLogOnceDuringMoves checks that an object with a bucket's access log is stored only once,
+// although the name server moves to another host before it has answered the write.
 func TestLogOnceDuringMoves(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -113,7 +120,7 @@ func TestLogOnceDuringMoves(t *testing.T) {
 	other.want(404, "NoSuchKey", ask{method: "GET", target: "/box/none"})
 	logs := func() int { return strings.Count(s.want(200, "", ask{method: "GET", target: "/logs"}).body, "<Key>") }
 	s.eventually("there is no log", func() bool { return logs() > 0 })
-	other.gateway.Stop()
+	other.gateway.Stop() // This delivers all lines that are left, so a repetition would show.
 	if n := logs(); n != 1 {
 		t.Errorf("one request has %d log objects", n)
 	}

@@ -40,6 +40,9 @@ func TestReplicaModifications(t *testing.T) {
 	b.replicate("photos", "photos", a)
 	a.want(200, "", ask{method: "PUT", target: "/photos/k", body: "x"})
 	a.wait("/photos/k", "COMPLETED")
+
+	// Without ReplicaModifications, the replica's change stays where it is. A later change of the
+	// original overwrites it.
 	tags := func(s *replicatingSite) string {
 		return s.want(200, "", ask{method: "GET", target: "/photos/k?tagging"}).between("Value")
 	}
@@ -50,6 +53,8 @@ func TestReplicaModifications(t *testing.T) {
 	if got := tags(a); got != "original" {
 		t.Errorf("the original has got the tag %q, although no rule asks for it", got)
 	}
+
+	// With ReplicaModifications, the replica's change reaches the original.
 	b.want(200, "", ask{method: "PUT", target: "/photos?replication", body: replicaRule("photos",
 		"<SourceSelectionCriteria><ReplicaModifications><Status>Enabled</Status></ReplicaModifications>"+
 			"</SourceSelectionCriteria>", "")})
@@ -66,6 +71,7 @@ func TestReplicaOwner(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
 	s.versionedBucket("here")
+	// bobs sends a PUT as bob, who owns the destination.
 	bobs := func(target, body string) {
 		t.Helper()
 		s.want(200, "", ask{method: "PUT", target: target, body: body, who: &s.bob, header: []string{md5Header(body)}})
@@ -73,15 +79,17 @@ func TestReplicaOwner(t *testing.T) {
 	bobs("/there", "")
 	bobs("/there?versioning", versioningXML("Enabled"))
 	bobs("/there?ownershipControls", ownedByWriter)
+	// allow lets alice perform these actions in the destination.
 	allow := func(actions string) {
 		t.Helper()
 		s.want(204, "", ask{method: "PUT", target: "/there?policy", who: &s.bob, body: fmt.Sprintf(
 			`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"%s"},"Action":[%s],`+
 				`"Resource":"arn:aws:s3:::there/*"}]}`, s.alice.ID, actions)})
 	}
-	allow(`"s3:ReplicateObject"`) // at Amazon, this action alone is enough too
+	allow(`"s3:ReplicateObject"`) // As at Amazon, this one action is enough to store replicas.
 	account := "<Account>" + s.bob.ID.String() + "</Account>"
 	override := account + "<AccessControlTranslation><Owner>Destination</Owner></AccessControlTranslation>"
+	// The override of the owner fails until bob allows it, which he does before the last case.
 	for _, tc := range []struct {
 		key, rule, status, owner string
 	}{
@@ -121,6 +129,8 @@ func TestReplicationEvents(t *testing.T) {
 	s.versionedBucket("copies")
 	s.notify("box")
 	s.replicate("box", "copies", nil)
+	// next receives one event. An event of replication must also name the rule, the destination,
+	// and the reason of a failure.
 	next := func(event, key, reason string) {
 		t.Helper()
 		select {
@@ -140,12 +150,16 @@ func TestReplicationEvents(t *testing.T) {
 			t.Fatalf("nobody has heard of %s of %s", event, key)
 		}
 	}
+
+	// An upload and a delete marker each have their own event, and then one for their replication.
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"})
 	next(changes.ObjectPut, "k", "")
 	next(changes.Replicated, "k", "")
 	s.want(204, "", ask{method: "DELETE", target: "/box/k"})
 	next(changes.ObjectHidden, "k", "")
 	next(changes.Replicated, "k", "")
+
+	// The destination refuses the next object.
 	s.want(204, "", ask{method: "PUT", target: "/copies?policy", body: `{"Version":"2012-10-17","Statement":[` +
 		`{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::copies/*"}]}`})
 	s.want(200, "", ask{method: "PUT", target: "/box/other", body: "x"})
@@ -160,7 +174,8 @@ func TestReplicateHistory(t *testing.T) {
 	s := newReplicatingSite(t)
 	s.versionedBucket("old")
 	s.versionedBucket("new")
-	last := ""
+	// Both keys get three versions, and "gone" also gets a delete marker.
+	last := "" // the id of the third version of "gone"
 	for _, key := range []string{"k", "gone"} {
 		for _, text := range []string{"1", "2", "3"} {
 			a := s.want(200, "", ask{method: "PUT", target: "/old/" + key, body: text})
@@ -180,6 +195,7 @@ func TestReplicateHistory(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/old/k?tagging", body: tagXML("a", "c")})
 	s.want(200, "", ask{method: "PUT", target: "/old/gone?tagging&versionId=" + last, body: tagXML("a", "c")})
 	all := []string{etagOf("3"), etagOf("2"), etagOf("1")}
+	// In a list of versions, "" stands for a current delete marker.
 	s.eventually("the versions did not arrive in their order", func() bool {
 		return slices.Equal(s.versions("new", "k"), all) &&
 			slices.Equal(s.versions("new", "gone"), append([]string{""}, all...))

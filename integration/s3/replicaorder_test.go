@@ -22,8 +22,9 @@ import (
 // newTwoWaySites returns two clusters that replicate the bucket "box" to each other, including
 // modifications of replicas. Their changes stay queued until the test calls deliver.
 func newTwoWaySites(t *testing.T) (a, b *replicatingSite) {
-	a = startReplicatingSite(t, false)
-	b = startReplicatingSite(t, false)
+	const managed = false
+	a = startReplicatingSite(t, managed)
+	b = startReplicatingSite(t, managed)
 	for _, s := range []*replicatingSite{a, b} {
 		s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}})
 	}
@@ -33,12 +34,14 @@ func newTwoWaySites(t *testing.T) (a, b *replicatingSite) {
 			"<SourceSelectionCriteria><ReplicaModifications><Status>Enabled</Status></ReplicaModifications>"+
 				"<SseKmsEncryptedObjects><Status>Enabled</Status></SseKmsEncryptedObjects></SourceSelectionCriteria>",
 			"<EncryptionConfiguration><ReplicaKmsKeyID>s3</ReplicaKmsKeyID></EncryptionConfiguration>")})
+		// Keep the gateway from replicating by itself.
 		testgateway.CloseReaders(s.current.Load())
 	}
 	return a, b
 }
 
-// deliver starts a new gateway, and lets it try once to replicate the queued changes of /box/k.
+// deliver starts a new gateway, and lets it try once to replicate the queued changes of /box/k. It
+// returns when the attempt has ended. Later changes stay queued until the next call.
 func (s *replicatingSite) deliver() {
 	s.t.Helper()
 	s.restart()
@@ -46,24 +49,29 @@ func (s *replicatingSite) deliver() {
 	must.Succeed(s.t, err)
 	b, err := ns.GetBucket(s.t.Context(), "box")
 	must.Succeed(s.t, err)
-	s.current.Load().Changes()[1].Add(b.ID, "k")
+	const replicationReader = 1
+	s.current.Load().Changes()[replicationReader].Add(b.ID, "k")
+	// Closing the reader delivers the key that was just added, and waits for that.
 	testgateway.CloseReaders(s.current.Load())
 }
 
-// deliverUnheard is like deliver, but the destination's replies are lost.
+// deliverUnheard replicates the queued changes of /box/k to the site to, as deliver does. The
+// destination stores them, but its replies are lost.
 func (s *replicatingSite) deliverUnheard(to *replicatingSite) {
 	to.losesReplies.Store(true)
 	s.deliver()
 	to.losesReplies.Store(false)
 }
 
+// write stores a new version of /box/k.
 func (s *replicatingSite) write(body string, header ...string) {
 	s.t.Helper()
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: body, header: append(header, md5Header(body))})
 }
 
-// shows checks the content of the current version of /box/k, and the number of versions. The body
-// "" stands for a delete marker.
+// shows checks that the current version of /box/k contains body, and that the bucket has this many
+// versions, including delete markers. An empty body means that the current version must be a delete
+// marker.
 func (s *site) shows(body string, versions int) {
 	s.t.Helper()
 	got := s.do(ask{method: "GET", target: "/box/k"})
@@ -102,9 +110,9 @@ var replicatedWrites = map[string]func(s *replicatingSite, body string) string{
 	},
 }
 
-// TestRepeatedReplicaHidesNothing loses the reply to a replica. Before the sender retries, a client
-// overwrites the key at the destination, whose clock is behind the sender's. The retried replica
-// must not hide the client's version.
+// TestRepeatedReplicaHidesNothing stores a replica at the destination, but loses the reply. Before
+// the sender retries, a client overwrites the key at the destination, whose clock is behind the
+// sender's. The retried replica must not hide the client's version.
 func TestRepeatedReplicaHidesNothing(t *testing.T) {
 	t.Parallel()
 	for name, write := range replicatedWrites {
@@ -112,7 +120,7 @@ func TestRepeatedReplicaHidesNothing(t *testing.T) {
 			t.Parallel()
 			a, b := newTwoWaySites(t)
 			a.clock = func() time.Time { return time.Now().Add(5 * time.Minute) }
-			a.deliver()
+			a.deliver() // This restarts the gateway, so that it uses the clock.
 			old := write(a, "old")
 			for range 2 {
 				a.deliverUnheard(b)
@@ -130,11 +138,14 @@ func TestRepeatedReplicaHidesNothing(t *testing.T) {
 	}
 }
 
-// nextMillisecond waits, so that the next change has a later time than the last one. Two stores put
-// changes of the same millisecond into an arbitrary order.
+// nextMillisecond waits a little, so that the next change has a later time than the previous one.
+// Replication orders the changes of two clusters by their time in milliseconds, and breaks ties
+// arbitrarily.
 func nextMillisecond() { time.Sleep(5 * time.Millisecond) }
 
-// TestWritesOnBothSides writes on each side before the other side's version has arrived.
+// TestWritesOnBothSides writes a key in two clusters that replicate to each other, each time before
+// the other's version has arrived. Both must end up with all versions, and with the later one as
+// the current version.
 func TestWritesOnBothSides(t *testing.T) {
 	t.Parallel()
 	for name, write := range replicatedWrites {
@@ -160,15 +171,19 @@ func TestWritesOnBothSides(t *testing.T) {
 	}
 }
 
-// TestLateReplicaIsAVersion reads, changes and deletes a replica that has never been current.
+// TestLateReplicaIsAVersion stores a replica that is older than the destination's current version,
+// and so never becomes current. Clients must be able to read, change and delete it like any
+// version.
 func TestLateReplicaIsAVersion(t *testing.T) {
 	t.Parallel()
 	a, b := newTwoWaySites(t)
 	a.clock = func() time.Time { return time.Now().Add(-time.Minute) }
-	a.deliver()
+	a.deliver() // This restarts the gateway, so that it uses the clock.
 	a.write("late")
 	b.write("new")
 	a.deliver()
+
+	// The replica is the oldest version, and so the last in the listing.
 	all := b.want(200, "", ask{method: "GET", target: "/box?versions"}).body
 	id := answer{body: all[strings.LastIndex(all, "<VersionId>"):]}.between("VersionId")
 	got := b.want(200, "", ask{method: "GET", target: "/box/k?versionId=" + id})
@@ -176,6 +191,7 @@ func TestLateReplicaIsAVersion(t *testing.T) {
 		t.Errorf("got %q with the headers %v", got.body, got.header)
 	}
 
+	// A change of the original's tags reaches the replica, and the other way round.
 	a.want(200, "", ask{method: "PUT", target: "/box/k?tagging", body: tagXML("a", "there")})
 	a.deliver()
 	b.hasTag("&versionId="+id, "there")
@@ -188,6 +204,8 @@ func TestLateReplicaIsAVersion(t *testing.T) {
 	b.shows("new", 1)
 }
 
+// hasTag checks that the first tag of /box/k has the value want. query is empty, or selects a
+// version with "&versionId=".
 func (s *site) hasTag(query, want string) {
 	s.t.Helper()
 	if got := s.want(200, "", ask{method: "GET", target: "/box/k?tagging" + query}).between("Value"); got != want {
@@ -219,11 +237,14 @@ func TestChangesOnBothSides(t *testing.T) {
 			a, b := newTwoWaySites(t)
 			target := "/box/k?" + subresource
 			get := func(s *replicatingSite) string { return s.want(200, "", ask{method: "GET", target: target}).body }
+			// set makes the nth change at a site, and returns the document that the site then
+			// shows.
 			set := func(s *replicatingSite, n int) string {
 				body := document(n)
 				s.want(200, "", ask{method: "PUT", target: target, body: body, header: []string{md5Header(body)}})
 				return get(s)
 			}
+			// agree replicates in both directions, and checks that both sites then show want.
 			agree := func(want string) {
 				t.Helper()
 				a.deliver()
@@ -235,10 +256,12 @@ func TestChangesOnBothSides(t *testing.T) {
 			a.write("x")
 			a.deliver()
 
+			// The reply to a's change is lost. Its retry must not undo b's later change.
 			set(a, 0)
 			a.deliverUnheard(b)
 			agree(set(b, 1))
 
+			// Both sites make a change before they hear of the other's. The later one wins.
 			set(a, 2)
 			nextMillisecond()
 			agree(set(b, 3))
@@ -260,9 +283,9 @@ func TestRepeatKeepsNewerTags(t *testing.T) {
 	b.hasTag("", "new")
 }
 
-// TestChangeWaitsForItsCopy changes a version whose replica exists, although the sender has lost
-// the reply. The retry of the replica changes nothing at the destination, so the sender must also
-// send the change itself.
+// TestChangeWaitsForItsCopy changes the tags or the lock of a version that has been replicated, but
+// whose sender does not know that because the reply was lost. When the sender repeats the upload,
+// the destination ignores it. So the sender must also send the change on its own.
 func TestChangeWaitsForItsCopy(t *testing.T) {
 	t.Parallel()
 	for subresource, document := range replicatedChanges {
@@ -288,14 +311,17 @@ func TestChangeWaitsForItsCopy(t *testing.T) {
 	}
 }
 
-// TestRetryFindsEarlierCopy retries a FAILED version whose first attempt has made a copy. The copy
-// must get the tags that were set meanwhile.
+// TestRetryFindsEarlierCopy retries a version with the replication status FAILED. An earlier
+// attempt has stored a replica, but its reply was lost. The retry must not store a second replica,
+// and must give the first one the tags that were set meanwhile.
 func TestRetryFindsEarlierCopy(t *testing.T) {
 	t.Parallel()
 	a, b := newTwoWaySites(t)
-	a.managed = true
+	a.managed = true // From its next restart on, the gateway has the management API.
 	a.write("x")
 	a.deliverUnheard(b)
+
+	// The destination refuses the second attempt, so the version becomes FAILED.
 	b.want(204, "", ask{method: "PUT", target: "/box?policy", body: `{"Statement":[` +
 		`{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::box/*"}]}`})
 	a.want(200, "", ask{method: "PUT", target: "/box/k?tagging", body: tagXML("a", "new")})
@@ -320,17 +346,21 @@ func TestEventsOfReplicas(t *testing.T) {
 	s.versionedBucket("box")
 	s.notify("box")
 	s.restart()
+	// send sends the replica of another store's version n, and returns the version id that it gets.
 	send := func(status int, method string, n int) string {
 		return s.want(status, "", ask{method: method, target: "/box/k", header: replicaOf(n)}).
 			header.Get("X-Amz-Version-Id")
 	}
+
+	// Version 2 arrives after version 3. The delete marker 1 is older than both, so it hides
+	// nothing. The delete marker 4 is the newest version.
 	var want []string
 	for range 2 {
 		want = []string{changes.ObjectPut + send(200, "PUT", 3), changes.ObjectPut + send(200, "PUT", 2)}
 		send(204, "DELETE", 1)
 		want = append(want, changes.ObjectHidden+send(204, "DELETE", 4))
 	}
-	testgateway.CloseReaders(s.current.Load())
+	testgateway.CloseReaders(s.current.Load()) // This waits until the events are delivered.
 	var got []string
 	for len(heard) > 0 {
 		e := <-heard
@@ -341,7 +371,8 @@ func TestEventsOfReplicas(t *testing.T) {
 	}
 }
 
-// replicaOf returns the headers with which a release before 0.6.0 sends its version n.
+// replicaOf returns the headers that mark a request as a replica, as releases before 0.6.0 send
+// them. n, from 0 to 9, gives the original its version id and its time: a higher n is newer.
 func replicaOf(n int) []string {
 	return []string{fmt.Sprintf("%s: 2020-01-02T03:04:0%dZ", s3.ReplicaHeader, n),
 		fmt.Sprintf("%s: far/%016x%016x", s3.ReplicaOfHeader, 1, n)}
@@ -354,17 +385,19 @@ func TestForgedReplicas(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box?versioning", body: versioningXML("Enabled")})
+	// Bob may only replicate, and carol may only write.
 	s.want(204, "", ask{method: "PUT", target: "/box?policy", body: fmt.Sprintf(`{"Statement":[
 		{"Effect":"Allow","Principal":{"AWS":"%s"},"Action":"s3:ReplicateObject","Resource":"arn:aws:s3:::box/*"},
 		{"Effect":"Allow","Principal":{"AWS":"%s"},"Action":["s3:PutObject","s3:PutObjectTagging"],
 			"Resource":"arn:aws:s3:::box/*"}]}`, s.bob.ID, s.carol.ID)})
-	put := func(q ask, body string, header ...string) string {
+	// put stores /box/k with the signer of the request sender, and returns the version id.
+	put := func(sender ask, body string, header ...string) string {
 		t.Helper()
-		q.method = "PUT"
-		q.target = "/box/k"
-		q.body = body
-		q.header = header
-		return s.want(200, "", q).header.Get("X-Amz-Version-Id")
+		sender.method = "PUT"
+		sender.target = "/box/k"
+		sender.body = body
+		sender.header = header
+		return s.want(200, "", sender).header.Get("X-Amz-Version-Id")
 	}
 	alice := ask{}
 	bob := ask{who: &s.bob}
@@ -378,21 +411,26 @@ func TestForgedReplicas(t *testing.T) {
 	if put(bob, "real", replicaOf(1)...) == genuine {
 		t.Error("bob has got the version of another writer")
 	}
+	// A replica with the same headers but other content is not taken for a repetition.
 	put(alice, "diff", replicaOf(1)...)
 	s.shows("diff", 4)
 
-	// A position far in the future does not keep a client's write from becoming current.
+	// A replica that claims a position far in the future among the key's versions must not keep a
+	// client's write from becoming current.
 	const future = ": 99999999999999 ffffffffffffffff 00000000000000010000000000000001"
 	put(bob, "future", append(replicaOf(2), s3.ReplicaPositionHeader+future)...)
 	put(alice, "mine")
 	s.shows("mine", 6)
+
+	// Invalid headers are refused, and bob has no right to replicate deletions.
 	for _, name := range []string{s3.ReplicaPositionHeader, s3.ReplicaStampHeader} {
 		s.want(400, "InvalidArgument", ask{method: "PUT", target: "/box/k", who: &s.bob,
 			header: append(replicaOf(3), name+": soon")})
 	}
 	s.want(403, "AccessDenied", ask{method: "DELETE", target: "/box/k", who: &s.bob, header: replicaOf(3)})
 
-	// Carol may write, but may not replicate.
+	// Carol may not mark a request as a replica. Without that mark, the other headers of replicas
+	// are ignored.
 	s.want(403, "AccessDenied", ask{method: "PUT", target: "/box/k", who: &s.carol, header: replicaOf(3)})
 	put(carol, "plain", replicaOf(1)[1], s3.ReplicaPositionHeader+": 0 1 00000000000000010000000000000001")
 	got := s.want(200, "", ask{method: "GET", target: "/box/k", who: &s.carol})
@@ -419,7 +457,8 @@ func (k markerlessKeys) CreateEntry(ctx context.Context, r cluster.CreateEntryRe
 	return k.Keys.CreateEntry(ctx, r)
 }
 
-// TestMarkerAtOldNameServer sends the replica of a delete marker during a rolling upgrade.
+// TestMarkerAtOldNameServer sends the replica of a delete marker to a gateway whose name servers
+// are of an older release, as during a rolling upgrade. The delete marker must still be stored.
 func TestMarkerAtOldNameServer(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
@@ -427,12 +466,14 @@ func TestMarkerAtOldNameServer(t *testing.T) {
 	s.write("x")
 	gw, err := testgateway.New(markerless{s.topology}, gateway.Options{Accounts: s.accounts})
 	must.Succeed(t, err)
+	// Replace the site's gateway, and stop the background work of the old one.
 	testgateway.CloseReaders(s.current.Swap(gw))
 	s.want(204, "", ask{method: "DELETE", target: "/box/k", header: replicaOf(1)})
 	s.shows("", 2)
 }
 
-// isCommit reports whether a request makes or changes a replica, and does not only begin an upload.
+// isCommit reports whether a request stores or changes a replica. A request that only begins a
+// multipart upload does not count.
 func isCommit(r *http.Request) bool {
 	return r.Header.Get(s3.ReplicaHeader) != "" && !r.URL.Query().Has("uploads")
 }

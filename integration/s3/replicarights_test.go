@@ -7,9 +7,10 @@ import (
 	"ostor/gateway/s3"
 )
 
-// TestHeadersOfReplicasGiveNoRights sends the headers of replicas by hand. With s3:ReplicateObject
-// they can change the tags of replicas, but not of originals. A retention in such a header that has
-// no effect must not satisfy a policy's condition.
+// TestHeadersOfReplicasGiveNoRights sends the headers of replication by hand. With these headers
+// and s3:ReplicateObject, a user can change the tags of replicas, but not of originals. The header
+// with a replica's expired retention must not satisfy a policy's condition on the lock mode, if the
+// request does not set that retention.
 func TestHeadersOfReplicasGiveNoRights(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -19,6 +20,7 @@ func TestHeadersOfReplicasGiveNoRights(t *testing.T) {
 		{"Effect":"Allow","Principal":{"AWS":"%[1]s"},"Action":"s3:ReplicateObject","Resource":"arn:aws:s3:::box/*"},
 		{"Effect":"Allow","Principal":{"AWS":"%[1]s"},"Action":"s3:PutObjectRetention","Resource":"arn:aws:s3:::box/*",
 			"Condition":{"StringEquals":{"s3:object-lock-mode":"COMPLIANCE"}}}]}`, s.bob.ID)})
+	// bobs sends a PUT as bob, and checks the status and the error code.
 	bobs := func(status int, code, target, body, header string) {
 		t.Helper()
 		s.want(status, code,

@@ -39,8 +39,11 @@ type replicatingSite struct {
 	managed bool             // the gateway has the management API, which is slow to set up
 }
 
+// newReplicatingSite starts a site whose gateway has the management API.
 func newReplicatingSite(t *testing.T) *replicatingSite { return startReplicatingSite(t, true) }
 
+// startReplicatingSite starts a site with an HTTP server that outlives restarts of the gateway, and
+// that injects the site's faults. managed says whether the gateway has the management API.
 func startReplicatingSite(t *testing.T, managed bool) *replicatingSite {
 	s := &replicatingSite{site: newSiteWithoutGateway(t, serversOfSite(2, 1)), managed: managed}
 	s.restart()
@@ -49,7 +52,7 @@ func startReplicatingSite(t *testing.T, managed bool) *replicatingSite {
 			panic(http.ErrAbortHandler)
 		}
 		if s.losesReplies.Load() && isCommit(r) {
-			serveUnheard(s.current.Load(), r)
+			serveUnheard(s.current.Load(), r) // This aborts the handler.
 		}
 		s.current.Load().ServeHTTP(w, r)
 	}))
@@ -81,8 +84,8 @@ func (s *replicatingSite) versionedBucket(name string) {
 	s.want(200, "", ask{method: "PUT", target: "/" + name + "?versioning", body: versioningXML("Enabled")})
 }
 
-// replicate adds a rule that replicates bucket to the bucket target of the site to. If to is nil,
-// the target is in the same cluster.
+// replicate gives bucket a rule that replicates all its objects to the bucket target. The target is
+// on the site to, or in the same cluster if to is nil.
 func (s *replicatingSite) replicate(bucket, target string, to *replicatingSite) {
 	s.t.Helper()
 	var h []string
@@ -94,6 +97,8 @@ func (s *replicatingSite) replicate(bucket, target string, to *replicatingSite) 
 	s.want(200, "", ask{method: "PUT", target: "/" + bucket + "?replication", header: h, body: replicationXML(target)})
 }
 
+// replicationXML returns a configuration that replicates all objects and delete markers to the
+// bucket target.
 func replicationXML(target string) string {
 	return "<ReplicationConfiguration><Role>arn:aws:iam::1:role/s3-replication-role</Role><Rule><ID>all</ID>" +
 		"<Priority>1</Priority><Filter><Prefix></Prefix></Filter><Status>Enabled</Status><Destination><Bucket>" +
@@ -148,6 +153,8 @@ func TestReplication(t *testing.T) {
 	a.replicate("photos", "photos", b)
 	b.replicate("photos", "photos", a)
 	a.replicate("near", "copies", nil)
+
+	// The configuration must not reveal the destination's keys.
 	doc := a.want(200, "", ask{method: "GET", target: "/photos?replication"})
 	destinationKey := b.alice.Keys[0]
 	showsKey := strings.Contains(doc.body, destinationKey.AccessKey) ||
@@ -156,6 +163,7 @@ func TestReplication(t *testing.T) {
 		t.Errorf("the configuration is %s", doc.body)
 	}
 
+	// In each direction, objects of several sizes arrive with their bytes and headers.
 	const replica = "X-Amz-Replication-Status"
 	described := []string{"Content-Type: text/plain", "Cache-Control: no-cache", "X-Amz-Meta-Who: me",
 		"X-Amz-Tagging: a=b%20c&d="}
@@ -265,6 +273,7 @@ func TestReplication(t *testing.T) {
 	a.want(204, "", ask{method: "DELETE", target: "/photos/late"})
 	a.restart()
 	b.unreachable.Store(false)
+	// The new gateway replicates the key only when it changes again.
 	if n := len(b.versions("photos", "late")); n != 0 {
 		t.Errorf("the destination has %d versions already", n)
 	}
@@ -275,11 +284,14 @@ func TestReplication(t *testing.T) {
 	if !soon.Reached(func() bool { return slices.Equal(b.versions("photos", "late"), want) }) {
 		t.Fatalf("got %q, want %q", b.versions("photos", "late"), want)
 	}
+
+	// "back5" came from b as a replica, and must not have been replicated again.
 	if n := len(a.versions("photos", "back5")); n != 1 {
 		t.Errorf("a replica came back: it has %d versions", n)
 	}
 
-	// Older objects are copied on demand, with a destination that an administrator has set.
+	// Objects that are older than the rule are copied on request. An administrator sets the
+	// destination's server and keys, which must be valid.
 	a.versionedBucket("old")
 	b.versionedBucket("new")
 	a.want(200, "", ask{method: "PUT", target: "/old/k", body: "first"})
@@ -300,6 +312,7 @@ func TestReplication(t *testing.T) {
 	set(204)
 	a.want(404, "ReplicationConfigurationNotFoundError", ask{method: "GET", target: "/old?replication"})
 	a.replicate("old", "new", nil)
+	// The second request finds three of the four versions already marked for replication.
 	for _, want := range []admin.ReplicationPage{{Objects: 4, Copied: 4}, {Objects: 4, Copied: 1}} {
 		if got, _ := manage[admin.ReplicationPage](a.site, 200, "POST", "/buckets/old/replicate", ""); got != want {
 			t.Errorf("got %+v, want %+v", got, want)

@@ -10,8 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// sample is a valid request of one operation by alice. TestAttacks fails if an operation of the
-// gateway has no sample.
+// sample is a valid request for one operation of the gateway, which alice may send. TestAttacks
+// fails if an operation has no sample.
 type sample struct {
 	op string // the name of the operation in metrics
 	ask
@@ -23,13 +23,15 @@ type sample struct {
 	noURL     bool   // the operation refuses presigned URLs
 }
 
-// samples returns a sample of each operation, in the order in which alice sends them at the end of
-// a test. A request that deletes something must come after the requests that need it.
+// samples sets up the site, and returns a sample of each operation. All of them get their expected
+// reply if they are sent in this order: a request that deletes something comes after the requests
+// that need it.
 func (s *site) samples() []sample {
 	f := s.setUp()
 	get := func(op, target string) sample {
 		return sample{op: op, method: "GET", target: target, status: 200}
 	}
+	// shown is like get, but the reply must contain text.
 	shown := func(op, target, text string) sample {
 		return sample{op: op, method: "GET", target: target, status: 200, shows: text}
 	}
@@ -42,6 +44,7 @@ func (s *site) samples() []sample {
 	post := func(op, target, body string, header ...string) sample {
 		return sample{op: op, method: "POST", target: target, body: body, header: header, status: 200}
 	}
+	// control returns a request of the S3 Control API for the tags of the bucket "ruled".
 	control := func(op, method, query, body string, status int, text string) sample {
 		return sample{op: op, status: status, shows: text, onlyV4: true, ask: ask{method: method, body: body,
 			target: "/v20180820/tags/arn%3Aaws%3As3%3A%3A%3Aruled" + query,
@@ -182,6 +185,8 @@ func (s *site) samples() []sample {
 		del("DeleteBucketReplication", "/box?replication"),
 		get("NotImplemented", "/box?metadataTable"),
 	}
+
+	// Adjust the samples that differ from the defaults of the functions above.
 	for i := range list {
 		switch list[i].op {
 		case "ListBuckets", "GetUsage", "CreateBucket":
@@ -201,6 +206,8 @@ func (s *site) samples() []sample {
 			list[i].status = 204
 		}
 	}
+
+	// TestAttacks sends the remaining samples as they are, without signing or attacking them.
 	return append(list,
 		sample{op: "OptionsObject", ask: ask{method: "OPTIONS", target: "/box/key",
 			header: []string{"Origin: https://page.example", "Access-Control-Request-Method: GET"}}, status: 200,
@@ -210,10 +217,10 @@ func (s *site) samples() []sample {
 		sample{op: "SecurityToken", ask: s.signedSTS("Action=GetCallerIdentity&Version=2011-06-15"), status: 200,
 			unsigned: true},
 		sample{op: "IAM", ask: s.signedFor("iam", "Action=ListUsers&Version=2010-05-08"), status: 200, unsigned: true},
-		// TestMinIOAdminSignature attacks the signature of this API.
+		// TestMinIOAdminSignature attacks the signature of MinIO's admin API.
 		sample{op: "MinIOAdmin", ask: ask{method: "GET", target: "/minio/admin/v3/groups",
 			header: []string{"User-Agent: MinIO madmin-go/3"}}, status: 200, unsigned: true},
-		// TestFormAttacks attacks forms.
+		// TestFormAttacks has the attacks on the forms of PostObject.
 		sample{op: "PostObject", ask: s.goodForm("V4", &s.alice).ask("/box"), status: 204, unsigned: true})
 }
 
@@ -234,11 +241,13 @@ const (
 		"</PublicAccessBlockConfiguration>"
 )
 
-// fixture has the values from setUp that the samples need.
+// fixture has the values from setUp that the samples need. upload is the id of the upload of
+// box/parts, and etag is the ETag of its only part. aborted is the id of the upload of box/aborted,
+// which a sample aborts. policy is the policy of the bucket "ruled".
 type fixture struct{ upload, aborted, etag, policy string }
 
-// setUp creates buckets, objects and uploads for the samples. Only their owners can read the
-// objects.
+// setUp creates the IAM user, buckets, objects and uploads that the samples need. All objects are
+// private, except for the index page of the website.
 func (s *site) setUp() fixture {
 	var err error
 	s.iamUser, err = s.accounts.Create(s.t.Context(),
@@ -261,10 +270,14 @@ func (s *site) setUp() fixture {
 	s.want(200, "", ask{method: "PUT", target: "/vault/key?legal-hold",
 		body: "<LegalHold><Status>OFF</Status></LegalHold>"})
 	s.want(200, "", ask{method: "PUT", target: "/box/key?tagging", body: tagXML("a", "b")})
+
+	// The bucket "pages" is a website.
 	s.bucket("pages")
 	s.want(200, "", ask{method: "PUT", target: "/pages?website", body: websiteXML})
 	s.want(200, "", ask{method: "PUT", target: "/pages/index.html", body: "c0ntent",
 		header: []string{"X-Amz-Acl: public-read"}})
+
+	// The bucket "ruled" has the settings that the samples read and delete.
 	f := fixture{policy: fmt.Sprintf(`{"Statement":[{"Effect":"Deny","Principal":{"CanonicalUser":%q},
 		"Action":"s3:GetObject","Resource":"arn:aws:s3:::ruled/forbidden"}]}`, s.bob.ID)}
 	for sub, body := range map[string]string{"tagging": tagXML("a", "b"), "cors": corsOfAny,
@@ -285,7 +298,7 @@ func (s *site) setUp() fixture {
 func (s *site) signedSTS(form string) ask { return s.signedFor("sts", form) }
 
 // signedFor returns a request that posts a form, with alice's signature for a service such as
-// "iam". The request is marked as anonymous, so that do does not sign it again.
+// "iam". The request is marked as anonymous, so that site.do does not sign it again.
 func (s *site) signedFor(service, form string) ask {
 	a := ask{method: "POST", target: "/", body: form, anonymous: true,
 		header: []string{"Content-Type: application/x-www-form-urlencoded"}}
@@ -298,7 +311,8 @@ func (s *site) signedFor(service, form string) ask {
 	return a
 }
 
-// goodForm returns a valid form that stores box/form.
+// goodForm returns a valid POST form that stores box/form, signed by who. version is the
+// signature's version, "V2" or "V4". The last field of the form is the object's key.
 func (s *site) goodForm(version string, who *account.User) form {
 	if version == "V2" {
 		return form{fields: append(signV2(who, policy(time.Hour, inBox, anyKey)), "key", "form"), file: "c0ntent"}
@@ -312,7 +326,8 @@ func tagXML(key, value string) string {
 	return "<Tagging><TagSet><Tag><Key>" + key + "</Key><Value>" + value + "</Value></Tag></TagSet></Tagging>"
 }
 
-// completeXML is the body of CompleteMultipartUpload for the parts 1, 2 and so on.
+// completeXML returns the body of a CompleteMultipartUpload. etags are the ETags of the parts 1, 2
+// and so on.
 func completeXML(etags ...string) string {
 	var parts strings.Builder
 	for i, etag := range etags {

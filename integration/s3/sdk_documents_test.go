@@ -24,8 +24,9 @@ import (
 // the SDK. Each line has the name of an operation and a document.
 const recordedDocuments = "../../gateway/testdata/sdk-documents.txt"
 
-// TestRecordedDocuments lets the AWS SDK write each request document with every member of its
-// model, and compares the result with the recorded documents. UPDATE_DOCS=1 records them again.
+// TestRecordedDocuments lets the AWS SDK write the XML document of each request, with every field
+// set. It compares the result with the file recordedDocuments. UPDATE_DOCS=1 writes that file
+// again.
 func TestRecordedDocuments(t *testing.T) {
 	t.Parallel()
 	var catcher bodyCatcher
@@ -33,7 +34,8 @@ func TestRecordedDocuments(t *testing.T) {
 	var written bytes.Buffer
 	for _, d := range []struct {
 		operation string
-		// variants is the number of documents to write: one for each member of a union.
+		// variants is the number of documents to write. If a field is a union of several types,
+		// each of them needs a document.
 		variants int
 		send     sender
 	}{
@@ -67,6 +69,7 @@ func TestRecordedDocuments(t *testing.T) {
 	} {
 		for member := range d.variants {
 			catcher.body = nil
+			// The call always fails, because the catcher does not send the request.
 			err := d.send(t.Context(), member)
 			if len(catcher.body) == 0 {
 				t.Fatalf("the SDK wrote no document for %s: %v", d.operation, err)
@@ -89,6 +92,8 @@ func TestRecordedDocuments(t *testing.T) {
 // index of the member to choose in each union.
 type sender func(ctx context.Context, member int) error
 
+// senderOf returns a sender for a method of the SDK's client. The sender fills the input's
+// document, which is a struct or a union, and the fields without which the SDK refuses the call.
 func senderOf[In, Out any](operation func(context.Context, *In, ...func(*awss3.Options)) (Out, error)) sender {
 	return func(ctx context.Context, member int) error {
 		in := new(In)
@@ -105,6 +110,8 @@ func senderOf[In, Out any](operation func(context.Context, *In, ...func(*awss3.O
 	}
 }
 
+// unionsOfSDK lists the member types of each union in the SDK's documents. A union is an interface,
+// so reflection cannot find its members.
 var unionsOfSDK = map[reflect.Type][]any{
 	reflect.TypeFor[types.MetricsFilter](): {types.MetricsFilterMemberPrefix{}, types.MetricsFilterMemberTag{},
 		types.MetricsFilterMemberAnd{}},
@@ -139,12 +146,14 @@ func fill(v reflect.Value, member int) {
 		fill(v.Index(1), member)
 	case reflect.String:
 		v.SetString("text")
+		// An enumeration has a method Values. Its result prints as "[a b]", which becomes "a|b".
 		if values := v.MethodByName("Values"); values.IsValid() {
 			v.SetString(strings.ReplaceAll(strings.Trim(fmt.Sprint(values.Call(nil)[0]), "[]"), " ", "|"))
 		}
 	case reflect.Bool:
 		v.SetBool(true)
 	default:
+		// All remaining fields are integers. The value is arbitrary.
 		v.SetInt(7)
 	}
 }
@@ -152,6 +161,7 @@ func fill(v reflect.Value, member int) {
 // bodyCatcher is an HTTP client that keeps the body of a request instead of sending it.
 type bodyCatcher struct{ body []byte }
 
+// Do stores the request's body. It always returns an error, so that the SDK ends the call.
 func (c *bodyCatcher) Do(r *http.Request) (_ *http.Response, err error) {
 	c.body, err = io.ReadAll(r.Body)
 	return nil, errors.Join(err, context.Canceled)

@@ -53,8 +53,8 @@ func content(size int) []byte {
 	return b
 }
 
-// TestAWS uses the AWS SDK with its default checksums. It sends CRC32 in a header or trailer, and
-// verifies it in replies.
+// TestAWS uploads, downloads, lists and deletes objects with the AWS SDK and its default checksums.
+// The SDK sends a CRC32 in a header or trailer, and verifies the one in a reply.
 func TestAWS(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 2)
@@ -69,6 +69,8 @@ func TestAWS(t *testing.T) {
 	})
 	_, err := client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: aws.String("box")})
 	must.Succeed(t, err)
+
+	// Upload each size with the checksum in a header and in a trailer, and read it back.
 	for _, size := range sizes {
 		body := content(size)
 		key := aws.String(fmt.Sprintf("dir//%d", size))
@@ -99,6 +101,8 @@ func TestAWS(t *testing.T) {
 			t.Errorf("size %d: got %d bytes, metadata %v, error %v", size, len(b), got.Metadata, err)
 		}
 	}
+
+	// Do the same with each algorithm that the SDK can compute.
 	for _, a := range []types.ChecksumAlgorithm{types.ChecksumAlgorithmCrc32, types.ChecksumAlgorithmCrc32c,
 		types.ChecksumAlgorithmCrc64nvme, types.ChecksumAlgorithmSha1, types.ChecksumAlgorithmSha256,
 		types.ChecksumAlgorithmSha512} {
@@ -167,7 +171,8 @@ func (s *site) nothingLeft() {
 	s.t.Helper()
 	s.collect()
 	for _, o := range s.cluster.Objects {
-		err := o.Objects(context.Background(), cluster.ObjectID{}, func(id cluster.ObjectID, size, _ int64) bool {
+		var fromStart cluster.ObjectID
+		err := o.Objects(context.Background(), fromStart, func(id cluster.ObjectID, size, _ int64) bool {
 			s.t.Errorf("object %s of %d bytes still exists", id, size)
 			return true
 		})
@@ -175,6 +180,8 @@ func (s *site) nothingLeft() {
 	}
 }
 
+// TestAWSMultipart uploads and downloads an object in parts with the SDK's transfer manager, and
+// copies it. After the deletion of both objects, no bytes may be left.
 func TestAWSMultipart(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "moves large objects")
@@ -211,6 +218,8 @@ func TestAWSMultipart(t *testing.T) {
 	s.nothingLeft()
 }
 
+// TestAWSPresigned uploads and downloads with presigned URLs from the AWS SDK. A request that
+// differs from the signed one must be refused, and change nothing.
 func TestAWSPresigned(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -250,7 +259,8 @@ func TestAWSPresigned(t *testing.T) {
 	}
 }
 
-// plain sends a request without signing it.
+// plain sends a request to a full URL without signing it. It ignores Host and Content-Length in
+// header, which the HTTP client sets itself.
 func (s *site) plain(method, url, body string, header http.Header) answer {
 	s.t.Helper()
 	req, err := http.NewRequestWithContext(s.t.Context(), method, url, strings.NewReader(body))
@@ -263,7 +273,8 @@ func (s *site) plain(method, url, body string, header http.Header) answer {
 	return s.send(req)
 }
 
-// TestMinio uses minio-go with both signature versions. It sends streams in signed chunks.
+// TestMinio uploads, copies, lists and deletes objects with the client minio-go, with both
+// signature versions. That client sends its uploads in signed chunks.
 func TestMinio(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 2)
@@ -293,9 +304,13 @@ func TestMinio(t *testing.T) {
 					t.Errorf("get %d bytes: got %d, %v", size, len(b), err)
 				}
 			}
+
+			// A stream of unknown size becomes a multipart upload.
 			big := content(11 << 20)
 			stream := io.MultiReader(bytes.NewReader(big))
-			_, err = client.PutObject(ctx, bucket, "big", stream, -1, minio.PutObjectOptions{PartSize: 5 << 20})
+			const unknownSize = -1
+			_, err = client.PutObject(ctx, bucket, "big", stream, unknownSize,
+				minio.PutObjectOptions{PartSize: 5 << 20})
 			if err != nil {
 				t.Errorf("a multipart stream: %v", err)
 			}
@@ -316,6 +331,9 @@ func TestMinio(t *testing.T) {
 			if got := s.plain("GET", link.String(), "", nil); got.body != string(big) {
 				t.Errorf("a presigned link: got %d and %d bytes", got.status, len(got.body))
 			}
+
+			// Delete the objects as they are listed: one of each size, "big", "copy" and
+			// "composed".
 			count := 0
 			names := make(chan minio.ObjectInfo)
 			go func() {
@@ -341,7 +359,8 @@ func TestMinio(t *testing.T) {
 	s.nothingLeft()
 }
 
-// TestAWSConfigurations reads settings back with the AWS SDK, which tools such as Terraform use.
+// TestAWSConfigurations stores analytics and tiering configurations with the AWS SDK. They must
+// read back unchanged, because tools such as Terraform compare them.
 func TestAWSConfigurations(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

@@ -33,8 +33,9 @@ func (l *lockedBuffer) Write(p []byte) (int, error) {
 	return l.b.Write(p)
 }
 
-// TestSecretsStayInside sends all samples with every signature type, valid and changed, and logs
-// everything. Logs and metrics must contain no secrets, signatures or content.
+// TestSecretsStayInside sends a request for each operation with every type of signature, both valid
+// and tampered with. The gateway logs at the most verbose level. Its logs and metrics must contain
+// no secret keys, signatures or contents of objects.
 func TestSecretsStayInside(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "tries each operation")
@@ -44,6 +45,8 @@ func TestSecretsStayInside(t *testing.T) {
 	s.metrics = prometheus.NewRegistry()
 	s = s.with(gateway.Options{Domains: []string{domain}, Logger: all, AccessLog: all, Metrics: s.metrics})
 	samples := s.samples()
+
+	// Send the requests, and collect their signatures.
 	var signatures []string
 	for i := range samples {
 		for _, w := range ways {
@@ -59,6 +62,7 @@ func TestSecretsStayInside(t *testing.T) {
 				q := req.URL.Query()
 				for _, v := range []string{q.Get("X-Amz-Signature"), q.Get("Signature"),
 					req.Header.Get("Authorization")} {
+					// Skip the values that this type of signature leaves empty.
 					if len(v) > 20 {
 						// The signature follows the last "=" or ":" that is not base64 padding.
 						i := strings.LastIndexAny(strings.TrimRight(v, "="), "=:")
@@ -85,7 +89,7 @@ func TestSecretsStayInside(t *testing.T) {
 	if strings.Count(out, `"msg":"request"`) < len(samples)*len(ways) {
 		t.Fatalf("only %d requests were logged", strings.Count(out, `"msg":"request"`))
 	}
-	clusterKey := make([]byte, account.KeyBytes)
+	clusterKey := make([]byte, account.KeyBytes) // The cluster key of tests is all zeros.
 	secrets := append(signatures, s.alice.Keys[0].Secret, s.bob.Keys[0].Secret, "c0ntent", "s3cr3t",
 		"alice@example.com", hex.EncodeToString(clusterKey), base64.StdEncoding.EncodeToString(clusterKey))
 	for _, secret := range secrets {
@@ -99,15 +103,17 @@ func TestSecretsStayInside(t *testing.T) {
 func addCopySource(_ *site, _ way, r *http.Request) { r.Header.Add("X-Amz-Copy-Source", "bobs/secret") }
 
 // TestRevokedKeys uses a revoked key, and the key of a disabled user. The gateway that made the
-// change must refuse them immediately. account.TestRevokedWithin5s covers the other gateways.
+// change must refuse them immediately. account.TestRevokedWithin5s checks how soon other gateways
+// do.
 func TestRevokedKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	ctx := t.Context()
 	second, err := s.accounts.GenerateKey(ctx, s.bob.ID)
 	must.Succeed(t, err)
-	with := s.bob
-	with.Keys = []account.KeyPair{second}
+	secondKey := s.bob // a copy of bob who signs with his second key
+	secondKey.Keys = []account.KeyPair{second}
+	// list sends ListBuckets with every type of signature, and checks the replies.
 	list := func(status int, code string, u *account.User) {
 		t.Helper()
 		for _, w := range ways {
@@ -118,19 +124,23 @@ func TestRevokedKeys(t *testing.T) {
 		}
 	}
 	list(200, "", &s.bob)
-	list(200, "", &with)
+	list(200, "", &secondKey)
+
+	// Revoking the first key leaves the second one valid.
 	must.Succeed(t, s.accounts.RevokeKey(ctx, s.bob.ID, s.bob.Keys[0].AccessKey))
 	list(403, "InvalidAccessKeyId", &s.bob)
-	list(200, "", &with)
+	list(200, "", &secondKey)
+
+	// The second key is refused only while bob is disabled.
 	must.Succeed(t, s.accounts.SetDisabled(ctx, s.bob.ID, true))
-	list(403, "InvalidAccessKeyId", &with)
+	list(403, "InvalidAccessKeyId", &secondKey)
 	must.Succeed(t, s.accounts.SetDisabled(ctx, s.bob.ID, false))
-	list(200, "", &with)
+	list(200, "", &secondKey)
 	list(200, "", &s.alice)
 }
 
 // TestUnknownKeyLooksLikeBadSignature checks that the replies to an unknown key and to a wrong
-// signature differ only in their code.
+// signature have the same status, headers and XML elements. Only their values may differ.
 func TestUnknownKeyLooksLikeBadSignature(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

@@ -8,6 +8,8 @@ import (
 // MinIO's admin API and the IAM API have their own error formats, so TestAttacks leaves them out.
 // The tests in this file attack their signatures.
 
+// TestMinIOAdminSignature checks that MinIO's admin API refuses a request whose query was changed
+// after it was signed.
 func TestMinIOAdminSignature(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -19,6 +21,8 @@ func TestMinIOAdminSignature(t *testing.T) {
 	}
 }
 
+// TestIAMSignature checks that IAM refuses a request whose body or query was changed after it was
+// signed. A request for IAM must not work through STS either.
 func TestIAMSignature(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -33,9 +37,11 @@ func TestIAMSignature(t *testing.T) {
 	}{
 		{changedBody, "SignatureDoesNotMatch"},
 		{changedQuery, "SignatureDoesNotMatch"},
+		// A signature for STS does not open the actions of IAM.
 		{s.signedSTS(form), "InvalidAction"},
 		{ask{method: "GET", target: "/?Action=AssumeRoleWithWebIdentity&Version=2010-05-08", anonymous: true},
 			"ValidationError"},
+		// The unchanged request succeeds.
 		{s.signedFor("iam", form), ""},
 	} {
 		if got := s.do(c.ask); got.between("Code") != c.want {

@@ -70,8 +70,9 @@ func newSite(t testing.TB, names, objects int) *site {
 	return newSiteWith(t, serversOfSite(names, objects))
 }
 
-// serversOfSite describes name servers without partners. Partners would write in the background,
-// while tests check that a request writes nothing.
+// serversOfSite returns the options for a cluster with these numbers of name servers and object
+// servers. The name servers have no partners, because partners write in the background, while tests
+// check that a request writes nothing.
 func serversOfSite(names, objects int) testcluster.Options {
 	return testcluster.Options{Names: names, Objects: objects, FullSize: true,
 		Name: func(o *nameserver.Options) { o.Partners = nil }}
@@ -147,8 +148,8 @@ func (s *site) with(o gateway.Options) *site {
 	return &other
 }
 
-// withJobs returns a copy of the site that serves the same gateway as ostor's commands do, with its
-// background jobs.
+// withJobs serves the site's gateway on a new address and starts its background jobs, as `ostor
+// serve` does. It returns a copy of the site that uses this address.
 func (s *site) withJobs() *site {
 	s.t.Helper()
 	other := *s
@@ -182,14 +183,14 @@ func (s settings) PutSettings(changes ...discovery.Setting) (discovery.Settings,
 	return discovery.PutSettings(s.fs, changes...)
 }
 
-// ask is one request. Its target is the escaped path and query.
+// ask describes an HTTP request that a test sends. Its target is the escaped path and query.
 type ask struct {
 	method, target string
 	body           string
-	header         []string      // "Name: value"
-	host           string        // "" means the server's host
-	who            *account.User // nil means alice
-	anonymous      bool
+	header         []string      // lines of the form "Name: value"
+	host           string        // the Host header; "" means the server's address
+	who            *account.User // the signer; nil means alice
+	anonymous      bool          // The request is sent without a signature.
 }
 
 // answer is the reply to a request.
@@ -199,7 +200,8 @@ type answer struct {
 	body   string
 }
 
-// code returns the code of an error document, or "".
+// code returns the error code in the reply's body. It returns "" if the body is no error document
+// of S3, S3 Control or MinIO's admin API.
 func (a answer) code() string {
 	var e struct {
 		XMLName xml.Name
@@ -207,20 +209,23 @@ func (a answer) code() string {
 		Wrapped string `xml:"Error>Code"`
 	}
 	switch {
-	case a.status >= 400 && json.Unmarshal([]byte(a.body), &e) == nil: // MinIO's admin API answers in JSON
+	case a.status >= 400 && json.Unmarshal([]byte(a.body), &e) == nil:
+		// MinIO's admin API answers in JSON.
 		return e.Code
 	case !strings.Contains(a.body, "<Error"), xml.Unmarshal([]byte(a.body), &e) != nil:
+		// The body is no XML error. If it is one, this case has decoded it into e.
 	case e.XMLName.Local == "Error":
 		return e.Code
-		// S3 Control wraps its errors in ErrorResponse. STS does too, but its namespace keeps it
-		// from matching here.
 	case e.XMLName == xml.Name{Local: "ErrorResponse"}:
+		// S3 Control wraps its errors in ErrorResponse. STS does too, but its element has a
+		// namespace, and so does not match this case.
 		return e.Wrapped
 	}
 	return ""
 }
 
-// between returns the content of the first element with this name.
+// between returns the text between the tags of the first XML element with this name in the reply's
+// body, or "" if there is none.
 func (a answer) between(element string) string {
 	_, rest, ok := strings.Cut(a.body, "<"+element+">")
 	if !ok {
@@ -237,7 +242,9 @@ func (s *site) request(a ask) *http.Request {
 	must.Succeed(s.t, err)
 	path, query, _ := strings.Cut(a.target, "?")
 	host := strings.TrimPrefix(s.gateway.URL, "http://")
-	req.URL.Opaque = "//" + host + path // the signer needs the host here; send removes it
+	// Opaque keeps the path exactly as it is written. The signer needs the host in it, which
+	// site.send removes again.
+	req.URL.Opaque = "//" + host + path
 	req.URL.RawQuery = query
 	if a.host != "" {
 		req.Host = a.host
@@ -249,7 +256,8 @@ func (s *site) request(a ask) *http.Request {
 	return req
 }
 
-// do signs a request with the signer of the AWS SDK and sends it.
+// do sends a request, and returns the reply. Unless the request is anonymous, it signs it with the
+// signer of the AWS SDK.
 func (s *site) do(a ask) answer {
 	s.t.Helper()
 	if a.anonymous {
@@ -258,6 +266,7 @@ func (s *site) do(a ask) answer {
 	return s.send(s.signed(a))
 }
 
+// signed returns the HTTP request for a, with a version 4 signature in its header.
 func (s *site) signed(a ask) *http.Request {
 	s.t.Helper()
 	req := s.request(a)
@@ -277,6 +286,8 @@ func hashOf(body string) string {
 	return hex.EncodeToString(sum[:])
 }
 
+// signer returns the SDK's version 4 signer. As S3 requires, it does not escape the path a second
+// time.
 func signer() *v4.Signer {
 	return v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 }
@@ -285,13 +296,17 @@ func credentials(u *account.User) aws.Credentials {
 	return aws.Credentials{AccessKeyID: u.Keys[0].AccessKey, SecretAccessKey: u.Keys[0].Secret}
 }
 
-// transport does not decompress replies.
+// transport is the HTTP transport of all tests. It does not decompress replies, so that tests see
+// the stored bytes.
 var transport = &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 32}
 
+// send sends an HTTP request as it is, and reads the reply. If the reply breaks off, the answer's
+// body is "cut off: " and the error.
 func (s *site) send(req *http.Request) answer {
 	s.t.Helper()
 	sent.Add(1)
-	if rest, ok := strings.CutPrefix(req.URL.Opaque, "//"); ok { // the request line has only the path
+	// The signer needed the host in the URL, but the request line must have only the path.
+	if rest, ok := strings.CutPrefix(req.URL.Opaque, "//"); ok {
 		req.URL.Opaque = rest[strings.IndexByte(rest, '/'):]
 	}
 	resp, err := transport.RoundTrip(req)
@@ -306,7 +321,8 @@ func (s *site) send(req *http.Request) answer {
 	return answer{resp.StatusCode, resp.Header, string(b)}
 }
 
-// want sends a request and checks the status and the error code of the reply. "" means no error.
+// want sends a request, checks the status and the error code of the reply, and returns the reply.
+// An empty code means that the reply must not be an error.
 func (s *site) want(status int, code string, a ask) answer {
 	s.t.Helper()
 	got := s.do(a)
@@ -317,6 +333,7 @@ func (s *site) want(status int, code string, a ask) answer {
 	return got
 }
 
+// bucket creates a bucket for alice.
 func (s *site) bucket(name string) {
 	s.t.Helper()
 	s.want(200, "", ask{method: "PUT", target: "/" + name})

@@ -14,18 +14,24 @@ import (
 // servers. Each call is a step. Tests can delay steps and replace their results.
 type steps struct {
 	cluster.Topology
-	mu     sync.Mutex
-	n      int
-	before func(n int) error // runs before step n, counted from 1; an error replaces the call
-	after  func(n int) error // runs after step n; an error replaces the result
+	mu sync.Mutex
+	n  int
+
+	// before, if set, runs ahead of step n, counted from 1. If it returns an error, the call fails
+	// with that error and never reaches the server.
+	before func(n int) error
+
+	// after, if set, runs when the server has executed step n. If it returns an error, the caller
+	// gets that error instead of the result.
+	after func(n int) error
 }
 
-// killed returns a topology for a gateway that dies just before step n. If after is set, it dies
-// after the server has executed step n, but before it gets the result. All later calls fail without
-// an effect.
+// killed returns a topology for a gateway that dies just before its nth call to a server. If after
+// is set, the gateway dies when the server has executed that call, but before the result arrives.
+// All later calls fail without an effect.
 func killed(t cluster.Topology, n int, after bool) *steps {
 	s := &steps{Topology: t}
-	dead := func(last int) func(int) error {
+	failsBeyond := func(last int) func(int) error {
 		return func(step int) error {
 			if step > last {
 				return fault.New(fault.Unavailable, "this gateway is dead")
@@ -33,10 +39,11 @@ func killed(t cluster.Topology, n int, after bool) *steps {
 			return nil
 		}
 	}
-	s.before = dead(n - 1)
-	s.after = dead(n - 1)
+	// The result of step n never arrives. With after, the step still reaches the server.
+	s.before = failsBeyond(n - 1)
+	s.after = failsBeyond(n - 1)
 	if after {
-		s.before = dead(n)
+		s.before = failsBeyond(n)
 	}
 	return s
 }
@@ -48,7 +55,8 @@ func (s *steps) taken() int {
 	return s.n
 }
 
-// stepped runs one call as a step of s, between the hooks before and after.
+// stepped counts one call to a server as a step of s. It runs the hook s.before, the call do, and
+// the hook s.after. An error from a hook ends the step, and is returned instead of the result.
 func stepped[T any](s *steps, do func() (T, error)) (T, error) {
 	s.mu.Lock()
 	s.n++
@@ -69,29 +77,33 @@ func stepped[T any](s *steps, do func() (T, error)) (T, error) {
 	return v, err
 }
 
-// stepOnly is stepped for a call that returns only an error.
+// stepOnly is like the function stepped, for a call that returns only an error.
 func stepOnly(s *steps, do func() error) error {
 	_, err := stepped(s, func() (struct{}, error) { return struct{}{}, do() })
 	return err
 }
 
+// names wraps a name server that the topology has found, so that its calls count as steps. It
+// passes the error of the search on.
 func (s *steps) names(ns cluster.NameServer, err error) (cluster.NameServer, error) {
 	return &stepNames{ns, s}, err
 }
 
+// KeysFor returns the name server of a key, wrapped so that its calls count as steps. stepNames
+// needs a whole cluster.NameServer, so keysOnly supplies the other methods.
 func (s *steps) KeysFor(b cluster.BucketID, key string) (cluster.Keys, error) {
 	k, err := s.Topology.KeysFor(b, key)
 	return &stepNames{keysOnly{Keys: k}, s}, err
 }
 
-// keysOnly is a name server that answers only calls about keys.
+// keysOnly turns a cluster.Keys into a cluster.NameServer. Only the methods of Keys may be called.
 type keysOnly struct {
 	cluster.Keys
 	others
 }
 
-// others gives keysOnly the remaining methods of a name server. It embeds them one level deeper
-// than Keys, so the methods of Keys take precedence.
+// others gives keysOnly the remaining methods of a name server, from an interface that stays nil.
+// They are embedded one level deeper than those of Keys, so the methods of Keys take precedence.
 type others struct{ cluster.NameServer }
 
 func (s *steps) Shares(b cluster.BucketID) ([]cluster.Share, error) {
@@ -129,7 +141,8 @@ func (s *steps) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error)
 	return &stepObjects{o, s}, err
 }
 
-// stepNames counts the calls to a name server that the tests use.
+// stepNames wraps a name server, so that its calls count as steps of s. It covers only the methods
+// that matter to the tests.
 type stepNames struct {
 	cluster.NameServer
 	s *steps
@@ -217,7 +230,8 @@ func (n *stepNames) ApplyRecords(ctx context.Context, changes []cluster.RecordCh
 	return stepOnly(n.s, func() error { return n.NameServer.ApplyRecords(ctx, changes) })
 }
 
-// stepObjects counts the calls to an object server that the tests use.
+// stepObjects wraps an object server, so that its calls count as steps of s. It covers only the
+// methods that matter to the tests.
 type stepObjects struct {
 	cluster.ObjectServer
 	s *steps

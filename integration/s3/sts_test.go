@@ -33,8 +33,10 @@ func (s *site) sts(accessKey, secret, token string) *sts.Client {
 		Credentials: awscredentials.NewStaticCredentialsProvider(accessKey, secret, token)})
 }
 
+// stsOf returns a client of the Security Token Service that signs with the first key of u.
 func (s *site) stsOf(u *account.User) *sts.Client {
-	return s.sts(u.Keys[0].AccessKey, u.Keys[0].Secret, "")
+	const noToken = ""
+	return s.sts(u.Keys[0].AccessKey, u.Keys[0].Secret, noToken)
 }
 
 // s3With returns an S3 client with temporary keys.
@@ -72,6 +74,8 @@ func TestSessionToken(t *testing.T) {
 	if id := s.alice.ID.String(); *who.Account != id || *who.UserId != id || *who.Arn != "arn:aws:iam::"+id+":root" {
 		t.Errorf("alice is %v", who)
 	}
+
+	// Temporary keys for 15 minutes can sign a request, a presigned URL and a form.
 	out, err := client.GetSessionToken(ctx, &sts.GetSessionTokenInput{DurationSeconds: aws.Int32(900)})
 	must.Succeed(t, err)
 	c := out.Credentials
@@ -141,7 +145,8 @@ func TestSessionToken(t *testing.T) {
 	wantCode(t, "after the key was revoked", err, "InvalidAccessKeyId")
 }
 
-// TestAssumeRole lets users assume an IAM user as a role, if that IAM user trusts them.
+// TestAssumeRole lets users get temporary keys that act as an IAM user of another account. That IAM
+// user serves as the role, and must trust the caller.
 func TestAssumeRole(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -184,6 +189,7 @@ func TestAssumeRole(t *testing.T) {
 	wantCode(t, "allowed by both", err, "")
 	_, err = limited.DeleteObject(ctx, remove)
 	wantCode(t, "not in the policy of the keys", err, "AccessDenied")
+	// Keys with a session policy cannot get rid of it by assuming the role again.
 	_, err = s.sts(*c.AccessKeyId, *c.SecretAccessKey, *c.SessionToken).
 		AssumeRole(ctx, &sts.AssumeRoleInput{RoleArn: arn, RoleSessionName: aws.String("test")})
 	wantCode(t, "limited keys", err, "AccessDenied")
@@ -191,6 +197,7 @@ func TestAssumeRole(t *testing.T) {
 	_, err = limited.GetObject(ctx, get)
 	wantCode(t, "not in the policy of the role", err, "AccessDenied")
 
+	// Invalid parameters are refused.
 	for what, change := range map[string]func(in *sts.AssumeRoleInput){
 		"a short time":    func(in *sts.AssumeRoleInput) { in.DurationSeconds = aws.Int32(10) },
 		"a long time":     func(in *sts.AssumeRoleInput) { in.DurationSeconds = aws.Int32(50000) },
@@ -210,9 +217,9 @@ func TestAssumeRole(t *testing.T) {
 
 	// The temporary keys stop working when the caller's key is revoked, or when the role is
 	// disabled.
-	own := s.stsOf(&s.carol)
+	carol := s.stsOf(&s.carol)
 	manage[any](s, 200, "PATCH", path, `{"trusts":[{"user":"`+s.carol.ID.String()+`"}]}`)
-	out, err = own.AssumeRole(ctx, &sts.AssumeRoleInput{RoleArn: arn, RoleSessionName: aws.String("test")})
+	out, err = carol.AssumeRole(ctx, &sts.AssumeRoleInput{RoleArn: arn, RoleSessionName: aws.String("test")})
 	must.Succeed(t, err)
 	s.allow(path, `"s3:*"`, "*")
 	c = out.Credentials
@@ -227,7 +234,8 @@ func TestAssumeRole(t *testing.T) {
 	wantCode(t, "a disabled role", err, "InvalidAccessKeyId")
 }
 
-// TestMinioSTS gets temporary keys as clients of MinIO do: without a role.
+// TestMinioSTS calls AssumeRole as clients of MinIO do: without naming a role. The temporary keys
+// act as the caller, within the session policy.
 func TestMinioSTS(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -263,10 +271,13 @@ func (s *site) provider() *mockoidc.MockOIDC {
 	return p
 }
 
-// login signs a user in at a provider with the code flow, and returns their ID token.
+// login signs a user in at an OpenID Connect provider with the authorization code flow, and returns
+// the user's ID token.
 func (s *site) login(p *mockoidc.MockOIDC, subject string) string {
 	s.t.Helper()
 	p.QueueUser(&mockoidc.MockUser{Subject: subject})
+
+	// The provider answers with a redirect whose URL has the code. Do not follow it.
 	client := &http.Client{Transport: testhttp.Transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	page, err := client.PostForm(p.AuthorizationEndpoint(), url.Values{ //nolint:noctx // a test
@@ -276,6 +287,8 @@ func (s *site) login(p *mockoidc.MockOIDC, subject string) string {
 	_ = page.Body.Close()
 	back, err := page.Location()
 	must.Succeed(s.t, err)
+
+	// Exchange the code for the tokens.
 	reply, err := client.PostForm(p.TokenEndpoint(), url.Values{ //nolint:noctx // a test
 		"client_id": {p.ClientID}, "client_secret": {p.ClientSecret}, "grant_type": {"authorization_code"},
 		"code": {back.Query().Get("code")}})
@@ -304,6 +317,8 @@ func TestWebIdentity(t *testing.T) {
 	role := s.newUser("web@example.com", `,"owner":"`+s.alice.ID.String()+`"`)
 	path := "/users/" + role.ID.String()
 	s.allow(path, `"s3:*"`, "*")
+	// trust makes the role trust the tokens of an issuer, for one audience and a pattern of
+	// subjects.
 	trust := func(issuer, audience, subject string) {
 		t.Helper()
 		manage[any](s, 200, "PATCH", path, `{"trusts":[{"issuer":"`+issuer+`","audience":"`+audience+
@@ -338,11 +353,13 @@ func TestWebIdentity(t *testing.T) {
 		wantCode(t, key, err, code)
 	}
 
-	// The issuer in a trust may end in a slash that the token's issuer lacks, and a token may end
-	// in a newline.
+	// The issuer that a role trusts may end in a slash that the token's issuer lacks. A token may
+	// end in a newline, as it does if it was read from a file.
 	trust(issuer+"/", "web", "id*")
 	_, err = assume(token + "\n")
 	wantCode(t, "a token from a file", err, "")
+
+	// Some clients send the parameters in the query instead of a form.
 	inQuery := "/?" + url.Values{"Version": {"2011-06-15"},
 		"Action": {"AssumeRoleWithWebIdentity"}, "WebIdentityToken": {token}, "DurationSeconds": {"3600"},
 		"Policy":  {`{"Statement":{"Effect":"Allow","Action":"s3:*","Resource":"*"}}`},
@@ -354,6 +371,8 @@ func TestWebIdentity(t *testing.T) {
 		}
 	}
 
+	// Tokens of another provider, forged tokens, and tokens that the role's trust does not match
+	// are refused.
 	parts := strings.Split(token, ".")
 	for what, bad := range map[string]string{
 		"of another provider": s.login(foreign, "id2"),
@@ -379,7 +398,8 @@ func TestWebIdentity(t *testing.T) {
 	wantCode(t, "another issuer", err, "AccessDenied")
 }
 
-// TestSTSErrors sends requests that the SDKs do not send.
+// TestSTSErrors checks the errors for STS requests that no SDK would send, such as unsigned or
+// malformed forms.
 func TestSTSErrors(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

@@ -27,6 +27,7 @@ func TestTenants(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: "/secret-" + name, who: u})
 		s.want(200, "", ask{method: "PUT", target: "/secret-" + name + "/a", body: "12345", who: u})
 	}
+	// state returns all that the management API shows of accounts, buckets and settings.
 	state := func() (all string) {
 		for _, path := range []string{"/users", "/buckets", "/defaults", "/settings", "/config"} {
 			_, got := manage[any](s, 200, "GET", path, "")
@@ -49,6 +50,7 @@ func TestTenants(t *testing.T) {
 			}
 		}
 	}
+	// A low number would mean that the requests have not reached the checks of access at all.
 	if refused < 1000 {
 		t.Errorf("only %d requests were refused", refused)
 	}
@@ -87,7 +89,8 @@ func (s *site) attack(a ask, secrets ...string) (refused int) {
 	return refused
 }
 
-// administration returns one request for each operation of both management APIs, about a customer.
+// administration returns one request for each operation of both management APIs. The requests aim
+// at the customer victim, and at that customer's bucket "secret-" + name.
 func (s *site) administration(name string, victim *account.User) (all []ask) {
 	s.t.Helper()
 	bodies := map[string]string{
@@ -103,6 +106,8 @@ func (s *site) administration(name string, victim *account.User) (all []ask) {
 		"put-target":             `{"url":"http://127.0.0.1/"}`,
 		"set-replication-target": `{"bucket":"copy","endpoint":"http://127.0.0.1","accessKey":"x","secretKey":"y"}`,
 	}
+
+	// The OpenAPI document lists the operations of the JSON API.
 	api, _ := manage[struct {
 		Paths map[string]map[string]struct {
 			OperationID string
@@ -128,6 +133,8 @@ func (s *site) administration(name string, victim *account.User) (all []ask) {
 	if len(all) < 20 {
 		s.t.Errorf("the API has only %d operations", len(all))
 	}
+
+	// These are the requests of the older API, each as its method and what follows "/?ostor-".
 	user := "&id=" + victim.ID.String()
 	for _, r := range []string{
 		"GET users", "GET users" + user + "&space", "PUT users&emailAddress=more@example.com",
@@ -145,36 +152,43 @@ func (s *site) administration(name string, victim *account.User) (all []ask) {
 	return all
 }
 
-// spellings returns a request together with variants that a careless server would treat as the same
-// request. bucket names a bucket to which the sender has no access.
+// spellings returns a management request together with variants of its path and host that a
+// careless server would treat as the same request. Some variants go through bucket, to which the
+// sender has no access.
 func spellings(a ask, bucket string) []ask {
 	all := []ask{a}
+	const sameHost = ""
 	add := func(target, host string) {
-		b := a
-		b.target = target
-		b.host = cmp.Or(host, a.host)
-		all = append(all, b)
+		variant := a
+		variant.target = target
+		variant.host = cmp.Or(host, a.host)
+		all = append(all, variant)
 	}
+
+	// The JSON API is selected by the path prefix "/-/".
 	if rest, ok := strings.CutPrefix(a.target, "/-/"); ok {
 		for _, prefix := range []string{"//-/", "/./-/", "/x/../-/", "/%2D/", "/-%2F", "/-//",
 			"/" + bucket + "/../-/"} {
-			add(prefix+rest, "")
+			add(prefix+rest, sameHost)
 		}
-		add(strings.Replace(a.target, "admin", "ADMIN", 1), "")
+		add(strings.Replace(a.target, "admin", "ADMIN", 1), sameHost)
 		add("/"+rest, "-."+domain)
 		add(a.target, bucket+"."+domain)
 		return all
 	}
-	add(strings.Replace(a.target, "ostor-", "ostor%2D", 1), "")
-	add(strings.Replace(a.target, "ostor-", "OSTOR-", 1), "")
-	add(strings.Replace(a.target, "/?", "/?x&", 1), "")
-	add(strings.Replace(a.target, "/?", "//?", 1), "")
-	add(strings.Replace(a.target, "/?", "/"+bucket+"?", 1), "")
+
+	// The older API is selected by a query parameter of the path "/".
+	add(strings.Replace(a.target, "ostor-", "ostor%2D", 1), sameHost)
+	add(strings.Replace(a.target, "ostor-", "OSTOR-", 1), sameHost)
+	add(strings.Replace(a.target, "/?", "/?x&", 1), sameHost)
+	add(strings.Replace(a.target, "/?", "//?", 1), sameHost)
+	add(strings.Replace(a.target, "/?", "/"+bucket+"?", 1), sameHost)
 	add(a.target, bucket+"."+domain)
 	return all
 }
 
-// signedAllWays sends a request with each kind of signature.
+// signedAllWays sends a request four times: with a version 4 signature, anonymously, with a version
+// 2 signature, and as a presigned URL. It returns the replies by the name of the way.
 func (s *site) signedAllWays(a ask) map[string]answer {
 	s.t.Helper()
 	all := map[string]answer{"version 4": s.do(a)}
@@ -182,34 +196,36 @@ func (s *site) signedAllWays(a ask) map[string]answer {
 	nobody.anonymous = true
 	all["anonymous"] = s.do(nobody)
 
-	old := s.request(a)
+	// Version 2 signs the bucket as part of the path, even if it is in the host name.
+	withV2 := s.request(a)
 	resource := a.target
 	if bucket, ok := strings.CutSuffix(a.host, "."+domain); ok {
 		resource = "/" + bucket + resource
 	}
 	signed := legacyV2(s, a.method, resource, a.who)
 	for _, name := range []string{"Date", "Authorization"} {
-		old.Header.Set(name, signed.Header.Get(name))
+		withV2.Header.Set(name, signed.Header.Get(name))
 	}
-	all["version 2"] = s.send(old)
+	all["version 2"] = s.send(withV2)
 
-	query := s.request(a)
-	q := query.URL.Query()
+	// Take only the query and the headers from the signer, so that the path keeps its spelling.
+	presigned := s.request(a)
+	q := presigned.URL.Query()
 	q.Set("X-Amz-Expires", "60")
-	query.URL.RawQuery = q.Encode()
-	uri, headers, err := signer().PresignHTTP(s.t.Context(), credentials(a.who), query, "UNSIGNED-PAYLOAD", "s3",
+	presigned.URL.RawQuery = q.Encode()
+	uri, headers, err := signer().PresignHTTP(s.t.Context(), credentials(a.who), presigned, "UNSIGNED-PAYLOAD", "s3",
 		"us-east-1", time.Now())
 	must.Succeed(s.t, err)
-	_, target, found := strings.Cut(uri, "?")
+	_, signedQuery, found := strings.Cut(uri, "?")
 	if !found {
 		s.t.Fatal(fmt.Errorf("presigned: %s", uri))
 	}
-	query.URL.RawQuery = target
+	presigned.URL.RawQuery = signedQuery
 	for name := range headers {
 		if !strings.EqualFold(name, "Host") {
-			query.Header.Set(name, headers.Get(name))
+			presigned.Header.Set(name, headers.Get(name))
 		}
 	}
-	all["presigned"] = s.send(query)
+	all["presigned"] = s.send(presigned)
 	return all
 }

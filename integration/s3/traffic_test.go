@@ -19,7 +19,8 @@ func avoidEndOfPeriod() {
 	}
 }
 
-// awaitTraffic waits until the gateway has written the counts of the test's last request.
+// awaitTraffic waits until the gateway has stored its traffic counts up to the test's last request.
+// hasLast reports whether an item of the counts includes that request.
 func (s *site) awaitTraffic(hasLast func(admin.Traffic) bool) {
 	s.t.Helper()
 	harness.Within(time.Minute).Until(s.t, "the counts of the last request", func() bool {
@@ -32,7 +33,8 @@ func (s *site) awaitTraffic(hasLast func(admin.Traffic) bool) {
 	})
 }
 
-// TestTraffic reads the requests and bytes of users through both management APIs.
+// TestTraffic sends a few requests, and checks their counts of requests and bytes in both
+// management APIs.
 func TestTraffic(t *testing.T) {
 	t.Parallel()
 	avoidEndOfPeriod()
@@ -60,6 +62,8 @@ func TestTraffic(t *testing.T) {
 	if !found {
 		t.Errorf("%+v", p)
 	}
+
+	// The older API has the same counts, with the deletion under "other".
 	got := s.want(200, "", ask{method: "GET", target: "/?ostor-usage&obj=" + name, who: &s.root})
 	want := fmt.Sprintf(`"user_id":"%s","tag":""},"counters":{"ops":{"put":1,"get":3,"list":0,"other":1},`+
 		`"net_io":{"uploaded":5,"downloaded":15}}`, s.alice.ID)
@@ -67,13 +71,13 @@ func TestTraffic(t *testing.T) {
 		t.Errorf("got %s\nwant %s", got.body, want)
 	}
 
-	// The older API lists a period only when the period is over.
+	// Only when a period is over does the older API list it, and can it be deleted.
 	listPeriods := ask{method: "GET", target: "/?ostor-usage", who: &s.root}
 	if got := s.want(200, "", listPeriods); p.Over || !strings.Contains(got.body, `"nr_items":0`) {
 		t.Errorf("%t %s", p.Over, got.body)
 	}
 	manage[problem](s, 409, "DELETE", "/traffic/"+name, "")
-	s.traffic.Close()
+	s.traffic.Close() // This ends the period.
 	if got := s.want(200, "", listPeriods); !strings.Contains(got.body, name) {
 		t.Errorf("after the end: %s", got.body)
 	}

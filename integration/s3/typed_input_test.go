@@ -7,7 +7,8 @@ import (
 	"ostor/gateway/admin"
 )
 
-// TestPolicyWithByteOrderMark stores a policy that an editor has saved with a byte order mark.
+// TestPolicyWithByteOrderMark stores a policy that an editor has saved with a byte order mark. It
+// must be accepted, and read back without the mark.
 func TestPolicyWithByteOrderMark(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -36,6 +37,7 @@ func TestTypedValuesInAPI(t *testing.T) {
 			t.Errorf("after %s: %+v", text, list)
 		}
 	}
+	// These values are refused. The last one makes the request name the setting twice.
 	for _, text := range []string{`null`, `"maybe"`, `0.5`, `[]`, `0,"` + name + `":1`} {
 		manage[problem](s, 400, "PATCH", "/settings", `{"`+name+`":`+text+`}`)
 	}

@@ -29,8 +29,8 @@ func versioningXML(state string) string {
 		`</Status></VersioningConfiguration>`
 }
 
-// TestOneWriterWins lets many clients create the same missing key, and then replace the same
-// version. Exactly one must succeed each time.
+// TestOneWriterWins lets many clients race with conditional writes: first to create the same
+// missing key, and then to replace the same object. Exactly one must succeed each time.
 func TestOneWriterWins(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 2)
@@ -79,12 +79,13 @@ type versionsPage struct {
 	} `xml:",any"`
 }
 
-// versions lists a bucket in pages. It returns a line "V key id latest" for each version, "D key id
-// latest" for each delete marker, and "P prefix" for each common prefix.
+// versions reads all pages of ListObjectVersions, with max entries on each. query has further
+// parameters, each after a "&". It returns a line "V <key> <id> <is latest>" for each version, the
+// same with "D" for each delete marker, and "P <prefix>" for each common prefix.
 func (s *site) versions(bucket, query string, max int) (lines []string) {
 	s.t.Helper()
 	marker := ""
-	for range 1000 {
+	for range 1000 { // The bound keeps wrong markers from looping for ever.
 		got := s.want(200, "", ask{method: "GET",
 			target: fmt.Sprintf("/%s?versions&max-keys=%d%s%s", bucket, max, query, marker)})
 		var page versionsPage
@@ -125,6 +126,7 @@ func TestListObjectVersions(t *testing.T) {
 	s.bucket("box")
 	history := map[string][]string{} // "kind id" of each version, newest first
 	newest := map[string]string{}    // for each key, the newest version id other than "null"
+	// write stores a version of key, or a delete marker if remove is set, and enters it in history.
 	write := func(key string, remove bool) {
 		a := ask{method: "PUT", target: "/box/" + key, body: key}
 		kind := "V"
@@ -137,6 +139,7 @@ func TestListObjectVersions(t *testing.T) {
 		id := s.want(status, "", a).header.Get("X-Amz-Version-Id")
 		if id == "" || id == "null" {
 			id = "null"
+			// A key has only one null version, so the new one replaces the old.
 			history[key] = slices.DeleteFunc(history[key], func(v string) bool { return strings.HasSuffix(v, " null") })
 		} else {
 			if len(id) != 32 || id <= newest[key] {
@@ -146,26 +149,31 @@ func TestListObjectVersions(t *testing.T) {
 		}
 		history[key] = append([]string{kind + " " + id}, history[key]...)
 	}
+
+	// Write before versioning, while it is enabled, while it is suspended, and when it is enabled
+	// again.
+	const version, deleteMarker = false, true
 	keys := []string{"a", "a/1", "a/2", "b/1", "b/c/1", "c", "c/", "d/1", "d!"}
 	for _, k := range keys {
-		write(k, false)
+		write(k, version)
 	}
 	s.versioning("box", "Enabled")
 	for i, k := range keys {
 		for range i % 4 {
-			write(k, false)
+			write(k, version)
 		}
 		if i%2 == 1 {
-			write(k, true)
+			write(k, deleteMarker)
 		}
 	}
 	s.versioning("box", "Suspended")
-	write("b/1", false)
-	write("d/1", true)
+	write("b/1", version)
+	write("d/1", deleteMarker)
 	s.versioning("box", "Enabled")
-	write("b/1", false)
+	write("b/1", version)
 
-	// Build the expected listings: want without a delimiter, and grouped with the delimiter "/".
+	// Build the expected lines. The variable want has those of a listing without a delimiter, and
+	// grouped has those of one with the delimiter "/".
 	var want, grouped []string
 	slices.Sort(keys)
 	prefixes := map[string]bool{}
@@ -203,8 +211,9 @@ func TestListObjectVersions(t *testing.T) {
 	var doc strings.Builder
 	doc.WriteString("<Delete>")
 	for _, line := range want {
-		f := strings.Fields(line)
-		fmt.Fprintf(&doc, "<Object><Key>%s</Key><VersionId>%s</VersionId></Object>", f[1], f[2])
+		fields := strings.Fields(line)
+		key, id := fields[1], fields[2]
+		fmt.Fprintf(&doc, "<Object><Key>%s</Key><VersionId>%s</VersionId></Object>", key, id)
 	}
 	doc.WriteString("</Delete>")
 	done := s.want(200, "", ask{method: "POST", target: "/box?delete", body: doc.String(),

@@ -29,14 +29,16 @@ import (
 // mount it has waited in a row.
 const mountDelay = 5 * time.Millisecond
 
-// waitCase has the largest numbers of waits that a PUT and a GET of an object may need. A durable
-// step counts as two waits: a write and its sync.
+// waitCase says how often a PUT and a GET of an object of some size may wait for the mount, one
+// wait after the other. Making something durable takes two waits: a write and its sync.
 type waitCase struct {
 	size           int
 	put, putOnFUSE int
 	get            int
 }
 
+// TestWaits checks for how many consecutive operations of the mount a PUT and a GET wait. That
+// number decides their latency on a slow file system.
 func TestWaits(t *testing.T) {
 	t.Parallel()
 	testWaits(t, []waitCase{
@@ -49,12 +51,18 @@ func TestWaits(t *testing.T) {
 	})
 }
 
+// TestWaitsOfLargeObjects checks for how many consecutive operations of the mount the requests for
+// large objects and for multipart uploads wait.
 func TestWaitsOfLargeObjects(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "moves a gigabyte")
 	testWaits(t, []waitCase{{8 << 20, 6, 6, 2}, {64 << 20, 9, 16, 4}})
+
+	// An upload of 8 MiB as a part may wait 6 times, as a PUT of that size may. Reading 8 such
+	// parts may wait 4 times, as a GET of 64 MiB may. Encryption must add no waits.
 	synctest.Test(t, func(t *testing.T) {
-		s := newSlowSite(t, true)
+		const fuse = true
+		s := newSlowSite(t, fuse)
 		part := string(clustertest.Content(1, 8<<20))
 		for _, header := range [][]string{nil, {"X-Amz-Server-Side-Encryption: AES256"}} {
 			created, _ := s.count("POST", "/slow/parts?uploads", "", header...)
@@ -62,7 +70,8 @@ func TestWaitsOfLargeObjects(t *testing.T) {
 			list := ""
 			for n := 1; n <= 8; n++ {
 				a, waits := s.count("PUT", fmt.Sprintf("%s&partNumber=%d", upload, n), part)
-				if n > 1 && waits > 6 { // the first part also creates pool files
+				// The first part may wait longer, because it also creates pool files.
+				if n > 1 && waits > 6 {
 					t.Errorf("part %d with %v: %d waits", n, header, waits)
 				}
 				etag := a.header["ETag"][0] //nolint:staticcheck // the gateway spells it as S3 does
@@ -76,6 +85,8 @@ func TestWaitsOfLargeObjects(t *testing.T) {
 	})
 }
 
+// testWaits checks the cases in simulated time, on an ordinary mount and on one that behaves like
+// FUSE.
 func testWaits(t *testing.T, cases []waitCase) {
 	for _, fuse := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -102,12 +113,16 @@ func testWaits(t *testing.T, cases []waitCase) {
 	}
 }
 
-// slowSite is a site without a network, and with the bucket "slow".
+// slowSite is a site whose mount delays each read, write and sync by mountDelay. It has the bucket
+// "slow". It uses no network, so that it can run in simulated time.
 type slowSite struct{ *site }
 
+// newSlowSite starts a slowSite. With fuse, each file takes only one write or sync at a time, as on
+// a FUSE mount.
 func newSlowSite(t *testing.T, fuse bool) slowSite {
 	fs := memfs.New()
-	delays := faultfs.New(fs, 1)
+	const seed = 1
+	delays := faultfs.New(fs, seed)
 	var mount fsbackend.FS = delays
 	if fuse {
 		mount = lockingFS{delays}
@@ -115,13 +130,14 @@ func newSlowSite(t *testing.T, fuse bool) slowSite {
 	s := slowSite{newSiteWithoutGateway(t, testcluster.Options{FS: fs, FullSize: true,
 		Name: func(o *nameserver.Options) {
 			o.FS = mount
-			// Without a delay, the garbage collector would poll 3,000 times in the pause before
-			// each request.
+			// Without a delay, the garbage collector would poll 3,000 times during the minute that
+			// slowSite.count sleeps before each request.
 			o.GarbageDelay = time.Second
 		},
 		Object: func(o *objserver.Options) {
 			o.FS = mount
 			o.BufferBytes = 128 << 20
+			// Negative intervals turn these background tasks off.
 			o.JanitorEvery = -1
 			o.ScrubEvery = -1
 		}})}
@@ -138,6 +154,7 @@ func newSlowSite(t *testing.T, fuse bool) slowSite {
 // and for how many operations of the mount the request has waited in a row.
 func (s slowSite) count(method, target, body string, header ...string) (answer, int) {
 	s.t.Helper()
+	// A simulated minute lets the background work of earlier requests end.
 	time.Sleep(time.Minute + 333*time.Millisecond)
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	r.Header.Set("Content-Length", fmt.Sprint(len(body)))
@@ -153,7 +170,8 @@ func (s slowSite) count(method, target, body string, header ...string) (answer, 
 	if w.Code != http.StatusOK {
 		s.t.Fatalf("%s %s: %d %s", method, target, w.Code, w.Body)
 	}
-	return answer{w.Code, w.Header(), w.Body.String()}, int((time.Since(begin) + mountDelay - 1) / mountDelay)
+	waits := int((time.Since(begin) + mountDelay - 1) / mountDelay) // rounded up
+	return answer{w.Code, w.Header(), w.Body.String()}, waits
 }
 
 // lockingFS lets each new file take one write or sync at a time, as Linux does for a FUSE mount.
@@ -166,6 +184,7 @@ type lockingFile struct {
 	inode chan struct{}
 }
 
+// QueuesWrites tells the servers that a file takes only one write or sync at a time.
 func (lockingFS) QueuesWrites() bool { return true }
 
 func (fs lockingFS) Create(name string) (fsbackend.File, error) {
@@ -173,12 +192,14 @@ func (fs lockingFS) Create(name string) (fsbackend.File, error) {
 	return lockingFile{f, make(chan struct{}, 1)}, err
 }
 
+// WriteAt writes while it holds the file's lock, which is the one place in the channel inode.
 func (f lockingFile) WriteAt(p []byte, off int64) (int, error) {
 	f.inode <- struct{}{}
 	defer func() { <-f.inode }()
 	return f.File.WriteAt(p, off)
 }
 
+// Datasync syncs while it holds the file's lock, which is the one place in the channel inode.
 func (f lockingFile) Datasync() error {
 	f.inode <- struct{}{}
 	defer func() { <-f.inode }()

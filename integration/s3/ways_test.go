@@ -34,22 +34,26 @@ var ways = []way{
 	{name: "V2 query", version: 2, presigned: true},
 }
 
-// sign returns a request signed by who at a time. Presigned requests are valid for a minute.
+// sign returns the HTTP request for a, signed in the way w by who, with at as the time of the
+// signature. A presigned request is valid for a minute from then.
 func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request {
 	s.t.Helper()
 	bucket, rest, _ := strings.Cut(strings.TrimPrefix(a.target, "/"), "/")
-	// With a virtual host, S3 Control has the account's id in the host name, and S3 has the
-	// bucket's name.
+	// With a virtual host, a request of S3 Control (whose paths begin with /v20180820/) has the
+	// account's id in the host name. A request of S3 has the bucket's name there instead of in the
+	// path.
 	if w.hosted && strings.HasPrefix(a.target, "/v20180820/") {
 		a.host = who.ID.String() + "." + domain
 	} else if w.hosted && bucket != "" && bucket[0] != '?' {
-		name, query, sub := strings.Cut(bucket, "?")
+		// If the path has no key, the query follows the bucket's name directly.
+		name, query, hasQuery := strings.Cut(bucket, "?")
 		a.host = name + "." + domain
 		a.target = "/" + rest
-		if sub {
+		if hasQuery {
 			a.target = "/?" + query
 		}
 	}
+
 	req := s.request(a)
 	switch {
 	case w.version == 2:
@@ -67,6 +71,8 @@ func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request
 		must.Succeed(s.t, err)
 		_, req.URL.RawQuery, _ = strings.Cut(link, "?")
 	default:
+		// A request can bring its own value for the body's hash, such as that of a streaming
+		// upload.
 		sum := hashOf(a.body)
 		if v := req.Header.Get("X-Amz-Content-Sha256"); v != "" {
 			sum = v
@@ -81,14 +87,19 @@ func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request
 // signature does not cover them.
 var unsignedV2 = []string{"", "list-type", "id", "events", "annotationName"}
 
-// signV2 signs with version 2.
+// signV2 adds a version 2 signature to req: in the query if w is presigned, and otherwise in the
+// Authorization header.
 func (w way) signV2(req *http.Request, who *account.User, at time.Time) {
+	// In a presigned request, the time of expiry takes the place of the date.
 	date := at.UTC().Format(http.TimeFormat)
 	if w.presigned {
 		date = strconv.FormatInt(at.Add(time.Minute).Unix(), 10)
 	} else {
 		req.Header.Set("Date", date)
 	}
+
+	// The string to sign has the method, three standard headers, the sorted x-amz-* headers, the
+	// path, and the sorted subresources.
 	text := req.Method + "\n" + req.Header.Get("Content-Md5") + "\n" + req.Header.Get("Content-Type") + "\n" + date +
 		"\n"
 	var names []string

@@ -34,6 +34,7 @@ func TestWebsiteLimits(t *testing.T) {
 	p, _ := manage[admin.PeriodTraffic](s, 200, "GET", "/traffic/"+page.Periods[0].Name, "")
 	var gets, bytes int64
 	for _, i := range p.Items {
+		// The visitors of a website are anonymous, so their item has no user.
 		if i.Bucket == "box" && i.User == "" {
 			gets += i.Get
 			bytes += i.BytesOut
@@ -44,7 +45,7 @@ func TestWebsiteLimits(t *testing.T) {
 	}
 
 	manage[admin.Bucket](s, 200, "PATCH", "/buckets/box", `{"limits":{"get":1}}`)
-	time.Sleep(1100 * time.Millisecond) // until the gateway has read the limits
+	time.Sleep(1100 * time.Millisecond) // The gateway caches a bucket's record for a second.
 	refused := 0
 	begun := time.Now()
 	for range 10 {
@@ -56,6 +57,7 @@ func TestWebsiteLimits(t *testing.T) {
 			t.Errorf("got %d %s", got.status, got.body)
 		}
 	}
+	// One request may pass each second. Five more allow for an initial burst.
 	if allowed := 5 + int(time.Since(begun).Seconds()); 10-refused > allowed {
 		t.Errorf("%d of 10 requests were refused, the limit is 1 a second", refused)
 	}
