@@ -268,8 +268,8 @@ func TestImportIsForAdministrators(t *testing.T) {
 		t.Errorf("an import with a header that is not signed gets %d", got.status)
 	}
 
-	// In order: a version id for a bucket without versioning, an id that is too short, an id in
-	// ostor's own range, an invalid time, a copy, and a deletion with two different ids.
+	// In order: a version id for a bucket without versioning, an id that is too short, an id that
+	// ostor reserves, an invalid time, a copy, and a deletion with two different ids.
 	for _, tc := range []struct {
 		status int
 		code   string

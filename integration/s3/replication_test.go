@@ -312,7 +312,8 @@ func TestReplication(t *testing.T) {
 	set(204)
 	a.want(404, "ReplicationConfigurationNotFoundError", ask{method: "GET", target: "/old?replication"})
 	a.replicate("old", "new", nil)
-	// The second request finds three of the four versions already marked for replication.
+	// The second request queues only the current version of "k" again, because its change could
+	// have been dropped from the queue.
 	for _, want := range []admin.ReplicationPage{{Objects: 4, Copied: 4}, {Objects: 4, Copied: 1}} {
 		if got, _ := manage[admin.ReplicationPage](a.site, 200, "POST", "/buckets/old/replicate", ""); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
