@@ -14,8 +14,8 @@ import (
 
 // ageConfig has the flags of -age.
 type ageConfig struct {
-	on                     bool
-	objects, mib, restarts int
+	on                     bool // whether -age was given
+	objects, mib, restarts int  // the values of -age-objects, -space and -restarts
 }
 
 func (a *ageConfig) addFlags() {
@@ -29,10 +29,12 @@ func (a *ageConfig) addFlags() {
 // runAge prints what becomes of the space and the files of a store over time.
 func runAge(c config) error {
 	if !c.age.on {
+		// Only -space was given, which asks for just the table of how fast space comes back.
 		c.only = "rate"
 	}
 	c.age.mib = cmp.Or(c.age.mib, 4096)
-	// With a garbage delay of a second or more, a new server would first wait for the gateways.
+	// Keep the garbage delay below a second. With a longer one, a restarted server would first wait
+	// for the gateways before it frees space.
 	c.extra = "--garbage-delay 500ms " + c.extra
 	for _, part := range []struct {
 		name string
@@ -44,6 +46,7 @@ func runAge(c config) error {
 		{"rate", ageRate},
 		{"restarts", ageRestarts},
 	} {
+		// Measure the older version first, if -against names one.
 		for _, bin := range []string{c.against, c.bin} {
 			if bin == "" || !wanted(c.only, part.name) {
 				continue
@@ -64,12 +67,15 @@ func sizeBetween(least, most int) int {
 	return int(float64(least) * math.Pow(float64(most)/float64(least), rand.Float64()))
 }
 
-// ageSpace takes a store through overwrites, restarts and deletions. After each step it prints the
-// space that the store takes, without its logs and reserves.
+// ageSpace takes a store through overwrites, restarts and deletions. Its objects have random sizes
+// between least and most bytes. After each step it prints the space that the store takes, without
+// its logs and reserves.
 func ageSpace(c config, objects, least, most int) error {
 	out := newTable("                          after\tlive MiB\tspace/live\treached in s\twritten MiB")
 	return withAgedStore(c, objects, func(s *agedStore) error {
 		write := func(keys []int) error { return s.put(keys, func(int) int { return sizeBetween(least, most) }) }
+		// restarts returns a step that twice overwrites 25 % of the objects and restarts the
+		// server.
 		restarts := func(stop syscall.Signal) func() error {
 			return func() error {
 				for range 2 {
@@ -81,6 +87,8 @@ func ageSpace(c config, objects, least, most int) error {
 				return nil
 			}
 		}
+		// overwrite replaces 1 % of the objects a hundred times, and prints the highest ratio of
+		// used space to live bytes.
 		overwrite := func() error {
 			peak := 0.0
 			for range 100 {
@@ -111,6 +119,7 @@ func ageSpace(c config, objects, least, most int) error {
 			if err := step.do(); err != nil {
 				return err
 			}
+			// Leave the store idle until it has freed what it can.
 			r, err := s.rest()
 			if err != nil {
 				return err
@@ -128,8 +137,8 @@ func ageSpace(c config, objects, least, most int) error {
 func ageRate(c config) error {
 	out := newTable("objects\t    clients\tfreed MiB\tMiB/s\tclients keep")
 	for _, tc := range []struct {
-		size    int
-		clients row
+		size    int // the size of the objects that are deleted
+		clients row // the requests that clients send meanwhile; empty for none
 	}{
 		{16 << 20, row{}},
 		{1 << 20, row{}},
@@ -151,7 +160,8 @@ func ageRate(c config) error {
 	return nil
 }
 
-// rateRow deletes two thirds of the objects, and prints one row of ageRate.
+// rateRow deletes two thirds of the objects, which all have the given size. It prints how fast
+// their space comes back, and which share of their rate the clients keep meanwhile.
 func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 	// Measure the clients alone. The first round only warms up.
 	for _, d := range []time.Duration{time.Second, 4 * time.Second} {
@@ -162,7 +172,9 @@ func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 		}
 	}
 	alone := clients.rate()
-	gone := s.some(67)
+
+	const twoThirds = 67 // percent
+	gone := s.some(twoThirds)
 	full, err := s.use()
 	if err != nil {
 		return err
@@ -171,7 +183,7 @@ func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 		return err
 	}
 
-	// Measure the clients again while the space comes back.
+	// Measure the clients again until nine tenths of the space have come back, for at most 30 s.
 	clients.stored = 0
 	begin := time.Now()
 	freed := int64(0)
@@ -189,6 +201,7 @@ func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 		if err != nil {
 			return err
 		}
+		// What the clients have uploaded meanwhile hides as much freed space.
 		freed = full.data + clients.stored - now.data
 	}
 	name := "none"
@@ -206,10 +219,11 @@ func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 // there are no clients.
 type sideLoad struct {
 	row
-	ops, stored int64
-	elapsed     time.Duration
+	ops, stored int64         // the requests and the uploaded bytes since the caller has last reset them
+	elapsed     time.Duration // the time that these requests took
 }
 
+// run sends requests for the time d, and adds their counts to l. Without clients it only waits.
 func (l *sideLoad) run(s *agedStore, d time.Duration) error {
 	if l.op == "" {
 		time.Sleep(d)
@@ -220,6 +234,8 @@ func (l *sideLoad) run(s *agedStore, d time.Duration) error {
 	if err != nil {
 		return err
 	}
+
+	// The next call uses new keys for its uploads, and needs no warm-up.
 	l.round++
 	l.warm = true
 	l.ops += r.ops
@@ -239,6 +255,8 @@ func ageRestarts(c config) error {
 		sizes[i] = sizeBetween(1<<10, 1<<20)
 	}
 	for _, stop := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		// lives is the number of times that the server is started. Each life uploads an equal share
+		// of the objects.
 		for _, lives := range []int{1, c.age.restarts + 1} {
 			err := withAgedStore(c, len(sizes), func(s *agedStore) error {
 				keys := rand.Perm(len(sizes))
@@ -261,8 +279,8 @@ func ageRestarts(c config) error {
 	return nil
 }
 
-// restartRow prints one row of ageRestarts: the files and the space of the store, and the median
-// cost of five more starts.
+// restartRow prints one row of the table of restarts. It has the number of the store's files at
+// once and after an idle time, the store's space, and the median cost of five more starts.
 func (s *agedStore) restartRow(out table, restarts int, stop syscall.Signal) error {
 	atOnce, err := s.use()
 	if err != nil {
@@ -275,6 +293,7 @@ func (s *agedStore) restartRow(out table, restarts int, stop syscall.Signal) err
 	var took, cpu []time.Duration
 	for range 5 {
 		took = append(took, s.restart(stop))
+		// The process is new, so all its CPU time is the cost of the start.
 		used, err := cpuOf(s.c.pids)
 		if err != nil {
 			return err

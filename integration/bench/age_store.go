@@ -22,15 +22,18 @@ import (
 // agedStore is a running store whose objects are known.
 type agedStore struct {
 	*served
-	sizes   []int // the size of each object, by the number of its key; 0 if there is no object
-	content []byte
+	sizes   []int  // the size of each object, by the number of its key; 0 if there is no object
+	content []byte // random bytes, of which each object has a section
 }
 
 // withAgedStore calls f with a new store for the given number of keys. Afterwards it reads all
 // objects, and checks their bytes.
 func withAgedStore(c config, keys int, f func(*agedStore) error) error {
 	return inScope(c, func(c config) error {
-		s := &agedStore{sizes: make([]int, keys), content: randomBytes(16<<20 + keys)}
+		// Each object starts at the offset of its key's number, so content is that much longer than
+		// the largest object.
+		const largestObject = 16 << 20
+		s := &agedStore{sizes: make([]int, keys), content: randomBytes(largestObject + keys)}
 		s.served = serve(c, c.tempDir(), c.t.TempDir())
 		if err := createBucket(s.cl); err != nil {
 			return err
@@ -42,22 +45,28 @@ func withAgedStore(c config, keys int, f func(*agedStore) error) error {
 	})
 }
 
+// body returns the bytes of an object. They start at a different offset of s.content for each key.
 func (s *agedStore) body(key int) []byte { return s.content[key:][:s.sizes[key]] }
 
+// put uploads an object for each of the keys, with the size that the function size chooses.
 func (s *agedStore) put(keys []int, size func(key int) int) error {
-	return parallel(8, len(keys), func(i int) error {
+	const conns, noQuery = 8, ""
+	return parallel(conns, len(keys), func(i int) error {
 		key := keys[i]
 		s.sizes[key] = size(key)
-		_, err := s.cl.do(context.Background(), "PUT", objectPath("/bench/", int64(key)), "", s.body(key), io.Discard)
+		path := objectPath("/bench/", int64(key))
+		_, err := s.cl.do(context.Background(), "PUT", path, noQuery, s.body(key), io.Discard)
 		return err
 	})
 }
 
+// remove deletes the objects with these keys, with DeleteObjects.
 func (s *agedStore) remove(keys []int) error {
-	for some := range slices.Chunk(keys, 1000) {
+	const keysPerRequest, noPrefix = 1000, ""
+	for some := range slices.Chunk(keys, keysPerRequest) {
 		b := []byte("<Delete><Quiet>true</Quiet>")
 		for _, key := range some {
-			b = fmt.Appendf(b, "<Object><Key>%s</Key></Object>", objectPath("", int64(key)))
+			b = fmt.Appendf(b, "<Object><Key>%s</Key></Object>", objectPath(noPrefix, int64(key)))
 			s.sizes[key] = 0
 		}
 		b = append(b, "</Delete>"...)
@@ -68,9 +77,11 @@ func (s *agedStore) remove(keys []int) error {
 	return nil
 }
 
+// verify downloads all objects, and checks their bytes.
 func (s *agedStore) verify() error {
-	keys := s.some(100)
-	return parallel(4, len(keys), func(i int) error {
+	const percent, conns = 100, 4
+	keys := s.some(percent)
+	return parallel(conns, len(keys), func(i int) error {
 		var got bytes.Buffer
 		path := objectPath("/bench/", int64(keys[i]))
 		want := s.body(keys[i])
@@ -105,13 +116,14 @@ type rested struct {
 	written float64       // the bytes that the store has written while it was idle
 }
 
-// rest leaves the store idle for two minutes, or until its space has not changed for 50 s.
+// rest leaves the store idle until its space has not changed by more than 1 % for 50 s, but for at
+// most two minutes.
 func (s *agedStore) rest() (r rested, err error) {
 	before, err := sample(s.c)
 	if err != nil {
 		return r, err
 	}
-	var level int64
+	var level int64 // the space after the last change of more than 1 %
 	for begin := time.Now(); time.Since(begin) < min(r.reached+50*time.Second, 2*time.Minute); {
 		r.dirUse, err = s.use()
 		if err != nil {
@@ -134,8 +146,8 @@ func (s *agedStore) rest() (r rested, err error) {
 }
 
 // use returns the space that the store takes. On CephFS, du and df count holes as used, so there it
-// asks the storage servers instead. They store nothing but this store, and update their numbers
-// every few seconds.
+// asks Ceph's storage servers instead. These servers have no other data than the store's, and
+// update their numbers every few seconds.
 func (s *agedStore) use() (dirUse, error) {
 	u, err := useOf(s.c.dir)
 	if err != nil || filepath.Base(string(s.c.fs)) != "ceph.sh" {
@@ -157,6 +169,7 @@ type dirUse struct {
 	files           int   // directories count as files
 }
 
+// useOf walks a directory tree, and adds up the space that is allocated to its files.
 func useOf(dir string) (u dirUse, err error) {
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		var st syscall.Stat_t
@@ -169,12 +182,13 @@ func useOf(dir string) (u dirUse, err error) {
 			}
 			return err
 		}
-		u.all += st.Blocks * 512
+		allocated := st.Blocks * 512 // stat counts blocks of 512 bytes
+		u.all += allocated
 		u.files++
 		if strings.HasPrefix(d.Name(), "log-") {
-			u.logs += st.Blocks * 512
+			u.logs += allocated
 		} else if d.Name() != "reserve" {
-			u.data += st.Blocks * 512
+			u.data += allocated
 		}
 		return nil
 	})

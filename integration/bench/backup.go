@@ -18,8 +18,9 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// This file prints the tables of backups with contents. Each table has its own running store. The
-// store, its backups and its copies are on one file system.
+// This file prints the tables that measure full backups, which include the contents of objects.
+// Each table has its own running store. The store, its backups and its copies are on one file
+// system.
 
 // backupConfig has the flags of the tables that -backup prints.
 type backupConfig struct {
@@ -47,10 +48,12 @@ func (b *backupConfig) addFlags() {
 	flag.BoolVar(&b.warm, "backup-warm", false, "keep the page cache before each measured command")
 }
 
+// runBackup prints the tables that the flag -backup names. Each measurement gets a new store.
 func runBackup(c config) error {
 	if c.backup.parts == "growth" {
 		return backupGrowth(c)
 	}
+	// large and small are numbers of objects.
 	large := (c.backup.mib << 20) / largeObject
 	small := c.backup.small
 	type measurement = func(*backupStore) error
@@ -80,15 +83,15 @@ func runBackup(c config) error {
 	return nil
 }
 
-// rates compares first backups and restores of n objects with cp -a and rclone. Each round runs all
-// of them once.
+// rates uploads n objects of one size, and compares the speed of first backups and of restores with
+// that of cp -a and rclone. Each round runs all these commands once.
 func (s *backupStore) rates(n, size int) error {
 	if err := prepare(s.cl, "/bench/", randomBytes(size), n); err != nil {
 		return err
 	}
 	const cp, download, upload = "cp -a", "rclone sync from S3", "rclone sync to S3"
 	steps := []struct {
-		name, rclone string // rclone names the step of rclone that copies in the same direction
+		name, rclone string // rclone names the step that copies in the same direction, for comparison
 		run          func() (cost, error)
 	}{
 		{cp, download, s.copyStore},
@@ -99,6 +102,8 @@ func (s *backupStore) rates(n, size int) error {
 		{"backup, encrypted", download, func() (cost, error) { return s.firstBackup(encrypted) }},
 		{"restore, encrypted", upload, func() (cost, error) { return s.restore(encrypted, n) }},
 	}
+
+	// Run the steps, and collect their times by name.
 	seconds := map[string][]float64{}
 	cpu := map[string][]float64{}
 	for range s.c.rounds {
@@ -111,6 +116,8 @@ func (s *backupStore) rates(n, size int) error {
 			cpu[step.name] = append(cpu[step.name], c.cpu.Seconds())
 		}
 	}
+
+	// Print a row for each step. Its last two columns are its speed relative to cp and to rclone.
 	out := newTable(fmt.Sprintf("%8d objects of %s\tseconds\tleast\tmost\tCPU s\tMiB/s\tobjects/s\trate/cp\t"+
 		"rate/rclone", n, bytesName(size)))
 	for _, step := range steps {
@@ -129,17 +136,20 @@ func mib(n int64) float64 { return float64(n) / (1 << 20) }
 // such a copy.
 func (s *backupStore) copyStore() (cost, error) {
 	s.stop()
-	c, err := s.measure(exec.Command("cp", "-a", "--reflink=never", s.path("store"), s.path("copy")), nil)
+	var noServer []int // the server is stopped, so only cp is measured
+	c, err := s.measure(exec.Command("cp", "-a", "--reflink=never", s.path("store"), s.path("copy")), noServer)
 	err = errors.Join(err, os.RemoveAll(s.path("copy")))
 	s.start()
 	return c, err
 }
 
+// download measures how rclone copies the bucket into the local directory "files".
 func (s *backupStore) download() (cost, error) {
 	return s.measure(s.rclone(s.c, "store:bench", s.path("files")), s.c.pids)
 }
 
-// upload measures how rclone copies the files that download has left into a new store.
+// upload measures how rclone copies the local files, which the method download has left, into a new
+// store.
 func (s *backupStore) upload() (c cost, err error) {
 	err = inScope(s.c, func(inner config) (err error) {
 		target := serve(inner, inner.tempDir(), inner.t.TempDir())
@@ -149,8 +159,9 @@ func (s *backupStore) upload() (c cost, err error) {
 	return c, errors.Join(err, os.RemoveAll(s.path("files")))
 }
 
-// changes compares the I/O of later backups with that of a first backup. One row has a restart,
-// which moves the changes from the name server's memory into its tree.
+// changes compares the I/O of later backups with that of a first backup. Before one of the later
+// backups the server restarts, which moves the changed names from the name server's memory into its
+// tree.
 func (s *backupStore) changes() error {
 	n := s.c.backup.objects
 	if err := s.fill(0, n, func(i int) []byte { return distinctBytes(i, smallObject) }); err != nil {
@@ -163,6 +174,7 @@ func (s *backupStore) changes() error {
 	if err != nil {
 		return err
 	}
+	// show prints the I/O of one backup, in MiB and as a percentage of the first backup's.
 	show := func(name string, c cost) {
 		all := c.command.plus(c.server)
 		base := first.command.plus(first.server)
@@ -203,7 +215,8 @@ func (s *backupStore) changes() error {
 // that fill has written.
 func (s *backupStore) overwrite(n int) error {
 	chosen := s.rng.Perm(n)[:min(n, s.c.backup.changed)]
-	return parallel(16, len(chosen), func(i int) error {
+	const conns = 16
+	return parallel(conns, len(chosen), func(i int) error {
 		_, err := s.cl.do(context.Background(), "PUT", "/bench/"+filledKey(chosen[i]), "",
 			distinctBytes(rand.Int(), smallObject), io.Discard)
 		return err
@@ -215,7 +228,8 @@ func (s *backupStore) overwrite(n int) error {
 // at most half of -backup-distinct objects, because the disk must hold them twice.
 func (s *backupStore) memory() error {
 	out := newTable(" objects\t             command\tseconds\tCPU s\tpeak MiB\tserver's peak MiB\tdisk GB")
-	have := 0
+	have := 0 // how many objects the store has
+	// show runs a measured command, and prints its row.
 	show := func(name string, run func() (cost, error)) error {
 		c, err := run()
 		if err != nil {
@@ -226,12 +240,15 @@ func (s *backupStore) memory() error {
 			c.serverPeak>>20, float64(used)/1e9)
 		return err
 	}
+	// later overwrites some objects, and measures the backup that follows.
 	later := func(flags ...string) (cost, error) {
 		if err := s.overwrite(have); err != nil {
 			return cost{}, err
 		}
 		return s.measure(s.backup(encrypted, flags...), s.c.pids)
 	}
+
+	// Grow the store to each number of objects in turn, and measure all commands there.
 	for text := range strings.SplitSeq(s.c.backup.memory, ",") {
 		n, err := strconv.Atoi(text)
 		if err != nil || n <= have {
@@ -259,8 +276,9 @@ func (s *backupStore) memory() error {
 	return nil
 }
 
-// tinyContent returns the bytes of object i for the table memory. Only the first -backup-distinct
-// objects all differ.
+// tinyContent returns the bytes of object i for the table of peak memory. The first
+// -backup-distinct objects all differ. The later ones have only zeros, which take no space on the
+// disk.
 func (s *backupStore) tinyContent(i int) []byte {
 	if i >= s.c.backup.distinct {
 		return checkedContent(i)
@@ -268,8 +286,9 @@ func (s *backupStore) tinyContent(i int) []byte {
 	return distinctBytes(i, checkedBytes)
 }
 
-// clients compares the rate of requests with and without a running backup, in alternating rounds.
-// The objects that a row writes stay in the store for the later rows.
+// clients uploads n objects of one size. It then compares the rate of clients' requests with and
+// without a running backup, in alternating rounds. The objects that a row writes stay in the store
+// for the later rows.
 func (s *backupStore) clients(n, size int) error {
 	if err := prepare(s.cl, "/bench/", randomBytes(size), n); err != nil {
 		return err
@@ -285,7 +304,10 @@ func (s *backupStore) clients(n, size int) error {
 			continue
 		}
 		r.time = s.c.time
+		// alone and beside have the requests per second in each round, without and with a backup.
+		// copied has the MiB per second of the backups.
 		var alone, beside, copied []float64
+		// load runs one round of requests, and appends their rate to rates.
 		load := func(rates *[]float64) error {
 			res, err := measure(s.c, s.cl, r)
 			r.round++
@@ -318,6 +340,9 @@ func (s *backupStore) duringBackups(f func() error) (written int64, err error) {
 	}
 	done := make(chan error, 1)
 	go func() { done <- f() }()
+
+	// working is true until f has returned. Each error waits for f too, so that f does not outlive
+	// this call.
 	for working := true; working; {
 		p, err := harness.Launch(s.backup(unencrypted))
 		if err != nil {
@@ -332,6 +357,9 @@ func (s *backupStore) duringBackups(f func() error) (written int64, err error) {
 			working = false
 			_ = p.Stop(syscall.SIGINT, stopTimeout) // an interrupted backup exits with an error
 		}
+
+		// Count what this backup has stored in the backend, which is the directory "place", and
+		// empty that again.
 		used, usedErr := diskUse(s.path("place"))
 		err = errors.Join(err, usedErr, s.emptyBackend())
 		if err != nil {

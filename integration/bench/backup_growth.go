@@ -19,14 +19,17 @@ import (
 
 // This file prints what the same backups cost in a store of a million objects, and in a larger one.
 
-// grownBackups measures the backups of one hashStore.
+// grownBackups measures the backups of a store that the function hashStore has filled with tiny
+// objects.
 type grownBackups struct {
 	*backupStore
 	objects int
 	out     table
-	small   map[string]time.Duration // the CPU time of each row in the first store
+	small   map[string]time.Duration // the CPU time of each row in the smaller store, as the base for the larger one
 }
 
+// backupGrowth prints what backups cost in a store with -backup-objects objects, and then in one
+// with -hashes objects if that is larger.
 func backupGrowth(c config) error {
 	scratch := c.tempDir()
 	fmt.Printf("backups after %d new objects; the CPU time includes the server\n", c.backup.changed)
@@ -52,14 +55,16 @@ func backupGrowth(c config) error {
 }
 
 // withRecords runs the store while it calls f. The store's repository stays for the next run of
-// this table. The store's records of its backups are moved aside in between, because other tables
-// use the same store and expect one without backups.
+// this table. The store's records of its backups are in place only during the call. Otherwise they
+// are kept in another directory, because other tables use the same store and expect one without
+// backups.
 func (g *grownBackups) withRecords(c config, k *keptStore, f func() error) error {
 	records := g.path("store/control/backups")
-	aside := g.path("backup-records")
-	if err := os.Rename(aside, records); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	saved := g.path("backup-records")
+	if err := os.Rename(saved, records); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	// The directory "place" is the backend of the backups.
 	if err := os.MkdirAll(g.path("place"), 0o700); err != nil {
 		return err
 	}
@@ -68,14 +73,18 @@ func (g *grownBackups) withRecords(c config, k *keptStore, f func() error) error
 		defer g.stop()
 		return f()
 	})
+
+	// Remove the other trace of the backups too: the journals that the services have kept for them.
 	journals, _ := filepath.Glob(g.path("store/services/*/journal")) // the pattern is valid
 	for _, dir := range journals {
 		err = errors.Join(err, os.RemoveAll(dir))
 	}
-	return errors.Join(err, os.Rename(records, aside))
+	return errors.Join(err, os.Rename(records, saved))
 }
 
+// rows measures each kind of backup on the running store, and prints a row for each.
 func (g *grownBackups) rows() error {
+	// backup adds some objects, and measures the backup that follows.
 	backup := func(flags ...string) (cost, error) {
 		if err := g.change(); err != nil {
 			return cost{}, err
@@ -105,11 +114,13 @@ func (g *grownBackups) rows() error {
 		}
 	}
 	if 2*g.objects > g.c.backup.distinct {
-		// The disk has no room for a restored copy.
+		// Skip the restore. The disk has room for only -backup-distinct objects, and would have to
+		// hold these twice.
 		return nil
 	}
-	return g.row("restore", 1, func() (cost, error) {
-		n, err := g.cl.listAll(context.Background(), "/bench", "")
+	const rounds, noPrefix = 1, ""
+	return g.row("restore", rounds, func() (cost, error) {
+		n, err := g.cl.listAll(context.Background(), "/bench", noPrefix)
 		if err != nil {
 			return cost{}, err
 		}
@@ -120,10 +131,11 @@ func (g *grownBackups) rows() error {
 // change adds -backup-changed new objects. They are too large for a backup to store them together
 // with their names.
 func (g *grownBackups) change() error {
-	return parallel(16, g.c.backup.changed, func(int) error {
+	const conns, size = 16, 600
+	return parallel(conns, g.c.backup.changed, func(int) error {
 		i := rand.Int()
 		key, _ := hashedObject(i)
-		_, err := g.cl.do(context.Background(), "PUT", "/bench/"+key, "", distinctBytes(i, 600), io.Discard)
+		_, err := g.cl.do(context.Background(), "PUT", "/bench/"+key, "", distinctBytes(i, size), io.Discard)
 		return err
 	})
 }
@@ -142,6 +154,8 @@ func (g *grownBackups) row(name string, rounds int, run func() (cost, error)) er
 		}
 		mean.took += c.took / time.Duration(rounds)
 		mean.cpu += c.cpu / time.Duration(rounds)
+		// The table has one column for all reads, so add those of the server to those of the
+		// command.
 		mean.command[callReads] += c.command.plus(c.server)[callReads] / int64(rounds)
 		mean.peak = max(mean.peak, c.peak)
 	}
@@ -149,7 +163,9 @@ func (g *grownBackups) row(name string, rounds int, run func() (cost, error)) er
 	return nil
 }
 
+// show prints one row, with its CPU time relative to the same row of the smaller store.
 func (g *grownBackups) show(name string, c cost) {
+	// The smaller store is measured first, so the first CPU time under each name is the base.
 	g.small[name] = cmp.Or(g.small[name], c.cpu)
 	g.out.row("%s\t%s\t%.3f\t%.3f\t%.2f\t%.1f\t%d", countName(g.objects), name, c.took.Seconds(), c.cpu.Seconds(),
 		c.cpu.Seconds()/g.small[name].Seconds(), mib(c.command.plus(c.server)[callReads]), c.peak>>20)
@@ -167,13 +183,14 @@ func (g *grownBackups) scheduledRows() error {
 		return err
 	}
 	defer p.Kill()
+	// The first backup of the process is not measured.
 	if err := stopAfterBackup(p); err != nil {
 		return err
 	}
 	for _, r := range []struct {
 		name   string
 		rounds int
-		event  func()
+		event  func() // happens before each measured backup
 	}{
 		{"scheduled", 4 * g.c.rounds, func() {}},
 		{"scheduled, after a restart", g.c.rounds, func() { g.restart(syscall.SIGTERM) }},
@@ -217,6 +234,7 @@ func (g *grownBackups) nextBackup(p *harness.Process, event func()) (c cost, err
 func stopAfterBackup(p *harness.Process) error {
 	printed := p.Printed()
 	p.Signal(syscall.SIGCONT)
+	// The process prints to its standard output after each backup.
 	for p.Printed() == printed {
 		if !p.Running() || strings.Contains(p.Log(), "backup failed") {
 			return fmt.Errorf("%s: %s", p, p.Log())

@@ -25,7 +25,8 @@ type backupStore struct {
 	rng    *rand.Rand
 }
 
-// passphrase encrypts a backup, unless it is empty.
+// passphrase is the secret with which a backup is encrypted. With an empty one, the backup is not
+// encrypted.
 type passphrase string
 
 const (
@@ -37,6 +38,8 @@ const (
 // count as the backup's.
 const quietServer = " --scrub-rate 0 --console none"
 
+// withBackupStore calls f with a new running store that has the empty bucket "bench", and removes
+// the store afterwards.
 func withBackupStore(c config, f func(*backupStore) error) error {
 	return inScope(c, func(c config) (err error) {
 		s := &backupStore{home: c.tempDir(), rng: rand.New(rand.NewPCG(1, 2))}
@@ -52,8 +55,8 @@ func withBackupStore(c config, f func(*backupStore) error) error {
 
 func (s *backupStore) path(name string) string { return filepath.Join(s.home, name) }
 
-// fill adds the objects with the numbers from to to-1. It stops the server and writes them
-// directly, which is much faster than requests.
+// fill adds the objects whose numbers are in the range [from, to). It stops the server and writes
+// them directly, which is much faster than requests.
 func (s *backupStore) fill(from, to int, content func(i int) []byte) error {
 	s.stop()
 	if err := fillVolume(s.path("store"), s.path("host"), s.bucket, from, to, content); err != nil {
@@ -76,8 +79,9 @@ func distinctBytes(i, size int) []byte {
 	return b
 }
 
-// emptyBackend deletes the repository. It also deletes the store's records of its backups, so that
-// the next backup starts a new repository without a flag that older versions lack.
+// emptyBackend deletes the repository, which is in the directory "place". It also deletes the
+// store's records of its backups. The next backup would otherwise need a flag to start a new
+// repository, and older versions lack that flag.
 func (s *backupStore) emptyBackend() error {
 	for _, dir := range []string{"store/control/backups", "place"} {
 		if err := os.RemoveAll(s.path(dir)); err != nil {
@@ -87,6 +91,7 @@ func (s *backupStore) emptyBackend() error {
 	return os.Mkdir(s.path("place"), 0o700)
 }
 
+// firstBackup measures a backup into an empty backend.
 func (s *backupStore) firstBackup(p passphrase) (cost, error) {
 	if err := s.emptyBackend(); err != nil {
 		return cost{}, err
@@ -94,16 +99,20 @@ func (s *backupStore) firstBackup(p passphrase) (cost, error) {
 	return s.measure(s.backup(p), s.c.pids)
 }
 
+// backup returns the command that backs the running store up, with the contents of its objects.
 func (s *backupStore) backup(p passphrase, flags ...string) *exec.Cmd {
 	return s.ctl(p, "host",
 		append([]string{"backup", s.path("store"), "--all", "--contents", "--running"}, flags...)...)
 }
 
+// verify measures the command that verifies the repository.
 func (s *backupStore) verify(p passphrase) (cost, error) {
-	return s.measure(s.ctl(p, "host", "backup", "--verify"), nil)
+	var noServer []int // the command works without the server
+	return s.measure(s.ctl(p, "host", "backup", "--verify"), noServer)
 }
 
-// heal deletes one pack from the repository, and measures the backup that has to replace it.
+// heal deletes one file with contents from the repository, and measures the backup that has to
+// replace it.
 func (s *backupStore) heal(p passphrase) (cost, error) {
 	packs, _ := filepath.Glob(s.path("place/contents/*/*")) // the pattern is valid
 	if len(packs) == 0 {
@@ -120,19 +129,23 @@ func (s *backupStore) restore(p passphrase, n int) (c cost, err error) {
 	dir := s.path("restored")
 	host := s.path("host2")
 	defer func() { err = errors.Join(err, os.RemoveAll(dir), os.RemoveAll(host)) }()
-	c, err = s.measure(s.ctl(p, "host2", "restore", dir, "--all"), nil)
+	var noServer []int // the command works without a server
+	c, err = s.measure(s.ctl(p, "host2", "restore", dir, "--all"), noServer)
 	if err != nil {
 		return c, err
 	}
 	restored := serve(s.c, dir, host)
 	defer restored.store.Kill()
-	listed, err := restored.cl.listAll(context.Background(), "/bench", "")
+	const noPrefix = ""
+	listed, err := restored.cl.listAll(context.Background(), "/bench", noPrefix)
 	if err == nil && listed != n {
 		err = fmt.Errorf("the restored store has %d objects, want %d", listed, n)
 	}
 	return c, err
 }
 
+// ctl returns a command of ostor-ctl that uses the backend of the backups. host names the directory
+// in s.home that has the local files of the host on which the command runs.
 func (s *backupStore) ctl(p passphrase, host string, args ...string) *exec.Cmd {
 	cmd := exec.Command(s.c.programs().Path("ostor-ctl"), append(args, "--backup-dir", s.path("place"),
 		"--local-dir", s.path(host+"/local"), "--run-dir", s.path(host+"/run"))...)
@@ -144,7 +157,7 @@ func (s *backupStore) ctl(p passphrase, host string, args ...string) *exec.Cmd {
 }
 
 // rclone returns a command that syncs from one location to another, with four times the default
-// number of transfers. The remote "store" is the given server.
+// number of transfers. In these locations, "store:" stands for the S3 endpoint of server.
 func (s *backupStore) rclone(server config, from, to string) *exec.Cmd {
 	cmd := exec.Command("rclone", "sync", "--transfers", "16", "--checkers", "16", from, to)
 	const remote = "RCLONE_CONFIG_STORE_"
@@ -154,6 +167,7 @@ func (s *backupStore) rclone(server config, from, to string) *exec.Cmd {
 	return harness.EndWithParent(cmd, syscall.SIGKILL)
 }
 
+// sync writes all dirty pages of the store's file system to the disk.
 func (s *backupStore) sync() error {
 	_, err := harness.Output(exec.Command("sync", "-f", s.home))
 	return err
@@ -189,6 +203,9 @@ func (s *backupStore) measure(cmd *exec.Cmd, server []int) (c cost, err error) {
 	if err := errors.Join(p.Wait(), s.sync()); err != nil {
 		return c, fmt.Errorf("%s: %w: %s", cmd, err, harness.Tail(p.Printed()+p.Log(), 2000))
 	}
+
+	// The cost is the growth of the counters, and what the kernel reports for the command that has
+	// exited.
 	took := time.Since(begin)
 	c, err = costSoFar(server)
 	c.took = took
@@ -196,14 +213,14 @@ func (s *backupStore) measure(cmd *exec.Cmd, server []int) (c cost, err error) {
 	c.command = c.command.minus(before.command)
 	c.server = c.server.minus(before.server)
 	if u, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
-		c.peak = u.Maxrss << 10 // KiB on Linux
+		c.peak = u.Maxrss << 10 // Linux reports Maxrss in KiB
 	}
 	return c, err
 }
 
-// settle keeps earlier work out of a measurement: it syncs, drops the page cache, and resets the
-// peaks of memory. It resets the peak of this process too, because the measured command inherits
-// it.
+// settle keeps earlier work out of a measurement: it syncs, drops the page cache unless
+// -backup-warm is set, and resets the server's peak memory. It resets the peak of this process too,
+// because the measured command inherits that peak.
 func (s *backupStore) settle(server []int) error {
 	err := s.sync()
 	if !s.c.backup.warm {
@@ -242,11 +259,11 @@ type ioBytes [ioKinds]int64
 type ioKind int
 
 const (
-	callReads ioKind = iota
-	callWrites
-	diskReads
-	diskWrites
-	ioKinds
+	callReads  ioKind = iota // bytes read by system calls, from files and sockets
+	callWrites               // bytes written by system calls
+	diskReads                // bytes read from the disk
+	diskWrites               // bytes written to the disk
+	ioKinds                  // the number of kinds
 )
 
 func ioOf(pid int) (ioBytes, error) {

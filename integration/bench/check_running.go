@@ -22,6 +22,8 @@ func (s *backupStore) checkRunning(n int) error {
 	newTable(" objects\tcommand\tseconds\tCPU s per million, with the server\tpeak MiB\tof the server").
 		row("%d\tfsck, running\t%.1f\t%.1f\t%d\t%d", n, c.took.Seconds(), c.cpu.Seconds()*1e6/float64(n), c.peak>>20,
 			c.serverPeak>>20)
+
+	// Compare the rate of clients without and with a running fsck, in alternating rounds.
 	out := newTable("clients beside fsck\talone op/s\tbeside op/s\tratio")
 	for _, r := range []row{
 		{op: "GET", size: smallObject, conns: 1}, {op: "GET", size: smallObject, conns: 16},
@@ -29,6 +31,7 @@ func (s *backupStore) checkRunning(n int) error {
 	} {
 		r.time = s.c.time
 		var alone, beside []float64
+		// load runs one round of requests, and appends their rate to rates.
 		load := func(rates *[]float64) error {
 			res, err := measure(s.c, s.cl, r)
 			r.round++
@@ -59,6 +62,7 @@ func (s *backupStore) duringChecks(f func() error) error {
 		defer cancel()
 		done <- f()
 	}()
+	// ctx ends when f has returned, which kills the running fsck.
 	for ctx.Err() == nil {
 		if _, err := harness.Output(s.fsck(ctx)); err != nil && ctx.Err() == nil {
 			return errors.Join(fmt.Errorf("fsck: %w", err), <-done)

@@ -27,8 +27,8 @@ type client struct {
 	http   *http.Client
 	sent   atomic.Uint64 // how many requests were sent
 	mu     sync.Mutex
-	keyDay string
-	key    []byte
+	keyDay string // the day for which key is valid
+	key    []byte // the cached signing key
 }
 
 func newClient(c config) *client {
@@ -43,9 +43,10 @@ var copyBuffers = sync.Pool{New: func() any {
 	return &b
 }}
 
-// do sends a request and copies the body of the reply to w. The query must be sorted and escaped.
-// It returns the size of the body.
+// do sends a request, and copies the body of the reply to w. It returns the size of that body. The
+// query must be sorted and escaped, because it is signed as it is.
 func (cl *client) do(ctx context.Context, method, path, query string, body []byte, w io.Writer) (int64, error) {
+	// In a cluster, the method and the number of the request choose the gateway.
 	target := cl.c.endpointFor(method, cl.sent.Add(1)) + path
 	if query != "" {
 		target += "?" + query
@@ -81,7 +82,8 @@ func (cl *client) copyObject(ctx context.Context, from, to string) error {
 		return err
 	}
 	req.Header.Set("X-Amz-Copy-Source", from)
-	_, err = cl.send(req, "", nil, io.Discard)
+	const noQuery = ""
+	_, err = cl.send(req, noQuery, nil, io.Discard)
 	return err
 }
 
@@ -96,6 +98,8 @@ func (cl *client) putParts(ctx context.Context, path string, body []byte, partSi
 		return fmt.Errorf("no upload id in %s", &reply)
 	}
 	upload := "uploadId=" + url.QueryEscape(ids[0])
+
+	// Upload the parts. list gets the XML element with which the completion names each part.
 	parts := slices.Collect(slices.Chunk(body, partSize))
 	list := make([][]byte, len(parts))
 	err := parallel(conns, len(parts), func(i int) error {
@@ -117,6 +121,8 @@ func (cl *client) putParts(ctx context.Context, path string, body []byte, partSi
 	if err != nil {
 		return err
 	}
+
+	// Complete the upload. S3 can report its failure in a reply with the status 200.
 	document := fmt.Appendf(nil, "<CompleteMultipartUpload>%s</CompleteMultipartUpload>", slices.Concat(list...))
 	reply.Reset()
 	_, err = cl.do(ctx, "POST", path, upload, document, &reply)
@@ -126,7 +132,8 @@ func (cl *client) putParts(ctx context.Context, path string, body []byte, partSi
 	return err
 }
 
-// send signs a request, sends it, and copies the body of the reply to w.
+// send signs a request, sends it, and copies the body of the reply to w. query and body are those
+// of req, and are needed for the signature.
 func (cl *client) send(req *http.Request, query string, body []byte, w io.Writer) (int64, error) {
 	resp, err := cl.open(req, query, body)
 	if err != nil {
@@ -135,10 +142,13 @@ func (cl *client) send(req *http.Request, query string, body []byte, w io.Writer
 	defer resp.Body.Close()
 	buf := copyBuffers.Get().(*[]byte)
 	defer copyBuffers.Put(buf)
+	// The struct hides any ReadFrom method of w, with which CopyBuffer would ignore buf.
 	return io.CopyBuffer(struct{ io.Writer }{w}, resp.Body, *buf)
 }
 
-// open signs a request and sends it. The caller closes the body of the reply.
+// open signs a request and sends it. query and body are those of req, and are needed for the
+// signature. A status of 300 or more is an error. Otherwise the caller must close the body of the
+// reply.
 func (cl *client) open(req *http.Request, query string, body []byte) (*http.Response, error) {
 	select {
 	case <-cl.c.interrupted:
@@ -170,15 +180,19 @@ func (cl *client) sign(req *http.Request, query string, body []byte) {
 	}
 	req.Header.Set("X-Amz-Date", stamp)
 	req.Header.Set("X-Amz-Content-Sha256", payload)
-	headers := ""
+
+	// Build the canonical request. Only a copy has one more signed header.
+	copyHeader := ""
 	names := "host;x-amz-content-sha256;x-amz-date"
 	if from := req.Header.Get("X-Amz-Copy-Source"); from != "" {
-		headers = "\nx-amz-copy-source:" + from
+		copyHeader = "\nx-amz-copy-source:" + from
 		names = "host;x-amz-content-sha256;x-amz-copy-source;x-amz-date"
 	}
 	canonical := req.Method + "\n" + req.URL.EscapedPath() + "\n" + query + "\nhost:" + req.URL.Host +
-		"\nx-amz-content-sha256:" + payload + headers +
+		"\nx-amz-content-sha256:" + payload + copyHeader +
 		"\nx-amz-date:" + stamp + "\n\n" + names + "\n" + payload
+
+	// Sign the hash of the canonical request.
 	sum := sha256.Sum256([]byte(canonical))
 	scope := day + "/us-east-1/s3/aws4_request"
 	sig := hex.EncodeToString(mac(cl.signingKey(day),
@@ -187,6 +201,8 @@ func (cl *client) sign(req *http.Request, query string, body []byte) {
 		", SignedHeaders="+names+", Signature="+sig)
 }
 
+// signingKey returns the key of Signature Version 4 for a day. It derives the key only when the day
+// changes.
 func (cl *client) signingKey(day string) []byte {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()

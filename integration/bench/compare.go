@@ -11,8 +11,9 @@ type side struct {
 	config
 }
 
-// compare starts c.against and c.bin and prints, for each row, the CPU time per operation of both.
-// If c.against is a URL, another server runs there already, and c.pid is its process.
+// compare starts the older version that -against names and the version that -bin names, and prints
+// the CPU time per operation of both for each row. If -against is a URL, another server runs there
+// already, and -pid names its process.
 func compare(c config) error {
 	sides := [2]side{{c.against, c}, {c.bin, c}}
 	sides[0].bin = c.against
@@ -44,8 +45,11 @@ func measureSides(c config, sides [2]side, columns string) error {
 		if !wanted(c.only, r.name()) {
 			continue
 		}
-		var costs, totals, waits, rates [2][]float64 // totals include the CPU time of the client
-		var ratios, totalRatios []float64
+		// The first three have a value per request for each side and round: the server's CPU time
+		// in µs, that time together with the client's, and the wake-ups. rates has the requests per
+		// second.
+		var costs, totals, waits, rates [2][]float64
+		var ratios, totalRatios []float64 // the cost of the second side relative to the first, in each round
 		for r.round = range c.rounds {
 			for trial := range 2 {
 				// Alternate which server goes first, because the order may matter.

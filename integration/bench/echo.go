@@ -25,12 +25,12 @@ func serveEcho(path string) error {
 		return err
 	}
 	fmt.Println("ready")
-	ended := make(chan error)
+	ended := make(chan error) // receives the error that ends a connection
 	go func() {
 		for {
 			nc, err := l.Accept()
-			if err != nil { // the process is about to exit
-				return // the process ends
+			if err != nil {
+				return // accept no more connections; the open ones go on
 			}
 			go func() {
 				b := make([]byte, echoBytes)
@@ -54,8 +54,9 @@ func serveEcho(path string) error {
 }
 
 // echoCost returns the CPU time that two processes need together to exchange a message and its
-// echo. No call between processes can cost less.
+// echo, with conns connections at work. No call between processes can cost less.
 func echoCost(t rig.T, conns int) (time.Duration, error) {
+	// Start this program again as the echo server, and connect to it.
 	dir := t.TempDir()
 	self, err := os.Executable()
 	if err != nil {
@@ -74,6 +75,8 @@ func echoCost(t rig.T, conns int) (time.Duration, error) {
 		}
 		defer clients[i].Close()
 	}
+
+	// Exchange messages on all connections for a second, and count them.
 	before, err := cpuOf(pids)
 	if err != nil {
 		return 0, err

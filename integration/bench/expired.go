@@ -12,11 +12,12 @@ import (
 
 // expired measures requests of a client while a lifecycle rule deletes all names of another bucket.
 func (s *scale) expired() error {
-	b, err := s.fill("expired", false, func(i int) string { return fmt.Sprintf("logs/%08d", i) })
+	const versioned = false
+	b, err := s.fill("expired", versioned, func(i int) string { return fmt.Sprintf("logs/%08d", i) })
 	if err != nil {
 		return err
 	}
-	if _, err := s.bucket("busy", false); err != nil {
+	if _, err := s.bucket("busy", versioned); err != nil {
 		return err
 	}
 	fsys, err := fsbackend.NewOS(s.c.dir)
@@ -28,6 +29,8 @@ func (s *scale) expired() error {
 	if _, err := discovery.PutSettings(fsys, day); err != nil {
 		return err
 	}
+
+	// Measure the client's requests to the other bucket before anything expires.
 	ctx := context.Background()
 	body := make([]byte, 4096)
 	request := func(i int) (int64, error) {
@@ -40,6 +43,9 @@ func (s *scale) expired() error {
 	if err := s.measure("busy", "PUT and GET of 4 KiB, before", 10_000, request); err != nil {
 		return err
 	}
+
+	// Add a rule by which all names have expired, and measure the same requests until the names are
+	// gone.
 	rule := "<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status><Expiration>" +
 		"<Date>2020-01-01T00:00:00Z</Date></Expiration></Rule></LifecycleConfiguration>"
 	if _, err := s.cl.do(ctx, "PUT", "/expired", "lifecycle=", []byte(rule), io.Discard); err != nil {
@@ -60,7 +66,8 @@ func (s *scale) expired() error {
 		if i%1000 != 0 {
 			continue
 		}
-		// The rule deletes the names in order, so it is done when the last name is gone.
+		// After every 1,000 requests, look for the last name. The rule deletes the names in order,
+		// so it is done when that one is gone.
 		left, err := s.cl.listAll(ctx, "/"+b.Name, fmt.Sprintf("logs/%08d", s.n-1))
 		if err != nil {
 			return err
@@ -73,6 +80,7 @@ func (s *scale) expired() error {
 	if err != nil {
 		return err
 	}
-	s.print("busy", "the same, while all names expire", latency, time.Since(begin), before, after, 0, s.n)
+	const received = 0 // the bytes of the replies are not counted
+	s.print("busy", "the same, while all names expire", latency, time.Since(begin), before, after, received, s.n)
 	return nil
 }

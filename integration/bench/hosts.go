@@ -40,11 +40,12 @@ type host struct {
 	metrics  string // the socket at which the agent serves the metrics of all its processes
 }
 
-// hostIP returns the address of host n. No host gets 127.0.0.1, because that is the source address
-// of all connections.
+// hostIP returns the address of host n, which counts from 0. The addresses start at 127.0.0.2,
+// because 127.0.0.1 is the source address of all connections.
 func hostIP(n int) string { return fmt.Sprint("127.0.0.", n+2) }
 
-// run is the wiring that starts a cluster of this shape.
+// run starts a cluster of this shape, and waits until it serves. After a stop, it starts the same
+// cluster again.
 func (shape clusterShape) run(d *deployment) error {
 	flags, err := certify(d.host, shape.hostIPs()...)
 	if err != nil {
@@ -53,12 +54,16 @@ func (shape clusterShape) run(d *deployment) error {
 	if shape.mountReads != "" {
 		flags = append(flags, "--mount-reads", shape.mountReads)
 	}
+	// deployment.boot sets d.c.dir after the first start, so it differs from d.dir only before
+	// that.
 	isNew := d.c.dir != d.dir
 	if isNew {
 		if err := shape.create(d); err != nil {
 			return err
 		}
 	}
+
+	// Find the store's path on each host, which may need a new mount. Then start the agents.
 	dirs := make([]string, shape.hosts)
 	for n := range dirs {
 		dirs[n], err = d.c.fs.viewOf(n, d.c.mount, d.dir)
@@ -71,9 +76,10 @@ func (shape clusterShape) run(d *deployment) error {
 		d.c.hosts[n] = d.startHost(n, dir, flags)
 	}
 	d.c.endpoint = d.c.hosts[0].endpoint
-	d.c.metrics = ""
+	d.c.metrics = "" // a cluster has no single URL for its metrics
 	d.c.spread = shape.spread
-	// Agents that have started at different times need a while to even their servers out.
+	// Wait until each host has its share of the servers. Agents that have started at different
+	// times need a while for that.
 	if err := d.awaitFor(harness.Within(10*time.Minute).Every(time.Second), d.c.checkShares); err != nil {
 		return err
 	}
@@ -87,7 +93,8 @@ func (shape clusterShape) hostIPs() (ips []string) {
 	return ips
 }
 
-// certify makes one certificate for all hosts, and returns the flags that name it.
+// certify makes one certificate in dir for all hosts with these IP addresses. It returns the flags
+// with which ostor uses that certificate between hosts.
 func certify(dir string, ips ...string) ([]string, error) {
 	names := []string{"URI:ostor:host"}
 	for _, ip := range ips {
@@ -107,6 +114,7 @@ func (shape clusterShape) create(d *deployment) error {
 	if _, err := harness.Output(store.Command("ostor", "init", d.dir, "--ns", names, "--os", objects)); err != nil {
 		return err
 	}
+	// The volume exists at this point, so initVolume only adds the first user.
 	d.initVolume()
 	return nil
 }
@@ -115,7 +123,7 @@ func (shape clusterShape) create(d *deployment) error {
 // agent is ready, because the first agent would then take all servers before the last agent has
 // started.
 func (d *deployment) startHost(n int, dir string, flags []string) host {
-	own := filepath.Join(d.host, fmt.Sprint("h", n))
+	own := filepath.Join(d.host, fmt.Sprint("h", n)) // the directory with the host's local files
 	gateway := harness.FreeAddress(d.c.t)
 	h := host{ip: hostIP(n), endpoint: d.c.https.url(gateway), metrics: own + ".sock"}
 	args := slices.Concat(
@@ -141,15 +149,16 @@ func (c *config) checkShares() error {
 	return nil
 }
 
+// furtherMount starts the names of the additional mount points, which all hosts but the first get.
 const furtherMount = "bench-mount-"
 
 // mounting serializes viewOf, because several clusters can start at the same time and need the same
 // mount.
 var mounting sync.Mutex
 
-// viewOf returns the path at which host n sees dir, which is below the mount first. On a cluster
-// file system, each host but host 0 gets a mount of its own. All clusters of the benchmark share
-// these mounts.
+// viewOf returns the path at which host n sees dir. first is the mount point of host 0, and dir is
+// below it. On a cluster file system, each other host gets a mount of its own. All clusters of the
+// benchmark share these mounts.
 func (fs clusterFS) viewOf(n int, first, dir string) (string, error) {
 	if fs == "" || n == 0 {
 		return dir, nil
@@ -161,6 +170,7 @@ func (fs clusterFS) viewOf(n int, first, dir string) (string, error) {
 	mounting.Lock()
 	defer mounting.Unlock()
 	mount := fs.file(fmt.Sprint(furtherMount, n))
+	// If the mount point exists, an earlier call has mounted the file system there.
 	err = os.Mkdir(mount, 0o700)
 	if err == nil {
 		_, err = harness.Output(exec.Command("bash", string(fs), "mount_host", mount))
@@ -171,7 +181,8 @@ func (fs clusterFS) viewOf(n int, first, dir string) (string, error) {
 	return filepath.Join(mount, below), nil
 }
 
-// endpointFor returns the gateway of the n-th request.
+// endpointFor returns the URL of the gateway for the n-th request. In a cluster, clients either use
+// all gateways in turn, or write through the first host and read through the second.
 func (c *config) endpointFor(method string, n uint64) string {
 	switch {
 	case c.hosts == nil:

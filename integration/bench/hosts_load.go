@@ -21,7 +21,7 @@ import (
 // hostsLoad is the work of the hosts of a cluster.
 type hostsLoad struct {
 	crossed  int64 // bytes sent between the processes of different hosts, in both directions
-	mountOps int64
+	mountOps int64 // operations that the hosts have done on their mounts
 }
 
 func (l *hostsLoad) add(more hostsLoad) {
@@ -34,8 +34,8 @@ func (l *hostsLoad) add(more hostsLoad) {
 const afterCount = 200 * time.Millisecond
 
 // duringOnHosts returns the work that the hosts do while f runs, or zero if the server is no
-// cluster. The result includes the heartbeats during the counting itself, so f should take several
-// seconds.
+// cluster. Reading the counters takes time, and the heartbeats in that time count too, so f should
+// take several seconds.
 func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
 	if c.hosts == nil {
 		return hostsLoad{}, f()
@@ -75,8 +75,8 @@ func (t tally) since(before tally) (sum int64) {
 type hostsCount struct{ crossed, mountOps tally }
 
 func (c hostsCount) since(before hostsCount) hostsLoad {
-	// Ignore the series that the earlier count lacks. An agent leaves out the metrics of a busy
-	// process, whose whole counters would otherwise count as growth.
+	// Ignore the series that the earlier count lacks. An agent leaves out the metrics of a process
+	// that is too busy to answer. The whole values of its counters would otherwise count as growth.
 	known := maps.Clone(c.mountOps)
 	maps.DeleteFunc(known, func(series string, _ int64) bool {
 		_, wasSeen := before.mountOps[series]
@@ -87,9 +87,11 @@ func (c hostsCount) since(before hostsCount) hostsLoad {
 
 var mountCounters = regexp.MustCompile(`^ostor_mount_(datasyncs|dirsyncs|lists|opens|reads|stats|writes)_total\b`)
 
+// countOnHosts reads the operations on the mount from the metrics of each host, and the bytes of
+// the connections between hosts from the command ss.
 func (c config) countOnHosts() (hostsCount, error) {
 	count := hostsCount{mountOps: tally{}}
-	hostOf := map[int]string{}
+	hostOf := map[int]string{} // the IP address of the host of each process
 	for _, h := range c.hosts {
 		for _, pid := range family(h.agent.Pid()) {
 			hostOf[pid] = h.ip
@@ -129,9 +131,11 @@ func (c config) processesByHost() (all [][]int) {
 	return all
 }
 
+// livePids returns the ids of all processes that the measured server has at present.
 func (c config) livePids() []int { return slices.Concat(c.processesByHost()...) }
 
-// cpu returns the CPU time of the measured server, including the services that have exited.
+// cpu returns the CPU time of the measured server: that of its running processes, which livePids
+// lists, and that of the services of a cluster that have exited.
 func (c config) cpu(livePids []int) (time.Duration, error) {
 	sum, err := cpuOf(livePids)
 	if err != nil {
@@ -147,6 +151,8 @@ func (c config) cpu(livePids []int) (time.Duration, error) {
 	return sum, nil
 }
 
+// cpuOfEndedChildren returns the CPU time of those children of a process that have exited, and for
+// which it has waited.
 func cpuOfEndedChildren(pid int) (time.Duration, error) {
 	const (
 		userField = 13                    // the index of cutime among the fields after the program's name
@@ -157,13 +163,14 @@ func cpuOfEndedChildren(pid int) (time.Duration, error) {
 		return 0, err
 	}
 	_, rest, _ := strings.Cut(string(stat), ") ")
+	// The fields cutime and cstime follow each other, and count in ticks.
 	var user, system time.Duration
 	_, err = fmt.Sscan(strings.Join(strings.Fields(rest)[userField:], " "), &user, &system)
 	return (user + system) * tick, err
 }
 
-// memory returns the memory of the host that uses most. field names a line of /proc/PID/status, as
-// for memoryOf.
+// memory returns the bytes of memory of the host that uses most. field names the line of
+// /proc/PID/status to read: "VmRSS" for the present memory, or "VmHWM" for the peak.
 func (c config) memory(field string) (most int64, err error) {
 	for _, pids := range c.processesByHost() {
 		used, err := memoryOf(pids, field)
@@ -196,7 +203,8 @@ func crossings(sockets string, hostOf map[int]string) tally {
 		if err != nil || hostOf[pid] == "" {
 			continue
 		}
-		// Connections from other hosts come from 127.0.0.1. They are counted at their other end.
+		// Skip connections within a host. Also skip incoming connections, whose peer is 127.0.0.1,
+		// because they are counted at the process that has opened them.
 		peerIP := peer.Addr().String()
 		if peerIP == "127.0.0.1" || peerIP == hostOf[pid] {
 			continue

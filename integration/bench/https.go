@@ -10,10 +10,11 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// certDir is a directory with a certificate for 127.0.0.1 and its key. "" stands for plain HTTP.
+// certDir is a directory with a certificate for 127.0.0.1 and its key. An empty certDir means that
+// the server uses plain HTTP.
 type certDir string
 
-// newCertDir makes a certificate.
+// newCertDir makes a self-signed certificate in a new directory.
 func newCertDir(t rig.T) certDir {
 	d := certDir(t.TempDir())
 	must.Succeed(t, harness.SelfSigned(d.cert(), d.key(), "IP:127.0.0.1"))
@@ -46,7 +47,8 @@ func (d certDir) trust() *tls.Config {
 		return nil
 	}
 	roots := x509.NewCertPool()
-	pem, _ := os.ReadFile(d.cert()) // an error shows in each request, which then fails
+	// Ignore the error. Without the certificate, each request fails and reports that.
+	pem, _ := os.ReadFile(d.cert())
 	roots.AppendCertsFromPEM(pem)
 	return &tls.Config{RootCAs: roots}
 }

@@ -27,17 +27,21 @@ import (
 )
 
 // This file prints the table of idle clusters: what the processes of one host cost while no client
-// sends a request. The host runs an agent, a gateway and up to -here services. All other services
-// of the volume seem to run on other hosts, 20 on each. This program publishes their owners and the
-// heartbeats of these hosts, and answers connections and pings for them.
+// sends a request. The host runs an agent, a gateway, and at most as many servers as the flag -here
+// says. All other services of the volume only seem to run on other hosts, 20 on each. This program
+// publishes their owners and the heartbeats of these hosts, and answers connections and pings for
+// them.
 
 const (
 	perHost = 20               // the number of services on each of the other hosts
 	settle  = 20 * time.Second // the time from the start of the last service to the measurement
 )
 
+// otherHost returns an arbitrary id for the n-th of the hosts that only seem to exist.
 func otherHost(n int) cluster.HostID { return cluster.HostID(0xfeed0000 + n) }
 
+// runIdle prints what one idle host costs in a cluster with each number of services in the flag
+// -idle.
 func runIdle(c config) error {
 	out := newTable("services\ton this host\tmount operations/s\tlistings/s\tsockets\tCPU ms/s\tmemory MiB")
 	for text := range strings.SplitSeq(c.idle, ",") {
@@ -74,6 +78,8 @@ func idleCost(c config, n int) (cost hostCost, err error) {
 	if err != nil {
 		return cost, err
 	}
+
+	// Half of the services are name servers, and half are object servers.
 	settings := daemon.Defaults()
 	settings.Names = n / 2
 	settings.Objects = n / 2
@@ -81,6 +87,8 @@ func idleCost(c config, n int) (cost hostCost, err error) {
 	if err != nil {
 		return cost, err
 	}
+
+	// The first few servers of each type run on the measured host. All others are faked.
 	here := min(n, c.here) / 2
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -90,6 +98,7 @@ func idleCost(c config, n int) (cost hostCost, err error) {
 	}
 	defer stop()
 
+	// Start the real agent, and wait until each of its servers has an owner.
 	agent := c.storeAt(dir, dir).Start("ostor-agentd", dir, "--gateway", "127.0.0.1:0", "--log", "error")
 	defer end(agent.Process)
 	for _, id := range slices.Concat(v.Names[:here], v.Objects()[:here]) {
@@ -104,7 +113,8 @@ func idleCost(c config, n int) (cost hostCost, err error) {
 	return measureHost(agent.Pid(), agent.MetricsSocket, c.time)
 }
 
-// runOthers makes services look as if they ran on other hosts, until stop is called.
+// runOthers makes the services with these ids look as if they ran on other hosts, until the caller
+// calls stop.
 func runOthers(ctx context.Context, fsys fsbackend.FS, dir string, v discovery.Volume, ids []cluster.ServiceID) (
 	stop func(), err error) {
 	address := "unix:" + dir + "/others.sock"
@@ -116,6 +126,9 @@ func runOthers(ctx context.Context, fsys fsbackend.FS, dir string, v discovery.V
 	if err != nil {
 		return nil, err
 	}
+
+	// Divide the services among the hosts, and prepare a heartbeat for each host. One RPC server
+	// answers for all services.
 	server := rpc.NewServer(rpc.ServerOptions{})
 	var beats []discovery.Heartbeat
 	var all errgroup.Group
@@ -156,7 +169,7 @@ func runOthers(ctx context.Context, fsys fsbackend.FS, dir string, v discovery.V
 			}
 			select {
 			case <-ctx.Done():
-			case <-time.After(lease.Default.N * 2):
+			case <-time.After(lease.Default.N * 2): // real agents send a heartbeat at this interval
 			}
 		}
 	}()
@@ -172,6 +185,7 @@ func runOthers(ctx context.Context, fsys fsbackend.FS, dir string, v discovery.V
 // other calls.
 func pretend(ctx context.Context, fsys, local fsbackend.FS, server *rpc.Server, volume cluster.ServiceID,
 	host cluster.HostID, id cluster.ServiceID, address string) error {
+	// Take the lease only to get a claim with a generation. It is closed again below.
 	l, err := lease.Acquire(ctx, lease.Options{FS: fsys, Dir: discovery.ServiceDir(id), Host: uint64(host), Boot: 1,
 		Local: local})
 	if err != nil {
@@ -186,10 +200,12 @@ func pretend(ctx context.Context, fsys, local fsbackend.FS, server *rpc.Server, 
 			Addresses: []string{address}}))
 }
 
-// measureHost measures an agent and its child processes for a while.
+// measureHost measures an agent and its child processes for the time d. agent is the process id,
+// and metrics is the socket with the agent's metrics.
 func measureHost(agent int, metrics string, d time.Duration) (cost hostCost, err error) {
 	pids := family(agent)
-	// Reading the metrics costs CPU time, so do it before and after the CPU time is measured.
+	// Reading the metrics costs CPU time, so read them outside the period in which the CPU time is
+	// measured.
 	operations, lists, err := mountOperations(metrics)
 	if err != nil {
 		return cost, err
@@ -213,10 +229,10 @@ func measureHost(agent int, metrics string, d time.Duration) (cost hostCost, err
 		cost.sockets += sockets
 		cost.memory += memory
 	}
-	operations2, lists2, err := mountOperations(metrics)
+	operationsAfter, listsAfter, err := mountOperations(metrics)
 	took := time.Since(begin).Seconds()
-	cost.operations = (operations2 - operations) / took
-	cost.lists = (lists2 - lists) / took
+	cost.operations = (operationsAfter - operations) / took
+	cost.lists = (listsAfter - lists) / took
 	return cost, err
 }
 
@@ -225,8 +241,8 @@ func family(parent int) []int {
 	children := slices.DeleteFunc(harness.Children(parent), func(pid int) bool {
 		args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 		hasExited := len(args) == 0
-		// With --dry-run, an agent only tests whether a service could start. Such a process exits
-		// soon.
+		// Leave out a process with --dry-run too. An agent starts it only to test whether a service
+		// could start, and it exits soon.
 		return hasExited || bytes.Contains(args, []byte("--dry-run"))
 	})
 	return append(children, parent)
@@ -248,7 +264,8 @@ func cpuOf(pids []int) (sum time.Duration, err error) {
 // counts only hundredths of a second.
 func cpuTime(pid int) (time.Duration, error) {
 	var t unix.Timespec
-	clock := int32((^pid << 3) | 2) // the id that clock_getcpuclockid(3) returns on Linux
+	// Compute the id of the process's CPU clock, as clock_getcpuclockid(3) does on Linux.
+	clock := int32((^pid << 3) | 2)
 	if err := unix.ClockGettime(clock, &t); err != nil {
 		return 0, fmt.Errorf("read the CPU time of process %d: %w", pid, err)
 	}
@@ -273,6 +290,7 @@ func usage(pid int) (sockets int, memory int64, err error) {
 	}
 	_, rest, _ := strings.Cut(string(b), "\nPss:")
 	_, err = fmt.Sscan(rest, &memory)
+	// The file has the memory in KiB.
 	return sockets, memory << 10, err
 }
 
@@ -280,6 +298,7 @@ func usage(pid int) (sockets int, memory int64, err error) {
 // how many of these were listings.
 func mountOperations(socket string) (all, lists float64, err error) {
 	text, err := harness.Metrics(socket)
+	// After an error the text has no metrics, and the last line returns that error.
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 		name, _, _ = strings.Cut(name, "{")

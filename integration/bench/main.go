@@ -43,7 +43,7 @@ import (
 // config has the flags, and describes the server that is being measured. Functions pass it by
 // value, and change their copy for the servers that they start.
 type config struct {
-	t rig.T // owns the processes and directories of the current scope; see inScope
+	t rig.T // ends the processes and removes the directories that are made with this config; see inScope
 
 	bin, endpoint, access, secret, metrics, only string
 	pids                                         []int // the processes of the server
@@ -52,24 +52,24 @@ type config struct {
 	extra                                        string // additional flags for ostor
 	randomETags                                  bool
 
-	names int // if above 0, print the table of large buckets, with this many names in each
+	names int // if above 0, the table of large buckets is printed, with this many names in each bucket
 	age   ageConfig
-	idle  string // print the table of idle clusters, with these numbers of services
+	idle  string // the numbers of services for the table of idle clusters; "" for no such table
 	here  int    // the most services that run on the measured host of an idle cluster
-	check string // print the table of checks, with these numbers of objects
+	check string // the numbers of objects for the table of checks; "" for no such table
 	dir   string // the data directory of the started server
 
-	against string // compare bin with this command
+	against string // the older program, or the URL of a server, with which bin is compared
 	rounds  int    // how often a comparison measures each row
 
-	slow      string // print the table of slow mounts, with these delays of each read
+	slow      string // the delays of each read for the table of slow mounts; "" for no such table
 	fuse      string // the command that provides a slow mount
 	processes bool   // compare one process with separate processes
 
-	transfers string // print the table of transfers, with these delays of the mount
-	wirings   string // the wirings for the table of transfers
+	transfers string // the delays of the mount for the table of transfers; "" for no such table
+	wirings   string // the names of the wirings for the table of transfers, with commas between them
 
-	peers              string // compare these servers
+	peers              string // the names of the servers to compare, with commas between them
 	minio, stores      string // the directories with the programs of the other vendors
 	paced, keepServers bool
 	keepCaches         bool
@@ -127,6 +127,7 @@ func main() {
 	echo := flag.String("echo", "", "only send back what arrives on this unix socket `FILE`; for -processes")
 	flag.Parse()
 	if *echo != "" {
+		// echoCost has started this process as its echo server.
 		if err := serveEcho(*echo); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			os.Exit(1)
@@ -143,6 +144,8 @@ func main() {
 	}
 }
 
+// run prints the table that the flags choose. Without such a flag it prints the default table,
+// which has a row for each operation, size and number of connections.
 func run(c config) error {
 	if c.rounds < 1 {
 		return errors.New("-rounds must be at least 1")
@@ -177,6 +180,8 @@ func run(c config) error {
 	if c.check != "" {
 		return runCheck(c)
 	}
+
+	// The remaining two tables use one server, which is started here unless -endpoint names one.
 	if c.endpoint == "" {
 		if _, err := deploy(&c, (*deployment).serve); err != nil {
 			return err
@@ -217,8 +222,12 @@ func interruptibly(c config, f func(config) error) error {
 	return err
 }
 
+// errInterrupted says that a signal has arrived. It is marked as final, so that no wait retries
+// after it.
 var errInterrupted = harness.Final(errors.New("interrupted"))
 
+// createBucket creates the bucket "bench". With -random-etags, the bucket gets the tag that turns
+// MD5 off for its ETags.
 func createBucket(cl *client) error {
 	var conf []byte
 	if cl.c.randomETags {
@@ -236,10 +245,11 @@ func wanted(only, name string) bool {
 	if only == "" {
 		return true
 	}
+	// The name gets a "$" at its end, so a word that ends in "$" matches only there.
 	return slices.ContainsFunc(strings.Split(only, ","), func(w string) bool { return strings.Contains(name+"$", w) })
 }
 
-// row is one line of the table.
+// row describes the requests that one line of a table measures.
 type row struct {
 	op    string // PUT, GET, HEAD, DELETE, COPY, LIST, LISTALL
 	size  int    // the size of each object, in bytes
@@ -250,15 +260,16 @@ type row struct {
 
 	objects  int   // how many objects the row reads or deletes; with 0, objectsOf chooses
 	uploads  int64 // if above 0, the row ends early after this many PUTs
-	warm     bool  // the caller uploads the objects to read, and warms up the server
+	warm     bool  // the caller has uploaded the objects and warmed the server up, so measure does neither
 	passes   int   // if above 0, the caches are emptied, and then each object is read this often
 	pass     int   // the pass that is being measured, counted from 1
-	random   bool  // the passes read random keys, and have one result together
+	random   bool  // the passes read random keys instead of each key once, and are reported as one
 	https    bool
 	followed bool // another client keeps reading the newest upload
 	rests    bool // the memory is measured again restTime after the load has ended
 }
 
+// name returns the name by which -only selects the row, such as GET-4K-16.
 func (r row) name() string {
 	name := fmt.Sprintf("%s-%s-%d", r.op, bytesName(r.size), r.conns)
 	if r.https {
@@ -276,13 +287,15 @@ func (r row) name() string {
 	return name
 }
 
+// prefix returns the path below which the row keeps its objects.
 func (r row) prefix() string {
-	r.pass = 0
+	r.pass = 0 // all passes read the same objects, so the path must not depend on the pass
 	return "/bench/" + r.name() + "/"
 }
 
 func objectPath(prefix string, i int64) string { return fmt.Sprintf("%so%07d", prefix, i) }
 
+// bytesName returns a size in whole MiB or KiB, such as 16M or 4K.
 func bytesName(n int) string {
 	if n >= 1<<20 {
 		return fmt.Sprintf("%dM", n>>20)
@@ -294,6 +307,7 @@ func bytesName(n int) string {
 func rows(d time.Duration) (all []row) {
 	for _, size := range []int{2 << 10, 4 << 10, 64 << 10, 1 << 20, 16 << 20} {
 		for _, conns := range []int{1, 16, 64} {
+			// The largest objects use only 1 and 4 connections.
 			if size == 16<<20 && conns == 16 {
 				conns = 4
 			} else if size == 16<<20 && conns == 64 {
@@ -330,17 +344,19 @@ type result struct {
 	elapsed       time.Duration
 	latency       []time.Duration
 	cpu, client   time.Duration // the CPU time of the server, and of this process
-	syncs, preads float64
-	written       float64
-	stored        int64
-	keys          int64
-	rss           int64
-	switches      int64
+	syncs, preads float64       // the server's calls of fdatasync and pread
+	written       float64       // the bytes that the server has written to the mount
+	stored        int64         // the bytes that the clients have uploaded
+	keys          int64         // the keys that complete listings have returned
+	rss           int64         // the server's resident memory at the end, in bytes
+	switches      int64         // how often a thread of the server had to wait
 	fs            fsLoad
 	hosts         hostsLoad
 }
 
+// print prints the result as a line of the default table.
 func (r *result) print(out table, row row) {
+	// at returns a quantile of the latency, in milliseconds.
 	at := func(q float64) float64 { return float64(quantile(r.latency, q).Microseconds()) / 1000 }
 	n := float64(max(r.ops, 1))
 	perStored := "-"
@@ -378,21 +394,25 @@ func medianRatio(a, b []float64) float64 {
 	return median(ratios)
 }
 
-// objectsOf returns the number of objects that a row needs before it reads.
+// objectsOf returns how many objects must exist before a row can read, list or delete them.
 func objectsOf(r row) int {
 	if r.objects > 0 {
 		return r.objects
 	}
 	switch r.op {
 	case "LIST":
+		// All these objects fit on one page of a listing.
 		return 94
 	case "LISTALL":
 		return 20000
 	case "DELETE":
-		// The row should not run out of objects early, but large objects take long to upload.
+		// The row should not run out of objects early, so allow 3,000 deletions a second on each of
+		// up to four connections. Large objects take long to upload, so divide that number by their
+		// size in units of 256 KiB.
 		small := int(r.time.Seconds()*3000) * min(r.conns, 4)
 		return max(64, small/max(1, r.size>>18))
 	}
+	// Other rows read about 256 MiB of objects, but between 8 and 2,000 of them.
 	return max(8, min(2000, (256<<20)/r.size))
 }
 
@@ -415,8 +435,11 @@ func measure(c config, cl *client, r row) (*result, error) {
 			return nil, err
 		}
 	}
+
+	// next is the number of the last request that has begun. keys counts the keys in complete
+	// listings.
 	var next, uploads, bytesStored, keys atomic.Int64
-	var reader follower
+	var reader follower // reads the newest upload meanwhile, if the row asks for that
 	// one sends request number i of the row.
 	one := func(ctx context.Context, i int64, body []byte) error {
 		key := objectPath(prefix, i%int64(n))
@@ -465,6 +488,9 @@ func measure(c config, cl *client, r row) (*result, error) {
 			}
 		}
 	}
+
+	// Number the measured requests after those of the warm-up, and forget what the warm-up has
+	// counted.
 	next.Store(int64(r.conns))
 	if r.op == "DELETE" {
 		next.Store(-1) // start with object 0, because the warm-up has deleted none
@@ -492,6 +518,7 @@ func measure(c config, cl *client, r row) (*result, error) {
 		wg.Go(func() {
 			var lat []time.Duration
 			var ops int64
+			// A connection tries at least one request, even if the time is up before it starts.
 			for time.Since(begin) < r.time || ops == 0 {
 				if !pacer.await(begin, r.time) {
 					break
@@ -521,6 +548,8 @@ func measure(c config, cl *client, r row) (*result, error) {
 	if err := errors.Join(failed, stopReader()); err != nil {
 		return nil, err
 	}
+
+	// The result is the growth of all counters.
 	clientAfter, err := cpuTime(os.Getpid())
 	if err != nil {
 		return nil, err
@@ -544,14 +573,18 @@ func measure(c config, cl *client, r row) (*result, error) {
 // errDone ends a row early, because it has no more objects to upload or delete.
 var errDone = errors.New("done")
 
-// prepare uploads n objects below a prefix. Each is a variation of body.
+// prepare uploads n objects below a prefix. Each has the bytes of body, with a few of them changed
+// so that no two objects are equal.
 func prepare(cl *client, prefix string, body []byte, n int) error {
 	var next atomic.Int64
 	var wg sync.WaitGroup
-	errs := make(chan error, 16)
-	for range min(16, n) {
+	const conns = 16
+	errs := make(chan error, conns)
+	for range min(conns, n) {
 		wg.Go(func() {
 			own := slices.Clone(body)
+			// The goroutines share the counter next, from which each takes the number of its next
+			// object.
 			for i := next.Add(1) - 1; i < int64(n); i = next.Add(1) - 1 {
 				if _, err := cl.do(context.Background(), "PUT", objectPath(prefix, i), "", makeUnique(own),
 					io.Discard); err != nil {
@@ -575,7 +608,7 @@ type counters struct {
 	cpu                    time.Duration
 	syncs, preads, written float64
 	steps                  float64 // entries that name servers have read in listings
-	checkpoints, frozen    float64 // the finished checkpoints of name servers, and the bytes in running ones
+	checkpoints, frozen    float64 // how many checkpoints name servers have finished, and the bytes in unfinished ones
 	treeWritten            float64 // bytes that name servers have written to their trees
 	rss                    int64
 	switches               int64 // how often a thread had to wait, and gave up its processor
@@ -597,6 +630,7 @@ func sample(c config) (s counters, err error) {
 		if err != nil {
 			return s, err
 		}
+		// statm starts with the virtual and the resident size, both in pages.
 		var size, rss int64
 		if _, err := fmt.Sscan(string(statm), &size, &rss); err != nil {
 			return s, err
@@ -606,6 +640,8 @@ func sample(c config) (s counters, err error) {
 	if c.metrics == "" {
 		return s, nil
 	}
+
+	// Add each metric up over all its labels.
 	resp, err := http.Get(c.metrics)
 	if err != nil {
 		return s, err

@@ -18,7 +18,8 @@ var pacedRows = []row{
 	{op: "GET", size: 1 << 20, conns: 8, objects: 1021, pace: 10},
 	{op: "PUT", size: 16 << 20, conns: 4, pace: 0.5},
 	{op: "GET", size: 16 << 20, conns: 4, objects: 67, pace: 1},
-	// These requests cost next to nothing, so the row shows what an idle host does in a second.
+	// These requests cost next to nothing. With one of them per second and host, the cost per
+	// request is what an idle host costs in a second.
 	{op: "HEAD", size: 4 << 10, conns: 1, objects: 67, pace: 1},
 }
 
@@ -28,8 +29,8 @@ type pacer struct {
 	given     atomic.Int64 // how many starting times were handed out
 }
 
-// await sleeps until the next request is due. It returns false if that would be later than length
-// after begin, when the row is over.
+// await sleeps until the next request is due, and returns true. The row lasts for length from the
+// time begin. If it ends before the request is due, await sleeps until its end, and returns false.
 func (p *pacer) await(begin time.Time, length time.Duration) bool {
 	if p.perSecond == 0 {
 		return true

@@ -16,7 +16,8 @@ func dropCachedPages(dir string) error {
 			var f *os.File
 			f, err = os.Open(path)
 			if err == nil {
-				err = errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
+				const fromStart, toEnd = 0, 0
+				err = errors.Join(unix.Fadvise(int(f.Fd()), fromStart, toEnd, unix.FADV_DONTNEED), f.Close())
 			}
 		}
 		if errors.Is(err, fs.ErrNotExist) {
