@@ -217,7 +217,8 @@ func (s *backupStore) overwrite(n int) error {
 	chosen := s.rng.Perm(n)[:min(n, s.c.backup.changed)]
 	const conns = 16
 	return parallel(conns, len(chosen), func(i int) error {
-		_, err := s.cl.do(context.Background(), "PUT", "/bench/"+filledKey(chosen[i]), "",
+		const noQuery = ""
+		_, err := s.cl.do(context.Background(), "PUT", "/bench/"+filledKey(chosen[i]), noQuery,
 			distinctBytes(rand.Int(), smallObject), io.Discard)
 		return err
 	})

@@ -135,7 +135,8 @@ func (g *grownBackups) change() error {
 	return parallel(conns, g.c.backup.changed, func(int) error {
 		i := rand.Int()
 		key, _ := hashedObject(i)
-		_, err := g.cl.do(context.Background(), "PUT", "/bench/"+key, "", distinctBytes(i, size), io.Discard)
+		const noQuery = ""
+		_, err := g.cl.do(context.Background(), "PUT", "/bench/"+key, noQuery, distinctBytes(i, size), io.Discard)
 		return err
 	})
 }

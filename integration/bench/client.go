@@ -68,7 +68,8 @@ func (cl *client) do(ctx context.Context, method, path, query string, body []byt
 
 // get copies an object to w, and checks its size.
 func (cl *client) get(ctx context.Context, path string, size int, w io.Writer) error {
-	got, err := cl.do(ctx, "GET", path, "", nil, w)
+	const noQuery = ""
+	got, err := cl.do(ctx, "GET", path, noQuery, nil, w)
 	if err == nil && got != int64(size) {
 		return fmt.Errorf("GET %s gave %d bytes, want %d", path, got, size)
 	}

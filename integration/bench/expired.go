@@ -12,6 +12,7 @@ import (
 
 // expired measures requests of a client while a lifecycle rule deletes all names of another bucket.
 func (s *scale) expired() error {
+	const noQuery = ""
 	const versioned = false
 	b, err := s.fill("expired", versioned, func(i int) string { return fmt.Sprintf("logs/%08d", i) })
 	if err != nil {
@@ -36,9 +37,9 @@ func (s *scale) expired() error {
 	request := func(i int) (int64, error) {
 		path := fmt.Sprintf("/busy/%d", (i/2)%1000) // each GET reads the object of the PUT before it
 		if i%2 == 0 {
-			return s.cl.do(ctx, "PUT", path, "", body, io.Discard)
+			return s.cl.do(ctx, "PUT", path, noQuery, body, io.Discard)
 		}
-		return s.cl.do(ctx, "GET", path, "", nil, io.Discard)
+		return s.cl.do(ctx, "GET", path, noQuery, nil, io.Discard)
 	}
 	if err := s.measure("busy", "PUT and GET of 4 KiB, before", 10_000, request); err != nil {
 		return err

@@ -234,7 +234,8 @@ func createBucket(cl *client) error {
 		conf = []byte("<CreateBucketConfiguration><Tags><Tag><Key>ostor:etag</Key><Value>random</Value></Tag></Tags>" +
 			"</CreateBucketConfiguration>")
 	}
-	if _, err := cl.do(context.Background(), "PUT", "/bench", "", conf, io.Discard); err != nil {
+	const noQuery = ""
+	if _, err := cl.do(context.Background(), "PUT", "/bench", noQuery, conf, io.Discard); err != nil {
 		return fmt.Errorf("create the bucket: %w", err)
 	}
 	return nil
@@ -419,6 +420,7 @@ func objectsOf(r row) int {
 // measure runs a row. In its first round it uploads the objects that the row needs. Later rounds
 // use them again, unless the row deletes them.
 func measure(c config, cl *client, r row) (*result, error) {
+	const noQuery = ""
 	prefix := r.prefix()
 	// Each connection has its own body, because makeUnique changes it before each upload.
 	bodies := make([][]byte, c.connections(r))
@@ -450,7 +452,7 @@ func measure(c config, cl *client, r row) (*result, error) {
 			}
 			bytesStored.Add(int64(r.size))
 			path := fmt.Sprintf("%so%d-%09d", prefix, r.round, i)
-			_, err := cl.do(ctx, "PUT", path, "", makeUnique(body), io.Discard)
+			_, err := cl.do(ctx, "PUT", path, noQuery, makeUnique(body), io.Discard)
 			if err == nil {
 				reader.newest.Store(&path)
 			}
@@ -458,13 +460,13 @@ func measure(c config, cl *client, r row) (*result, error) {
 		case "GET":
 			return cl.get(ctx, key, r.size, io.Discard)
 		case "HEAD":
-			_, err := cl.do(ctx, "HEAD", key, "", nil, io.Discard)
+			_, err := cl.do(ctx, "HEAD", key, noQuery, nil, io.Discard)
 			return err
 		case "DELETE":
 			if i >= int64(n) {
 				return errDone
 			}
-			_, err := cl.do(ctx, "DELETE", key, "", nil, io.Discard)
+			_, err := cl.do(ctx, "DELETE", key, noQuery, nil, io.Discard)
 			return err
 		case "COPY":
 			return cl.copyObject(ctx, key, fmt.Sprintf("%scopy%d-%09d", prefix, r.round, i))
@@ -586,7 +588,8 @@ func prepare(cl *client, prefix string, body []byte, n int) error {
 			// The goroutines share the counter next, from which each takes the number of its next
 			// object.
 			for i := next.Add(1) - 1; i < int64(n); i = next.Add(1) - 1 {
-				if _, err := cl.do(context.Background(), "PUT", objectPath(prefix, i), "", makeUnique(own),
+				const noQuery = ""
+				if _, err := cl.do(context.Background(), "PUT", objectPath(prefix, i), noQuery, makeUnique(own),
 					io.Discard); err != nil {
 					errs <- err
 					return

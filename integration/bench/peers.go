@@ -45,12 +45,13 @@ var peerRows = []row{
 }
 
 const (
-	trialSpace = 512 << 20        // the most bytes that one trial uploads
-	peersSpace = 16 << 30         // the bytes that all servers together get before empty ones replace them
+	trialSpace = 512 << 20        // the most bytes that one server gets in one round of a row
+	peersSpace = 16 << 30         // after all servers together have got this many bytes, empty ones replace them
 	restTime   = 20 * time.Second // how long servers are idle before their memory is measured again
 )
 
-// runPeers prints the table of -peers. In a round of a row, each server has one trial.
+// runPeers prints the table that compares the servers which -peers names. Each row has several
+// rounds, and in each round every server is measured once, which is called a trial.
 func runPeers(c config) error {
 	peers, err := choosePeers(c)
 	if err != nil {
@@ -66,6 +67,8 @@ func runPeers(c config) error {
 		defer all[i].stopSpareAndKept()
 	}
 	certs := newCertDir(c.t)
+
+	// Choose the rows, and how many bytes a trial may upload.
 	rows := peerRows
 	perTrial := trialSpace
 	if c.fs != "" {
@@ -85,6 +88,8 @@ func runPeers(c config) error {
 		if r.https {
 			c.https = certs
 		}
+
+		// Collect the servers that take part in this row. The scores of the others stay empty.
 		scores := make([]score, len(peers))
 		var servers []*contestant
 		for i, s := range all {
@@ -96,6 +101,8 @@ func runPeers(c config) error {
 		if servers == nil {
 			continue
 		}
+
+		// A row that reads all its objects in several passes gets a line for each pass.
 		if r.passes > 0 {
 			if err := measurePasses(c, servers, r, func(r row) {
 				report.add(r, slices.Clone(scores))
@@ -125,7 +132,8 @@ func runPeers(c config) error {
 	return nil
 }
 
-// measurePeers starts the servers, and runs some rounds of a row.
+// measurePeers starts the servers, and runs the rounds of a row whose numbers are in the range
+// [from, to).
 func measurePeers(c config, servers []*contestant, r row, from, to int) error {
 	stop, err := startFilled(c, servers, r)
 	defer stop()
@@ -139,6 +147,7 @@ func measurePeers(c config, servers []*contestant, r row, from, to int) error {
 	}
 	for round := from; round < to; round++ {
 		r.round = round + 1 // the warm-up has used the names of round 0
+		// Each round starts with another server, because the order may matter.
 		for trial := range servers {
 			s := servers[(trial+round)%len(servers)]
 			if err := s.measureTrial(r); err != nil {
@@ -146,14 +155,15 @@ func measurePeers(c config, servers []*contestant, r row, from, to int) error {
 			}
 		}
 	}
+	// Measure the memory of the idle servers only after the row's last round.
 	if r.rests && to == c.rounds {
 		return measureRest(c, servers)
 	}
 	return nil
 }
 
-// startFilled starts the servers, and uploads the objects that a row reads. Call stop even after an
-// error.
+// startFilled starts the servers, and uploads the objects that a row reads. The returned function
+// stops the servers, and must be called even after an error.
 func startFilled(c config, servers []*contestant, r row) (stop func(), err error) {
 	stops := make([]func(), len(servers))
 	stop = func() {
@@ -165,7 +175,7 @@ func startFilled(c config, servers []*contestant, r row) (stop func(), err error
 	}
 	atOnce := len(servers)
 	if c.fs != "" {
-		atOnce = 2 // more would overload the mount, and leases would be renewed too late
+		atOnce = 2 // more servers that start at once would overload the mount, and renew their leases too late
 	}
 	return stop, parallel(atOnce, len(servers), func(i int) (err error) {
 		s := servers[i]
@@ -197,17 +207,19 @@ func measureRest(c config, servers []*contestant) error {
 	return nil
 }
 
-// contestant is a peer with the server and the score of the current row.
+// contestant is one of the compared servers, with its running instance and its score in the current
+// row.
 type contestant struct {
 	peer
 	server *instance
 	cl     *client
 	score  *score
-	spare  *instance // started ahead for the next row, so that it has settled by then
-	kept   *instance // serves all rows, with -keep-servers
+	spare  *instance // an instance for the next row, started early because it needs time before it takes uploads
+	kept   *instance // the one instance that serves all rows if -keep-servers is set
 }
 
-// instance is a server that runs in a scope of its own.
+// instance is a running server. Its processes and directories belong to a scope of its own, so it
+// can be removed without the other servers.
 type instance struct {
 	*deployment
 	scope     *rig.Scope
@@ -222,11 +234,13 @@ func (i *instance) stop() {
 	}
 }
 
-// start connects s.cl to an empty server.
+// start connects s.cl to a new, empty server, and returns the function that stops that server. With
+// -keep-servers it uses the same server for all rows instead.
 func (s *contestant) start(c config) (stop func(), err error) {
 	if c.keepServers {
 		return func() {}, s.startOnce(c)
 	}
+	// Use the server that the previous call has started in advance, if there is one.
 	server := s.spare
 	if server == nil {
 		server, err = s.newInstance(c)
@@ -234,6 +248,7 @@ func (s *contestant) start(c config) (stop func(), err error) {
 			return nil, err
 		}
 	}
+	// If the server needs time before it takes uploads, start the next one in advance.
 	if s.settles > 0 {
 		s.spare, err = s.newInstance(c)
 		if err != nil {
@@ -266,12 +281,14 @@ func (s *contestant) startOnce(c config) (err error) {
 	return nil
 }
 
+// connect makes a new client for the contestant's current server.
 func (s *contestant) connect() {
 	// Do not read the metrics. Only ostor has them, so only ostor would pay for serving them.
 	s.server.c.metrics = ""
 	s.cl = newClient(*s.server.c)
 }
 
+// newInstance starts the contestant's server on a new directory.
 func (s *contestant) newInstance(c config) (*instance, error) {
 	c.bin = s.program
 	c.randomETags = c.randomETags || s.randomETags
@@ -283,13 +300,14 @@ func (s *contestant) newInstance(c config) (*instance, error) {
 		server.deployment = d
 	})
 	if err != nil {
-		return nil, server.scope.Close() // Close returns err too
+		return nil, server.scope.Close() // Close cleans up, and returns the same failure as err
 	}
 	server.settled = time.Now().Add(s.settles)
 	return server, nil
 }
 
-// stopSpareAndKept stops the servers that belong to no single row.
+// stopSpareAndKept stops the server that was started in advance, and the one that serves all rows,
+// if there are any.
 func (s *contestant) stopSpareAndKept() {
 	for _, server := range []*instance{s.spare, s.kept} {
 		if server != nil {
@@ -311,6 +329,7 @@ func (s *contestant) fill(r row) error {
 		}
 		s.server.hasBucket = true
 	}
+	// A PUT needs no objects, and measure uploads those for a DELETE anew in each round.
 	if r.op == "PUT" || r.op == "DELETE" {
 		return nil
 	}
@@ -331,7 +350,8 @@ func writeFiles(dir string, r row) error {
 	return nil
 }
 
-// warmUp fills the caches, opens the connections, and resets the peak of memory.
+// warmUp fills the server's caches, opens the connections, and then resets the peak memory of the
+// server's processes.
 func (s *contestant) warmUp(r row) error {
 	if r.op == "GET" {
 		for range 2 {
@@ -342,6 +362,7 @@ func (s *contestant) warmUp(r row) error {
 			}
 		}
 	}
+	// Run the row for half of its time, and drop the result.
 	r.time /= 2
 	if _, err := measure(s.cl.c, s.cl, r); err != nil {
 		return err
@@ -358,6 +379,7 @@ func (s *contestant) resetPeak() error {
 	return nil
 }
 
+// measureTrial runs one round of a row against the server, and adds the result to its score.
 func (s *contestant) measureTrial(r row) error {
 	// Sync first, or this server would wait for the dirty pages that the previous server has left.
 	syscall.Sync()
@@ -385,7 +407,8 @@ func (s *contestant) during(f func() error) (fs fsLoad, hosts hostsLoad, err err
 
 // record adds a result to the score, with the peak of memory so far.
 func (s *contestant) record(res *result) error {
-	memory, err := s.cl.c.memory("VmHWM")
+	const peakField = "VmHWM"
+	memory, err := s.cl.c.memory(peakField)
 	if err != nil {
 		return err
 	}
@@ -396,6 +419,8 @@ func (s *contestant) record(res *result) error {
 // memoryOf returns the sum of a field of /proc/PID/status over some processes, in bytes. The
 // processes run the same program, so the pages of its file count only once.
 func memoryOf(pids []int, field string) (int64, error) {
+	// own adds up the memory that is not mapped from files. program is the most that any process
+	// has mapped from files. Both are in KiB.
 	var own, program int64
 	for _, pid := range pids {
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -42,8 +42,8 @@ var clusterRows = []row{
 	{op: "GET", size: 16 << 20, conns: 4, objects: 32, passes: 1, https: true},
 }
 
-// clusterFS is the path of the script that has started the file system, or "" for a local disk. The
-// configuration of the file system is beside the script.
+// clusterFS is the path of the script that has started a cluster file system, or "" for a local
+// disk. The configuration of the file system is in the same directory as the script.
 type clusterFS string
 
 func (fs clusterFS) file(name string) string { return filepath.Join(filepath.Dir(string(fs)), name) }
@@ -100,6 +100,7 @@ func fsDaemons() (pids []int, err error) {
 func awaitQuiet(pids []int) error {
 	const step = 100 * time.Millisecond
 	var last time.Duration
+	// The first step compares with zero, so it normally only records the CPU time so far.
 	for range 100 {
 		cpu, err := cpuOf(pids)
 		if err != nil || cpu-last < step/3 {
@@ -111,6 +112,8 @@ func awaitQuiet(pids []int) error {
 	return nil
 }
 
+// load returns the CPU time of the file system's processes so far, and on Ceph what all its OSDs
+// have served.
 func (fs clusterFS) load(pids []int) (sum fsLoad, err error) {
 	sum.cpu, err = cpuOf(pids)
 	if err != nil {
@@ -168,6 +171,8 @@ func (fs clusterFS) restartCold(mount string, servers []*contestant) error {
 		s.cl.http.CloseIdleConnections()
 		s.server.halt()
 	}
+
+	// Drop the caches of the given mount, and of the mounts that were added for further hosts.
 	further, err := filepath.Glob(fs.file(furtherMount + "*"))
 	if err != nil {
 		return err
@@ -188,14 +193,17 @@ func (fs clusterFS) restartCold(mount string, servers []*contestant) error {
 	})
 }
 
-// radosGW runs Ceph's gateway on the cluster of the file system.
+// radosGW runs Ceph's S3 gateway on the same Ceph cluster that has the file system.
 func (d *deployment) radosGW() error {
 	site := d.site()
+	// These flags connect Ceph's commands to the cluster.
 	client := []string{"-c", d.c.fs.file("ceph.conf"), "--id", "admin", "--pid-file", "", "--ms-mon-client-mode", "crc"}
 	admin := func(args ...string) error {
 		_, err := harness.Output(exec.Command("radosgw-admin", append(args, client...)...))
 		return err
 	}
+
+	// Create the benchmark's user, unless an earlier start has done that.
 	if admin("user", "info", "--uid", "bench") != nil {
 		if err := admin("user", "create", "--uid", "bench", "--display-name", "bench", "--access-key", d.c.access,
 			"--secret", d.c.secret); err != nil {

@@ -14,9 +14,11 @@ import (
 // or a scan of a data lake. Each pass reads every object once, in a random order. The first pass
 // starts with empty caches.
 
-// passTrials is the number of trials into which a pass is divided, so that the servers alternate.
+// passTrials is the number of parts into which a pass is divided, so that the servers can take
+// turns within it.
 const passTrials = 8
 
+// passNames has what the title of a row says about each pass. Index 0 is for rows without passes.
 var passNames = [...]string{"", ", first read", ", second read", ", third read"}
 
 // measurePasses measures the passes of a row, and calls done after each pass, when the servers have
@@ -40,6 +42,8 @@ func measurePasses(c config, servers []*contestant, r row, done func(row)) error
 	for pass, keys := range keysOfPasses(r) {
 		r.pass = pass + 1
 		sums := make([]result, len(servers))
+		// All servers read one part of the keys before the next part, and each part starts with
+		// another server.
 		for r.round = range passTrials {
 			part := keys[r.round*len(keys)/passTrials : (r.round+1)*len(keys)/passTrials]
 			for trial := range servers {
@@ -62,6 +66,8 @@ func measurePasses(c config, servers []*contestant, r row, done func(row)) error
 	return nil
 }
 
+// emptyCaches makes the next reads come from the storage, unless -keep-caches is set. On a cluster
+// file system it restarts the servers for that.
 func emptyCaches(c config, servers []*contestant) error {
 	if c.keepCaches {
 		return nil
@@ -77,8 +83,9 @@ func emptyCaches(c config, servers []*contestant) error {
 	return nil
 }
 
-// keysOfPasses returns the numbers of the objects that each pass reads. With r.random, all passes
-// form one list, because they have one result.
+// keysOfPasses returns the numbers of the objects that each pass reads. With r.random, it returns a
+// single list of random numbers that is as long as all passes together, because they are reported
+// as one.
 func keysOfPasses(r row) (passes [][]int) {
 	random := rand.New(rand.NewPCG(1, 1))
 	if r.random {
@@ -94,7 +101,8 @@ func keysOfPasses(r row) (passes [][]int) {
 	return passes
 }
 
-// readTrial reads the objects of one trial, and adds the cost to sum.
+// readTrial downloads the objects with the numbers in keys, and adds the time and the CPU time to
+// sum.
 func (s *contestant) readTrial(r row, keys []int, sum *result) error {
 	latency := make([]time.Duration, len(keys))
 	server, client, err := s.cpuTimes()
@@ -123,6 +131,7 @@ func (s *contestant) readTrial(r row, keys []int, sum *result) error {
 	return nil
 }
 
+// cpuTimes returns the CPU time that the server and this process have used so far.
 func (s *contestant) cpuTimes() (server, client time.Duration, err error) {
 	server, err = s.cl.c.cpu(s.cl.c.livePids())
 	if err != nil {

@@ -21,15 +21,16 @@ type peerReport struct {
 // score is the result of a server in a row. It is empty if the server did not take part.
 type score struct {
 	rate        []float64 // requests per second, in each round
-	cpu, client []float64 // CPU µs per request, in each round; cpu includes a cluster file system
+	cpu, client []float64 // CPU µs per request, in each round; cpu is the server's and its cluster file system's
 	requests    int64
 	fs          fsLoad // the work of the file system for all requests
 	hosts       hostsLoad
 	latency     []time.Duration
 	memory      int64 // the sum of the peak memory of the processes, on the host that needs most
-	rested      int64 // the memory restTime after the load; 0 if it was not measured
+	rested      int64 // the memory after the server has been idle for restTime; 0 if it was not measured
 }
 
+// add adds the result of one round to the score. memory is the server's peak memory so far.
 func (s *score) add(res *result, memory int64) {
 	n := float64(max(res.ops, 1))
 	s.rate = append(s.rate, n/res.elapsed.Seconds())
@@ -42,6 +43,7 @@ func (s *score) add(res *result, memory int64) {
 	s.memory = max(s.memory, memory)
 }
 
+// milliseconds formats the quantile q of the latency.
 func (s *score) milliseconds(q float64) string {
 	return figure(quantile(s.latency, q).Seconds() * 1000)
 }
@@ -72,6 +74,8 @@ func newPeerReport(peers []peer, onFS bool) (*peerReport, error) {
 		fmt.Printf("- %s: %s\n  %s\n", p.name, version, p.settings)
 	}
 	fmt.Println()
+	// last has the titles of the last columns, which depend on whether there is a cluster file
+	// system.
 	last := "at rest"
 	if onFS {
 		last = "file system µs/op\tOSD ops/op\tOSD bytes/byte"
@@ -81,6 +85,8 @@ func newPeerReport(peers []peer, onFS bool) (*peerReport, error) {
 		"crossed/byte\tmount ops/op\t" + last)}, nil
 }
 
+// add keeps the scores of a row for the Markdown tables, and prints a line for each server that
+// took part.
 func (p *peerReport) add(r row, scores []score) {
 	p.rows = append(p.rows, r)
 	p.scores = append(p.scores, scores)
@@ -93,9 +99,12 @@ func (p *peerReport) add(r row, scores []score) {
 		if r.op == "PUT" || r.op == "GET" {
 			throughput = figure(median(s.rate) * float64(r.size) / (1 << 20))
 		}
+		// The CPU time is compared with that of the first server, if that has taken part.
 		if scores[0].cpu != nil {
 			ratio = figure(medianRatio(s.cpu, scores[0].cpu))
 		}
+
+		// The last columns have the idle memory, or else the work of the cluster file system.
 		last := mebibytes(s.rested)
 		if p.onFS {
 			n := float64(s.requests)
@@ -110,6 +119,8 @@ func (p *peerReport) add(r row, scores []score) {
 	}
 }
 
+// printMarkdown prints four tables: CPU time, rate, latency and memory. The last one gets two lines
+// with the highest values.
 func (p *peerReport) printMarkdown(w io.Writer) {
 	p.markdown(w, "CPU µs per request", func(s score) string { return figure(median(s.cpu)) })
 	p.markdown(w, "requests per second", func(s score) string { return figure(median(s.rate)) })
@@ -132,6 +143,8 @@ func (p *peerReport) most(w io.Writer, title string, memory func(score) int64) {
 	fmt.Fprintln(w)
 }
 
+// markdown prints a table with a line for each row and a column for each server. cell formats a
+// score.
 func (p *peerReport) markdown(w io.Writer, title string, cell func(score) string) {
 	fmt.Fprintf(w, "\n| %s |", title)
 	for _, server := range p.peers {
@@ -140,6 +153,7 @@ func (p *peerReport) markdown(w io.Writer, title string, cell func(score) string
 	fmt.Fprintf(w, "\n|---|%s\n", strings.Repeat("--:|", len(p.peers)))
 	for i, r := range p.rows {
 		size := strings.NewReplacer("K", " KiB", "M", " MiB").Replace(bytesName(r.size))
+		// how describes what is special about the row.
 		how := passNames[r.pass]
 		if r.random {
 			how = ", random keys"
@@ -162,6 +176,8 @@ func (p *peerReport) markdown(w io.Writer, title string, cell func(score) string
 	}
 }
 
+// mebibytes formats a number of bytes in MiB, or returns a dash for 0, which means that nothing was
+// measured.
 func mebibytes(n int64) string {
 	if n == 0 {
 		return "-"

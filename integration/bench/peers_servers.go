@@ -21,7 +21,8 @@ import (
 
 // This file finds and starts the servers that -peers compares.
 
-// peer is a server of the comparison.
+// peer is one of the servers that -peers can compare: ostor in some wiring, or another vendor's
+// server.
 type peer struct {
 	name, program string
 	run           wiring
@@ -38,8 +39,10 @@ type peer struct {
 // the first server. The older version of -against runs as a cluster if -peers includes "cluster",
 // and otherwise as one process.
 func choosePeers(c config) (chosen []peer, err error) {
-	const syncs, build = "; syncs data and metadata before the reply", "run make build"
-	const conda = "make bench-peers installs it"
+	const syncs = "; syncs data and metadata before the reply"
+	// These two texts say how to get a program that is missing.
+	const build, conda = "run make build", "make bench-peers installs it"
+	// onHosts returns a peer that is a cluster of ostor.
 	onHosts := func(name string, shape clusterShape, clients string) peer {
 		return peer{name: name, program: c.bin, run: shape.run, versionArg: "--version", missing: build,
 			settings: fmt.Sprintf("%d hosts with TLS between them; %s%s", shape.hosts, clients, syncs)}
@@ -67,7 +70,7 @@ func choosePeers(c config) (chosen []peer, err error) {
 			missing: conda, settings: "one drive; syncs files before the reply, but not their directories"},
 		{name: "seaweedfs", program: filepath.Join(c.stores, "weed"), run: (*deployment).seaweedFS,
 			versionArg: "version", missing: conda,
-			settles:  15 * time.Second, // before that, its master fails concurrent uploads
+			settles:  15 * time.Second, // in its first 15 s, SeaweedFS's master fails concurrent uploads
 			settings: "weed server -s3; does not sync before the reply"},
 		{name: "garage", program: filepath.Join(c.stores, "garage"), run: (*deployment).garage,
 			versionArg: "--version", missing: conda,
@@ -77,6 +80,8 @@ func choosePeers(c config) (chosen []peer, err error) {
 			missing:  "install it (apt install nginx-light)",
 			settings: "static files with sendfile, a worker for each processor; checks no signatures"},
 	}
+
+	// Pick the named servers. ostor comes first, so that the ratios refer to it.
 	for name := range strings.SplitSeq(c.peers, ",") {
 		i := slices.IndexFunc(known, func(p peer) bool { return p.name == name })
 		if i < 0 {
@@ -89,7 +94,7 @@ func choosePeers(c config) (chosen []peer, err error) {
 		}
 	}
 	if c.against != "" {
-		old := known[0]
+		old := known[0] // ostor as one process
 		if i := slices.IndexFunc(chosen, func(p peer) bool { return p.name == "cluster" }); i >= 0 {
 			old = chosen[i]
 		}
@@ -98,6 +103,8 @@ func choosePeers(c config) (chosen []peer, err error) {
 		old.missing = "correct -against"
 		chosen = append(chosen, old)
 	}
+
+	// Check that all programs are installed, and make their paths absolute.
 	for i, p := range chosen {
 		path, err := exec.LookPath(p.program)
 		if err != nil {
@@ -126,6 +133,7 @@ func findNginx() string {
 	return "/usr/sbin/nginx" // only the PATH of root has this directory
 }
 
+// version returns the version of the peer's program, for the report.
 func (p peer) version() (string, error) {
 	// Prefer the version of the conda package, because the Garage of conda-forge prints only a
 	// commit.
@@ -141,22 +149,27 @@ func (p peer) version() (string, error) {
 	return line, nil
 }
 
+// minIO starts MinIO, and waits until it serves.
 func (d *deployment) minIO() error {
 	site := d.site()
+	// MinIO serves HTTPS if it finds a certificate in this directory. d.host has none.
 	certs := cmp.Or(string(d.c.https), d.host)
 	d.launchStore(site.MinIO(context.Background(), d.c.bin, "--certs-dir", certs))
 	return d.awaitS3()
 }
 
+// floor starts the command floor, which only moves bytes between HTTP and the mount, and waits
+// until it serves.
 func (d *deployment) floor() error {
 	site := d.site()
 	d.launch(append(d.c.https.flags(), "-dir", site.Dir, "-listen", site.Address)...)
 	return d.awaitS3()
 }
 
+// seaweedFS starts SeaweedFS, and waits until it lists buckets.
 func (d *deployment) seaweedFS() error {
 	site := d.site()
-	// Without peers, the master does not wait for an election.
+	// Tell SeaweedFS that it has no other masters, so that it does not wait for an election.
 	cmd, clean, err := site.SeaweedFS(context.Background(), d.c.bin, "-master.peers=none")
 	if err != nil {
 		return err
@@ -165,11 +178,13 @@ func (d *deployment) seaweedFS() error {
 	d.launchStore(cmd)
 	cl := newClient(*d.c)
 	return d.await(func() error {
-		_, err := cl.do(context.Background(), "GET", "/", "", nil, io.Discard)
+		const noQuery = ""
+		_, err := cl.do(context.Background(), "GET", "/", noQuery, nil, io.Discard)
 		return err
 	})
 }
 
+// garage starts and sets up one node of Garage, and waits until it serves.
 func (d *deployment) garage() error {
 	site := d.site()
 	cmd, err := site.Garage(context.Background(), d.c.bin, "us-east-1", "lmdb")
@@ -204,11 +219,14 @@ http {
 }
 `
 
+// nginx starts nginx as a server of static files, and waits until it has a worker for each
+// processor.
 func (d *deployment) nginx() error {
 	site := d.site()
 	conf := fmt.Appendf(nil, nginxConfig, runtime.NumCPU(), site.Address, site.Dir)
 	if os.Geteuid() == 0 {
-		conf = append(conf, "user root;\n"...) // only root, the owner, can read the directory
+		// Under root, the workers would run as another user, who can't read the directory.
+		conf = append(conf, "user root;\n"...)
 	}
 	if err := os.WriteFile(d.host+"/nginx.conf", conf, 0o600); err != nil {
 		return err
@@ -222,7 +240,8 @@ func (d *deployment) nginx() error {
 	})
 }
 
-// site chooses the address and the keys of another vendor's server.
+// site chooses the address and the keys of another vendor's server, and points the clients of d.c
+// at it.
 func (d *deployment) site() stores.Site {
 	dir, err := filepath.Abs(d.dir)
 	must.Succeed(d.c.t, err)
@@ -234,7 +253,8 @@ func (d *deployment) site() stores.Site {
 	return stores.Site{Dir: dir, Address: address, Keys: keys}
 }
 
-// launch starts the program of a peer that stops quickly, and so gets a clean stop at the end.
+// launch starts the program d.c.bin with these arguments, and stops it cleanly at the end. It is
+// for servers that stop quickly.
 func (d *deployment) launch(args ...string) *harness.Process {
 	cmd := exec.Command(d.c.bin, args...)
 	detach(cmd)
@@ -243,7 +263,8 @@ func (d *deployment) launch(args ...string) *harness.Process {
 	return p
 }
 
-// launchStore starts a server that is killed at the end, because a clean stop can take long.
+// launchStore starts another vendor's store. It is killed at the end, because a clean stop can take
+// long.
 func (d *deployment) launchStore(cmd *exec.Cmd) *harness.Process {
 	p := harness.Start(d.c.t, cmd, syscall.SIGKILL)
 	d.add(p, (*harness.Process).Kill)

@@ -14,8 +14,8 @@ import (
 // The other side is ostor-agentd with a gateway, a name server and an object server, as on each
 // host of a cluster.
 
-// compareProcesses prints, for each row, the cost of both sides. With -against, both sides are
-// separate processes, of two versions.
+// compareProcesses prints, for each row, what a request costs in `ostor serve` and in separate
+// processes. With -against, it compares two versions that both run as separate processes.
 func compareProcesses(c config) error {
 	sides := [2]side{{"one process", c}, {"separate processes", c}}
 	first := (*deployment).serve
@@ -34,6 +34,8 @@ func compareProcesses(c config) error {
 	if err := measureSides(c, sides, columns); err != nil {
 		return err
 	}
+
+	// For comparison, print the least that any call between two processes costs.
 	for _, conns := range []int{1, 16} {
 		cost, err := echoCost(c.t, conns)
 		if err != nil {

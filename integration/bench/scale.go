@@ -24,7 +24,7 @@ import (
 // million PUTs would take most of the time, so the names are created by calls to the name servers.
 // All measured requests use HTTP.
 
-// scale is one run of the table.
+// scale has the state for one run of the table of large buckets.
 type scale struct {
 	c        config
 	cl       *client
@@ -47,6 +47,8 @@ func newScale(c config, cl *client) (s *scale, err error) {
 		rng: rand.New(rand.NewPCG(1, 2)), topology: running.Topology, close: running.Close}, nil
 }
 
+// runScale prints the table of large buckets, with one part for each shape of bucket that -only
+// selects.
 func runScale(c config, cl *client) error {
 	s, err := newScale(c, cl)
 	if err != nil {
@@ -75,10 +77,14 @@ func runScale(c config, cl *client) error {
 
 // flat measures a bucket with all names in one directory, and so on one name server.
 func (s *scale) flat() error {
-	b, err := s.fill("flat", false, func(i int) string { return fmt.Sprintf("logs/%08d", i) })
+	const versioned = false
+	b, err := s.fill("flat", versioned, func(i int) string { return fmt.Sprintf("logs/%08d", i) })
 	if err != nil {
 		return err
 	}
+
+	// Each row has a title, the number of listings to measure, and a function that returns their
+	// query.
 	return errors.Join(
 		s.listAll(b, "list-type=2", "all, 1000 a page"),
 		s.row(b, "delimiter", 300, func(int) string { return "delimiter=%2F&list-type=2" }),
@@ -95,10 +101,14 @@ func (s *scale) flat() error {
 // tree measures a bucket with directories of 1000 names each, which are spread over all name
 // servers.
 func (s *scale) tree() error {
-	b, err := s.fill("tree", false, func(i int) string { return fmt.Sprintf("d%05d/%04d", i/1000, i%1000) })
+	const versioned = false
+	b, err := s.fill("tree", versioned, func(i int) string { return fmt.Sprintf("d%05d/%04d", i/1000, i%1000) })
 	if err != nil {
 		return err
 	}
+
+	// Each row has a title, the number of listings to measure, and a function that returns their
+	// query.
 	return errors.Join(
 		s.listAll(b, "list-type=2", "all, 1000 a page"),
 		s.row(b, "delimiter", 50, func(int) string { return "delimiter=%2F&list-type=2" }),
@@ -112,13 +122,16 @@ func (s *scale) tree() error {
 // prefixes measures the most expensive listing with a delimiter: each name has its own common
 // prefix.
 func (s *scale) prefixes() error {
-	b, err := s.fill("prefixes", false, func(i int) string { return fmt.Sprintf("p%08d/x", i) })
+	const versioned = false
+	b, err := s.fill("prefixes", versioned, func(i int) string { return fmt.Sprintf("p%08d/x", i) })
 	if err != nil {
 		return err
 	}
+
+	const listings = 200
 	return errors.Join(
 		s.listAll(b, "delimiter=%2F&list-type=2", "all prefixes, 1000 a page"),
-		s.row(b, "1000 prefixes anywhere", 200, func(int) string {
+		s.row(b, "1000 prefixes anywhere", listings, func(int) string {
 			return "delimiter=%2F&list-type=2&start-after=" + url.QueryEscape(fmt.Sprintf("p%08d/", s.rng.IntN(s.n)))
 		}),
 	)
@@ -126,10 +139,14 @@ func (s *scale) prefixes() error {
 
 // markers measures a versioned bucket in which all names but the last have a delete marker.
 func (s *scale) markers() error {
-	b, err := s.bucket("markers", true)
+	const noQuery = ""
+	const versioned = true
+	b, err := s.bucket("markers", versioned)
 	if err != nil {
 		return err
 	}
+
+	// In a versioned bucket, deleting a key that does not exist creates a delete marker.
 	err = s.each("markers", "delete markers", s.n, func(i int) error {
 		key := fmt.Sprintf("m/%08d", i)
 		ns, err := s.topology.KeysFor(b.ID, key)
@@ -144,9 +161,13 @@ func (s *scale) markers() error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.cl.do(context.Background(), "PUT", "/markers/z", "", nil, io.Discard); err != nil {
+	// Add the only real object, whose key sorts after all markers.
+	if _, err := s.cl.do(context.Background(), "PUT", "/markers/z", noQuery, nil, io.Discard); err != nil {
 		return err
 	}
+
+	// Each row has a title, the number of listings to measure, and a function that returns their
+	// query.
 	return errors.Join(
 		s.row(b, "the one object behind them", 10, func(int) string { return "list-type=2" }),
 		s.row(b, "delimiter", 10, func(int) string { return "delimiter=%2F&list-type=2" }),
@@ -159,7 +180,8 @@ func (s *scale) markers() error {
 
 // versions measures one name with very many versions.
 func (s *scale) versions() error {
-	b, err := s.bucket("versions", true)
+	const versioned = true
+	b, err := s.bucket("versions", versioned)
 	if err != nil {
 		return err
 	}
@@ -173,6 +195,7 @@ func (s *scale) versions() error {
 		return err
 	}
 	anyVersion := func() string { return ids[s.rng.IntN(s.n)].String() }
+	// one measures n requests with this method for the key. query returns the query of each.
 	one := func(what, method string, n int, query func(i int) string) error {
 		return s.measure("versions", what, n, func(i int) (int64, error) {
 			return s.cl.do(context.Background(), method, "/versions/k", query(i), nil, io.Discard)
@@ -209,11 +232,14 @@ func (s *scale) versions() error {
 // deleted empties a bucket as clients do: it lists a page, deletes it with DeleteObjects, and
 // starts again.
 func (s *scale) deleted() error {
-	n := s.n / 5
-	b, err := s.fillN("deleted", false, n, func(i int) string { return fmt.Sprintf("x/%08d", i) })
+	n := s.n / 5 // this part uses only a fifth of the names
+	const versioned = false
+	b, err := s.fillN("deleted", versioned, n, func(i int) string { return fmt.Sprintf("x/%08d", i) })
 	if err != nil {
 		return err
 	}
+
+	// list reads the first page of the bucket into names. It ignores its argument.
 	var names []string
 	list := func(int) (int64, error) {
 		var page bytes.Buffer
@@ -255,20 +281,30 @@ func (s *scale) deleted() error {
 	if err != nil {
 		return err
 	}
-	s.print("deleted", "list from the beginning", lists, time.Since(begin), counters{}, counters{}, 0, 0)
-	s.print("deleted", "DeleteObjects of 1000", deletes, time.Since(begin), before, after, 0, n)
-	return s.row(b, "delimiter, all deleted", 50, func(int) string { return "delimiter=%2F&list-type=2" })
+
+	// The server's counters can't be split between the two kinds of request, so the row of the
+	// deletions shows the whole cost.
+	const noBytes, noNames = 0, 0
+	s.print("deleted", "list from the beginning", lists, time.Since(begin), counters{}, counters{}, noBytes, noNames)
+	s.print("deleted", "DeleteObjects of 1000", deletes, time.Since(begin), before, after, noBytes, n)
+	const listings = 50
+	return s.row(b, "delimiter, all deleted", listings, func(int) string { return "delimiter=%2F&list-type=2" })
 }
 
-// parts measures an upload with the highest number of parts. All of them refer to one small object,
-// because real parts would need 50 GB.
+// parts measures a multipart upload with the most parts that S3 allows. All parts link to the bytes
+// of one object of 5 MiB, because real parts would need 50 GB.
 func (s *scale) parts() error {
-	b, err := s.bucket("parts", false)
+	const versioned = false
+	b, err := s.bucket("parts", versioned)
 	if err != nil {
 		return err
 	}
+
+	// Upload the object that all parts will share, and look its entry up.
 	ctx := context.Background()
-	if _, err := s.cl.do(ctx, "PUT", "/parts/one", "", make([]byte, cluster.MinPartBytes), io.Discard); err != nil {
+	const noQuery = ""
+	if _, err := s.cl.do(ctx, "PUT", "/parts/one", noQuery, make([]byte, cluster.MinPartBytes),
+		io.Discard); err != nil {
 		return err
 	}
 	ns, err := s.topology.KeysFor(b.ID, "one")
@@ -280,7 +316,7 @@ func (s *scale) parts() error {
 		return err
 	}
 
-	// Record the parts directly in the name server.
+	// Begin the upload, and record its parts directly in the name server.
 	var reply bytes.Buffer
 	if _, err := s.cl.do(ctx, "POST", "/parts/whole", "uploads=", nil, &reply); err != nil {
 		return err
@@ -312,6 +348,7 @@ func (s *scale) parts() error {
 		complete = fmt.Appendf(complete, "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, one.ETag)
 	}
 	complete = append(complete, "</CompleteMultipartUpload>"...)
+	// do measures n requests with this method and body for the key of the upload.
 	do := func(what string, n int, method string, query func() string, body []byte) error {
 		return s.measure("parts", what, n, func(int) (int64, error) {
 			return s.cl.do(ctx, method, "/parts/whole", query(), body, io.Discard)
@@ -332,7 +369,8 @@ func (s *scale) parts() error {
 // bucket creates a bucket and returns its record.
 func (s *scale) bucket(name string, versioned bool) (cluster.Bucket, error) {
 	ctx := context.Background()
-	if _, err := s.cl.do(ctx, "PUT", "/"+name, "", nil, io.Discard); err != nil {
+	const noQuery = ""
+	if _, err := s.cl.do(ctx, "PUT", "/"+name, noQuery, nil, io.Discard); err != nil {
 		return cluster.Bucket{}, err
 	}
 	if versioned {
@@ -354,6 +392,8 @@ func (s *scale) fill(bucket string, versioned bool, key func(i int) string) (clu
 	return s.fillN(bucket, versioned, s.n, key)
 }
 
+// fillN creates a bucket with n empty objects, whose keys the function key returns. It prints what
+// their creation has cost.
 func (s *scale) fillN(bucket string, versioned bool, n int, key func(i int) string) (cluster.Bucket, error) {
 	b, err := s.bucket(bucket, versioned)
 	if err != nil {
@@ -365,6 +405,7 @@ func (s *scale) fillN(bucket string, versioned bool, n int, key func(i int) stri
 	})
 }
 
+// create creates an empty object with a direct call to its name server.
 func (s *scale) create(b cluster.Bucket, key string) (cluster.Entry, error) {
 	ns, err := s.topology.KeysFor(b.ID, key)
 	if err != nil {
@@ -373,33 +414,39 @@ func (s *scale) create(b cluster.Bucket, key string) (cluster.Entry, error) {
 	return ns.CreateEntry(context.Background(), emptyObject(b, key))
 }
 
+// emptyObject returns the request to a name server that creates an empty object.
 func emptyObject(b cluster.Bucket, key string) cluster.CreateEntryRequest {
 	return cluster.CreateEntryRequest{Bucket: b.ID, Versioning: b.Versioning,
 		Entry: cluster.Entry{Key: key, Modified: time.Now(), Owner: b.Owner,
-			ETag:    "d41d8cd98f00b204e9800998ecf8427e",
+			ETag:    "d41d8cd98f00b204e9800998ecf8427e", // the MD5 of no bytes
 			Headers: []cluster.Header{{Name: "content-type", Value: "binary/octet-stream"}}}}
 }
 
-// each calls f for all numbers below n from many goroutines, so that the name servers commit in
-// groups. It prints the cost.
+// each calls f for all numbers below n from many goroutines, so that the name servers can commit
+// many changes with one sync. It prints the cost as a row with the title what.
 func (s *scale) each(bucket, what string, n int, f func(i int) error) error {
 	before, err := sample(s.c)
 	if err != nil {
 		return err
 	}
 	begin := time.Now()
-	if err := parallel(256, n, f); err != nil {
+	const workers = 256
+	if err := parallel(workers, n, f); err != nil {
 		return err
 	}
 	after, err := sample(s.c)
 	if err != nil {
 		return err
 	}
-	s.print(bucket, what, make([]time.Duration, n), time.Since(begin), before, after, 0, n)
+	// The calls are not timed one by one. print takes their number from the slice of zeros, and
+	// shows no latency.
+	const received = 0
+	s.print(bucket, what, make([]time.Duration, n), time.Since(begin), before, after, received, n)
 	return nil
 }
 
-// parallel calls f for all numbers below n from several goroutines.
+// parallel calls f for all numbers below n, on the given number of goroutines. Each goroutine stops
+// at its first error, and parallel returns these errors.
 func parallel(workers, n int, f func(i int) error) error {
 	var next atomic.Int64
 	errs := make([]error, workers)
@@ -445,11 +492,13 @@ func (s *scale) measure(bucket, what string, n int, f func(i int) (int64, error)
 	if err != nil {
 		return err
 	}
-	s.print(bucket, what, latency, time.Since(begin), before, after, received, 0)
+	const noNames = 0 // the row shows no rate of names
+	s.print(bucket, what, latency, time.Since(begin), before, after, received, noNames)
 	return nil
 }
 
-// listAll measures each page of a whole listing.
+// listAll lists a whole bucket with a query, and prints the cost per page. It fails unless the
+// listing has s.n keys or common prefixes.
 func (s *scale) listAll(b cluster.Bucket, query, what string) error {
 	before, err := sample(s.c)
 	if err != nil {
@@ -503,12 +552,15 @@ func elements(b []byte, name string) (all []string) {
 	}
 }
 
-// print prints one row of the table. It shows dashes for the latency if all its values are zero,
-// and for the cost if after is empty.
+// print prints one row of the table. latency has a value for each request. before and after are the
+// server's counters, received is the bytes of all replies, and names is how many names were
+// handled. The row shows dashes for the latency if all its values are zero, and for the cost if
+// after is empty.
 func (s *scale) print(bucket, what string, latency []time.Duration, elapsed time.Duration, before, after counters,
 	received int64, names int) {
 	n := float64(max(len(latency), 1))
 	at := func(q float64) string {
+		// The quantile 1 is the maximum.
 		if quantile(latency, 1) == 0 {
 			return "-"
 		}

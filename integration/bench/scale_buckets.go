@@ -20,16 +20,17 @@ import (
 
 const bucketsOfAccount = 10
 
-// bucketLoad is the workload of a bucketStore. Its value is the number of buckets. Its PUTs replace
-// existing objects.
+// bucketLoad sends the requests for a store with very many buckets, which the function bucketStore
+// has filled. Its value is the number of buckets. Its PUTs replace existing objects.
 type bucketLoad int
 
 func (n bucketLoad) size() int    { return int(n) }
 func (n bucketLoad) objects() int { return max(int(n), fewObjects) }
 
-// ownerAndBucket returns the bucket of hashedObject(i), and a client with the keys of that bucket's
-// owner.
+// ownerAndBucket returns a client for the account that owns object i, and the name of the object's
+// bucket. The objects are spread over all buckets in turn.
 func (n bucketLoad) ownerAndBucket(cl *client, i int) (*client, string) {
+	// From here on, i is the number of the bucket. All accounts have the operator's secret key.
 	i %= int(n)
 	owner := &client{c: cl.c, http: cl.http}
 	owner.c.access = fmt.Sprintf("CUSTOMER%012d", i/bucketsOfAccount)
@@ -43,10 +44,12 @@ func (n bucketLoad) put(cl *client) error                     { return n.putObje
 func (n bucketLoad) putObject(cl *client, i int) error {
 	owner, bucket := n.ownerAndBucket(cl, i)
 	key, body := hashedObject(i)
-	_, err := owner.do(context.Background(), "PUT", "/"+bucket+"/"+key, "", body, io.Discard)
+	const noQuery = ""
+	_, err := owner.do(context.Background(), "PUT", "/"+bucket+"/"+key, noQuery, body, io.Discard)
 	return err
 }
 
+// get reads the object that position selects, as the owner of its bucket.
 func (n bucketLoad) get(cl *client, position int) error {
 	i := position % n.objects()
 	owner, bucket := n.ownerAndBucket(cl, i)
@@ -57,7 +60,8 @@ func (n bucketLoad) get(cl *client, position int) error {
 // list lists the buckets of an account.
 func (n bucketLoad) list(cl *client, position int) error {
 	owner, _ := n.ownerAndBucket(cl, position)
-	_, err := owner.do(context.Background(), "GET", "/", "", nil, io.Discard)
+	const noQuery = ""
+	_, err := owner.do(context.Background(), "GET", "/", noQuery, nil, io.Discard)
 	return err
 }
 
@@ -72,6 +76,8 @@ func bucketStore(c config, parent string, n int) (*keptStore, error) {
 	})
 }
 
+// fill creates the accounts, the buckets and the objects with requests, and then records one hour
+// of the usage history.
 func (n bucketLoad) fill(c config) error {
 	cl := newClient(c)
 	begun := time.Now()
@@ -88,7 +94,8 @@ func (n bucketLoad) fill(c config) error {
 		}},
 		{"buckets", int(n), func(i int) error {
 			owner, bucket := n.ownerAndBucket(cl, i)
-			_, err := owner.do(context.Background(), "PUT", "/"+bucket, "", nil, io.Discard)
+			const noQuery = ""
+			_, err := owner.do(context.Background(), "PUT", "/"+bucket, noQuery, nil, io.Discard)
 			return err
 		}},
 		{"objects", n.objects(), func(i int) error { return n.putObject(cl, i) }},
@@ -116,9 +123,11 @@ func recordHistory(dir string) error {
 	return errors.Join(err, r.Close())
 }
 
-// manage sends a request to the management API.
+// manage sends a request to the management API with the keys of cl, and returns the decoded reply.
 func manage[R any](cl *client, method, path string, request any) (R, error) {
+	const anyETag = ""
 	reply, _, err := admin.Call[R](context.Background(), func(r *http.Request) (*http.Response, error) {
+		// Read a copy of the body, because the signature must cover it.
 		content, err := r.GetBody()
 		if err != nil {
 			return nil, err
@@ -132,6 +141,6 @@ func manage[R any](cl *client, method, path string, request any) (R, error) {
 		r.URL.Scheme = "http"
 		r.URL.Host = strings.TrimPrefix(cl.c.endpoint, "http://")
 		return signer.open(r, r.URL.RawQuery, body)
-	}, method, path, "", request)
+	}, method, path, anyETag, request)
 	return reply, err
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // These are the measured pages of the console. B, KEY and ID stand for a bucket, a key and an
-// account. A search for zzz finds nothing, and so reads as much as one request may.
+// account. A search for zzz finds nothing, so it reads as much as the console allows for one
+// request.
 var (
 	accountPages = []string{"/", "/?find=zzz", "/buckets/B", "/buckets/B?prefix=blobs/", "/buckets/B?find=zzz",
 		"/buckets/B?prefix=blobs/&sort=size", "/buckets/B/object?key=KEY", "/buckets/B/download?key=KEY",
@@ -29,22 +30,24 @@ var (
 // consoleUsers has the browsers of two users who are signed in to the console of one store.
 type consoleUsers struct {
 	account, operator *http.Client
-	words             *strings.Replacer
+	words             *strings.Replacer // replaces B, KEY and ID in the path of a page
 }
 
 // pages prints a row with the CPU time of each page of the console.
 func (t *growth) pages() error {
-	of := map[*grown]*consoleUsers{}
+	usersOf := map[*grown]*consoleUsers{}
 	for _, g := range t.stores {
-		v, err := newConsoleUsers(g)
+		users, err := newConsoleUsers(g)
 		if err != nil {
 			return err
 		}
-		of[g] = v
+		usersOf[g] = users
 	}
+	// row measures one page in both stores. browser selects the user who asks for it.
 	row := func(who, page string, browser func(*consoleUsers) *http.Client) error {
-		return t.cpuRow(who+" "+page, 1, 5, func(g *grown) error {
-			return fetch(browser(of[g]), g.c.console+of[g].words.Replace(page))
+		const conns, requests = 1, 5
+		return t.cpuRow(who+" "+page, conns, requests, func(g *grown) error {
+			return fetch(browser(usersOf[g]), g.c.console+usersOf[g].words.Replace(page))
 		})
 	}
 	for _, page := range accountPages {
@@ -78,6 +81,8 @@ func newConsoleUsers(g *grown) (*consoleUsers, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Create each entity with the form on the page that lists its kind.
 	const statement = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",%s}]}`
 	for _, e := range []struct{ page, list, policy string }{
 		{"user", "users", ""}, {"group", "groups", ""},
@@ -95,6 +100,7 @@ func newConsoleUsers(g *grown) (*consoleUsers, error) {
 	return v, nil
 }
 
+// signIn returns a browser that is signed in to the console with the keys of c.
 func signIn(c config) (*http.Client, error) {
 	jar, err := cookiejar.New(nil)
 	if err != nil {
@@ -120,6 +126,8 @@ func fetch(browser *http.Client, page string) error {
 	return readPage(resp)
 }
 
+// readPage reads a page of the console to its end. It returns an error unless the status is 200,
+// and also if the console has redirected to the form for signing in.
 func readPage(resp *http.Response) error {
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK || resp.Request.URL.Path == "/login" {

@@ -49,6 +49,8 @@ func keepStore(home string, fill func(*keptStore) error) (*keptStore, error) {
 		return nil, err
 	}
 	if _, err := os.Stat(home); err == nil {
+		// The directory exists without keptFile, so an earlier run was interrupted while it filled
+		// the store.
 		return nil, fmt.Errorf("%s was not filled to its end: remove it", home)
 	}
 	if err := os.MkdirAll(home, 0o700); err != nil {
@@ -70,6 +72,7 @@ func (k *keptStore) serve(c config) *served {
 	c.access = k.Access
 	c.secret = k.Secret
 	s := serve(c, k.dir(), k.host())
+	// A new store prints its keys at its first start, so keep them for later starts.
 	k.Access = s.c.access
 	k.Secret = s.c.secret
 	return s
@@ -86,10 +89,11 @@ func countName(n int) string {
 	return fmt.Sprint(n)
 }
 
-// hashedBytes is the size of the objects of a hashStore.
+// hashedBytes is the size of each object in the stores whose keys are hashes.
 const hashedBytes = 100
 
-// hashedObject returns object i of a store that is addressed by content.
+// hashedObject returns the key and the bytes of object i. The key has the SHA-256 of the bytes, as
+// in a store that is addressed by content.
 func hashedObject(i int) (key string, body []byte) {
 	body = hashedBody(i)
 	sum := sha256.Sum256(body)
@@ -102,6 +106,7 @@ func hashedBody(i int) []byte { return fmt.Appendf(nil, "%0*d", hashedBytes, i) 
 // hashedObject(n-1).
 func hashStore(c config, parent string, n int) (*keptStore, error) {
 	return keepStore(filepath.Join(parent, countName(n)), func(k *keptStore) error {
+		// Create the store and its bucket with a real server, and then add the objects directly.
 		c.extra = "--console none"
 		s := k.serve(c)
 		b, err := s.createBucket("bench")
@@ -113,12 +118,14 @@ func hashStore(c config, parent string, n int) (*keptStore, error) {
 	})
 }
 
-// withNames opens the only name server of the stopped store, without syncs.
+// withNames opens the only name server of the stopped store in this process, and calls f with it.
+// That server skips all syncs.
 func (k *keptStore) withNames(f func(*nameserver.Server) error) error {
 	o := daemon.Defaults()
 	o.Local = k.host() + "/local"
 	o.Run = k.host() + "/run"
-	if err := o.Complete(true); err != nil {
+	const usesLocalFiles = true
+	if err := o.Complete(usesLocalFiles); err != nil {
 		return err
 	}
 	env, err := daemon.OpenEnv(o, k.dir(), slog.New(slog.DiscardHandler))
@@ -126,7 +133,8 @@ func (k *keptStore) withNames(f func(*nameserver.Server) error) error {
 		return err
 	}
 	env.FS = quickFS{env.FS}
-	v, err := daemon.FindVolume(env.FS, "")
+	const onlyVolume = ""
+	v, err := daemon.FindVolume(env.FS, onlyVolume)
 	if err != nil {
 		return err
 	}
@@ -141,7 +149,8 @@ func (k *keptStore) withNames(f func(*nameserver.Server) error) error {
 // checkpoints that change few leaves, as the checkpoints of a large tree do. One difference from a
 // real store remains: the bodies of neighbouring keys are neighbours too.
 func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int, interrupted <-chan struct{}) error {
-	const rangeKeys = 100_000
+	const rangeKeys = 100_000 // the mean number of keys in a range
+	// Let Go's garbage collector run less often until this function returns.
 	defer debug.SetGCPercent(debug.SetGCPercent(300))
 
 	// Sort the objects into ranges of equal width, by the first 32 bits of their hashes.
@@ -152,6 +161,8 @@ func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int, interrupted <-ch
 		r := (prefix * uint64(len(ranges))) >> 32
 		ranges[r] = append(ranges[r], uint32(i))
 	}
+
+	// Fill the ranges in order, and report the progress after every tenth one.
 	begun := time.Now()
 	done := 0
 	for r, numbers := range ranges {
@@ -171,8 +182,9 @@ func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int, interrupted <-ch
 	return nil
 }
 
-// fillRange inserts the objects of one range: four fifths in the order of their keys, and then the
-// rest in small random batches. A checkpoint follows each batch.
+// fillRange inserts the objects with these numbers, whose keys lie in one range. It inserts four
+// fifths in the order of their keys, and then the rest in small random batches. A checkpoint
+// follows each batch.
 func fillRange(ns *nameserver.Server, b cluster.Bucket, numbers []uint32) error {
 	const scatteredKeys = 400 // the size of a random batch
 	type object struct {
@@ -183,6 +195,7 @@ func fillRange(ns *nameserver.Server, b cluster.Bucket, numbers []uint32) error 
 	for i, number := range numbers {
 		objects[i].key, objects[i].body = hashedObject(int(number))
 	}
+	// The keys are hashes, so the objects that are not sorted here are in random order.
 	ordered := objects[:len(objects)*4/5]
 	slices.SortFunc(ordered, func(a, b object) int { return strings.Compare(a.key, b.key) })
 	batches := slices.AppendSeq([][]object{ordered}, slices.Chunk(objects[len(ordered):], scatteredKeys))
@@ -198,7 +211,7 @@ func fillRange(ns *nameserver.Server, b cluster.Bucket, numbers []uint32) error 
 	return nil
 }
 
-// embed stores a tiny object as a gateway does.
+// embed stores a tiny object in the name server itself, with the call that a gateway makes for it.
 func embed(ns *nameserver.Server, b cluster.Bucket, key string, body []byte) error {
 	etag := md5.Sum(body)
 	_, err := ns.CreateEmbedded(context.Background(), cluster.CreateEntryRequest{Bucket: b.ID, Entry: cluster.Entry{

@@ -32,13 +32,16 @@ func (g *growthConfig) addFlags() {
 // console.
 const fewObjects, fewBuckets = 100_000, 1000
 
+// runGrowth prints the tables that -hashes and -buckets ask for. Each compares a large store with a
+// small one.
 func runGrowth(c config) error {
 	scratch := c.tempDir()
 	if c.growth.keep == "" {
 		c.growth.keep = scratch + "/large"
 	}
 	if c.growth.objects > 0 {
-		// The small store is not kept, because it grows while it is measured.
+		// The small store goes into the temporary directory, because the measured PUTs make it
+		// grow.
 		err := compareStores(c, "objects", hashStore, &grown{parent: scratch, load: hashLoad(fewObjects)},
 			&grown{parent: c.growth.keep, load: hashLoad(c.growth.objects)})
 		if err != nil {
@@ -46,6 +49,8 @@ func runGrowth(c config) error {
 		}
 	}
 	if c.growth.objects > 0 && wanted(c.only, "backups") {
+		// The word "backups" in -only selects the whole table of backups, so that table gets no
+		// filter.
 		allRows := c
 		allRows.only = ""
 		allRows.rounds = 3
@@ -72,7 +77,8 @@ type workload interface {
 	firstObject(cl *client) (owner *client, bucket string)
 }
 
-// hashLoad is the workload of a hashStore. Its value is the number of objects. Its PUTs add keys.
+// hashLoad sends the requests for a store with one large bucket, which the function hashStore has
+// filled. Its value is the number of objects. Its PUTs add new keys.
 type hashLoad int
 
 func (n hashLoad) size() int                              { return int(n) }
@@ -80,7 +86,8 @@ func (hashLoad) firstObject(cl *client) (*client, string) { return cl, "bench" }
 
 func (hashLoad) put(cl *client) error {
 	key, body := hashedObject(rand.Int())
-	_, err := cl.do(context.Background(), "PUT", "/bench/"+key, "", body, io.Discard)
+	const noQuery = ""
+	_, err := cl.do(context.Background(), "PUT", "/bench/"+key, noQuery, body, io.Discard)
 	return err
 }
 
@@ -89,6 +96,7 @@ func (n hashLoad) get(cl *client, position int) error {
 	return cl.get(context.Background(), "/bench/"+key, hashedBytes, io.Discard)
 }
 
+// list reads one page of the bucket's listing, after a key that position selects.
 func (hashLoad) list(cl *client, position int) error {
 	key, _ := hashedObject(position)
 	_, err := cl.do(context.Background(), "GET", "/bench", "list-type=2&start-after="+url.QueryEscape(key), nil,
@@ -96,10 +104,10 @@ func (hashLoad) list(cl *client, position int) error {
 	return err
 }
 
-// grown is one of the two stores of a table.
+// grown is one of the two stores that a table of growth compares.
 type grown struct {
-	parent string
-	load   workload
+	parent string   // the directory below which the store is kept
+	load   workload // sends the store's requests, and knows its size
 
 	kept *keptStore
 	*served
@@ -112,6 +120,8 @@ type growth struct {
 	out    table
 }
 
+// compareStores fills and starts a small and a large store, and prints what the same work costs in
+// each. unit says what their sizes count, and fill returns a stopped store of size n.
 func compareStores(c config, unit string, fill func(c config, parent string, n int) (*keptStore, error),
 	small, large *grown) (err error) {
 	t := growth{stores: [2]*grown{small, large}, only: c.only}
@@ -142,6 +152,7 @@ func (t *growth) rows(titles []string, rounds int, f func(*grown) ([]float64, er
 	if !wanted(t.only, titles[0]) {
 		return nil
 	}
+	// results has the figures of all rounds, by title and store.
 	results := make([][2][]float64, len(titles))
 	for range rounds {
 		for side, g := range t.stores {
@@ -162,15 +173,18 @@ func (t *growth) rows(titles []string, rounds int, f func(*grown) ([]float64, er
 	return nil
 }
 
-// cpuRow prints the server's CPU time for one call of f. Each round has n calls.
+// cpuRow prints the server's CPU time for one call of f. Each round makes n calls on conns
+// goroutines.
 func (t *growth) cpuRow(title string, conns, n int, f func(*grown) error) error {
-	return t.rows([]string{title}, 5, func(g *grown) ([]float64, error) {
+	const rounds = 5
+	return t.rows([]string{title}, rounds, func(g *grown) ([]float64, error) {
 		cost, err := g.cpuOfEach(conns, n, func(int) error { return f(g) })
 		return []float64{cost}, err
 	})
 }
 
-// cpuOfEach calls f n times on conns goroutines, and returns the server's CPU time for each call.
+// cpuOfEach calls f n times on conns goroutines, and returns the server's mean CPU time per call,
+// in µs.
 func (g *grown) cpuOfEach(conns, n int, f func(i int) error) (micros float64, _ error) {
 	before, err := cpuOf(g.c.pids)
 	if err != nil {
@@ -183,10 +197,12 @@ func (g *grown) cpuOfEach(conns, n int, f func(i int) error) (micros float64, _ 
 	return float64((after - before).Microseconds()) / float64(n), err
 }
 
-// restarts measures the whole life of a process that answers one GET.
+// restarts measures the CPU time of a server from its start to its exit, when it answers one GET in
+// between.
 func (t *growth) restarts() error {
-	return t.rows([]string{"restart"}, 5, func(g *grown) ([]float64, error) {
-		if err := g.load.get(g.cl, 0); err != nil {
+	const rounds, position = 5, 0
+	return t.rows([]string{"restart"}, rounds, func(g *grown) ([]float64, error) {
+		if err := g.load.get(g.cl, position); err != nil {
 			return nil, err
 		}
 		g.stop()
@@ -196,24 +212,29 @@ func (t *growth) restarts() error {
 	})
 }
 
+// usedMicros returns the CPU time of a command that has exited, in µs.
 func usedMicros(ended *exec.Cmd) float64 {
 	return float64((ended.ProcessState.UserTime() + ended.ProcessState.SystemTime()).Microseconds())
 }
 
 const growthConns = 16
 
+// reads prints the CPU time of a GET, and of a page of a listing.
 func (t *growth) reads() error {
-	if err := t.readTwice("GET", growthConns, 10_000, workload.get); err != nil {
+	const gets = 10_000
+	if err := t.readTwice("GET", growthConns, gets, workload.get); err != nil {
 		return err
 	}
-	return t.readTwice("page of a listing", 1, 300, workload.list)
+	const conns, listings = 1, 300
+	return t.readTwice("page of a listing", conns, listings, workload.list)
 }
 
-// readTwice reads at random positions, and then at the same positions again. In a large bucket the
-// first pass touches too many pages for the server's cache, but the second pass finds them in the
-// page cache of the kernel.
+// readTwice makes n reads at random positions, and then at the same positions again. It prints a
+// row for each pass. In a large bucket the first pass touches too many pages for the server's
+// cache, but the second pass finds them in the page cache of the kernel.
 func (t *growth) readTwice(title string, conns, n int, read func(workload, *client, int) error) error {
-	return t.rows([]string{title, title + ", repeated"}, 5, func(g *grown) (costs []float64, _ error) {
+	const rounds = 5
+	return t.rows([]string{title, title + ", repeated"}, rounds, func(g *grown) (costs []float64, _ error) {
 		positions := make([]int, n)
 		for i := range positions {
 			positions[i] = rand.Int()
@@ -229,13 +250,16 @@ func (t *growth) readTwice(title string, conns, n int, read func(workload, *clie
 	})
 }
 
-// upkeep measures what monitoring asks for, and what the server does by itself.
+// upkeep prints the server's CPU time for a scrape of its metrics, for ostor status, and for an
+// idle second.
 func (t *growth) upkeep() error {
-	err := t.cpuRow("metrics", 1, 20, func(g *grown) error { return fetch(http.DefaultClient, g.c.metrics) })
+	const conns = 1
+	const scrapes, statusCalls, idleSeconds = 20, 2, 3 // in each round
+	err := t.cpuRow("metrics", conns, scrapes, func(g *grown) error { return fetch(http.DefaultClient, g.c.metrics) })
 	if err != nil {
 		return err
 	}
-	err = t.cpuRow("status", 1, 2, func(g *grown) error {
+	err = t.cpuRow("status", conns, statusCalls, func(g *grown) error {
 		out, err := exec.Command(g.c.bin, "status", g.store.Dir, "--local-dir", g.store.LocalDir).CombinedOutput()
 		// Accept DEGRADED, because a large store may leave little free space.
 		if err != nil && !bytes.HasPrefix(out, []byte("DEGRADED")) {
@@ -246,22 +270,25 @@ func (t *growth) upkeep() error {
 	if err != nil {
 		return err
 	}
-	return t.cpuRow("idle second", 1, 3, func(*grown) error {
+	return t.cpuRow("idle second", conns, idleSeconds, func(*grown) error {
 		time.Sleep(time.Second)
 		return nil
 	})
 }
 
+// writes prints the CPU time of a PUT and the bytes that it writes, including its share of a
+// checkpoint.
 func (t *growth) writes() error {
-	return t.rows([]string{"PUT", "bytes that a PUT writes", "of these, to the tree"}, 3,
-		func(g *grown) ([]float64, error) { return g.putCheckpoints(0) })
+	const rounds, leadingPuts = 3, 0
+	return t.rows([]string{"PUT", "bytes that a PUT writes", "of these, to the tree"}, rounds,
+		func(g *grown) ([]float64, error) { return g.putCheckpoints(leadingPuts) })
 }
 
 // putCheckpoints sends n PUTs, and then more until a whole checkpoint has happened. It returns
 // three figures per PUT: the CPU time in µs, the bytes written, and the bytes written to the tree.
 // It has to poll the metrics to notice the checkpoint, and subtracts the CPU time of these polls.
 func (g *grown) putCheckpoints(n int) ([]float64, error) {
-	const burst = 2500
+	const burst = 2500 // how many PUTs are sent between two polls of the metrics
 	// Two samples in a row show what one sample costs.
 	first, err := sample(g.c)
 	if err != nil {
@@ -284,12 +311,15 @@ func (g *grown) putCheckpoints(n int) ([]float64, error) {
 		for {
 			pollCost += sampleCost
 			now, err = sample(g.c)
+			// No bytes are frozen once the checkpoint has finished.
 			if err != nil || now.frozen == 0 {
 				return err
 			}
 			time.Sleep(time.Second)
 		}
 	}
+
+	// Send the first n PUTs, and then bursts until one more checkpoint has finished.
 	err = step(n)
 	checkpoints := now.checkpoints
 	for err == nil && now.checkpoints == checkpoints {
@@ -299,16 +329,19 @@ func (g *grown) putCheckpoints(n int) ([]float64, error) {
 		(now.written - before.written) / puts, (now.treeWritten - before.treeWritten) / puts}, err
 }
 
-// memory prints the peak memory since the last restart. It sends many PUTs without a pause for
-// checkpoints, so that both memtables fill.
+// memory prints the peak memory since the last restart, and the bytes that a PUT writes at full
+// load. It sends many PUTs without waiting for checkpoints, so that a new memtable fills while the
+// old one is still being written.
 func (t *growth) memory() error {
 	titles := []string{"peak of memory, MiB", "bytes that a PUT writes at full load"}
-	return t.rows(titles, 1, func(g *grown) ([]float64, error) {
-		costs, err := g.putCheckpoints(120_000)
+	const rounds, puts = 1, 120_000
+	return t.rows(titles, rounds, func(g *grown) ([]float64, error) {
+		costs, err := g.putCheckpoints(puts)
 		if err != nil {
 			return nil, err
 		}
 		peak, err := memoryOf(g.c.pids, "VmHWM")
-		return []float64{float64(peak >> 20), costs[1]}, err
+		writtenPerPut := costs[1]
+		return []float64{float64(peak >> 20), writtenPerPut}, err
 	})
 }

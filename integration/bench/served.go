@@ -18,9 +18,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// This file connects the tables to package rig. The rig reports a failure with Fatal, which ends
-// the calling goroutine. So only the goroutine in which inScope runs its function may start
-// processes with that function's config.
+// This file starts servers for the tables with package rig. The rig reports a failure with Fatal,
+// which ends the calling goroutine. So a function that inScope calls may start processes only on
+// its own goroutine.
 
 // inScope calls f. Then it ends the processes that f has started, and removes its directories.
 func inScope(c config, f func(config) error) error {
@@ -38,7 +38,8 @@ func (c config) tempDir() string {
 	return dir
 }
 
-// programs returns the other commands of the measured version, which are beside c.bin.
+// programs returns the directory of c.bin, which has the other commands of the measured version
+// too.
 func (c config) programs() rig.Programs { return rig.Programs(filepath.Dir(c.program())) }
 
 // program returns the absolute path of c.bin.
@@ -58,7 +59,9 @@ func (c config) storeAt(dir, hostDir string) *rig.Store {
 	store.RunDir = filepath.Join(hostDir, "run")
 	program := c.program()
 	store.Prepare = func(cmd *exec.Cmd) {
-		if filepath.Base(cmd.Path) == "ostor" { // the program in -bin or -against may have any name
+		// Run the program that -bin or -against names in place of "ostor", because its file may
+		// have any name.
+		if filepath.Base(cmd.Path) == "ostor" {
 			cmd.Path = program
 		}
 		detach(cmd)
@@ -72,6 +75,7 @@ func (c config) storeAt(dir, hostDir string) *rig.Store {
 func detach(cmd *exec.Cmd) {
 	cmd.Stderr = os.Stderr
 	harness.EndWithParent(cmd, syscall.SIGTERM)
+	// In a session of its own, the process gets no signals from the terminal.
 	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
 	cmd.SysProcAttr.Setsid = true
 }
@@ -91,7 +95,8 @@ type served struct {
 	cl    *client
 }
 
-// serve starts `ostor serve`. If the store exists, c must have its keys.
+// serve starts `ostor serve` on the store in dir, with the host's local files in hostDir. If the
+// store exists already, c must have its keys.
 func serve(c config, dir, hostDir string) *served {
 	metrics := harness.FreeAddress(c.t)
 	c.dir = dir
@@ -104,6 +109,7 @@ func serve(c config, dir, hostDir string) *served {
 	return s
 }
 
+// start starts the server, and points s.c and s.cl at the new process.
 func (s *served) start() {
 	s.store.Serve()
 	s.c.endpoint = s.store.Endpoint
@@ -118,7 +124,8 @@ func (s *served) start() {
 
 func (s *served) stop() { end(s.store.Server.Process) }
 
-// restart ends the server with SIGTERM or SIGKILL. It returns how long the next start has taken.
+// restart ends the server and starts it again. stop is SIGKILL for a crash, or SIGTERM for a clean
+// stop. restart returns how long the start has taken.
 func (s *served) restart(stop syscall.Signal) time.Duration {
 	if stop == syscall.SIGKILL {
 		s.store.Kill()
@@ -132,10 +139,12 @@ func (s *served) restart(stop syscall.Signal) time.Duration {
 
 // createBucket creates a bucket, and returns its record.
 func (s *served) createBucket(name string) (cluster.Bucket, error) {
+	// The record comes from a name server, to which newScale connects.
 	direct, err := newScale(s.c, s.cl)
 	if err != nil {
 		return cluster.Bucket{}, err
 	}
-	b, err := direct.bucket(name, false)
+	const versioned = false
+	b, err := direct.bucket(name, versioned)
 	return b, errors.Join(err, direct.close())
 }

@@ -31,13 +31,16 @@ const slowConns = 64
 // checkpoints and other programs on the machine slow down all rows alike.
 const slowRounds = 3
 
-// slowRow is one line of the table.
+// slowRow has the measurements for one operation with one delay of the mount.
 type slowRow struct {
-	took, refused, reads, syncs float64 // sums over all rounds; took is in seconds
+	took, refused, reads, syncs float64 // the seconds, replies with 503, preads and syncs of all rounds together
 	latency                     []time.Duration
 }
 
+// runSlow prints the table of slow mounts, with a row for each operation and each delay in the flag
+// -slow.
 func runSlow(c config) error {
+	// Create a store on the simulated mount, and fill a bucket while the server is stopped.
 	parent := c.tempDir()
 	fuse := mountSlow(c, parent)
 	dir := filepath.Join(fuse.Mounts()[0], "ostor")
@@ -60,6 +63,8 @@ func runSlow(c config) error {
 		if !wanted(c.only, op) {
 			continue
 		}
+
+		// Go through all delays in each round.
 		delays := strings.Split(c.slow, ",")
 		rows := make([]slowRow, len(delays))
 		for i := range slowRounds * len(delays) {
@@ -73,6 +78,8 @@ func runSlow(c config) error {
 				return fmt.Errorf("%s with %s: %w", op, delay, err)
 			}
 		}
+
+		// The column "share" compares the rate of each row with the rate at the first delay.
 		base := float64(len(rows[0].latency)) / rows[0].took
 		for i, r := range rows {
 			n := float64(len(r.latency))
@@ -81,6 +88,7 @@ func runSlow(c config) error {
 				n/r.took/base, at(.5), at(.99), at(1), r.refused/r.took, r.reads/n, r.syncs/n)
 		}
 	}
+	// Remove the delay, so that the server stops quickly.
 	setDelay(fuse, "read", 0)
 	return nil
 }
@@ -90,7 +98,8 @@ func fillSlow(c config, dir, host string, b cluster.Bucket) error {
 	o := daemon.Defaults()
 	o.Local = host + "/local"
 	o.Run = host + "/run"
-	if err := o.Complete(true); err != nil {
+	const usesLocalFiles = true
+	if err := o.Complete(usesLocalFiles); err != nil {
 		return err
 	}
 	env, err := daemon.OpenEnv(o, dir, slog.New(slog.DiscardHandler))
@@ -99,8 +108,10 @@ func fillSlow(c config, dir, host string, b cluster.Bucket) error {
 	}
 	begun := time.Now()
 	ctx := context.Background()
-	err = env.WithName(ctx, cluster.NewServiceID(cluster.TypeName, 0), func(ns *nameserver.Server) error {
-		return parallel(256, c.names, func(i int) error {
+	firstNameServer := cluster.NewServiceID(cluster.TypeName, 0)
+	err = env.WithName(ctx, firstNameServer, func(ns *nameserver.Server) error {
+		const workers = 256
+		return parallel(workers, c.names, func(i int) error {
 			_, err := ns.CreateEntry(ctx, emptyObject(b, slowName(i)))
 			return err
 		})
@@ -113,6 +124,7 @@ func slowName(i int) string { return fmt.Sprintf("photos/img-%09d.jpg", i) }
 
 // slowRow measures one operation on random names, and adds the result to r.
 func (s *scale) slowRow(op string, r *slowRow) error {
+	const noQuery = ""
 	body := make([]byte, 4<<10)
 	var mu sync.Mutex
 	var work sync.WaitGroup
@@ -125,22 +137,23 @@ func (s *scale) slowRow(op string, r *slowRow) error {
 	var failed error
 	for range slowConns {
 		work.Go(func() {
-			var own []time.Duration
+			var own []time.Duration // the latencies of this connection
 			for time.Since(begun) < s.c.time {
 				key := "/slow/" + slowName(rand.IntN(s.n))
 				t := time.Now()
 				var err error
 				if op == "PUT" {
-					_, err = s.cl.do(context.Background(), op, key, "", body, io.Discard)
+					_, err = s.cl.do(context.Background(), op, key, noQuery, body, io.Discard)
 				} else {
-					_, err = s.cl.do(context.Background(), op, key, "", nil, io.Discard)
+					_, err = s.cl.do(context.Background(), op, key, noQuery, nil, io.Discard)
 				}
-				// HEAD may hit a name that the row DELETE has removed.
+				// A HEAD may hit a name that an earlier DELETE has removed, so its 404 is no
+				// failure.
 				isDeleted := err != nil && op == "HEAD" && strings.Contains(err.Error(), " 404 ")
 				switch {
 				case err != nil && strings.Contains(err.Error(), " 503 "):
 					refused.Add(1)
-					time.Sleep(time.Second) // as Retry-After says
+					time.Sleep(time.Second) // wait as long as the reply's Retry-After asks
 					continue
 				case err != nil && !isDeleted:
 					mu.Lock()
@@ -167,7 +180,8 @@ func (s *scale) slowRow(op string, r *slowRow) error {
 	return err
 }
 
-// mountSlow mounts the simulator below parent.
+// mountSlow mounts the simulated file system, whose calls can be delayed, below the directory
+// parent.
 func mountSlow(c config, parent string) *rig.Simulator {
 	mount := rig.MountSimulator(c.t, rig.SimulatorOptions{Program: c.fuse, Source: parent + "/files",
 		Mounts: []string{parent + "/mount"}, Control: parent + "/control", Prepare: detach})
@@ -176,8 +190,8 @@ func mountSlow(c config, parent string) *rig.Simulator {
 	return mount
 }
 
-// setDelay makes some operations on the mount take d longer, and removes all other delays. ops is a
-// list with commas.
+// setDelay makes some operations on the mount take d longer, and removes all other delays. ops
+// names the operations, with commas between them.
 func setDelay(mount *rig.Simulator, ops string, d time.Duration) {
 	mount.Ctl("clear --host all")
 	if d > 0 {

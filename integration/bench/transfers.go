@@ -17,7 +17,7 @@ import (
 // read, write and sync of the mount takes milliseconds. With one connection, no other request can
 // use the time in which the server waits.
 
-// transfer is one row of the table.
+// transfer describes the uploads or downloads that one row of the table of transfers measures.
 type transfer struct {
 	op        string // PUT or GET
 	size      int
@@ -56,6 +56,8 @@ func (t transfer) objects() int {
 	return 1
 }
 
+// runTransfers prints the table of transfers. It has a row for each wiring, transfer and version of
+// ostor, and columns for each delay of the mount.
 func runTransfers(c config) error {
 	delays, err := parseDelays(c.transfers)
 	if err != nil {
@@ -74,6 +76,7 @@ func runTransfers(c config) error {
 	}
 	body := randomBytes(largeTransfer)
 	titles := "  wiring\t            transfer\tostor\tms\tMiB/s"
+	// The first delay is the base, with which the column "share" of each further delay compares.
 	for _, d := range delays[1:] {
 		titles += fmt.Sprintf("\tms at %v\tshare", d)
 	}
@@ -97,6 +100,8 @@ func runTransfers(c config) error {
 // noMount is the value of -transfers that runs without ostor-fuse.
 const noMount = "none"
 
+// parseDelays parses the value of -transfers. Without the simulated mount, there is a single delay
+// of 0.
 func parseDelays(list string) (delays []time.Duration, err error) {
 	if list == noMount {
 		return []time.Duration{0}, nil
@@ -120,8 +125,8 @@ type transferRun struct {
 	delays []time.Duration
 	body   []byte
 
-	mount   *rig.Simulator // nil with noMount
-	uploads int
+	mount   *rig.Simulator              // the mount that adds the delays; nil if the row runs without one
+	uploads int                         // how many objects were uploaded, which makes their names unique
 	seconds map[transferTrial][]float64 // the time for one object, in each round
 	md5     []float64                   // the seconds that MD5 needs for the body, in each round
 }
@@ -129,10 +134,12 @@ type transferRun struct {
 // transferTrial identifies a trial by its indexes in transferRun.sides and transferRun.delays.
 type transferTrial struct{ side, delay int }
 
-// transferSpace is how many bytes servers get before empty ones replace them. Deleting objects
-// instead would make the servers free space during the measurement.
+// transferSpace is how many bytes are uploaded to the servers before empty servers replace them.
+// Deleting objects instead would make the servers free space during the measurement.
 const transferSpace = 2 << 30
 
+// measure runs all rounds of the row. It runs them in batches, each on new servers, so that the
+// uploads do not fill the disk.
 func (r *transferRun) measure() error {
 	batch := max(1, transferSpace/(r.size*r.objects()*len(r.sides)*len(r.delays)))
 	for from := 0; from < r.c.rounds; from += batch {
@@ -144,7 +151,7 @@ func (r *transferRun) measure() error {
 	return nil
 }
 
-// measureRounds runs some rounds on new servers.
+// measureRounds starts new servers, and runs the rounds whose numbers are in the range [from, to).
 func (r *transferRun) measureRounds(c config, from, to int) error {
 	dir := c.tempDir()
 	if c.transfers != noMount {
@@ -163,6 +170,8 @@ func (r *transferRun) measureRounds(c config, from, to int) error {
 			return fmt.Errorf("%s: %w", s.bin, err)
 		}
 	}
+
+	// Each round measures every version with every delay, and starts with another of these pairs.
 	trials := len(r.sides) * len(r.delays)
 	for round := from; round < to; round++ {
 		for i := range trials {
@@ -174,6 +183,8 @@ func (r *transferRun) measureRounds(c config, from, to int) error {
 			}
 			r.seconds[trial] = append(r.seconds[trial], took.Seconds())
 		}
+
+		// For comparison, also measure how long MD5 alone needs for the body of a plain upload.
 		if r.mount == nil && r.transfer == plainUpload {
 			begun := time.Now()
 			_ = md5.Sum(r.body)
@@ -215,6 +226,8 @@ func (r *transferRun) warmUp(cl *client) error {
 // measureTrial transfers the objects of one trial with a delay on the mount, and returns the median
 // time for one object.
 func (r *transferRun) measureTrial(cl *client, delay time.Duration) (_ time.Duration, err error) {
+	// A GET needs objects that are in no cache. For a PUT, the paths stay empty and only count the
+	// uploads.
 	paths := make([]string, r.objects())
 	if r.op == "GET" {
 		for i := range paths {
@@ -252,10 +265,13 @@ func (r *transferRun) upload(cl *client) (path string, err error) {
 	if r.partSize > 0 {
 		return path, cl.putParts(context.Background(), path, r.body, r.partSize, max(r.atOnce, 1))
 	}
-	_, err = cl.do(context.Background(), "PUT", path, "", r.body, io.Discard)
+	const noQuery = ""
+	_, err = cl.do(context.Background(), "PUT", path, noQuery, r.body, io.Discard)
 	return path, err
 }
 
+// uploadUncached creates an object with a new name, and then drops the store's files from the page
+// cache.
 func (r *transferRun) uploadUncached(cl *client) (path string, err error) {
 	path, err = r.upload(cl)
 	if err != nil {
@@ -264,6 +280,8 @@ func (r *transferRun) uploadUncached(cl *client) (path string, err error) {
 	return path, dropCachedPages(cl.c.dir)
 }
 
+// print prints a line for each version, the older one first. It has the time at the first delay,
+// and for each further delay the time and the share of the first rate that remains.
 func (r *transferRun) print(out table) {
 	cells := func(name, side string, seconds float64) string {
 		return fmt.Sprintf("%s\t%s\t%s\t%.2f\t%.1f", r.wiring, name, side, seconds*1000,

@@ -55,7 +55,7 @@ func (d *deployment) boot(run wiring) error {
 	return nil
 }
 
-// add notes a process of the server, and how to end it.
+// add records a process of the server. halt, or else the end of the scope, calls end to stop it.
 func (d *deployment) add(p *harness.Process, end func(*harness.Process)) {
 	d.running = append(d.running, p)
 	stop := func() { end(p) }
@@ -83,7 +83,7 @@ func (d *deployment) halt() {
 // serve runs `ostor serve`.
 func (d *deployment) serve() error {
 	s := serve(*d.c, d.dir, d.host)
-	*d.c = s.c
+	*d.c = s.c // take over the address and the keys of the server
 	d.add(s.store.Server.Process, end)
 	return nil
 }
@@ -108,25 +108,29 @@ func (d *deployment) remote() error {
 	return d.awaitS3()
 }
 
-// initVolume creates the volume and its first user, unless this is a restart. It returns an address
-// for the gateway.
+// initVolume creates the volume and its first user, unless this is a restart. It chooses an address
+// for the gateway, points the clients at it, and returns it.
 func (d *deployment) initVolume() string {
+	// boot sets d.c.dir after the first start, so it differs from d.dir only before that.
 	isNew := d.c.dir != d.dir
 	if isNew {
+		// A short run of `ostor serve` creates what is missing, and prints the keys of the first
+		// user.
 		s := serve(*d.c, d.dir, d.host)
 		s.stop()
 		*d.c = s.c
 	}
 	address := harness.FreeAddress(d.c.t)
 	d.c.endpoint = d.c.https.url(address)
-	d.c.metrics = ""
+	d.c.metrics = "" // the separate processes serve no metrics
 	return address
 }
 
 // start starts a service of ostor without metrics, on the host that has its files in hostDir.
 func (d *deployment) start(program, hostDir string, flags ...[]string) {
 	store := d.c.storeAt(d.dir, hostDir)
-	// Use a variable for this setting, because older releases refuse the flag.
+	// Let a gateway read pool files only for the servers of its own host. This is set with a
+	// variable, because older releases refuse the flag.
 	store.Env = []string{"OSTOR_MOUNT_READS=own-host"}
 	args := append([]string{d.dir, "--log", "error"}, slices.Concat(flags...)...)
 	service := rig.StartService(d.c.t, func() *exec.Cmd { return store.Command(program, args...) })
@@ -140,13 +144,16 @@ func (d *deployment) awaitS3() error {
 	defer cl.http.CloseIdleConnections()
 	put := func(path string, body []byte) error {
 		return d.await(func() error {
-			_, err := cl.do(ctx, "PUT", path, "", body, io.Discard)
+			const noQuery = ""
+			_, err := cl.do(ctx, "PUT", path, noQuery, body, io.Discard)
 			return err
 		})
 	}
-	bucket := fmt.Sprint("/ready", time.Now().UnixNano()) // the name must also be new after a restart
+	// The time makes the name unique, also after a restart.
+	bucket := fmt.Sprint("/ready", time.Now().UnixNano())
 	err := put(bucket, nil)
 	if err == nil {
+		// The object is too large to be embedded, so it needs an object server.
 		err = put(bucket+"/object", make([]byte, 64<<10))
 	}
 	if err != nil {
@@ -158,6 +165,8 @@ func (d *deployment) awaitS3() error {
 // await repeats try until it succeeds. It fails early if a process of the deployment exits.
 func (d *deployment) await(try func() error) error { return d.awaitFor(rig.Wait, try) }
 
+// awaitFor repeats try until it succeeds, with the timeout and the pauses of wait. It fails early
+// if a process of the deployment exits.
 func (d *deployment) awaitFor(wait harness.Wait, try func() error) error {
 	return wait.Retry(context.Background(), func() error {
 		for _, p := range d.running {

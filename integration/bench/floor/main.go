@@ -55,6 +55,8 @@ func main() {
 	}
 }
 
+// run serves HTTP, or HTTPS if there is a certificate, until a signal arrives. It then saves the
+// names of the objects.
 func run(dir, listen, cert, key string) error {
 	s, err := open(dir)
 	if err != nil {
@@ -77,18 +79,21 @@ func run(dir, listen, cert, key string) error {
 
 type store struct {
 	dir     string
-	writers chan *os.File       // the shared files to which no PUT is writing
+	writers chan *os.File       // the shared files that are free; a PUT takes one out while it writes
 	readers map[string]*os.File // the shared files by name, opened with O_DIRECT
 
 	mu    sync.Mutex
 	names map[string]location
 }
 
+// location says where the bytes of an object are.
 type location struct {
 	File         string
 	Offset, Size int64
 }
 
+// open opens the shared files in dir for appending and for reading, and loads the names that an
+// earlier run has saved.
 func open(dir string) (*store, error) {
 	s := &store{dir: dir, writers: make(chan *os.File, sharedFiles), readers: map[string]*os.File{},
 		names: map[string]location{}}
@@ -138,9 +143,12 @@ func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// put writes an object and syncs it. A small object is appended to a shared file, and a large one
+// gets a new file.
 func (s *store) put(name string, body io.Reader, size int64) (err error) {
 	var f *os.File
 	if size < ownFileBytes {
+		// Take a shared file that no other PUT uses, and give it back at the end.
 		f = <-s.writers
 		defer func() { s.writers <- f }()
 	} else {
@@ -166,20 +174,22 @@ func (s *store) put(name string, body io.Reader, size int64) (err error) {
 	return nil
 }
 
+// get sends the bytes of an object.
 func (s *store) get(name string, w http.ResponseWriter) (err error) {
 	s.mu.Lock()
-	p := s.names[name]
+	at := s.names[name]
 	s.mu.Unlock()
-	f := s.readers[p.File]
+	f := s.readers[at.File]
 	if f == nil {
-		f, err = os.Open(p.File)
+		// The object has a file of its own, which is not kept open.
+		f, err = os.Open(at.File)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
 	}
-	w.Header().Set("Content-Length", strconv.FormatInt(p.Size, 10))
-	return copyPieces(w, io.NewSectionReader(f, p.Offset, p.Size), p.Size)
+	w.Header().Set("Content-Length", strconv.FormatInt(at.Size, 10))
+	return copyPieces(w, io.NewSectionReader(f, at.Offset, at.Size), at.Size)
 }
 
 var buffers = sync.Pool{New: func() any { return new(fsbackend.AlignedBuffer(pieceBytes)) }}
