@@ -27,17 +27,23 @@ func restic(t *testing.T, s *remote) {
 		return s.tool(t, "restic", append([]string{"--repo", "s3:" + s.endpoint + "/restic", "--password-file", secret,
 			"--cache-dir", cache, "--quiet"}, args...)...)
 	}
+	// restored restores a snapshot, and compares it with the directory want. restic restores the
+	// absolute path of the tree below the target directory.
 	restored := func(snapshot, want string) {
 		t.Helper()
 		back := t.TempDir()
 		run("restore", snapshot, "--target", back)
 		s.tool(t, "diff", "-r", want, filepath.Join(back, tree))
 	}
+
+	// Make the first backup, and keep a copy of the tree as it was then.
 	run("init")
 	run("backup", "--tag", "first", tree)
 	before := filepath.Join(t.TempDir(), "before")
 	s.tool(t, "cp", "-r", tree, before)
-	// Change the tree: remove a third of each package, and add other files.
+
+	// Change the tree for the second backup. makeTree has made 40 directories with three
+	// subdirectories each. Remove one subdirectory from each, and add other files.
 	for i := range 40 {
 		if err := os.RemoveAll(filepath.Join(tree, fmt.Sprintf("pkg%02d", i), "sub 1")); err != nil {
 			t.Fatal(err)
@@ -48,6 +54,8 @@ func restic(t *testing.T, s *remote) {
 		}
 	}
 	run("backup", "--tag", "second", tree)
+
+	// Both backups must be intact.
 	run("check", "--read-data")
 	if n := strings.Count(run("snapshots", "--json"), `"short_id"`); n != 2 {
 		t.Errorf("%d snapshots, want 2", n)
@@ -57,6 +65,8 @@ func restic(t *testing.T, s *remote) {
 	_, id, _ := strings.Cut(first, `"short_id":"`)
 	id, _, _ = strings.Cut(id, `"`)
 	restored(id, before)
+
+	// Pruning the first backup must not harm the second.
 	run("forget", "--keep-last", "1", "--prune")
 	run("check", "--read-data")
 	if n := strings.Count(run("snapshots", "--json"), `"short_id"`); n != 1 {
@@ -68,9 +78,9 @@ func restic(t *testing.T, s *remote) {
 	}
 }
 
-// lockedRestic makes a backup in a bucket whose objects nobody can delete for a day. Then somebody
-// who has the keys removes all files of the backup. It must still be possible to restore the
-// backup.
+// lockedRestic makes a backup with restic in a bucket whose object lock protects each version for a
+// day. Then somebody who has the S3 keys removes all files of the backup. It must still be possible
+// to restore the backup.
 func lockedRestic(t *testing.T, s *remote) {
 	const bucket = "restic-locked"
 	tree := t.TempDir()

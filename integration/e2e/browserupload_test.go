@@ -32,8 +32,10 @@ func TestClientInBrowser(t *testing.T) {
 			t.Errorf("the browser has logged %q", problems)
 		}
 	})
-	// Every second presigned URL has expired when the page gets it. The page must be able to read
-	// the refusal, and then retry with a new URL.
+	// The added option signingDate dates every second presigned URL an hour back, so that it has
+	// expired when the page gets it. The page must be able to read the refusal, and then retry with
+	// a new URL. That gives three refusals: one for the small file, and one for each part of the
+	// large file.
 	t.Run("reference", func(t *testing.T) {
 		problems := uploadInBrowser(t, "../reference/clients",
 			valid+", signingDate: new Date(Date.now() - 3600e3 * (globalThis.late = !globalThis.late))",
@@ -44,14 +46,17 @@ func TestClientInBrowser(t *testing.T) {
 	})
 }
 
-// uploadInBrowser starts the example on a page of the manual, and lets it presign its URLs with the
-// given options. It uploads a file for each name in sizes, and returns the errors that the browser
-// has logged.
+// uploadInBrowser runs an example of the manual, whose page is named by manual, relative to
+// docs/clients. options is the JavaScript that replaces the example's options for presigning. In
+// Chromium, it then uploads a file for each name in sizes, and compares the stored objects. It
+// returns the errors that the browser has logged.
 func uploadInBrowser(t *testing.T, manual, options string, sizes map[string]int) []string {
 	t.Helper()
 	home := t.TempDir()
 	env := withNPM(t, home)
 	s := onServe(t)
+
+	// Start the example's web server. npm first installs its packages, which can take minutes.
 	origin := fmt.Sprint("http://app.test:", harness.FreePort(t))
 	page := strings.NewReplacer("http://localhost:8080", origin, "expiresIn: 600", options).
 		Replace(s.clientPage(t, manual))
@@ -66,6 +71,7 @@ func uploadInBrowser(t *testing.T, manual, options string, sizes map[string]int)
 		file := filepath.Join(home, name)
 		writeClientFile(t, file, string(content))
 		c.do("choose "+name, chromedp.SetUploadFiles(css("#file"), []string{file}))
+		// The example shows its result in the element with the id "result".
 		shown := c.await(fmt.Sprintf("result.value.startsWith(%q) && result.value", name))
 		object := &awss3.GetObjectInput{Bucket: aws.String("uploads"), Key: &name}
 		stored, err := newSDK(s).c.GetObject(t.Context(), object)

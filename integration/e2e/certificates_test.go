@@ -30,6 +30,7 @@ func TestCertificates(t *testing.T) {
 		harness.Run(t, sh)
 	}
 
+	// Without certificates, a name server must not start on a TCP address.
 	store.Init()
 	names := []string{store.Dir, "--service", store.Volume.NameServers[0], "--rpc", "127.0.0.1:0"}
 	objects := []string{store.Dir, "--service", store.Volume.ObjectServers[0], "--rpc", "127.0.0.1:0"}
@@ -38,6 +39,8 @@ func TestCertificates(t *testing.T) {
 		t.Errorf("a name server on TCP without certificates: got %v, want advice about --tls-cert\n%s", err, out)
 	}
 
+	// The manual's commands have made two certificates: one directly, and one as a company's CA
+	// would issue it. The services must start with either of them.
 	secure := []string{"--tls-cert", filepath.Join(certs, "c.pem"), "--tls-key", filepath.Join(certs, "k.pem"),
 		"--tls-ca", filepath.Join(certs, "ca.pem")}
 	company := []string{"--tls-cert", filepath.Join(certs, "company.pem"), "--tls-key",
@@ -46,6 +49,6 @@ func TestCertificates(t *testing.T) {
 	stopAtEnd(t, store.Start("ostor-ns", slices.Concat(names, secure)...))
 	store.Keys = store.CreateUser("e2e@example.com", secure...).Keys
 	startGateway(t, store, secure...)
-	// The gateway can only give this answer if it reaches the name server.
+	// The gateway can only know that the bucket is missing if it reaches the name server.
 	store.Want(http.StatusNotFound, harness.Request{Method: "GET", URL: "/none"})
 }

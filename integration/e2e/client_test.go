@@ -21,7 +21,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// client is what the tests ask of each S3 client. All files of one call are in the same directory.
+// client has the operations that the tests do with each S3 client. All files of one call are in the
+// same local directory.
 type client interface {
 	makeBucket(t *testing.T, bucket string)
 	uploadAll(t *testing.T, files []file, bucket string)
@@ -31,7 +32,7 @@ type client interface {
 	removeAll(t *testing.T, bucket string, files []file)
 }
 
-// objectClient is a client that has a call for each object.
+// objectClient is an S3 client that uploads, downloads or removes only one object in each call.
 type objectClient interface {
 	makeBucket(t *testing.T, bucket string)
 	upload(t *testing.T, file, bucket, key string)
@@ -70,25 +71,35 @@ func (s *remote) aws(t *testing.T, args ...string) string {
 	t.Helper()
 	return s.tool(t, "aws", append([]string{"--endpoint-url", s.endpoint}, args...)...)
 }
-func (c awscli) makeBucket(t *testing.T, b string) { c.s.aws(t, "s3", "mb", "s3://"+b) }
-func (c awscli) uploadAll(t *testing.T, files []file, b string) {
+func (c awscli) makeBucket(t *testing.T, bucket string) { c.s.aws(t, "s3", "mb", "s3://"+bucket) }
+
+// uploadAll uploads the files with one command. It copies their directory, and filters out all
+// other files.
+func (c awscli) uploadAll(t *testing.T, files []file, bucket string) {
 	args := []string{"s3", "cp", "--only-show-errors", "--recursive", filepath.Dir(files[0].path),
-		"s3://" + b + "/dir/",
+		"s3://" + bucket + "/dir/",
 		"--exclude", "*"}
 	for _, f := range files {
 		args = append(args, "--include", f.name())
 	}
 	c.s.aws(t, args...)
 }
-func (c awscli) downloadAll(t *testing.T, b string, _ []file, dir string) {
-	c.s.aws(t, "s3", "cp", "--only-show-errors", "--recursive", "s3://"+b+"/dir/", dir)
+
+// downloadAll downloads the whole folder "dir/" of a bucket, in which uploadAll has put the files.
+func (c awscli) downloadAll(t *testing.T, bucket string, _ []file, dir string) {
+	c.s.aws(t, "s3", "cp", "--only-show-errors", "--recursive", "s3://"+bucket+"/dir/", dir)
 }
-func (c awscli) removeAll(t *testing.T, b string, _ []file) {
-	c.s.aws(t, "s3", "rm", "--only-show-errors", "--recursive", "s3://"+b+"/dir/")
+
+// removeAll deletes the whole folder "dir/" of a bucket, in which uploadAll has put the files.
+func (c awscli) removeAll(t *testing.T, bucket string, _ []file) {
+	c.s.aws(t, "s3", "rm", "--only-show-errors", "--recursive", "s3://"+bucket+"/dir/")
 }
-func (c awscli) count(t *testing.T, b, prefix string) int {
+
+// count returns the number of keys with a prefix in a bucket. The query has a default, because an
+// empty listing has no field Contents.
+func (c awscli) count(t *testing.T, bucket, prefix string) int {
 	var n int
-	out := c.s.aws(t, "s3api", "list-objects-v2", "--bucket", b, "--prefix", prefix, "--query",
+	out := c.s.aws(t, "s3api", "list-objects-v2", "--bucket", bucket, "--prefix", prefix, "--query",
 		"length(Contents || `[]`)")
 	if err := json.Unmarshal([]byte(out), &n); err != nil {
 		t.Fatalf("awscli printed %q", out)
@@ -102,6 +113,8 @@ type s3cmd struct {
 	conf string
 }
 
+// newS3cmd writes a configuration file with the address and the keys of s, and returns an s3cmd
+// that uses it.
 func newS3cmd(t *testing.T, s *remote) s3cmd {
 	t.Helper()
 	conf := filepath.Join(t.TempDir(), "s3cfg")
@@ -116,28 +129,32 @@ func (c s3cmd) run(t *testing.T, args ...string) string {
 	t.Helper()
 	return c.s.tool(t, "s3cmd", append([]string{"-c", c.conf, "--no-progress"}, args...)...)
 }
-func (c s3cmd) makeBucket(t *testing.T, b string) { c.run(t, "mb", "s3://"+b) }
-func (c s3cmd) uploadAll(t *testing.T, files []file, b string) {
+func (c s3cmd) makeBucket(t *testing.T, bucket string) { c.run(t, "mb", "s3://"+bucket) }
+func (c s3cmd) uploadAll(t *testing.T, files []file, bucket string) {
 	args := []string{"put", "--quiet"}
 	for _, f := range files {
 		args = append(args, f.path)
 	}
-	c.run(t, append(args, "s3://"+b+"/dir/")...)
+	c.run(t, append(args, "s3://"+bucket+"/dir/")...)
 }
-func (c s3cmd) downloadAll(t *testing.T, b string, files []file, dir string) {
-	c.run(t, slices.Concat([]string{"get", "--quiet"}, urlsOf(b, files), []string{dir + "/"})...)
+func (c s3cmd) downloadAll(t *testing.T, bucket string, files []file, dir string) {
+	c.run(t, slices.Concat([]string{"get", "--quiet"}, urlsOf(bucket, files), []string{dir + "/"})...)
 }
-func (c s3cmd) removeAll(t *testing.T, b string, files []file) {
-	c.run(t, append([]string{"rm", "--quiet"}, urlsOf(b, files)...)...)
+func (c s3cmd) removeAll(t *testing.T, bucket string, files []file) {
+	c.run(t, append([]string{"rm", "--quiet"}, urlsOf(bucket, files)...)...)
 }
+
+// urlsOf returns the s3:// URL that each file has in a bucket after its upload.
 func urlsOf(bucket string, files []file) (urls []string) {
 	for _, f := range files {
 		urls = append(urls, "s3://"+bucket+"/"+f.key())
 	}
 	return urls
 }
-func (c s3cmd) count(t *testing.T, b, prefix string) int {
-	return strings.Count(c.run(t, "ls", "--recursive", "s3://"+b+"/"+prefix), "s3://")
+
+// count returns the number of keys with a prefix in a bucket. s3cmd prints one URL for each.
+func (c s3cmd) count(t *testing.T, bucket, prefix string) int {
+	return strings.Count(c.run(t, "ls", "--recursive", "s3://"+bucket+"/"+prefix), "s3://")
 }
 
 // rclone is the command rclone from Debian's package.
@@ -146,6 +163,8 @@ type rclone struct {
 	conf string
 }
 
+// newRclone writes a configuration file in which s is the remote "o:", and returns an rclone that
+// uses it.
 func newRclone(t *testing.T, s *remote) rclone {
 	t.Helper()
 	conf := filepath.Join(t.TempDir(), "rclone.conf")
@@ -160,16 +179,17 @@ func (c rclone) run(t *testing.T, args ...string) string {
 	t.Helper()
 	return c.s.tool(t, "rclone", append([]string{"--config", c.conf, "--retries", "1"}, args...)...)
 }
-func (c rclone) makeBucket(t *testing.T, b string) { c.run(t, "mkdir", "o:"+b) }
-func (c rclone) upload(t *testing.T, file, b, k string) {
-	c.run(t, "copyto", file, "o:"+b+"/"+k)
+func (c rclone) makeBucket(t *testing.T, bucket string) { c.run(t, "mkdir", "o:"+bucket) }
+func (c rclone) upload(t *testing.T, file, bucket, key string) {
+	c.run(t, "copyto", file, "o:"+bucket+"/"+key)
 }
-func (c rclone) download(t *testing.T, b, k, file string) {
-	c.run(t, "copyto", "o:"+b+"/"+k, file)
+func (c rclone) download(t *testing.T, bucket, key, file string) {
+	c.run(t, "copyto", "o:"+bucket+"/"+key, file)
 }
-func (c rclone) remove(t *testing.T, b, k string) { c.run(t, "deletefile", "o:"+b+"/"+k) }
-func (c rclone) count(t *testing.T, b, prefix string) int {
-	return len(strings.Fields(c.run(t, "lsf", "-R", "--files-only", "o:"+b+"/"+prefix)))
+func (c rclone) remove(t *testing.T, bucket, key string) { c.run(t, "deletefile", "o:"+bucket+"/"+key) }
+func (c rclone) count(t *testing.T, bucket, prefix string) int {
+	// rclone prints one name a line, and the keys that the tests count have no spaces.
+	return len(strings.Fields(c.run(t, "lsf", "-R", "--files-only", "o:"+bucket+"/"+prefix)))
 }
 
 // sdk is the client aws-sdk-go-v2 with its defaults. It sends checksums in trailers, and its upload
@@ -177,42 +197,42 @@ func (c rclone) count(t *testing.T, b, prefix string) int {
 type sdk struct{ c *awss3.Client }
 
 func newSDK(s *remote) sdk { return sdk{harness.SDK(s.endpoint, s.keys())} }
-func (c sdk) makeBucket(t *testing.T, b string) {
+func (c sdk) makeBucket(t *testing.T, bucket string) {
 	t.Helper()
-	if _, err := c.c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &b}); err != nil {
+	if _, err := c.c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)
 	}
 }
-func (c sdk) upload(t *testing.T, file, b, k string) {
+func (c sdk) upload(t *testing.T, file, bucket, key string) {
 	t.Helper()
 	f, err := os.Open(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if _, err := manager.NewUploader(c.c).Upload(t.Context(), &awss3.PutObjectInput{Bucket: &b, Key: &k,
+	if _, err := manager.NewUploader(c.c).Upload(t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
 		Body: f}); err != nil {
 		t.Fatal(err)
 	}
 }
-func (c sdk) download(t *testing.T, b, k, file string) {
+func (c sdk) download(t *testing.T, bucket, key, file string) {
 	t.Helper()
-	out, err := c.c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: &b, Key: &k})
+	out, err := c.c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer out.Body.Close()
 	save(t, file, out.Body)
 }
-func (c sdk) remove(t *testing.T, b, k string) {
+func (c sdk) remove(t *testing.T, bucket, key string) {
 	t.Helper()
-	if _, err := c.c.DeleteObject(t.Context(), &awss3.DeleteObjectInput{Bucket: &b, Key: &k}); err != nil {
+	if _, err := c.c.DeleteObject(t.Context(), &awss3.DeleteObjectInput{Bucket: &bucket, Key: &key}); err != nil {
 		t.Fatal(err)
 	}
 }
-func (c sdk) count(t *testing.T, b, prefix string) int {
+func (c sdk) count(t *testing.T, bucket, prefix string) int {
 	t.Helper()
-	all, err := harness.Objects(t.Context(), c.c, &awss3.ListObjectsV2Input{Bucket: &b, Prefix: &prefix})
+	all, err := harness.Objects(t.Context(), c.c, &awss3.ListObjectsV2Input{Bucket: &bucket, Prefix: &prefix})
 	must.Succeed(t, err)
 	return len(all)
 }
@@ -230,33 +250,33 @@ func newMinio(t *testing.T, s *remote) mc {
 	}
 	return mc{c}
 }
-func (c mc) makeBucket(t *testing.T, b string) {
+func (c mc) makeBucket(t *testing.T, bucket string) {
 	t.Helper()
-	if err := c.c.MakeBucket(t.Context(), b, minio.MakeBucketOptions{}); err != nil {
+	if err := c.c.MakeBucket(t.Context(), bucket, minio.MakeBucketOptions{}); err != nil {
 		t.Fatal(err)
 	}
 }
-func (c mc) upload(t *testing.T, file, b, k string) {
+func (c mc) upload(t *testing.T, file, bucket, key string) {
 	t.Helper()
-	if _, err := c.c.FPutObject(t.Context(), b, k, file, minio.PutObjectOptions{}); err != nil {
+	if _, err := c.c.FPutObject(t.Context(), bucket, key, file, minio.PutObjectOptions{}); err != nil {
 		t.Fatal(err)
 	}
 }
-func (c mc) download(t *testing.T, b, k, file string) {
+func (c mc) download(t *testing.T, bucket, key, file string) {
 	t.Helper()
-	if err := c.c.FGetObject(t.Context(), b, k, file, minio.GetObjectOptions{}); err != nil {
+	if err := c.c.FGetObject(t.Context(), bucket, key, file, minio.GetObjectOptions{}); err != nil {
 		t.Fatal(err)
 	}
 }
-func (c mc) remove(t *testing.T, b, k string) {
+func (c mc) remove(t *testing.T, bucket, key string) {
 	t.Helper()
-	if err := c.c.RemoveObject(t.Context(), b, k, minio.RemoveObjectOptions{}); err != nil {
+	if err := c.c.RemoveObject(t.Context(), bucket, key, minio.RemoveObjectOptions{}); err != nil {
 		t.Fatal(err)
 	}
 }
-func (c mc) count(t *testing.T, b, prefix string) (n int) {
+func (c mc) count(t *testing.T, bucket, prefix string) (n int) {
 	t.Helper()
-	for o := range c.c.ListObjects(t.Context(), b, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+	for o := range c.c.ListObjects(t.Context(), bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 		if o.Err != nil {
 			t.Fatal(o.Err)
 		}

@@ -20,8 +20,8 @@ import (
 )
 
 // largeClients lists the pages of docs/clients whose clients are so large that only `make clients`
-// installs them. Each function prepares its client in the directory home, and returns the
-// environment variables that the client needs.
+// installs them. Each function prepares its client in home, the home directory of the test's user,
+// and returns the environment variables that the client needs.
 var largeClients = map[string]func(t *testing.T, home string) []string{
 	"terraform": withTofu, "terraform-buckets": withTofu, "javascript": withNPM, "deltalake": withArrow,
 }
@@ -36,8 +36,8 @@ func TestClientPages(t *testing.T) {
 	}
 	for _, file := range pages {
 		name := strings.TrimSuffix(filepath.Base(file), ".md")
-		// The README has no commands. TestClientInBrowser and TestCyberduckPage test the other two
-		// pages.
+		// The README has no commands. TestClientInBrowser and TestCyberduckPage test the pages
+		// "browser" and "cyberduck".
 		if name == "README" || name == "browser" || name == "cyberduck" {
 			continue
 		}
@@ -77,11 +77,13 @@ var fileName = regexp.MustCompile("into `([^`]+)`:\n\n$")
 type pageCommands struct {
 	commands []string
 
-	// shown has the output that the page shows below a block, by the index of the block.
+	// shown has the output that the page shows below a block, by the block's index in commands.
 	shown map[int]string
 }
 
-// readPage writes the files of a page into dir, and returns its commands.
+// readPage goes through the code blocks of a page of the manual, whose Markdown is page. It writes
+// the blocks that are files into dir, and returns the blocks that are shell commands, with the
+// output that the page shows for them.
 func readPage(t *testing.T, page, dir string) pageCommands {
 	t.Helper()
 	write := func(name, text string) {
@@ -98,10 +100,11 @@ func readPage(t *testing.T, page, dir string) pageCommands {
 	if strings.Count(page, "```") != 2*len(found) || len(found) == 0 {
 		t.Errorf("%d blocks of code have a language, and others have none", len(found))
 	}
-	for _, m := range found {
-		before := page[:m[0]]
-		language := page[m[2]:m[3]]
-		text := page[m[4]:m[5]]
+	for _, offsets := range found {
+		// offsets has the start and the end of the whole block, and of each group of the pattern.
+		before := page[:offsets[0]]
+		language := page[offsets[2]:offsets[3]]
+		text := page[offsets[4]:offsets[5]]
 		switch name := fileName.FindStringSubmatch(before); {
 		case language == "sh":
 			commands = append(commands, text)
@@ -146,6 +149,8 @@ func (p pageCommands) run(t *testing.T, home string, env []string) {
 	cmd.Stdout = &out
 	cmd.Stderr = &errOut
 	err := cmd.Run()
+	// The shell prints an ASCII record separator after each block that has succeeded. After a
+	// failure, the last piece of the output therefore belongs to the failed block.
 	printed := strings.Split(out.String(), "\036")
 	if err != nil {
 		failed := p.commands[min(len(printed), len(p.commands))-1]
@@ -180,8 +185,8 @@ func clientEnvironment(t *testing.T, home string) []string {
 		"GOPROXY=" + proxy.URL + "," + usualProxy, "GOSUMDB=off", "GOTOOLCHAIN=local"}
 }
 
-// modules returns a Go module proxy that serves the files in Go's module cache. It lists only the
-// versions that ostor's go.mod names.
+// modules returns a Go module proxy that serves the files in Go's module cache. It knows only the
+// modules in ostor's go.mod, and lists only the version that go.mod names.
 func modules(t *testing.T, cache string) http.Handler {
 	t.Helper()
 	mod, err := os.ReadFile("../../go.mod")

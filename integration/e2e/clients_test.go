@@ -26,6 +26,7 @@ import (
 // together.
 var sizes = []int64{0, 1, 4095, 4096, 4097, 128<<10 + 1, 5 << 20, 100 << 20, largest}
 
+// largest is the size of the largest file that a client uploads, in bytes.
 const largest = 1 << 30
 
 const (
@@ -46,9 +47,9 @@ func clients(t *testing.T, start func(*testing.T) *remote) {
 	t.Parallel()
 	s := start(t)
 	used := sizes
-	// `ostor serve` does not need the largest size, because TestMemory sends it an even larger
-	// object.
-	if s.store.Server != nil {
+	// `ostor serve` need not be tested with the largest size, because TestMemory sends it an even
+	// larger object.
+	if isServe := s.store.Server != nil; isServe {
 		used = slices.DeleteFunc(slices.Clone(sizes), func(n int64) bool { return n == largest })
 	}
 	files := makeFiles(t, used)
@@ -68,6 +69,7 @@ func clients(t *testing.T, start func(*testing.T) *remote) {
 		t.Run(cl.name, func(t *testing.T) {
 			t.Parallel()
 			files := files
+			// The largest file takes long, so only one client uploads it.
 			if cl.name != "aws-sdk-go-v2" {
 				files = slices.DeleteFunc(slices.Clone(files), func(f file) bool { return f.size == largest })
 			}
@@ -136,7 +138,8 @@ func makeFiles(t *testing.T, sizes []int64) (files []file) {
 	return files
 }
 
-// makeTree writes a source tree of small files in directories.
+// makeTree writes small files that look like a source tree, and returns its root. The tree has 40
+// directories with three subdirectories each, and is the same in each run.
 func makeTree(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
@@ -183,6 +186,8 @@ func fill(t *testing.T, s *remote, bucket string, n int) {
 		go func() {
 			var err error
 			for i := range work {
+				// After an error, keep taking work without doing it, so that the sender does not
+				// block.
 				if err == nil {
 					_, err = c.PutObject(context.Background(), &awss3.PutObjectInput{Bucket: &bucket,
 						Key: aws.String(fmt.Sprintf("d%02d/key-%05d", i%50, i)), Body: strings.NewReader("x")})
@@ -230,6 +235,8 @@ func syncTree(t *testing.T, s *remote, tree string) {
 			tc.up(t, bucket, back)
 			tc.down(t, bucket, back)
 			s.tool(t, "diff", "-r", tree, back)
+
+			// Count the files, because diff would also accept two empty trees.
 			n := 0
 			_ = filepath.WalkDir(back, func(_ string, d os.DirEntry, err error) error {
 				if err == nil && !d.IsDir() {
@@ -244,8 +251,8 @@ func syncTree(t *testing.T, s *remote, tree string) {
 	}
 }
 
-// ranges reads byte ranges of a large object, also across the borders of blocks. It uses the SDK
-// for Go and the AWS CLI.
+// ranges reads byte ranges of a large object, also across the borders of the blocks in which ostor
+// stores it. It uses the SDK for Go and the AWS CLI.
 func ranges(t *testing.T, s *remote) {
 	c := newSDK(s).c
 	body := make([]byte, 20<<20+12345)

@@ -32,7 +32,8 @@ func customerTab(t *testing.T) (*tab, *remote) {
 	return c, s
 }
 
-// press clicks on elements, one after the other, and waits until the page shows the text want.
+// press clicks on the elements that the CSS selectors name, one after the other, and waits until
+// the page shows the text want. Without selectors, it only waits.
 func (c *tab) press(want string, selectors ...string) {
 	c.t.Helper()
 	for _, selector := range selectors {
@@ -56,13 +57,13 @@ type pastedClients struct {
 	// tryAWS and tryRclone are the commands that the page suggests for trying the key.
 	tryAWS, tryRclone string
 
-	// aws is the start of tryAWS, with the options that select the key. remote is the name of
-	// rclone's remote for the key, with its colon.
+	// aws is the start of the command tryAWS, with the options that select the access key. remote
+	// is the name of rclone's remote for that key, with its colon.
 	aws, remote string
 }
 
-// paste copies the settings for aws and rclone from the open page into the configuration files that
-// the page names.
+// paste copies the settings for aws and rclone from the console's open page into the configuration
+// files that the page names. It also remembers the commands that the page suggests.
 func (p *pastedClients) paste(c *tab) {
 	p.t.Helper()
 	for _, card := range []string{"[data-client=aws-cli]", "[data-client=rclone]"} {
@@ -92,6 +93,8 @@ func (p *pastedClients) fails(want, script string) {
 	}
 }
 
+// run runs a shell script in the clients' home directory, and returns its standard output mixed
+// with its standard error.
 func (p *pastedClients) run(script string) (string, error) {
 	cmd := exec.CommandContext(p.t.Context(), "sh")
 	cmd.Dir = p.home
@@ -108,6 +111,8 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	t.Parallel()
 	c, s := customerTab(t)
 	const folder = "Ada's $HOME*"
+	// The name of the second object's folder begins with that of the first. An access key for the
+	// first folder must not be able to read the second object.
 	for _, key := range []string{folder + "/q1.txt", folder + "-secret/pay.txt"} {
 		if _, err := newSDK(s).c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: aws.String("reports"), Key: &key,
 			Body: strings.NewReader("figures")}); err != nil {
@@ -127,17 +132,21 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	}
 	text := c.await("document.querySelector('.meaning').textContent").(string)
 	until, err := time.Parse("2 Jan 2006, 15:04 UTC.", strings.TrimPrefix(text, "Read reports/"+folder+"/, until "))
-	made := until.AddDate(0, 0, -30) // By default, a key expires after 30 days.
+	const defaultLifetimeDays = 30
+	made := until.AddDate(0, 0, -defaultLifetimeDays)
 	if err != nil || made.Before(earliest) || made.After(time.Now()) {
 		t.Errorf("the page says %q (%v)", text, err)
 	}
 	c.checkUsable("new key")
+
+	// The copy button must copy the settings. Replace the clipboard, to see what it gets.
 	c.await("navigator.clipboard.writeText = (text) => { window.copied = text }, true")
 	c.press(shown, "[data-client=rclone] textarea + button")
 	if copied := c.await("window.copied"); copied != c.valueOf("[data-client=rclone] textarea") {
 		t.Errorf("the button copies %q", copied)
 	}
 
+	// With the pasted settings, the clients may read the folder, and nothing else.
 	p := &pastedClients{t: t, home: t.TempDir()}
 	// The clients upload a file of this size in two parts.
 	if err := os.WriteFile(filepath.Join(p.home, "large"), make([]byte, 9<<20), 0o600); err != nil {
@@ -165,7 +174,8 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	p.fails(denied, p.aws+" s3api put-object-acl --bucket photos --key phone/large --acl public-read")
 	p.fails(denied, p.aws+" s3api delete-bucket-policy --bucket photos")
 
-	// Revoke that key, and make a personal key with an id and a secret of the user's choice.
+	// Revoke the key that may write. Then make a personal key, whose access key and secret key the
+	// user chooses.
 	c.press("Create bucket", ".brand")
 	// Go back to the address of the page that has shown the secret key.
 	c.await("history.back() || true")
@@ -187,9 +197,12 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 // which must send no request. Then it clicks again, answers yes, and waits for the text want.
 func (c *tab) pressAndConfirm(want, button string) {
 	c.t.Helper()
+	// Replace the browser's confirm dialog with a function that says no the first time and yes
+	// afterwards. Also notice if a request is sent.
 	c.await(`(window.asked = window.sent = 0, window.confirm = () => ++asked > 1,
 		document.addEventListener('hx:request', () => sent++, {once: true}), true)`)
-	c.press("", button)
+	const anyText = ""
+	c.press(anyText, button)
 	if got := c.await("`${asked} question, ${sent} requests`"); got != "1 question, 0 requests" {
 		c.t.Fatalf("%s: %v", button, got)
 	}
@@ -205,7 +218,8 @@ func TestConsoleUsers(t *testing.T) {
 		c.do("type "+text, chromedp.SendKeys(css(selector), text))
 	}
 
-	// Make a policy. The editor must refuse invalid text, and keep it.
+	// Make a policy. An extra "x" makes its JSON invalid. The editor must refuse that text, and
+	// keep it.
 	c.press("What does the policy allow", "nav [href$=policies]", "[data-open=new-policy]", "[value=photos]")
 	c.checkUsable("policies")
 	c.press("New policy", "[value=draft]")
@@ -220,6 +234,7 @@ func TestConsoleUsers(t *testing.T) {
 	}
 	write("#policy", kb.Backspace)
 	c.press("may download objects")
+	// The browser has logged the refusal as an error, which is expected.
 	c.mu.Lock()
 	c.problems = slices.DeleteFunc(c.problems, func(p string) bool { return strings.Contains(p, "status of 400") })
 	c.mu.Unlock()
@@ -260,7 +275,8 @@ func TestConsoleUsers(t *testing.T) {
 	c.pressAndConfirm("Policy detached", "[value=detach]")
 	c.pressAndConfirm("Group designers deleted", "[value=delete]")
 
-	// Search for the user, and delete the user and the policy.
+	// Search for the user bob, by a part of the name in capitals. Then delete the user and the
+	// policy.
 	c.press("The account has 1 of", "nav [href$=users]")
 	write("[name=find]", "OBx")
 	c.press("No name matches")

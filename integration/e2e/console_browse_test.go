@@ -17,9 +17,9 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// TestConsoleFileBrowser uses the console's file browser: it reads the access labels of buckets,
-// and sorts, searches, renames and moves objects. Then it views the bucket as it was before these
-// changes.
+// TestConsoleFileBrowser uses the console's file browser. It reads the labels that say whether a
+// bucket is private or public, and sorts, searches, renames and moves objects. Then it views the
+// bucket as it was before these changes.
 func TestConsoleFileBrowser(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -30,6 +30,8 @@ func TestConsoleFileBrowser(t *testing.T) {
 		emulation.SetTimezoneOverrideParams{TimezoneID: "Asia/Kolkata"}); err != nil {
 		t.Fatal(err)
 	}
+
+	// The label "private" or "public" of a bucket is loaded only when its row comes into view.
 	c.awaitText("#rows tr:first-child .access", "private")
 	c.awaitText("#rows tr:last-child .access", "…")
 	c.await("scrollTo(0, document.body.scrollHeight) || true")
@@ -56,6 +58,7 @@ func TestConsoleFileBrowser(t *testing.T) {
 	c.do("rename", chromedp.Click(css("[data-move='docs/Members.txt']")), chromedp.KeyEvent("Guide"+kb.Enter))
 	c.awaitText("#move [role=alert]", "already has an object")
 	c.checkUsable("rename")
+	// The browser has logged the refusal as an error, which is expected.
 	c.mu.Lock()
 	c.problems = slices.DeleteFunc(c.problems, func(p string) bool { return strings.Contains(p, "status of 409") })
 	c.mu.Unlock()
@@ -66,15 +69,16 @@ func TestConsoleFileBrowser(t *testing.T) {
 	c.do("rename it there", chromedp.Click(css(".tools [data-move]")), chromedp.KeyEvent("Manual"+kb.Enter))
 	c.awaitNames("Guide2.txt Manual.txt")
 
-	// Move a folder and an object to another bucket, which already has an object of that name.
+	// Move the folder with 250 photos and the object config.json to another bucket. That bucket
+	// already has a config.json, so this one object must stay behind.
 	c.open(s.console + "/buckets/website")
 	c.do("select", chromedp.Click(css("[value='photos/']")), chromedp.Click(css("[value='config.json']")))
 	c.checkUsable("selection")
 	c.do("move", chromedp.Click(css(".bulk [data-move]")), chromedp.WaitReady(css("option[value=archive-00]")),
 		chromedp.SetValue(css("#move [name=bucket]"), "archive-00"))
 	c.checkUsable("move")
-	// Delay the later requests of the move until release is called, so that its progress stays on
-	// the page.
+	// Replace the browser's fetch, so that all requests that continue the move wait until the
+	// JavaScript function release is called. That keeps the progress on the page.
 	c.await(`(window.send = fetch, window.held = new Promise((go) => { window.release = go }),
 		window.fetch = (url, o) => o?.body?.has('state') ? held.then(() => send(url, o)) : send(url, o), true)`)
 	c.do("begin", chromedp.Click(css("#move .primary")))
@@ -119,6 +123,7 @@ func fillForBrowsing(t *testing.T, store sdk) {
 		sure(store.c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
 			Body: strings.NewReader(strings.Repeat("x", size))}))
 	}
+	// With this many buckets before it, the bucket "website" is only visible after scrolling.
 	for i := range 24 {
 		store.makeBucket(t, fmt.Sprintf("archive-%02d", i))
 	}
@@ -153,8 +158,9 @@ func (c *tab) awaitNames(names string) {
 func (c *tab) checkUsable(where string) {
 	c.t.Helper()
 	c.checkAccessible(where)
-	c.do("a small window", chromedp.EmulateViewport(360, 740))
-	if width := c.await("document.documentElement.scrollWidth"); width != 360.0 {
+	const phoneWidth, phoneHeight = 360, 740
+	c.do("a small window", chromedp.EmulateViewport(phoneWidth, phoneHeight))
+	if width := c.await("document.documentElement.scrollWidth"); width != float64(phoneWidth) {
 		c.t.Errorf("%s has a width of %v", where, width)
 	}
 	c.checkLegible(where)

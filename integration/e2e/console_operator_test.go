@@ -65,11 +65,14 @@ func TestConsoleOperator(t *testing.T) {
 	s.aws(t, "s3api", "create-bucket", "--bucket", "site", "--object-lock-enabled-for-bucket")
 	s.aws(t, "s3api", "put-object", "--bucket", "site", "--key", "index.html")
 	c := openConsole(t, s)
+	// open clicks on elements, waits for the text want, and checks that the new page is usable.
 	open := func(want string, selectors ...string) {
 		t.Helper()
 		c.press(want, selectors...)
 		c.checkUsable(want)
 	}
+
+	// Go through the customer's account. The list of accounts must not show IAM users.
 	open("ada@example.com", ".side [href$=accounts]")
 	if names := c.await("document.querySelector('#rows').innerText").(string); strings.Contains(names, "app.user") {
 		t.Errorf("the accounts are %q", names)
@@ -83,12 +86,15 @@ func TestConsoleOperator(t *testing.T) {
 	open("Attached policies", "#rows a")
 	open("Operator settings of app.user@example.com", ".tools a.button")
 
+	// Open a bucket to everybody. The page of its object must then show a public address.
 	c.open(s.console + "/buckets/site/settings")
 	open("Rule added", "#anonymous summary", "#anonymous .primary")
 	c.checkNoProblems("the account")
 	c.open(s.console + "/buckets/site/object?key=index.html")
 	open("Public address")
 
+	// Make three backups, and check the page after each. The third keeps old snapshots for only a
+	// millisecond, so it removes the first two.
 	repository := t.TempDir()
 	for _, step := range []struct{ flag, want string }{
 		{"--backup-keep=1d", "1 snapshot since"}, {"--backup-keep=1d", "2 snapshots since"},

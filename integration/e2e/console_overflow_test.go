@@ -36,7 +36,8 @@ var (
 
 const consolePages = "../../console/pages"
 
-// crowded describes a cluster in trouble, with many hosts, long names, and petabytes of data.
+// crowded describes a made-up cluster whose pages need much room: it has problems, many hosts, long
+// names, and petabytes of data.
 var crowded = scene{hosts: 40, hostName: strings.Repeat("storage", 8) + "%02d.example.com", scale: 2000,
 	digits: "000000000", problems: slices.Repeat([]admin.Problem{{Down: true, ID: "host-silent",
 		What:   "host " + longName + " has been silent for 3 hours, so clients can't use a part of their data",
@@ -54,7 +55,8 @@ type view struct {
 	// form has pairs of a name and a value to post. If it is nil, the test sends a GET.
 	form []string
 
-	// user says who signs in. It is empty for the operator.
+	// user says who signs in. It is a key of the map that the method crowd returns, and is empty
+	// for the operator.
 	user string
 }
 
@@ -134,18 +136,20 @@ func TestConsoleViewsCoverAllPages(t *testing.T) {
 	}
 }
 
-// TestConsoleOverflow checks that nothing overflows on any page of a crowded store, in windows of
-// all sizes. With OSTOR_SCREENSHOTS=DIR it also saves pictures of the pages.
+// TestConsoleOverflow checks that nothing overflows on any page of the console, in windows of all
+// sizes. The store has many hosts, long names and large numbers. With OSTOR_SCREENSHOTS=DIR the
+// test also saves pictures of the pages.
 func TestConsoleOverflow(t *testing.T) {
 	t.Parallel()
 	s := onStage(t, crowded)
 	c := openTab(t)
 	users := c.crowd(s)
-	// A personal access key begins with the id of its user.
+	// The first 16 characters of a root user's generated access key are the id of the account.
 	account := users["customer"].access[:16]
 	signedIn := "nobody"
 	for i, v := range views {
 		t.Run(v.page, func(t *testing.T) {
+			// All subtests share the tab. Let it report its failures to this one.
 			c.t = t
 			if v.user != signedIn {
 				c.signIn(s.console+"/login", users[v.user])
@@ -155,6 +159,7 @@ func TestConsoleOverflow(t *testing.T) {
 			case path == "":
 				c.showTemplate(s, v.page)
 			case v.form != nil:
+				// submit posts the form from the open page, which can be any page of the console.
 				c.open(s.console + "/account/keys")
 				c.submit(path, v.form...)
 			default:
@@ -170,9 +175,11 @@ func TestConsoleOverflow(t *testing.T) {
 }
 
 // crowd fills a store with accounts, buckets, rules and objects that have very long names. It
-// returns the keys of each user that the table views names.
+// returns the keys of each user that the table views names. The operator has the name "".
 func (c *tab) crowd(s *remote) map[string]*remote {
 	c.t.Helper()
+	// newKey posts a form that creates an access key, and reads the access key and the secret key
+	// from the reply page.
 	newKey := func(path string, form ...string) *remote {
 		c.post(path, form...)
 		keys := c.await("[...document.querySelectorAll('.copy input')].map((e) => e.value)").([]any)
@@ -181,7 +188,8 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 	policy := fmt.Sprintf(`{"Statement":{"Effect":"Allow","Action":"s3:PutObject","Resource":"arn:aws:s3:::%s/%s/*"}}`,
 		longBucket, longFolder)
 
-	// The operator makes accounts, an operator group and an event target.
+	// The operator makes accounts, an operator group and an event target. The first 16 characters
+	// of a root user's generated access key are the id of the account.
 	c.signIn(s.console, s)
 	customer := newKey("/admin/accounts", "email", longEmail)
 	users := map[string]*remote{"": s, "customer": customer}
@@ -230,6 +238,8 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 		object.Key = fmt.Sprint("many/", i)
 		must.Succeed(c.t, client.PutObject(ctx, object, nil, nil))
 	}
+
+	// Let one request be refused, so that the console's page of failed requests has a row.
 	object.Key = longName
 	if _, err := users["user"].pageClient().GetObject(ctx, object, nil); err == nil {
 		c.t.Fatal("the page Requests needs a request that has failed")
@@ -243,7 +253,8 @@ func (s *remote) pageClient() *s3api.Client {
 		Keys: s3client.Keys{AccessKey: s.access, SecretKey: s.secret}}
 }
 
-// post submits a form, and fails the test if the console refuses it.
+// post submits a form with pairs of a name and a value, and fails the test if the console refuses
+// it.
 func (c *tab) post(path string, pairs ...string) {
 	c.t.Helper()
 	if refusal := c.submit(path, pairs...); refusal != "" {
@@ -251,9 +262,10 @@ func (c *tab) post(path string, pairs ...string) {
 	}
 }
 
-// submit posts a form with the given names and values, and shows the reply in the tab. The hx
-// triggers of the reply do not run, so a progress page stays as it is and does not continue its
-// work. submit returns the text of the page if the console has refused the form, and otherwise "".
+// submit posts a form with pairs of a name and a value, and shows the reply in the tab. The
+// console's script does not process the reply, so a progress page stays as it is and sends no
+// further request. submit returns the text of the page if the console has refused the form, and
+// otherwise "".
 func (c *tab) submit(path string, pairs ...string) string {
 	c.t.Helper()
 	form := url.Values{}
@@ -284,8 +296,8 @@ func (c *tab) showTemplate(s *remote, page string) {
 	c.await(fmt.Sprintf("Object.assign(document.querySelector('main'), {innerHTML: %s}).dataset.page = %q", text, page))
 }
 
-// overflowing is a script that returns the elements and texts which stick out of the visible box
-// around them: a cell, a card, a dialog or the window. It also opens each <details> element and
+// overflowing is a script that returns up to three elements or texts which stick out of the visible
+// box around them: a cell, a card, a dialog or the window. It also opens each <details> element and
 // each dialog to check their content.
 const overflowing = `(() => {
 	const found = new Set(), range = document.createRange();
@@ -327,11 +339,13 @@ const overflowing = `(() => {
 	return [...found].slice(0, 3);
 })()`
 
-// windowWidths has the widths of a phone, a laptop and a wide screen, in pixels. The other widths
-// are just above the breakpoints of the layout, where the layout has the least room.
+// windowWidths are the window widths at which pages are checked, in pixels. 360 is a phone, 1280 a
+// laptop and 2560 a wide screen. The others are just above the breakpoints of the layout, where it
+// has the least room.
 var windowWidths = []int64{360, 740, 970, 1160, 1280, 2560}
 
-// checkFits fails the test if something overflows on the open page.
+// checkFits fails the test if something overflows on the open page, at any of windowWidths. name is
+// used for the screenshots.
 func (c *tab) checkFits(name string) {
 	c.t.Helper()
 	for _, width := range windowWidths {

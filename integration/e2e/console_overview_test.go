@@ -17,8 +17,8 @@ import (
 	"ostor/internal/base/pause"
 )
 
-// TestConsoleOverviewAboveTheFold checks that a laptop shows health, requests, space, the last
-// backup and the hosts without scrolling.
+// TestConsoleOverviewAboveTheFold checks that the console's overview shows health, requests, space,
+// the last backup and the hosts without scrolling, in a window of a laptop's size.
 func TestConsoleOverviewAboveTheFold(t *testing.T) {
 	t.Parallel()
 	overdue := admin.Problem{ID: "backup-overdue", What: "the last good backup is 2 days old",
@@ -48,6 +48,7 @@ func TestConsoleOverviewAboveTheFold(t *testing.T) {
 					t.Errorf("%q is not in view:\n%s", want, text)
 				}
 			}
+			// Each made-up host has two object servers, so this text is in the row of each host.
 			if hosts := strings.Count(text, "2 object servers"); hosts < test.hosts {
 				t.Errorf("%d hosts are in view, want %d:\n%s", hosts, test.hosts, text)
 			}
@@ -60,8 +61,8 @@ func TestConsoleOverviewAboveTheFold(t *testing.T) {
 	}
 }
 
-// awaitStagedLoad waits until the overview shows the load of the hosts and its chart. On a busy
-// machine, the first version of the page may lack them.
+// awaitStagedLoad waits until the overview shows the made-up load of the hosts, and a chart. On a
+// busy machine, these may appear only after the page has refreshed itself.
 func (c *tab) awaitStagedLoad() {
 	c.t.Helper()
 	c.await("document.querySelector('[data-label=Memory]') && document.querySelector('.chart')")
@@ -82,6 +83,7 @@ func TestConsoleOverviewRenews(t *testing.T) {
 	keepBusy(t, s.store.Client)
 	c.await(requests + " > 0")
 
+	// While the server is down, the page must say so. After the restart it must recover by itself.
 	s.store.Kill()
 	c.awaitText("#alerts", "cannot be reached")
 	s.store.Server.Start()
@@ -112,17 +114,20 @@ func TestConsoleOverviewOfCluster(t *testing.T) {
 	c.await(count(".hosts [data-label=Memory]") + " == 3")
 	c.awaitText(".health", "3 hosts · 8 services")
 
+	// Send requests to one host. Its load bar must be full, and those of the two others empty.
 	busy := cluster.Hosts[2]
 	keepBusy(t, busy.Client())
 	c.await(count(".hosts progress[value='100']") + " == 1 && " + count(".hosts progress[value='0']") + " == 2")
 	c.screenshot("overview-cluster")
 
+	// The dead host must be reported as a problem, and must come first in the table.
 	busy.Kill()
 	c.awaitText(".health .problem:not(.note) code", "host-")
 	c.await("document.querySelector('.hosts tbody tr:first-child .state:not(.active)')")
 	c.awaitText(".hosts tbody tr", "load unknown")
 	c.screenshot("overview-cluster-trouble")
 
+	// During a maintenance, the dead host is only mentioned, and the cluster counts as healthy.
 	cluster.Hosts[0].Run("ostor cluster maintenance " + busy.Name + " --for 1h")
 	c.awaitText(".health.well .note", "maintenance")
 	c.awaitText(".hosts .maintained", "maintenance")
@@ -137,7 +142,8 @@ func TestLoadOfGatewayWithoutAgent(t *testing.T) {
 	store.Init()
 	startServers(t, store)
 	startGateway(t, store)
-	operator := store.As(store.CreateUser("operator@example.com", "-S").Keys)
+	const asSystemAccount = "-S"
+	operator := store.As(store.CreateUser("operator@example.com", asSystemAccount).Keys)
 	store.Put("/load", "")
 	rig.Wait.For(t, "the load of the gateway", func() error {
 		store.Put("/load/key", "content")

@@ -17,9 +17,11 @@ func TestConsoleParts(t *testing.T) {
 		newSDK(s).makeBucket(t, name)
 	}
 	c := openConsole(t, s)
+	// Remember the element with the list of uploads. Loading a whole new document would replace it.
 	c.await("document.readyState == 'complete' && (window.uploadsBefore = document.querySelector('#uploads'), true)")
 	const names = "[...document.querySelectorAll('#rows .name a')].map((a) => a.innerText.trim()).join()"
 
+	// A search must keep the focus in its field, and must work with the Back and Forward buttons.
 	c.do("search", chromedp.SendKeys(css("[name=find]"), "wo"))
 	c.await(names + " == 'two' && location.search == '?find=wo' && document.activeElement.name == 'find'")
 	c.await("history.back() || true")
@@ -27,6 +29,8 @@ func TestConsoleParts(t *testing.T) {
 	c.await("history.forward() || true")
 	c.await(names + " == 'two'")
 
+	// Follow links to the bucket's settings, and choose an example of a policy. Typing in the
+	// policy must replace its explanation, and must leave the focus in the editor.
 	c.click("#rows .name a")
 	c.await("document.title.startsWith('two') && document.activeElement.id == 'main'")
 	c.click("main a[href$='/settings']")
@@ -55,9 +59,12 @@ func TestConsoleParts(t *testing.T) {
 	}
 	c.await("document.querySelector('.notice') && document.querySelector('#policy').value.includes('SecureTransport')")
 
+	// The text of a search must be escaped in the page's address.
 	c.click(".side a[href$='/admin/accounts']")
 	c.do("find an account", chromedp.SendKeys(css("[name=find]"), "a+b@example.com"))
 	c.await("location.search == '?find=a%2Bb%40example.com'")
+
+	// After all these steps, the list of uploads must still be the same element.
 	if kept := c.await("String(window.uploadsBefore === document.querySelector('#uploads'))"); kept != "true" {
 		t.Error("the list of uploads did not outlive the pages")
 	}

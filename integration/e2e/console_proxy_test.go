@@ -17,7 +17,8 @@ import (
 )
 
 // proxyConf configures nginx with a server for each way in which people put it in front of the
-// console. A location that answers 204 stands for another program on the same site.
+// console. A location that answers 204 stands for another program on the same site. startProxy
+// replaces the words PLAIN, SECURE, CONSOLE and S3 with addresses.
 const proxyConf = `daemon off;
 pid nginx.pid;
 error_log stderr crit;
@@ -89,8 +90,9 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 	if os.Getuid() == 0 {
 		cmd.Args = append(cmd.Args, "-g", "user root;")
 	}
-	// nginx inherits its listening sockets from the test. This way no other test can take their
-	// ports, and the sockets accept connections even before nginx has started.
+	// nginx inherits its listening sockets from the test, as the file descriptors that the variable
+	// NGINX names. This way no other test can take their ports, and the sockets accept connections
+	// even before nginx has started.
 	cmd.Env = append(os.Environ(), "NGINX=3;4;")
 	var ports []string
 	for range 2 {
@@ -117,8 +119,8 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 	return ports[0], ports[1]
 }
 
-// forwardPort listens on a new port of host, and forwards all connections to the server at the URL
-// to, as ssh -L and docker -p do. It returns the new port.
+// forwardPort listens on a new port of the IP address host, and forwards all connections to the
+// server whose URL is in to, as ssh -L and docker -p do. It returns the new port.
 func forwardPort(t *testing.T, host, to string) string {
 	t.Helper()
 	l := harness.Listen(t, host)
@@ -133,6 +135,7 @@ func forwardPort(t *testing.T, host, to string) string {
 				_ = outer.Close()
 				continue
 			}
+			// Copy the bytes in both directions.
 			for _, pair := range [][2]net.Conn{{inner, outer}, {outer, inner}} {
 				go func() {
 					// An error needs no handling: the browser sees that the connection is closed.

@@ -23,13 +23,16 @@ func clusterConsole(t *testing.T, cluster *rig.Cluster) (c *tab, home string) {
 	t.Helper()
 	first := cluster.Hosts[0]
 	address := harness.FreeAddress(t)
+	// An isolated host has its own network, so its console listens on the address of its gateway.
 	if first.Isolated != nil {
 		host, _, _ := strings.Cut(first.Gateway, ":")
 		address = host + ":9001"
 	}
 	first.Set("console", address)
-	cluster.Start(2, len(cluster.Hosts))
-	keys := cluster.CreateUser("operator@example.com", "-S").Keys
+	const nameServers = 2
+	cluster.Start(nameServers, len(cluster.Hosts))
+	const asSystemAccount = "-S"
+	keys := cluster.CreateUser("operator@example.com", asSystemAccount).Keys
 	// The browser cannot reach the network of isolated hosts, so it goes through a proxy in this
 	// process.
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
@@ -54,10 +57,13 @@ func TestConsoleClusterSettings(t *testing.T) {
 	c.await("document.querySelectorAll('#rows tr').length == 1")
 	c.awaitText("#rows", "has its own value, which wins: 33s")
 
+	// enter replaces the text in the setting's field, and presses Enter.
 	enter := func(text string) {
 		c.await("document.querySelector('#value-hold-for').select() || true")
 		c.do("enter "+text, chromedp.KeyEvent(text+kb.Enter))
 	}
+
+	// An invalid value must be refused, and must stay in the field.
 	c.click("#value-hold-for")
 	enter("soon")
 	c.awaitText("#refusal", `"soon"`)
@@ -65,10 +71,13 @@ func TestConsoleClusterSettings(t *testing.T) {
 	c.screenshot("settings-refused")
 	c.checkAccessible("a refused value")
 
+	// A valid value needs a restart, but only of the host that has no value of its own.
 	enter("20s")
 	c.awaitText("#alerts", "run ostor cluster restart")
 	c.awaitText("#restart", "1 host")
 	c.screenshot("settings-set")
+
+	// With the default of 50s back in place, no host needs a restart.
 	c.click("#unset-hold-for")
 	c.awaitText("#alerts", "has its default again")
 	c.await("!document.querySelector('#restart') && document.querySelector('#value-hold-for').value == '50s'")

@@ -55,6 +55,8 @@ func startProvider(t *testing.T, dir, callback string) (issuer string) {
 // nginx serves the console below a path.
 func TestConsoleSignOn(t *testing.T) {
 	t.Parallel()
+	// The section's third block begins with a command that writes the configuration file. Take the
+	// file from that command's here-document.
 	_, config, _ := strings.Cut(transcript.Read(t, "sign-on.md", "Set it up")[2][0].Command, "\n")
 	config = strings.TrimSuffix(config, "END")
 	for name, home := range map[string]string{"TLS and path": "https://tls-path.test:SECURE/tools/ostor",
@@ -82,10 +84,13 @@ func TestConsoleSignOn(t *testing.T) {
 	}
 }
 
-// signOnJourney signs on to the console at the URL home three times, with different claims. dir is
-// the directory of the provider.
+// signOnJourney signs on to the console at the URL home three times. The identity provider makes
+// different claims about the person each time, which must give different rights. dir is the
+// directory of the provider.
 func signOnJourney(c *tab, home, dir string) {
 	t := c.t
+	// signOn signs on as alice, whose subject at the provider is 4711, with additional claims in
+	// JSON. It waits for the element whose CSS selector is in then.
 	signOn := func(claims, then string) {
 		t.Helper()
 		writeClientFile(t, filepath.Join(dir, "4711.json"), `{"preferred_username": "alice", `+claims+"}")
@@ -153,11 +158,13 @@ func signOnJourney(c *tab, home, dir string) {
 	}
 }
 
-// markup is a name that looks like HTML. The console must show it as plain text.
+// markup is a name for objects and access keys that looks like HTML. The console must show it as
+// plain text.
 const markup = `<img src=x>"'&amp;`
 
-// workAsIAMUser renames a.svg in the open folder. It searches for the new name, and for the old
-// name at an earlier time. Then it makes a key and revokes it.
+// workAsIAMUser does the everyday work of a signed-in IAM user. It renames a.svg in the open
+// folder, which is "a;b 'c" in the bucket team. It searches for the new name, and for the old name
+// at an earlier time. Then it makes an access key and revokes it.
 func workAsIAMUser(c *tab) {
 	c.awaitNames("a.svg")
 	before := time.Now().UTC().Format(time.RFC3339Nano)
@@ -171,6 +178,8 @@ func workAsIAMUser(c *tab) {
 	c.open(fmt.Sprint(c.await("location.href"), "&at=", before))
 	c.awaitNames("a;b 'c/a.svg")
 
+	// The user may not list other users, so that page names the missing right. Own keys are
+	// allowed.
 	c.press("iam:ListUsers", "nav [href$=users]")
 	c.press("No keys yet", "nav [href$=keys]", "[value=team]")
 	c.do("make a key", chromedp.SendKeys(css("[name=label]"), markup+kb.Enter))

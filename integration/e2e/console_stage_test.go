@@ -27,15 +27,16 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-// stage wraps a real gateway, and pretends that the cluster is larger and older than a test could
-// build. The gateway still answers each request, so it decides who may see what. The stage then
-// replaces the replies about hosts and history, and enlarges the sizes in the other replies.
+// stage is an HTTP handler that wraps a real gateway, and pretends that the cluster is larger and
+// older than a test could build. The gateway still answers each request, so it decides who may see
+// what. The stage then replaces the replies about hosts and history, and enlarges the sizes in the
+// other replies.
 type stage struct {
 	*gateway.Gateway
 	scene
 }
 
-// scene describes the made-up cluster that a stage reports.
+// scene describes a made-up cluster, which the handler stage reports in place of the real one.
 type scene struct {
 	hosts int
 
@@ -45,16 +46,19 @@ type scene struct {
 	// scale multiplies the load, the space and the history. 1 gives the figures of a small company.
 	scale float64
 
-	// digits are appended to each real size and count in a reply, to make it larger.
+	// digits is a text, such as "000", that is appended to the real sizes and counts in a reply to
+	// make them larger.
 	digits string
 
 	problems []admin.Problem
 
-	// If there are notes, the second host is in maintenance.
+	// notes are remarks in the cluster's status that are no problems. If there are any, the second
+	// host is reported to be in maintenance.
 	notes []admin.Note
 }
 
-// onStage starts a store, and a console that shows the made-up cluster of a scene.
+// onStage starts a store, and a console that shows the made-up cluster s in place of the real one.
+// It returns the addresses, and the keys of the operator.
 func onStage(t *testing.T, s scene) *remote {
 	t.Helper()
 	needClients(t)
@@ -63,6 +67,8 @@ func onStage(t *testing.T, s scene) *remote {
 	store, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &config})
 	must.Succeed(t, err)
 	t.Cleanup(func() { _ = store.Close() })
+
+	// Start a second gateway for the store, to get at its handler.
 	running, err := daemon.FindRunning(config, dir)
 	must.Succeed(t, err)
 	t.Cleanup(func() { _ = running.Close() })
@@ -75,6 +81,8 @@ func onStage(t *testing.T, s scene) *remote {
 	g, err := daemon.StartGateway(env, running.Topology, accounts, l, prom.NewRegistry())
 	must.Succeed(t, err)
 	t.Cleanup(func() { _ = g.Shutdown(t.Context()) })
+
+	// The console sends its requests through a stage, which changes the gateway's replies.
 	pages := httptest.NewServer(console.New(console.Options{Gateway: stage{g.Handler().(*gateway.Gateway), s},
 		Accounts: accounts, Region: "us-east-1", Logger: running.Log,
 		Endpoint: func(*http.Request) string { return g.URL }}))
@@ -82,13 +90,17 @@ func onStage(t *testing.T, s scene) *remote {
 	return &remote{endpoint: g.URL, access: store.AccessKey, secret: store.SecretKey, console: pages.URL}
 }
 
-// sizeInReply matches the sizes and counts in the replies of S3 and of the management API.
+// sizeInReply matches the sizes and counts from 1 to 9999 in the replies of S3 and of the
+// management API.
 var sizeInReply = regexp.MustCompile(`(<(Size|Bytes|Objects|OldVersions|UploadBytes)>|` +
 	`"(bytes|totalBytes|objects|oldBytes|oldVersions|uploadBytes|done)":)[1-9]\d{0,3}\b`)
 
+// ServeHTTP lets the real gateway answer a request, and changes the reply so that it describes the
+// made-up cluster.
 func (s stage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	actual := httptest.NewRecorder()
 	s.Gateway.ServeHTTP(actual, r)
+	// Append digits to the sizes and counts. "${0}" stands for the matched text.
 	body := sizeInReply.ReplaceAll(actual.Body.Bytes(), []byte("${0}"+s.digits))
 	if staged := s.reply(r, body); staged != nil && actual.Code == http.StatusOK {
 		// Marshal cannot fail for the types of the management API.
@@ -103,8 +115,8 @@ func (s stage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body)
 }
 
-// reply returns the made-up reply to a request of the management API. It returns nil if the real
-// reply is good enough.
+// reply returns the made-up reply to a request of the management API. actual is the body of the
+// real reply. It returns nil if the real reply is good enough.
 func (s scene) reply(r *http.Request, actual []byte) any {
 	switch strings.TrimPrefix(r.URL.Path, admin.Prefix) {
 	case "/cluster":
@@ -123,16 +135,20 @@ func (s scene) reply(r *http.Request, actual []byte) any {
 	return nil
 }
 
+// scaled multiplies a figure of a small company by the scale of the made-up cluster.
 func (s scene) scaled(n float64) int64 { return int64(n * s.scale) }
 
+// host returns the id and the name of the made-up host with index i.
 func (s scene) host(i int) (id, name string) {
 	return fmt.Sprintf("%016x", i+1), fmt.Sprintf(s.hostName, i+1)
 }
 
-// isDown reports whether the scene has a problem that affects clients. In such a scene the last
-// host is silent, and the disks have damage.
+// isDown reports whether the made-up cluster has a problem that affects clients. If so, its last
+// host is reported as silent, and its disks as damaged.
 func (s scene) isDown() bool { return len(s.problems) > 0 && s.problems[0].Down }
 
+// cluster makes up the status of the cluster, as the management API returns it. The figures are
+// arbitrary, but realistic.
 func (s scene) cluster() *admin.Cluster {
 	now := time.Now()
 	part := func(bytes float64) *int64 { return new(s.scaled(bytes)) }
@@ -146,6 +162,8 @@ func (s scene) cluster() *admin.Cluster {
 	if len(s.problems) > 0 {
 		c.State = "degraded"
 	}
+
+	// Each host has a gateway, a name server and two object servers.
 	for i := range s.hosts {
 		id, name := s.host(i)
 		h := admin.Host{ID: id, Name: name, State: "active", Heartbeat: now,
@@ -165,6 +183,8 @@ func (s scene) cluster() *admin.Cluster {
 				State: h.State, Host: id, HostName: name, Uptime: 3e6, Leaving: h.Drained, Names: part(4e5)})
 		}
 	}
+
+	// A cluster that is down also has a move between its first two name servers, and damaged files.
 	if s.isDown() {
 		_, name := s.host(0)
 		file := "services/1000000000000001/pool-08.000001"
@@ -177,6 +197,7 @@ func (s scene) cluster() *admin.Cluster {
 	return c
 }
 
+// load makes up the current load of each host, and the total.
 func (s scene) load() *admin.ClusterLoad {
 	all := &admin.ClusterLoad{Time: time.Now(), Seconds: 5, Total: admin.Load{Latency: 12}}
 	for i := range s.hosts {
@@ -185,6 +206,7 @@ func (s scene) load() *admin.ClusterLoad {
 			all.Silent = []string{name + ": no answer"}
 			break
 		}
+		// The sine gives each host a somewhat different load.
 		busy := s.scale * (1 + math.Sin(float64(i)*2)/3)
 		l := admin.Load{Requests: 214 * busy, BytesIn: 11e6 * busy, BytesOut: 37e6 * busy,
 			Processors: min(0.4*busy, 128), Memory: int64(min(1.2e9*busy, 512e9))}
@@ -196,9 +218,11 @@ func (s scene) load() *admin.ClusterLoad {
 	return all
 }
 
-// history makes up a usage history with a point for each day or hour that the request asks for.
+// history makes up a usage history from the time that the request names until now. It has a point
+// for each hour if that period is shorter than eight days, and otherwise one for each day.
 func (s scene) history(r *http.Request) *admin.UsageHistory {
-	// The gateway has already checked the format of this parameter.
+	// The error needs no check. The gateway refuses an invalid time, and ServeHTTP then sends that
+	// refusal.
 	from, _ := time.Parse(time.RFC3339, r.URL.Query().Get("from"))
 	h := &admin.UsageHistory{Step: "day"}
 	step := 24 * time.Hour
@@ -207,6 +231,7 @@ func (s scene) history(r *http.Request) *admin.UsageHistory {
 		step = time.Hour
 	}
 	for at := from.Truncate(step); time.Since(at) > 0; at = at.Add(step) {
+		// The store grows exponentially, and its load rises and falls once a week.
 		days := time.Since(at).Hours() / 24
 		grown := math.Exp(-days / 90)
 		busy := 1 + math.Sin(days*2*math.Pi/7)/4
@@ -217,6 +242,8 @@ func (s scene) history(r *http.Request) *admin.UsageHistory {
 	return h
 }
 
+// backups makes up a list with one backup repository, whose last snapshot is 12 minutes old. If the
+// cluster is down, the backups are overdue, damaged and failing.
 func (s scene) backups() *admin.BackupList {
 	_, name := s.host(0)
 	last := time.Now().Add(-12 * time.Minute)
@@ -230,8 +257,9 @@ func (s scene) backups() *admin.BackupList {
 		Time: last, Verified: last.Add(-5 * time.Hour), Overdue: s.isDown(), Damaged: s.isDown(), Failing: s.isDown()}}
 }
 
-// config changes the real reply about the settings so that it needs much room. Each setting gets a
-// long value, a host that overrides it, and a host that waits for a restart.
+// config changes the management API's real reply about the settings, so that their page needs much
+// room. Each setting gets a long value, a host that overrides it, and a host that waits for a
+// restart.
 func (s scene) config(actual []byte) *admin.Config {
 	config := &admin.Config{}
 	// If actual is a refusal, it cannot be decoded. That does no harm, because ServeHTTP replaces
@@ -252,6 +280,8 @@ func (s scene) config(actual []byte) *admin.Config {
 	return config
 }
 
+// jobs makes up a list of background jobs, in which each host has a scrub that fails with a long
+// message.
 func (s scene) jobs() *admin.JobList {
 	list := &admin.JobList{Silent: s.load().Silent}
 	for i := range s.hosts {
