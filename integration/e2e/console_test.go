@@ -45,7 +45,8 @@ type tab struct {
 	problems []string
 }
 
-// openConsole signs in to the console of a store, and opens the list of buckets.
+// openConsole signs in to the console of a store, and opens the list of buckets. It changes
+// s.console to the host name that the browser uses.
 func openConsole(t *testing.T, s *remote) *tab {
 	t.Helper()
 	c := openTab(t)
@@ -108,10 +109,11 @@ func openTab(t *testing.T) *tab {
 	return c
 }
 
+// css is a CSS selector, as the actions of chromedp take it.
 type css = chromedp.CSS
 
-// do runs steps in the browser. If one fails, it ends the test with a message that begins with
-// what, and that has the text of the page.
+// do runs steps in the browser. If a step fails, do ends the test. The message then begins with the
+// description in what, and has the text of the page.
 func (c *tab) do(what string, steps ...chromedp.Action[chromedp.Void]) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.ctx, rig.Timeout)
@@ -133,7 +135,9 @@ func (c *tab) open(url string) string {
 	return text
 }
 
-// await waits until a JavaScript expression has a truthy value, and returns the value.
+// await waits until a JavaScript expression has a truthy value, and returns the value. To run a
+// statement only once, tests pass an expression that is always truthy, such as "history.back() ||
+// true".
 func (c *tab) await(expression string) any {
 	c.t.Helper()
 	value, err := chromedp.Run(c.ctx, chromedp.Poll[any](expression, chromedp.WithPollingTimeout(rig.Timeout)))
@@ -163,6 +167,7 @@ func (c *tab) checkAccessible(where string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	// Load axe-core into the page. The final 0 gives the script a result that is easy to return.
 	if _, err := chromedp.Run(c.ctx, chromedp.Evaluate[any](string(axe)+"; 0")); err != nil {
 		c.t.Fatal(err)
 	}
@@ -173,7 +178,7 @@ func (c *tab) checkAccessible(where string) {
 	}
 }
 
-// TestConsolePages opens each page in Chromium, with previews of all kinds.
+// TestConsolePages opens the main pages of the console in Chromium, with previews of all kinds.
 func TestConsolePages(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -214,6 +219,7 @@ func TestConsolePages(t *testing.T) {
 	if width := c.await("document.querySelector('.preview img').naturalWidth"); width != 64.0 {
 		t.Errorf("the image has a width of %v", width)
 	}
+	// The image's script would set the variable stolen of the page.
 	if c.await("[window.stolen || 'no']").([]any)[0] != "no" {
 		t.Error("the script of an image has changed the page")
 	}
@@ -259,9 +265,11 @@ func TestConsoleLargeUpload(t *testing.T) {
 	c := openConsole(t, s)
 	choose := chromedp.Steps(chromedp.Navigate(s.console+"/buckets/large"),
 		chromedp.SetUploadFiles(css("[data-files]"), []string{name}))
+
+	// Begin the upload, and wait until 200 MB are sent.
 	c.do("begin", choose)
 	c.await("+(document.querySelector('#uploads progress') || {}).value > 200e6")
-	// After the reload, the upload resumes where it was, and does not begin with part 1 again.
+	// Reload the page and choose the file again. The upload then resumes where it was.
 	c.do("reload", choose)
 	const listed = "[...document.querySelectorAll('#rows .name')].some((e) => e.textContent.includes('large.img'))"
 	// Wait in steps of 200 MB, so that each step has its own timeout.
@@ -271,6 +279,7 @@ func TestConsoleLargeUpload(t *testing.T) {
 	c.await(listed)
 	c.checkNoProblems("the upload")
 
+	// The stored object must have the same hash as the file.
 	want := sha256.New()
 	got := sha256.New()
 	if _, err := io.Copy(want, io.NewSectionReader(f, 0, size)); err != nil {
@@ -293,6 +302,8 @@ func TestConsoleLargeFolder(t *testing.T) {
 	const number = 100_000
 	s := onServe(t)
 	newSDK(s).makeBucket(t, "many")
+
+	// Store the empty objects logs/100000 to logs/199999.
 	var puts errgroup.Group
 	puts.SetLimit(32)
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 32}}
@@ -320,6 +331,8 @@ func TestConsoleLargeFolder(t *testing.T) {
 	if err := puts.Wait(); err != nil {
 		t.Fatal(err)
 	}
+
+	// Each scroll to the end of the page must load more rows.
 	c := openConsole(t, s)
 	const rows = "document.querySelectorAll('#rows .name').length"
 	c.open(s.console + "/buckets/many?prefix=logs/")
@@ -327,28 +340,35 @@ func TestConsoleLargeFolder(t *testing.T) {
 		c.await(fmt.Sprintf("%s >= %d", rows, shown))
 		c.await("scrollTo(0, document.body.scrollHeight) || true")
 	}
+
+	// A search first finds the names that begin with the text: 199990 to 199999.
 	c.do("find", chromedp.SendKeys(css("[name=find]"), "19999"))
 	c.await(rows + " == 10")
 	c.do("search the rest", chromedp.Click(css("#rows .more button")))
 	// The search in the rest of the folder finds one more name: 119999.
 	c.await("document.querySelector('#rows .none') && " + rows + " == 11")
+
+	// The folder is too large to be sorted at once, and the page must say so.
 	c.open(s.console + "/buckets/many?prefix=logs/&sort=-time")
 	c.awaitText("#listing .problem", "only the first batch")
 	c.checkUsable("a batch")
 	c.checkNoProblems("the folder")
 
+	// Rename the folder, and press Stop while its objects are being moved. Both folders must then
+	// have objects.
 	c.open(s.console + "/buckets/many")
 	c.do("stop a move", chromedp.Click(css("#rows [data-move]")), chromedp.KeyEvent("moved"+kb.Enter))
 	c.await("document.querySelector('#stop')?.dispatchEvent(new PointerEvent('pointerdown', {bubbles: true}))")
 	c.awaitNames("logs moved")
 
+	// Delete the folder, and leave the progress page. That must stop the deletion.
 	c.open(s.console + "/buckets/many")
 	c.await("document.addEventListener('hx:abort', () => { window.stopped = true }) || true")
 	c.do("delete it", chromedp.Click(css("#rows input")), chromedp.Click(css(".bulk button")))
 	c.awaitText("h1", "Delete ")
 	c.click(".empty button.danger")
-	// The page is replaced after each batch of deletions, so the same script must find the link and
-	// click it.
+	// The progress page is replaced after each batch of deletions, so one script must both find the
+	// link to the buckets and click it.
 	c.await("document.querySelector('[data-work]') && " +
 		"(document.querySelector('.side [href$=buckets]').click() || true)")
 	c.await("document.querySelector('h1').textContent == 'Buckets' && window.stopped")
@@ -372,6 +392,8 @@ func TestConsoleBack(t *testing.T) {
 	c.open(s.console + "/buckets/back")
 	c.do("delete", chromedp.Click(css("#rows .name a")), chromedp.Click(css(".tools .danger")),
 		chromedp.WaitVisible(css(".drophint")))
+
+	// The first step back leads to the page of the deleted object, and the second to its bucket.
 	c.await("history.back() || true")
 	c.await("document.querySelector('h1').textContent == 'This object does not exist'")
 	c.await("history.back() || true")
@@ -387,6 +409,8 @@ func TestConsoleForms(t *testing.T) {
 	newSDK(s).makeBucket(t, "taken")
 	c := openConsole(t, s)
 	const name = "#new-bucket [name=name]"
+	// create submits the form. The form must show a refusal that contains message, and must still
+	// have the typed name.
 	create := func(message string) {
 		t.Helper()
 		c.do(message, chromedp.Click(css("#new-bucket button.primary")))
@@ -398,12 +422,16 @@ func TestConsoleForms(t *testing.T) {
 	}
 	c.do("type a name", chromedp.Click(css("[data-open=new-bucket]")), chromedp.SendKeys(css(name), "taken"))
 	create("There is already a bucket taken")
+
+	// Pretend that the page was made for another user than the one who is signed in.
 	c.await("document.querySelector('[data-visitor]').dataset.visitor = 'another'")
 	create("You are now signed in as admin@ostor.local")
-	// Sign out behind the page's back, as another tab would do.
+
+	// Sign out without the page's knowledge, as another tab would do.
 	c.await("fetch('/logout', {method: 'POST'}).then(() => true)")
 	create("You are signed out")
 
+	// Closing the dialog must give the focus back to the button that has opened it.
 	c.do("close with the keyboard", chromedp.KeyEvent(kb.Escape))
 	c.await("document.activeElement.dataset.open == 'new-bucket'")
 }
@@ -414,6 +442,8 @@ func TestConsoleOnPhone(t *testing.T) {
 	s := onServe(t)
 	newSDK(s).makeBucket(t, "phone")
 	c := openConsole(t, s)
+
+	// Store an object with a very long name.
 	url := s.endpoint + "/phone/" + strings.Repeat("x", 1000)
 	r, err := http.NewRequestWithContext(t.Context(), "PUT", url, strings.NewReader("text"))
 	if err != nil {
@@ -437,6 +467,8 @@ func TestConsoleOnPhone(t *testing.T) {
 		}
 		c.checkAccessible(path)
 	}
+
+	// The long name must be shortened, and not wrapped into many lines.
 	c.open(s.console + "/buckets/phone")
 	if height := c.await("document.querySelector('#rows tr').offsetHeight").(float64); height > 100 {
 		t.Errorf("the row of a long name has a height of %v", height)
@@ -460,6 +492,8 @@ func TestConsoleUploadOverRestart(t *testing.T) {
 	c.do("begin", chromedp.Navigate(s.console+"/buckets/restart"),
 		chromedp.SetUploadFiles(css("[data-files]"), []string{name}))
 	c.await("+(document.querySelector('#uploads progress') || {}).value > 50e6")
+
+	// Stop the server after the first 50 MB. The upload must wait, and complete after the restart.
 	if err := s.store.Server.Process.Stop(syscall.SIGTERM, rig.Timeout); errors.Is(err, harness.ErrStuck) {
 		t.Error(err)
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// choose clicks the button with the given text in the list of uploads.
+// choose clicks the button with the given text in the list of uploads. A CSS selector cannot match
+// a text, so it first gives that button the id "chosen".
 func (c *tab) choose(text string) {
 	c.t.Helper()
 	c.await(fmt.Sprintf(`(() => {
@@ -43,7 +44,8 @@ func (c *tab) upload(size int64, names ...string) {
 }
 
 // pauseUploads makes the browser delay the requests of uploads, until the test calls the JavaScript
-// function release. The JavaScript map held has the delayed requests.
+// function release. Meanwhile the JavaScript variable held has the delayed requests, so that a test
+// can wait for their number.
 func (c *tab) pauseUploads() {
 	c.t.Helper()
 	c.await(`(() => {
@@ -64,6 +66,7 @@ func (c *tab) pauseUploads() {
 // replace an object, and the buttons that cancel uploads. The user may only write to one folder.
 func TestConsoleUploadQuestions(t *testing.T) {
 	t.Parallel()
+	// The console uploads a file of this size in parts.
 	const large = 17 << 20
 	s := onServe(t).customer(t, "ada@example.com")
 	newSDK(s).makeBucket(t, "photos")
@@ -73,6 +76,8 @@ func TestConsoleUploadQuestions(t *testing.T) {
 		"Resource":"arn:aws:s3:::photos/inbox/*"}]}`)
 	keys := strings.Fields(s.aws(t, "iam", "create-access-key", "--user-name", "ann", "--output", "text", "--query",
 		"AccessKey.[AccessKeyId,SecretAccessKey]"))
+	// stored checks the objects in the bucket. want has the name and the size of each, separated by
+	// spaces.
 	stored := func(want string) {
 		t.Helper()
 		got := s.aws(t, "s3api", "list-objects-v2", "--bucket", "photos", "--output", "text", "--query",
@@ -82,6 +87,8 @@ func TestConsoleUploadQuestions(t *testing.T) {
 			t.Errorf("the bucket has %q, want %q", got, want)
 		}
 	}
+
+	// Sign in as the user, and go to the only folder to which the user may write.
 	c := openTab(t)
 	c.signIn(s.console, &remote{access: keys[0], secret: keys[1]})
 	c.checkUsable("own folders")
@@ -91,7 +98,9 @@ func TestConsoleUploadQuestions(t *testing.T) {
 	c.click("#rows .name a")
 	c.awaitText("main", "You may upload to it")
 
-	// Upload files whose names are already taken, and give each possible answer.
+	// Upload files whose names are already taken, and answer with Skip, Replace all and Skip all.
+	// The size of the files differs in each upload, and so shows which upload has written an
+	// object.
 	c.upload(1, "a", "b", "c")
 	c.awaitText("#uploads", "3 files uploaded")
 	c.upload(2, "a")
@@ -108,8 +117,9 @@ func TestConsoleUploadQuestions(t *testing.T) {
 	c.awaitText("#uploads", "0 uploaded, 2 skipped")
 	stored("a 1 b 3 c 3 d 3")
 
-	// Somebody else creates an object of the same name while the parts are being uploaded.
-	// Meanwhile the user has gone to another page. The console must still ask.
+	// Somebody else creates an object of the same name while the parts of a file are being
+	// uploaded. Meanwhile the user has gone to another page. The console must still ask whether to
+	// replace the object.
 	for _, answer := range []struct{ button, key, result string }{
 		{"Skip", "e", "1 skipped"}, {"Replace", "f", "f uploaded"},
 	} {

@@ -36,8 +36,8 @@ func TestConsoleWays(t *testing.T) {
 	plain, secure := startProxy(t, s.endpoint, s.console)
 	c := openTab(t)
 	for _, way := range []struct {
-		name, home string
-		warns      bool // whether the console warns that share links need --public-url
+		name, home string // home is the URL of the console's first page
+		warns      bool   // whether the console warns that share links need --public-url
 	}{
 		{"another name", "http://nas.test:" + portOf(s.console) + "/", false},
 		{"mapped port", "http://mapped.test:" + forwardPort(t, "127.0.0.1", s.console) + "/", true},
@@ -50,6 +50,9 @@ func TestConsoleWays(t *testing.T) {
 	} {
 		t.Run(way.name, func(t *testing.T) {
 			c.t = t
+
+			// Sign in, follow some links, make a folder named "..", and upload and view a file in
+			// it.
 			c.signIn(strings.TrimSuffix(way.home, "/"), s)
 			c.click("#to-space")
 			c.await("document.querySelector('#space')")
@@ -64,6 +67,8 @@ func TestConsoleWays(t *testing.T) {
 			c.await("document.querySelector('.preview img')?.naturalWidth == 64")
 			c.awaitFile("document.querySelector('.tools a.primary').href", drawing)
 
+			// Make a share link. Wait until the page has tested whether it can reach the S3 address
+			// that the console has guessed.
 			c.click("[data-open=share]")
 			c.click("#share .primary")
 			c.await("document.querySelector('#link input') && !document.querySelector('[data-probe]')")
@@ -73,6 +78,7 @@ func TestConsoleWays(t *testing.T) {
 			}
 			link := c.await("document.querySelector('#link input').value").(string)
 
+			// Signing out must lead to the login page at the same address.
 			c.click("#share [data-close]")
 			c.await("history.back() || true")
 			c.do("sign out", chromedp.WaitVisible(css("[data-drop]")), chromedp.Click(css(".who button")),
@@ -81,6 +87,8 @@ func TestConsoleWays(t *testing.T) {
 				t.Errorf("the journey ends at %v", at)
 			}
 			c.checkNoProblems(way.name)
+
+			// If the console has not warned, the share link must work.
 			if !way.warns {
 				other := c.newTab()
 				other.do("follow the link", chromedp.Navigate(link))
@@ -88,6 +96,9 @@ func TestConsoleWays(t *testing.T) {
 			}
 		})
 	}
+
+	// If S3 has the same origin as the console, pages in buckets could use the session. The login
+	// page must then warn, and must not let anybody sign in.
 	c.t = t
 	c.do("S3 on the same origin", chromedp.Navigate("http://shared.test:"+plain+"/console/"),
 		chromedp.WaitVisible(css("[data-shared-origin]")), chromedp.WaitReady(css(".login button:disabled")))
@@ -106,6 +117,7 @@ func (c *tab) click(selector string) {
 func (c *tab) newTab() *tab {
 	ctx, cancel := chromedp.NewContext(c.ctx)
 	c.t.Cleanup(cancel)
+	// chromedp opens the tab with its first call, even if that has no actions.
 	if err := chromedp.Do(ctx); err != nil {
 		c.t.Fatal(err)
 	}
@@ -160,7 +172,8 @@ func (c *tab) saveFilesIn(dir string) {
 	}
 }
 
-// awaitSaved evaluates an expression, and waits until the browser has saved a file.
+// awaitSaved evaluates a JavaScript expression that starts a download, and waits until the browser
+// has saved the file.
 func (c *tab) awaitSaved(expression string) {
 	c.t.Helper()
 	ctx, done := context.WithTimeout(c.ctx, rig.Timeout)
@@ -174,6 +187,8 @@ func (c *tab) awaitSaved(expression string) {
 	}
 	c.await(expression)
 	<-ctx.Done()
+	// The listener cancels ctx when the download is complete. After a timeout, ctx has another
+	// error.
 	if !errors.Is(ctx.Err(), context.Canceled) {
 		c.t.Fatalf("%s: the browser has saved nothing", expression)
 	}

@@ -36,6 +36,7 @@ func TestUsageForABill(t *testing.T) {
 	r.Follow("administration.md", "Create an account for a customer")
 	r.Follow("administration.md", "Add a user for one bucket")
 
+	// Record the usage as a gateway would do three minutes after the next full hour.
 	c := daemon.Defaults()
 	c.Run = s.store.RunDir
 	c.Log = "error"
@@ -46,6 +47,8 @@ func TestUsageForABill(t *testing.T) {
 	must.Succeed(t, daemon.NewRecorder(env, running.Topology, "test", afterTheHour).Record(t.Context()))
 	must.Succeed(t, running.Close())
 
+	// Replace the page's dates with a period around today. The columns of figures may differ from
+	// the page, but must count the one object that the earlier sections have stored.
 	day := func(n int) string { return time.Now().UTC().AddDate(0, 0, n).Format(time.DateOnly) }
 	printed := r.Fill("--from 2027-01-01 --to 2027-02-01", "--from "+day(-20)+" --to "+day(10)).
 		Vary(`\d+ B \d+ \d+ \d+ B [\d.]+ k?B`).Follow("administration.md", "Get the usage for a bill")
@@ -83,6 +86,9 @@ func TestClientTerraformIAM(t *testing.T) {
 	const flags = " -no-color -input=false -parallelism=40"
 	const apply, plan = "tofu apply -auto-approve" + flags, "tofu plan -detailed-exitcode" + flags
 	const aws = "aws --region us-east-1 --endpoint-url $AWS_ENDPOINT_URL "
+
+	// With second=true, the configuration has other names, tags and policies. The new key may write
+	// to one folder, and not beside it. After the destroy, the last command must count no entities.
 	pageCommands{
 		commands: []string{
 			apply + " -var second=false\n",

@@ -18,10 +18,9 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestCyberduckPage stands in for Cyberduck, which our package sources lack. It connects as the
-// profile in docs/clients/cyberduck.md says, and sends the kinds of requests that Cyberduck's
-// source has for browsing, uploading and renaming. In these requests, a slash follows the name of
-// the bucket.
+// TestCyberduckPage imitates Cyberduck, which the tests cannot install. It connects as the profile
+// in docs/clients/cyberduck.md says, and sends the kinds of requests that Cyberduck's source has
+// for browsing, uploading and renaming. As in Cyberduck, the path of a bucket ends with a slash.
 func TestCyberduckPage(t *testing.T) {
 	t.Parallel()
 	profile := cyberduckProfile(t)
@@ -82,6 +81,8 @@ func TestCyberduckPage(t *testing.T) {
 	send("PUT /duck/dir/b?acl", acl[0], "^$")
 	send("DELETE /duck/dir/a", "", "^$")
 	send("GET /duck/dir/b", "", "^ack$", "Range: bytes=2-")
+
+	// The bucket has versioning, so the old name must still have its version.
 	_, old := send("GET /duck/?encoding-type=url&prefix=dir%2F&delimiter=%2F&versions", "",
 		"<Version><Key>dir/a</Key><VersionId>(.*?)<")
 	send("GET /duck/dir/a?versionId="+old[1], "", "^quack$")
@@ -98,7 +99,10 @@ func cyberduckProfile(t *testing.T) map[string]string {
 		Values     []string `xml:"dict>string"`
 		Properties []string `xml:"dict>array>string"`
 	}
-	must.Succeed(t, xml.Unmarshal(fences.FindSubmatch(page)[2], &plist))
+	// The profile is the first code block of the page. In it, each key has a string as its value,
+	// except for the last key, Properties, which has an array.
+	const codeGroup = 2
+	must.Succeed(t, xml.Unmarshal(fences.FindSubmatch(page)[codeGroup], &plist))
 	if len(plist.Keys) != len(plist.Values)+1 || plist.Keys[len(plist.Values)] != "Properties" {
 		t.Fatalf("want a string for each key, and then Properties: %+v", plist)
 	}

@@ -19,8 +19,8 @@ import (
 	"ostor/integration/conform"
 )
 
-// questions maps what people search for to the page that has the answer. That page must be among
-// the first five results of the search.
+// questions maps what people type into the search field of the documentation to the page that has
+// the answer. That page must be among the first five results.
 var questions = map[string]string{
 	"how do I delete a user":         "administration.html",
 	"make an access key":             "administration.html",
@@ -46,6 +46,8 @@ var questions = map[string]string{
 func TestDocumentation(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
+
+	// Upload the site to a public bucket that is a website.
 	c := newSDK(s).c
 	bucket := ptr("docs")
 	if _, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: bucket,
@@ -74,6 +76,7 @@ func TestDocumentation(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	// The pages must be accessible, and the search must answer each question.
 	_, port, _ := strings.Cut(s.host(t), ":")
 	home := "http://docs." + conform.WebsiteDomain + ":" + port + "/"
 	b := openTab(t)
@@ -88,6 +91,7 @@ func TestDocumentation(t *testing.T) {
 	}
 	b.checkNoProblems("the documentation")
 
+	// The search must also work in a local copy, without a web server.
 	local, err := filepath.Abs("../../dist/site/index.html")
 	if err != nil {
 		t.Fatal(err)
@@ -103,6 +107,8 @@ func TestDocumentation(t *testing.T) {
 // result.
 func (c *tab) search(question string) (pages []string) {
 	c.t.Helper()
+	// await runs this script again and again. The first run types the question, and the later runs
+	// look for results.
 	found := c.await(fmt.Sprintf(`(() => {
 		const input = document.querySelector("input[type=search]");
 		const results = document.querySelector(".results");

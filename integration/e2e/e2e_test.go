@@ -19,6 +19,7 @@ import (
 	"ostor/integration/internal/rig"
 )
 
+// TestMain runs the tests, and removes the programs that they have built.
 func TestMain(m *testing.M) { rig.Main(m, 0) }
 
 // needClients skips the test unless `make e2e` or a similar target runs it.
@@ -36,10 +37,11 @@ func programs(t *testing.T) rig.Programs {
 	return rig.TodayWithFUSE(t)
 }
 
-// domains are the domains of the gateways. Clients can also use the address.
+// domains are the flags that give a gateway its domains for S3 and for websites. Clients can still
+// use its IP address.
 var domains = []string{"--domain", "s3.localhost", "--website-domain", conform.WebsiteDomain}
 
-// onServe starts a store in the simplest wiring: `ostor serve` on a local directory.
+// onServe starts a store in the simplest way: as one process, `ostor serve`, on a local directory.
 func onServe(t *testing.T) *remote {
 	t.Helper()
 	return serve(t, domains...)

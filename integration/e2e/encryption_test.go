@@ -45,6 +45,7 @@ func TestEncryption(t *testing.T) {
 	t.Parallel()
 	flags, cert := encryptionFlags(t)
 	s := serve(t, flags...)
+	// This is the customer's key for SSE-C. It must have 32 bytes.
 	customer := strings.Repeat("0123456789abcdef", 2)
 	keyFile := filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(keyFile, []byte(customer), 0o600); err != nil {
@@ -61,6 +62,8 @@ func TestEncryption(t *testing.T) {
 		return out
 	}
 	sure(cli("s3", "mb", "s3://box"))
+
+	// Make a small and a large file. Both repeat a text that the test searches for at the end.
 	const marker = "content that nobody may see in the files "
 	dir := t.TempDir()
 	files := map[string]string{}
@@ -71,6 +74,7 @@ func TestEncryption(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// same checks that the downloaded file at the path got equals the original, "small" or "large".
 	same := func(name, got string) {
 		t.Helper()
 		want, err := os.ReadFile(files[name])
@@ -91,6 +95,7 @@ func TestEncryption(t *testing.T) {
 			back := t.TempDir()
 			sure(cli(append([]string{"s3", "cp", "--only-show-errors", "--recursive", dir, at}, options...)...))
 			get := []string{"s3", "cp", "--only-show-errors", "--recursive", at, back}
+			// An object with a customer's key must be readable only with that key.
 			if kind == "customer" {
 				if out, err := cli(get...); err == nil || strings.Count(out, "download failed") != len(files) {
 					t.Errorf("%s was read without its key: %s", at, out)

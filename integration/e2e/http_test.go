@@ -44,8 +44,8 @@ func (s *remote) want(t *testing.T, wantStatus, wantBody string, args ...string)
 	}
 }
 
-// forms uploads files with HTML forms (POST Object). It signs their policies with signature
-// versions 2 and 4.
+// forms uploads files with HTML forms (POST Object), and checks which forms are accepted. It signs
+// their policies with signature versions 2 and 4.
 func forms(t *testing.T, s *remote) {
 	c := newSDK(s)
 	c.makeBucket(t, "forms")
@@ -61,6 +61,8 @@ func forms(t *testing.T, s *remote) {
 	day := now.Format("20060102")
 	stamp := now.Format("20060102T150405Z")
 	credential := s.access + "/" + day + "/us-east-1/s3/aws4_request"
+	// policy returns a policy that allows 1 to 100 bytes below "up/". conditions has further
+	// conditions, each with a comma before it.
 	policy := func(expires time.Duration, conditions string) string {
 		return base64.StdEncoding.EncodeToString([]byte(fmt.Sprintf(`{"expiration":%q,"conditions":[`+
 			`{"bucket":"forms"},["starts-with","$key","up/"],["content-length-range",1,100]%s]}`,
@@ -84,6 +86,8 @@ func forms(t *testing.T, s *remote) {
 		return []string{"AWSAccessKeyId=" + s.access, "policy=" + p,
 			"signature=" + base64.StdEncoding.EncodeToString(h.Sum(nil))}
 	}
+	// post sends a form with a file and some fields. The reply must have the given status, and must
+	// contain the text body.
 	post := func(status, body, file string, fields ...string) {
 		t.Helper()
 		var args []string
@@ -170,6 +174,8 @@ func signedURLs(t *testing.T, s *remote) {
 		}
 		return u.String(), nil
 	}
+
+	// Upload the object through the URL of each SDK.
 	awsPut, err := aws.PresignPutObject(t.Context(), &awss3.PutObjectInput{Bucket: ptr(bucket), Key: ptr(key)})
 	if err != nil {
 		t.Fatal(err)
@@ -182,6 +188,8 @@ func signedURLs(t *testing.T, s *remote) {
 		t.Log(name)
 		s.want(t, "200", "", "-T", src, put)
 	}
+
+	// Download the object, whole and in part, through the URL of each SDK and tool.
 	awsGet, err := aws.PresignGetObject(t.Context(), &awss3.GetObjectInput{Bucket: ptr(bucket), Key: ptr(key)})
 	if err != nil {
 		t.Fatal(err)
@@ -204,16 +212,18 @@ func signedURLs(t *testing.T, s *remote) {
 		}
 		u.Path += "x"
 		u.RawPath = ""
-		// The signature is valid for only one key and one method. The reply must not reveal whether
-		// the other key exists.
+		// The signature is valid for only one object key and one method. The URL u names another
+		// key, and the reply must not reveal whether that key exists.
 		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", u.String())
 		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", "-X", "DELETE", get)
 		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", "-T", src, get)
 	}
+
+	// Without a signature, the bucket refuses the request.
 	s.want(t, "403", "<Code>AccessDenied</Code>", s.endpoint+"/"+bucket+"/x")
 }
 
-// openBucket reads a public bucket as a browser does.
+// openBucket makes a bucket and some of its objects public, and reads them as a browser does.
 func openBucket(t *testing.T, s *remote) {
 	c := newSDK(s)
 	c.makeBucket(t, "open")
@@ -233,16 +243,20 @@ func openBucket(t *testing.T, s *remote) {
 	browser := []string{"-A", "Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0", "-H",
 		"Accept: text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8", "-H", "Accept-Language: de,en;q=0.5",
 		"--compressed"}
+	// get sends a request with a browser's headers, and with more arguments for curl. The reply
+	// must have the given status, and must contain the text body.
 	get := func(status, body, url string, more ...string) {
 		t.Helper()
 		s.want(t, status, body, append(append(append([]string{}, browser...), more...), url)...)
 	}
+
+	// The listing must be refused until the bucket itself is public.
 	get("403", "AccessDenied", base+"/")
 	if _, err := c.c.PutBucketAcl(t.Context(), &awss3.PutBucketAclInput{Bucket: ptr("open"),
 		ACL: types.BucketCannedACLPublicRead}); err != nil {
 		t.Fatal(err)
 	}
-	// Gateways may cache the old state for up to five seconds.
+	// A gateway may cache the bucket's old ACL for up to five seconds.
 	rig.Wait.Until(t, "the public listing", func() bool {
 		status, _ := s.curl(t, base+"/")
 		return status == "200"

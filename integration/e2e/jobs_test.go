@@ -28,7 +28,8 @@ func (s *remote) jobs(flags ...string) (string, int) {
 	return string(out), harness.ExitCode(err)
 }
 
-// awaitJobs waits until ostor-ctl jobs ends with an exit code, and returns its list.
+// awaitJobs repeats ostor-ctl jobs until its exit code is code, and returns the jobs that it lists.
+// The exit code is 0 if all is well, and 1 if a job is failing.
 func (s *remote) awaitJobs(t *testing.T, code int, flags ...string) (list daemon.JobList) {
 	t.Helper()
 	rig.Wait.For(t, "the jobs", func() error {
@@ -66,12 +67,14 @@ func TestFailingJob(t *testing.T) {
 	address := harness.FreeAddress(t)
 	s := serve(t, "--audit-webhook", hook.URL+"/?key=hush",
 		"--metrics", address)
-	s.awaitJobs(t, 0)
+	const allWell, someFailing = 0, 1 // the exit codes of ostor-ctl jobs
+	s.awaitJobs(t, allWell)
 
+	// Create a user. That makes an audit entry, which the webhook refuses.
 	api := s.endpoint + "/-/admin/v1"
 	sendOK(t, harness.Request{Method: "POST", URL: api + "/users", Keys: s.keys(), SignBody: true,
 		Header: []string{"Content-Type: application/json"}, Body: `{"email":"ann@example.com"}`})
-	failing := s.awaitJobs(t, 1, "--failing").Jobs
+	failing := s.awaitJobs(t, someFailing, "--failing").Jobs
 	if len(failing) != 1 || failing[0].Name != "audit-webhook" || failing[0].Service.Type() != cluster.TypeGateway {
 		t.Fatalf("failing jobs: %+v", failing)
 	}
@@ -88,8 +91,9 @@ func TestFailingJob(t *testing.T) {
 		}
 	}
 
+	// When the webhook works, the job must recover, but must still show its last error.
 	works.Store(true)
-	all := s.awaitJobs(t, 0).Jobs
+	all := s.awaitJobs(t, allWell).Jobs
 	j := all[slices.IndexFunc(all, func(j daemon.Job) bool { return j.Name == "audit-webhook" })]
 	if j.State == worker.StateFailing || j.Progress.Done == 0 {
 		t.Errorf("the job has not recovered: %+v", j)
@@ -99,9 +103,9 @@ func TestFailingJob(t *testing.T) {
 	}
 }
 
-// TestFailingTargets removes the targets of event notifications and of replication. The jobs for
-// these do not return an error then, because the changes just wait in their queues. The jobs must
-// still be reported as failing.
+// TestFailingTargets stops the webhook that gets event notifications, and deletes the destination
+// bucket of a replication. The background jobs for these do not return an error then, because the
+// changes just wait in their queues. The jobs must still be reported as failing.
 func TestFailingTargets(t *testing.T) {
 	t.Parallel()
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
@@ -121,6 +125,8 @@ func TestFailingTargets(t *testing.T) {
 		"<Event>s3:ObjectCreated:*</Event></QueueConfiguration></NotificationConfiguration>")
 	put("/source?replication", "<ReplicationConfiguration><Role>role</Role><Rule><Status>Enabled</Status><Prefix/>"+
 		"<Destination><Bucket>arn:aws:s3:::copy</Bucket></Destination></Rule></ReplicationConfiguration>")
+
+	// Take both targets away, and write an object that each of them should get.
 	hook.Close()
 	sendOK(t, harness.Request{Method: "DELETE", URL: s.endpoint + "/copy", Keys: s.keys()})
 	put("/source/key", "text")
@@ -139,10 +145,13 @@ func TestJobsOfAgent(t *testing.T) {
 	t.Parallel()
 	s, address, _ := onAgent(t)
 	rig.Wait.For(t, "the jobs of all processes", func() (err error) {
-		all := s.awaitJobs(t, 0).Jobs
+		const allWell = 0 // the exit code if no job is failing
+		all := s.awaitJobs(t, allWell).Jobs
+		// The agent's own jobs belong to no service.
+		const noService cluster.ServiceType = 0
 		for name, owner := range map[string]cluster.ServiceType{"garbage": cluster.TypeName,
 			"lifecycle": cluster.TypeName, "scrub": cluster.TypeObject, "growth": cluster.TypeObject,
-			"replication": cluster.TypeGateway, "inventory": cluster.TypeGateway, "configuration-relay": 0} {
+			"replication": cluster.TypeGateway, "inventory": cluster.TypeGateway, "configuration-relay": noService} {
 			wanted := func(j daemon.Job) bool { return j.Name == name && j.Service.Type() == owner }
 			if !slices.ContainsFunc(all, wanted) {
 				err = errors.Join(err, fmt.Errorf("no job %s", name))
@@ -150,6 +159,8 @@ func TestJobsOfAgent(t *testing.T) {
 		}
 		return err
 	})
+
+	// onAgent protects the metrics with the token "secret".
 	metrics := sendOK(t, harness.Request{Method: "GET", URL: "http://" + address + "/metrics?agent",
 		Header: []string{"Authorization: Bearer secret"}})
 	if !strings.Contains(metrics, `ostor_job_rounds_total{name="garbage"`) || strings.Contains(metrics, "job_details") {

@@ -32,18 +32,24 @@ type kubernetes struct {
 }
 
 const (
-	// Nobody can reach this address, just as the issuer of a real cluster cannot be reached from
-	// outside.
+	// kubernetesIssuer is the issuer in the API server's tokens. Nobody can reach this address,
+	// just as the issuer of a real cluster cannot be reached from outside.
 	kubernetesIssuer = "https://kubernetes.invalid"
-	kubernetesAdmin  = "token-of-the-administrator"
+
+	// kubernetesAdmin is the bearer token with which the test manages the API server.
+	kubernetesAdmin = "token-of-the-administrator"
 )
 
+// startKubernetes starts etcd and an API server that issues tokens for service accounts, and waits
+// until the API server is ready. It skips the test if these programs are not installed.
 func startKubernetes(t *testing.T) *kubernetes {
 	t.Helper()
 	bin := os.Getenv("OSTOR_KUBERNETES")
 	if bin == "" {
 		t.Skip("needs the API server of Kubernetes: run `make kubernetes`")
 	}
+
+	// The API server signs its tokens with this key.
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -81,8 +87,8 @@ func startKubernetes(t *testing.T) *kubernetes {
 // the text of the error, and reports whether the request has succeeded.
 func (k *kubernetes) ask(method, path, body string) (reply string, ok bool) {
 	roots := x509.NewCertPool()
-	// The server writes this file when it starts. Until then the request fails, and the caller
-	// retries.
+	// The API server writes its certificate file when it starts. Until then this read and the
+	// request fail, and the caller retries.
 	certificates, _ := os.ReadFile(k.ca)
 	roots.AppendCertsFromPEM(certificates)
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true,
@@ -101,11 +107,12 @@ func (k *kubernetes) ask(method, path, body string) (reply string, ok bool) {
 	return string(b), err == nil && resp.StatusCode < 300
 }
 
-// token creates a service account unless it exists, and returns a token for the account. audiences
-// is a JSON array.
+// token creates a service account of Kubernetes unless it exists, and returns a token for the
+// account. audiences is a JSON array.
 func (k *kubernetes) token(account, audiences string) string {
 	k.t.Helper()
 	const accounts = "/api/v1/namespaces/kube-public/serviceaccounts"
+	// The result is ignored, because the request fails if the account exists already.
 	k.ask("POST", accounts, `{"metadata":{"name":"`+account+`"}}`)
 	reply, ok := k.ask("POST", accounts+"/"+account+"/token", `{"spec":{"audiences":`+audiences+`}}`)
 	var made struct{ Status struct{ Token string } }
@@ -129,11 +136,17 @@ func secretFile(t *testing.T, content string) string {
 func TestKubernetes(t *testing.T) {
 	k := startKubernetes(t)
 	flags := []string{"--oidc-issuer", kubernetesIssuer, "--oidc-url", k.url, "--oidc-ca", k.ca}
+	// ostor needs a token of its own to ask the API server for its public keys.
 	own := secretFile(t, k.token("ostor", "[]"))
 	s := serve(t, append(flags, "--oidc-token", own)...)
 	s.store.CreateUser("shop@example.com")
+
+	// Trust the tokens of the service account "shop" for the audience "ostor". The second word of
+	// the command's output is the ARN of the role that they may assume.
 	role := strings.Fields(s.store.Run("ostor-s3-admin", "add-trust", "-e", "shop@example.com",
 		"--issuer", kubernetesIssuer, "--audience", "ostor", "--claim", "kubernetes.io.serviceaccount.name=shop"))[1]
+
+	// want is the expected error code, or empty if the exchange must succeed.
 	for _, tc := range []struct{ endpoint, account, audiences, want string }{
 		{s.endpoint, "shop", `["ostor"]`, ""},
 		{s.endpoint, "shop", `[]`, "InvalidIdentityToken"},

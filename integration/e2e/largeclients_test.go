@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// installed returns the directory of a client that `make clients` has installed, from an
-// environment variable. It skips the test if the variable is not set.
+// installed returns the value of an environment variable, which names the directory of a client
+// that `make clients` has installed. It skips the test if the variable is not set.
 func installed(t *testing.T, variable string) string {
 	t.Helper()
 	dir := os.Getenv(variable)
@@ -23,8 +23,8 @@ func installed(t *testing.T, variable string) string {
 	return dir
 }
 
-// offline returns environment variables that make sure that a client stays on this host. They send
-// all other requests to a proxy, which fails the test.
+// offline returns environment variables that keep a client from reaching other hosts. They send
+// each request that is not for 127.0.0.1 to a proxy, which fails the test.
 func offline(t *testing.T) []string {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("a client wants to leave this host: %s %s", r.Method, r.Host)
@@ -44,6 +44,8 @@ func withTofu(t *testing.T, home string) []string {
 	if err != nil || len(found) != 1 {
 		t.Fatalf("want one AWS provider in %s/../plugins, got %q, %v", bin, found, err)
 	}
+
+	// Make a local mirror of providers, with the layout REGISTRY/hashicorp/aws/VERSION/PLATFORM.
 	provider := found[0]
 	mirror := t.TempDir()
 	version := filepath.Join(mirror, "registry.opentofu.org/hashicorp/aws", filepath.Base(filepath.Dir(provider)))
@@ -51,8 +53,8 @@ func withTofu(t *testing.T, home string) []string {
 	if err := errors.Join(os.MkdirAll(version, 0o700), os.Symlink(provider, platform)); err != nil {
 		t.Fatal(err)
 	}
-	// `tofu init` needs the mirror. The override saves time: without it, every other command would
-	// first hash the provider, which has more than a gigabyte.
+	// `tofu init` needs the filesystem_mirror. The dev_overrides save time: without them, every
+	// other command would first hash the provider, which has more than a gigabyte.
 	writeClientFile(t, filepath.Join(home, ".tofurc"), fmt.Sprintf(`provider_installation {
   dev_overrides { "hashicorp/aws" = %q }
   filesystem_mirror { path = %q }
@@ -63,7 +65,8 @@ func withTofu(t *testing.T, home string) []string {
 }
 
 // withNPM lets npm install the package versions that the Makefile has chosen, offline from npm's
-// cache.
+// cache. It copies the package files into the directory home, and returns the environment variables
+// for npm.
 func withNPM(t *testing.T, home string) []string {
 	t.Helper()
 	dir := installed(t, "OSTOR_NPM")
@@ -78,7 +81,8 @@ func withNPM(t *testing.T, home string) []string {
 		"npm_config_update_notifier=false")
 }
 
-// withArrow selects the Python that has pyarrow and deltalake.
+// withArrow returns the environment variables that select the Python which has pyarrow and
+// deltalake.
 func withArrow(t *testing.T, _ string) []string {
 	t.Helper()
 	bin := installed(t, "OSTOR_ARROW")

@@ -49,6 +49,8 @@ func TestMemory(t *testing.T) {
 				return err
 			})
 			up := time.Since(begin)
+
+			// Download at most two of the objects, and compare their checksums.
 			parallel(t, min(tc.uploads, 2), func(i int) error {
 				out, err := c.c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: ptr("big"),
 					Key: ptr(fmt.Sprintf("o%d", i))})
@@ -82,7 +84,8 @@ func TestMemory(t *testing.T) {
 
 func ptr[T any](v T) *T { return &v }
 
-// parallel calls f(0) to f(n-1) concurrently, and ends the test if it has failed afterwards.
+// parallel calls f(0) to f(n-1) concurrently, and waits for all calls. If one returns an error, or
+// if the test has failed otherwise, it then ends the test.
 func parallel(t *testing.T, n int, f func(i int) error) {
 	t.Helper()
 	var wg sync.WaitGroup
@@ -99,8 +102,8 @@ func parallel(t *testing.T, n int, f func(i int) error) {
 	}
 }
 
-// putStream uploads size pseudo-random bytes through a presigned URL, without keeping them in
-// memory. It returns their CRC32C.
+// putStream uploads size pseudo-random bytes to the bucket "big" through a presigned URL, without
+// keeping them in memory. It returns their CRC32C.
 func putStream(t *testing.T, c sdk, key string, seed uint64, size int64) (uint32, error) {
 	url, err := awss3.NewPresignClient(c.c).PresignPutObject(t.Context(),
 		&awss3.PutObjectInput{Bucket: ptr("big"), Key: &key})
@@ -176,6 +179,7 @@ func TestFullDisk(t *testing.T) {
 
 	// Fill the file system with large objects, and the rest of it with small ones.
 	var stored []string
+	// fill uploads objects of one size until the store answers 507.
 	fill := func(prefix string, size int) {
 		t.Helper()
 		for i := 0; ; i++ {

@@ -19,7 +19,8 @@ import (
 )
 
 // TestLongCopies lets the file system hang during a copy, for longer than the clients' read
-// timeout. Each client must still learn whether its copy has succeeded or failed.
+// timeout. Afterwards the copy either succeeds, or finds the disk full. Each client must still
+// learn which of these has happened.
 func TestLongCopies(t *testing.T) {
 	t.Parallel()
 	for name, full := range map[string]bool{"success": false, "full disk": true} {
@@ -42,6 +43,7 @@ func TestLongCopies(t *testing.T) {
 			must.Succeed(t, err)
 			copiers := shortTimeoutCopiers(t, s)
 
+			// Let all writes to the pool files hang, and start a copy with each client.
 			simulator.Ctl("fail --host 0 --ops write --name pool-* --stuck hang")
 			var copies sync.WaitGroup
 			for key, copyTo := range copiers {
@@ -49,11 +51,15 @@ func TestLongCopies(t *testing.T) {
 					err := copyTo(key)
 					head := &s3.HeadObjectInput{Bucket: aws.String("box"), Key: &key}
 					_, missing := client.HeadObject(t.Context(), head)
+					// On a full disk, the client must get an error and the copy must not exist.
+					// Otherwise neither call may fail.
 					if (err != nil) != full || (missing != nil) != full {
 						t.Errorf("%s reports %v, and HeadObject %v; want errors: %t", key, err, missing, full)
 					}
 				})
 			}
+
+			// Wait well beyond the clients' timeout. Then let the hanging writes go on.
 			time.Sleep(2 * silenceLimit)
 			simulator.Ctl("clear --host all")
 			if full {
@@ -70,7 +76,8 @@ func TestLongCopies(t *testing.T) {
 const silenceLimit = 20 * time.Second
 
 // shortTimeoutCopiers returns a function for each real client, which copies box/source to a key.
-// The command-line clients get silenceLimit as their timeout. The AWS CLI does not retry.
+// The command-line clients get silenceLimit as their timeout, and the two Go libraries keep their
+// defaults. The AWS CLI does not retry.
 func shortTimeoutCopiers(t *testing.T, s *remote) map[string]func(key string) error {
 	limit := strings.TrimSuffix(silenceLimit.String(), "s")
 	run := func(name string, args ...string) error {
@@ -83,6 +90,7 @@ func shortTimeoutCopiers(t *testing.T, s *remote) map[string]func(key string) er
 				"s3api", "copy-object", "--copy-source", "box/source", "--bucket", "box", "--key", key)
 		}
 	}
+	// For the host name localhost, this nginx passes all requests to S3.
 	port, _ := startProxy(t, s.endpoint, s.endpoint)
 	s3cmdConf := newS3cmd(t, s).conf
 	conf, err := os.ReadFile(s3cmdConf)

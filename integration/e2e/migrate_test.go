@@ -24,6 +24,7 @@ func TestMigrate(t *testing.T) {
 	old.aws(t, "s3", "mb", "s3://photos")
 	old.aws(t, "s3", "cp", "--only-show-errors", "e2e_test.go", "s3://photos/2025/a.go")
 
+	// The export in testdata has the user alice, whose keys the application uses below.
 	export := zipOf(t, os.DirFS("../../migrate/iam/testdata/2025"))
 	out := harness.Run(t, migration(old, target, "--to", target.endpoint, "--iam", export))
 	for _, want := range []string{"service accounts", "both stores have the same"} {

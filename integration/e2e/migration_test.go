@@ -34,13 +34,16 @@ import (
 type sourceKind struct {
 	start func(*otherStore)
 
-	// many is the number of keys in the bucket "many". A page of a listing has 1000 keys.
+	// many is the number of keys that the test writes to the bucket "many". With more than 1000,
+	// its listing has several pages.
 	many int
 
-	// oddKeys are keys that this store keeps unchanged, but that rclone cannot address.
+	// oddKeys are object keys that the source store accepts unchanged, but that rclone cannot
+	// address.
 	oddKeys []string
 
-	// settings has the names of the bucketSettings that the store supports, separated by spaces.
+	// settings names the entries of bucketSettings that the source store supports, separated by
+	// spaces.
 	settings string
 
 	// versions is true if the store supports versions with tags.
@@ -83,6 +86,7 @@ var bucketSettings = []struct{ name, doc, want string }{
 		">Requester<"},
 }
 
+// readableByAll returns a bucket policy that lets everybody list a bucket and read its objects.
 func readableByAll(bucket string) string {
 	return fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":`+
 		`["s3:GetObject","s3:ListBucket"],"Resource":["arn:aws:s3:::%s","arn:aws:s3:::%[1]s/*"]}]}`, bucket)
@@ -131,7 +135,7 @@ func TestMigrationFrom(t *testing.T) {
 	}
 }
 
-// move is one migration from another vendor's store to ostor.
+// move is one migration from another vendor's store, the source, to the ostor in the field to.
 type move struct {
 	*otherStore
 	sourceKind
@@ -140,8 +144,8 @@ type move struct {
 	objects map[string]map[string]string
 }
 
-// ask sends a request to the source, which must succeed. It returns the ETag and the body of the
-// reply.
+// ask sends a request to the source of the migration, and fails the test unless it succeeds. It
+// returns the ETag and the body of the reply.
 func (m *move) ask(method, path, query, body string, headers ...string) (etag, text string) {
 	m.t.Helper()
 	h, text, err := m.askWithRetries(method, path, query, body, headers...)
@@ -151,8 +155,8 @@ func (m *move) ask(method, path, query, body string, headers ...string) (etag, t
 	return h.Get("Etag"), text
 }
 
-// askWithRetries sends a request to the source, and retries it after server errors (5xx). SeaweedFS
-// answers with such errors until it has made the volumes of a bucket.
+// askWithRetries sends a request to the source of the migration, and retries it after server errors
+// (5xx). SeaweedFS answers with such errors until it has allocated storage for a new bucket.
 func (m *move) askWithRetries(method, path, query, body string, headers ...string) (
 	h http.Header, text string, err error) {
 	rig.Wait.Every(200 * time.Millisecond).Reached(func() bool {
@@ -162,8 +166,9 @@ func (m *move) askWithRetries(method, path, query, body string, headers ...strin
 	return h, text, err
 }
 
-// store makes a bucket in the source with an object for each key. The content of an object is made
-// from its key, except that folder objects are empty.
+// store makes a bucket in the source of the migration, with an object for each key, and records
+// them in m.objects. The content of an object is made from its key, except that folder objects are
+// empty.
 func (m *move) store(bucket string, keys ...string) {
 	m.t.Helper()
 	m.ask("PUT", bucket, "", "")
@@ -186,9 +191,10 @@ func (m *move) store(bucket string, keys ...string) {
 	}
 }
 
-// fill makes the buckets, objects, versions and settings in the source, as far as the source
-// supports them.
+// fill makes the buckets, objects, versions and settings in the source of the migration, as far as
+// that store supports them.
 func (m *move) fill() {
+	// Make a bucket that a second user may read, and buckets with unusual keys and with many keys.
 	m.store("shared", "key")
 	if m.sharesByPolicy {
 		m.ask("PUT", "shared", "policy", readableByAll("shared"))
@@ -201,6 +207,8 @@ func (m *move) fill() {
 	}
 	m.store("many", many...)
 
+	// The bucket "kinds" has a folder object, an object with many headers, an empty object, and
+	// multipart objects.
 	m.store("kinds", "nothing/")
 	etag, _ := m.ask("PUT", "kinds/headers", "", "text", "X-Amz-Meta-Colour: dark red", "Cache-Control: no-store",
 		"Content-Type: text/x-test", `Content-Disposition: attachment; filename="a b"`, "Content-Language: de")
@@ -216,6 +224,8 @@ func (m *move) fill() {
 	m.upload("one part", 3)
 
 	const xmlns = ` xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`
+
+	// The bucket "versions" has a null version, versions with tags, and a delete marker.
 	if m.versions {
 		m.ask("PUT", "versions", "", "")
 		m.ask("PUT", "versions/a key+", "", "before versioning")
@@ -227,6 +237,8 @@ func (m *move) fill() {
 		}
 		m.ask("DELETE", "versions/dir/gone", "", "")
 	}
+
+	// The bucket "settings" gets each kind of bucket configuration that the source supports.
 	m.ask("PUT", "settings", "", "",
 		fmt.Sprint("X-Amz-Bucket-Object-Lock-Enabled: ", strings.Contains(m.settings, "object-lock")))
 	// SeaweedFS sometimes loses a setting if the next one follows at once. So put the missing
@@ -250,7 +262,8 @@ func (m *move) fill() {
 	}
 }
 
-// upload writes an object to the source in a multipart upload whose parts have the given numbers.
+// upload writes an object to the source's bucket "kinds", in a multipart upload whose parts have
+// the given numbers.
 func (m *move) upload(key string, numbers ...int) {
 	m.t.Helper()
 	var upload struct{ UploadId string }
@@ -262,6 +275,7 @@ func (m *move) upload(key string, numbers ...int) {
 	parts := ""
 	for i, n := range numbers {
 		body := fmt.Sprint("part ", n)
+		// Each part but the last must have at least 5 MiB.
 		if i < len(numbers)-1 {
 			body = strings.Repeat(body, 1<<20)
 		}
@@ -275,6 +289,7 @@ func (m *move) upload(key string, numbers ...int) {
 // copy runs `ostor migrate` in several ways. The command is not told the region of the source, and
 // must find it out.
 func (m *move) copy() {
+	// migrate runs the command with the address and the keys in from. Its output must contain want.
 	migrate := func(from *remote, want string, args ...string) {
 		m.t.Helper()
 		out := harness.Run(m.t, migration(from, m.to, append([]string{"--to", m.to.endpoint}, args...)...))
@@ -282,20 +297,26 @@ func (m *move) copy() {
 			m.t.Errorf("migrate %s does not say %q, or leaves something out:\n%s", args, want, out)
 		}
 	}
+
+	// A user with few rights must be able to copy a bucket, and must be told what it may not read.
 	if m.reader != nil {
 		migrate(m.reader, "may not read", "--bucket", "shared")
 	}
+
+	// Copy the difficult buckets with very short pages of listings.
 	paged := []string{"--bucket", "awkward", "--bucket", "odd"}
 	if m.versions {
 		paged = append(paged, "--bucket", "versions")
 	}
 	migrate(m.withSmallPages(), "both stores have the same", paged...)
+
+	// Copy everything. A second run must find nothing left to copy.
 	migrate(&m.remote, "both stores have the same")
 	migrate(&m.remote, "both stores have the same\ncopied 0 versions")
 }
 
-// withSmallPages returns a proxy for the source that limits each page of a listing to two keys.
-// This makes pages end at awkward keys, and between the versions of a key.
+// withSmallPages returns a proxy for the source of the migration that limits each page of a listing
+// to two keys. This makes pages end at unusual keys, and between the versions of a key.
 func (m *move) withSmallPages() *remote {
 	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: m.host(m.t)})
@@ -303,6 +324,7 @@ func (m *move) withSmallPages() *remote {
 			q.Set("max-keys", "2")
 			r.Out.URL.RawQuery = q.Encode()
 		}
+		// The host and the query have changed, so the request needs a new signature.
 		if err := m.sign(r.Out, m.region); err != nil {
 			m.t.Error(err)
 		}
@@ -312,7 +334,8 @@ func (m *move) withSmallPages() *remote {
 	return &remote{endpoint: proxy.URL, access: m.access, secret: m.secret}
 }
 
-// compareObjects checks that ostor has exactly what was written, with the headers of the source.
+// compareObjects checks that ostor has exactly the objects and versions that the test has written
+// to the source of the migration, with the same headers.
 func (m *move) compareObjects() {
 	t := m.t
 	for bucket, objects := range m.objects {
@@ -348,6 +371,8 @@ func (m *move) compareObjects() {
 			}
 		}
 	}
+
+	// Compare the bucket "versions", in which fill has made seven versions and a delete marker.
 	if !m.versions {
 		return
 	}
@@ -362,8 +387,8 @@ func (m *move) compareObjects() {
 	}
 }
 
-// compareSettings checks that the migrated bucket "settings" has the settings of the source, and
-// that the bucket "awkward" has got none.
+// compareSettings checks that the migrated bucket "settings" has the configurations that the source
+// supports. The bucket "awkward" had none in the source, so it must have none in ostor.
 func (m *move) compareSettings() {
 	for _, s := range bucketSettings {
 		_, text, err := m.to.request(m.t, "us-east-1", "GET", "settings", s.name, "")
@@ -371,6 +396,7 @@ func (m *move) compareSettings() {
 			m.t.Errorf("%s: %s, %v", s.name, text, err)
 		}
 		_, text, err = m.to.request(m.t, "us-east-1", "GET", "awkward", s.name, "")
+		// The setting requestPayment always exists. Its default names the BucketOwner.
 		if err == nil && !strings.Contains(text, ">BucketOwner<") {
 			m.t.Errorf("a bucket without %s got %s", s.name, text)
 		}
@@ -390,6 +416,7 @@ func (m *move) compareWithRclone() {
 	if m.versions {
 		want += 2 // the keys whose latest version is not a delete marker
 	}
+	// rclone prints a line that begins with "= " for each object that is equal in both stores.
 	if got := strings.Count("\n"+out, "\n= "); got != want {
 		m.t.Errorf("rclone finds %d equal objects, want %d", got, want)
 	}
