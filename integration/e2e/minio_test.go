@@ -28,8 +28,9 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// startMove starts the two stores of a migration: a real MinIO and an ostor. mc knows the MinIO
-// under the alias "old".
+// startMove starts the two stores of a migration: a real MinIO and an ostor. It sets MinIO's
+// environment variables for the whole test process, and among them the alias "old" under which
+// MinIO's client mc knows that server.
 func startMove(t *testing.T) (old, target *remote) {
 	t.Helper()
 	program := minioProgram(t, "minio")
@@ -63,10 +64,13 @@ func TestMinIO(t *testing.T) {
 	from := newSDK(old)
 	fillMinIO(t, from)
 
+	// The buckets use only features that ostor has too, so a dry run must find nothing to report.
 	if plan := harness.Run(t, migration(old, target, "--dry-run")); !strings.HasSuffix(plan,
 		"; 0 things need attention\n") {
 		t.Errorf("the dry run finds what MinIO does not have: %s", plan)
 	}
+
+	// Copy the buckets, and compare them.
 	out := harness.Run(t, migration(old, target, "--to", target.endpoint, "--read-back"))
 	t.Log(out)
 	if !strings.Contains(out, "both stores have the same") {
@@ -80,6 +84,8 @@ func TestMinIO(t *testing.T) {
 			t.Errorf("bucket %s: got\n%s\nwant\n%s", b, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
+
+	// A second run must find nothing left to copy.
 	again := harness.Run(t, migration(old, target, "--to", target.endpoint))
 	if !strings.Contains(again, "copied 0 versions") {
 		t.Errorf("the second run copied something: %s", again)
@@ -135,13 +141,15 @@ func TestMinIOExtras(t *testing.T) {
 		mc("cp " + file + " old/secret")
 	}
 
+	// Migrate to two stores. One has a KMS key named finance, as MinIO has. The other lacks it, so
+	// the command must say so, and must use SSE-S3 there.
 	keys := filepath.Join(t.TempDir(), "kms.keys")
 	if err := os.WriteFile(keys, []byte(conform.KMSKeys), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	withKey := serve(t, "--kms", keys)
-	// startMove has set MINIO_ROOT_USER and its password in the environment, and this ostor has
-	// read them too.
+	// This ostor has the same root keys as MinIO. It has inherited MINIO_ROOT_USER and
+	// MINIO_ROOT_PASSWORD, which startMove has set after it started the other ostor.
 	withKey.access = old.access
 	withKey.secret = old.secret
 	for to, want := range map[*remote]types.ServerSideEncryption{target: "AES256", withKey: "aws:kms"} {
@@ -202,11 +210,15 @@ func fillMinIO(t *testing.T, s sdk) {
 	s.makeBucket(t, "box")
 	sure(s.c.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: aws.String("locked"),
 		ObjectLockEnabledForBucket: aws.Bool(true)}))
+
+	// The bucket "plain" has objects without versions, some of them with unusual keys.
 	for i := range 40 {
 		put("plain", fmt.Sprintf("dir%d/%03d", i%3, i), fmt.Sprint(i), nil)
 	}
 	put("plain", "dir0.x", "sorts between dir0 and dir0/", nil)
 	put("plain", "a b+ü%&=?.txt", "", nil)
+
+	// The bucket "box" has a key with a null version, three more versions and a delete marker.
 	put("box", "key", "before versioning", nil)
 	sure(s.c.PutBucketVersioning(ctx, &awss3.PutBucketVersioningInput{Bucket: aws.String("box"),
 		VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}}))
@@ -219,6 +231,8 @@ func fillMinIO(t *testing.T, s sdk) {
 		})
 	}
 	sure(s.c.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: aws.String("box"), Key: aws.String("key")}))
+
+	// The bucket "locked" has an object with a retention and a legal hold.
 	put("locked", "key", "kept", func(in *awss3.PutObjectInput) {
 		in.ObjectLockMode = types.ObjectLockModeGovernance
 		in.ObjectLockRetainUntilDate = aws.Time(time.Now().AddDate(1, 0, 0))
@@ -271,8 +285,8 @@ func describeBucket(t *testing.T, s sdk, bucket string) (seen []string) {
 	}
 	for _, v := range list.Versions {
 		in := &awss3.GetObjectInput{Bucket: &bucket, Key: v.Key, VersionId: v.VersionId}
-		// Of an object with three parts, read only the second part. That shows whether the parts
-		// have kept their sizes.
+		// The ETag of an object with three parts ends in "-3". Of such an object, read only the
+		// second part. That shows whether the parts have kept their sizes.
 		if strings.HasSuffix(*v.ETag, `-3"`) {
 			in.PartNumber = aws.Int32(2)
 		}
@@ -299,6 +313,8 @@ func describeBucket(t *testing.T, s sdk, bucket string) (seen []string) {
 		}
 		seen = append(seen, text)
 	}
+
+	// These calls fail if the bucket has no such configuration, which adds no line.
 	if l, err := s.c.GetBucketLifecycleConfiguration(ctx,
 		&awss3.GetBucketLifecycleConfigurationInput{Bucket: &bucket}); err == nil {
 		seen = append(seen, fmt.Sprint("lifecycle ", *l.Rules[0].ID, *l.Rules[0].Expiration.Days))

@@ -19,13 +19,15 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// mcStep is one line of a script for mc. The head of testdata/mc-admin.txt explains the format.
+// mcStep is one line of a test script for MinIO's client mc. The comment at the top of
+// testdata/mc-admin.txt explains the format.
 type mcStep struct {
 	line string // the arguments of mc
 	sign string // the kind of check, such as "=>", or ""
 	text string // what the output must contain
 }
 
+// stepForm matches a line of a script for mc. Its groups are the fields of an mcStep.
 var stepForm = regexp.MustCompile(`(?m)^([a-z].*?)(?: (.>) (.*))?$`)
 
 // readScript reads a script for mc from testdata, and returns its parts. A line "--" separates the
@@ -44,7 +46,7 @@ func readScript(t *testing.T, name string) (parts [][]mcStep) {
 	return parts
 }
 
-// scriptKeys are the access keys that mc-admin.txt makes.
+// scriptKeys are the access keys that the script testdata/mc-admin.txt makes.
 var scriptKeys = strings.Fields("app home readonly writeonly deputy usual athome ofapp brief")
 
 // scripted is a MinIO or an ostor against which the script mc-admin.txt runs.
@@ -55,6 +57,8 @@ type scripted struct {
 	keys    map[string]harness.Keys
 }
 
+// newScripted starts "minio" or "ostor", and prepares what the script mc-admin.txt needs: objects,
+// a file for each policy, and an alias of mc for each access key that the script will make.
 func newScripted(t *testing.T, program string) *scripted {
 	t.Helper()
 	w := newTwin(t).start(program)
@@ -80,6 +84,8 @@ func TestMinIOAdmin(t *testing.T) {
 	parts := readScript(t, "mc-admin.txt")
 	parts[0] = slices.Repeat(parts[0], 2) // The set-up must be idempotent.
 	for i, part := range parts {
+		// Run each step on both servers at the same time. The sign "+>" or "!>" marks a step that
+		// only ostor runs. With no sign or with "=>", both outputs must be equal.
 		for _, step := range part {
 			var want string
 			var wg sync.WaitGroup
@@ -93,6 +99,8 @@ func TestMinIOAdmin(t *testing.T) {
 				t.Errorf("mc %s\nostor:\n%s\nMinIO:\n%s", step.line, got, want)
 			}
 		}
+
+		// After each part, get temporary keys too, and compare what each key may do.
 		for _, s := range []*scripted{theirs, ours} {
 			s.keys["session"] = assumeAsAtMinIO(t, s.remote, s.keys["app"], "")
 			s.keys["session-usual"] = assumeAsAtMinIO(t, s.remote, s.keys["app"], "&Policy="+
@@ -102,11 +110,14 @@ func TestMinIOAdmin(t *testing.T) {
 	}
 }
 
+// queryTime matches a duration that mc prints, which differs from run to run.
 var queryTime = regexp.MustCompile(`Query time.*`)
 
 // run runs one step of the script, and checks its exit status and its text. It returns the output
 // in a form that can be compared between servers.
 func (s *scripted) run(step mcStep) string {
+	// The sign "?>" expects an error code, which mc prints only in its JSON output. "!>" expects an
+	// error text.
 	if step.sign == "?>" {
 		step.line += " --json"
 	}
@@ -140,8 +151,8 @@ func assumeAsAtMinIO(t *testing.T, s *remote, user harness.Keys, more string) ha
 	return harness.Keys(keys)
 }
 
-// compareKeys sends each of minioRequests with each key to both stores, and compares which requests
-// they allow.
+// compareKeys sends each of minioRequests with each access key to MinIO (theirs) and to ostor
+// (ours), and compares which requests they allow. round is only used in messages.
 func compareKeys(t *testing.T, round int, theirs, ours *scripted) {
 	t.Helper()
 	allowed := 0
@@ -161,6 +172,8 @@ func compareKeys(t *testing.T, round int, theirs, ours *scripted) {
 			}
 		}
 	}
+
+	// The comparison would prove little if MinIO allowed nearly all requests, or nearly none.
 	all := len(theirs.keys) * len(minioRequests)
 	t.Logf("round %d: %d requests, %d allowed", round, all, allowed)
 	if allowed < all/10 || allowed > all*3/4 {
@@ -181,6 +194,9 @@ func TestManualOfMC(t *testing.T) {
 	for line := range testedElsewhere {
 		steps = append(steps, mcStep{line: line})
 	}
+
+	// Sort the commands into the table's columns. The sign "!>" marks a command that ostor refuses.
+	// "?>" marks one that fails on both servers, which belongs in neither column.
 	works := map[string][]string{}
 	refused := map[string][]string{}
 	for _, step := range steps {
@@ -205,8 +221,10 @@ func TestManualOfMC(t *testing.T) {
 }
 
 var (
+	// familyForm matches the words of a command that select its row in the manual's table.
 	familyForm = regexp.MustCompile(`^mc( admin( (user svcacct|user|group|policy|accesskey))?)?`)
-	// operandForm matches the rest of a command line, beginning with its first file or alias.
+	// operandForm matches the rest of a command line of mc, beginning with its first operand. That
+	// is the alias s, the local directory src, or the alias of an access key.
 	operandForm = regexp.MustCompile(` (s|src|` + strings.Join(scriptKeys, "|") + `)\b.*`)
 )
 
@@ -217,6 +235,7 @@ func (s mcStep) command() (family, command, flags string) {
 	line := "mc " + operandForm.ReplaceAllString(s.line, "")
 	family = familyForm.FindString(line)
 	rest := line[len(family)+1:]
+	// "mirror --watch" has its own entry in the table, so its flag counts as a part of the command.
 	if testedElsewhere[rest] != nil {
 		return family, rest, ""
 	}

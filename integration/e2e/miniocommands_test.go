@@ -30,7 +30,7 @@ import (
 )
 
 // twin is a server that is started with MinIO's command line. It can be a MinIO or an ostor, so
-// that tests can compare the two. mc knows the server under the alias s.
+// that tests can compare the two. MinIO's client mc knows the server under the alias "s".
 type twin struct {
 	stores.Site
 	t       *testing.T
@@ -51,6 +51,7 @@ func minioProgram(t *testing.T, name string) string {
 // and src.tar.
 func newTwin(t *testing.T) *twin {
 	t.Helper()
+	// This call only skips the test if MinIO's programs are missing.
 	minioProgram(t, "mc")
 	w := &twin{t: t, Site: stores.Site{Dir: shortdir.New(t), Address: harness.FreeAddress(t),
 		Keys: harness.Keys{AccessKey: "root-user", SecretKey: "root-secret"}}}
@@ -63,7 +64,8 @@ func newTwin(t *testing.T) *twin {
 	return w
 }
 
-// command returns the command that starts "minio" or "ostor".
+// command returns the command that starts "minio" or "ostor" with MinIO's command line, and with
+// additional environment variables. Its last argument is the data directory.
 func (w *twin) command(name string, env ...string) *exec.Cmd {
 	program := minioProgram(w.t, name)
 	if name == "ostor" {
@@ -84,16 +86,20 @@ func (w *twin) start(name string, env ...string) *twin {
 	return w
 }
 
+// url returns the server's URL with the root user's keys in it, as the variables MC_HOST_* of mc
+// need it.
 func (w *twin) url() string {
 	return "http://" + w.Keys.AccessKey + ":" + w.Keys.SecretKey + "@" + w.Address
 }
 
+// mc returns a command of MinIO's client mc with the arguments in line. The alias "s" names this
+// server.
 func (w *twin) mc(line string) *exec.Cmd {
 	return w.Command(w.t.Context(), append([]string{"MC_HOST_s=" + w.url()}, w.aliases...), minioProgram(w.t, "mc"),
 		strings.Fields("--quiet "+line)...)
 }
 
-// wants runs mc, and checks that its output contains a text.
+// wants runs mc with the arguments in line, and checks that its output contains a text.
 func (w *twin) wants(line, text string) {
 	w.t.Helper()
 	if out := harness.Run(w.t, w.mc(line)); !strings.Contains(out, text) {
@@ -127,8 +133,8 @@ func (w *twin) anonymous(method, path string) (status int, body string) {
 var incidental = regexp.MustCompile(
 	`(?m)\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \S+|[0-9a-f-]{32,36}|^[┌│├└].*[┐│┤┘]$|^Checksum.*`)
 
-// normalise makes the output of mc comparable between servers. It removes what the pattern
-// incidental matches, and sorts the lines.
+// normalise makes the output of mc comparable between servers. It removes the server's directory
+// and address, and details such as times and version ids. Then it sorts the lines.
 func (w *twin) normalise(out string) string {
 	out = strings.NewReplacer(w.Dir, "", w.Address, "").Replace(incidental.ReplaceAllString(out, ""))
 	return strings.TrimSpace(strings.Join(slices.Sorted(strings.SplitSeq(out, "\n")), "\n"))
@@ -146,6 +152,8 @@ func TestMinIOCommands(t *testing.T) {
 		if line == "" || line[0] == '#' {
 			continue
 		}
+		// Behind "=>" is a text that the output must have. Behind "!>" is an error that only ostor
+		// gives.
 		line, shows, _ := strings.Cut(line, " => ")
 		line, refusal, refused := strings.Cut(line, " !> ")
 		want := theirs.normalise(harness.RunCombined(t, theirs.mc(line)))
@@ -159,6 +167,8 @@ func TestMinIOCommands(t *testing.T) {
 			t.Errorf("mc %s: %v\nostor:\n%s\nMinIO:\n%s", line, err, got, want)
 		}
 	}
+
+	// The health endpoints must answer with the same status.
 	for _, check := range []string{"live", "ready", "cluster", "cluster/read", "cluster?maintenance=true"} {
 		for _, method := range []string{"GET", "HEAD"} {
 			want, _ := theirs.anonymous(method, "/minio/health/"+check)
@@ -167,6 +177,8 @@ func TestMinIOCommands(t *testing.T) {
 			}
 		}
 	}
+
+	// ostor must say that it lacks MinIO's commands for the status of a replication.
 	for _, line := range []string{"replicate status s/lock", "replicate resync status s/lock"} {
 		if out, err := ours.mc(line).CombinedOutput(); err == nil || !bytes.Contains(out, []byte("not implemented")) {
 			t.Errorf("mc %s: %v: %s", line, err, out)
@@ -183,6 +195,9 @@ func TestMinIOAsBucketName(t *testing.T) {
 	w.do("mb s/minio", "cp src/a.txt s/minio/health/live", "cp src/a.txt s/minio/health/other")
 	w.wants("cat s/minio/health/live", "first")
 	w.wants("ping --count 1 s", "status=ok")
+
+	// Read the objects without a signature, and through a presigned URL. The health check has an
+	// empty body, and the objects contain "first".
 	_, presigned, _ := strings.Cut(harness.Run(t, w.mc("share download s/minio/health/live")), "live?")
 	w.do("anonymous set download s/minio")
 	for key, want := range map[string]string{"live": "", "other": "first\n", "live?download": "first\n",
@@ -199,10 +214,16 @@ func TestMinIOAsBucketName(t *testing.T) {
 func TestMinIOVariables(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t)
+
+	// Start with a directory that becomes the bucket "made", with default buckets, and with the
+	// older variables for the root keys. Two variables that ostor does not use have the value
+	// "hidden".
 	must.Succeed(t, os.MkdirAll(w.Dir+"/data/made", 0o700))
 	const buckets = "MINIO_DEFAULT_BUCKETS=private,public:public;download:download, upload:upload"
 	w.start("ostor", buckets, "MINIO_ROOT_USER=", "MINIO_ROOT_PASSWORD=", "MINIO_ACCESS_KEY="+w.Keys.AccessKey,
 		"MINIO_SECRET_KEY="+w.Keys.SecretKey, "MINIO_SERVER_URL=hidden", "MINIO_COMPRESSION_ENABLE=hidden")
+
+	// Each default bucket must give an anonymous read and an anonymous write these statuses.
 	for name, want := range map[string][2]int{"private": {403, 403}, "public": {200, 200}, "download": {200, 403},
 		"upload": {403, 200}} {
 		w.wants("anonymous get s/"+name, "is `"+name+"`")
@@ -211,6 +232,9 @@ func TestMinIOVariables(t *testing.T) {
 			t.Errorf("%s: a read gets %d and a write %d, want %d", name, read, write, want)
 		}
 	}
+
+	// Change two buckets, and stop the server. Its log must have advice for each unused variable,
+	// and must show no value and no key.
 	w.do("rb s/made", "anonymous set none s/public")
 	must.Succeed(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 	for text, want := range map[string]int{`MINIO_SERVER_URL advice="set OSTOR_PUBLIC_URL"`: 1, "hidden": 0, "_KEY": 0,
@@ -246,11 +270,13 @@ func TestMinIOSeveralDrivesAreRefused(t *testing.T) {
 	w := newTwin(t).start("minio")
 	w.do("mb s/empty s/box", "cp src/a.txt s/box")
 	w.server.Kill()
+	// files lists all files of the drive with their change times.
 	files := func() string { return harness.Run(t, exec.Command("find", w.Dir+"/data", "-printf", "%p %C@\n")) }
 	before := files()
 	for drives, want := range map[string]string{"data{1...4}": "several drives",
 		"one two": "several drives", "http://127.0.0.1/data": "several drives"} {
 		cmd := w.command("ostor")
+		// Replace the last argument, which is the data directory.
 		cmd.Args = append(cmd.Args[:len(cmd.Args)-1], strings.Fields(drives)...)
 		out, err := cmd.CombinedOutput()
 		if err == nil || !bytes.Contains(out, []byte(want)) || !bytes.Contains(out, []byte("ostor migrate")) {

@@ -36,12 +36,13 @@ var driveVariables = []string{"MINIO_KMS_SECRET_KEY=finance:" + base64.StdEncodi
 	"MINIO_COMPRESSION_ENABLE=on", "MINIO_COMPRESSION_ALLOW_ENCRYPTION=on", "MINIO_COMPRESSION_EXTENSIONS=.txt",
 	"MINIO_COMPRESSION_MIME_TYPES=text/plain"}
 
-// TestMinIODrive fills each release of MinIO, and then starts ostor on MinIO's drive. Clients must
-// get the same answers from both servers. MinIO's files must stay unchanged, so that MinIO still
-// gives the same answers afterwards.
+// TestMinIODrive stores data in each installed release of MinIO, and then starts ostor on MinIO's
+// drive. Clients must get the same answers from both servers. MinIO's files must stay unchanged, so
+// that MinIO still gives the same answers afterwards.
 func TestMinIODrive(t *testing.T) {
 	t.Parallel()
 	for _, program := range append(strings.Fields(os.Getenv("OSTOR_OLDER_MINIO")), minioProgram(t, "minio")) {
+		// The subtest is named after the directory that contains the program's directory.
 		t.Run(filepath.Base(filepath.Dir(filepath.Dir(program))), func(t *testing.T) {
 			t.Parallel()
 			w := newTwin(t)
@@ -64,13 +65,13 @@ func TestMinIODrive(t *testing.T) {
 			files := w.filesOfMinIO()
 			w.refuses("set MINIO_KMS_SECRET_KEY")
 
-			// Import the drive.
+			// Import the drive. The import may report only one difference from MinIO: the
+			// unfinished uploads, which the call of w.answers has left.
 			must.Succeed(t, os.WriteFile(w.Dir+"/kms", []byte(conform.KMSKeys), 0o600))
 			with := append([]string{"OSTOR_KMS=" + w.Dir + "/kms", "MINIO_DEFAULT_BUCKETS=services:public"},
 				driveVariables...)
 			w.start("ostor", with...)
 			if log := w.server.Log(); strings.Count(log, "different from MinIO") != 1 ||
-				// The method answers has left some unfinished uploads.
 				!strings.Contains(log, "unfinished uploads") {
 				t.Errorf("the import has other findings:\n%s", log)
 			}
@@ -84,6 +85,8 @@ func TestMinIODrive(t *testing.T) {
 			}
 			sameAnswers(t, got, want)
 			w.wants("quota info s/audit", "1.0 GiB")
+
+			// Changes in ostor must not touch MinIO's files.
 			w.do("rb --force s/empty", "cp src/a.txt s/audit/later")
 			w.stop()
 			if after := w.filesOfMinIO(); after != files {
@@ -111,6 +114,7 @@ func TestMinIODrive(t *testing.T) {
 // partsChecksum matches the quoted checksum of an object that has two parts.
 var partsChecksum = regexp.MustCompile(`"\S+==-2"`)
 
+// stop stops the server with SIGTERM, and checks that it exits cleanly.
 func (w *twin) stop() {
 	w.t.Helper()
 	must.Succeed(w.t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
@@ -137,6 +141,7 @@ func (w *twin) filesOfMinIO() string {
 		"-printf", "%p %s %C@\n"))
 }
 
+// sameAnswers compares two lists of lines, and reports each line that differs.
 func sameAnswers(t *testing.T, got, want []string) {
 	t.Helper()
 	for i := range max(len(got), len(want)) {
@@ -149,13 +154,15 @@ func sameAnswers(t *testing.T, got, want []string) {
 	}
 }
 
-// fillDrive makes a MinIO use every feature that ostor imports. It returns the access keys of the
-// new users and service accounts.
+// fillDrive stores data in a running MinIO with every feature that ostor can import. It returns the
+// access keys of the new users and service accounts.
 func (w *twin) fillDrive() (keys []string) {
 	t := w.t
 	c := harness.SDK("http://"+w.Address, w.Keys)
 	s := sdk{c: c}
 	fillMinIO(t, s)
+
+	// Write local files, and upload them with compression, encryption, locks and versions.
 	random := make([]byte, 3<<20+5)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(random)
 	text := bytes.Repeat([]byte("a line of text\n"), 400_000)
@@ -195,6 +202,7 @@ func (w *twin) fillDrive() (keys []string) {
 		must.Succeed(t, err)
 	}
 
+	// Make users, a group and service accounts with different policies.
 	w.do("admin policy create s usual policy", "admin policy create s no-deletes deny")
 	for _, name := range []string{"usual", "reader", "member", "disabled"} {
 		w.do("admin user add s " + name + " " + secretOf(name))
@@ -213,8 +221,9 @@ func (w *twin) fillDrive() (keys []string) {
 	return keys
 }
 
-// answers returns all that a client can learn about the buckets, and what each key may do, as lines
-// that can be compared between servers.
+// answers returns what a client can learn about the buckets, and what each of the access keys may
+// do, as lines that can be compared between servers. Its trial requests leave unfinished uploads
+// behind.
 func (w *twin) answers(keys []string) (all []string) {
 	t := w.t
 	ctx := t.Context()
@@ -222,6 +231,7 @@ func (w *twin) answers(keys []string) (all []string) {
 	buckets, err := c.ListBuckets(ctx, &awss3.ListBucketsInput{})
 	must.Succeed(t, err)
 	at := &remote{endpoint: "http://" + w.Address}
+	// texts matches the text between two XML tags. The tags themselves may differ between servers.
 	texts := regexp.MustCompile(`>[^<\s][^<]*<`)
 	for _, b := range buckets.Buckets {
 		all = append(all, fmt.Sprint(*b.Name, " ", b.CreationDate.UnixMilli()))
@@ -241,6 +251,8 @@ func (w *twin) answers(keys []string) (all []string) {
 			all = append(all, describeBucket(t, sdk{c: c}, *b.Name)...)
 		}
 	}
+
+	// Try anonymous reads, and then some requests with each access key.
 	for _, path := range []string{"/plain/dir0/000", "/plain/dir1/001", "/services"} {
 		status, _ := w.anonymous("GET", path)
 		all = append(all, fmt.Sprint("anonymous ", path, " ", status))
@@ -293,6 +305,7 @@ func TestMinIODriveKilled(t *testing.T) {
 				w.do("cp " + name + " s/many/" + name)
 			}
 			w.stop()
+			// want has the number of objects of each kind.
 			want := map[string]int{"small": 6000, "file": 300, "parts": 10}
 			// Multiply the objects by copying their directories. That works because MinIO does not
 			// store the key in the files of an object.
@@ -317,6 +330,9 @@ func TestMinIODriveKilled(t *testing.T) {
 				w.server.Kill()
 				kills++
 			}
+
+			// The import is complete. Subtract each object from want, so that only the missing ones
+			// remain.
 			c := harness.SDK("http://"+w.Address, w.Keys)
 			objects, err := harness.Objects(t.Context(), c, &awss3.ListObjectsV2Input{Bucket: aws.String("many")})
 			must.Succeed(t, err)
@@ -327,6 +343,8 @@ func TestMinIODriveKilled(t *testing.T) {
 			uploads, err := c.ListMultipartUploads(t.Context(),
 				&awss3.ListMultipartUploadsInput{Bucket: aws.String("many")})
 			must.Succeed(t, err)
+			// With OSTOR_IMPORT_MOVE, the import removes the files of the objects that it has
+			// copied.
 			filesLeft := strings.Count(w.filesOfMinIO(), "/data/many/") > 1000
 			t.Logf("%d kills", kills)
 			if kills == 0 {
@@ -354,6 +372,8 @@ func TestMinIODriveKilled(t *testing.T) {
 // can be skipped.
 func TestMinIOObjectsElsewhere(t *testing.T) {
 	t.Parallel()
+
+	// Let MinIO move two objects to a remote tier, which is a second MinIO.
 	tier := newTwin(t).start("minio")
 	w := newTwin(t).start("minio", "MINIO_SCANNER_SPEED=fastest")
 	tier.do("mb s/cold")
@@ -364,10 +384,14 @@ func TestMinIOObjectsElsewhere(t *testing.T) {
 	rig.Wait.Until(t, "the transitions", func() bool {
 		return strings.Count(harness.Run(t, w.mc("ls s/box")), "COLD") == 2
 	})
-	// Stop the tier before the deletion, so that the deleted version stays in xl.meta.
+	// Stop the tier before the deletion, so that the deleted version stays in MinIO's metadata file
+	// xl.meta.
 	tier.stop()
 	w.do("rm s/box/old-and-deleted")
 	w.stop()
+
+	// ostor must refuse the drive because of the one object that still exists, unless it may skip
+	// it.
 	w.refuses(`box/old: not copied: its bytes are in the tier \"COLD\"`)
 	w.refuses("1 item of")
 	w.start("ostor", "OSTOR_IMPORT_SKIP=true")
@@ -376,6 +400,8 @@ func TestMinIOObjectsElsewhere(t *testing.T) {
 		t.Errorf("the bucket has\n%s", got)
 	}
 
+	// Start MinIO with the four drives data1 to data4, and offer ostor one of them. --import-skip
+	// must not help here.
 	set := newTwin(t)
 	cmd := set.command("minio")
 	cmd.Args[len(cmd.Args)-1] += "{1...4}"
@@ -400,6 +426,8 @@ func TestMinIOEvents(t *testing.T) {
 	for _, name := range []string{"minio", "ostor"} {
 		w := newTwin(t).start(name, "MINIO_NOTIFY_WEBHOOK_ENABLE_BILLING=on",
 			"MINIO_NOTIFY_WEBHOOK_ENDPOINT_BILLING="+hook.URL)
+		// MinIO takes the webhook from the environment. ostor needs a command to add it as a
+		// target.
 		if name == "ostor" {
 			cmd := w.command(name)
 			cmd.Args = []string{cmd.Path, "admin", "add-target", w.Dir + "/data", "-n", "BILLING", "--url", hook.URL}
@@ -427,6 +455,7 @@ func TestMinIOUnseen(t *testing.T) {
 	}
 	w := newTwin(t).start("minio")
 	w.do("mb s/box")
+	// Start ostor in a new PID namespace, where MinIO's process is invisible.
 	cmd := w.command("ostor")
 	cmd.Args = slices.Concat([]string{"unshare", "--pid", "--kill-child", "--mount-proc"}, cmd.Args,
 		[]string{"--address", harness.FreeAddress(t)})
@@ -449,6 +478,9 @@ func TestMinIOEnvironmentFile(t *testing.T) {
 		w.start(name, "MINIO_CONFIG_ENV_FILE=config.env")
 		at := &remote{endpoint: "http://" + w.Address}
 		keys := harness.Keys{AccessKey: "of-the-file", SecretKey: "pa$word#1"}
+
+		// The keys and the second domain of the file must work, and the keys of the environment
+		// must not.
 		var got []int
 		for _, r := range []string{"PUT /box", "PUT /key Host:box.two.test", "GET /box/key"} {
 			got = append(got, sendShort(t, at, keys, r).Status)

@@ -15,11 +15,12 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestMinIOImageCopiesAsMC runs the upload commands that start scripts use, once with the real mc
-// and once with the mc in ostor's image. The same objects must arrive. In the commands, T stands
-// for the target bucket.
+// TestMinIOImageCopiesAsMC runs the upload commands that the start scripts of containers use, once
+// with MinIO's client mc and once with ostor's imitation of it. The same objects must arrive. In
+// the commands, T stands for the target bucket.
 func TestMinIOImageCopiesAsMC(t *testing.T) {
 	w := newTwin(t).start("ostor")
+	// ostor behaves as mc if it is called by that name.
 	own := filepath.Join(t.TempDir(), "mc")
 	must.Succeed(t, os.Symlink(programs(t).Path("ostor"), own))
 	must.Succeed(t, os.CopyFS(w.Dir+"/src", fstest.MapFS{"empty": {}, ".hidden": {}, "ä +%#?.MOV": {Data: []byte("x")},
@@ -37,7 +38,7 @@ func TestMinIOImageCopiesAsMC(t *testing.T) {
 			bucket := fmt.Sprintf("s/box-%d-%d", i, j)
 			w.do("mb "+bucket, "cp src/a.txt "+bucket+"/old/b.csv")
 			cmd := w.mc(strings.Replace(line, " T", " "+bucket, 1))
-			if j == 1 {
+			if useOstor := j == 1; useOstor {
 				cmd.Path = own
 				cmd.Args[0] = own
 			}
@@ -48,7 +49,8 @@ func TestMinIOImageCopiesAsMC(t *testing.T) {
 					Metadata   map[string]string
 				}
 				must.Succeed(t, json.Unmarshal([]byte(text), &o))
-				got[j] += fmt.Sprintln(strings.TrimPrefix(o.Name, bucket[2:]), o.ETag, o.Metadata)
+				bucketName := bucket[2:] // without the alias "s/"
+				got[j] += fmt.Sprintln(strings.TrimPrefix(o.Name, bucketName), o.ETag, o.Metadata)
 			}
 		}
 		if got[0] != got[1] {

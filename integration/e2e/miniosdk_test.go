@@ -43,6 +43,7 @@ import (
 func TestMinIOLibraries(t *testing.T) {
 	t.Parallel()
 	const kms = "MINIO_KMS_SECRET_KEY=key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
+	// results has the results of MinIO first, and then those of ostor.
 	var results [2][]sdkResult
 	for i, name := range []string{"minio", "ostor"} {
 		w := newTwin(t).start(name, kms)
@@ -57,6 +58,8 @@ func TestMinIOLibraries(t *testing.T) {
 			got = append(got, theirs.Call+": "+line)
 		}
 	}
+
+	// The differences must be exactly those that the file lists.
 	known, err := os.ReadFile("testdata/minio-libraries.txt")
 	must.Succeed(t, err)
 	want := slices.DeleteFunc(strings.Split(string(known), "\n"), func(l string) bool { return l == "" || l[0] == '#' })
@@ -134,6 +137,8 @@ func flatten(to map[string]string, path string, v any) {
 	}
 }
 
+// runMinIOJS runs a script that calls each method of minio-js against a server, and returns the
+// results.
 func runMinIOJS(t *testing.T, w *twin) (results []sdkResult) {
 	script, err := os.ReadFile("testdata/minio-js.cjs")
 	must.Succeed(t, err)
@@ -153,8 +158,9 @@ type goCalls struct {
 	results []sdkResult
 }
 
-// call calls the method that the first word of label names, and records the results. It supplies
-// the context, and zero values for missing arguments. It returns the method's first result.
+// call calls the method of minio-go that the first word of label names, and records the results.
+// The prefix "Core." selects a method of minio.Core. call supplies the context, and zero values for
+// missing arguments. It returns the method's first result.
 func (g *goCalls) call(label string, args ...any) any {
 	name, _, _ := strings.Cut(label, " ")
 	g.called[name] = true
@@ -167,6 +173,8 @@ func (g *goCalls) call(label string, args ...any) any {
 	if m.Type().In(0) == reflect.TypeFor[context.Context]() {
 		args = append([]any{ctx}, args...)
 	}
+
+	// Convert the arguments to the types of the parameters. A variadic parameter stays empty.
 	var in []reflect.Value
 	for i := range m.Type().NumIn() {
 		kind := m.Type().In(i)
@@ -189,15 +197,18 @@ func (g *goCalls) call(label string, args ...any) any {
 	return values[0]
 }
 
-// record adds the results of a call to g.results. Of a failed call it keeps only the error code.
+// record adds the values that a call has returned to g.results, and marks the method that label
+// names as called. Of a failed call it keeps only the error code.
 func (g *goCalls) record(label string, values ...any) {
 	name, _, _ := strings.Cut(label, " ")
 	g.called[name] = true
 	var result any
 	if values, err := drain(values); err != nil {
 		code := minio.ToErrorResponse(err).Code
-		result = map[string]any{"error": strings.Fields(code + " failure")[0]} // "failure" if there is no code
+		// The first word is the error code, or "failure" if there is no code.
+		result = map[string]any{"error": strings.Fields(code + " failure")[0]}
 	} else {
+		// Convert the values to plain maps and slices, as the results of minio-js are.
 		b, err := json.Marshal(values)
 		must.Succeed(g.t, err)
 		must.Succeed(g.t, json.Unmarshal(b, &result))
@@ -208,6 +219,7 @@ func (g *goCalls) record(label string, values ...any) {
 // drain replaces the channels, iterators and readers among values with what they yield. If a value
 // is an error, or yields one, drain returns that error.
 func drain(values []any) (all []any, err error) {
+	// A method returns its error last, so search from the end.
 	for i := len(values) - 1; i >= 0; i-- {
 		if err, ok := values[i].(error); ok {
 			return nil, err
@@ -224,10 +236,12 @@ func drain(values []any) (all []any, err error) {
 			}
 			all = append(all, fmt.Sprintf("%d bytes: %.100s", len(b), b))
 			continue
+		// An iterator with two values yields an item and an error.
 		case v.Kind() == reflect.Func && v.Type().CanSeq2():
 			for item, err := range v.Seq2() {
 				items = append(items, item.Interface(), err.Interface())
 			}
+		// A channel, or an iterator with one value, yields items that have a field Err.
 		case v.Kind() == reflect.Chan, v.Kind() == reflect.Func:
 			for item := range v.Seq() {
 				items = append(items, item.Interface(), item.FieldByName("Err").Interface())
@@ -239,6 +253,7 @@ func drain(values []any) (all []any, err error) {
 			all = append(all, value)
 			continue
 		}
+		// The items are mixed with their errors, which this call finds.
 		items, err = drain(items)
 		if err != nil {
 			return nil, err
@@ -278,6 +293,8 @@ func runMinIOGo(t *testing.T, w *twin) []sdkResult {
 	g.versions()
 	g.extensions()
 	g.removals()
+
+	// Make sure that no method of the library was left out.
 	for _, kind := range []reflect.Type{reflect.TypeFor[*minio.Client](), reflect.TypeFor[*minio.Core]()} {
 		for m := range kind.Methods() {
 			called := g.called[m.Name] || g.called["Core."+m.Name]
@@ -289,6 +306,8 @@ func runMinIOGo(t *testing.T, w *twin) []sdkResult {
 	return g.results
 }
 
+// buckets calls the methods of minio-go that create buckets, and that read and write their
+// configurations.
 func (g *goCalls) buckets() {
 	g.call("MakeBucket", "box")
 	g.call("MakeBucket again", "box")
@@ -308,6 +327,7 @@ func (g *goCalls) buckets() {
 	g.call("GetBucketEncryption", "box")
 	g.call("RemoveBucketEncryption", "box")
 
+	// Try lifecycle rules of several kinds.
 	week := ilm.Rule{ID: "week", Status: "Enabled", Expiration: ilm.Expiration{Days: 7}}
 	older := week
 	older.ID = "older"
@@ -349,29 +369,39 @@ func (g *goCalls) buckets() {
 	g.call("RemoveBucketTagging", "box")
 }
 
+// someMinIOTags returns two tags as minio-go takes them. One of them has an empty value.
 func someMinIOTags(t *testing.T) *tags.Tags {
-	set, err := tags.NewTags(map[string]string{"a": "b c", "empty": ""}, true)
+	const withLimitsOfObject = true
+	set, err := tags.NewTags(map[string]string{"a": "b c", "empty": ""}, withLimitsOfObject)
 	must.Succeed(t, err)
 	return set
 }
 
+// objects calls the methods of minio-go that write, read, copy, list and watch objects. dir has the
+// sample files, and gets a download.
 func (g *goCalls) objects(dir string) {
 	text := func() io.Reader { return strings.NewReader("a,b\n1,2\n") }
-	g.call("PutObject", "box", "dir/a.csv", text(), 8, minio.PutObjectOptions{ContentType: "text/csv",
+	const textSize, unknownSize = 8, -1
+
+	// Write objects.
+	g.call("PutObject", "box", "dir/a.csv", text(), textSize, minio.PutObjectOptions{ContentType: "text/csv",
 		UserMetadata: map[string]string{"Color": "red"}, UserTags: map[string]string{"a": "b"},
 		Checksum: minio.ChecksumCRC32C})
-	g.call("PutObject unknown size", "box", "stream", text(), -1, minio.PutObjectOptions{PartSize: 5 << 20})
+	g.call("PutObject unknown size", "box", "stream", text(), unknownSize, minio.PutObjectOptions{PartSize: 5 << 20})
 	g.call("PutObject parts", "box", "large", bytes.NewReader(make([]byte, 11<<20)), 11<<20,
 		minio.PutObjectOptions{PartSize: 5 << 20})
-	g.call("PutObject reduced", "box", "dir/a", text(), 8, minio.PutObjectOptions{StorageClass: "REDUCED_REDUNDANCY"})
+	g.call("PutObject reduced", "box", "dir/a", text(), textSize,
+		minio.PutObjectOptions{StorageClass: "REDUCED_REDUNDANCY"})
 	g.call("RemoveObject", "box", "dir/a")
 	var once minio.PutObjectOptions
 	once.SetMatchETagExcept("*")
-	g.call("PutObject exists", "box", "stream", text(), 8, once)
-	g.call("PutObject missing", "missing", "key", text(), 8)
+	g.call("PutObject exists", "box", "stream", text(), textSize, once)
+	g.call("PutObject missing", "missing", "key", text(), textSize)
 	g.call("FPutObject", "box", "file", dir+"/src/a.txt")
 	g.call("FGetObject", "box", "file", dir+"/got")
-	g.call("Core.PutObject", "box", "core", text(), 8)
+	g.call("Core.PutObject", "box", "core", text(), textSize)
+
+	// Read objects and their attributes, and change their tags.
 	g.call("GetObject", "box", "dir/a.csv")
 	g.call("GetObject missing", "box", "missing")
 	var part minio.GetObjectOptions
@@ -386,12 +416,16 @@ func (g *goCalls) objects(dir string) {
 	g.call("PutObjectTagging", "box", "file", someMinIOTags(g.t))
 	g.call("GetObjectTagging", "box", "file")
 	g.call("RemoveObjectTagging", "box", "file")
+
+	// Copy objects.
 	from := minio.CopySrcOptions{Bucket: "box", Object: "large"}
 	g.call("CopyObject", minio.CopyDestOptions{Bucket: "box", Object: "copy"},
 		minio.CopySrcOptions{Bucket: "box", Object: "file"})
 	g.call("Core.CopyObject", "box", "file", "box", "copy")
 	joined, err := g.core.ComposeObject(g.t.Context(), minio.CopyDestOptions{Bucket: "box", Object: "both"}, from, from)
 	g.record("ComposeObject", joined, err)
+
+	// List objects.
 	for _, c := range []struct {
 		label string
 		o     minio.ListObjectsOptions
@@ -447,6 +481,8 @@ func (g *goCalls) listen(name string, begin func(ctx context.Context, prefix str
 	g.t.Fatalf("%s ended without the event of its object", name)
 }
 
+// links calls the methods of minio-go that presign URLs and forms, and sends the presigned
+// requests.
 func (g *goCalls) links() {
 	ctx := g.t.Context()
 	c := g.core.Client
@@ -481,6 +517,7 @@ func (g *goCalls) links() {
 	g.fetch("PresignedPostPolicy", "POST", u, http.Header{"Content-Type": {form.FormDataContentType()}}, &body)
 }
 
+// uploads calls the methods of minio-go for multipart uploads.
 func (g *goCalls) uploads() {
 	begin := func() string {
 		id, err := g.core.NewMultipartUpload(g.t.Context(), "box", "up", minio.PutObjectOptions{})
@@ -488,11 +525,13 @@ func (g *goCalls) uploads() {
 		return id
 	}
 	id := begin()
+	const maxEntries, recursive = 10, true
+	// Part 1 is a copy of the first 5 MiB of an object, and part 2 has three new bytes.
 	one := g.call("Core.CopyObjectPart", "box", "large", "box", "up", id, 1, 0, 5<<20).(minio.CompletePart)
 	two := g.call("Core.PutObjectPart", "box", "up", id, 2, strings.NewReader("end"), 3).(minio.ObjectPart)
-	g.call("Core.ListObjectParts", "box", "up", id, 0, 10)
-	g.call("Core.ListMultipartUploads", "box", "up", "", "", "", 10)
-	g.call("ListIncompleteUploads", "box", "up", true)
+	g.call("Core.ListObjectParts", "box", "up", id, 0, maxEntries)
+	g.call("Core.ListMultipartUploads", "box", "up", "", "", "", maxEntries)
+	g.call("ListIncompleteUploads", "box", "up", recursive)
 	g.call("Core.CompleteMultipartUpload", "box", "up", id, []minio.CompletePart{one, {PartNumber: 2, ETag: two.ETag}})
 	g.call("Core.AbortMultipartUpload", "box", "up", begin())
 	g.call("Core.AbortMultipartUpload ended", "box", "up", id)
@@ -500,6 +539,7 @@ func (g *goCalls) uploads() {
 	g.call("RemoveIncompleteUpload", "box", "up")
 }
 
+// versions calls the methods of minio-go for versioning and for object locks.
 func (g *goCalls) versions() {
 	mode := minio.Governance
 	on := minio.LegalHoldEnabled
@@ -528,6 +568,8 @@ func (g *goCalls) versions() {
 		minio.BucketVersioningConfiguration{Status: "Enabled", ExcludeFolders: true})
 }
 
+// extensions calls the methods of minio-go for rarely used features, many of which only MinIO has.
+// Their errors are recorded and compared like any other result.
 func (g *goCalls) extensions() {
 	text := func() *strings.Reader { return strings.NewReader("text") }
 	g.call("SetBucketReplication", "lock", copies.Config{Rules: []copies.Rule{{ID: "a", Status: "Enabled",
@@ -572,6 +614,8 @@ func (g *goCalls) extensions() {
 	g.call("PutObjectsSnowball", "spare", minio.SnowballOptions{InMemory: true}, packed)
 }
 
+// removals calls the methods of minio-go that delete many objects at once, and those that delete
+// buckets.
 func (g *goCalls) removals() {
 	keys := func(names ...string) chan minio.ObjectInfo {
 		c := make(chan minio.ObjectInfo, len(names))

@@ -25,6 +25,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
+// These are headers and bodies that grant access to everybody. All but allUsers begin with a space,
+// so that they can be appended to a request in the notation of minioRequests.
 const (
 	allUsers     = "http://acs.amazonaws.com/groups/global/AllUsers"
 	publicRead   = " X-Amz-Acl:public-read"
@@ -67,13 +69,16 @@ var sharingPolicies = map[string][]string{
 	"excepted":  {`{"Effect":"Allow","NotAction":["s3:PutBucketPolicy"],"Resource":["arn:aws:s3:::*"]}`},
 }
 
-// TestMinIOSequences lets users try to open a bucket, and then sends an anonymous request. Both
-// requests must have the same outcome in ostor as in a real MinIO. The test covers each way in
-// which ostor translates a policy of MinIO: imports, users, service accounts and sessions.
+// TestMinIOSequences lets users try to make a bucket or an object public, and then sends an
+// anonymous request. Both requests must have the same outcome in ostor as in a real MinIO. The test
+// covers each way in which ostor translates a policy of MinIO: imports, users, service accounts and
+// sessions.
 func TestMinIOSequences(t *testing.T) {
 	old, target := startMove(t)
 	userInfo := target.access + ":" + url.QueryEscape(target.secret)
 	t.Setenv("MC_HOST_target", strings.Replace(target.endpoint, "//", "//"+userInfo+"@", 1))
+
+	// Make users in MinIO, and import them into ostor.
 	fillForUsers(t, newSDK(old))
 	imported := maps.Clone(sharingPolicies)
 	delete(imported, "excepted") // MinIO cannot export NotAction.
@@ -82,6 +87,7 @@ func TestMinIOSequences(t *testing.T) {
 	runMC(t, "admin", "cluster", "iam", "export", "old", "--output", export)
 	harness.Run(t, migration(old, target, "--to", target.endpoint, "--iam", export))
 
+	// Make the same users, service accounts and sessions in both stores with mc.
 	keys := map[*remote]map[string]harness.Keys{}
 	for alias, s := range map[string]*remote{"old": old, "target": target} {
 		keys[s] = addSharingKeys(t, alias, s)
@@ -89,6 +95,9 @@ func TestMinIOSequences(t *testing.T) {
 			keys[s]["imported "+name] = harness.Keys{AccessKey: name, SecretKey: secretOf(name)}
 		}
 	}
+
+	// Play each sequence with each key in both stores. opened counts how often the anonymous
+	// request has succeeded in MinIO. If it never has, the comparison proves nothing.
 	opened := 0
 	for _, name := range slices.Sorted(maps.Keys(keys[old])) {
 		for _, sequence := range minioSequences {
@@ -122,8 +131,9 @@ func TestMinIOSequences(t *testing.T) {
 	}
 }
 
-// addSharingKeys gives each of sharingPolicies to a user, a service account and a session. It also
-// makes users with three of MinIO's built-in policies. It returns all their keys.
+// addSharingKeys gives each of sharingPolicies to a user, a service account and a session, in the
+// store s, which mc knows as alias. It also makes users with three of MinIO's built-in policies. It
+// returns all their keys.
 func addSharingKeys(t *testing.T, alias string, s *remote) map[string]harness.Keys {
 	t.Helper()
 	all := map[string]harness.Keys{}
@@ -166,6 +176,8 @@ func succeeds(t *testing.T, s *remote, keys harness.Keys, request string) bool {
 	case "FORM":
 		return postPublicForm(t, s, keys, path)
 	case "PARTS":
+		// Begin an upload and send one empty part. The request that completes it decides the
+		// result.
 		begun := sendShort(t, s, keys, "POST "+path+"?uploads"+publicRead)
 		id := regexp.MustCompile(`<UploadId>(.*?)<`).FindStringSubmatch(begun.Body)
 		if id == nil {
@@ -226,6 +238,9 @@ func TestMinIOBucketPolicies(t *testing.T) {
 	}
 	root := harness.Keys{AccessKey: old.access, SecretKey: old.secret}
 	versions := map[string]string{}
+
+	// In MinIO, create each bucket with versions, its policy for everybody, and an object. The last
+	// reply has the version id of that object.
 	for name, b := range buckets {
 		doc := strings.NewReplacer(`{"Effect"`, `{"Principal":{"AWS":["*"]},"Effect"`, ":::B", ":::"+name).
 			Replace(string(policyOf(b[1:]...)))
@@ -238,6 +253,8 @@ func TestMinIOBucketPolicies(t *testing.T) {
 		}
 	}
 	harness.Run(t, migration(old, target, "--to", target.endpoint))
+
+	// Send the same anonymous requests to both stores.
 	for name, b := range buckets {
 		for i, r := range []string{b[0], upload + publicRead, "GET /B/new", "GET /B", download, "GET /B?acl",
 			download + "?versionId=$V", download + "?acl", "PUT /B/key?acl" + publicRead, download,

@@ -23,7 +23,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// statement returns a statement of a policy. Spaces separate the actions and the resources.
+// statement returns a statement of a policy. actions and resources are lists with spaces between
+// their entries, and without the prefixes "s3:" and "arn:aws:s3:::".
 func statement(effect, actions, resources string, condition ...string) string {
 	list := func(prefix, words string) string {
 		return `["` + prefix + strings.Join(strings.Fields(words), `","`+prefix) + `"]`
@@ -36,10 +37,12 @@ func statement(effect, actions, resources string, condition ...string) string {
 	return s + "}"
 }
 
+// policyOf returns a policy document with the given statements.
 func policyOf(statements ...string) json.RawMessage {
 	return []byte(`{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`)
 }
 
+// everything is a statement that allows all actions of S3 on all buckets.
 var everything = statement("Allow", "*", "*")
 
 // minioPolicies has the statements of each policy that the tests use. The tests make a user of the
@@ -109,7 +112,10 @@ var minioActions = strings.Fields(`GetObject GetObjectVersion PutObject DeleteOb
 	GetBucketNotification CreateBucket DeleteBucket`)
 
 const (
-	someTags  = `<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>`
+	// someTags is the body of a request that sets the tag a=b.
+	someTags = `<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>`
+
+	// noVersion is a well-formed version id that no object has.
 	noVersion = "00000000-0000-4000-8000-000000000001"
 )
 
@@ -211,6 +217,8 @@ func TestMinIOUsers(t *testing.T) {
 			}
 		}
 	}
+
+	// The comparison would prove little if MinIO allowed nearly all requests, or nearly none.
 	all := len(keys) * len(minioRequests)
 	t.Logf("%d keys, %d requests, %d allowed", len(keys), all, allowed)
 	if allowed < all/4 || allowed > all*3/4 {
@@ -236,14 +244,18 @@ func fillForUsers(t *testing.T, s sdk) (version string) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// box/key comes last, so its version is the one that is returned.
 		version = aws.ToString(out.VersionId)
 	}
 	return version
 }
 
+// secretOf returns the secret key that the tests give to an access key. It uses only the start of a
+// long access key, because MinIO limits the length of a secret key.
 func secretOf(key string) string { return "secret-" + key[:min(len(key), 30)] }
 
-// addMinIOUsers makes policies, users, groups and service accounts. It returns their access keys.
+// addMinIOUsers makes policies, users, groups and service accounts in the MinIO old. It returns
+// their access keys.
 func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 	t.Helper()
 	admin := func(args ...string) {
@@ -258,6 +270,7 @@ func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 		}
 		keys = append(keys, name)
 	}
+	// account makes a service account with the access key key, which belongs to the user parent.
 	account := func(parent, key string, flags ...string) {
 		t.Helper()
 		admin(append([]string{"user", "svcacct", "add", "old", parent, "--access-key", key, "--secret-key",
@@ -272,6 +285,7 @@ func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 		return file
 	}
 
+	// Make a user for each of the test's policies, and for each of MinIO's built-in policies.
 	all := maps.Clone(minioPolicies)
 	for _, a := range minioActions {
 		all["only-"+a] = []string{statement("Allow", a, "*")}
@@ -287,6 +301,7 @@ func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 	account("disabled", "of-disabled")
 	admin("user", "disable", "old", "disabled")
 
+	// Make users who also get a policy from a group. One of the groups is disabled.
 	user("group-usual")
 	user("in-group-with-deny", "readwrite")
 	user("in-disabled-group", "writeonly")
@@ -297,6 +312,7 @@ func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 	}
 	admin("group", "disable", "old", "has-in-disabled-group")
 
+	// Make service accounts: plain ones, restricted ones, a disabled one and one that expires.
 	account("usual", "of-usual")
 	account("group-usual", "of-group-usual")
 	account("home", "at-home")
@@ -310,8 +326,9 @@ func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 	return keys
 }
 
-// addUserForEachPolicy makes policies and their users with one import, because MinIO needs half a
-// second for each command that adds a user.
+// addUserForEachPolicy makes each policy of the map all in MinIO, with a user of the same name, and
+// returns the names. It uses one import, because MinIO needs half a second for each command that
+// adds a user.
 func addUserForEachPolicy(t *testing.T, old *remote, all map[string][]string) (names []string) {
 	t.Helper()
 	policies := map[string]any{}
@@ -341,20 +358,23 @@ func mayDo(t *testing.T, s *remote, key, request string) bool {
 	return keysMayDo(t, s, harness.Keys{AccessKey: key, SecretKey: secretOf(key)}, request)
 }
 
-// keysMayDo is like mayDo, but takes any keys.
+// keysMayDo sends one of minioRequests with the given keys, and reports whether the store
+// authorises the request. The request may still fail for another reason.
 func keysMayDo(t *testing.T, s *remote, keys harness.Keys, request string) bool {
 	t.Helper()
 	reply := sendShort(t, s, keys, request)
 	return reply.Status != http.StatusForbidden && !refusedKey.MatchString(reply.Body)
 }
 
-// sendShort sends a request in the short notation of minioRequests. It ends the test after a server
-// error or a signature error, because such a reply says nothing about rights.
+// sendShort sends a request that is written as "METHOD PATH", optionally followed by a body or by
+// headers such as "Name:value". It ends the test after a server error or a signature error, because
+// such a reply says nothing about rights.
 func sendShort(t *testing.T, s *remote, keys harness.Keys, request string) harness.Reply {
 	t.Helper()
 	method, rest, _ := strings.Cut(request, " ")
 	path, body, _ := strings.Cut(rest, " ")
 	var header []string
+	// What follows the path is a body if it is XML or JSON, and otherwise a list of headers.
 	if !strings.ContainsAny(body, "<{") {
 		for h := range strings.FieldsSeq(body) {
 			header = append(header, strings.Replace(h, ":", ": ", 1))
@@ -375,6 +395,6 @@ func sendShort(t *testing.T, s *remote, keys harness.Keys, request string) harne
 	return reply
 }
 
-// refusedKey matches a refusal in the body of a reply. DeleteObjects answers with status 200, and
-// has a result for each key in its body.
+// refusedKey matches a refusal in the body of a reply. The status alone is not enough:
+// DeleteObjects answers with status 200, and has a result for each object in its body.
 var refusedKey = regexp.MustCompile(`<Code>(AccessDenied|InvalidAccessKeyId)<`)

@@ -20,9 +20,9 @@ func (w *twin) background(line string) *harness.Process {
 	return harness.Start(w.t, w.mc(line), syscall.SIGKILL)
 }
 
-// writeSentinel writes an object again and again, until the watching process p has printed its
-// name. This is needed because mc does not say when it has connected, and because some builds of
-// MinIO send an event only when others follow.
+// writeSentinel writes the object box/mark-NAME again and again, until p, an mc that watches the
+// server, has printed that name. This is needed because mc does not say when it has connected, and
+// because some builds of MinIO send an event only when others follow.
 func (w *twin) writeSentinel(p *harness.Process, name string) {
 	w.t.Helper()
 	rig.Wait.Until(w.t, name, func() bool {
@@ -34,6 +34,8 @@ func (w *twin) writeSentinel(p *harness.Process, name string) {
 // TestMinIOWatch checks that `mc watch` prints the same events for ostor as for MinIO.
 func TestMinIOWatch(t *testing.T) {
 	t.Parallel()
+	// events changes objects on a server while one mc watches a bucket and another watches all
+	// buckets. It returns the events that they have printed.
 	events := func(w *twin) (all []string) {
 		w.do("mb s/box", "mb --with-lock s/lock")
 		watchers := []*harness.Process{w.background("watch --json s/box"), w.background("watch --json s")}
@@ -53,6 +55,7 @@ func TestMinIOWatch(t *testing.T) {
 						Size       int
 					}
 				}
+				// Leave out the events of writeSentinel's objects, and those of reads.
 				if !strings.Contains(line, "mark-") && !strings.Contains(line, "ObjectAccessed") {
 					must.Succeed(t, json.Unmarshal([]byte(line), &e))
 					all = append(all, w.normalise(fmt.Sprint(e.Events)))
@@ -74,6 +77,8 @@ func TestMinIOMirror(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t).start("ostor")
 	to := newTwin(t).start("minio")
+
+	// Start a second gateway on the same store. gateway is a copy of w with that address.
 	store := programs(t).NewStore(t)
 	store.Dir = w.Dir + "/data"
 	store.LocalDir = w.Dir + "/local"
@@ -82,6 +87,7 @@ func TestMinIOMirror(t *testing.T) {
 	gateway := *w
 	gateway.Address = strings.TrimPrefix(startGateway(t, store).Endpoint, "http://")
 	w.aliases = []string{"MC_HOST_from=" + gateway.url(), "MC_HOST_to=" + to.url()}
+	// awaitCopy waits until MinIO has the same listing as ostor.
 	awaitCopy := func() {
 		t.Helper()
 		want := w.normalise(harness.Run(t, w.mc("ls --recursive s")))
@@ -90,6 +96,8 @@ func TestMinIOMirror(t *testing.T) {
 			return to.normalise(got) == want
 		})
 	}
+
+	// The mirror must copy what exists, and then follow new buckets, new objects and deletions.
 	w.do("mb s/box", "cp src/a.txt s/box/before")
 	mirror := w.background("mirror --watch --remove --overwrite from to")
 	watch := w.background("watch from/box")
