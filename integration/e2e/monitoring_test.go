@@ -29,6 +29,7 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
+// monitoring is the directory with ostor's configuration for Prometheus and Grafana.
 const monitoring = "../../contrib/monitoring/"
 
 // TestMonitoring lets a real Prometheus with our configuration watch a host whose agent
@@ -40,6 +41,7 @@ func TestMonitoring(t *testing.T) {
 	p := startPrometheus(t, target, token)
 	c := newSDK(s)
 	c.makeBucket(t, "watched")
+	// load sends some requests of each kind, with a small and a larger object.
 	load := func() {
 		for i, size := range []int{100, 100 << 10} {
 			key := strconv.Itoa(i)
@@ -65,6 +67,9 @@ func TestMonitoring(t *testing.T) {
 	for _, name := range []string{"overview", "host"} {
 		queries = append(queries, dashboardQueries(t, name, target)...)
 	}
+
+	// Keep sending requests until each query has returned data. If the wait times out, the queries
+	// that are left are reported.
 	rig.Wait.Reached(func() bool {
 		load()
 		queries = slices.DeleteFunc(queries, func(q query) bool { return p.hasData(q) })
@@ -87,6 +92,8 @@ func checkTop(t *testing.T, s *remote, work func()) {
 	}
 	commands := regexp.MustCompile(`(?m)^    ostor top .*$`).FindAllString(string(document), -1)
 	cmd := s.store.Shell(strings.ReplaceAll(strings.Join(commands, "\n"), "/mnt/cluster/ostor", s.store.Dir))
+
+	// Run the commands in the background, and send requests until they have ended.
 	var out []byte
 	done := make(chan struct{})
 	go func() {
@@ -106,6 +113,8 @@ func checkTop(t *testing.T, s *remote, work func()) {
 			t.Errorf("ostor-ctl top does not show %s: %v\n%s", want, err, out)
 		}
 	}
+
+	// The manual's last example has written its result to load.json.
 	var load struct {
 		Total struct {
 			Requests float64 `json:"requests_per_second"`
@@ -158,8 +167,9 @@ type prometheus struct {
 	url string
 }
 
-// startPrometheus starts Prometheus with our configuration, but with the given target and short
-// intervals. TestMonitoringGuides in integration/packages tests how the manual installs Prometheus.
+// startPrometheus starts Prometheus with our configuration, but with short intervals, and with the
+// address target as the one that it scrapes. token is the file with the token for the metrics.
+// TestMonitoringGuides in integration/packages tests how the manual installs Prometheus.
 func startPrometheus(t *testing.T, target, token string) *prometheus {
 	t.Helper()
 	dir := t.TempDir()
@@ -179,6 +189,8 @@ func startPrometheus(t *testing.T, target, token string) *prometheus {
 	cmd := exec.Command("/usr/bin/prometheus", "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"),
 		"--web.listen-address=127.0.0.1:0")
 	server := harness.Start(t, harness.EndWithParent(cmd, syscall.SIGKILL), syscall.SIGKILL)
+
+	// Prometheus chooses a free port, and names it in its log.
 	listening := regexp.MustCompile(`msg="Listening on" address=(\S+)\s`)
 	harness.Within(10*time.Minute).Until(t, "Prometheus", func() bool {
 		return !server.Running() || listening.MatchString(server.Log())
@@ -190,8 +202,8 @@ func startPrometheus(t *testing.T, target, token string) *prometheus {
 	return &prometheus{t, "http://" + m[1]}
 }
 
-// get calls Prometheus, and decodes the data of the reply. It returns false while Prometheus
-// starts.
+// get calls the HTTP API of Prometheus, and decodes the field "data" of the reply into data. It
+// returns false if Prometheus is still starting.
 func (p *prometheus) get(path string, data any) bool {
 	p.t.Helper()
 	resp, err := testhttp.Client.Get(p.url + path)
@@ -246,7 +258,8 @@ func (p *prometheus) hasData(q query) bool {
 	return number && len(missing) == 0
 }
 
-// recordedNames returns a query for each of our recording rules.
+// recordedNames returns a query for the result of each of our recording rules, except for those in
+// absentMetrics.
 func (p *prometheus) recordedNames() (all []query) {
 	p.t.Helper()
 	b, err := os.ReadFile(monitoring + "ostor.rules.yml")
@@ -290,14 +303,16 @@ func (p *prometheus) checkAlerts() {
 		}
 	}
 	p.get("/api/v1/rules?type=alert", &rules)
-	n := 0
+	alerts := 0
 	metric := regexp.MustCompile(`\b(ostor|process|go|instance\w*:ostor)_[a-z0-9_:]+\b`)
 	for _, g := range rules.Groups {
 		for _, r := range g.Rules {
-			n++
+			alerts++
 			if r.Health != "ok" {
 				p.t.Errorf("alert %s is %s: %s", r.Name, r.Health, r.LastError)
 			}
+			// Some alerts select their metrics by a pattern for both kinds of server. Check the
+			// name for name servers.
 			for _, name := range metric.FindAllString(strings.ReplaceAll(r.Query, "(ns|os)", "ns"), -1) {
 				if !slices.Contains(names, name) && !slices.Contains(absentMetrics, name) {
 					p.t.Errorf("alert %s: there is no metric %s", r.Name, name)
@@ -305,7 +320,7 @@ func (p *prometheus) checkAlerts() {
 			}
 		}
 	}
-	if n == 0 {
+	if alerts == 0 {
 		p.t.Error("Prometheus has no alerts")
 	}
 }
@@ -334,10 +349,13 @@ func dashboardQueries(t *testing.T, name, instance string) (all []query) {
 	fill := strings.NewReplacer("$__rate_interval", "1m", "$instance", instance)
 	variables := regexp.MustCompile(`\$\w+`)
 	label := regexp.MustCompile(`\{\{(\w+)\}\}`)
+	// add adds a query. Grafana's variables that have no value here become a pattern for any value.
 	add := func(from, text string, labels ...string) {
 		text = variables.ReplaceAllString(fill.Replace(text), ".*")
 		all = append(all, query{name + ", " + from, text, labels})
 	}
+
+	// The query of a variable must return the label from which the variable takes its values.
 	for _, v := range d.Templating.List {
 		if m := regexp.MustCompile(`^label_values\((.+), (\w+)\)$`).FindStringSubmatch(v.Definition); m != nil {
 			add("variable "+v.Name, m[1], m[2])
@@ -345,6 +363,8 @@ func dashboardQueries(t *testing.T, name, instance string) (all []query) {
 			t.Errorf("%s: the variable %s is %q", name, v.Name, v.Definition)
 		}
 	}
+
+	// The query of a panel must return the labels that its legend uses.
 	const columns = 24           // Grafana's grid has this many columns.
 	taken := map[[2]int]string{} // the title of the panel in each cell of the grid
 	for _, p := range d.Panels {

@@ -21,6 +21,8 @@ func s3fs(t *testing.T, s *remote) {
 	}
 	c := newSDK(s)
 	c.makeBucket(t, "s3fs")
+
+	// Make a local tree of small files, and one large file.
 	tree := t.TempDir()
 	mount := t.TempDir()
 	const files = 60
@@ -36,6 +38,8 @@ func s3fs(t *testing.T, s *remote) {
 		0o644); err != nil {
 		t.Fatal(err)
 	}
+
+	// Mount the bucket, which is also named s3fs.
 	secret := filepath.Join(t.TempDir(), "passwd")
 	if err := os.WriteFile(secret, []byte(s.access+":"+s.secret), 0o600); err != nil {
 		t.Fatal(err)
@@ -54,13 +58,15 @@ func s3fs(t *testing.T, s *remote) {
 		}
 	}
 	t.Cleanup(unmount)
+
+	// Copy the tree to the mount, and rename a directory and rename it back. Nothing may change.
 	s.tool(t, "cp", "-r", tree, filepath.Join(mount, "tree"))
 	s.tool(t, "mv", filepath.Join(mount, "tree", "d0"), filepath.Join(mount, "tree", "moved"))
 	s.tool(t, "mv", filepath.Join(mount, "tree", "moved"), filepath.Join(mount, "tree", "d0"))
 	s.tool(t, "diff", "-r", tree, filepath.Join(mount, "tree"))
 	unmount()
 
-	// Read the objects that s3fs has written with the SDK.
+	// Use the SDK to read some of the objects that s3fs has written.
 	back := filepath.Join(t.TempDir(), "back")
 	for _, name := range []string{"big", "d1/sub dir ü/f58", "d0/sub dir ü/f3"} {
 		c.download(t, "s3fs", "tree/"+name, back)
@@ -71,7 +77,9 @@ func s3fs(t *testing.T, s *remote) {
 		}
 	}
 	const allFiles = files + 1 // the small files and the file "big"
-	const directories = 7      // s3fs makes an object for each directory.
+	// s3fs makes an object for each directory: the root, and three directories with one
+	// subdirectory each.
+	const directories = 7
 	if n := c.count(t, "s3fs", "tree/"); n != allFiles+directories {
 		t.Errorf("%d objects below tree/, want %d files and %d directories", n, allFiles, directories)
 	}

@@ -32,6 +32,8 @@ func TestOldBucket(t *testing.T) {
 	}
 	sync := newS3cmd(t, s)
 	sync.run(t, "sync", local+"/", "s3://old/")
+
+	// Deleting a key that does not exist adds a delete marker for it.
 	client := harness.SDK(s.endpoint, s.keys())
 	for batch := range 200 {
 		var keys []types.ObjectIdentifier
@@ -45,7 +47,7 @@ func TestOldBucket(t *testing.T) {
 		must.Succeed(t, err)
 	}
 
-	// s3cmd must delete exactly the file that the bucket lacks.
+	// s3cmd must delete exactly the one local file that the bucket lacks.
 	writeClientFile(t, filepath.Join(local, "logs/000-000"), "deleted in the bucket")
 	sync.run(t, "sync", "--delete-removed", "s3://old/", local+"/")
 	for name, want := range map[string]bool{"logs/new": true, "photos/a": true, "logs/000-000": false} {
@@ -53,6 +55,8 @@ func TestOldBucket(t *testing.T) {
 			t.Errorf("after s3cmd sync, %s exists: %t, want %t", name, err == nil, want)
 		}
 	}
+
+	// Each client must see both folders in the first page of a listing.
 	for name, listed := range map[string]string{
 		"s3cmd":  sync.run(t, "ls", "s3://old/"),
 		"rclone": newRclone(t, s).run(t, "lsf", "o:old"),
@@ -63,6 +67,8 @@ func TestOldBucket(t *testing.T) {
 		}
 	}
 
+	// Run the command that ostor advises. Shorten a day to one second, so that its rule acts at
+	// once.
 	show := func() string { return s.store.Run("ostor", "bucket", "show", s.store.Dir, "old") }
 	shown := show()
 	command := regexp.MustCompile(`(?m)^  aws (s3api .*)$`).FindStringSubmatch(shown)

@@ -35,6 +35,7 @@ func TestPagesInBrowser(t *testing.T) {
 	defer server.Close()
 	c := openTab(t)
 	c.do("open", chromedp.Navigate(strings.Replace(server.URL, "127.0.0.1", "app.test", 1)))
+	// The page's function run does all checks, and returns "all work" or a report of the failures.
 	c.await("run().then((text) => window.outcome = text), true")
 	if got := c.await("window.outcome"); got != "all work" {
 		t.Error(got)

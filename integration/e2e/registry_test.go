@@ -29,6 +29,9 @@ func registry(t *testing.T, s *remote) {
 	const root = "docker/registry/v2/"
 	rng := rand.NewChaCha8([32]byte{11})
 	blobs := map[string][]byte{}
+
+	// Push blobs of several sizes. The two smaller ones are moved with one copy, the others in
+	// parts.
 	for i, size := range []int{100, 5 << 20, 12<<20 + 17, 33 << 20} {
 		body := make([]byte, size)
 		_, _ = rng.Read(body)
@@ -41,10 +44,13 @@ func registry(t *testing.T, s *remote) {
 		sum := sha256.Sum256(body)
 		digest := hex.EncodeToString(sum[:])
 		to := fmt.Sprintf("%sblobs/sha256/%s/%s/data", root, digest[:2], digest)
-		r.move(from, to, 8<<20)
+		const copyPartSize = 8 << 20
+		r.move(from, to, copyPartSize)
 		blobs[to] = body
 		r.put(fmt.Sprintf("%srepositories/app/_layers/sha256/%s/link", root, digest), []byte("sha256:"+digest))
 	}
+
+	// Pull each blob, whole and from its middle.
 	for name, want := range blobs {
 		if got := r.get(name, ""); !bytes.Equal(got, want) {
 			t.Errorf("blob of %d bytes came back with %d, or others", len(want), len(got))
@@ -53,6 +59,8 @@ func registry(t *testing.T, s *remote) {
 			t.Errorf("the second half of a blob of %d bytes: %d bytes, or others", len(want), len(got))
 		}
 	}
+
+	// The listings must show each layer, and no remains of the uploads.
 	if dirs, files := r.list(root + "repositories/app/_layers/sha256/"); len(dirs) != len(blobs) || len(files) != 0 {
 		t.Errorf("the layers are %q and %q, want %d directories", dirs, files, len(blobs))
 	}
@@ -76,8 +84,8 @@ type registryStore struct {
 	bucket string
 }
 
-// running finds the unfinished multipart upload of a key, and its parts. The id is empty if there
-// is no such upload.
+// running finds the unfinished multipart upload of the key name. It returns the upload's id, its
+// parts, and the size of its last part. The id is empty if there is no such upload.
 func (r registryStore) running(name string) (id string, parts []types.CompletedPart, lastSize int64) {
 	r.t.Helper()
 	out, err := r.c.c.ListMultipartUploads(r.t.Context(), &awss3.ListMultipartUploadsInput{Bucket: &r.bucket,
@@ -169,6 +177,7 @@ func (r registryStore) put(name string, b []byte) {
 	must.Succeed(r.t, err)
 }
 
+// get returns the content of an object. byteRange is a Range header, or empty for the whole object.
 func (r registryStore) get(name, byteRange string) []byte {
 	r.t.Helper()
 	in := &awss3.GetObjectInput{Bucket: &r.bucket, Key: &name}
@@ -183,7 +192,8 @@ func (r registryStore) get(name, byteRange string) []byte {
 	return b
 }
 
-// list returns the directories and files of a directory.
+// list returns the common prefixes and the keys directly below the prefix dir. It asks for pages of
+// three entries, so that even a short listing needs several.
 func (r registryStore) list(dir string) (dirs, files []string) {
 	r.t.Helper()
 	for p := awss3.NewListObjectsV2Paginator(r.c.c, &awss3.ListObjectsV2Input{Bucket: &r.bucket, Prefix: &dir,
@@ -200,7 +210,7 @@ func (r registryStore) list(dir string) (dirs, files []string) {
 	return dirs, files
 }
 
-// removeAll deletes everything in a directory, one page at a time.
+// removeAll deletes all objects with the prefix dir. It lists and deletes three at a time.
 func (r registryStore) removeAll(dir string) {
 	r.t.Helper()
 	for {

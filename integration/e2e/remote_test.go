@@ -16,11 +16,12 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// remote is what an S3 client knows of a server: its address, and the keys of one user.
+// remote is what an S3 client knows of a server: its address, and the keys of one user. If the test
+// has started the server with package rig, the field store also controls it.
 type remote struct {
 	endpoint, access, secret string
 	console                  string     // the URL of the web console, if there is one
-	store                    *rig.Store // nil for the servers of other vendors
+	store                    *rig.Store // nil for other servers, such as those of other vendors
 }
 
 // remoteOf returns the remote of the first user of a running store.
@@ -43,7 +44,8 @@ func (s *remote) customer(t *testing.T, email string) *remote {
 
 func (s *remote) keys() harness.Keys { return harness.Keys{AccessKey: s.access, SecretKey: s.secret} }
 
-// tool runs a client and returns its output. It fails the test if the client fails.
+// tool runs a program from /usr/bin, such as an S3 client, with the keys of s, and returns its
+// output. It fails the test if the program fails.
 func (s *remote) tool(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	out, err := s.try(t, name, args...)

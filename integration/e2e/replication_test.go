@@ -31,6 +31,8 @@ func replication(t *testing.T, s *remote) {
 			t.Fatal(err)
 		}
 	}
+	// replicate sets a rule with the bucket to as its destination, uploads a file, and checks its
+	// copy.
 	replicate := func(to string) {
 		t.Helper()
 		rule := `{"Role": "arn:aws:iam::1:role/r", "Rules": [{"ID": "all", "Status": "Enabled", "Priority": 1, ` +
@@ -55,6 +57,7 @@ func replication(t *testing.T, s *remote) {
 	}
 	replicate(near)
 
+	// Give the bucket a remote endpoint. That endpoint is on this host, which a setting must allow.
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte(s.secret+"\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// s3cmdAll uses all functions of s3cmd, with signature version "2" or "4".
+// s3cmdAll uses the commands of s3cmd for buckets, objects, ACLs and policies, with signature
+// version "2" or "4".
 func s3cmdAll(t *testing.T, s *remote, version string) {
 	// Use a new account. "s3cmd la" reads all buckets of the account, and would fail if another
 	// test deleted one of them meanwhile.
@@ -44,12 +45,15 @@ func s3cmdAll(t *testing.T, s *remote, version string) {
 			t.Fatal(err)
 		}
 	}
+	// same checks the content of the file back, into which the test downloads.
 	same := func(want []byte) {
 		t.Helper()
 		if got, err := os.ReadFile(back); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%d bytes came back, want %d, %v", len(got), len(want), err)
 		}
 	}
+
+	// Upload a small object with headers and a large one in parts. List and download them.
 	c.run(t, "mb", "s3://"+bucket)
 	c.run(t, "put", "--quiet", "--add-header=x-amz-meta-colour:blue", "--mime-type=text/x-test", small,
 		at("dir/small ü+&.txt"))
@@ -66,6 +70,8 @@ func s3cmdAll(t *testing.T, s *remote, version string) {
 	has(c.run(t, "info", "s3://"+bucket), "Location:")
 	c.run(t, "get", "--force", "--quiet", at("large"), back)
 	same(body)
+
+	// Copy and move an object, and change its ACL and its headers.
 	c.run(t, "cp", at("dir/small ü+&.txt"), at("copy"))
 	c.run(t, "mv", at("copy"), at("moved"))
 	c.run(t, "get", "--force", "--quiet", at("moved"), back)
@@ -79,6 +85,8 @@ func s3cmdAll(t *testing.T, s *remote, version string) {
 		t.Errorf("an object that s3cmd made private: status %d", got)
 	}
 	c.run(t, "modify", "--add-header=Cache-Control:max-age=9", at("moved"))
+
+	// Set and delete a bucket policy.
 	policy := filepath.Join(dir, "policy")
 	if err := os.WriteFile(policy, []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*",`+
 		`"Action":"s3:GetObject","Resource":"arn:aws:s3:::`+bucket+`/dir/*"}]}`), 0o600); err != nil {
@@ -87,8 +95,13 @@ func s3cmdAll(t *testing.T, s *remote, version string) {
 	c.run(t, "setpolicy", policy, "s3://"+bucket)
 	has(c.run(t, "info", "s3://"+bucket), "s3:GetObject")
 	c.run(t, "delpolicy", "s3://"+bucket)
+
+	// s3cmd multipart lists the unfinished uploads. There are none, but it prints the column
+	// titles.
 	has(c.run(t, "du", "s3://"+bucket), "3 objects")
 	has(c.run(t, "multipart", "s3://"+bucket), "Initiated")
+
+	// Remove the objects and the bucket.
 	c.run(t, "rm", "--recursive", "--force", "--quiet", "s3://"+bucket)
 	if n := c.count(t, bucket, ""); n != 0 {
 		t.Errorf("%d objects are left", n)

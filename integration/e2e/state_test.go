@@ -18,14 +18,15 @@ import (
 )
 
 // state updates a state file as Terraform's S3 backend does. The lock is an object, which a writer
-// creates with If-None-Match: * and deletes afterwards. Writers compete for the lock in many
-// rounds. Each round must have exactly one winner, which increments the serial number in the state.
-// Then the writers compete without a lock, using If-Match with the ETag of the state. No increment
-// may be lost.
+// creates with If-None-Match: *, and which is deleted afterwards. Writers compete for the lock in
+// many rounds. Each round must have exactly one winner, which increments the serial number in the
+// state. Then the writers compete without a lock, using If-Match with the ETag of the state. No
+// increment may be lost.
 func state(t *testing.T, s *remote) {
 	const writers, rounds, increments = 2, 60, 25
 	c := newSDK(s)
 	c.makeBucket(t, "state")
+	// put writes an object with the headers If-Match and If-None-Match. An empty one is left out.
 	put := func(key, body, ifMatch, ifNoneMatch string) error {
 		in := &awss3.PutObjectInput{Bucket: ptr("state"), Key: &key, Body: bytes.NewReader([]byte(body))}
 		if ifMatch != "" {
@@ -55,6 +56,8 @@ func state(t *testing.T, s *remote) {
 		return doc.Serial, *out.ETag, nil
 	}
 	document := func(serial int) string { return fmt.Sprintf(`{"serial":%d}`, serial) }
+
+	// If-None-Match: * must let the state be created only once.
 	if err := put("env/terraform.tfstate", document(0), "", "*"); err != nil {
 		t.Fatal(err)
 	}

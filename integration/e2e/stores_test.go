@@ -24,8 +24,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// otherStore is a running S3 store of another vendor. The tests only run such a store as a
-// separate program.
+// otherStore is an S3 store of another vendor, whose servers run as separate processes.
 type otherStore struct {
 	remote
 	dir     string
@@ -51,10 +50,12 @@ func newOtherStore(t *testing.T) *otherStore {
 		endpoint: "http://" + harness.FreeAddress(t), access: "store-root", secret: "store-secret"}}
 }
 
+// command returns a command that runs a program in the store's directory.
 func (s *otherStore) command(program string, args ...string) *exec.Cmd {
 	return s.site().Command(s.t.Context(), nil, program, args...)
 }
 
+// site returns the store's directory, address and keys in the form that package stores takes.
 func (s *otherStore) site() stores.Site {
 	return stores.Site{Dir: s.dir, Address: s.host(s.t), Keys: s.keys()}
 }
@@ -80,6 +81,7 @@ func (s *otherStore) run(program string, args ...string) string {
 	return strings.TrimSpace(harness.Run(s.t, s.command(program, args...)))
 }
 
+// write writes a file in the store's directory.
 func (s *otherStore) write(name, text string) {
 	s.t.Helper()
 	if err := os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600); err != nil {
@@ -106,6 +108,7 @@ func (s *otherStore) await(try func() error) {
 func (s *otherStore) awaitS3() {
 	s.t.Helper()
 	s.await(func() error {
+		// With an empty path, query and body, this request lists the buckets.
 		_, _, err := s.request(s.t, s.region, "GET", "", "", "")
 		return err
 	})
@@ -147,6 +150,7 @@ func (s *remote) request(t *testing.T, region, method, path, query, body string,
 	return reply.Header, reply.Body, err
 }
 
+// startMinIO starts the MinIO in the directory bin, and waits until it answers.
 func (s *otherStore) startMinIO(bin string, flags ...string) {
 	cmd := s.site().MinIO(s.t.Context(), filepath.Join(bin, "minio"), flags...)
 	cmd.Env = append(cmd.Env, "MINIO_CI_CD=on")
@@ -158,6 +162,8 @@ func (s *otherStore) startMinIO(bin string, flags ...string) {
 	s.awaitS3()
 }
 
+// startGarage starts the Garage in the directory bin, and waits until it answers. Garage has its
+// own region, and its own format of keys.
 func (s *otherStore) startGarage(bin string) {
 	s.region = "garage"
 	s.access = stores.GarageKeys.AccessKey
@@ -168,6 +174,8 @@ func (s *otherStore) startGarage(bin string) {
 	s.awaitS3()
 }
 
+// startSeaweedFS starts the SeaweedFS in the directory bin, and waits until it answers. It limits
+// the size and the number of the storage volumes that SeaweedFS makes for a bucket.
 func (s *otherStore) startSeaweedFS(bin string) {
 	reader := stores.SeaweedFSReader
 	s.reader = &remote{endpoint: s.endpoint, access: reader.AccessKey, secret: reader.SecretKey}
@@ -181,6 +189,7 @@ func (s *otherStore) startSeaweedFS(bin string) {
 
 // startCeph starts a Ceph monitor, an OSD that keeps its data in memory, and radosgw.
 func (s *otherStore) startCeph() {
+	// Ceph needs a UUID for the cluster, and one for the OSD.
 	const cluster, osd = "00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002"
 	s.reader = &remote{endpoint: s.endpoint, access: "reader", secret: "reader-secret"}
 	monitor := "[v2:" + harness.FreeAddress(s.t) + "]"
@@ -224,6 +233,8 @@ debug rgw = 0
 		words := strings.Fields(line)
 		s.run("/usr/bin/"+words[0], words[1:]...)
 	}
+
+	// Set up and start the monitor, and then the OSD.
 	run("mkdir mon osd")
 	run("ceph-authtool --create-keyring keyring --gen-key -n mon.")
 	run("monmaptool --create --addv a " + monitor + " --fsid " + cluster + " monmap")
@@ -232,6 +243,8 @@ debug rgw = 0
 	run("ceph -c ceph.conf osd new " + osd) // This command waits until the monitor is up.
 	run("ceph-osd -c ceph.conf -i 0 --mkfs --osd-uuid " + osd)
 	s.serve(s.command("/usr/bin/ceph-osd", "-c", "ceph.conf", "-i", "0", "-f"))
+
+	// Create both users, and start radosgw, which serves S3.
 	for _, u := range []*remote{&s.remote, s.reader} {
 		run(fmt.Sprintf("radosgw-admin -c ceph.conf user create --uid %s --display-name %[1]s --access-key %[1]s "+
 			"--secret %s", u.access, u.secret))

@@ -24,9 +24,11 @@ func TestClientTerraform(t *testing.T) {
 	hooks := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(hooks.Close)
 	s.store.Run("ostor-s3-admin", "add-target", "-n", "hooks", "--url", hooks.URL)
+
+	// The second apply imports this existing bucket.
 	older := "older"
 	newSDK(s).makeBucket(t, older)
-	// force_destroy must be able to delete these unusual keys.
+	// Terraform's option force_destroy must be able to delete these unusual keys.
 	for _, key := range []string{"a//b", "<&> +%41", "line\nbreak", "bell\a"} {
 		if _, err := newSDK(s).c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &older, Key: &key}); err != nil {
 			t.Fatal(err)
@@ -39,10 +41,13 @@ func TestClientTerraform(t *testing.T) {
 	}
 	writeClientFile(t, filepath.Join(home, "main.tf"), string(config))
 
-	// Use high parallelism, because the provider waits for seconds after most writes. Amazon S3
-	// needs that time.
+	// Use high parallelism, because the provider waits for seconds after most writes, to allow for
+	// the delays of Amazon S3.
 	const flags = " -no-color -input=false -parallelism=40"
 	const apply, plan = "tofu apply -auto-approve" + flags, "tofu plan -detailed-exitcode" + flags
+
+	// With second=true, the configuration has other tags and imports a bucket. That apply must also
+	// print what it has read from an object.
 	pageCommands{
 		commands: []string{
 			apply + " -var second=false\n",

@@ -50,8 +50,8 @@ func runTools(t *testing.T, start func(*testing.T) *remote) {
 	}
 }
 
-// boto3 runs testdata/boto3_check.py with Debian's python3-boto3. The script prints how many checks
-// it has made, which must be atLeast or more.
+// boto3 runs testdata/boto3_check.py with Debian's python3-boto3. signature is boto3's name for the
+// signature version. The script prints how many checks it has made, which must be atLeast or more.
 func boto3(t *testing.T, s *remote, signature string, atLeast int) {
 	out := s.tool(t, "python3", "testdata/boto3_check.py", s.endpoint, "boto-"+signature, signature)
 	n, err := strconv.Atoi(strings.TrimSpace(out))
@@ -67,6 +67,8 @@ func lifecycle(t *testing.T, s *remote) {
 	s.store.For(t).Run("ostor-ctl", "put-settings", s.store.Dir, "ostor.lifecycle.day_seconds=1")
 	const bucket = "lifecycle"
 	newSDK(s).makeBucket(t, bucket)
+
+	// Send the bucket's events to a webhook. The first event that it gets is a test event.
 	heard := make(chan string, 100)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		// A read error needs no handling, because an incomplete event fails the checks below.
@@ -80,6 +82,8 @@ func lifecycle(t *testing.T, s *remote) {
 	if e := <-heard; !strings.Contains(e, "s3:TestEvent") {
 		t.Errorf("the first event is %s", e)
 	}
+
+	// Upload two objects, and set a rule that applies to only one of them.
 	for _, key := range []string{"tmp/old", "keep"} {
 		s.aws(t, "s3", "cp", "tools_test.go", "s3://"+bucket+"/"+key)
 	}

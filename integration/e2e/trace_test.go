@@ -22,7 +22,7 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// send sends a request with the keys of the store.
+// send sends a request with the keys of s, and returns the reply, whatever its status is.
 func (s *remote) send(t *testing.T, method, path, body string) harness.Reply {
 	t.Helper()
 	reply, err := harness.Request{Method: method, URL: s.endpoint + path, Body: body, Keys: s.keys()}.Send(t.Context(),
@@ -45,9 +45,9 @@ func (s *remote) trace(t *testing.T, want string, flags ...string) (out string) 
 	return out
 }
 
-// TestTraceOfSlowRequests checks that ostor trace says where a slow request has spent its time: at
-// the client, in the file system, held for a stopped server, or at a limit. The two gateways run
-// without an agent.
+// TestTraceOfSlowRequests checks that ostor trace says where a slow request has spent its time:
+// waiting for the client, for the file system, for a stopped server, or at a bandwidth limit. The
+// two gateways run without an agent.
 func TestTraceOfSlowRequests(t *testing.T) {
 	t.Parallel()
 	store, simulator := newStoreOnFUSE(t)
@@ -85,6 +85,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 		must.Succeed(t, json.Unmarshal([]byte(s.trace(t, id, "--id", id, "--json")), &r))
 		return r.Spent
 	}
+	// Each case delays its request by wait. The trace must show a delay of least or more.
 	const wait, least = 2 * time.Second, time.Second
 
 	// The client pauses in the middle of its upload.
@@ -149,6 +150,8 @@ func TestTraceRights(t *testing.T) {
 	s := onServe(t)
 	ada := s.customer(t, "ada@example.com")
 	bob := s.customer(t, "bob@example.com")
+	// iamUser makes an IAM user of ada's account. Its policy denies the bucket invoices, and has
+	// one more statement.
 	iamUser := func(name, statement string) *remote {
 		ada.aws(t, "iam", "create-user", "--user-name", name)
 		ada.aws(t, "iam", "put-user-policy", "--user-name", name, "--policy-name", "rules", "--policy-document",
@@ -163,6 +166,7 @@ func TestTraceRights(t *testing.T) {
 		own.secret = made.AccessKey.SecretAccessKey
 		return &own
 	}
+	// web may use only S3, deputy may do everything, and blind is denied all but S3.
 	web := iamUser("web", `{"Effect":"Allow","Action":"s3:*","Resource":"*"}`)
 	deputy := iamUser("deputy", `{"Effect":"Allow","Action":"*","Resource":"*"}`)
 	blind := iamUser("blind", `{"Effect":"Deny","NotAction":"s3:*","Resource":"*"}`)
@@ -176,13 +180,16 @@ func TestTraceRights(t *testing.T) {
 	stranger := *ada
 	stranger.access = ""
 
-	// Each caller sends a request whose key has the caller's name and a terminal escape sequence.
+	// Each caller asks for an object whose name has the caller's name and a terminal escape
+	// sequence. Wait until the operator's trace shows that request.
 	senders := map[string]*remote{"ada": ada, "bob": bob, "web": web, "deputy": deputy, "wrong": &wrong,
 		"swapped": &swapped, "stranger": &stranger}
 	for name, who := range senders {
 		who.send(t, "GET", "/invoices/of-"+name+"%1b%5b2J", "")
 		s.trace(t, "of-"+name, "--since", "1h")
 	}
+
+	// Run ostor trace with the keys of each caller.
 	for _, tc := range []struct {
 		who       *remote
 		sees      string // the callers whose requests are visible
@@ -215,6 +222,8 @@ func TestTraceRights(t *testing.T) {
 			}
 		}
 	}
+
+	// The management API must refuse an unknown operation, and an anonymous caller.
 	if got := ada.send(t, "POST", "/-/admin/v1/requests", `{"operation":"Gett"}`); got.Status != 400 {
 		t.Errorf("a mistyped operation gets %+v", got)
 	}
@@ -233,6 +242,8 @@ func TestMinIOTrace(t *testing.T) {
 	w.aliases = append(w.aliases, "MC_HOST_app=http://app:"+secretOf("app")+"@"+w.Address)
 	w.do("mb s/box", "admin user add s app "+secretOf("app"), "admin policy create s tracing trace.json",
 		"admin policy attach s tracing --user app")
+
+	// Start three traces: the root user's of all requests and of failed ones, and the user app's.
 	all := w.background("admin trace s")
 	failed := w.background("admin trace --errors --verbose s")
 	app := w.background("admin trace --json app")
@@ -257,6 +268,8 @@ func TestOneWatcherTooMany(t *testing.T) {
 	w.do("mb s/box")
 	first := w.background("admin trace s")
 	w.writeSentinel(first, "first")
+
+	// Fill all places. writeSentinel returns when a trace is connected.
 	const maxWatchers = 8
 	last := first
 	for i := range maxWatchers - 1 {
@@ -268,6 +281,8 @@ func TestOneWatcherTooMany(t *testing.T) {
 	if !strings.Contains(refused.Printed(), "too many are watching") {
 		t.Errorf("mc has printed\n%s\n%s", refused.Printed(), refused.Log())
 	}
+
+	// The first and the last of the running traces must still get new requests.
 	w.writeSentinel(first, "still-first")
 	w.writeSentinel(last, "still-last")
 	if strings.Contains(first.Printed(), "TraceError") {
@@ -281,10 +296,15 @@ func TestConsoleRequests(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
 	ada := s.customer(t, "ada@example.com")
+
+	// Send a failing request as the operator, and a refused one as ada. Its key looks like HTML.
 	s.send(t, "PUT", "/private", "")
 	s.send(t, "GET", "/private/of-the-operator", "")
 	id := ada.send(t, "GET", "/private/%3Cimg%20src=x%3E", "").Header.Get("X-Amz-Request-Id")
 	ada.send(t, "PUT", "/photos", "")
+
+	// The operator watches the live requests, pauses, and searches the failed ones for ada's
+	// request.
 	c := openConsole(t, s)
 	c.press("No requests since", ".side [href$=requests]")
 	rig.Wait.Until(t, "a live request with its rate", func() bool {
@@ -301,6 +321,7 @@ func TestConsoleRequests(t *testing.T) {
 	c.checkUsable("one request")
 	c.checkNoProblems("the requests")
 
+	// ada sees only her own request, and not why it was refused.
 	own := openConsole(t, ada)
 	text := own.open(ada.console + "/requests?view=failed")
 	if !strings.Contains(text, "private/<img") {

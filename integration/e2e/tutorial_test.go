@@ -25,8 +25,8 @@ func TestTutorial(t *testing.T) {
 	address := harness.FreeAddress(t)
 	page := readPage(t, strings.NewReplacer(
 		"127.0.0.1:9000", address,
-		// Fail if the server has exited. The page's loop would wait for ever, until the reader
-		// presses Ctrl-C.
+		// The page waits for the server in a loop, which would go on for ever if the server exits.
+		// Make the loop fail then.
 		"do sleep 1;", "do kill -0 $! || { cat ostor.log; exit 1; }; sleep 1;",
 		// Accept the status "degraded", which the store has if the test's disk is nearly full.
 		"ostor status data\n", "ostor status data || [ $? = 1 ]\n",

@@ -43,6 +43,8 @@ type vaultAnswer struct {
 	}
 }
 
+// startVault starts a Vault that keeps its data in memory, and initialises and unseals it. It
+// creates the transit key "s3" and the policy "ostor", which denies the key "forbidden".
 func startVault(t *testing.T) *vault {
 	t.Helper()
 	bin := os.Getenv("OSTOR_VAULT")
@@ -95,6 +97,8 @@ func (v *vault) ask(path, body string) (answer vaultAnswer) {
 	return answer
 }
 
+// newToken creates a token with the policy "ostor". options has further fields for the JSON
+// request.
 func (v *vault) newToken(options string) string {
 	v.t.Helper()
 	return v.ask("auth/token/create", `{"policies":["ostor"],`+options+`}`).Auth.Token
@@ -138,6 +142,7 @@ func (s vaultUser) put(key, kmsKey, wantError string) {
 	}
 }
 
+// read downloads an object that put has uploaded, and checks its content.
 func (s vaultUser) read(key string) {
 	s.t.Helper()
 	got, err := newSDK(s.remote).c.GetObject(s.t.Context(), &awss3.GetObjectInput{Bucket: aws.String("box"), Key: &key})
@@ -156,6 +161,7 @@ func (s vaultUser) awaitStatus(want string) {
 	s.t.Helper()
 	rig.Wait.For(s.t, "the status", func() error {
 		out, _ := s.store.Command("ostor-ctl", "status", s.store.Dir).Output()
+		// The status has a summary, and then the problems. Each of these begins with "* ".
 		head, problems, _ := strings.Cut(string(out), "\n* ")
 		mentionsVault := strings.Contains(problems, "Vault")
 		wantProblem := want != ""
@@ -174,16 +180,21 @@ func TestVault(t *testing.T) {
 	flags := []string{"--kms", v.url + "/v1/transit", "--kms-token", v.tokenFile}
 	s := vaultUser{serve(t, flags...), t}
 	newSDK(s.remote).makeBucket(t, "box")
-	s.put("first", "", "")
+
+	// Uploads must work with an existing key, also after its rotation, and with no other key.
+	const defaultKey, noError, noProblem = "", "", ""
+	s.put("first", defaultKey, noError)
 	s.put("none", "none", "KMS.NotFoundException")
 	s.put("none", "none.", "KMS.NotFoundException")
 	s.put("none", "forbidden", "AccessDenied")
 	v.ask("transit/keys/s3/rotate", `{}`)
-	s.put("second", "alias/s3", "")
-	s.awaitStatus("")
+	s.put("second", "alias/s3", noError)
+	s.awaitStatus(noProblem)
 
+	// With a revoked token, uploads must fail, and the status and the log must say why. The log
+	// must not have the token itself, which begins with "hvs.".
 	v.ask("auth/token/revoke", token)
-	s.put("none", "", "StatusCode: 503")
+	s.put("none", defaultKey, "StatusCode: 503")
 	s.awaitStatus("Vault refuses the token of host")
 	log := s.store.Server.Log()
 	if !strings.Contains(log, v.tokenFile+" has expired") || strings.Contains(log, "hvs.") {
@@ -198,10 +209,11 @@ func TestVault(t *testing.T) {
 	rig.Wait.Until(t, "the gateway to renew its token", func() bool {
 		return v.ask("auth/token/lookup", token).Data.Left > 600
 	})
-	s.awaitStatus("")
+	s.awaitStatus(noProblem)
 
+	// A sealed Vault is an outage.
 	v.ask("sys/seal", "")
-	s.put("none", "", "StatusCode: 503")
+	s.put("none", defaultKey, "StatusCode: 503")
 	s.awaitStatus("Vault does not work for host")
 	v.ask("sys/unseal", v.unseal)
 
@@ -209,7 +221,7 @@ func TestVault(t *testing.T) {
 	// count as an outage then.
 	v.use(v.newToken(`"no_default_policy":true`))
 	s.put("none", "forbidden", "AccessDenied")
-	s.awaitStatus("")
+	s.awaitStatus(noProblem)
 
 	// A new gateway has no cached keys, so it must ask Vault to decrypt the keys of both objects.
 	s.endpoint = startGateway(t, s.store, flags...).Endpoint

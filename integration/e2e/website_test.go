@@ -46,6 +46,8 @@ func TestWebsite(t *testing.T) {
 	s.aws(t, "s3", "cp", "--only-show-errors", filepath.Join(dir, "error.html"), "s3://site/moved", "--acl",
 		"public-read", "--website-redirect", "/docs/")
 	s.aws(t, "s3", "website", "s3://site", "--index-document", "index.html", "--error-document", "error.html")
+
+	// The page must have got its style sheet, a folder's index, a redirect, and the error page.
 	_, port, _ := strings.Cut(s.host(t), ":")
 	page := s.chromium(t, "http://site."+conform.WebsiteDomain+":"+port+"/")
 	const want = "color: rgb(1, 2, 3)\ndocs: 200 /docs/ the documents\nmoved: 200 /docs/ the documents\n" +
