@@ -30,6 +30,8 @@ func TestAccountGuides(t *testing.T) {
 	m := newServer(t)
 	followAdministration(m)
 
+	// The following guides run on the same store. They expect the bucket photos, and an aws command
+	// that has the keys of the bucket's owner.
 	r := m.reader()
 	r.FollowPage("console.md")
 	owner := m.newBucketOwner("owner@example.com", "photos")
@@ -47,8 +49,8 @@ func TestAccountGuides(t *testing.T) {
 // followAdministration follows docs/administration.md. It leaves out the section about usage for a
 // bill, which integration/e2e follows.
 func followAdministration(m *machine) {
-	// These commands may fail, because the comparison of their output shows whether they were meant
-	// to.
+	// The page shows some of these commands failing. Allow any exit code for them, because their
+	// output is still compared with the page.
 	r := m.reader().MayFail("aws s3", "monitor bucket")
 	for _, section := range [][][]transcript.Step{
 		transcript.Read(m.t, "administration.md", "Create an account for a customer"),
@@ -64,8 +66,9 @@ func followAdministration(m *machine) {
 	}
 }
 
-// typeAndCheck runs transcripts. After a command of the operator (prompt "#"), it waits until all
-// gateways have the change before it runs a command of a client (prompt "$").
+// typeAndCheck runs commands of the manual, and compares their output. After a command of the
+// operator (prompt "#"), it waits until all gateways have the change before it runs a command of a
+// client (prompt "$").
 func typeAndCheck(r *transcript.Reader, transcripts [][]transcript.Step) {
 	changed := false
 	for _, step := range slices.Concat(transcripts...) {
@@ -77,7 +80,8 @@ func typeAndCheck(r *transcript.Reader, transcripts [][]transcript.Step) {
 	}
 }
 
-// newBucketOwner creates an account that has a bucket with versioning.
+// newBucketOwner creates an account with the given email address, and gives it a bucket with
+// versioning. It returns the account's keys.
 func (m *machine) newBucketOwner(address, bucket string) (k harness.Keys) {
 	m.t.Helper()
 	must.Succeed(m.t, json.Unmarshal([]byte(m.Run("ostor account create --json "+address)), &k))
@@ -90,15 +94,20 @@ func (m *machine) newBucketOwner(address, bucket string) (k harness.Keys) {
 func followReplication(m *machine, r *transcript.Reader) {
 	other := m.newBucketOwner("other@example.com", "photos-copy")
 	r.Type(transcript.Step{Prompt: "$", Command: "echo old | aws s3 cp - s3://photos/old.txt"})
+	// Allow a destination on this host, and wait until the gateway knows the setting.
 	m.Run("ostor ctl put-settings ostor.local_replication.enabled=1")
 	time.Sleep(propagationTime)
 	r.Fill("https://s3.example.com", "http://127.0.0.1:9000").Fill("OTHER_ACCESS_KEY", other.AccessKey).
 		Fill("OTHER_SECRET_KEY", other.SecretKey)
 	r.Follow("replication.md", "Name the destination")
 	r.Follow("replication.md", "Turn replication on")
+
+	// The second command checks the copy, which takes a moment to arrive.
 	check := transcript.Read(m.t, "replication.md", "Check a copy")[0]
 	r.Type(check[0])
 	r.Await(check[1])
+
+	// old.txt is older than the rule, so it is only copied on request.
 	m.Run("ostor admin replicate-bucket -b photos")
 	r.Await(transcript.Step{Prompt: "#", Command: "ostor bucket show photos-copy",
 		Shown: "...\nstores 10 B in 2 objects\n...\n"})
@@ -124,6 +133,8 @@ func followEvents(m *machine, r *transcript.Reader) {
 	hook.Start()
 	m.t.Cleanup(hook.Close)
 	r.Fill("https://example.com", hook.URL).FollowPage("events.md")
+
+	// The event is the second code block of the page's last section.
 	sections := transcript.Sections(m.t, "events.md")
 	shown := sections[len(sections)-1].Blocks[1]
 	await(m.t, "the event of the page", func() (string, bool) {

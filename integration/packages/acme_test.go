@@ -44,8 +44,8 @@ type internet struct {
 	roots  string // in PEM: the certificate of Pebble's own port, and the root of those that it issues
 }
 
-// pebbleSettings lets certificates last only 20 days, so that certbot's service always finds them
-// due for renewal.
+// pebbleSettings configures Pebble, the test server for ACME. Its certificates last only 20 days,
+// so that certbot's service always finds them due for renewal.
 const pebbleSettings = `{"pebble": {"listenAddress": ":14000", "managementListenAddress": ":15000",
 	"certificate": "/srv/pebble.crt", "privateKey": "/srv/pebble.key", "certificateValidityPeriod": 1728000}}`
 
@@ -56,6 +56,9 @@ func startInternet(m *machine) internet {
 	i := internet{secret: base64.StdEncoding.EncodeToString([]byte(rand.Text()))}
 	m.AddAddress(dnsServer)
 	m.AddAddress(publicIP)
+
+	// Configure BIND with the zone example.com and the manual's records. certbot may add TXT
+	// records.
 	m.Run("rm /etc/bind/named.conf")
 	m.Append("/etc/bind/named.conf",
 		`options { directory "/var/cache/bind"; recursion no; dnssec-validation no; notify no; };`,
@@ -63,10 +66,15 @@ func startInternet(m *machine) internet {
 		`zone example.com { type primary; file "zone"; update-policy { grant certbot zonesub TXT; }; };`)
 	m.Append("/var/cache/bind/zone", "$TTL 60", "@ SOA dns admin 1 60 60 60 60", "@ NS dns", "dns A "+dnsServer)
 	m.Append("/var/cache/bind/zone", commands(m.t, "https.md", "Name the hosts")...)
+
+	// Start both servers. Pebble is told not to delay or reject requests at random, and to check
+	// each challenge anew.
 	m.Append("/srv/pebble.json", pebbleSettings)
 	must.Succeed(m.t, harness.SelfSigned(m.Dir+"/srv/pebble.crt", m.Dir+"/srv/pebble.key", "IP:"+dnsServer))
 	m.Run("systemctl start named", "systemd-run --unit pebble -E PEBBLE_VA_NOSLEEP=1 -E PEBBLE_WFE_NONCEREJECT=0 "+
 		"-E PEBBLE_AUTHZREUSE=0 pebble -config /srv/pebble.json -dnsserver "+dnsServer+":53")
+
+	// Pebble makes a new root certificate at each start, and serves it on its management port.
 	await(m.t, "Pebble", func() (string, bool) {
 		var err error
 		i.roots, err = m.Try("cat /srv/pebble.crt; curl -fsS --cacert /srv/pebble.crt https://" + dnsServer +
@@ -88,7 +96,8 @@ func (i internet) connect(m *machine) {
 		"dns-rfc2136-propagation-seconds = 0", "no-random-sleep-on-renew = true")
 }
 
-// certify follows the manual until certbot has a certificate.
+// certify connects a machine to BIND and Pebble, and follows the manual's steps that get a
+// certificate with certbot.
 func (i internet) certify(m *machine) {
 	m.t.Helper()
 	i.connect(m)

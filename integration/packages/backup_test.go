@@ -20,6 +20,8 @@ func TestWholeBackup(t *testing.T) {
 	)
 	m := newMachine(t, built(t, debFile))
 	u := m.firstObject(installDeb(t)...)
+
+	// Start the second ostor, which is named "safe", and configure the backups to its bucket.
 	m.Run("systemd-run --unit ostor-safe --service-type notify -E OSTOR_ROOT_USER=safe " +
 		"-E OSTOR_ROOT_PASSWORD=safe-secret -E OSTOR_DEFAULT_BUCKETS=backups ostor serve /srv/safe " +
 		"--listen 127.0.0.1:9100 --console 127.0.0.1:9101 --local-dir /srv/local --run-dir /run/safe")
@@ -42,14 +44,14 @@ func TestWholeBackup(t *testing.T) {
 	m.AwaitJournal("ostor-backup", "systemd ignores the passphrase")
 	m.Run("systemctl stop ostor-backup", "mv /root/saved.env "+variables)
 
-	// A backup of a stopped store must fail with advice. systemd has removed the store's run
-	// directory then.
+	// A backup of a stopped store must fail with advice, although systemd has removed the store's
+	// run directory.
 	m.Run("systemctl stop ostor", "! systemctl start ostor-backup")
 	m.AwaitJournal("ostor-backup", "is ostor running?")
 	m.Run("systemctl stop ostor-backup", "systemctl start ostor-backup-verify ostor", "systemctl start ostor-backup")
 
-	// The continuous backup must replace the timer, and must keep running while the store is
-	// stopped.
+	// Enabling the continuous backup must stop the timer. The continuous backup must survive the
+	// times in which the store is stopped.
 	m.Override(continuous+".service", "[Service]", "RestartSec=1")
 	m.Run("systemctl enable --now ostor-backup.timer ostor-backup-verify.timer", "systemctl stop ostor",
 		"systemctl enable --now "+continuous)
@@ -72,6 +74,7 @@ func TestWholeBackup(t *testing.T) {
 	u.check("first", "two")
 	m.awaitBackup()
 
+	// A purge of the package must stop and disable all backup units.
 	m.Run("apt purge --yes ostor")
 	m.WantUnit(continuous, "ActiveState=inactive")
 	m.WantUnit("ostor-backup-verify.timer", "ActiveState=inactive")
@@ -87,6 +90,9 @@ func TestServiceMakesItsBackups(t *testing.T) {
 	const variables = "/etc/ostor/backup.env"
 	m := newMachine(t, built(t, debFile))
 	u := m.firstObject(installDeb(t)...)
+
+	// systemd ignores a line that begins with "export". With scheduled backups, the service must
+	// then refuse to start, and say why.
 	m.Append(variables, "export OSTOR_BACKUP_PASSPHRASE='four words are enough'")
 	m.Run("install -d -o ostor -g ostor -m 700 /backup/ostor", "systemctl restart ostor")
 	m.Append(settings, "backup-dir: /backup/ostor", "backup-every: 2s")
@@ -94,6 +100,8 @@ func TestServiceMakesItsBackups(t *testing.T) {
 	m.AwaitJournal("ostor", "systemd ignores the passphrase")
 	m.Run("sed -i 's/^export //' "+variables, "systemctl restart ostor")
 	m.awaitBackup()
+
+	// Lose the store. The restore must fail without the passphrase, and work with it.
 	m.Run("systemctl stop ostor", "rm -r /var/lib/ostor/*", "! ostor restore /backup/ostor /var/lib/ostor/data",
 		"set -a; . "+variables+"; ostor restore /backup/ostor /var/lib/ostor/data", "systemctl start ostor")
 	u.check("first", "one")
@@ -108,6 +116,8 @@ func TestStartWhileTheBackupsHang(t *testing.T) {
 	m := newMachine(t, built(t, debFile))
 	u := m.firstObject(installDeb(t)...)
 	m.Append(settings, "backup-dir: /backup/ostor", "backup-every: 2s")
+
+	// The script /hang mounts a FUSE file system on /backup, and never answers its requests.
 	m.Append("/hang", "exec 9<>/dev/fuse",
 		"mount -icn -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0,allow_other hang /backup", "sleep infinity")
 	m.Run("mkdir -p /backup", "test -e /dev/fuse || mknod /dev/fuse c 10 229", "systemd-run --unit hang sh -e /hang",

@@ -35,6 +35,8 @@ func TestClone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// script runs the commands on a pseudo-terminal, and copies their output to the file screen.
 	screen := filepath.Join(t.TempDir(), "screen")
 	run := exec.Command("script", "--quiet", "--flush", "--return", "--command",
 		"git clone --quiet "+repository+" "+first[1]+" && "+first[2], screen)
@@ -46,14 +48,16 @@ func TestClone(t *testing.T) {
 	run.Env = append(run.Env, "MAKEFLAGS=SHORTCUTS=")
 	harness.EndWithParent(run, syscall.SIGTERM)
 	harness.Start(t, run, syscall.SIGTERM)
-	var m []string
+
+	var banner []string
 	await(t, "the keys on the screen", func() (string, bool) {
 		text, _ := os.ReadFile(screen)
-		m = startBanner.FindStringSubmatch(string(text))
-		return string(text), m != nil
+		banner = startBanner.FindStringSubmatch(string(text))
+		return string(text), banner != nil
 	})
-	u := user{t, http.DefaultTransport, m[1], keys{m[3], m[4]}}
-	u.signIn(m[2])
+	address, console := banner[1], banner[2]
+	u := user{t, http.DefaultTransport, address, keys{banner[3], banner[4]}}
+	u.signIn(console)
 	u.makeBucket("hello")
 	u.put("hello", "one")
 }
