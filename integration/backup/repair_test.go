@@ -30,8 +30,8 @@ import (
 // serveWith starts the store with repo as its backup repository.
 func (h *host) serveWith(repo repository, flags ...string) *host {
 	h.Helper()
-	// Use a copy of the store's settings, so that later commands do not inherit the variables of
-	// repo.
+	// Start the server from a copy of the store's settings, so that later commands do not inherit
+	// the variables of repo. Then point h at the new server.
 	server := h.For(h.T)
 	server.Env = append(server.Env, repo.env...)
 	server.Serve(slices.Concat([]string{"--backup-dir", repo.name}, repo.flags, flags)...)
@@ -40,14 +40,16 @@ func (h *host) serveWith(repo repository, flags ...string) *host {
 	return h
 }
 
+// poolFiles returns the paths of the pool files of all object servers.
 func (h *host) poolFiles() []string {
 	names, err := filepath.Glob(h.Dir + "/services/*/gen/*/pool-*")
 	must.Succeed(h.T, err)
 	return names
 }
 
-// rotAll flips a bit in each page of the pool files that starts with data. This hits the headers of
-// blocks too.
+// rotAll damages all stored objects: it flips a bit in each 4 KiB page of the pool files, unless
+// the page starts with eight zeros. This hits the headers of blocks too, but not the system block
+// at the start of each file.
 func (h *host) rotAll() {
 	for _, name := range h.poolFiles() {
 		b, err := os.ReadFile(name)
@@ -61,8 +63,8 @@ func (h *host) rotAll() {
 	}
 }
 
-// rot flips a bit in the stored object whose content starts with data. It returns the name of the
-// damaged pool file, relative to the store.
+// rot damages a stored object: it finds the first 32 bytes of data in the pool files, and flips a
+// bit there. It returns the name of the damaged pool file, relative to the store.
 func (h *host) rot(data string) (file string) {
 	h.Helper()
 	for _, name := range h.poolFiles() {
@@ -99,6 +101,7 @@ func (h *host) awaitOutput(pattern string, args ...string) (out string) {
 func (h *host) awaitSnapshot(repo repository, after string) (newest string) {
 	h.Helper()
 	rig.Wait.Every(time.Second).Until(h.T, "a new snapshot", func() bool {
+		// The times sort as texts. The empty text keeps slices.Max from failing on an empty list.
 		newest = slices.Max(append(h.snapshots(repo), ""))
 		return newest > after
 	})
@@ -126,8 +129,10 @@ func TestEachKindIsRepaired(t *testing.T) {
 			h.backUp(repo)
 			want := h.view()
 			h.Stop()
+
+			// Damage the stopped store twice, and repair it in a different way each time.
 			for _, repair := range []func(){
-				func() { // Let reads repair the objects.
+				func() { // Let reads repair the objects: a range, the source of a copy, and whole objects.
 					h.serveWith(repo)
 					large := content("large", 1500_000)
 					got := h.do(206, "GET", "photos/copy", "", "Range: bytes=1048570-1048580")
@@ -139,8 +144,9 @@ func TestEachKindIsRepaired(t *testing.T) {
 					h.delete("photos/encrypted")
 					h.shows(want)
 					h.Stop()
-					// No read has reached the unfinished upload or the clone's block, so fsck
-					// repairs these.
+
+					// No read has reached the unfinished upload, or the block of the clone
+					// photos/copy itself. So fsck repairs these.
 					h.run(h.at(repo, "fsck", h.Dir, "--payloads", "--repair"))
 				},
 				func() { // Let fsck repair everything.
@@ -174,6 +180,9 @@ func TestRepairIsNoChange(t *testing.T) {
 		}
 	}))
 	t.Cleanup(hook.Close)
+
+	// Set up events and replication for the bucket "source" only after its two objects were
+	// written, so that these have caused neither. Then damage both.
 	h := newHost(t).serve()
 	repo := newDirectory(t)
 	for _, bucket := range []string{"source", "copy"} {
@@ -192,6 +201,8 @@ func TestRepairIsNoChange(t *testing.T) {
 	h.Stop()
 	h.rotAll()
 
+	// With the scrub turned off, only the read repairs its object. A later write serves as a
+	// marker: once its copy and its event have arrived, those of the repair would have too.
 	h.serveWith(repo, "--scrub-rate", "0").wantContent("source/read", content("read", 300_000))
 	h.awaitOutput("Repaired: 1 ", "status")
 	h.put("source/later", "text")
@@ -202,16 +213,22 @@ func TestRepairIsNoChange(t *testing.T) {
 		t.Errorf("the target has got %s, and %d more events", first, len(events))
 	}
 
+	// Replicating the existing objects reads the other damaged object, and so repairs it.
 	h.Run("ostor", "admin", "replicate-bucket", h.Dir, "-b", "source")
 	h.await(200, "HEAD", "copy/unread")
 	h.wantContent("copy/unread", content("unread", 3_000_000))
 	h.awaitOutput("Repaired: 2 ", "status")
 }
 
+// TestPeopleLearnOfRepairs checks that the status, the metrics and the audit log report a repaired
+// object, and an object that cannot be repaired.
 func TestPeopleLearnOfRepairs(t *testing.T) {
 	begin(t)
 	repo := newDirectory(t)
 	h := newHost(t).serveWith(repo)
+
+	// Damage one object that is in the backup, and one that is newer. The key of the newer one has
+	// an escape sequence, which must not reach a terminal.
 	h.put("photos", "")
 	h.put("photos/saved", content("saved", 300_000))
 	h.backUp(repo)
@@ -222,9 +239,12 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 	hostname, err := os.Hostname()
 	must.Succeed(t, err)
 
+	// A read repairs the saved object, and the status still exits with 0.
 	h.serveWith(repo).wantContent("photos/saved", content("saved", 300_000))
 	h.awaitOutput("(?s)All is well.*Repaired: 1 damaged object.*"+saved+" on host "+hostname, "status")
 	h.ctl("status")
+
+	// A read of the other object fails, and makes the status DOWN.
 	h.do(500, "GET", "photos/new%1B%5B31m", "")
 	out := h.awaitOutput("(?s)DOWN.*Unrepairable:.*photos/new.*"+unsaved+" on host "+hostname+".*does not have it",
 		"status")
@@ -248,12 +268,15 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 	})
 	h.awaitOutput("repair-object photos/saved  by ostor@"+hostname+"  in "+saved+"\n.*failed +repair-object "+
 		"photos/new", "audit")
+
+	// Deleting the object that cannot be repaired ends the problem.
 	h.delete("photos/new%1B%5B31m")
 	if out := h.awaitOutput("All is well", "status"); strings.Contains(out, "Unrepairable") {
 		t.Errorf("a deleted object counts: %s", out)
 	}
 }
 
+// statusJSON returns what `status --json` prints, whatever its exit code is.
 func (h *host) statusJSON() string {
 	out, _ := h.Command("ostor-ctl", "status", h.Dir, "--json").Output()
 	return string(out)
@@ -278,8 +301,8 @@ func TestKnownDamageIsRepairedAtTheStart(t *testing.T) {
 }
 
 // TestFsckFetchesLostObjects checks that fsck --repair fetches lost objects from the backup. First
-// all pool files are lost, while they still contain a deleted object. Then the whole object server
-// is lost.
+// all pool files are lost. They include a deleted object whose bytes are not freed yet, which fsck
+// must remove and not fetch. Then the whole object server is lost.
 func TestFsckFetchesLostObjects(t *testing.T) {
 	begin(t)
 	repo := newDirectory(t)
@@ -296,6 +319,7 @@ func TestFsckFetchesLostObjects(t *testing.T) {
 	h.exits(0, "is removed: a client has deleted it", h.at(repo, "fsck", h.Dir, "--repair"))
 	h.ctl("fsck", "--payloads")
 
+	// After the loss of the server, fsck can repair the objects only if it is given the repository.
 	must.Succeed(t, os.RemoveAll(h.Dir+"/services/1000000000000000"))
 	h.ctl("accept-loss", "--service", "1000000000000000")
 	h.exits(1, "its bytes are lost", h.Command("ostor-ctl", "fsck", h.Dir, "--repair"))
@@ -314,9 +338,9 @@ func (h *host) startAgent(name string, repo repository, flags ...string) *harnes
 }
 
 // TestSlowRepositoryDelaysOnlyDamagedReads checks that reads of damaged objects wait for a
-// repository that does not answer, while other requests go on. The servers run in their own
-// processes, because calls between processes have short timeouts. A repair may send the repository
-// only GET requests.
+// repository that does not answer, while other requests go on. An agent runs the servers as
+// separate processes, so that the test covers the short timeouts of calls between processes. A
+// repair may send the repository only GET requests.
 func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 	begin(t)
 	vault := newHost(t).serve()
@@ -329,8 +353,9 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 	h.Stop()
 	h.rotAll()
 
+	// The store reaches the repository through a proxy that answers nothing until answer is closed.
 	answer := make(chan struct{})
-	to, err := url.Parse(vault.Endpoint)
+	vaultURL, err := url.Parse(vault.Endpoint)
 	must.Succeed(t, err)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
@@ -338,7 +363,7 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 		}
 		select {
 		case <-answer:
-			httputil.NewSingleHostReverseProxy(to).ServeHTTP(w, r)
+			httputil.NewSingleHostReverseProxy(vaultURL).ServeHTTP(w, r)
 		case <-r.Context().Done():
 		}
 	}))
@@ -350,6 +375,7 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 	h.Endpoint = "http://" + address
 	h.await(200, "HEAD", "photos")
 
+	// Read all damaged objects at once. Each read must wait, and succeed in the end.
 	var readers sync.WaitGroup
 	for i := range damaged {
 		readers.Go(func() {
@@ -360,8 +386,9 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 		})
 	}
 	h.awaitOutput("held requests.* for OS", "status")
-	// Keep the repository silent for longer than the timeout of a call between processes, but not
-	// for as long as the gateway holds a request.
+
+	// For 8 s, new objects can be written and read. That is longer than the timeout of a call
+	// between processes, but shorter than the time for which the gateway holds a request.
 	for end := time.Now().Add(8 * time.Second); time.Now().Before(end); {
 		h.putMany("photos/intact", 20, 100_000)
 		h.wantContent("photos/intact7", content("photos/intact7", 100_000))
@@ -372,14 +399,19 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 	h.awaitOutput(fmt.Sprint("Repaired: ", damaged, " "), "status")
 }
 
+// TestServeMakesItsBackups checks that `ostor serve` makes, prunes and verifies backups on a
+// schedule, and goes on serving while its repository is missing.
 func TestServeMakesItsBackups(t *testing.T) {
 	begin(t)
 	h := newHost(t)
 	repo := newDirectory(t).withPassphrase(passphrase)
+
+	// Wrong settings are refused at the start.
 	h.exits(2, "needs --backup-dir", h.ServeCommand("--backup-every", "1m"))
 	h.exits(2, "1s or more", h.ServeCommand("--backup-every", "10ms", "--backup-dir", repo.name))
 	h.exits(2, "in the ostor directory", h.ServeCommand("--backup-every", "1m", "--backup-dir", h.Dir+"/backup"))
 
+	// Wait until all three jobs have done some work, and a snapshot has all objects.
 	h.serveWith(repo.withEnv("OSTOR_BACKUP_EVERY=1s"), "--backup-keep", "3s").fill()
 	want := h.view()
 	h.awaitOutput(`(?s)backup +\w+ +snapshots: [1-9].*backup-prune +\w+ +snapshots removed: [1-9].*`+
@@ -387,6 +419,7 @@ func TestServeMakesItsBackups(t *testing.T) {
 	h.awaitSnapshot(repo, now())
 	h.ctl("jobs")
 
+	// While the repository is missing, the job reports its failure, and clients notice nothing.
 	must.Succeed(t, os.Rename(repo.name, repo.name+".away"))
 	h.awaitOutput("backup +failing.*mount", "jobs")
 	h.shows(want)
@@ -409,6 +442,9 @@ func TestSnapshotsOfOthersStay(t *testing.T) {
 		}
 		h.Stop()
 		h.serveWith(repo, "--backup-every", "1s")
+
+		// The server logs the line about encryption right after it has said whether all snapshots
+		// stay.
 		rig.AwaitLog(t, h.Server.Process, "are not encrypted")
 		if log := h.Server.Log(); strings.Contains(log, stay) != begunByHand {
 			t.Errorf("begun by hand: %v, and the log has:\n%s", begunByHand, log)
@@ -428,6 +464,8 @@ func TestOneHostMakesTheBackups(t *testing.T) {
 	first := h.startAgent("local", repo, "--backup-every", "1s")
 	rig.AwaitLog(t, first, leads)
 	second := h.startAgent("other", repo, "--backup-every", "1s")
+
+	// Each host lists its own jobs, so the second host is up once a job shows twice.
 	h.awaitOutput(`(?s)backup-verify.*backup-verify`, "jobs")
 	must.Succeed(t, first.Stop(syscall.SIGTERM, rig.Timeout))
 	rig.AwaitLog(t, second, leads)

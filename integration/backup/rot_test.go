@@ -50,6 +50,8 @@ func TestRottingStore(t *testing.T) {
 	r.save()
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
+
+	// Each client repeats one kind of request until stop is called.
 	for i, client := range []func(*rand.Rand){r.read, r.read, r.read, r.rename, r.overwrite, r.dropFilm} {
 		clients.Go(func() {
 			for rnd := rand.New(rand.NewPCG(r.seed, uint64(i))); ctx.Err() == nil && !t.Failed(); {
@@ -57,7 +59,10 @@ func TestRottingStore(t *testing.T) {
 			}
 		})
 	}
-	rnd := rand.New(rand.NewPCG(r.seed, 99))
+
+	// Flip the bits in five rounds, each of which ends with a kill and a restart.
+	const damageStream = 99 // keeps these random numbers apart from those of the clients
+	rnd := rand.New(rand.NewPCG(r.seed, damageStream))
 	for kill := range kills {
 		for range flips / kills {
 			r.flip(rnd)
@@ -67,6 +72,8 @@ func TestRottingStore(t *testing.T) {
 			r.deleteFile(rnd)
 			time.Sleep(time.Second)
 		}
+
+		// An odd r.life tells the clients that the server is down, so that they retry.
 		r.life.Add(1)
 		r.Kill()
 		if kill == 3 { // Delete a file while the server is down.
@@ -75,6 +82,8 @@ func TestRottingStore(t *testing.T) {
 		r.Server.Start()
 		r.life.Add(1)
 	}
+
+	// Let the clients work on the last server for a while, and then check the results.
 	time.Sleep(5 * time.Second)
 	stop()
 	clients.Wait()
@@ -89,7 +98,7 @@ type rotting struct {
 	seed uint64
 
 	objects []*savedObject
-	films   []string     // the sources of range copies that dropFilm has not deleted yet
+	films   []string     // the objects from which ranges were copied, until dropFilm deletes them
 	named   facts        // the content of each object at the time of the name backup
 	life    atomic.Int64 // counts kills and restarts, so it is odd while the server is down
 	reads   atomic.Int64
@@ -100,13 +109,16 @@ type savedObject struct {
 	mu      sync.RWMutex
 	target  string
 	body    string
-	renames bool // rename may pick the object, because a copy of it stores the same bytes
+	renames bool // rename may move the object, because its copy would have the bytes that are in the backup
 }
 
 // save writes the objects that must survive, and waits for their backup.
 func (r *rotting) save() {
 	r.put("photos", "")
 	r.put("ledger", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
+
+	// The objects have sizes for many pools, and the last 50 repeat the seeds of the first. One in
+	// ten is encrypted, one is multipart, and one is a version under a legal hold.
 	for i := range 500 {
 		size := []int{3000, 5000, 20_000, 70_000, 150_000, 600_000, 1<<20 + 5}[i%7]
 		if i%100 == 0 {
@@ -117,7 +129,8 @@ func (r *rotting) save() {
 		case 1:
 			r.put(o.target, o.body, sse+": AES256")
 		case 2:
-			r.upload(o.target, o.body)(r.client)
+			complete := r.upload(o.target, o.body)
+			complete(r.client)
 			o.renames = true
 		case 3:
 			o.target = fmt.Sprint("ledger/", i%4)
@@ -128,6 +141,8 @@ func (r *rotting) save() {
 		}
 		r.objects = append(r.objects, o)
 	}
+
+	// Make the name backup that goBack restores, and remember the contents at this time.
 	r.named = facts{}
 	r.saveFilms()
 	for _, o := range r.objects {
@@ -163,6 +178,9 @@ func (r *rotting) send(status int, method, target, body string, header ...string
 	for {
 		life := r.life.Load()
 		reply, err := r.try(status, method, target, body, header...)
+
+		// The server was up all the time if the count of kills and restarts is even, and has not
+		// changed.
 		serverWasUp := life%2 == 0 && life == r.life.Load()
 		if err != nil && serverWasUp {
 			r.Error(err)
@@ -196,7 +214,8 @@ func (r *rotting) read(rnd *rand.Rand) {
 	time.Sleep(5 * time.Millisecond)
 }
 
-// rename moves a random saved object to a new key, with a copy and a delete.
+// rename moves a random saved object to a new key, with a copy and a delete. It does nothing if the
+// object that it picks is larger than 2 MiB, or must keep its key.
 func (r *rotting) rename(rnd *rand.Rand) {
 	o := r.objects[rnd.IntN(len(r.objects))]
 	time.Sleep(30 * time.Millisecond)
@@ -211,8 +230,9 @@ func (r *rotting) rename(rnd *rand.Rand) {
 	o.target = to
 }
 
-// dropFilm deletes the next film while it slowly downloads that film. The store has no
-// garbage-delay, so the download may break off, but the bytes that arrive must be right.
+// dropFilm deletes the next source of a range copy, called a film, while it slowly downloads that
+// film. The store frees garbage without a delay, so the download may break off, but the bytes that
+// arrive must be right.
 func (r *rotting) dropFilm(*rand.Rand) {
 	time.Sleep(300 * time.Millisecond)
 	if len(r.films) == 0 {
@@ -223,11 +243,13 @@ func (r *rotting) dropFilm(*rand.Rand) {
 	must.Succeed(r.T, err)
 	reply, err := smallWindow.RoundTrip(q)
 	if err != nil {
-		return
+		return // The server may be down. The next call tries the same film again.
 	}
 	defer reply.Body.Close()
 	r.send(204, "DELETE", film, "")
 	r.films = r.films[1:]
+
+	// Read 64 KiB every 10 ms, until the body ends or breaks off.
 	var got strings.Builder
 	for ; err == nil; time.Sleep(10 * time.Millisecond) {
 		_, err = io.CopyN(&got, reply.Body, 64<<10)
@@ -246,6 +268,7 @@ var smallWindow = &http.Transport{DisableKeepAlives: true, DialContext: (&net.Di
 		})
 	}}).DialContext}
 
+// presign returns a presigned URL for a GET of "bucket/key".
 func (r *rotting) presign(target string) string {
 	bucket, key, _ := strings.Cut(target, "/")
 	signed, err := s3.NewPresignClient(r.SDK()).PresignGetObject(r.Context(),
@@ -254,10 +277,11 @@ func (r *rotting) presign(target string) string {
 	return signed.URL
 }
 
+// hotKeys is the number of keys that rotting.overwrite writes again and again.
 const hotKeys = 20
 
-// overwrite writes one of the hot keys again. These objects may be damaged before a backup has
-// them.
+// overwrite writes new random bytes to one of the keys photos/hot-N. No client reads these objects,
+// because they may be damaged before a backup has them.
 func (r *rotting) overwrite(rnd *rand.Rand) {
 	body := content(fmt.Sprint(rnd.Uint64()), 3000+rnd.IntN(200_000))
 	r.send(200, "PUT", fmt.Sprint("photos/hot-", rnd.IntN(hotKeys)), body)
@@ -286,7 +310,7 @@ func (r *rotting) flip(rnd *rand.Rand) {
 	}
 }
 
-// deleteFile deletes one of the larger pool files.
+// deleteFile deletes a random one among the largest third of the pool files.
 func (r *rotting) deleteFile(rnd *rand.Rand) {
 	names := r.poolFiles()
 	size := func(name string) int64 {
@@ -305,6 +329,8 @@ func (r *rotting) finish() {
 	if r.Failed() {
 		r.Fatal(harness.Tail(r.Server.Log(), 6000))
 	}
+
+	// The overwritten objects may be damaged without being in a backup, so delete them.
 	for i := range hotKeys {
 		r.delete(fmt.Sprint("photos/hot-", i))
 	}
@@ -312,10 +338,13 @@ func (r *rotting) finish() {
 		return strings.Count(r.Server.Log(), "scrub finished") >= 2
 	})
 	r.Log(r.reads.Load(), "reads;", regexp.MustCompile(`Repaired: \d+ damaged objects`).FindString(r.ctl("status")))
-	time.Sleep(3 * time.Second) // Leave time for repairs: the scrub may have found a damaged file.
+
+	// The scrub may just have found a damaged file, so leave time for its repair.
+	time.Sleep(3 * time.Second)
 	r.Stop()
-	// fsck may report only unfinished uploads. A kill can leave such an object, and no backup has
-	// it, because it has never had a name.
+
+	// Besides its summary, fsck may report only objects whose upload has not finished. A kill can
+	// leave such an object, and no backup has it, because it has never had a name.
 	for line := range strings.Lines(r.ctl("fsck", "--payloads", "--repair")) {
 		if !strings.HasPrefix(line, "volume") && !strings.Contains(line, "has not finished its upload") {
 			r.Errorf("the server has left this to fsck: %s", line)
@@ -332,11 +361,12 @@ func (r *rotting) finish() {
 
 // goBack restores the name backup from the start of the test, and rebuilds the objects from what is
 // left of their blocks. Each object that was never renamed or deleted must be readable. The others
-// may answer 410, but no object may have wrong bytes.
+// may answer 410 Gone, but no object may have wrong bytes.
 func (r *rotting) goBack() {
 	r.Stop()
 	for _, args := range [][]string{{"restore", "--all", "--backup-dir", r.Path("names")}, {"fsck", "--rebuild"}} {
 		out, err := r.Command("ostor-ctl", append(args, r.Dir)...).CombinedOutput()
+		// Both commands may exit with 1, because the bytes of some names are gone.
 		if harness.ExitCode(err) > 1 {
 			r.Fatalf("%s: %v:\n%s", args, err, out)
 		}

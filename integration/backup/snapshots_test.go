@@ -17,17 +17,23 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// TestLaterBackupsCostTheChanges checks that a backup after a small change reads and writes little,
+// and changes no existing file of the repository. It also checks that a prune frees space.
 func TestLaterBackupsCostTheChanges(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve("--ns", "2", "--os", "2")
 	repo := newDirectory(t)
-	const size, little = 4 << 20, 200 << 10
+	const size = 4 << 20     // the size of the large object
+	const little = 200 << 10 // what a backup may read or write after a small change
 	h.put("photos", "")
 	h.put("photos/large", content("large", size))
 	h.put("photos/copy", "", "X-Amz-Copy-Source: photos/large")
 	h.put("photos/single", content("single", 1<<20))
 	h.putMany("photos/small/", 256, 4096)
 	h.backUp(repo)
+
+	// The first backup stores the large object once for both of its names, and 2 MiB of other
+	// objects. It packs them into few files.
 	before := filesOf(t, repo.name)
 	if len(before) > 30 || before.bytes() > size+2<<20+little {
 		t.Errorf("the first backup has %d bytes in %d files", before.bytes(), len(before))
@@ -35,7 +41,7 @@ func TestLaterBackupsCostTheChanges(t *testing.T) {
 	for _, step := range []struct {
 		name   string
 		change func()
-		reads  bool // the backup may read contents to recognise them
+		reads  bool // whether the next backup may read contents, to find out that it has them already
 	}{
 		{"no change", func() {}, false},
 		{"an overwrite", func() { h.put("photos/small/7", content("new", 4096)) }, false},
@@ -70,6 +76,7 @@ func TestLaterBackupsCostTheChanges(t *testing.T) {
 	}
 	h.restores(h.serve().view(), repo)
 
+	// Once no snapshot has the large object under any name, a prune frees its space.
 	for _, key := range []string{"large", "copy", "second"} {
 		h.delete("photos/" + key)
 	}
@@ -92,7 +99,9 @@ func TestChangesSurviveKills(t *testing.T) {
 	first := h.backUp(repo)
 	for i := range 4 {
 		h.delete(fmt.Sprint("photos/", i))
-		// The four rounds try each combination of two kills or clean stops.
+
+		// Each round restarts the server twice. The two bits of i choose a kill or a clean stop for
+		// each restart, so the four rounds try all combinations.
 		for _, kill := range []bool{i&1 == 0, i&2 == 0} {
 			h.put(fmt.Sprint("photos/new", i, kill), content(fmt.Sprint(i, kill), 600))
 			if kill {
@@ -137,7 +146,8 @@ func packsOf(t *testing.T, repo repository) []string {
 	return names
 }
 
-// fillForSlowBackup writes enough for several packs, in buckets on all name servers.
+// fillForSlowBackup writes enough objects to fill several pack files of a repository, in buckets on
+// all name servers. It returns their total size: 8 buckets with 7 objects of 1 MiB.
 func (h *host) fillForSlowBackup() (bytes int) {
 	for i := range 8 {
 		h.put(fmt.Sprint("bucket", i), "")
@@ -169,6 +179,9 @@ func TestBackupDuringMaintenance(t *testing.T) {
 			if chore == "remove-service" {
 				h.ctl("remove-service", "1000000000000001")
 			}
+
+			// The snapshot must show the state before these changes, and the next backup must
+			// recognise the contents that have moved.
 			must.Succeed(t, backup.Wait())
 			h.restores(want, repo)
 			if next := h.backUp(repo); next.Written > 512<<10 {
@@ -179,11 +192,15 @@ func TestBackupDuringMaintenance(t *testing.T) {
 	}
 }
 
+// TestKilledCommandsContinue checks that a killed backup and a killed restore can be run again, and
+// that nobody can use their half-finished results.
 func TestKilledCommandsContinue(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve()
 	repo := newDirectory(t)
 	size := h.fillForSlowBackup()
+
+	// A killed backup leaves no snapshot, but the next one reuses the contents that it has stored.
 	h.startSlowBackup(repo).Kill()
 	next := newHost(t)
 	next.exits(1, "no .*backup", next.restoreCommand(repo))
@@ -191,6 +208,7 @@ func TestKilledCommandsContinue(t *testing.T) {
 		t.Errorf("the backup has begun anew: %+v", made)
 	}
 
+	// After a killed restore, the store must refuse to start until a second restore has finished.
 	restore := harness.Start(t, next.restoreCommand(repo), syscall.SIGKILL)
 	rig.Wait.Every(time.Millisecond).Until(t, "restored contents", func() bool {
 		return poolBytes(next.Dir) > 1<<20 || !restore.Running()
@@ -207,6 +225,8 @@ func TestKilledCommandsContinue(t *testing.T) {
 	next.serve().shows(h.view())
 }
 
+// TestKilledBackupReleasesGarbage checks that the store still frees the space of deleted objects
+// after a backup was killed.
 func TestKilledBackupReleasesGarbage(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve()
@@ -214,6 +234,8 @@ func TestKilledBackupReleasesGarbage(t *testing.T) {
 	size := h.fillForSlowBackup()
 	full := poolBytes(h.Dir)
 	h.startSlowBackup(repo).Kill()
+
+	// Delete all objects. The names without a slash in the view are the buckets.
 	for version := range h.view() {
 		if strings.Contains(version, "/") {
 			h.delete(version)
@@ -243,6 +265,7 @@ func TestEvery(t *testing.T) {
 	const keys = 12
 	written := 0
 	write := func() {
+		// Pad the number to 5000 bytes, so that the object is stored on an object server.
 		h.put(fmt.Sprint("bucket", written%keys, "/key"), fmt.Sprintf("%5000d", written))
 		written++
 	}
@@ -251,10 +274,13 @@ func TestEvery(t *testing.T) {
 		write()
 	}
 	backup := harness.Start(t, h.backupCommand(repo, "--every", "1s", "--running"), syscall.SIGKILL)
+	// The command prints one line for each snapshot.
 	printed := func() int { return strings.Count(backup.Printed(), "\n") }
 
-	// least[i] is a number of writes that were acknowledged before snapshot i began.
+	// least[i] is a lower bound for the number of writes that snapshot i must contain.
 	least := map[int]int{}
+
+	// writeForSnapshots keeps writing until n more snapshots are made.
 	writeForSnapshots := func(n int) {
 		n += printed()
 		rig.Wait.Every(time.Millisecond).Until(t, "more snapshots", func() bool {
@@ -272,6 +298,8 @@ func TestEvery(t *testing.T) {
 	if err := backup.Stop(syscall.SIGTERM, rig.Timeout); err != nil || printed() < 4 {
 		t.Fatalf("the backup ends with %v after %d snapshots", err, printed())
 	}
+
+	// Restore each snapshot, and read the number in each key.
 	for i, line := range slices.Collect(strings.Lines(backup.Printed())) {
 		then := h.restored(repo, "--at", harness.Decode[snapshot](t, line).Time)
 		numbers := make([]int, keys)
@@ -295,6 +323,9 @@ func TestTwoVolumes(t *testing.T) {
 	repo := newDirectory(t)
 	keys := map[string]harness.Keys{}
 	views := map[string]facts{}
+
+	// Create and fill two volumes. The first is stopped afterwards, and the second keeps running.
+	// Clearing h.Keys makes the client take the keys of the new volume's first user.
 	for i, flag := range []string{"--ns=2", "--add"} {
 		id := harness.VolumeIn(t, h.Run("ostor", "init", h.Dir, "--json", flag)).ID
 		h.Keys = harness.Keys{}
@@ -309,6 +340,9 @@ func TestTwoVolumes(t *testing.T) {
 	h.backUp(repo)
 	h.lose()
 	next.run(next.restoreCommand(repo, "--ns", "3", "--os", "2"))
+
+	// One restore has brought back both volumes. A restore of a bucket must use the right volume
+	// too.
 	for id, want := range views {
 		next.ctl("fsck", "--payloads", "--volume", id)
 		next.Keys = keys[id]
