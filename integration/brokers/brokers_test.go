@@ -27,7 +27,7 @@ type broker struct {
 	plain string // the URL of a target without TLS, or "" if the broker cannot serve both
 	start func() error
 	stop  func()
-	read  func(n int) []stored // returns the messages that the broker has kept; at least n are expected
+	read  func(n int) []stored // returns all messages that the broker has kept; may wait for n events
 	more  func(t *testing.T)   // runs the tests that are special to this broker; may be nil
 }
 
@@ -51,11 +51,15 @@ func TestBrokers(t *testing.T) {
 			t.Parallel()
 			b := open(t)
 			const events, keys, atOnce = 600, 7, 50
+
+			// The events go round robin to the keys, and each has its number as its sequencer.
 			var pending []notify.Change
 			for i := range events {
 				pending = append(pending, notify.Change{Event: "ObjectCreated:Put", Key: "key" + strconv.Itoa(i%keys),
 					Sequencer: fmt.Sprintf("%04X", i), Principal: "me"})
 			}
+
+			// Deliver the events in batches, and restart the broker after half of them.
 			sender, bucket := newSender(t, account.Target{Name: "t", URL: b.url, Secret: secret})
 			failures := 0
 			stopped := make(chan struct{})
@@ -71,16 +75,18 @@ func TestBrokers(t *testing.T) {
 				if round == events/atOnce-1 {
 					<-stopped // However slowly the broker stops, the last round must come after the stop.
 				}
-				now := pending[:min(atOnce, len(pending))]
-				left, err := sender.Deliver(t.Context(), bucket, now)
+				batch := pending[:min(atOnce, len(pending))]
+				undelivered, err := sender.Deliver(t.Context(), bucket, batch)
 				must.Succeed(t, err)
+
+				// The events that have failed go back to the front of the queue.
 				var again []notify.Change
-				for i := range now {
-					if left[i] {
-						again = append(again, now[i])
+				for i := range batch {
+					if undelivered[i] {
+						again = append(again, batch[i])
 					}
 				}
-				pending = append(again, pending[len(now):]...)
+				pending = append(again, pending[len(batch):]...)
 				if len(again) > 0 {
 					failures++
 					time.Sleep(100 * time.Millisecond) // Pause before the retry, as the reader of a change log would.
@@ -90,6 +96,9 @@ func TestBrokers(t *testing.T) {
 			got := b.read(events)
 			check(t, got, events, keys)
 			t.Logf("%d messages for %d events; %d deliveries failed", len(got), events, failures)
+
+			// Try a connection without TLS, a wrong password, several hosts in one URL (not for
+			// Redis), and the refusals that are special to this broker.
 			if b.plain != "" {
 				must.Succeed(t, sender.Try(t.Context(), &account.Target{URL: b.plain, Secret: secret}))
 			}
@@ -104,7 +113,8 @@ func TestBrokers(t *testing.T) {
 	}
 }
 
-// newSender returns a sender for a target, and a bucket that sends all events there.
+// newSender returns a sender for a target, and a bucket that sends an event there for each created
+// object.
 func newSender(t *testing.T, target account.Target) (*notify.Sender, *cluster.Bucket) {
 	t.Helper()
 	begun := time.Now()
@@ -113,6 +123,7 @@ func newSender(t *testing.T, target account.Target) (*notify.Sender, *cluster.Bu
 	return senderWith(t, target, notify.Options{Now: fast, Logger: slog.New(slog.DiscardHandler)})
 }
 
+// senderWith is like newSender, but lets the caller choose the options of the sender.
 func senderWith(t *testing.T, target account.Target, o notify.Options) (*notify.Sender, *cluster.Bucket) {
 	t.Helper()
 	o.Targets = func(context.Context) ([]account.Target, error) { return []account.Target{target}, nil }
@@ -136,6 +147,10 @@ func senderWith(t *testing.T, target account.Target, o notify.Options) (*notify.
 func check(t *testing.T, messages []stored, events, keys int) {
 	t.Helper()
 	ids := map[string]bool{}
+
+	// last has the number of the latest event of each key. The events went round robin, so the
+	// numbers for one key grow in steps of the number of keys. Start one step before its first
+	// event.
 	last := map[string]int64{}
 	for i := range keys {
 		last["key"+strconv.Itoa(i)] = int64(i - keys)

@@ -36,6 +36,8 @@ func kafka(t *testing.T) *broker {
 			kgo.DialTLSConfig(new(tls.Config)), kgo.SASL(scram.Auth{User: user, Pass: secret}.AsSha512Mechanism()))
 		must.Succeed(t, err)
 		defer reader.Close()
+
+		// Events may be repeated, so read until n different ones have come.
 		for events := map[string]bool{}; len(events) < n; {
 			fetched := reader.PollFetches(t.Context())
 			must.Succeed(t, fetched.Err())
@@ -46,6 +48,8 @@ func kafka(t *testing.T) *broker {
 		}
 		return all
 	}
+
+	// The refusals are tried on a second broker, which has a size limit and needs no login.
 	more := func(t *testing.T) {
 		small, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "events"),
 			kfake.BrokerConfigs(map[string]string{"message.max.bytes": strconv.Itoa(sizeLimit)}))

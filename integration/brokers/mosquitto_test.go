@@ -28,11 +28,14 @@ func startMosquitto(t *testing.T, setting string) *process {
 	return p
 }
 
+// mosquitto starts the MQTT broker Mosquitto, with a subscriber that collects the events.
 func mosquitto(t *testing.T) *broker {
-	p := startMosquitto(t, "")
+	const noExtraSetting = ""
+	p := startMosquitto(t, noExtraSetting)
 	got := make(chan *paho.Publish, 4096)
-	// This subscriber has a persistent session, so the broker keeps its messages while it is
-	// disconnected.
+
+	// connect connects the subscriber. It has a persistent session, so the broker keeps its
+	// messages while it is disconnected.
 	connect := func() *paho.Client {
 		socket, err := net.Dial("tcp", p.address())
 		must.Succeed(t, err)
@@ -53,6 +56,8 @@ func mosquitto(t *testing.T) *broker {
 		Subscriptions: []paho.SubscribeOptions{{Topic: "events/s3", QoS: 1}}})
 	must.Succeed(t, err)
 	must.Succeed(t, c.Disconnect(&paho.Disconnect{}))
+
+	// read publishes a last message, "end", and collects all messages that arrive before it.
 	read := func(int) (all []stored) {
 		c := connect()
 		defer c.Disconnect(&paho.Disconnect{})
@@ -65,6 +70,7 @@ func mosquitto(t *testing.T) *broker {
 	}
 	return &broker{url: url("mqtts", p.tls, "events/s3"), plain: url("mqtt", p.port, "events/s3"), start: p.start,
 		stop: p.stop, read: read, more: func(t *testing.T) {
+			// 0x87 is MQTT's reason code for "not authorized".
 			refuses(t, url("mqtt", p.port, "denied"), "0x87.*not authorized")
 			refuses(t, url("mqtt", p.port, "$SYS/events"), "0x87")
 			takes(t, url("mqtt", p.port, "events/without/subscribers"), "k")

@@ -10,13 +10,15 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// jetStream starts a NATS server with a stream that keeps the events. Its user may not publish to
+// the subject "denied".
 func jetStream(t *testing.T) *broker {
 	p := newProcess(t)
 	conf := p.file("conf", "listen: 127.0.0.1:%d\njetstream {store_dir: %q}\nmax_payload: %d\n"+
 		"authorization {users: [{user: %s, password: %q, permissions: {publish: {deny: denied}}}]}\n"+
 		"allow_non_tls: true\ntls {cert_file: %[6]q, key_file: %[6]q, timeout: 60}\n", p.port, p.dir, sizeLimit, user,
 		secret, certificate)
-	p.tls = p.port
+	p.tls = p.port // NATS serves connections with and without TLS on one port.
 	p.args = []string{need(t, "nats-server"), "-c", conf}
 	must.Succeed(t, p.start())
 	connect := func() nats.JetStreamContext {
@@ -27,11 +29,11 @@ func jetStream(t *testing.T) *broker {
 		must.Succeed(t, err)
 		return js
 	}
-	add := func(c nats.StreamConfig) {
+	addStream := func(c nats.StreamConfig) {
 		_, err := connect().AddStream(&c)
 		must.Succeed(t, err)
 	}
-	add(nats.StreamConfig{Name: "EVENTS", Subjects: []string{"s3.events"}})
+	addStream(nats.StreamConfig{Name: "EVENTS", Subjects: []string{"s3.events"}})
 	read := func(stream string) (all []stored) {
 		js := connect()
 		info, err := js.StreamInfo(stream)
@@ -50,12 +52,13 @@ func jetStream(t *testing.T) *broker {
 		refuses(t, to("denied"), "Permissions Violation")
 		refuses(t, to("denied?jetstream=1"), "Permissions Violation")
 		limitsSize(t, to("other"))
-		add(nats.StreamConfig{Name: "tiny", MaxMsgSize: 100})
+		addStream(nats.StreamConfig{Name: "tiny", MaxMsgSize: 100})
 		refuses(t, to("tiny?jetstream=1"), "too large")
 
-		// A stream drops a repeated event. But it must not take the retry of an event that it has
-		// refused for such a duplicate.
-		add(nats.StreamConfig{Name: "one", MaxMsgs: 1, Discard: nats.DiscardNew})
+		// The stream "one" has room for one message. It acknowledges a repeated event as a
+		// duplicate, without storing it. But the retry of an event that it has refused is no
+		// duplicate: that must be refused again, and be stored once there is room.
+		addStream(nats.StreamConfig{Name: "one", MaxMsgs: 1, Discard: nats.DiscardNew})
 		takes(t, to("one?jetstream=1"), "k")
 		takes(t, to("one?jetstream=1"), "k")
 		refuses(t, to("one?jetstream=1"), "maximum messages")

@@ -45,9 +45,11 @@ func newProcess(t *testing.T) *process {
 	return p
 }
 
-// certificate is a file with the certificate for 127.0.0.1 and its key. All targets trust it.
+// certificate is the path of a file with the brokers' certificate for 127.0.0.1, and its key. The
+// senders of events in this process trust it.
 var certificate string
 
+// TestMain writes the certificate of the brokers, and makes this process trust it.
 func TestMain(m *testing.M) {
 	cert, key, err := harness.LoopbackCertificate()
 	if err != nil {

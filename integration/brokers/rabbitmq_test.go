@@ -26,8 +26,10 @@ type rabbit struct {
 	erlang int // the port for Erlang's remote calls
 }
 
+// cookie is the shared secret that Erlang demands for remote calls.
 const cookie = "test"
 
+// rabbitMQ starts a RabbitMQ with a durable queue "events".
 func rabbitMQ(t *testing.T) *broker {
 	need(t, "rabbitmq-server")
 
@@ -36,8 +38,9 @@ func rabbitMQ(t *testing.T) *broker {
 	names.args = []string{"epmd", "-address", "127.0.0.1", "-port", strconv.Itoa(names.port)}
 	must.Succeed(t, names.start())
 	p := &rabbit{newProcess(t), harness.FreePort(t), harness.FreePort(t)}
-	// Use RabbitMQ's classic configuration format, because translating the newer one takes it
-	// seconds.
+
+	// Use RabbitMQ's classic configuration format, because RabbitMQ needs seconds to translate the
+	// newer one.
 	conf := p.file("rabbitmq.config", `[{rabbit, [{tcp_listeners, [{"127.0.0.1", %d}]},
 		{ssl_listeners, [{"127.0.0.1", %d}]}, {ssl_options, [{certfile, %[3]q}, {keyfile, %[3]q}, {cacertfile, %[3]q}]},
 		{default_user, <<%q>>}, {default_pass, <<%q>>}]},
@@ -50,12 +53,15 @@ func rabbitMQ(t *testing.T) *broker {
 		"RABBITMQ_CONF_ENV_FILE=/dev/null", "RABBITMQ_PID_FILE=" + p.dir + "/pid",
 		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+S 1 -kernel inet_dist_use_interface {127,0,0,1} -setcookie " + cookie}
 	must.Succeed(t, p.start())
-	// Wait for the end of the boot, which comes after RabbitMQ has begun to listen. If it is
-	// stopped in between, the boot hangs for ever, and rabbit:start answers ok but does nothing.
+
+	// RabbitMQ listens before its boot has ended, so wait until the Erlang process rabbit_boot is
+	// gone. A stop during the boot would hang it for ever, and rabbit:start would then answer ok
+	// but do nothing.
 	harness.Within(timeout).For(t, "the end of the boot", func() error {
 		return p.call("undefined = whereis(rabbit_boot), ok")
 	})
-	_, err := p.channel("/").QueueDeclare("events", true, false, false, false, nil)
+	const durable, autoDelete, exclusive, noWait = true, false, false, false
+	_, err := p.channel("/").QueueDeclare("events", durable, autoDelete, exclusive, noWait, nil)
 	must.Succeed(t, err)
 	// Stop and start only the application, as rabbitmqctl's stop_app and start_app do. A new Erlang
 	// process would need seconds to load everything again.
@@ -65,8 +71,8 @@ func rabbitMQ(t *testing.T) *broker {
 		read:  func(int) []stored { return p.drain("/", "events") }, more: p.test}
 }
 
-// call evaluates an Erlang expression in the broker. It avoids rabbitmqctl, which needs a second
-// for each call.
+// call evaluates an Erlang expression in the broker, and returns an error unless its value is ok.
+// It avoids rabbitmqctl, which needs a second for each call.
 func (p *rabbit) call(expression string) error {
 	cmd := exec.Command("erl_call", "-address", fmt.Sprint("127.0.0.1:", p.erlang), "-R", "-c", cookie, "-e")
 	cmd.Stdin = strings.NewReader(expression + ".\n")
@@ -77,6 +83,7 @@ func (p *rabbit) call(expression string) error {
 	return errors.Join(fmt.Errorf("%s: %s", expression, out), err)
 }
 
+// channel opens an AMQP channel to a virtual host, on a connection that lasts until the test ends.
 func (p *rabbit) channel(vhost string) *amqp.Channel {
 	conn, err := amqp.DialConfig("amqp://"+p.address(), amqp.Config{Vhost: vhost,
 		SASL: []amqp.Authentication{&amqp.PlainAuth{Username: user, Password: secret}}})
@@ -91,7 +98,8 @@ func (p *rabbit) channel(vhost string) *amqp.Channel {
 func (p *rabbit) drain(vhost, queue string) (all []stored) {
 	channel := p.channel(vhost)
 	for {
-		m, ok, err := channel.Get(queue, true)
+		const autoAck = true
+		m, ok, err := channel.Get(queue, autoAck)
 		must.Succeed(p.t, err)
 		if !ok {
 			return all
@@ -102,8 +110,11 @@ func (p *rabbit) drain(vhost, queue string) (all []stored) {
 
 // test checks the ways in which RabbitMQ can refuse an event, over AMQP and over MQTT 3.1.1.
 func (p *rabbit) test(t *testing.T) {
+	const durable, autoDelete, exclusive, noWait = true, false, false, false
+
+	// Send to a queue that is always full, and to a missing queue, exchange and virtual host.
 	channel := p.channel("/")
-	_, err := channel.QueueDeclare("full", true, false, false, false,
+	_, err := channel.QueueDeclare("full", durable, autoDelete, exclusive, noWait,
 		amqp.Table{"x-max-length": 0, "x-overflow": "reject-publish"})
 	must.Succeed(t, err)
 	refuses(t, url("amqp", p.port, "?key=full"), "did not accept")
@@ -111,15 +122,17 @@ func (p *rabbit) test(t *testing.T) {
 	refuses(t, url("amqp", p.port, "?exchange=missing"), "no exchange 'missing'")
 	refuses(t, url("amqp", p.port, "missing?key=events"), "vhost")
 
-	_, err = channel.QueueDeclare("mqtt", true, false, false, false, nil)
+	// RabbitMQ passes the MQTT topic events/s3 to the exchange amq.topic, with the key events.s3.
+	_, err = channel.QueueDeclare("mqtt", durable, autoDelete, exclusive, noWait, nil)
 	must.Succeed(t, err)
-	must.Succeed(t, channel.QueueBind("mqtt", "events.s3", "amq.topic", false, nil))
+	must.Succeed(t, channel.QueueBind("mqtt", "events.s3", "amq.topic", noWait, nil))
 	takes(t, url("mqtt", p.mqtt, "events/s3"), "k")
 	if got := p.drain("/", "mqtt"); len(got) != 1 || !strings.HasPrefix(string(got[0].body), `{"Records"`) {
 		t.Errorf("by MQTT 3.1.1 came %q", got)
 	}
 	testLogin(t, url("mqtt", p.mqtt, "events/s3"))
 
+	// Let the user write only to the default exchange.
 	must.Succeed(t, p.call(`rabbit_auth_backend_internal:set_permissions(<<"`+user+
 		`">>, <<"/">>, <<".*">>, <<"^amq.default$">>, <<".*">>, <<"test">>)`))
 	refuses(t, url("amqp", p.port, "?exchange=amq.topic&key=events.s3"), "ACCESS_REFUSED")
@@ -128,6 +141,8 @@ func (p *rabbit) test(t *testing.T) {
 	}
 	takes(t, url("amqp", p.port, "%2F?key=events"), "k")
 
+	// A broker that is low on memory blocks its publishers. The timeout grows until the sender has
+	// had time to learn that reason.
 	must.Succeed(t, p.call("vm_memory_monitor:set_vm_memory_high_watermark(0.0001)"))
 	for timeout := 100 * time.Millisecond; ; timeout *= 2 {
 		err := try(t, url("amqp", p.port, "?key=events"), timeout)

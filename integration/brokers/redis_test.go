@@ -36,6 +36,7 @@ func startRedis(t *testing.T, args ...string) (p *process, do func(command strin
 	}
 }
 
+// redisList starts a Redis that gets the events in the list "events" of its database 2.
 func redisList(t *testing.T) *broker {
 	p, do := startRedis(t)
 	read := func(int) (all []stored) {
@@ -61,6 +62,7 @@ func redisList(t *testing.T) *broker {
 		}}
 }
 
+// redisStream starts a Redis that gets the events in the stream "events" of its database 2.
 func redisStream(t *testing.T) *broker {
 	p, do := startRedis(t)
 	return &broker{url: url("rediss", p.tls, "2?stream=events"), plain: url("redis", p.port, "2?stream=events"),

@@ -33,6 +33,7 @@ func deliver(t *testing.T, url, secret string, keys ...string) outcome {
 	var log bytes.Buffer
 	metrics := prometheus.NewRegistry()
 	target := account.Target{Name: "t", URL: url, Secret: secret}
+	// A target whose URL names no user has no secret.
 	if !strings.Contains(url, "@") {
 		target.Secret = ""
 	}
@@ -46,6 +47,8 @@ func deliver(t *testing.T, url, secret string, keys ...string) outcome {
 	left, err := sender.Deliver(t.Context(), bucket, changes)
 	must.Succeed(t, err)
 	sender.Close()
+
+	// Add up the counters whose first label says "failed".
 	o := outcome{left: left, log: log.String()}
 	families, err := metrics.Gather()
 	must.Succeed(t, err)
@@ -62,7 +65,7 @@ func deliver(t *testing.T, url, secret string, keys ...string) outcome {
 	return o
 }
 
-// takes checks that a target acknowledges events.
+// takes checks that the target at url acknowledges one event for each of the object keys.
 func takes(t *testing.T, url string, keys ...string) {
 	t.Helper()
 	if o := deliver(t, url, secret, keys...); slices.Contains(o.left, true) || o.log != "" {
@@ -74,11 +77,12 @@ func takes(t *testing.T, url string, keys ...string) {
 // failure, and logs a message that matches reason.
 func refuses(t *testing.T, url, reason string) {
 	t.Helper()
-	deliver(t, url, secret, "refused").want(t, url, reason, true)
+	const undelivered = true
+	deliver(t, url, secret, "refused").want(t, url, reason, undelivered)
 }
 
-// want checks that the delivery has left the given events undelivered, has counted one failure, and
-// has logged a message that matches reason.
+// want checks that the delivery has counted one failure, and has logged a message that matches
+// reason. left says for each event whether it must have stayed undelivered.
 func (o outcome) want(t *testing.T, url, reason string, left ...bool) {
 	t.Helper()
 	if !slices.Equal(o.left, left) || o.failed != 1 || !regexp.MustCompile(reason).MatchString(o.log) {
@@ -90,7 +94,7 @@ func (o outcome) want(t *testing.T, url, reason string, left ...bool) {
 // for largeKey is larger.
 const sizeLimit = 1200
 
-// largeKey is a key of 1,000 bytes that is hard to compress.
+// largeKey is a key of about 1,000 bytes that is hard to compress.
 var largeKey = func() (key string) {
 	for i := 0; len(key) < 1000; i++ {
 		key += fmt.Sprintf("%x", uint32(i+1)*2654435761)
@@ -114,13 +118,17 @@ func limitsSize(t *testing.T, url string) {
 // testLogin checks that a delivery with a wrong password fails, and that the log says why.
 func testLogin(t *testing.T, url string) {
 	t.Helper()
-	deliver(t, url, "hunter2", "k").want(t, url, "(?i)password|authoriz|authentic|EOF|closed the connection", true)
+	const reason = "(?i)password|authoriz|authentic|EOF|closed the connection"
+	const undelivered = true
+	deliver(t, url, "hunter2", "k").want(t, url, reason, undelivered)
 }
 
 // testHosts checks TLS for a URL that names several hosts: each host must show a certificate for
 // its own name. The broker's certificate is valid for 127.0.0.1, but not for localhost.
 func testHosts(t *testing.T, url string) {
 	t.Helper()
+
+	// The first host in each URL closes every connection, so the sender goes on to the second.
 	broken := harness.Listen(t, "127.0.0.1")
 	go func() {
 		for c, err := broken.Accept(); err == nil; c, err = broken.Accept() {
@@ -128,6 +136,9 @@ func testHosts(t *testing.T, url string) {
 		}
 	}()
 	_, port, _ := strings.Cut(broken.Addr().String(), ":")
+
+	// The delivery works if the broker is named as 127.0.0.1, and fails if it is named as
+	// localhost.
 	takes(t, strings.Replace(url, "@", "@localhost:"+port+",", 1), "k")
 	refuses(t, strings.Replace(url, "@127.0.0.1", "@127.0.0.1:"+port+",localhost", 1),
 		"certificate|EOF|reset|closed the connection")
