@@ -72,6 +72,7 @@ func (c *client) request(method, target string, body io.Reader, length int64, ha
 // statusCut is the status of a request whose reply was cut off.
 const statusCut = 599
 
+// send passes a request to the gateway, and returns its reply.
 func (c *client) send(r *http.Request) (a answer) {
 	w := httptest.NewRecorder()
 	w.Body.Grow(1 << 10)
@@ -99,10 +100,10 @@ type listed struct {
 	Size int64
 }
 
-// list returns all keys of a bucket, in pages of n.
-func (c *client) list(bucket string, n int) (all []listed, err error) {
+// list returns all keys of a bucket, which it reads in pages of pageSize keys.
+func (c *client) list(bucket string, pageSize int) (all []listed, err error) {
 	for token := ""; ; {
-		target := fmt.Sprintf("/%s?list-type=2&max-keys=%d", bucket, n)
+		target := fmt.Sprintf("/%s?list-type=2&max-keys=%d", bucket, pageSize)
 		if token != "" {
 			target += "&continuation-token=" + queryEscape(token)
 		}
@@ -132,6 +133,7 @@ func (c *client) list(bucket string, n int) (all []listed, err error) {
 // upload is one entry in the reply to ListMultipartUploads.
 type upload struct{ Key, UploadId string }
 
+// uploads returns the unfinished uploads of a bucket, which must fit on one page.
 func (c *client) uploads(bucket string) ([]upload, error) {
 	a := c.do("GET", "/"+bucket+"?uploads=", nil)
 	var page struct {

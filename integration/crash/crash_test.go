@@ -22,20 +22,26 @@ type workload struct {
 	steps   int // operations for each worker
 	huge    int // how many bodies above 1 MiB each worker may send
 
-	// On average, the power is cut at one in sample sync points. With 1, it is cut at every sync
-	// point, three times: keeping none, all and some of the unsynced changes.
+	// sample says how often the power is cut: on average at one in this many sync points, which are
+	// the moments just before and just after a sync. With 1, it is cut at every sync point, three
+	// times: keeping none, all and some of the unsynced changes.
 	sample int
 }
 
-// TestPowerCut cuts the power at sync points of a cluster under load, and again at sync points of
-// the recoveries.
+// TestPowerCut cuts the power just before and just after the syncs of a cluster under load, and
+// again at the syncs of the recoveries.
 func TestPowerCut(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
+
+	// The numbers are: workers, steps of each worker, huge bodies, and one in how many cuts is
+	// tried.
 	loads := map[string]workload{"one client": {1, 120, 3, 12}, "three clients": {3, 60, 2, 12}}
 	for kind, l := range loads {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
+
+			// OSTOR_CRASH=long tries every cut. A quick run does less work, and tries fewer cuts.
 			switch {
 			case long():
 				l.sample = 1
@@ -52,10 +58,10 @@ func TestPowerCut(t *testing.T) {
 // sampler simulates power cuts at a sample of the sync points of a file system. It clones the state
 // that each cut would leave, while the cluster runs on.
 type sampler struct {
-	fs      *memfs.FS
-	local   *memfs.FS
-	boot    uint64 // the boot number with which a cluster recovers from the cuts
-	every   int    // one in this many sync points is chosen, on average
+	fs      *memfs.FS // the mount
+	local   *memfs.FS // the host-local files
+	boot    uint64    // the boot number with which a cluster recovers from the cuts
+	every   int       // one in this many sync points is chosen, on average
 	replies *history
 	out     func(crashPoint) // receives each crash point
 	seed    uint64
@@ -64,7 +70,7 @@ type sampler struct {
 	mu    sync.Mutex
 	rng   *rand.Rand
 	seen  int       // the number of sync points so far
-	early *memfs.FS // an earlier state of the mount, which another host may have in its cache when it recovers
+	early *memfs.FS // an earlier state of the mount, which serves a recovering host as its stale cache
 }
 
 // hook returns the function that the file system calls at each sync point. when is "before" or
@@ -88,7 +94,9 @@ func (s *sampler) hook(when string) func(op, file string) {
 			count = 3
 		}
 		var points []crashPoint
-		// Lock the history while the files are cloned, so that both are from the same moment.
+
+		// Lock the history while the files are cloned, so that both are from the same moment. told
+		// is a copy of the history, with the replies that the clients have got so far.
 		s.replies.whileLocked(func(told *history) {
 			for k := range count {
 				keep := []memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(s.seed + uint64(n))}[(first+k)%3]
@@ -133,15 +141,17 @@ func (s *sampler) watch(on bool) {
 	s.fs.BeforeSync(s.hook("before"))
 }
 
-// cutPower runs a workload, and meanwhile checks the recovery from each crash point that the
-// sampler chooses.
+// cutPower runs a workload, and simulates power cuts at a sample of its syncs. While the workload
+// goes on, it checks the recovery from each cut on a clone of the files.
 func cutPower(t *testing.T, seed uint64, l workload) {
 	ctx := t.Context()
 	m, fs := newMachine(t)
 	points := make(chan crashPoint, 8)
 	var tried, again atomic.Int64
 	var checkers sync.WaitGroup
-	// Start more goroutines than there are processors, because a recovery may wait for a lease.
+
+	// The checkers recover from the cuts. Start more of them than there are processors, because a
+	// recovery may wait for a lease.
 	for range min(4*runtime.GOMAXPROCS(0), 16) {
 		checkers.Go(func() {
 			for p := range points {
@@ -155,6 +165,8 @@ func cutPower(t *testing.T, seed uint64, l workload) {
 			}
 		})
 	}
+
+	// The cluster runs in the first boot of its host, so each recovery is the second.
 	h := newHistory()
 	s := &sampler{fs: fs, local: m.local.(*memfs.FS), boot: 2, every: l.sample, replies: h,
 		out: func(p crashPoint) { points <- p }, seed: seed, rng: rand.New(rand.NewPCG(seed, 1))}
@@ -169,6 +181,8 @@ func cutPower(t *testing.T, seed uint64, l workload) {
 	t.Logf("seed %d: %d acknowledged operations, %d sync points before and after, %d crashes tried, %d second "+
 		"crashes; orphans in %d recoveries of all so far", seed, acked, s.seen, tried.Load(), again.Load(),
 		orphans.Load())
+
+	// A run without any crash would prove nothing. A long run must also have crashed a recovery.
 	lacksSecondCrash := again.Load() == 0 && longtest.On(t)
 	if !t.Failed() && (tried.Load() == 0 || lacksSecondCrash) {
 		t.Error("no crash was tried")
@@ -178,8 +192,9 @@ func cutPower(t *testing.T, seed uint64, l workload) {
 // runLoad starts a cluster, runs the workload on it, and stops it. It returns the number of
 // acknowledged operations.
 func runLoad(ctx context.Context, m machine, h *history, seed uint64, l workload) (acked int, err error) {
-	// The lease must be long enough not to lapse during the run. But a new owner that finds an
-	// unreadable claim waits for a multiple of this unit, so it must not be very long.
+	// The unit of the leases must be long enough that they do not lapse during the run. But a new
+	// owner that finds an unreadable claim waits for a multiple of that unit, so it must not be
+	// very long.
 	w, err := start(ctx, m, worldOptions{unit: 2 * time.Second})
 	if err != nil {
 		return 0, err
@@ -190,16 +205,19 @@ func runLoad(ctx context.Context, m machine, h *history, seed uint64, l workload
 	}
 	h.setUser(u)
 	c := &client{w.gateway, u}
-	if err := newWorker(c, h, seed, 100).setUp(); err != nil {
+	const setUpID = 100 // differs from the ids of the workers below
+	if err := newWorker(c, h, seed, setUpID).setUp(); err != nil {
 		return 0, err
 	}
+
+	// Run all workers at once, and wait for the result of each.
 	errs := make(chan error, l.workers)
 	for i := range l.workers {
-		k := newWorker(c, h, seed, i)
-		k.huge = l.huge
+		worker := newWorker(c, h, seed, i)
+		worker.huge = l.huge
 		go func() {
 			for n := range l.steps {
-				if err := k.step(); err != nil {
+				if err := worker.step(); err != nil {
 					errs <- fmt.Errorf("worker %d, step %d: %w", i, n, err)
 					return
 				}
@@ -222,8 +240,8 @@ func runLoad(ctx context.Context, m machine, h *history, seed uint64, l workload
 }
 
 // recoverTwice checks the recovery from a crash point. For every fourth point, it also cuts the
-// power again: at some sync points of the recovery, and after some more work. It counts these
-// second crashes in again.
+// power a second time: at some syncs of the recovery, and after some more work. It adds the number
+// of these second crashes to the counter again.
 func recoverTwice(ctx context.Context, p crashPoint, again *atomic.Int64) error {
 	if p.seed%4 != 0 {
 		_, err := p.recover(ctx)
@@ -255,6 +273,8 @@ func recoverTwice(ctx context.Context, p crashPoint, again *atomic.Int64) error 
 	if err != nil {
 		return fmt.Errorf("recover and collect: %w", err)
 	}
+
+	// Check the recovery from at most three of the second crashes, and then from the first.
 	for _, q := range second[:min(len(second), 3)] {
 		again.Add(1)
 		if _, err := q.recover(ctx); err != nil {
@@ -265,7 +285,9 @@ func recoverTwice(ctx context.Context, p crashPoint, again *atomic.Int64) error 
 	if err != nil {
 		return err
 	}
-	// Cut the power once more after the new work.
+
+	// p.recover has sent new requests to the recovered cluster. Cut the power once more after
+	// these.
 	again.Add(1)
 	q := crashPoint{fs: p.fs.CrashClone(memfs.Some(p.seed)), boot: p.boot + 2, replies: h, seed: p.seed + 1}
 	maps.Copy(h.inFlight, p.replies.inFlight) // The orphans of the first crash are still there.

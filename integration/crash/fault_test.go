@@ -31,9 +31,9 @@ var failingOps = []struct {
 	{"read", faultfs.OpRead | faultfs.OpOpen | faultfs.OpStat | faultfs.OpList | faultfs.OpSize},
 }
 
-// TestNthOperationFails lets the n-th operation of each kind fail under load. OSTOR_CRASH=long
-// tries all n, otherwise a sample. Requests may then get 5xx. After a restart on the healthy file
-// system, everything acknowledged must be there.
+// TestNthOperationFails lets the n-th file operation of each kind fail under load. With
+// OSTOR_CRASH=long it tries all n, and otherwise a sample. Requests may then get 5xx. After a
+// restart on the healthy file system, everything acknowledged must be there.
 func TestNthOperationFails(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "runs a cluster for each failing operation")
@@ -55,12 +55,15 @@ const faultSteps = 30
 func failNth(t *testing.T, seed uint64, ops faultfs.Op) {
 	ctx := t.Context()
 	m, fs := newMachine(t)
-	total := faultfs.CountOps(fs, ops, "", func(mount fsbackend.FS) {
+	const anyFile = ""
+	total := faultfs.CountOps(fs, ops, anyFile, func(mount fsbackend.FS) {
 		m.mount = mount
 		if _, _, err := faultRun(ctx, m, seed); err != nil {
 			t.Fatalf("without a fault: %v", err)
 		}
 	})
+
+	// Choose the operations that will fail. They are numbered from 1.
 	var tries []int
 	const sample = 24
 	if long() || sample >= total {
@@ -73,6 +76,8 @@ func failNth(t *testing.T, seed uint64, ops faultfs.Op) {
 			tries = append(tries, 1+rng.IntN(total))
 		}
 	}
+
+	// Do the runs in parallel, one on each processor.
 	var fired, refused atomic.Int64
 	var checkers sync.WaitGroup
 	next := make(chan int)
@@ -114,8 +119,9 @@ func failOne(ctx context.Context, t *testing.T, seed uint64, ops faultfs.Op, n i
 	if err != nil {
 		return refused, true, err
 	}
-	// The process exits, as it does after a service has failed. In two of three runs the machine
-	// crashes too, and loses unsynced changes.
+
+	// The process has ended, as it does after a service has failed. In two of three runs the
+	// machine crashes too, and loses all or some of the unsynced changes.
 	keep := []memfs.Keep{memfs.Everything, memfs.Nothing, memfs.Some(seed + uint64(n))}[n%3]
 	p := crashPoint{fs: fs.CrashClone(keep), local: local.CrashClone(memfs.Everything), boot: 2, replies: h,
 		seed: seed + uint64(n), mayLeak: true}
@@ -130,7 +136,7 @@ func faultRun(ctx context.Context, m machine, seed uint64) (h *history, refused 
 	h = newHistory()
 	w, err := start(ctx, m, worldOptions{unit: time.Minute})
 	if err != nil {
-		return h, 1, nil // A cluster that refuses to start loses no data.
+		return h, 1, nil // This counts as one refusal. A cluster that does not start loses no data.
 	}
 	defer func() {
 		_ = w.Close() // A service that has failed may also fail to close.
@@ -143,27 +149,33 @@ func faultRun(ctx context.Context, m machine, seed uint64) (h *history, refused 
 		return h, 1, nil
 	}
 	h.setUser(u)
-	k := newWorker(&client{w.gateway, u}, h, seed, 0)
-	k.faulty = true
-	k.keys = 4
-	k.huge = 1
-	if err := k.setUp(); err != nil {
-		return h, k.failed, err
+
+	// The client uses few keys, so that it often overwrites them, and tolerates 5xx.
+	worker := newWorker(&client{w.gateway, u}, h, seed, 0)
+	worker.faulty = true
+	worker.keys = 4
+	worker.huge = 1
+	if err := worker.setUp(); err != nil {
+		return h, worker.failed, err
 	}
+
+	// The run ends here if the fault has kept a bucket from being created.
 	for _, b := range buckets {
 		if !h.copy().buckets[b] {
-			return h, k.failed, nil
+			return h, worker.failed, nil
 		}
 	}
+
+	const maxFailures = 6
 	for i := range faultSteps {
-		if err := k.step(); err != nil {
-			return h, k.failed, fmt.Errorf("step %d: %w", i, err)
+		if err := worker.step(); err != nil {
+			return h, worker.failed, fmt.Errorf("step %d: %w", i, err)
 		}
-		if k.failed > 6 {
+		if worker.failed > maxFailures {
 			break
 		}
 	}
-	return h, k.failed, nil
+	return h, worker.failed, nil
 }
 
 // TestHarnessSees checks that these tests can notice a loss of data. It runs the cluster on a disk
@@ -172,15 +184,20 @@ func TestHarnessSees(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	m, fs := newMachine(t)
-	lying := faultfs.New(fs, 1, faultfs.Rule{Ops: faultfs.OpDatasync, Skip: 20, Lie: true})
+
+	// After the first 20 calls, fdatasync reports success without doing anything.
+	const faultSeed, loadSeed = 1, 7
+	lying := faultfs.New(fs, faultSeed, faultfs.Rule{Ops: faultfs.OpDatasync, Skip: 20, Lie: true})
 	m.mount = lying
-	h, _, err := faultRun(ctx, m, 7)
+	h, _, err := faultRun(ctx, m, loadSeed)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if lying.Fired() == 0 {
 		t.Fatal("no sync was skipped")
 	}
+
+	// Cut the power, and lose all that was not synced.
 	p := crashPoint{fs: fs.CrashClone(memfs.Nothing), boot: 2, replies: h}
 	if _, err := p.recover(ctx); err == nil {
 		t.Fatal("the loss of acknowledged requests went unseen")

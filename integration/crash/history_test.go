@@ -35,7 +35,7 @@ func (v *value) is(a answer) bool {
 // state is the state of one key as clients know it. It is immutable.
 type state struct {
 	acked *value   // what the last acknowledged request has written
-	maybe []*value // what later, unanswered requests write; each may have taken effect or not
+	maybe []*value // the values of later requests without a successful reply, which may have taken effect
 }
 
 // allows reports whether the reply to a GET shows a value that the key may have, and returns that
@@ -65,6 +65,7 @@ type multipart struct {
 // name is a key in a bucket.
 type name struct{ bucket, key string }
 
+// target returns the escaped path of a request for the key.
 func (n name) target() string {
 	return "/" + n.bucket + "/" + (&url.URL{Path: n.key}).EscapedPath()
 }
@@ -109,6 +110,8 @@ func (h *history) setUser(u account.User) {
 	h.user = u
 }
 
+// setBucket records that the creation of a bucket was requested, or acknowledged. Once
+// acknowledged, it stays so.
 func (h *history) setBucket(b string, acked bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -137,6 +140,7 @@ func (h *history) done(n name, v *value) {
 	h.acked++
 }
 
+// setUpload records the state of the upload to the key n. nil means that the upload has ended.
 func (h *history) setUpload(n name, m *multipart) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -163,6 +167,7 @@ func (h *history) names() []name {
 	return sorted(h.keys)
 }
 
+// sorted returns the keys of m in the order of "bucket/key".
 func sorted[V any](m map[name]V) []name {
 	return slices.SortedFunc(maps.Keys(m), func(a, b name) int {
 		return bytes.Compare([]byte(a.bucket+"/"+a.key), []byte(b.bucket+"/"+b.key))

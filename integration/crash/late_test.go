@@ -12,12 +12,12 @@ import (
 )
 
 // TestFailedCallsLandLate lets each kind of call on each kind of file fail, but take effect later.
-// No acknowledged request may be lost. Unlike the tests of single servers, it has real leases,
-// which decide who inherits the files, and it also hits the control files.
+// No acknowledged request may be lost. Unlike the tests of single servers, this test has real
+// leases, which decide who inherits the files, and it also hits the files of these leases.
 func TestFailedCallsLandLate(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "runs a cluster for each failing operation")
-	calls := 1
+	calls := 1 // how many calls of each kind fail on each kind of file
 	if long() {
 		calls = 8
 	}
@@ -26,6 +26,7 @@ func TestFailedCallsLandLate(t *testing.T) {
 			m, fs := newMachine(t)
 			return &lateCluster{t: t, m: m, h: newHistory(), seed: seed}, fs
 		},
+		// The empty pattern at the end matches any file.
 		Files: []string{"pool-*", "log-*", "tree-*", "*.claim", "*.release", fsbackend.ManifestName,
 			fsbackend.OwnerName, "host*", ""},
 		Needed: faultfs.Changes,
@@ -58,21 +59,24 @@ func (l *lateCluster) Start(mount fsbackend.FS) (err error) {
 	return nil
 }
 
+// Work does six random operations, and then collects garbage. It returns an error as soon as a
+// request has failed with 5xx.
 func (l *lateCluster) Work(round int) error {
-	k := newWorker(&client{l.w.gateway, l.h.user}, l.h, l.seed+uint64(round), 0)
-	k.keys = 4
-	k.faulty = true
+	worker := newWorker(&client{l.w.gateway, l.h.user}, l.h, l.seed+uint64(round), 0)
+	worker.keys = 4
+	worker.faulty = true
 	for range 6 {
-		if err := k.step(); err != nil {
+		if err := worker.step(); err != nil {
 			l.t.Fatal(err) // A failed call may cause a 5xx, but never a wrong reply.
 		}
-		if k.failed > 0 {
+		if worker.failed > 0 {
 			return fmt.Errorf("a request has failed\nlog:\n%s", l.w.log.tail())
 		}
 	}
 	return l.w.collect(l.t.Context())
 }
 
+// Verify compares the cluster with the history of its replies.
 func (l *lateCluster) Verify() error { return l.w.settle(l.t.Context(), l.h) }
 
 func (l *lateCluster) Stop() error { return l.w.end() }

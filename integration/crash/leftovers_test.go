@@ -45,60 +45,65 @@ type leakCheck struct {
 	before usage       // the space that the four objects use
 }
 
+// newLeakCheck starts a cluster, writes four objects to the bucket "box", and records the space
+// that they use.
 func newLeakCheck(t *testing.T) *leakCheck {
 	t.Helper()
-	y := &leakCheck{t: t, clock: fake.RunningClock()}
+	site := &leakCheck{t: t, clock: fake.RunningClock()}
 	m, _ := newMachine(t)
-	w, err := start(t.Context(), m, worldOptions{unit: time.Minute, lazy: true, clock: y.clock.Now})
+	w, err := start(t.Context(), m, worldOptions{unit: time.Minute, lazy: true, clock: site.clock.Now})
 	must.Succeed(t, err)
-	y.w = w
+	site.w = w
 	t.Cleanup(func() {
 		must.Succeed(t, w.check(context.Background()))
 		must.Succeed(t, w.end())
 	})
 	u, err := w.user(t.Context())
 	must.Succeed(t, err)
-	y.c = &client{w.gateway, u}
-	y.want(200, y.c.do("PUT", "/box", nil))
+	site.c = &client{w.gateway, u}
+	site.want(200, site.c.do("PUT", "/box", nil))
 	for i, size := range []int{4097, 60 << 10, 200 << 10, hugeBytes} {
-		y.want(200, y.c.do("PUT", fmt.Sprintf("/box/kept-%d", i), content(uint64(i), size).data))
+		site.want(200, site.c.do("PUT", fmt.Sprintf("/box/kept-%d", i), content(uint64(i), size).data))
 	}
 	must.Succeed(t, w.collect(t.Context()))
-	y.before = w.usage()
-	if y.before.objects != 4 || y.before.live != 4097+60<<10+200<<10+hugeBytes || y.before.allocated < y.before.live {
-		t.Fatalf("usage is %+v", y.before)
+	site.before = w.usage()
+	const totalBytes = 4097 + 60<<10 + 200<<10 + hugeBytes
+	if site.before.objects != 4 || site.before.live != totalBytes || site.before.allocated < site.before.live {
+		t.Fatalf("usage is %+v", site.before)
 	}
-	return y
+	return site
 }
 
-func (y *leakCheck) want(status int, a answer) answer {
-	y.t.Helper()
+// want checks the status of a reply, and returns the reply.
+func (site *leakCheck) want(status int, a answer) answer {
+	site.t.Helper()
 	if a.status != status {
-		y.t.Errorf("got %v, want %d", a, status)
+		site.t.Errorf("got %v, want %d", a, status)
 	}
 	return a
 }
 
 // clean checks that, after garbage collection, the cluster has only its four objects: no other
 // bytes, no other names, and no guards.
-func (y *leakCheck) clean(what string) {
-	y.t.Helper()
+func (site *leakCheck) clean(what string) {
+	site.t.Helper()
 	// Retry, because a server can keep blocks for a moment after it has replied.
 	harness.Within(time.Minute).Every(10 * time.Millisecond).Reached(func() bool {
-		must.Succeed(y.t, y.w.collect(y.t.Context()))
-		return y.w.usage() == y.before
+		must.Succeed(site.t, site.w.collect(site.t.Context()))
+		return site.w.usage() == site.before
 	})
-	if got := y.w.usage(); got != y.before {
-		y.t.Errorf("%s: usage is %+v, was %+v", what, got, y.before)
+	if got := site.w.usage(); got != site.before {
+		site.t.Errorf("%s: usage is %+v, was %+v", what, got, site.before)
 	}
-	all, err := y.c.list("box", 1000)
-	must.Succeed(y.t, err)
+	const pageSize = 1000
+	all, err := site.c.list("box", pageSize)
+	must.Succeed(site.t, err)
 	if len(all) != 4 {
-		y.t.Errorf("%s: %v is listed", what, all)
+		site.t.Errorf("%s: %v is listed", what, all)
 	}
-	for _, n := range y.w.Names {
+	for _, n := range site.w.Names {
 		if s := n.Stats(); s.Guards != 0 {
-			y.t.Errorf("%s: %d guards are left", what, s.Guards)
+			site.t.Errorf("%s: %d guards are left", what, s.Guards)
 		}
 	}
 }
@@ -112,54 +117,61 @@ var bodySizes = []int{2048, 2049, 60 << 10, 200 << 10, hugeBytes}
 func TestBadBodies(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "runs a cluster for each kind of body")
-	y := newLeakCheck(t)
+	site := newLeakCheck(t)
 	sha := func(b []byte) string {
 		s := sha256.Sum256(b)
 		return hex.EncodeToString(s[:])
 	}
+	const checksumError, noChecksumError = 1, 0
+	const lastChunk, firstChunk = true, false
+
+	// Each case sends the body b with one defect, and must get the given status.
 	bads := []struct {
 		name   string
 		status int
 		send   func(target string, b []byte) answer
 	}{
 		{"connection cut", 400, func(target string, b []byte) answer {
-			return y.c.send(y.c.request("PUT", target, cutBody{bytes.NewReader(b[:len(b)/2])}, int64(len(b)), sha(b)))
+			half := b[:len(b)/2]
+			return site.c.send(site.c.request("PUT", target, cutBody{bytes.NewReader(half)}, int64(len(b)), sha(b)))
 		}},
 		{"connection cut, payload unsigned", 400, func(target string, b []byte) answer {
-			return y.c.send(y.c.request("PUT", target, cutBody{bytes.NewReader(b[:len(b)-1])}, int64(len(b)),
+			return site.c.send(site.c.request("PUT", target, cutBody{bytes.NewReader(b[:len(b)-1])}, int64(len(b)),
 				"UNSIGNED-PAYLOAD"))
 		}},
 		{"too short", 400, func(target string, b []byte) answer {
-			return y.c.send(y.c.request("PUT", target, bytes.NewReader(b[:len(b)-1]), int64(len(b)),
+			return site.c.send(site.c.request("PUT", target, bytes.NewReader(b[:len(b)-1]), int64(len(b)),
 				"UNSIGNED-PAYLOAD"))
 		}},
 		{"other payload hash", 400, func(target string, b []byte) answer {
-			return y.c.send(y.c.request("PUT", target, bytes.NewReader(b), int64(len(b)), sha([]byte("other"))))
+			return site.c.send(site.c.request("PUT", target, bytes.NewReader(b), int64(len(b)), sha([]byte("other"))))
 		}},
 		{"other Content-MD5", 400, func(target string, b []byte) answer {
-			return y.c.do("PUT", target, b, "Content-MD5", base64.StdEncoding.EncodeToString(make([]byte, 16)))
+			return site.c.do("PUT", target, b, "Content-MD5", base64.StdEncoding.EncodeToString(make([]byte, 16)))
 		}},
 		{"other checksum", 400, func(target string, b []byte) answer {
-			return y.c.do("PUT", target, b, "X-Amz-Checksum-Crc32c",
+			return site.c.do("PUT", target, b, "X-Amz-Checksum-Crc32c",
 				base64.StdEncoding.EncodeToString([]byte{1, 2, 3, 4}))
 		}},
 		{"other checksum in the trailer", 400,
-			func(target string, b []byte) answer { return y.c.send(y.c.trailing(target, b, 1)) }},
+			func(target string, b []byte) answer { return site.c.send(site.c.trailing(target, b, checksumError)) }},
 		{"signature of the last chunk", 403, func(target string, b []byte) answer {
-			chunked, r := y.c.chunked(target, b)
-			return y.c.send(y.c.withBadSignature(r, chunked, true))
+			chunked, r := site.c.chunked(target, b)
+			return site.c.send(site.c.withBadSignature(r, chunked, lastChunk))
 		}},
 		{"signature of the first chunk", 403, func(target string, b []byte) answer {
-			chunked, r := y.c.chunked(target, b)
-			return y.c.send(y.c.withBadSignature(r, chunked, false))
+			chunked, r := site.c.chunked(target, b)
+			return site.c.send(site.c.withBadSignature(r, chunked, firstChunk))
 		}},
 		{"chunks cut off", 400, func(target string, b []byte) answer {
-			chunked, r := y.c.chunked(target, b)
+			chunked, r := site.c.chunked(target, b)
 			r.Body = io.NopCloser(cutBody{bytes.NewReader(chunked[:len(chunked)-90])})
-			return y.c.send(r)
+			return site.c.send(r)
 		}},
 	}
-	uploadID := y.c.begin(y, "/box/parted")
+
+	// Try each defect with each size, on a new key, an existing key and a part.
+	uploadID := site.c.begin(site, "/box/parted")
 	for _, bad := range bads {
 		for _, size := range bodySizes {
 			targets := []string{"/box/new", "/box/kept-1", "/box/parted?partNumber=1&uploadId=" + uploadID}
@@ -173,30 +185,33 @@ func TestBadBodies(t *testing.T) {
 				}
 			}
 		}
-		y.clean(bad.name)
+		site.clean(bad.name)
 	}
-	if a := y.c.do("GET", "/box/kept-1", nil); !content(1, 60<<10).is(a) {
+
+	// The existing key must still have the content that newLeakCheck gave it.
+	if a := site.c.do("GET", "/box/kept-1", nil); !content(1, 60<<10).is(a) {
 		t.Errorf("the old object has become %d with %d bytes", a.status, len(a.body))
 	}
-	// The same requests succeed with correct bodies. This proves that the gateway refused them
-	// because of their bodies.
+
+	// Signed chunks and a trailer are accepted when they are correct. This proves that the gateway
+	// has refused the others for their defects, and not for their encoding.
 	b := content(98, 200<<10)
-	chunked, r := y.c.chunked("/box/new", b.data)
+	chunked, r := site.c.chunked("/box/new", b.data)
 	r.Body = io.NopCloser(bytes.NewReader(chunked))
-	y.want(200, y.c.send(r))
-	if a := y.c.do("GET", "/box/new", nil); !b.is(a) {
+	site.want(200, site.c.send(r))
+	if a := site.c.do("GET", "/box/new", nil); !b.is(a) {
 		t.Errorf("signed chunks: %d with %d bytes", a.status, len(a.body))
 	}
-	y.want(200, y.c.send(y.c.trailing("/box/new", b.data, 0)))
-	y.want(204, y.c.do("DELETE", "/box/new", nil))
-	y.want(204, y.c.do("DELETE", "/box/parted?uploadId="+uploadID, nil))
-	y.clean("in the end")
+	site.want(200, site.c.send(site.c.trailing("/box/new", b.data, noChecksumError)))
+	site.want(204, site.c.do("DELETE", "/box/new", nil))
+	site.want(204, site.c.do("DELETE", "/box/parted?uploadId="+uploadID, nil))
+	site.clean("in the end")
 }
 
 // begin starts a multipart upload, and returns its id.
-func (c *client) begin(y *leakCheck, target string) string {
-	y.t.Helper()
-	a := y.want(200, c.do("POST", target+"?uploads=", nil))
+func (c *client) begin(site *leakCheck, target string) string {
+	site.t.Helper()
+	a := site.want(200, c.do("POST", target+"?uploads=", nil))
 	_, rest, _ := strings.Cut(string(a.body), "<UploadId>")
 	id, _, _ := strings.Cut(rest, "<")
 	return id
@@ -207,47 +222,52 @@ func (c *client) begin(y *leakCheck, target string) string {
 // it leaves out.
 func TestAbortedUploads(t *testing.T) {
 	t.Parallel()
-	y := newLeakCheck(t)
+	site := newLeakCheck(t)
 	target := "/box/upload"
+
+	// Send part 1 twice and part 2 once, and abort the upload.
 	for _, size := range bodySizes {
-		id := y.c.begin(y, target)
+		id := site.c.begin(site, target)
 		for i := range 3 {
-			y.want(200, y.c.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", target, 1+i/2, id),
+			site.want(200, site.c.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", target, 1+i/2, id),
 				content(uint64(i), size).data))
 		}
-		y.want(204, y.c.do("DELETE", target+"?uploadId="+id, nil))
-		y.clean(fmt.Sprintf("parts of %d bytes", size))
+		site.want(204, site.c.do("DELETE", target+"?uploadId="+id, nil))
+		site.clean(fmt.Sprintf("parts of %d bytes", size))
 	}
-	id := y.c.begin(y, target)
+
+	// Abort an upload while half of a part has been sent. That part must then be refused.
+	id := site.c.begin(site, target)
 	b := content(5, hugeBytes).data
 	gate := &gatedBody{r: bytes.NewReader(b), at: len(b) / 2, reached: make(chan struct{}), open: make(chan struct{})}
 	done := make(chan answer)
 	go func() {
-		done <- y.c.send(y.c.request("PUT", target+"?partNumber=1&uploadId="+id, gate, int64(len(b)),
+		done <- site.c.send(site.c.request("PUT", target+"?partNumber=1&uploadId="+id, gate, int64(len(b)),
 			"UNSIGNED-PAYLOAD"))
 	}()
 	<-gate.reached
-	y.want(204, y.c.do("DELETE", target+"?uploadId="+id, nil))
+	site.want(204, site.c.do("DELETE", target+"?uploadId="+id, nil))
 	close(gate.open)
-	y.want(404, <-done)
-	y.clean("a part that came after the abort")
+	site.want(404, <-done)
+	site.clean("a part that came after the abort")
 
-	id = y.c.begin(y, target)
+	// Complete an upload with the first and the last of three parts.
+	id = site.c.begin(site, target)
 	var parts []string
 	for i := range 3 {
-		a := y.want(200, y.c.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", target, i+1, id),
+		a := site.want(200, site.c.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", target, i+1, id),
 			content(uint64(i), partBytes).data))
 		parts = append(parts, fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1,
 			a.header.Get("ETag")))
 	}
-	y.want(200, y.c.do("POST", target+"?uploadId="+id,
+	site.want(200, site.c.do("POST", target+"?uploadId="+id,
 		[]byte("<CompleteMultipartUpload>"+parts[0]+parts[2]+"</CompleteMultipartUpload>")))
-	must.Succeed(t, y.w.collect(t.Context()))
-	if got := y.w.usage(); got.live != y.before.live+2*partBytes || got.objects != y.before.objects+2 {
-		t.Errorf("after a completion with two of three parts usage is %+v, was %+v", got, y.before)
+	must.Succeed(t, site.w.collect(t.Context()))
+	if got := site.w.usage(); got.live != site.before.live+2*partBytes || got.objects != site.before.objects+2 {
+		t.Errorf("after a completion with two of three parts usage is %+v, was %+v", got, site.before)
 	}
-	y.want(204, y.c.do("DELETE", target, nil))
-	y.clean("a completed upload that was deleted")
+	site.want(204, site.c.do("DELETE", target, nil))
+	site.clean("a completed upload that was deleted")
 }
 
 // gatedBody is a request body that blocks in the middle until the test lets it go on.
@@ -259,6 +279,7 @@ type gatedBody struct {
 	open    chan struct{} // the test closes it to let the body go on
 }
 
+// Read blocks once, when it has reached the offset g.at, until the test closes g.open.
 func (g *gatedBody) Read(p []byte) (int, error) {
 	if g.n >= g.at && g.reached != nil {
 		close(g.reached)
@@ -275,77 +296,93 @@ func (g *gatedBody) Read(p []byte) (int, error) {
 // them a name must fail.
 func TestExpiredGuards(t *testing.T) {
 	t.Parallel()
-	y := newLeakCheck(t)
+	site := newLeakCheck(t)
 	ctx := t.Context()
 	for i, size := range bodySizes {
 		key := fmt.Sprintf("dead-%d", i)
-		bucket, link := y.abandon(key, size)
-		must.Succeed(t, y.w.collect(ctx))
-		if got := y.w.usage(); got.live != y.before.live+int64(size) {
-			t.Errorf("guarded bytes are gone: usage is %+v, was %+v", got, y.before)
+		bucket, link := site.abandon(key, size)
+		must.Succeed(t, site.w.collect(ctx))
+		if got := site.w.usage(); got.live != site.before.live+int64(size) {
+			t.Errorf("guarded bytes are gone: usage is %+v, was %+v", got, site.before)
 		}
-		y.clock.Advance(25 * time.Hour)
-		y.clean("an expired guard")
-		ns, err := y.w.Topology.KeysFor(bucket, key)
+
+		// The guard lasts for 24 hours.
+		site.clock.Advance(25 * time.Hour)
+		site.clean("an expired guard")
+		ns, err := site.w.Topology.KeysFor(bucket, key)
 		must.Succeed(t, err)
 		_, err = ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: bucket,
 			Entry: cluster.Entry{Key: key, Size: int64(size), Content: link, Modified: time.Now()}})
 		if err == nil {
 			t.Errorf("%d bytes whose guard has expired got a name", size)
 		}
-		y.clean("a name that came too late")
+		site.clean("a name that came too late")
 	}
 }
 
-// abandon creates bytes under a guard, as a gateway does before it dies.
-func (y *leakCheck) abandon(key string, size int) (cluster.BucketID, cluster.Link) {
-	y.t.Helper()
-	ctx := y.t.Context()
-	bns, err := y.w.Topology.NameServerOfBucket("box")
-	must.Succeed(y.t, err)
-	b, err := bns.GetBucket(ctx, "box")
-	must.Succeed(y.t, err)
-	ns, err := y.w.Topology.KeysFor(b.ID, key)
-	must.Succeed(y.t, err)
-	server, err := y.w.Topology.PlaceObject(0, 0)
-	must.Succeed(y.t, err)
-	os, err := y.w.Topology.ObjectServer(server)
-	must.Succeed(y.t, err)
+// abandon does the first steps of a PUT, as a gateway that then dies: it stores a guard for 24
+// hours and writes size bytes, but creates no entry. It returns the bucket's id and the link to the
+// bytes.
+func (site *leakCheck) abandon(key string, size int) (cluster.BucketID, cluster.Link) {
+	site.t.Helper()
+	ctx := site.t.Context()
+
+	// Find the name server of the key, and choose an object server.
+	bucketServer, err := site.w.Topology.NameServerOfBucket("box")
+	must.Succeed(site.t, err)
+	b, err := bucketServer.GetBucket(ctx, "box")
+	must.Succeed(site.t, err)
+	ns, err := site.w.Topology.KeysFor(b.ID, key)
+	must.Succeed(site.t, err)
+	const class, seed = 0, 0
+	server, err := site.w.Topology.PlaceObject(class, seed)
+	must.Succeed(site.t, err)
+	objects, err := site.w.Topology.ObjectServer(server)
+	must.Succeed(site.t, err)
+
 	link := cluster.Link{Server: server, Object: cluster.NewObjectID()}
-	must.Succeed(y.t, ns.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: link, Timeout: 24 * time.Hour}))
-	_, err = os.CreateObject(ctx, link.Object, int64(size), bytes.NewReader(content(7, size).data))
-	must.Succeed(y.t, err)
+	must.Succeed(site.t, ns.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: link, Timeout: 24 * time.Hour}))
+	_, err = objects.CreateObject(ctx, link.Object, int64(size), bytes.NewReader(content(7, size).data))
+	must.Succeed(site.t, err)
 	return b.ID, link
 }
 
 // chunkBytes is the size of a chunk in a signed stream.
 const chunkBytes = 64 << 10
 
-// chunked encodes b as STREAMING-AWS4-HMAC-SHA256-PAYLOAD and returns a request for it.
+// chunked encodes b in signed chunks, as STREAMING-AWS4-HMAC-SHA256-PAYLOAD. It returns the encoded
+// body, and a signed PUT that still lacks this body.
 func (c *client) chunked(target string, b []byte) ([]byte, *http.Request) {
 	const hash = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
+
+	// The request needs the encoded length first. Each chunk has a line with its size and
+	// signature, its data, and a line break. An empty chunk ends the body.
+	const signatureLen, crlfLen = 64, 2
 	length := 0
 	for left := len(b); ; left -= chunkBytes {
 		n := max(min(left, chunkBytes), 0)
-		length += len(fmt.Sprintf("%x", n)) + len(";chunk-signature=") + 64 + 2 + n + 2
+		length += len(fmt.Sprintf("%x", n)) + len(";chunk-signature=") + signatureLen + crlfLen + n + crlfLen
 		if n == 0 {
 			break
 		}
 	}
 	r := c.request("PUT", target, http.NoBody, int64(length), hash, "X-Amz-Decoded-Content-Length", fmt.Sprint(len(b)),
 		"Content-Encoding", "aws-chunked")
+
+	// The signature of each chunk covers the one before it. The chain begins with the request's
+	// own.
 	date := r.Header.Get("X-Amz-Date")
-	_, last, _ := strings.Cut(r.Header.Get("Authorization"), "Signature=")
+	_, signature, _ := strings.Cut(r.Header.Get("Authorization"), "Signature=")
 	key := signingKey(c.user.Keys[0], date[:8])
 	var out bytes.Buffer
 	empty := sha256.Sum256(nil)
 	for {
 		n := min(len(b), chunkBytes)
 		sum := sha256.Sum256(b[:n])
-		last = hex.EncodeToString(mac(key, fmt.Sprintf(
+		signature = hex.EncodeToString(mac(key, fmt.Sprintf(
 			"AWS4-HMAC-SHA256-PAYLOAD\n%s\n%s/us-east-1/s3/aws4_request\n%s\n%x\n%x",
-			date, date[:8], last, empty, sum)))
-		fmt.Fprintf(&out, "%x;chunk-signature=%s\r\n", n, last)
+			date, date[:8], signature, empty, sum)))
+		fmt.Fprintf(&out, "%x;chunk-signature=%s\r\n", n, signature)
 		out.Write(b[:n])
 		out.WriteString("\r\n")
 		if n == 0 {
@@ -363,6 +400,8 @@ func (c *client) withBadSignature(r *http.Request, chunked []byte, last bool) *h
 	if last {
 		at = bytes.LastIndex(chunked, []byte(mark))
 	}
+
+	// Change the first digit of that signature.
 	at += len(mark)
 	if chunked[at] == '0' {
 		chunked[at] = '1'
@@ -393,6 +432,7 @@ func mac(key []byte, s string) []byte {
 	return h.Sum(nil)
 }
 
+// signingKey derives the key of Signature Version 4 for S3 in us-east-1. day is YYYYMMDD.
 func signingKey(k account.KeyPair, day string) []byte {
 	key := mac([]byte("AWS4"+k.Secret), day)
 	for _, s := range []string{"us-east-1", "s3", "aws4_request"} {
