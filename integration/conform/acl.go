@@ -15,7 +15,8 @@ const (
 	unresolvable = "UnresolvableGrantByEmailAddress"
 )
 
-// refused expects AccessDenied instead of the reply that the step describes.
+// refused returns the step changed to expect AccessDenied. It drops the texts and headers that the
+// step expected in a successful reply, and the values that it would have saved.
 func (s step) refused() step {
 	s.has = nil
 	s.saved = nil
@@ -23,8 +24,8 @@ func (s step) refused() step {
 	return s.fails(403, denied)
 }
 
-// grantDocument returns a grant as XML. The grantee is a user id, an email address, or the URI of a
-// group.
+// grantDocument returns the XML of a grant for the body of a request. who is the grantee: a user
+// id, an email address, or the URI of a group.
 func grantDocument(who, permission string) string {
 	kind := "CanonicalUser"
 	element := "ID"
@@ -32,6 +33,7 @@ func grantDocument(who, permission string) string {
 	case strings.Contains(who, "://"):
 		kind = "Group"
 		element = "URI"
+	// Placeholders for email addresses, such as {altmail}, end in "mail}".
 	case strings.Contains(who, "@") || strings.HasSuffix(who, "mail}"):
 		kind = "AmazonCustomerByEmail"
 		element = "EmailAddress"
@@ -57,8 +59,8 @@ func shownGrant(who, permission string) string {
 	return start + `CanonicalUser">` + shownUser(who) + end
 }
 
-// shownUser returns the XML with which a reply names a user: their id and their display name. The
-// display name depends on who sends the request, and step.run fills it in.
+// shownUser returns the XML with which a reply names the user "main", "alt" or "other". It has
+// placeholders for the user's id and display name, which step.run fills in.
 func shownUser(who string) string {
 	return "<ID>{" + who + "}</ID><DisplayName>{" + who + "name}</DisplayName>"
 }
@@ -75,8 +77,7 @@ func shownACL(owner string, pairs ...string) string {
 }
 
 // canned lists, for each canned ACL, the grants that it adds to the owner's FULL_CONTROL. Each
-// grant is a grantee followed by a permission. Replies show these grants to groups before the
-// owner's grant.
+// grant is a grantee followed by a permission.
 var canned = map[string][]string{
 	"private":            nil,
 	"public-read":        {allUsers, "READ"},
@@ -148,6 +149,8 @@ func aclCases() section {
 			put("/{b}?acl", aclDocument("{main}", grantDocument("{alt}", "FULL_CONTROL"),
 				grantDocument("{main}", "FULL_CONTROL"))),
 			get("/{b}?acl").shows(shownACL("main", "alt", "FULL_CONTROL", "main", "FULL_CONTROL")),
+			// An ACL without grants locks even the owner out, but the owner can still read and
+			// replace the ACL.
 			put("/{b}?acl", aclDocument("{main}")),
 			get("/{b}?acl").shows(shownACL("main")),
 			get("/{b}/k").shows("x"),
@@ -162,7 +165,8 @@ func aclCases() section {
 			get("/{b}/k").shows("x"),
 		}},
 		{"bad documents", badACLs()},
-		{"WRITE_ACP", []step{ // a user with WRITE_ACP can grant themselves the other permissions
+		// A user with the permission WRITE_ACP can grant themselves the other permissions.
+		{"WRITE_ACP", []step{
 			put("/{b}?acl", "").by(alt).with("x-amz-acl: public-read").fails(403, denied),
 			put("/{b}?acl", "").with("x-amz-grant-write-acp: id={alt}"),
 			get("/{b}?acl").by(alt).fails(403, denied),
@@ -274,6 +278,9 @@ func aclCases() section {
 			put("/{b}/k?acl", "").with("x-amz-acl: private").fails(404, "NoSuchKey"),
 		}},
 	}
+
+	// Each canned ACL is set on buckets and on an object, and then read back. Replies show its
+	// grants before the owner's grant. Only buckets can have log-delivery-write.
 	for name, grants := range canned {
 		list := shownACL("main", append(append([]string{}, grants...), "main", "FULL_CONTROL")...)
 		steps := []step{
@@ -305,8 +312,10 @@ func aclCases() section {
 	return section{"acl", cases}
 }
 
-// badACLs sends ACLs that are refused, for a bucket and for an object.
+// badACLs returns steps that send invalid ACLs for a bucket and for an object. Each must be
+// refused, and must leave the old ACL in place.
 func badACLs() []step {
+	const maxGrants = 100
 	steps := []step{put("/{b}/k", "x")}
 	full := grantDocument("{main}", "FULL_CONTROL")
 	for _, target := range []string{"/{b}?acl", "/{b}/k?acl"} {
@@ -314,7 +323,7 @@ func badACLs() []step {
 			"no xml", aclDocument("", full),
 			"<AccessControlPolicy><AccessControlList>" + full + "</AccessControlList></AccessControlPolicy>",
 			aclDocument("{main}", grantDocument("{alt}", "LIST")), aclDocument("{main}", grantDocument("{alt}", "")),
-			aclDocument("{main}", grantDocument("", "READ")), aclDocument("{main}", strings.Repeat(full, 101)),
+			aclDocument("{main}", grantDocument("", "READ")), aclDocument("{main}", strings.Repeat(full, maxGrants+1)),
 			aclDocument("{main}", strings.Replace(full, "CanonicalUser", "Group", 1))} {
 			steps = append(steps, put(target, doc).fails(400, "MalformedACLError"))
 		}
@@ -340,11 +349,13 @@ func badACLs() []step {
 // that takes grants. They also check who gets to see that address in the ACL.
 func grantsToAddresses() []step {
 	const header = `x-amz-grant-read: emailAddress="{altmail}"`
+	// granted reads an ACL, and expects it to show alt's email address. byID expects it to show
+	// only alt's id.
 	granted := func(target string) step {
 		return get(target).shows("<ID>{alt}</ID><DisplayName>{altmail}</DisplayName></Grantee><Permission>READ<")
 	}
 	byID := func(target string) step { return get(target).shows(shownGrant("alt", "READ")).hides("{altmail}") }
-	again := aclDocument("{main}", grantDocument("{main}", "FULL_CONTROL"), grantDocument("{alt}", "READ"),
+	writtenBack := aclDocument("{main}", grantDocument("{main}", "FULL_CONTROL"), grantDocument("{alt}", "READ"),
 		grantDocument("{other}", "FULL_CONTROL"))
 	document := aclDocument("{main}", grantDocument("{main}", "FULL_CONTROL"), grantDocument("{altmail}", "READ"))
 	logging := func(grant string) step {
@@ -364,11 +375,12 @@ func grantsToAddresses() []step {
 		put("/{b}/k", "x"), put("/{b}/k?acl", document), granted("/{b}/k?acl"),
 		// s3cmd reads an ACL and writes its grants back by id. The account that named the grantee
 		// by email address must still see that address afterwards, and no other account may see it.
-		put("/{b}/k?acl", again), granted("/{b}/k?acl").hides("{othermail}"), byID("/{b}/k?acl").by(other),
-		put("/{b}/moved", "").with("x-amz-copy-source: {b}/k"), put("/{b}/moved?acl", again), granted("/{b}/moved?acl"),
-		put("/{b}?acl", again), granted("/{b}?acl").hides("{othermail}"), byID("/{b}?acl").by(other),
-		put("/{b}?acl", again).by(other), granted("/{b}?acl"),
-		put("/{b}?acl", "").with("x-amz-acl: private"), put("/{b}?acl", again), byID("/{b}?acl"),
+		put("/{b}/k?acl", writtenBack), granted("/{b}/k?acl").hides("{othermail}"), byID("/{b}/k?acl").by(other),
+		put("/{b}/moved", "").with("x-amz-copy-source: {b}/k"),
+		put("/{b}/moved?acl", writtenBack), granted("/{b}/moved?acl"),
+		put("/{b}?acl", writtenBack), granted("/{b}?acl").hides("{othermail}"), byID("/{b}?acl").by(other),
+		put("/{b}?acl", writtenBack).by(other), granted("/{b}?acl"),
+		put("/{b}?acl", "").with("x-amz-acl: private"), put("/{b}?acl", writtenBack), byID("/{b}?acl"),
 		put("/{b}/k", "x"), put("/{b}/k?acl", named), byID("/{b}/k?acl").hides("{othermail}", "{altmail}"),
 		post("/{b}/large?uploads", "").with(header).save("u=UploadId"),
 		put("/{b}/large?partNumber=1&uploadId={u}", "bar"),
@@ -392,6 +404,8 @@ func grantsToAddresses() []step {
 // sees no email address but their own.
 func emailSteps() []step {
 	const everybody = "uri=" + allUsers
+	// The user main sees their own email address as their display name. Other users see only main's
+	// id.
 	const own, id = "<ID>{main}</ID><DisplayName>{mainmail}<", "<ID>{main}</ID><DisplayName>{main}<"
 	public := []string{"x-amz-grant-read: " + everybody, "x-amz-grant-read-acp: " + everybody,
 		"x-amz-grant-write: id={alt}"}
@@ -404,6 +418,8 @@ func emailSteps() []step {
 		put("/{c}/theirs", "x").by(alt),
 		post("/{c}/theirs?uploads", "").by(alt),
 	}
+
+	// Each listing and each ACL is read by the three users, and anonymously.
 	for _, target := range []string{"/{c}", "/{c}?list-type=2&fetch-owner=true", "/{c}?versions", "/{c}?uploads",
 		"/{c}?acl", "/{c}/k?acl"} {
 		steps = append(steps,
@@ -416,8 +432,9 @@ func emailSteps() []step {
 	return steps
 }
 
-// deniedSettings returns steps in which the user w tries to read the settings of the bucket and the
-// tags of an object. All must be refused, because no ACL can allow these reads.
+// deniedSettings returns steps in which the user w tries to read the settings of the bucket {b},
+// and the tags of the object with this key. All must be refused, because no ACL can allow these
+// reads.
 func deniedSettings(w who, key string) []step {
 	var steps []step
 	for _, target := range []string{"?location", "?versioning", "?policy", "?ownershipControls", "?publicAccessBlock",
@@ -427,22 +444,23 @@ func deniedSettings(w who, key string) []step {
 	return steps
 }
 
-// permissionCase grants the user alt one permission, first on a bucket and then on an object. Each
-// time, alt tries every operation that an ACL can allow.
-func permissionCase(p string) testCase {
+// permissionCase returns a case that grants the user alt one permission, first on a bucket and then
+// on an object. Each time, alt tries every operation that an ACL can allow.
+func permissionCase(permission string) testCase {
 	// may sends a step as alt. The step must succeed if alt has the needed permission, and must be
 	// refused otherwise.
 	may := func(st step, needed string) step {
-		if p == needed || p == "FULL_CONTROL" {
+		if permission == needed || permission == "FULL_CONTROL" {
 			return st.by(alt)
 		}
 		return st.by(alt).refused()
 	}
-	grants := aclDocument("{main}", grantDocument("{main}", "FULL_CONTROL"), grantDocument("{alt}", p))
+	grants := aclDocument("{main}", grantDocument("{main}", "FULL_CONTROL"), grantDocument("{alt}", permission))
 	steps := []step{
+		// First alt has the permission on the bucket.
 		put("/{b}/k", "x"),
 		put("/{b}?acl", grants),
-		get("/{b}?acl").shows(shownACL("main", "main", "FULL_CONTROL", "alt", p)),
+		get("/{b}?acl").shows(shownACL("main", "main", "FULL_CONTROL", "alt", permission)),
 		may(head("/{b}"), "READ"),
 		may(get("/{b}"), "READ"),
 		may(get("/{b}?list-type=2"), "READ"),
@@ -457,9 +475,11 @@ func permissionCase(p string) testCase {
 		do("DELETE", "/{b}").by(alt).fails(403, denied),
 		get("/{b}").by(other).fails(403, denied),
 		get("/{b}").by(nobody).fails(403, denied),
+
+		// Then alt has the permission only on the object.
 		put("/{b}?acl", "").with("x-amz-acl: private"),
 		put("/{b}/k?acl", grants),
-		get("/{b}/k?acl").shows(shownACL("main", "main", "FULL_CONTROL", "alt", p)),
+		get("/{b}/k?acl").shows(shownACL("main", "main", "FULL_CONTROL", "alt", permission)),
 		may(get("/{b}/k"), "READ"),
 		may(head("/{b}/k"), "READ"),
 		may(get("/{b}/k?attributes").with("x-amz-object-attributes: ETag"), "READ"),
@@ -470,7 +490,7 @@ func permissionCase(p string) testCase {
 		get("/{b}/k?tagging").by(alt).fails(403, denied),
 		get("/{b}/k").by(nobody).fails(403, denied),
 	}
-	return testCase{"permission " + p, append(steps, deniedSettings(alt, "k")...)}
+	return testCase{"permission " + permission, append(steps, deniedSettings(alt, "k")...)}
 }
 
 // accessCases combine every canned ACL of a bucket with every canned ACL of an object, and try to
@@ -481,6 +501,7 @@ func accessCases() section {
 		"log-delivery-write"} {
 		for _, object := range []string{"private", "public-read", "public-read-write", "authenticated-read",
 			"bucket-owner-read", "bucket-owner-full-control"} {
+			// The object "listed" gets the canned ACL, and the object "plain" stays private.
 			steps := []step{
 				put("/{b}?acl", "").with("x-amz-acl: " + bucket),
 				put("/{b}/listed", "foocontent"),
@@ -505,6 +526,7 @@ func accessCases() section {
 				reads := canRead(object)
 				lists := canRead(bucket)
 				writes := bucket == "public-read-write"
+				const ownerOnly = false // no ACL of this case allows such a request to other users
 				// Only a user who may list the bucket learns that a key does not exist.
 				missing := get("/{b}/none").by(w).fails(403, denied)
 				if w == main || lists {
@@ -513,7 +535,7 @@ func accessCases() section {
 				steps = append(steps,
 					may(get("/{b}/listed").shows("foocontent"), reads),
 					may(head("/{b}/listed"), reads),
-					may(get("/{b}/plain").shows("barcontent"), false),
+					may(get("/{b}/plain").shows("barcontent"), ownerOnly),
 					missing,
 					may(get("/{b}").shows("<Key>listed</Key>", "<Key>plain</Key>"), lists),
 					may(get("/{b}?list-type=2"), lists),
@@ -523,9 +545,9 @@ func accessCases() section {
 					may(put("/{b}/new", "newcontent"), writes),
 					may(del("/{b}/new"), writes),
 					may(post("/{b}/new?uploads", ""), writes && w != nobody),
-					may(get("/{b}?acl"), false),
-					may(get("/{b}/listed?acl"), false),
-					may(get("/{b}/plain?acl"), false),
+					may(get("/{b}?acl"), ownerOnly),
+					may(get("/{b}/listed?acl"), ownerOnly),
+					may(get("/{b}/plain?acl"), ownerOnly),
 				)
 				if w != main {
 					steps = append(steps, deniedSettings(w, "listed")...)
@@ -537,10 +559,10 @@ func accessCases() section {
 			}
 			// Finally, other users try to overwrite the objects. An object that alt overwrites
 			// belongs to alt, and an anonymous upload belongs to the owner of the bucket.
-			over := put("/{b}/listed", "overwritten").by(alt)
+			overwrite := put("/{b}/listed", "overwritten").by(alt)
 			if bucket == "public-read-write" {
 				steps = append(steps,
-					over,
+					overwrite,
 					get("/{b}/listed").by(alt).shows("overwritten"),
 					get("/{b}/listed").fails(403, denied),
 					put("/{b}/plain", "overwritten").by(nobody),
@@ -549,7 +571,7 @@ func accessCases() section {
 				)
 			} else {
 				steps = append(steps,
-					over.fails(403, denied),
+					overwrite.fails(403, denied),
 					put("/{b}/plain", "overwritten").by(nobody).fails(403, denied),
 					do("DELETE", "/{b}/listed").by(alt).fails(403, denied),
 					do("DELETE", "/{b}/plain").by(nobody).fails(403, denied),
@@ -592,8 +614,10 @@ func anonymousSteps() []step {
 	logging := "<BucketLoggingStatus><LoggingEnabled><TargetBucket>{b}</TargetBucket><TargetPrefix/><TargetGrants>" +
 		grantDocument("{alt}", "READ") + "</TargetGrants></LoggingEnabled></BucketLoggingStatus>"
 	refused := func(s step) step { return s.by(nobody).fails(403, denied).shows("Anonymous users cannot") }
+	// copied copies the object onto itself, which is another way to replace its ACL.
 	copied := put("/{b}/k", "").with("x-amz-copy-source: {b}/k", "x-amz-metadata-directive: REPLACE")
 	return []step{
+		// First ACLs grant everybody WRITE_ACP, and then a policy allows everybody all actions.
 		put("/{b}/k", "x").with("x-amz-grant-write-acp: " + everybody),
 		put("/{b}?acl", "").with("x-amz-grant-write-acp: "+everybody, "x-amz-grant-full-control: id={main}"),
 		refused(put("/{b}/k?acl", "").with(public)),
@@ -609,10 +633,15 @@ func anonymousSteps() []step {
 		refused(put("/{b}?logging", logging)),
 		refused(copied.with(public)),
 		put("/{b}?policy", all).by(nobody).fails(405, "MethodNotAllowed"),
+
+		// The policy does let an anonymous client read an ACL, and copy without granting rights to
+		// others.
 		get("/{b}/k?acl").by(nobody),
 		copied.by(nobody).with("x-amz-acl: bucket-owner-full-control"),
 		// As at Amazon, an anonymous client may give an ACL to an object that it uploads.
 		put("/{b}/own", "y").by(nobody).with(public),
+
+		// Without the policy, only the anonymous client's own upload is public.
 		del("/{b}?policy"),
 		get("/{b}/k").by(nobody).fails(403, denied),
 		get("/{b}/own").by(nobody).exactly("y"),

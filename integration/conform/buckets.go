@@ -5,8 +5,8 @@ import "strings"
 // created is the start of a CreateBucket body, up to the name of the region.
 const created = `<CreateBucketConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><LocationConstraint>`
 
-// serviceCases test ListBuckets. They create buckets as the user other, who owns no buckets in any
-// other section.
+// serviceCases test ListBuckets. Where a case lists all buckets of a user, that is the user named
+// other, who owns no buckets in any other section of the tests.
 func serviceCases() section {
 	return section{"service", []testCase{
 		{"list", []step{
@@ -80,8 +80,11 @@ func serviceCases() section {
 
 // bucketCases test the creation and deletion of buckets, their names, and their versioning state.
 func bucketCases() section {
-	// With this suffix and one separator, the name {c} has the maximum length of 63 characters.
+	// A name that consists of {c}, one separator and this suffix has the maximum length of 63
+	// characters.
 	long := strings.Repeat("a", 63-len("conform-abcdefghijkl."))
+
+	// A bucket with a valid name can be created and deleted. An invalid name is refused.
 	var good, bad []step
 	for _, name := range []string{"0{c}", "{c}.111", "{c}-111", "a.{c}", "{c}." + long, "{c}-" + long} {
 		good = append(good, put("/"+name, "").replyHeader("Location: /"+name), head("/"+name), del("/"+name))
@@ -91,6 +94,8 @@ func bucketCases() section {
 		"{c}!soup", "{c}%20a", "{c}%C3%A4", "{c}%0Aa"} {
 		bad = append(bad, put("/"+name, "").fails(400, "InvalidBucketName"))
 	}
+
+	// Every request for {c}, which does not exist, must fail with NoSuchBucket.
 	missing := []step{head("/{c}").fails(404, ""), head("/{c}/key").fails(404, "")}
 	for _, st := range []step{
 		get("/{c}"),
@@ -184,7 +189,7 @@ func bucketCases() section {
 			del("/{b}/key").save("m=@X-Amz-Version-Id"),
 			do("DELETE", "/{b}").fails(409, "BucketNotEmpty"),
 			del("/{b}/key?versionId={v}"),
-			do("DELETE", "/{b}").fails(409, "BucketNotEmpty"), // the bucket still has a delete marker
+			do("DELETE", "/{b}").fails(409, "BucketNotEmpty"), // the delete marker {m} is still in the bucket
 			del("/{b}/key?versionId={m}"),
 			del("/{b}"),
 		}},

@@ -19,7 +19,7 @@ import (
 // algorithm is one of the checksum algorithms of S3.
 type algorithm struct {
 	name string
-	full bool // whether a multipart upload can have a checksum of the type FULL_OBJECT
+	full bool // whether multipart uploads can use the algorithm for a checksum of the type FULL_OBJECT
 	sum  func(string) []byte
 }
 
@@ -56,7 +56,7 @@ var algorithms = []algorithm{
 	}},
 }
 
-// These are the algorithms that single steps ask for by name.
+// These are the checksum algorithms that individual steps use.
 var (
 	algCRC32  = algorithmNamed("CRC32")
 	algCRC32C = algorithmNamed("CRC32C")
@@ -82,7 +82,7 @@ func (a *algorithm) cached() *algorithm {
 	}}
 }
 
-// text returns the checksum of s in base64, as headers and documents have it.
+// text returns the checksum of s in base64, the form that it has in headers and XML documents.
 func (a *algorithm) text(s string) string { return base64.StdEncoding.EncodeToString(a.sum(s)) }
 
 // header returns the checksum header of the algorithm, with the given value.
@@ -199,20 +199,27 @@ func checksumCases(quick bool) section {
 func (a *algorithm) objectSteps() []step {
 	text := strings.Repeat("A", 1024)
 	sum := a.header(a.text(text))
+	// As an expected reply header, a header without a value means that it must be absent.
 	none := a.header("")
 	kind := "x-amz-checksum-type: FULL_OBJECT"
 	field := usually("x-amz-checksum-"+strings.ToLower(a.name), a.text("bar"))
 	deleteJ := deletion(object("j"))
 	return []step{
+		// Reads return the checksum only on request, and only for the whole object.
 		put("/{b}/k", text).with(sum, "x-amz-sdk-checksum-algorithm: "+a.name).replyHeader(sum, kind),
 		head("/{b}/k").replyHeader(none),
 		head("/{b}/k").with(enabled).replyHeader(sum, kind),
 		get("/{b}/k").with(enabled).replyHeader(sum, kind),
 		get("/{b}/k").with(enabled, "Range: bytes=0-9").gives(206).replyHeader(none),
 		get("/{b}/k?partNumber=1").with(enabled).gives(206).replyHeader(sum, kind),
+
+		// An upload with a wrong checksum fails, and leaves the object as it was.
 		put("/{b}/k", text).with(a.header("bad")).fails(400, "BadDigest"),
 		put("/{b}/k", text).with(a.header(a.text("other"))).fails(400, "BadDigest"),
 		get("/{b}/k").shows(text),
+
+		// The server computes the checksum if the client names only the algorithm. A copy keeps the
+		// checksum of its source, or gets the one that the client asks for.
 		put("/{b}/j", text).with("x-amz-checksum-algorithm: " + a.name).replyHeader(sum),
 		put("/{b}/copy", "").with("x-amz-copy-source: {b}/k").
 			shows(a.element(a.text(text)), "<ChecksumType>FULL_OBJECT</ChecksumType>"),
@@ -221,6 +228,8 @@ func (a *algorithm) objectSteps() []step {
 		put("/{b}/copy", "").with("x-amz-copy-source: {b}/plain", "x-amz-checksum-algorithm: "+a.name).
 			shows(a.element(a.text(text))),
 		head("/{b}/copy").with(enabled).replyHeader(sum),
+
+		// Attributes and listings describe the checksum. Forms and DeleteObjects accept one too.
 		get("/{b}/k?attributes").with("x-amz-object-attributes: Checksum").
 			shows("<Checksum>"+a.element(a.text(text)), "<ChecksumType>FULL_OBJECT</ChecksumType>"),
 		get("/{b}?prefix=k").shows("<ChecksumAlgorithm>"+a.name+"</ChecksumAlgorithm>",
@@ -243,7 +252,8 @@ func (a *algorithm) uploadSteps(full bool) []step {
 	a = a.cached()
 
 	// whole is the checksum of the object with all three parts. single is the checksum of an object
-	// whose only part is three.
+	// that consists only of the third part. A composite checksum is the checksum of the parts'
+	// checksums, and "-3" is the number of parts.
 	kind := "COMPOSITE"
 	whole := base64.StdEncoding.EncodeToString(a.sum(string(a.sum(one))+string(a.sum(two))+string(a.sum(three)))) + "-3"
 	single := base64.StdEncoding.EncodeToString(a.sum(string(a.sum(three))))
@@ -265,6 +275,8 @@ func (a *algorithm) uploadSteps(full bool) []step {
 	wrong := "<CompleteMultipartUpload>" + named("1", "{e1}", two) + named("2", "{e2}", two) +
 		named("3", "{e3}", three) + "</CompleteMultipartUpload>"
 	complete := post("/{b}/k?uploadId={u}", doc)
+	// ranged sends a HEAD for a range, and expects the checksum sum in the reply, or none if sum is
+	// "".
 	ranged := func(bytes, sum string) step {
 		return head("/{b}/k").with(enabled, "Range: bytes="+bytes).gives(206).replyHeader(a.header(sum))
 	}
@@ -285,6 +297,7 @@ func (a *algorithm) uploadSteps(full bool) []step {
 		}, last...)
 	}
 	return append([]step{
+		// Upload the three parts, and find their checksums in the listings.
 		post("/{b}/k?uploads", "").with("x-amz-checksum-algorithm: "+a.name, typed).
 			replyHeader("x-amz-checksum-algorithm: "+a.name, typed).save("u=UploadId"),
 		put("/{b}/k?partNumber=1&uploadId={u}", "x").with(a.header(a.text("y"))).fails(400, "BadDigest"),
@@ -295,11 +308,15 @@ func (a *algorithm) uploadSteps(full bool) []step {
 			"<ChecksumType>"+kind+"</ChecksumType>", a.element(a.text(one)), "<NextPartNumberMarker>3<"),
 		get("/{b}?uploads").shows("<ChecksumAlgorithm>"+a.name+"</ChecksumAlgorithm>",
 			"<ChecksumType>"+kind+"</ChecksumType>", "<NextKeyMarker>k<", "<NextUploadIdMarker>{u}<"),
+
+		// The upload completes only with the right checksums.
 		complete.with(a.header("bad")).fails(400, "BadDigest"),
 		complete.with(a.header(a.text("other"))).fails(400, "BadDigest"),
 		complete.body(wrong).fails(400, "InvalidPart").shows("<PartNumber>"),
 		complete.with(typed, a.header(whole)).shows(a.element(whole), "<ChecksumType>"+kind+"</ChecksumType>"),
 		complete.with(a.header(whole)).shows(a.element(whole)), // a retry gets the same reply
+
+		// A read returns a checksum only if it covers the whole object or exactly one part.
 		head("/{b}/k").replyHeader(a.header("")),
 		head("/{b}/k").with(enabled).replyHeader(a.header(whole), typed),
 		get("/{b}/k?partNumber=1").with(enabled).gives(206).replyHeader(a.header(a.text(one)), typed),
@@ -316,7 +333,9 @@ func (a *algorithm) uploadSteps(full bool) []step {
 			shows("<Checksum>"+a.element(whole), "<ChecksumType>"+kind+"</ChecksumType>",
 				"<Part><PartNumber>2</PartNumber><Size>5242880</Size>"+a.element(a.text(two))+"</Part>"),
 		get("/{b}").shows("<ChecksumAlgorithm>"+a.name+"</ChecksumAlgorithm>", "<ChecksumType>"+kind+"</ChecksumType>"),
-		// The client may send a composite checksum without the suffix that counts the parts.
+
+		// Begin the upload of one part. Its completion sends the object's checksum without the
+		// suffix that counts the parts, which the server must accept.
 		post("/{b}/k?uploads", "").with("x-amz-checksum-algorithm: "+a.name, typed).save("u=UploadId"),
 		put("/{b}/k?partNumber=1&uploadId={u}", three).save("e1=@Etag"),
 	}, last...)
@@ -342,6 +361,8 @@ func defaultChecksumSteps() []step {
 		head("/{b}/k").with(enabled).replyHeader(sum("foo"), kind),
 		put("/{b}/copy", "").with("x-amz-copy-source: {b}/k").shows(crc.element(crc.text("foo"))),
 
+		// The server verifies a CRC64NVME checksum in CompleteMultipartUpload. It refuses a
+		// composite checksum.
 		post("/{b}/m?uploads", "").save("u=UploadId"),
 		part("1", one), part("2", two),
 		complete.with(sum("other")).fails(400, "BadDigest"),
@@ -372,10 +393,13 @@ func defaultChecksumSteps() []step {
 	}
 }
 
-// damagedChunks sends aws-chunked bodies whose framing is wrong.
+// damagedChunks returns steps that send aws-chunked bodies with wrong framing or a wrong declared
+// length. Each must be refused, and must store neither an object nor a part.
 func damagedChunks() []step {
 	crc := algCRC32
+	// end is the final empty chunk, with the checksum of the content as its trailer.
 	end := "0\r\nx-amz-checksum-crc32:" + crc.text("foobar") + "\r\n\r\n"
+	// chunked uploads a body in chunks, and declares that its decoded content has this length.
 	chunked := func(target, length, body string) step {
 		return put(target, body).with("Content-Encoding: aws-chunked", "x-amz-decoded-content-length: "+length,
 			"x-amz-trailer: x-amz-checksum-crc32", "x-amz-content-sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER")

@@ -14,9 +14,13 @@ func configurationCases() section {
 	}
 	accelerate := func(value string) string { return status("AccelerateConfiguration", value) }
 	abac := func(value string) string { return status("AbacStatus", value) }
+	// tagged sets a policy that lets everybody read objects if the condition key has this value.
 	tagged := func(key, value string) step {
 		return put("/{b}?policy", allow("s3:GetObject", "{b}/*", `"StringEquals":{"`+key+`":"`+value+`"}`)).gives(204)
 	}
+
+	// A policy's conditions see the tags of the bucket only while attribute-based access control
+	// (ABAC) is enabled for it.
 	bucketTagged := []step{
 		put("/{b}/k", "x"),
 		put("/{b}?tagging", tagSet("team", "red")).gives(204),
@@ -76,10 +80,10 @@ func configurationCases() section {
 	}}
 }
 
-// severalConfigurations tests one kind of configuration of which a bucket can have several, each
-// with an id. rest is the XML that each document needs besides its id and its filter. badID is the
-// error code for an invalid id, and badAnd is the error code for a filter whose And has only one
-// member.
+// severalConfigurations returns steps that test a kind of configuration, such as metrics, of which
+// a bucket can have several under different ids. element is the root of its XML documents, and rest
+// is the XML that each needs besides its id and its filter. badID is the error code for an invalid
+// id, and badAnd is the error code for a filter whose And has only one member.
 func severalConfigurations(subresource, element, rest, badID, badAnd string) []step {
 	at := func(id string) string { return "/{b}?" + subresource + "&id=" + id }
 	doc := func(id, filter string) string {
@@ -91,6 +95,7 @@ func severalConfigurations(subresource, element, rest, badID, badAnd string) []s
 	and := "<Filter><And><Prefix>c/</Prefix>" + tag("x", "1") + tag("y", "2") + "</And></Filter>"
 	set := func(id, filter string) step { return put(at(id), doc(id, filter)) }
 	return []step{
+		// Configurations can be stored, replaced, listed and deleted, but not by other users.
 		get("/{b}?"+subresource).shows("ConfigurationsResult", "<IsTruncated>false</IsTruncated>").hides("<Id>"),
 		get(at("one")).fails(404, "NoSuchConfiguration"),
 		del(at("one")).fails(404, "NoSuchConfiguration"),
@@ -112,6 +117,7 @@ func severalConfigurations(subresource, element, rest, badID, badAnd string) []s
 		get(at("one")).fails(404, "NoSuchConfiguration"),
 		get("/{b}?"+subresource).times("<Id>", 2),
 
+		// Invalid ids and filters are refused.
 		put("/{b}?"+subresource, doc("one", "")).fails(400, "InvalidConfigurationId"),
 		put(at(""), doc("one", "")).fails(400, "InvalidConfigurationId"),
 		del("/{b}?"+subresource).fails(400, "InvalidConfigurationId"),
@@ -134,11 +140,13 @@ func inventorySteps() []step {
 	const valid = "<Id>a</Id>" + target + "<IsEnabled>true</IsEnabled><Filter><Prefix>x/</Prefix></Filter>" +
 		"<IncludedObjectVersions>All</IncludedObjectVersions><OptionalFields><Field>Size</Field><Field>ETag</Field>" +
 		"</OptionalFields><Schedule><Frequency>Weekly</Frequency></Schedule>"
-		// set stores the valid configuration, with the first occurrence of old replaced.
+	// set stores the valid configuration, with the first occurrence of old replaced. With two empty
+	// strings, it stores the configuration unchanged.
 	set := func(old, replacement string) step {
 		return put("/{b}?inventory&id=a", "<InventoryConfiguration>"+strings.Replace(valid, old, replacement, 1)+
 			"</InventoryConfiguration>")
 	}
+	// The id R&D is escaped differently in XML and in the URL.
 	escaped := set("<Id>a", "<Id>R&amp;D").gives(204)
 	escaped.target = "/{b}?inventory&id=R%26D"
 	return []step{
@@ -159,21 +167,26 @@ func inventorySteps() []step {
 		set("ETag", "LifecycleExpirationDate").gives(204),
 		del("/{b}?inventory&id=a"),
 		get("/{b}?inventory&id=a").fails(404, "NoSuchConfiguration"),
+
+		// Storing the id R&D twice must leave one configuration.
 		escaped, escaped, get("/{b}?inventory").times("<Id>", 1), get(escaped.target).shows("<Id>R&amp;D</Id>"),
 		del(escaped.target), get("/{b}?inventory").hides("<Id>"),
 	}
 }
 
-// manyConfigurations gives a bucket more metrics configurations than fit on one page of a listing,
-// or into the bucket's record. TestLargestRequests in integration/s3 tests the maximum number.
+// manyConfigurations returns steps that give a bucket more metrics configurations than fit on one
+// page of a listing, and more than the name server's record of the bucket has room for.
+// TestLargestRequests in integration/s3 tests the maximum number.
 func manyConfigurations() []step {
 	set := func(bucket string, id int, prefix string) step {
 		doc := fmt.Sprintf("<MetricsConfiguration><Id>%d</Id><Filter><Prefix>%s</Prefix></Filter>"+
 			"</MetricsConfiguration>", id, prefix)
 		return put(fmt.Sprintf("/%s?metrics&id=%d", bucket, id), doc).gives(204)
 	}
+	// The ids are 100 to 200, so the first page of the listing ends with 199.
+	const pageSize = 100
 	var steps []step
-	for i := range 101 {
+	for i := range pageSize + 1 {
 		steps = append(steps, set("{b}", 100+i, strings.Repeat("a", 1024)))
 	}
 	return append(steps, set("{b}", 200, "b"), get("/{b}?metrics&id=200").shows("<Prefix>b</Prefix>"),
@@ -218,6 +231,8 @@ func tieringSteps() []step {
 	}
 	const archive, deep = "ARCHIVE_ACCESS", "DEEP_ARCHIVE_ACCESS"
 	return []step{
+		// The archive tier needs at least 90 days, and the deep archive tier 180 to 730. Each tier
+		// may occur once, and the deep one must begin later.
 		set(tierings(archive, 89)).fails(400, "InvalidAccessTier").
 			shows("Days specified in ARCHIVE_ACCESS tier should not be less than 90."),
 		set(tierings(deep, 179)).fails(400, "InvalidAccessTier"),

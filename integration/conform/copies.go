@@ -8,6 +8,7 @@ import (
 
 // copyCases test CopyObject.
 func copyCases() section {
+	// from copies source to the key "to", with further request headers.
 	from := func(source string, more ...string) step {
 		return put("/{b}/to", "").with("x-amz-copy-source: " + source).with(more...)
 	}
@@ -150,7 +151,8 @@ func copyCases() section {
 				replyHeader("x-amz-version-id:", "x-amz-copy-source-version-id: {v1}"),
 			get("/{c}/to").shows("one"),
 			put("/{b}/from", "").with("x-amz-copy-source: {b}/from?versionId={v1}"),
-			get("/{b}/from").shows("one"), // copying an old version onto its key has restored it
+			// Copying an old version onto its own key has made that content current again.
+			get("/{b}/from").shows("one"),
 			del("/{b}/from").save("m=@X-Amz-Version-Id"),
 			from("{b}/from").fails(404, "NoSuchKey"),
 			from("{b}/from?versionId={m}").fails(400, "InvalidRequest"),
@@ -177,6 +179,7 @@ func largeCopies() []step {
 		return put(to, "").with("x-amz-copy-source: " + source).with(more...)
 	}
 	return []step{
+		// Make copies and copies of copies, of the whole object and of a range.
 		put("/{b}/from", all).save("e=@Etag"),
 		copied("/{b}/one", "{b}/from").shows(crc.element(crc.text(all))),
 		copied("/{b}/two", "{b}/one").shows(crc.element(crc.text(all))),
@@ -187,6 +190,8 @@ func largeCopies() []step {
 		copied("/{b}/m?partNumber=1&uploadId={u}", "{b}/two", "x-amz-copy-source-range: bytes=70001-370000").
 			save("e2=ETag"),
 		post("/{b}/m?uploadId={u}", parts("1", "{e2}")),
+
+		// The copies outlive their sources, also after they were copied onto themselves.
 		del("/{b}/from"),
 		del("/{b}/one"),
 		copied("/{b}/two", "{b}/two", "x-amz-metadata-directive: REPLACE"),
@@ -209,19 +214,25 @@ func copiesOfParts() []step {
 	one := all[:5*mib]
 	two := all[5*mib : 10*mib+1000]
 	three := all[10*mib+1000:]
+	// copied copies the bytes all[from:end] to a part, and expects their MD5 as the part's ETag.
 	copied := func(to string, from, end int) step {
 		return put(to, "").with("x-amz-copy-source: {b}/from",
 			fmt.Sprintf("x-amz-copy-source-range: bytes=%d-%d", from, end-1)).
 			shows(fmt.Sprintf("%x", md5.Sum([]byte(all[from:end]))))
 	}
-	some := all[100 : len(all)-5]        // spans all three parts
-	edge := all[len(one)-1 : len(one)+1] // the last byte of the first part and the first byte of the second
+	// The range named some spans all three parts. edge is the last byte of the first part and the
+	// first byte of the second.
+	some := all[100 : len(all)-5]
+	edge := all[len(one)-1 : len(one)+1]
 	return []step{
+		// Upload the source in three parts.
 		post("/{b}/from?uploads", "").save("u=UploadId"),
 		put("/{b}/from?partNumber=1&uploadId={u}", one).save("e1=@Etag"),
 		put("/{b}/from?partNumber=2&uploadId={u}", two).save("e2=@Etag"),
 		put("/{b}/from?partNumber=7&uploadId={u}", three).save("e3=@Etag"),
 		post("/{b}/from?uploadId={u}", parts("1", "{e1}", "2", "{e2}", "7", "{e3}")),
+
+		// Build the object m from the two ranges. The second copy to part 2 replaces the first.
 		post("/{b}/m?uploads", "").save("u=UploadId"),
 		copied("/{b}/m?partNumber=2&uploadId={u}", 0, len(one)+1),
 		copied("/{b}/m?partNumber=2&uploadId={u}", 100, len(all)-5).save("e=ETag"),
@@ -230,9 +241,13 @@ func copiesOfParts() []step {
 		post("/{b}/m?uploadId={u}", parts("2", "{e}", "3", "{f}")).save("m=ETag"),
 		del("/{b}/from"),
 		get("/{b}/m").shows(some + edge),
+		// m begins at byte 100 of the source, so this range crosses the end of the source's first
+		// part.
 		get("/{b}/m").with(fmt.Sprintf("Range: bytes=%d-%d", len(one)-110, len(one)-91)).
 			gives(206, all[len(one)-10:len(one)+10]),
 		get("/{b}/m?partNumber=3").gives(206, edge),
+
+		// Copy m with CopyObject to n, and with UploadPartCopy to o. Then copy o to p.
 		put("/{b}/n", "").with("x-amz-copy-source: {b}/m").save("n=ETag"),
 		post("/{b}/o?uploads", "").save("u=UploadId"),
 		put("/{b}/o?partNumber=1&uploadId={u}", "").with("x-amz-copy-source: {b}/m").save("e=ETag"),
@@ -245,8 +260,9 @@ func copiesOfParts() []step {
 	}
 }
 
-// refusedCopies returns steps in which main tries to copy sources that it may not read. Each source
-// is copied to an object and to a part of the upload {u}, and each copy must be refused.
+// refusedCopies returns steps in which the user main tries to copy sources that they may not read.
+// Each source is copied to an object, and to a part of the upload whose id an earlier step has
+// saved as {u}. Each copy must be refused.
 func refusedCopies(sources ...string) []step {
 	var steps []step
 	for _, target := range []string{"/{b}/copied", "/{b}/parts?partNumber=2&uploadId={u}"} {
@@ -257,8 +273,9 @@ func refusedCopies(sources ...string) []step {
 	return append(steps, get("/{b}/copied").fails(404, "NoSuchKey"))
 }
 
-// foreignSources returns steps in which main tries to copy from a private bucket of alt, with many
-// spellings of the source. The replies must not reveal which keys exist in that bucket.
+// foreignSources returns steps in which the user main tries to copy from a private bucket of the
+// user alt, with many spellings of the source. The replies must not reveal which keys exist in that
+// bucket.
 func foreignSources() []step {
 	steps := []step{
 		put("/{c}1", "").by(alt),
@@ -288,6 +305,7 @@ func foreignSources() []step {
 			from("{c}none/key").fails(404, "NoSuchBucket"),
 			// alt may read the source, but may not write to the destination.
 			from("{c}1/secret").by(alt).fails(403, denied),
+			// A second x-amz-copy-source header must not smuggle in the private source.
 			from("{b}/key", "x-amz-copy-source: {c}1/secret").fails(400, "InvalidArgument"),
 		)
 	}

@@ -42,6 +42,9 @@ func page(st step, origin, askedMethod, wantOrigin, wantMethods string) step {
 // corsCases test CORS configurations, preflight requests, and the CORS headers of replies.
 func corsCases() section {
 	options := func(target string) step { return do("OPTIONS", target) }
+
+	// The rules allow GET for three patterns of origins, and PUT for a fourth. Each origin of the
+	// table sends a GET and its preflight request.
 	origins := []step{
 		put("/{b}?acl", "").with("x-amz-acl: public-read"),
 		put("/{b}?cors", corsRules("GET", "*suffix", "GET", "start*end", "GET", "prefix*", "PUT", "*.put")),
@@ -75,6 +78,10 @@ func corsCases() section {
 			)
 		}
 	}
+
+	// Failed requests get CORS headers too, if a rule matches. The method in
+	// Access-Control-Request-Method counts instead of the request's own. A preflight request needs
+	// an origin and a valid method.
 	origins = append(origins,
 		page(get("/{b}/bar").fails(404, "NoSuchKey"), "foo.suffix", "", "foo.suffix", "GET"),
 		page(put("/{b}/bar", "").fails(403, denied), "foo.suffix", "GET", "foo.suffix", "GET"),
@@ -128,7 +135,8 @@ func corsCases() section {
 			get("/{b}?cors").shows("<ID>one</ID>"),
 		}},
 		{"origins", origins},
-		{"no configuration", []step{ // a bucket without a CORS configuration allows every origin
+		// A bucket without a CORS configuration allows every origin.
+		{"no configuration", []step{
 			put("/{b}/k", "x"),
 			options("/{b}/k").by(nobody).with("Origin: https://x.test", "Access-Control-Request-Method: DELETE",
 				"Access-Control-Request-Headers: x-anything").replyHeader("Access-Control-Allow-Origin: *",
@@ -171,13 +179,18 @@ func corsCases() section {
 // that address.
 func addressSteps() []step {
 	const here, office = `"aws:SourceIp":["127.0.0.0/8","::1"]`, `"aws:SourceIp":"192.0.2.0/24"`
+	// page sends a request as the script of a foreign web page would: anonymously, with an Origin.
 	page := func(st step) step { return st.by(nobody).with("Origin: https://evil.test") }
 	open := func(action, condition string) step {
 		return put("/{b}?policy", allow(action, "{b}/*", condition)).gives(204)
 	}
-	list := func() step { return post("/{b}?delete", "<Delete><Object><Key>k</Key></Object></Delete>").withMD5() }
+	deleteObjects := func() step {
+		return post("/{b}?delete", "<Delete><Object><Key>k</Key></Object></Delete>").withMD5()
+	}
 	const anyOrigin = "Access-Control-Allow-Origin: *"
 	return []step{
+		// The policy lets in anonymous requests from this address, unless they have an Origin.
+		// Signed requests may have one.
 		put("/{b}/k", "x"),
 		open("s3:*", `"IpAddress":{`+here+`}`),
 		get("/{b}/k").by(nobody).shows("x"),
@@ -186,7 +199,7 @@ func addressSteps() []step {
 		page(get("/{b}/none")).fails(403, denied),
 		page(put("/{b}/k", "y")).fails(403, denied),
 		page(do("DELETE", "/{b}/k")).fails(403, denied),
-		page(list()).fails(403, denied),
+		page(deleteObjects()).fails(403, denied),
 		get("/{b}/k").with("Origin: https://app.test").shows("x").replyHeader(anyOrigin),
 		get("/{b}/k").with("Origin: https://app.test").presigned(0, time.Hour).shows("x").replyHeader(anyOrigin),
 
@@ -203,8 +216,9 @@ func addressSteps() []step {
 		open("s3:GetObject", `"NotIpAddress":{`+here+`}`),
 		page(get("/{b}/k")).fails(403, denied),
 
-		// A web page can read public objects, and objects that a CORS configuration opens to its
-		// origin.
+		// A web page can read public objects. Once the bucket has a CORS configuration, a policy
+		// for the address applies to web pages too, and the CORS headers decide which of them may
+		// see the reply.
 		open("s3:GetObject", `"NotIpAddress":{`+office+`}`),
 		page(get("/{b}/k")).shows("x").replyHeader(anyOrigin),
 		open("s3:GetObject", `"IpAddress":{`+here+`}`),
@@ -221,6 +235,7 @@ func twoRules() []step {
 	const domain = "https://a.example.com"
 	named := []string{"Access-Control-Allow-Origin: " + domain, "Access-Control-Allow-Methods: GET, PUT",
 		"Access-Control-Expose-Headers: ETag", "Access-Control-Max-Age: 60", "Access-Control-Allow-Credentials: true"}
+	// ask sends the preflight request for a request with this method and these header names.
 	ask := func(origin, method, headers string) step {
 		st := do("OPTIONS", "/{b}/k").by(nobody).with("Origin: "+origin, "Access-Control-Request-Method: "+method)
 		if headers != "" {
@@ -245,6 +260,7 @@ func twoRules() []step {
 		ask(domain, "PUT", "content-type, X-Amz-Date").replyHeader(named...).
 			replyHeader("Access-Control-Allow-Headers: content-type, x-amz-date",
 				"Vary: Origin, Access-Control-Request-Headers, Access-Control-Request-Method"),
+		// A preflight request may ask for at most 128 headers.
 		ask(domain, "PUT", "content-type"+strings.Repeat(",content-type", 127)),
 		refused(ask(domain, "PUT", "content-type"+strings.Repeat(",content-type", 128))),
 		refused(ask(domain, "PUT", "authorization")),
@@ -254,6 +270,7 @@ func twoRules() []step {
 			"Access-Control-Allow-Methods: GET", "Access-Control-Allow-Credentials:"),
 		get("/{b}/k").with("Origin: " + domain).shows("x").replyHeader(named...),
 		get("/{b}/none").with("Origin: "+domain).fails(404, "NoSuchKey").replyHeader(named...),
+		// No rule allows DELETE, so the reply has no CORS headers.
 		del("/{b}/none").with("Origin: "+domain).
 			replyHeader("Access-Control-Allow-Origin:", "Access-Control-Allow-Methods:"),
 	}
@@ -279,10 +296,13 @@ func refusalsOfPages() []step {
 			fails(400, "MalformedPOSTRequest"),
 		put("/k", "").by(nobody).with("Host: {b}." + WebsiteDomain).gives(405),
 	} {
+		// Each request is sent from the allowed origin, and from another one.
 		steps = append(steps,
 			st.with("Origin: "+origin).replyHeader("Access-Control-Allow-Origin: "+origin, "Vary: *"),
 			st.with("Origin: https://evil.test").replyHeader("Access-Control-Allow-Origin:"))
 	}
+
+	// The bucket's website answers preflight requests too.
 	return append(steps,
 		page(do("OPTIONS", "/k").with("Host: {b}."+WebsiteDomain), origin, "GET", origin, "GET, PUT, POST"))
 }
@@ -300,6 +320,8 @@ func defaultRuleSteps() []step {
 			"Access-Control-Request-Headers: authorization")
 	}
 	return []step{
+		// Every reply to an anonymous read varies by Origin, even if the request has none. The
+		// reply to a signed read without an Origin does not.
 		put("/{b}/k", "abc").with("x-amz-acl: public-read").save("e=@ETag"),
 		get("/{b}/k").by(nobody).replyHeader(vary),
 		head("/{b}/k").by(nobody).replyHeader(vary),
@@ -313,6 +335,8 @@ func defaultRuleSteps() []step {
 		get("/{b}/k").with(origin).replyHeader("Access-Control-Allow-Credentials:",
 			"Access-Control-Expose-Headers: ETag, Accept-Ranges, Content-Range, x-amz-request-id, x-amz-version-id, "+
 				"x-amz-delete-marker, Date, Retry-After, x-amz-bucket-region, *"),
+
+		// The default rule also covers ListBuckets, and buckets that do not exist yet.
 		ask("/", "GET").replyHeader(allowed),
 		get("/").with(origin).replyHeader(allowed),
 		ask("/{c}", "HEAD").replyHeader(allowed),

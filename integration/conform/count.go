@@ -36,7 +36,8 @@ func (s *Site) count(st *step) {
 	s.tried[name]++
 }
 
-// report returns the number of requests for each operation.
+// report returns a text with the total number of requests that were sent, and the number for each
+// operation.
 func (s *Site) report() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,14 +5,17 @@ import (
 	"strings"
 )
 
-// remove returns a DeleteObjects request with the Content-MD5 that it needs.
+// remove returns a DeleteObjects request with the body doc, and the Content-MD5 that this operation
+// requires.
 func remove(doc string) step { return post("/{b}?delete", doc).withMD5() }
 
 // deleteCases test DeleteObjects, and conditional deletes.
 func deleteCases() section {
 	enable := put("/{b}?versioning", versioning("Enabled"))
+
+	// One request can delete at most 1000 keys. Of these, only the first 20 will exist. The keys
+	// lie in seven directories, so that they spread over several name servers.
 	var most, existing []string
-	// The keys lie in seven directories, so that they spread over several name servers.
 	for i := range 1000 {
 		most = append(most, object(fmt.Sprintf("d%d/key-%d", i%7, i)))
 		if i < 20 {
@@ -78,6 +81,8 @@ func deleteCases() section {
 				shows("<Error><Key>k</Key><VersionId>guess</VersionId><Code>NoSuchVersion</Code>"),
 		}},
 		{"a Deny for versions", []step{
+			// Without versioning, a delete removes the null version, so a Deny for versions refuses
+			// it.
 			put("/{b}/kept/k", "x"), put("/{b}/k", "x"),
 			put("/{b}?policy", statement("Deny", `"*"`, "s3:DeleteObjectVersion", "{b}/kept/*", "")).gives(204),
 			del("/{b}/kept/k").refused(),
@@ -88,6 +93,7 @@ func deleteCases() section {
 				`"StringNotEquals":{"s3:versionid":"null"}`)).gives(204),
 			del("/{b}/kept/k"),
 			put("/{b}?policy", statement("Deny", `"*"`, "s3:DeleteObjectVersion", "{b}/*", "")).gives(204),
+			// With versioning, a delete only adds a delete marker, which the Deny allows.
 			put("/{b}/k", "x"), enable, del("/{b}/k").replyHeader("x-amz-delete-marker: true"),
 		}},
 		{"delete marker of a missing key", []step{
@@ -145,6 +151,8 @@ func deleteCases() section {
 // conditionCases test conditional writes with If-Match and If-None-Match: PutObject,
 // CompleteMultipartUpload and CopyObject, each with and without versioning.
 func conditionCases() section {
+	// missing and failed send a PutObject with a condition. It must fail because the key does not
+	// exist, or because the condition is false.
 	missing := func(condition string) step { return put("/{b}/k", "x").with(condition).fails(404, "NoSuchKey") }
 	failed := func(condition string) step {
 		return put("/{b}/k", "x").with(condition).fails(412, "PreconditionFailed")
@@ -170,6 +178,8 @@ func conditionCases() section {
 		put("/{b}/k", "new").with("If-None-Match: " + barETag),
 		get("/{b}/k").shows("new"),
 	}
+
+	// upload returns the steps of a multipart upload whose completion has these conditions.
 	upload := func(conditions ...string) []step {
 		return []step{
 			post("/{b}/k?uploads", "").save("u=UploadId"),

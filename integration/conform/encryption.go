@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// KMSKeys is the key file that the gateways of a [Site] need.
+// KMSKeys is the content of the file with SSE-KMS keys that the gateways of a [Site] need. It has
+// the keys s3 and finance.
 const KMSKeys = "s3 c3Nzc3Nzc3Nzc3Nzc3Nzc3Nzc3Nzc3Nzc3Nzc3Nzc3M=\n" +
 	"finance ZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmY=\n"
 
@@ -24,7 +25,7 @@ func customerKey(prefix, key string) []string {
 	}
 }
 
-// secure sends all steps over TLS.
+// secure marks the steps to be sent over TLS, and returns them.
 func secure(steps ...step) []step {
 	for i := range steps {
 		steps[i].tls = true
@@ -45,14 +46,16 @@ func fields(first string, headers ...string) (pairs []string) {
 // name server embeds, small objects, and objects of several encrypted chunks of 64 KiB.
 var encryptedSizes = []int{1, 2000, 2048, 65504, 65505, 300_000}
 
-// encryptedReads returns steps that read an object, first whole and then in four overlapping
-// ranges. Each reply must have the right bytes of content.
+// encryptedReads returns steps that read an object with these request headers, first whole and then
+// in four overlapping ranges. Each reply must have the matching bytes of content.
 func encryptedReads(target, content string, headers ...string) (steps []step) {
 	size := len(content)
 	read := get(target).with(headers...)
 	steps = append(steps, read.replyHeader(fmt.Sprint("Content-Length: ", size)).exactly(content))
 	const ranges = 4
 	for i := range ranges {
+		// Each range begins at another quarter of the object, and covers two quarters and a byte,
+		// as far as the object reaches.
 		from := i * size / ranges
 		to := min(size, (i+2)*size/ranges+1)
 		steps = append(steps, read.with(fmt.Sprintf("Range: bytes=%d-%d", from, to-1)).gives(206).
@@ -61,7 +64,8 @@ func encryptedReads(target, content string, headers ...string) (steps []step) {
 	return steps
 }
 
-// digits returns size bytes of the text "0 1 2 3 ...", in which bytes from a wrong offset show.
+// digits returns the first size bytes of the text "0 1 2 3 ...". The text does not repeat, so a
+// test notices bytes that were read from a wrong offset.
 func digits(size int) string {
 	b := make([]byte, 0, size+20)
 	for i := int64(0); len(b) < size; i++ {
@@ -93,9 +97,9 @@ func copiesOfAllKinds() (steps []step) {
 	other := customerKey("", strings.Repeat("o", 32))
 	kinds := []struct {
 		name   string
-		ask    []string // the headers that ask for this encryption in a write
-		read   []string // the headers that a read or the upload of a part needs
-		source []string // the headers that a copy needs to read such an object as its source
+		ask    []string // the request headers with which a write asks for this kind of encryption
+		read   []string // the request headers needed to read such an object, or to upload a part of it
+		source []string // the request headers needed to use such an object as the source of a copy
 	}{
 		{"plain", nil, nil, nil},
 		{"managed", []string{"x-amz-server-side-encryption: AES256"}, nil, nil},
@@ -124,7 +128,10 @@ func copiesOfAllKinds() (steps []step) {
 
 // encryptionCases test SSE-S3, and the default encryption of buckets.
 func encryptionCases() section {
+	// ask requests SSE-S3, and a reply confirms SSE-S3 with the same header. plain expects a reply
+	// without that header.
 	const ask, plain = "x-amz-server-side-encryption: AES256", "x-amz-server-side-encryption:"
+	// With SSE-S3, the ETag is still the MD5 of the plain text.
 	secret := put("/{b}/k", "secret").with(ask).replyHeader(ask, `ETag: "5ebe2294ecd0e0f08eab7690d2a6ee69"`)
 	var sizes []step
 	for _, size := range encryptedSizes {
@@ -237,10 +244,13 @@ func encryptionCases() section {
 	}}
 }
 
+// byKMS is the header with which a request asks for SSE-KMS, and with which a reply confirms it.
 const byKMS = "x-amz-server-side-encryption: aws:kms"
 
 // kmsCases test SSE-KMS, and UpdateObjectEncryption.
 func kmsCases() section {
+	// These headers name the KMS key, and enable a bucket key. Without a value, they expect the
+	// header to be absent from a reply.
 	const keyHeader, shared = "x-amz-server-side-encryption-aws-kms-key-id: ",
 		"x-amz-server-side-encryption-bucket-key-enabled: "
 	arn := func(name string) string { return "arn:aws:kms:us-east-1:000000000000:key/" + name }
@@ -262,10 +272,11 @@ func kmsCases() section {
 	config := func(key, more string) step {
 		return put("/{b}?encryption", encryptionDoc(byDefault("aws:kms", key)+more))
 	}
-	update := func(target, key, shared string) step {
+	// update sends UpdateObjectEncryption. If bucketKey is "", the body has no BucketKeyEnabled.
+	update := func(target, key, bucketKey string) step {
 		doc := "<ObjectEncryption><SSE-KMS><KMSKeyArn>" + key + "</KMSKeyArn>"
-		if shared != "" {
-			doc += "<BucketKeyEnabled>" + shared + "</BucketKeyEnabled>"
+		if bucketKey != "" {
+			doc += "<BucketKeyEnabled>" + bucketKey + "</BucketKeyEnabled>"
 		}
 		return put(target+"?encryption", doc+"</SSE-KMS></ObjectEncryption>")
 	}
@@ -335,6 +346,7 @@ func kmsCases() section {
 		)},
 		{"copies", secure(
 			finance,
+			// A plain copy gets the MD5 of the content as its ETag. A copy with SSE-KMS does not.
 			copied.replyHeader("x-amz-server-side-encryption:").shows("5ebe2294ecd0e0f08eab7690d2a6ee69"),
 			get("/{b}/copy").exactly("secret"),
 			copied.with(byKMS).replyHeader(byKMS, keyHeader+arn("s3")).hides("5ebe2294ecd0e0f08eab7690d2a6ee69"),
@@ -366,9 +378,11 @@ func kmsCases() section {
 
 // customerKeyCases test SSE-C, where the client sends the encryption key with each request.
 func customerKeyCases() section {
+	// Each key is three headers: the algorithm, the key itself, and its MD5.
 	key := customerKey("", strings.Repeat("k", 32))
 	wrong := customerKey("", strings.Repeat("w", 32))
 	source := customerKey("copy-source-", strings.Repeat("k", 32))
+	// A reply confirms the algorithm and the key's MD5, and lacks the header of SSE-S3.
 	shown := []string{"x-amz-server-side-encryption-customer-algorithm: AES256",
 		"x-amz-server-side-encryption-customer-key-md5: " + strings.TrimPrefix(key[2], "x-amz-server-side-encryption-"+
 			"customer-key-MD5: "), "x-amz-server-side-encryption:"}
@@ -387,6 +401,9 @@ func customerKeyCases() section {
 	part := func(n int, body string) step {
 		return put(fmt.Sprintf("/{b}/m?partNumber=%d&uploadId={u}", n), body)
 	}
+
+	// Each part of a multipart upload needs the key with which the upload began. ListParts and the
+	// completion work without the key, but refuse a wrong one.
 	upload := []step{
 		put("/{b}/src", one+two).with(key...),
 		begin,
@@ -406,6 +423,7 @@ func customerKeyCases() section {
 		get("/{b}").shows(fmt.Sprintf("<Size>%d</Size>", len(one+two))),
 		put("/{b}/copy", "").with("x-amz-copy-source: {b}/m").with(source...),
 		get("/{b}/copy").exactly(one + two),
+		// An upload that began without a key refuses a part with a key.
 		post("/{b}/m?uploads", "").save("u=UploadId"),
 		part(1, "x").with(key...).fails(400, "InvalidRequest"),
 	}
@@ -440,6 +458,7 @@ func customerKeyCases() section {
 			del("/{b}/k"),
 		)},
 		{"wrong keys", secure(
+			// Each request lacks some of the three headers of a key, or has a wrong value in one.
 			put("/{b}/k", "x").with(key[0], key[2]).fails(400, "InvalidArgument").shows(appropriate, argument),
 			put("/{b}/k", "x").with(key[2]).fails(400, "InvalidArgument").shows(appropriate),
 			put("/{b}/k", "x").with(key[0][:len(key[0])-6]).fails(400, "InvalidArgument").shows(appropriate),

@@ -12,22 +12,22 @@ import (
 	"time"
 )
 
-// form is a POST Object request. Its policy is signed when it is sent, because the conditions
-// contain the name of the bucket.
+// form is a POST Object request. Its policy is signed only when the request is sent, because the
+// conditions contain the name of the bucket, which is not known before.
 type form struct {
-	to string // the name of the bucket; "" means {b}
+	to string // the bucket to which the form is posted; "" means the case's bucket {b}
 
 	// conditions are the conditions of the form's policy, in JSON. The form has no policy if
 	// conditions, document and encoded are all unset.
 	conditions []string
 	document   string        // a whole policy in JSON, which is used instead of conditions
 	life       time.Duration // how long the policy is valid; 0 means an hour
-	encoded    string        // the final value of the policy field, which is signed and sent without encoding
+	encoded    string        // if set, this is signed and sent as the policy, without encoding it in base64
 	signer     who
 	v4         bool // whether the policy is signed with Signature Version 4 instead of 2
 
-	// alter may change the fields with the policy and its signature before the form is sent. The
-	// slice has a name and a value for each field.
+	// alter, if set, changes the fields that carry the policy and its signature before the form is
+	// sent. The slice has a name and a value for each field.
 	alter    func(fields []string) []string
 	fields   []string // the names and values of the fields between the signature and the file
 	file     string
@@ -57,6 +57,9 @@ func (f form) step() step {
 					"\"; filename=\"" + pairs[i] + "\"\r\n\r\n" + expand(pairs[i+1]) + "\r\n")
 			}
 		}
+
+		// The body has the policy with its signature, the other fields, the file, and the fields
+		// that follow the file.
 		write(append(fields, f.fields...))
 		name := f.filename
 		if name == "" {
@@ -82,17 +85,20 @@ func (f form) signed(u *User, expand func(string) string) []string {
 	if life == 0 {
 		life = time.Hour
 	}
+
+	// Signature Version 4 has three more fields, and the policy needs a condition for each.
 	conditions := f.conditions
 	scope := []string{now.Format("20060102"), "us-east-1", "s3", "aws4_request"}
-	v4 := []string{"X-Amz-Algorithm", "AWS4-HMAC-SHA256", "X-Amz-Credential",
+	v4Fields := []string{"X-Amz-Algorithm", "AWS4-HMAC-SHA256", "X-Amz-Credential",
 		u.AccessKey + "/" + strings.Join(scope, "/"), "X-Amz-Date", now.Format("20060102T150405Z")}
 	if f.v4 {
-		for i := 0; i < len(v4); i += 2 {
+		for i := 0; i < len(v4Fields); i += 2 {
 			conditions = append(conditions[:len(conditions):len(conditions)],
-				`{"`+strings.ToLower(v4[i])+`":"`+v4[i+1]+`"}`)
+				`{"`+strings.ToLower(v4Fields[i])+`":"`+v4Fields[i+1]+`"}`)
 		}
 	}
 
+	// Build the policy, and encode it.
 	expires := now.Add(life).Format("2006-01-02T15:04:05Z")
 	doc := f.document
 	if doc == "" {
@@ -103,6 +109,8 @@ func (f form) signed(u *User, expand func(string) string) []string {
 	if f.encoded != "" {
 		policy = f.encoded
 	}
+
+	// A signature of version 2 is one HMAC of the policy.
 	if !f.v4 {
 		mac := hmac.New(sha1.New, []byte(u.SecretKey))
 		mac.Write([]byte(policy))
@@ -117,7 +125,7 @@ func (f form) signed(u *User, expand func(string) string) []string {
 		h.Write([]byte(part))
 		key = h.Sum(nil)
 	}
-	return append(v4, "policy", policy, "X-Amz-Signature", hex.EncodeToString(key))
+	return append(v4Fields, "policy", policy, "X-Amz-Signature", hex.EncodeToString(key))
 }
 
 // usual returns the policy conditions that most test forms have, followed by more.
@@ -126,13 +134,16 @@ func usual(more ...string) []string {
 		`["starts-with","$Content-Type","text/plain"]`, `["content-length-range",0,1024]`}, more...)
 }
 
-// usually returns form fields that satisfy the conditions of usual, followed by more.
+// usually returns the names and values of form fields that satisfy the policy conditions which the
+// function usual returns. more has further names and values.
 func usually(more ...string) []string {
 	return append([]string{"key", "foo.txt", "acl", "private", "Content-Type", "text/plain"}, more...)
 }
 
 // formCases test POST Object, with which browsers upload files from HTML forms.
 func formCases() section {
+	// The helpers without and with return functions for form.alter, which remove a field or replace
+	// its value.
 	without := func(name string) func([]string) []string {
 		return func(fields []string) []string {
 			var out []string
@@ -178,13 +189,16 @@ func formCases() section {
 		bar(form{fields: []string{"key", "foo.txt", "acl", "secret"}}).fails(400, "InvalidArgument"),
 		bar(form{fields: append(plain, "x-amz-storage-class", "FAST")}).fails(400, "InvalidStorageClass"),
 	)
+
+	// Signed forms are tested with both versions of signatures: those that must succeed, those that
+	// must be refused, and those with a malformed policy.
 	for _, v4 := range []bool{false, true} {
-		v := "2"
+		version := "2"
 		keyField := "AWSAccessKeyId"
 		signatureField := "signature"
 		wrongSignature := "c2lnbmF0dXJlIG9mIG5vYm9keQ=="
 		if v4 {
-			v = "4"
+			version = "4"
 			keyField = "X-Amz-Credential"
 			signatureField = "X-Amz-Signature"
 			wrongSignature = strings.Repeat("0", 64)
@@ -193,7 +207,7 @@ func formCases() section {
 			f.v4 = v4
 			return bar(f)
 		}
-		add("signed with version "+v,
+		add("signed with version "+version,
 			sign(form{conditions: usual(), fields: usually()}).replyHeader("ETag: "+barETag, "Location: *"),
 			read,
 			sign(form{conditions: usual(), fields: usually("x-ignore-foo", "bar")}),
@@ -254,7 +268,7 @@ func formCases() section {
 			head("/{b}/foo.txt").replyHeader("Cache-Control: max-age=1", "Content-Disposition: inline",
 				"Content-Encoding: gzip", "Expires: Thu, 01 Jan 2026 00:00:00 GMT"),
 		)
-		add("refused with version "+v,
+		add("refused with version "+version,
 			sign(form{conditions: usual(), fields: usually(), alter: with(signatureField, wrongSignature)}).
 				fails(403, "SignatureDoesNotMatch"),
 			sign(form{conditions: usual(), fields: usually(), alter: without(signatureField)}).
@@ -314,7 +328,7 @@ func formCases() section {
 			}
 		}
 		bad = append(bad, sign(form{encoded: "%%%", fields: usually()}).fails(400, "InvalidPolicyDocument"))
-		add("bad policies with version "+v, append(bad, get("/{b}").hides("<Contents>"))...)
+		add("bad policies with version "+version, append(bad, get("/{b}").hides("<Contents>"))...)
 	}
 	add("bad signatures and forms",
 		public,
@@ -357,6 +371,7 @@ func formCases() section {
 	return section{"form", cases}
 }
 
+// sha256Of returns the SHA-256 of s in base64.
 func sha256Of(s string) string {
 	sum := sha256.Sum256([]byte(s))
 	return base64.StdEncoding.EncodeToString(sum[:])

@@ -8,9 +8,12 @@ import "strings"
 func habitCases() section {
 	const (
 		past, future = "Sat, 29 Oct 1994 19:43:31 GMT", "Fri, 01 Jan 2100 00:00:00 GMT"
-		null         = ` xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:nil="true"/>`
-		part         = "<Part><PartNumber>1</PartNumber><ETag>" + barETag + "</ETag>"
+		// null ends an element that a client has marked as having no value.
+		null = ` xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:nil="true"/>`
+		part = "<Part><PartNumber>1</PartNumber><ETag>" + barETag + "</ETag>"
 	)
+	// first stores the object k. unchanged and gone check that it still has that content, or is
+	// deleted.
 	first := put("/{b}/k", "bar")
 	unchanged := get("/{b}/k").exactly("bar")
 	gone := get("/{b}/k").fails(404, "NoSuchKey")
@@ -26,6 +29,7 @@ func habitCases() section {
 		return put("/{b}?cors", "<CORSConfiguration><CORSRule><AllowedOrigin>https://a.test</AllowedOrigin>"+
 			"<AllowedMethod>GET</AllowedMethod>"+more+"</CORSRule></CORSConfiguration>").withMD5()
 	}
+	// policy submits a form whose policy has one more JSON member.
 	policy := func(member string) step {
 		return form{fields: []string{"key", "k"}, file: "bar", document: `{"expiration":"2100-01-01T00:00:00Z",` +
 			member + `,"conditions":[{"bucket":"{b}"},{"key":"k"}]}`}.step()

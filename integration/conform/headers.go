@@ -2,15 +2,19 @@ package conform
 
 import "time"
 
+// noSignature has the form of a signature of version 4, but signs nothing.
 const noSignature = "0000000000000000000000000000000000000000000000000000000000000000"
 
 // headerCases test dates, authorization headers and presigned URLs.
 func headerCases() section {
+	// v2 adds headers to a request, and signs it with Signature Version 2.
 	v2 := func(st step, headers ...string) step {
 		st = st.with(headers...)
 		st.v2 = true
 		return st
 	}
+
+	// A date that is unreadable or before 1970 is denied. Any other wrong date is too skewed.
 	var dates []step
 	for _, st := range []step{put("/{b}/k", "bar"), put("/{c}", "")} {
 		for date, code := range map[string]string{"Bad Date": "AccessDenied", "": "AccessDenied",
@@ -20,10 +24,14 @@ func headerCases() section {
 			dates = append(dates, v2(st, "x-amz-date: "+date).fails(403, code))
 		}
 	}
+
+	// scope is an Authorization header of version 4 up to its signature. Its access key does not
+	// exist.
 	now := time.Now().UTC()
 	scope := "AWS4-HMAC-SHA256 Credential=AKIAIGR7ZNNBHC5BKSUB/" + now.Format("20060102") +
 		"/us-east-1/s3/aws4_request, SignedHeaders=host;x-amz-content-sha256;x-amz-date, Signature="
 	stamp := []string{"x-amz-date: " + now.Format("20060102T150405Z"), "x-amz-content-sha256: UNSIGNED-PAYLOAD"}
+	// bare sends a request unsigned, so that it has only the given Authorization header, if any.
 	bare := func(st step, headers ...string) step { return st.by(nobody).with(headers...) }
 	return section{"header", []testCase{
 		{"version 2 dates", append(dates, v2(put("/{b}/k", "bar")), v2(put("/{c}", "")))},
@@ -60,6 +68,7 @@ func headerCases() section {
 				fails(403, denied),
 		}},
 		{"presigned", []step{
+			// A presigned URL can be valid for at most a week, which is 604800 seconds.
 			presigned("0").fails(403, denied),
 			presigned("-7").fails(403, denied),
 			presigned("609901").fails(403, denied),

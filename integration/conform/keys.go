@@ -10,21 +10,23 @@ type keyCase struct {
 	name, action, condition string
 
 	// yes is a request that fulfils the condition, and no is a request that does not. no is the
-	// zero step if every request of the test fulfils the condition. The user alt sends both, unless
-	// they name other or nobody.
+	// zero step if no request of the test can fail the condition. The user alt sends each of them,
+	// unless the step has the sender other or nobody.
 	yes, no step
 }
 
 // conditionKeyCases test every condition key of policies with a true and a false condition.
 func conditionKeyCases() section {
-	// This action covers uploads, and also the tags, ACL and lock of the new object.
+	// This action covers uploads, and also setting the tags, the ACL and the lock of the new
+	// object.
 	const objects = "s3:PutObject*"
 	write := func() step { return put("/{b}/k", "x") }
 	read := func() step { return get("/{b}/source") }
 	list := func(query string) step { return get("/{b}" + query) }
 	equals := func(key, value string) string { return `"StringEquals":{"` + key + `":"` + value + `"}` }
-	// header returns the case for a key that holds the request header h. The refused request has
-	// the value other in that header, or lacks the header if other is "".
+	// header returns the case for a condition key whose value comes from the request header h. The
+	// allowed request has value in that header. The refused request has other, or lacks the header
+	// if other is "".
 	header := func(key, h, value, other string) keyCase {
 		no := write()
 		if other != "" {
@@ -34,6 +36,9 @@ func conditionKeyCases() section {
 	}
 	until := time.Now().Add(48 * time.Hour).UTC().Format("2006-01-02T15:04:05Z")
 	mode := []string{"x-amz-object-lock-mode: GOVERNANCE", "x-amz-object-lock-retain-until-date: " + until}
+
+	// Each row has a name, an action, a condition, an allowed request and a refused one. An allowed
+	// request may still fail for another reason than its rights.
 	cases := []keyCase{
 		header("s3:x-amz-storage-class", "x-amz-storage-class", "STANDARD", ""),
 		header("s3:x-amz-acl", "x-amz-acl", "private", "public-read"),
@@ -136,19 +141,24 @@ func signedV2(s step) step {
 
 // test returns a case that checks that the policy allows the request k.yes, and refuses k.no.
 func (k keyCase) test() testCase {
-	resource := func(condition string) string {
+	// policyWith returns a policy that allows everybody the action on the bucket {c}1 and on its
+	// objects, under a condition.
+	policyWith := func(condition string) string {
 		return strings.Replace(statement("Allow", `"*"`, k.action, "{c}1", condition), `"arn:aws:s3:::{c}1"`,
 			`"arn:aws:s3:::{c}1","arn:aws:s3:::{c}1/*"`, 1)
 	}
-	// as sends a step to the bucket with the policy. The user alt replaces the default sender,
-	// because the owner needs no policy.
-	as := func(st step) step {
+	// asGuest redirects a step to {c}1, the bucket with the policy. The user alt replaces the
+	// default sender, who owns that bucket and needs no policy.
+	asGuest := func(st step) step {
 		st.target = strings.Replace(st.target, "{b}", "{c}1", 1)
 		if st.user == main {
 			st.user = alt
 		}
 		return st
 	}
+
+	// The bucket has object lock, so it keeps both versions of "source". Copies read from {c},
+	// which alt owns.
 	steps := []step{
 		put("/{c}1", "").with("x-amz-bucket-object-lock-enabled: true"),
 		put("/{c}1/source", "old").save("w=@x-amz-version-id"),
@@ -156,15 +166,17 @@ func (k keyCase) test() testCase {
 		put("/{c}1/untagged", "x"),
 		put("/{c}", "").by(alt),
 		put("/{c}/source", "x").by(alt),
-		put("/{c}1?policy", resource(k.condition)).gives(204),
-		as(k.yes),
+		put("/{c}1?policy", policyWith(k.condition)).gives(204),
+		asGuest(k.yes),
 	}
-	if k.no.method != "" {
-		steps = append(steps, as(k.no).refused())
+	hasRefusedRequest := k.no.method != ""
+	if hasRefusedRequest {
+		steps = append(steps, asGuest(k.no).refused())
 	} else {
 		// No request can fail the condition. So negate the condition, and expect the request that
 		// was allowed to be refused.
-		steps = append(steps, put("/{c}1?policy", resource(opposite(k.condition))).gives(204), as(k.yes).refused())
+		steps = append(steps, put("/{c}1?policy", policyWith(opposite(k.condition))).gives(204),
+			asGuest(k.yes).refused())
 	}
 	return testCase{k.name, steps}
 }

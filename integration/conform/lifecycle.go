@@ -11,7 +11,7 @@ func lifecycleRules(rules ...string) string {
 		strings.Join(rules, "</Rule><Rule>") + "</Rule></LifecycleConfiguration>"
 }
 
-// lifecycleRule returns an enabled rule with a filter.
+// lifecycleRule returns the XML inside the Rule element of an enabled lifecycle rule.
 func lifecycleRule(id, filter, actions string) string {
 	return "<ID>" + id + "</ID><Filter>" + filter + "</Filter><Status>Enabled</Status>" + actions
 }
@@ -20,6 +20,7 @@ func lifecycleRule(id, filter, actions string) string {
 func lifecycleCases() section {
 	set := func(rules ...string) step { return put("/{b}?lifecycle", lifecycleRules(rules...)) }
 	const days = "<Expiration><Days>1</Days></Expiration>"
+	// one sets a lifecycle configuration that has a single rule.
 	one := func(filter, actions string) step { return set(lifecycleRule("one", filter, actions)) }
 	invalid := func(st step, message string) step { return st.fails(400, "InvalidArgument").shows(message) }
 	refused := func(st step, message string) step { return st.fails(400, "InvalidRequest").shows(message) }

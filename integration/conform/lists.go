@@ -18,8 +18,8 @@ func objects(keys ...string) []step {
 // exactly these keys and common prefixes, and must also contain the texts in more.
 func listed(query string, keys, prefixes []string, more ...string) []step {
 	var steps []step
-	for _, v := range []string{"", "list-type=2"} {
-		st := get("/{b}?" + strings.Trim(v+"&"+query, "&")).shows("<ListBucketResult").shows(more...)
+	for _, version := range []string{"", "list-type=2"} {
+		st := get("/{b}?" + strings.Trim(version+"&"+query, "&")).shows("<ListBucketResult").shows(more...)
 		for _, k := range keys {
 			st = st.shows("<Key>" + k + "</Key>")
 		}
@@ -32,7 +32,8 @@ func listed(query string, keys, prefixes []string, more ...string) []step {
 		if len(prefixes) == 0 {
 			st.hasNot = append(st.hasNot, "<CommonPrefixes>")
 		}
-		if v != "" {
+		// Only ListObjectsV2 reports KeyCount.
+		if version != "" {
 			st = st.shows(fmt.Sprintf("<KeyCount>%d</KeyCount>", len(keys)+len(prefixes)))
 		}
 		st.counts = []count{{"<Contents>", len(keys)}, {"<CommonPrefixes>", len(prefixes)}}
@@ -41,6 +42,7 @@ func listed(query string, keys, prefixes []string, more ...string) []step {
 	return steps
 }
 
+// join concatenates lists of steps.
 func join(parts ...[]step) []step {
 	var all []step
 	for _, p := range parts {
@@ -131,6 +133,8 @@ func listCases() section {
 			listed("prefix=", []string{"foo/bar", "foo/baz", "quux"}, none),
 			listed("prefix=%0A&encoding-type=url", none, none, "<EncodingType>url</EncodingType>"),
 			[]step{
+				// ListObjectsV2 encodes the prefix in its reply. ListObjects leaves it unencoded,
+				// unless XML cannot hold it or it has a character that decoding would change.
 				get("/{b}?list-type=2&prefix=%0A&encoding-type=url").shows("<Prefix>%0A</Prefix>"),
 				get("/{b}?prefix=%0A&encoding-type=url").shows("<Prefix>&#xa;</Prefix>"),
 				get("/{b}?prefix=%C3%BC&encoding-type=url").shows("<Prefix>\u00fc</Prefix>"),

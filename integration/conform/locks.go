@@ -21,10 +21,12 @@ func retained(mode, until string) string {
 		until + "</RetainUntilDate></Retention>"
 }
 
+// legalHoldXML returns the body of PutObjectLegalHold.
 func legalHoldXML(status string) string {
 	return `<LegalHold xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Status>` + status + "</Status></LegalHold>"
 }
 
+// bypass is the request header that overrides a retention in governance mode.
 const bypass = "x-amz-bypass-governance-retention: true"
 
 // lockCases test object lock: its configuration, retention periods and legal holds.
@@ -33,11 +35,13 @@ func lockCases() section {
 	conf := func(doc string) step { return put("/{c}?object-lock", doc) }
 	retain := func(mode, until string) step { return put("/{c}/k?retention", retained(mode, until)) }
 	hold := func(status string) step { return put("/{c}/k?legal-hold", legalHoldXML(status)) }
+	// version stores a new version of the object, and deleteVersion deletes that version.
 	version := put("/{c}/k", "abc").save("v=@x-amz-version-id")
-	gone := do("DELETE", "/{c}/k?versionId={v}").gives(204)
+	deleteVersion := do("DELETE", "/{c}/k?versionId={v}").gives(204)
 	const early, late = "2130-01-01T00:00:00Z", "2130-01-03T00:00:00Z"
 	soon := time.Now().Add(time.Hour).UTC().Format("2006-01-02T15:04:05.000000Z")
-	with := func(st step, mode, until string) step {
+	// withRetention adds the headers that give a new object a retention.
+	withRetention := func(st step, mode, until string) step {
 		return st.with("x-amz-object-lock-mode: "+mode, "x-amz-object-lock-retain-until-date: "+until).withMD5()
 	}
 	complete := post("/{c}/k?uploadId={id}", parts("1", "{etag}")).save("v=@x-amz-version-id")
@@ -78,7 +82,7 @@ func lockCases() section {
 			get("/{b}/k?retention").fails(400, "InvalidRequest"),
 			put("/{b}/k?legal-hold", legalHoldXML("ON")).fails(400, "InvalidRequest"),
 			get("/{b}/k?legal-hold").fails(400, "InvalidRequest"),
-			with(put("/{b}/k", "abc"), "GOVERNANCE", early).fails(400, "InvalidRequest"),
+			withRetention(put("/{b}/k", "abc"), "GOVERNANCE", early).fails(400, "InvalidRequest"),
 			put("/{b}/k", "abc").with("x-amz-object-lock-legal-hold: ON").fails(400, "InvalidRequest"),
 			put("/{b}?versioning", versioning("Suspended")),
 			put("/{b}?object-lock", lockConfiguration("")).fails(409, "InvalidBucketState"),
@@ -99,11 +103,13 @@ func lockCases() section {
 					"x-amz-object-lock-retain-until-date: 2130-01-01T00:00:00.000Z", "x-amz-object-lock-legal-hold:"),
 			retain("GOVERNANCE", late),
 			get("/{c}/k?retention&versionId={v}").shows("2130-01-03T00:00:00.000Z"),
+			// Shortening a retention in governance mode, or deleting the version, needs the bypass
+			// header.
 			retain("GOVERNANCE", early).locked(),
 			retain("GOVERNANCE", early).with(bypass),
 			get("/{c}/k?retention").shows("2130-01-01"),
-			gone.locked(),
-			gone.by(alt).with(bypass).fails(403, denied).hides("object lock"),
+			deleteVersion.locked(),
+			deleteVersion.by(alt).with(bypass).fails(403, denied).hides("object lock"),
 			retain("governance", early).fails(400, "MalformedXML"),
 			retain("abc", early).fails(400, "MalformedXML"),
 			retain("GOVERNANCE", "2001-01-01T00:00:00Z").fails(400, "InvalidArgument"),
@@ -125,9 +131,9 @@ func lockCases() section {
 		}},
 		{"compliance", []step{
 			locked,
-			with(version, "COMPLIANCE", early),
-			gone.locked(),
-			gone.with(bypass).locked(),
+			withRetention(version, "COMPLIANCE", early),
+			deleteVersion.locked(),
+			deleteVersion.with(bypass).locked(),
 			retain("GOVERNANCE", early).locked(),
 			retain("GOVERNANCE", late).with(bypass).locked(),
 			put("/{c}/k?retention", "<Retention/>").with(bypass).locked(),
@@ -137,16 +143,16 @@ func lockCases() section {
 		}},
 		{"modes", []step{
 			locked,
-			with(version, "GOVERNANCE", soon),
+			withRetention(version, "GOVERNANCE", soon),
 			retain("COMPLIANCE", soon).locked(),
 			retain("COMPLIANCE", soon).with(bypass),
 			retain("GOVERNANCE", soon).locked(),
-			gone.with(bypass).locked(),
-			with(put("/{c}/k", "abc"), "GOVERNANCE", soon).save("v=@x-amz-version-id"),
+			deleteVersion.with(bypass).locked(),
+			withRetention(put("/{c}/k", "abc"), "GOVERNANCE", soon).save("v=@x-amz-version-id"),
 			put("/{c}/k?retention", "<Retention/>").locked(),
 			put("/{c}/k?retention", "<Retention/>").with(bypass),
 			get("/{c}/k?retention").fails(404, "NoSuchObjectLockConfiguration"),
-			gone,
+			deleteVersion,
 		}},
 		{"legal hold", []step{
 			locked,
@@ -154,8 +160,8 @@ func lockCases() section {
 			get("/{c}/k?legal-hold").fails(404, "NoSuchObjectLockConfiguration"),
 			hold("ON"),
 			get("/{c}/k?legal-hold").shows("<Status>ON</Status>"),
-			gone.locked(),
-			gone.with(bypass).locked(),
+			deleteVersion.locked(),
+			deleteVersion.with(bypass).locked(),
 			hold("abc").fails(400, "MalformedXML"),
 			hold("on").fails(400, "MalformedXML"),
 			put("/{c}/k?legal-hold", "<LegalHold/>").fails(400, "MalformedXML"),
@@ -166,12 +172,12 @@ func lockCases() section {
 			get("/{c}/k").replyHeader("x-amz-object-lock-legal-hold: ON"),
 			put("/{c}/k?legal-hold&versionId={v}", legalHoldXML("OFF")).replyHeader("x-amz-version-id: {v}"),
 			get("/{c}/k?legal-hold").shows("<Status>OFF</Status>"),
-			gone.locked(),
-			gone.with(bypass),
+			deleteVersion.locked(),
+			deleteVersion.with(bypass),
 		}},
 		{"who can see locks", []step{
 			locked,
-			with(version, "GOVERNANCE", early).with("x-amz-object-lock-legal-hold: ON"),
+			withRetention(version, "GOVERNANCE", early).with("x-amz-object-lock-legal-hold: ON"),
 			put("/{c}?policy", allow("s3:GetObject", "{c}/*", "")).gives(204),
 			head("/{c}/k").by(alt).replyHeader("x-amz-object-lock-mode:", "x-amz-object-lock-retain-until-date:",
 				"x-amz-object-lock-legal-hold:"),
@@ -180,34 +186,35 @@ func lockCases() section {
 			head("/{c}/k").by(alt).replyHeader("x-amz-object-lock-mode: GOVERNANCE",
 				"x-amz-object-lock-retain-until-date: *", "x-amz-object-lock-legal-hold: ON"),
 			hold("OFF"),
-			gone.with(bypass),
+			deleteVersion.with(bypass),
 		}},
 		{"uploads", []step{
 			locked,
-			with(version, "GOVERNANCE", early).with("x-amz-object-lock-legal-hold: ON"),
+			withRetention(version, "GOVERNANCE", early).with("x-amz-object-lock-legal-hold: ON"),
 			head("/{c}/k").replyHeader("x-amz-object-lock-mode: GOVERNANCE",
 				"x-amz-object-lock-retain-until-date: 2130-01-01T00:00:00.000Z", "x-amz-object-lock-legal-hold: ON"),
 			hold("OFF"),
-			gone.with(bypass),
-			with(post("/{c}/k?uploads", ""), "GOVERNANCE", early).save("id=UploadId"),
+			deleteVersion.with(bypass),
+			withRetention(post("/{c}/k?uploads", ""), "GOVERNANCE", early).save("id=UploadId"),
 			part,
 			complete,
-			gone.locked(),
-			gone.with(bypass),
+			deleteVersion.locked(),
+			deleteVersion.with(bypass),
 			post("/{c}/k?uploads", "").with("x-amz-object-lock-legal-hold: ON").save("id=UploadId"),
 			part,
 			complete,
-			gone.locked(),
+			deleteVersion.locked(),
 			hold("OFF"),
-			gone,
+			deleteVersion,
+			// An upload with a lock needs a Content-MD5 or a checksum, and valid lock headers.
 			put("/{c}/k", "abc").with("x-amz-object-lock-mode: GOVERNANCE",
 				"x-amz-object-lock-retain-until-date: "+early).fails(400, "InvalidRequest"),
 			put("/{c}/k", "abc").with("x-amz-object-lock-legal-hold: ON").fails(400, "InvalidRequest"),
 			put("/{c}/k", "abc").with("x-amz-object-lock-mode: GOVERNANCE").fails(400, "InvalidArgument"),
 			put("/{c}/k", "abc").with("x-amz-object-lock-retain-until-date: "+early).fails(400, "InvalidArgument"),
-			with(put("/{c}/k", "abc"), "governance", early).fails(400, "InvalidArgument"),
-			with(put("/{c}/k", "abc"), "GOVERNANCE", "2001-01-01T00:00:00Z").fails(400, "InvalidArgument"),
-			with(put("/{c}/k", "abc"), "GOVERNANCE", "never").fails(400, "InvalidArgument"),
+			withRetention(put("/{c}/k", "abc"), "governance", early).fails(400, "InvalidArgument"),
+			withRetention(put("/{c}/k", "abc"), "GOVERNANCE", "2001-01-01T00:00:00Z").fails(400, "InvalidArgument"),
+			withRetention(put("/{c}/k", "abc"), "GOVERNANCE", "never").fails(400, "InvalidArgument"),
 			put("/{c}/k", "abc").with("x-amz-object-lock-legal-hold: abc").fails(400, "InvalidArgument").
 				shows("<ArgumentName>x-amz-object-lock-legal-hold</ArgumentName><ArgumentValue>abc</ArgumentValue>"),
 			get("/{c}/k").fails(404, "NoSuchKey"),
@@ -217,11 +224,11 @@ func lockCases() section {
 			conf(lockConfiguration("<Mode>GOVERNANCE</Mode><Days>1</Days>")),
 			version,
 			head("/{c}/k").replyHeader("x-amz-object-lock-mode: GOVERNANCE", "x-amz-object-lock-retain-until-date: *"),
-			gone.locked(),
+			deleteVersion.locked(),
 			retain("GOVERNANCE", early),
 			get("/{c}/k?retention").shows("2130-01-01"),
-			gone.with(bypass),
-			with(version, "COMPLIANCE", late),
+			deleteVersion.with(bypass),
+			withRetention(version, "COMPLIANCE", late),
 			head("/{c}/k").replyHeader("x-amz-object-lock-mode: COMPLIANCE",
 				"x-amz-object-lock-retain-until-date: 2130-01-03T00:00:00.000Z"),
 		}},
@@ -229,14 +236,14 @@ func lockCases() section {
 			locked,
 			put("/{c}?policy", statement("Allow", `{"AWS":"{alt}"}`, "s3:PutObject", "{c}/*", "")).gives(204),
 			put("/{c}/k", "x").by(alt),
-			with(put("/{c}/k", "x").by(alt), "COMPLIANCE", late).fails(403, denied),
+			withRetention(put("/{c}/k", "x").by(alt), "COMPLIANCE", late).fails(403, denied),
 			put("/{c}/k", "x").by(alt).with("x-amz-object-lock-legal-hold: ON").fails(403, denied),
-			with(post("/{c}/k?uploads", "").by(alt), "COMPLIANCE", late).fails(403, denied),
+			withRetention(post("/{c}/k?uploads", "").by(alt), "COMPLIANCE", late).fails(403, denied),
 			put("/{c}?acl", "").with("x-amz-acl: public-read-write"),
-			with(put("/{c}/k", "x").by(nobody), "COMPLIANCE", late).fails(403, denied),
+			withRetention(put("/{c}/k", "x").by(nobody), "COMPLIANCE", late).fails(403, denied),
 			put("/{c}?policy", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"{alt}"},
 				"Action":["s3:PutObject","s3:PutObjectRetention"],"Resource":"arn:aws:s3:::{c}/*"}]}`).gives(204),
-			with(put("/{c}/k", "x").by(alt), "GOVERNANCE", early),
+			withRetention(put("/{c}/k", "x").by(alt), "GOVERNANCE", early),
 			put("/{c}/k", "x").by(alt).with("x-amz-object-lock-legal-hold: ON").fails(403, denied),
 		}},
 	}}

@@ -30,10 +30,11 @@ func loggingCases() section {
 	}
 	set := func(rest string) step { return put("/{b}?logging", logTo("{b}", rest)) }
 	policy := func(doc string) step { return put("/{b}?policy", doc).gives(204) }
-	logs := put("/{b}?acl", "").with("x-amz-acl: log-delivery-write")
+	// allowLogs lets the logging service write to the bucket.
+	allowLogs := put("/{b}?acl", "").with("x-amz-acl: log-delivery-write")
 	return section{"logging", []testCase{
 		{"settings", []step{
-			logs,
+			allowLogs,
 			get("/{b}?logging").shows(none),
 			set(prefix),
 			get("/{b}?logging").shows("<TargetBucket>{b}</TargetBucket>", prefix).hides(key, "TargetGrants"),
@@ -51,7 +52,7 @@ func loggingCases() section {
 			get("/{c}?logging").fails(404, "NoSuchBucket"),
 		}},
 		{"bad documents", []step{
-			logs,
+			allowLogs,
 			put("/{b}?logging", "").fails(400, "MissingRequestBodyError"),
 			put("/{b}?logging", "<a/>").fails(400, "MalformedXML"),
 			put("/{b}?logging", strings.Replace(logTo("", prefix), "<TargetBucket></TargetBucket>", "", 1)).
@@ -92,7 +93,7 @@ func loggingCases() section {
 			put("/{b}/logs/x", "").by(nobody).fails(403, denied),
 		}},
 		{"locked target", []step{
-			logs,
+			allowLogs,
 			put("/{b}?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"),
 			put("/{b}?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"+
 				"</ObjectLockConfiguration>"),

@@ -22,15 +22,22 @@ func parts(numbersAndTags ...string) string {
 // multipartCases test multipart uploads, from their creation to their completion or abortion.
 func multipartCases() section {
 	begin := post("/{b}/k?uploads", "").save("u=UploadId")
+	// part uploads the part with the number n, and saves its ETag under the name save. A step that
+	// must fail has no ETag to save, and cancels this with an empty call of save.
 	part := func(n int, body, save string) step {
 		return put(fmt.Sprintf("/{b}/k?partNumber=%d&uploadId={u}", n), body).save(save + "=@Etag")
 	}
 	complete := func(doc string) step { return post("/{b}/k?uploadId={u}", doc) }
+	// big has 5 MiB, the minimum size of any part but the last.
 	big := strings.Repeat("0123456789abcdef", 5*mib/16)
+	// copied copies the object src to the part with the number n, with further request headers.
 	copied := func(n int, more ...string) step {
 		return put(fmt.Sprintf("/{b}/k?partNumber=%d&uploadId={u}", n), "").with("x-amz-copy-source: {b}/src").
 			with(more...)
 	}
+
+	// An empty range header is accepted. A range that reaches beyond the 7 bytes of the source is
+	// refused, and so is a malformed one.
 	ranges := []step{put("/{b}/src", "content"), begin, copied(1, "x-amz-copy-source-range: ")}
 	for _, r := range []string{"0-7", "7-7", "0-9223372036854775807", "9223372036854775807-9223372036854775807"} {
 		ranges = append(ranges, copied(1, "x-amz-copy-source-range: bytes="+r).fails(400, "InvalidRange"))
@@ -277,6 +284,7 @@ func multipartCases() section {
 
 // uploadListCases test ListMultipartUploads and ListParts.
 func uploadListCases() section {
+	// begin starts a multipart upload, and saves its id under the name save.
 	begin := func(key, save string) step { return post("/{b}/"+key+"?uploads", "").save(save + "=UploadId") }
 	begun := []step{begin("a", "a1"), begin("a", "a2"), begin("dir/x", "x1"), begin("dir/y", "y1"), begin("z", "z1")}
 	return section{"uploads", []testCase{

@@ -3,8 +3,8 @@ package conform
 import "strings"
 
 // notificationCases test the configuration of event notifications. No events are sent, because a
-// Site has no notification targets. The tests of gateway/notify and integration/brokers cover their
-// delivery.
+// Site has no notification targets. The tests of gateway/notify and integration/brokers cover the
+// delivery of events.
 func notificationCases() section {
 	const (
 		skip      = "x-amz-skip-destination-validation: true"
@@ -31,6 +31,7 @@ func notificationCases() section {
 		}
 		return b + "</S3Key></Filter>"
 	}
+	// set stores rules, and tells the server not to check that their targets exist.
 	set := func(rules ...string) step { return put("/{b}?notification", doc(rules...)).with(skip) }
 	refused := func(text string, rules ...string) step { return set(rules...).fails(400, bad).shows(text) }
 	jpg := rule("Topic", "<Id>jpg</Id>"+topic+created+filter("prefix", "images/", "Suffix", ".jpg"))
@@ -85,6 +86,7 @@ func notificationCases() section {
 			refused("The ARN is not well formed", rule("Topic", "<Topic>events</Topic>"+created)),
 			refused("The ARN is not well formed", rule("Topic", "<Topic>arn:aws:sqs:::events</Topic>"+created)),
 			set(rule("Topic", "<Topic>arn:aws:sns:mars-1::events</Topic>"+created)),
+			// Without the header that skips the validation, the server finds that no target exists.
 			put("/{b}?notification", doc(jpg, removed, tagged)).fails(400, bad).
 				shows("Unable to validate the following destination configurations",
 					"<ArgumentName1>"+arn+"</ArgumentName1>",

@@ -53,6 +53,9 @@ func specialKeySteps() []step {
 		steps = append(steps, put(path(key), content(key)))
 	}
 	steps = append(steps, get("/{b}?list-type=2&encoding-type=url").times("<Contents>", len(specialKeys)))
+
+	// The content of each object names its key, so a mix-up of two keys shows. Objects are copied
+	// to the second bucket, {c}.
 	for _, key := range specialKeys {
 		steps = append(steps,
 			get(path(key)).shows(content(key)),
@@ -61,8 +64,8 @@ func specialKeySteps() []step {
 			put("/{c}/copy", "").with("x-amz-copy-source: {b}/"+escape(key)),
 			get("/{c}/copy").shows(content(key)),
 		)
-		// DeleteObjects cannot name a key with these control characters, because XML cannot contain
-		// them.
+		// DeleteObjects is skipped for keys with the bytes 0 or 1, because XML cannot contain these
+		// characters.
 		if !strings.ContainsAny(key, "\x00\x01") {
 			var text strings.Builder
 			_ = xml.EscapeText(&text, []byte(key)) // writing to a strings.Builder cannot fail
@@ -80,6 +83,7 @@ func specialKeySteps() []step {
 // objectCases test PutObject and DeleteObject, with metadata, digests and unusual keys.
 func objectCases() section {
 	long := strings.Repeat("k", 1024)
+	// The name "a" and its value together have the maximum size of metadata, 2 KiB.
 	meta := "x-amz-meta-a: " + strings.Repeat("v", 2047)
 	return section{"object", []testCase{
 		{"write read update delete", []step{
@@ -225,6 +229,7 @@ func objectCases() section {
 			get("/{b}/k").shows("bar"),
 			put("/{b}/k", "bar").with("Transfer-Encoding: chunked", "Content-MD5: rL0Y20xC+Fzt72VPzMSk2A==").
 				fails(400, "BadDigest"),
+			// A body of unknown length can have at most 128 KiB.
 			put("/{b}/k", strings.Repeat("x", 128<<10)).with("Transfer-Encoding: chunked").replyHeader("ETag: *"),
 			put("/{b}/k", strings.Repeat("x", 128<<10+1)).with("Transfer-Encoding: chunked").
 				fails(411, "MissingContentLength"),
@@ -243,6 +248,9 @@ func objectCases() section {
 func readCases() section {
 	text := "testcontent"
 	first := put("/{b}/k", text).with("Content-Type: text/plain")
+
+	// Numbers at or beyond the limit of int64 must not overflow. A range that begins there is
+	// refused, and one that ends there is cut to the object.
 	extremes := []step{first}
 	for _, r := range []string{"9223372036854775807-", "9223372036854775806-9223372036854775807",
 		"99999999999999999999-"} {

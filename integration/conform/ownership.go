@@ -15,14 +15,15 @@ func ownership(value string) string {
 		"</ObjectOwnership></Rule></OwnershipControls>"
 }
 
-// ownedCase gives the bucket an object ownership setting, lets the user alt write objects, and
-// checks who owns them.
+// ownedCase returns a case that gives the bucket the object ownership setting controls, lets the
+// user alt write objects, and checks who owns them.
 func ownedCase(controls string) testCase {
 	steps := []step{
 		put("/{b}?ownershipControls", ownership(controls)),
 		get("/{b}?ownershipControls").shows("<Rule><ObjectOwnership>" + controls + "</ObjectOwnership></Rule>"),
 		put("/{b}?policy", everything).gives(204),
 	}
+	// owner expects the ACL of an object to name the user who as its owner.
 	owner := func(key, who string) step {
 		return get("/{b}/" + key + "?acl").by(alt).shows("<Owner><ID>{" + who + "}</ID>")
 	}
@@ -45,7 +46,10 @@ func ownedCase(controls string) testCase {
 		post("/{b}/parts?uploads", "").by(alt).save("id=UploadId"),
 		get("/{b}/parts?uploadId={id}").by(alt).shows("<Initiator><ID>{alt}</ID>", "<Owner><ID>{"+writer+"}</ID>"),
 	)
-	private := []step{
+
+	// BucketOwnerEnforced disables ACLs, so it refuses these requests of alt. The other settings
+	// accept them.
+	withACLs := []step{
 		put("/{b}/private", "x").by(alt).with("x-amz-acl: private"),
 		post("/{b}/m?uploads", "").by(alt).with("x-amz-acl: private"),
 		put("/{b}/copy", "").by(alt).with("x-amz-copy-source: {b}/plain", "x-amz-acl: private"),
@@ -53,12 +57,15 @@ func ownedCase(controls string) testCase {
 		put("/{b}/granted", "x").by(alt).with("x-amz-grant-read: id={other}"),
 		put("/{b}/plain?acl", "").by(alt).with("x-amz-acl: public-read"),
 	}
-	for _, st := range private {
+	for _, st := range withACLs {
 		if controls == "BucketOwnerEnforced" {
 			st = st.fails(400, "AccessControlListNotSupported")
 		}
 		steps = append(steps, st)
 	}
+
+	// With ACLs disabled, not even the bucket's owner can set an ACL. Uploads may still name
+	// bucket-owner-full-control.
 	if controls == "BucketOwnerEnforced" {
 		const disabled = "AccessControlListNotSupported"
 		steps = append(steps,
@@ -78,6 +85,8 @@ func ownedCase(controls string) testCase {
 	return testCase{controls, steps}
 }
 
+// ownershipCases test the object ownership setting of buckets, which says who owns new objects and
+// whether ACLs apply.
 func ownershipCases() section {
 	return section{"ownership", []testCase{
 		ownedCase("BucketOwnerEnforced"),
@@ -149,13 +158,14 @@ func status(public string) step {
 	return get("/{b}?policyStatus").shows("<IsPublic>" + public + "</IsPublic>")
 }
 
-// allow returns a policy that allows everybody an action.
+// allow returns a bucket policy that allows everybody an action. resource is an ARN without
+// "arn:aws:s3:::". condition is the JSON inside Condition, or "" for none.
 func allow(action, resource, condition string) string {
 	return statement("Allow", `{"AWS":"*"}`, action, resource, condition)
 }
 
-// statement returns a bucket policy with one statement. condition is the JSON inside Condition, or
-// "" for none.
+// statement returns a bucket policy with one statement. principal is JSON, and resource is an ARN
+// without "arn:aws:s3:::". condition is the JSON inside Condition, or "" for none.
 func statement(effect, principal, action, resource, condition string) string {
 	if condition != "" {
 		condition = `,"Condition":{` + condition + "}"
@@ -169,6 +179,9 @@ func publicCases() section {
 	foreign := statement("Allow", `{"AWS":"arn:aws:iam::s3tenant1:root"}`, "s3:GetObject", "{b}/*", "")
 	const one = "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls>" +
 		"</PublicAccessBlockConfiguration>"
+
+	// A policy that allows everybody makes the bucket public, unless a condition limits it to fixed
+	// users or a small range of addresses. The largest such range is /8 in IPv4, and /32 in IPv6.
 	statuses := []step{status("false"), get("/{b}?policyStatus").by(alt).fails(403, denied)}
 	for _, tc := range []struct{ policy, public string }{
 		{allow("s3:ListBucket", "{b}", ""), "true"},
@@ -191,6 +204,8 @@ func publicCases() section {
 	} {
 		statuses = append(statuses, put("/{b}?policy", tc.policy).gives(204), status(tc.public))
 	}
+
+	// Without a policy, the bucket's ACL decides whether it is public.
 	statuses = append(statuses,
 		del("/{b}?policy"),
 		status("false"),

@@ -9,6 +9,7 @@ func policyCases() section {
 		return `{"Version":"2012-10-17","Statement":[{"Effect":"` + effect + `","Principal":{"AWS":"*"},"Action":"` +
 			action + `","Resource":["arn:aws:s3:::{b}","arn:aws:s3:::{b}/*"]}]}`
 	}
+	// writeAnd returns a policy that allows everybody s3:PutObject and one more action.
 	writeAnd := func(action string) string {
 		return strings.Replace(allow("s3:PutObject", "{b}/*", ""), `"s3:PutObject"`, `["s3:PutObject","`+action+`"]`, 1)
 	}
@@ -19,20 +20,23 @@ func policyCases() section {
 		put("/{b}/invalidtag", "x").with("x-amz-tagging: security1=public"),
 	}
 	// existing returns a case in which a policy allows an action only on objects with the tag
-	// security=public.
-	existing := func(action string, st func(key string) step) testCase {
+	// security=public. request returns a request that needs this action.
+	existing := func(action string, request func(key string) step) testCase {
 		return testCase{"existing tag " + action, join(
 			tagged,
 			[]step{
 				set(allow(action, "{b}/*", `"StringEquals":{"s3:ExistingObjectTag/security":"public"}`)),
-				st("publictag").by(alt),
-				st("privatetag").by(alt).fails(403, denied),
-				st("invalidtag").by(alt).fails(403, denied),
-				st("none").by(alt).fails(403, denied),
+				request("publictag").by(alt),
+				request("privatetag").by(alt).fails(403, denied),
+				request("invalidtag").by(alt).fails(403, denied),
+				request("none").by(alt).fails(403, denied),
 				get("/{b}/publictag?torrent").by(alt).fails(403, denied),
 			},
 		)}
 	}
+
+	// Each of these policies must be refused as malformed. The last three are too large or too
+	// deeply nested.
 	bad := []string{``, `{`, `{}`, `[]`, `invalid json`, `{"Statement":[]}`, `{"Version":"2012-10-17"}`,
 		`{"Version":"2013","Statement":[]}`,
 		strings.Replace(both("Allow", "s3:ListBucket"), "Allow", "allow", 1),
@@ -67,6 +71,8 @@ func policyCases() section {
 			get("/{b}?policy").by(alt).fails(403, denied),
 			do("DELETE", "/{b}?policy").by(nobody).fails(403, denied),
 			set(both("Allow", "*")),
+			// Only the owner may manage the policy, even if the policy allows everybody all
+			// actions.
 			put("/{b}?policy", both("Allow", "*")).by(alt).fails(405, "MethodNotAllowed"),
 			get("/{b}?policy").by(nobody).fails(405, "MethodNotAllowed"),
 			do("DELETE", "/{b}?policy").by(other).fails(405, "MethodNotAllowed"),
@@ -121,6 +127,7 @@ func policyCases() section {
 			set(`{"Statement":{"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}}`),
 			get("/{b}").fails(403, denied),
 			put("/{b}/k", "z").fails(403, denied),
+			// The owner can read and delete even a policy that denies everything.
 			get("/{b}?policy"),
 			del("/{b}?policy"),
 			get("/{b}"),
@@ -149,7 +156,8 @@ func policyCases() section {
 			get("/{b}/home/{alt}/x").by(other).fails(403, denied),
 			get("/{b}/home/{alt}/x").by(nobody).fails(403, denied),
 		}},
-		{"DeleteObjects", []step{ // the policy is evaluated for each key separately
+		// DeleteObjects evaluates the policy for each key separately.
+		{"DeleteObjects", []step{
 			put("/{b}/public/b", "x"),
 			put("/{b}/keep/a", "x"),
 			set(`{"Version":"2012-10-17","Statement":[
@@ -184,7 +192,8 @@ func policyCases() section {
 			get("/{b}?prefix=a/&max-keys=11").by(alt).fails(403, denied),
 			get("/{b}?max-keys=1").by(alt).fails(403, denied),
 		}},
-		{"conditions of denials", []step{ // a Deny with a condition also restricts the bucket's owner
+		// A Deny with a condition also restricts the bucket's owner.
+		{"conditions of denials", []step{
 			put("/{b}/key", "x"),
 			set(statement("Deny", `"*"`, "s3:PutObject", "{b}/*", `"StringLike":{"s3:x-amz-acl":"public-*"}`)),
 			put("/{b}/x", "x").with("x-amz-acl: public-read").fails(403, denied),
@@ -332,8 +341,9 @@ func policyCases() section {
 	}...)}
 }
 
-// replaceContent replaces each occurrence of old in the request body with text. It lets a step
-// insert a placeholder, such as {b}, after an earlier replacement that would have changed it.
+// replaceContent replaces each occurrence of old in the request body with text. With it, a case can
+// write a stand-in such as {B}, replace {b} elsewhere in the body, and only then turn the stand-in
+// into {b}.
 func (s step) replaceContent(old, text string) step {
 	s.content = strings.ReplaceAll(s.content, old, text)
 	return s
@@ -342,6 +352,8 @@ func (s step) replaceContent(old, text string) step {
 // actionCases check which policy action each operation needs. A policy with only that action must
 // allow the user alt the operation, and a policy with all other actions must not.
 func actionCases() section {
+	// An allowed request may still fail, but with another error than AccessDenied. {v} is an old
+	// version of the object k, and {id} is a multipart upload.
 	bucket := []actionCase{
 		{"s3:ListBucket", []step{get("/{b}"), get("/{b}?list-type=2"), head("/{b}")}},
 		{"s3:ListBucketVersions", []step{get("/{b}?versions")}},
@@ -439,9 +451,9 @@ func actionCases() section {
 	return section{"actions", cases}
 }
 
-// actionCase is an action and the requests that it allows.
+// actionCase is an action of bucket policies, with the requests that this action allows.
 type actionCase struct {
-	action string // several actions are separated by spaces, and the requests need all of them
+	action string // one action, or several separated by spaces if the requests need all of them
 	steps  []step
 }
 
@@ -449,14 +461,19 @@ type actionCase struct {
 // actions, and then under a policy with exactly these actions.
 func (a actionCase) test() testCase {
 	resource := `"Resource":["arn:aws:s3:::{c}1","arn:aws:s3:::{c}1/*"]`
+	// policy returns a policy for alt whose element key, Action or NotAction, lists the actions.
 	policy := func(key string, actions ...string) string {
 		return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"{alt}"},"` + key + `":["` +
 			strings.Join(actions, `","`) + `"],` + resource + `}]}`
 	}
-	here := func(st step) step {
+	// asAlt redirects a step to {c}1, the bucket with the policy, and sends it as alt.
+	asAlt := func(st step) step {
 		st.target = strings.Replace(st.target, "{b}", "{c}1", 1)
 		return st.by(alt)
 	}
+
+	// The bucket gets object lock, two versions of an object and a multipart upload, so that each
+	// operation has something to work on. Copies read from {c}, which alt owns.
 	steps := []step{
 		put("/{c}1", "").with("x-amz-bucket-object-lock-enabled: true"),
 		put("/{c}1/k", "content").save("v=@x-amz-version-id"),
@@ -469,12 +486,12 @@ func (a actionCase) test() testCase {
 	for _, missing := range actions {
 		steps = append(steps, put("/{c}1?policy", policy("NotAction", missing)).gives(204))
 		for _, st := range a.steps {
-			steps = append(steps, here(st).refused())
+			steps = append(steps, asAlt(st).refused())
 		}
 	}
 	steps = append(steps, put("/{c}1?policy", policy("Action", actions...)).gives(204))
 	for _, st := range a.steps {
-		steps = append(steps, here(st))
+		steps = append(steps, asAlt(st))
 	}
 	return testCase{strings.TrimPrefix(actions[0], "s3:") + " " + a.steps[0].method, steps}
 }

@@ -20,9 +20,12 @@ func exampleCases() []testCase {
 	const parts = "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>" +
 		"</CompleteMultipartUpload>"
 	part := put("/{c}/k?uploadId={id}&partNumber=1", "x").by(alt)
+	// deleteKeys sends DeleteObjects for the key k. etag is an ETag element that makes it
+	// conditional, or "".
 	deleteKeys := func(etag string) step {
 		return post("/{c}?delete", "<Delete><Object><Key>k</Key>"+etag+"</Object></Delete>").withMD5()
 	}
+	// shorten bypasses the object's retention to let it end on the first day of year.
 	shorten := func(year string) step {
 		return put("/{c}/k?retention", retained("GOVERNANCE", year+"-01-01T00:00:00Z")).withMD5().
 			with("x-amz-bypass-governance-retention: true")
@@ -134,6 +137,8 @@ func exampleCases() []testCase {
 			put("/{c}/k", "x").presigned(0, time.Hour).fails(403, denied),
 		}},
 		{"organisations, VPCs and MFA", []step{
+			// ostor has no organisations, VPCs or MFA, so no request has values for their condition
+			// keys.
 			bucket,
 			put("/{c}?publicAccessBlock", "<PublicAccessBlockConfiguration><BlockPublicPolicy>true</BlockPublicPolicy>"+
 				"</PublicAccessBlockConfiguration>"),

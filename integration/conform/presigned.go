@@ -20,6 +20,8 @@ import (
 // headers of the step. age says how long ago the URL was signed, and life for how long after that
 // it is valid.
 func (s step) presigned(age, life time.Duration) step {
+	// The URL is signed when the step runs, with the keys of the step's sender. The request itself
+	// is sent without an Authorization header.
 	who := s.user
 	s.prepare = func(site *Site, st *step, expand func(string) string) {
 		path, query, _ := strings.Cut(expand(st.target), "?")
@@ -30,12 +32,15 @@ func (s step) presigned(age, life time.Duration) step {
 		if query != "" {
 			query += "&"
 		}
+		// The signer expects the host in an opaque URL.
 		req.URL.Opaque = "//" + req.URL.Host + path
 		req.URL.RawQuery = query + "X-Amz-Expires=" + strconv.Itoa(int(life/time.Second))
 		for _, h := range st.header {
 			name, value, _ := strings.Cut(expand(h), ": ")
 			req.Header.Set(name, value)
 		}
+
+		// Keep the path as the step spells it, and keep its headers out of the query.
 		u := site.user(who)
 		signer := v4.NewSigner(func(o *v4.SignerOptions) {
 			o.DisableURIPathEscaping = true
@@ -55,6 +60,8 @@ func (s step) presigned(age, life time.Duration) step {
 // presignedV2 sends the request as a presigned URL of Signature Version 2 that expires after life.
 // The signature covers the x-amz-* parameters of the query as if they were headers.
 func (s step) presignedV2(life time.Duration) step {
+	// The URL is signed when the step runs, with the keys of the step's sender. The request itself
+	// is sent without an Authorization header.
 	who := s.user
 	s.prepare = func(site *Site, st *step, expand func(string) string) {
 		path, query, _ := strings.Cut(expand(st.target), "?")
@@ -68,6 +75,7 @@ func (s step) presignedV2(life time.Duration) step {
 		slices.Sort(amz)
 		u := site.user(who)
 		mac := hmac.New(sha1.New, []byte(u.SecretKey))
+		// The two empty lines stand for Content-MD5 and Content-Type.
 		mac.Write([]byte(st.method + "\n\n\n" + expires + "\n" + strings.Join(amz, "") + path))
 		st.target = path + "?" + strings.TrimPrefix(query+"&", "&") + "AWSAccessKeyId=" + u.AccessKey + "&Expires=" +
 			expires + "&Signature=" + url.QueryEscape(base64.StdEncoding.EncodeToString(mac.Sum(nil)))
@@ -75,6 +83,8 @@ func (s step) presignedV2(life time.Duration) step {
 	return s.by(nobody)
 }
 
+// presignedCases test presigned URLs of both signature versions. The two arguments of presigned are
+// the age of a URL and its lifetime, which can be at most a week.
 func presignedCases() section {
 	const day = 24 * time.Hour
 	return section{"presigned", []testCase{
@@ -142,26 +152,35 @@ func presignedCases() section {
 func checksumsInQuery() []step {
 	crc32 := algCRC32
 	sha256 := algSHA256
+	// param turns a header into a parameter of the query.
 	param := func(header string) string {
 		name, value, _ := strings.Cut(header, ": ")
 		return name + "=" + url.QueryEscape(value)
 	}
-	nothing := param(crc32.header(crc32.text(""))) + "&x-amz-sdk-checksum-algorithm=CRC32"
+	ofEmptyBody := param(crc32.header(crc32.text(""))) + "&x-amz-sdk-checksum-algorithm=CRC32"
+
+	// The checksum of an empty body is ignored with every algorithm.
 	var steps []step
 	for _, a := range algorithms {
 		steps = append(steps, put("/{b}/k?"+param(a.header(a.text(""))), "x").presigned(0, time.Hour))
 	}
 	chosen := "/{b}/k?" + param(sha256.header(sha256.text("y")))
 	return append(steps,
+		// The object has got the default checksum, CRC64NVME, of its real content.
 		get("/{b}/k").with("x-amz-checksum-mode: ENABLED").shows("x").
 			replyHeader(algCRC64.header(algCRC64.text("x"))),
+
+		// Any other checksum is verified. So is the checksum of an empty body in a header.
 		put(chosen, "z").presigned(0, time.Hour).fails(400, "BadDigest"),
 		put(chosen, "y").presigned(0, time.Hour).replyHeader(sha256.header(sha256.text("y"))),
 		put("/{b}/k", "x").with(crc32.header(crc32.text(""))).presigned(0, time.Hour).fails(400, "BadDigest"),
+
+		// The checksum of an empty body is ignored for a part too, even if the upload has another
+		// algorithm.
 		post("/{b}/k?uploads", "").save("u=UploadId"),
-		put("/{b}/k?partNumber=1&uploadId={u}&"+nothing, "x").presigned(0, time.Hour),
+		put("/{b}/k?partNumber=1&uploadId={u}&"+ofEmptyBody, "x").presigned(0, time.Hour),
 		post("/{b}/k?uploads", "").with("x-amz-checksum-algorithm: SHA256").save("u=UploadId"),
-		put("/{b}/k?partNumber=1&uploadId={u}&"+nothing, "x").presigned(0, time.Hour).
+		put("/{b}/k?partNumber=1&uploadId={u}&"+ofEmptyBody, "x").presigned(0, time.Hour).
 			replyHeader(sha256.header(sha256.text("x"))),
 	)
 }

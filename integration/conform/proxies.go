@@ -24,7 +24,8 @@ func (p Proxy) changes(s step) bool {
 	switch p {
 	case Nginx:
 		// nginx refuses keys with a NUL byte, and requests that repeat If-Unmodified-Since. It may
-		// also give a chunked body a Content-Length, so that the server does not miss the length.
+		// also add a Content-Length to a chunked body, and then the expected MissingContentLength
+		// does not occur.
 		return s.code == "MissingContentLength" || strings.Count(header, "If-Unmodified-Since:") > 1 ||
 			strings.Contains(fmt.Sprint(s.target, header, s.has), "%00")
 	case Traefik:
@@ -36,9 +37,11 @@ func (p Proxy) changes(s step) bool {
 	}
 }
 
-// changesWire reports whether the proxy changes the result of the case of runWire with this name.
+// changesWire reports whether the proxy changes the reply to one of the raw HTTP requests that
+// runWire sends. name is the name of that request.
 func (p Proxy) changesWire(name string) bool { return slices.Contains(changedWire[p], name) }
 
+// changedWire lists, for each proxy, the names of the raw HTTP requests whose replies it changes.
 var changedWire = map[Proxy][]string{
 	Nginx: {"broken chunks", "body ends early", "no continue", "no continue for a missing bucket",
 		"length and chunks", "asterisk", "path to a parent"},

@@ -21,6 +21,8 @@ func replicationCases() section {
 	invalid := func(message string, rules ...string) step {
 		return set(rules...).fails(400, "InvalidRequest").shows(message)
 	}
+	// newer is a valid rule in the newer of Amazon's two schemas, which has a filter and a
+	// priority.
 	newer := priority + filter + on + to + markers
 	const tag = "<Tag><Key>k</Key><Value>v</Value></Tag>"
 	versioned := []step{put("/{c}", ""), put("/{c}?versioning", versioning("Enabled")),
@@ -76,7 +78,9 @@ func replicationCases() section {
 		{"status", join(versioned, []step{
 			set(newer),
 			put("/{b}/b", "x"),
-			get("/{b}/b").replyHeader("x-amz-replication-status:"), // no rule matches this key
+			// No replication rule matches the key b, so the object has no replication status.
+			get("/{b}/b").replyHeader("x-amz-replication-status:"),
+			// The header that marks an upload as a replica gives no rights.
 			put("/{b}/a", "x").by(alt).with("x-ostor-replica: true").fails(403, denied),
 		})},
 	}}

@@ -23,16 +23,17 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 )
 
-// Site is a running S3 endpoint with three users, on which the tables can run. The endpoint must
-// serve websites under [WebsiteDomain], and must have a domain for the S3 API.
+// Site is a running S3 endpoint with three users, on which the conformance tests can run. The
+// endpoint must serve websites under [WebsiteDomain], and must have a domain for the S3 API.
 type Site struct {
-	Endpoint         string // http://host:port
-	Secure           string // https://host:port; its gateway must have the keys in KMSKeys
+	Endpoint         string // the URL of the site, as http://host:port
+	Secure           string // the URL for TLS, as https://host:port; its gateway must have KMSKeys
 	Main, Alt, Other User
 	Proxy            Proxy // the proxy in front of the site, or "" if there is none
 	Nginx            bool  // if true, Run sets Proxy to Nginx
 
-	// Quick runs the multipart uploads of 10 MiB with only the first checksum algorithm.
+	// Quick shortens the run. It tests multipart uploads of 10 MiB only with the first checksum
+	// algorithm, instead of with each.
 	Quick bool
 
 	// Dial opens the connections to the site, for example in another network. If it is nil, Run
@@ -42,13 +43,14 @@ type Site struct {
 	transport *http.Transport
 
 	mu    sync.Mutex
-	tried map[string]int // number of requests by operation
+	tried map[string]int // the number of requests that were sent, by operation
 }
 
 // User is an account of the site.
 type User struct{ ID, Email, AccessKey, SecretKey string }
 
-// section is a group of cases. Sections run in parallel.
+// section is a group of test cases, which run one after the other. Different sections run in
+// parallel.
 type section struct {
 	name  string
 	cases []testCase
@@ -60,7 +62,7 @@ type testCase struct {
 	steps []step
 }
 
-// Run runs all tables on the site and logs the number of requests for each operation.
+// Run runs all conformance tests on the site, and logs the number of requests for each operation.
 func (s *Site) Run(t *testing.T) {
 	if s.Nginx {
 		s.Proxy = Nginx
@@ -72,6 +74,9 @@ func (s *Site) Run(t *testing.T) {
 	s.transport = &http.Transport{DialContext: s.Dial, DisableCompression: true, MaxIdleConnsPerHost: 32,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	defer s.transport.CloseIdleConnections()
+
+	// The outer subtest returns only when its parallel subtests have ended, so that the report is
+	// complete.
 	t.Run("tables", func(t *testing.T) {
 		for _, sec := range []section{serviceCases(), bucketCases(), objectCases(), readCases(), listCases(),
 			versionListCases(), versionCases(), deleteCases(), conditionCases(), copyCases(),
@@ -98,12 +103,15 @@ func (s *Site) Run(t *testing.T) {
 
 // runCase creates the bucket {b} and runs the steps of a case in order, until one fails.
 func (s *Site) runCase(t *testing.T, c testCase) {
+	// These are the values of the placeholders, such as {b} and {alt}, that each step can use.
 	vars := map[string]string{
 		"b": bucketName(), "c": bucketName(),
 		"main": s.Main.ID, "alt": s.Alt.ID, "other": s.Other.ID,
 		"mainmail": s.Main.Email, "altmail": s.Alt.Email, "othermail": s.Other.Email,
 	}
 	put("/{b}", "").run(t, s, vars)
+
+	// complete stays true until a step is skipped because of the proxy.
 	complete := true
 	for _, st := range c.steps {
 		if s.Proxy.changes(st) {
@@ -111,9 +119,12 @@ func (s *Site) runCase(t *testing.T, c testCase) {
 			continue
 		}
 		if !complete {
-			// The expected counts include the objects that the skipped steps would have created.
+			// Do not check how often a text occurs in the reply. The expected counts include the
+			// objects that the skipped steps would have created.
 			st.counts = nil
 		}
+		// Copy the headers, because run replaces their placeholders in place, and cases can share a
+		// step.
 		st.header = slices.Clone(st.header)
 		st.run(t, s, vars)
 		if t.Failed() {
@@ -122,8 +133,10 @@ func (s *Site) runCase(t *testing.T, c testCase) {
 	}
 }
 
+// bucketName returns a new random name for a bucket.
 func bucketName() string { return "conform-" + strings.ToLower(rand.Text()[:12]) }
 
+// user returns the account of a sender. For the anonymous sender it returns the main account.
 func (s *Site) user(w who) *User {
 	switch w {
 	case alt:
@@ -151,6 +164,9 @@ func (s *Site) do(t *testing.T, st *step) *reply {
 	// The signer expects the host in an opaque URL.
 	req.URL.Opaque = "//" + host + path
 	req.URL.RawQuery = query
+
+	// net/http ignores Host and Transfer-Encoding among the headers, and takes them from fields of
+	// the request.
 	unsized := false
 	for _, h := range st.header {
 		name, value, _ := strings.Cut(h, ":")
@@ -193,6 +209,8 @@ func (s *Site) do(t *testing.T, st *step) *reply {
 	return &reply{resp.StatusCode, resp.Header, body.String()}
 }
 
+// sign adds the step's signature to req, unless the step is anonymous. It uses Signature Version 4,
+// or version 2 if the step asks for that.
 func (s *Site) sign(t *testing.T, req *http.Request, st *step, path string) {
 	t.Helper()
 	u := s.user(st.user)
@@ -201,6 +219,7 @@ func (s *Site) sign(t *testing.T, req *http.Request, st *step, path string) {
 	case st.v2:
 		signV2(req, u, path)
 	default:
+		// A step may bring its own hash of the body, such as a wrong one or UNSIGNED-PAYLOAD.
 		hash := req.Header.Get("X-Amz-Content-Sha256")
 		if hash == "" {
 			sum := sha256.Sum256([]byte(st.content))
@@ -229,6 +248,8 @@ func signV2(req *http.Request, u *User, path string) {
 		}
 	}
 	slices.Sort(amz)
+
+	// The line for the Date header stays empty, because X-Amz-Date replaces it.
 	text := req.Method + "\n" + req.Header.Get("Content-Md5") + "\n" + req.Header.Get("Content-Type") + "\n\n" +
 		strings.Join(amz, "") + path
 	mac := hmac.New(sha1.New, []byte(u.SecretKey))

@@ -5,6 +5,7 @@ import "strings"
 // spellingCases test the unusual ways in which client libraries write XML bodies, dates and the
 // sources of copies.
 func spellingCases() section {
+	// from copies source to the key "to", and copied checks the content of that copy.
 	from := func(source string, more ...string) step {
 		return put("/{b}/to", "").with("x-amz-copy-source: " + source).with(more...)
 	}
@@ -19,10 +20,13 @@ func spellingCases() section {
 		return put("/{b}?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/>"+
 			"<Expiration><Date>"+date+"</Date></Expiration></Rule></LifecycleConfiguration>").withMD5()
 	}
+	// refusal returns a policy that denies uploads to the bucket under a condition.
 	refusal := func(bucket, condition string) string {
 		return `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:PutObject",` +
 			`"Resource":"arn:aws:s3:::` + bucket + `/*","Condition":{` + condition + `}}]}`
 	}
+	// large submits a form with a file of 140,000 bytes and a field behind it. limits has the least
+	// and the greatest size that its policy allows.
 	large := func(limits string) step {
 		return form{conditions: []string{`{"bucket":"{b}"}`, `{"key":"k"}`, `["content-length-range",` + limits + `],`},
 			fields: []string{"key", "k"}, file: strings.Repeat("x", 140_000),
@@ -31,6 +35,7 @@ func spellingCases() section {
 	return section{"spelling", []testCase{
 		{"sources", []step{
 			put("/{b}/d/a%20b", "space"), put("/{b}/c%2B%2B", "plus"),
+			// A plus in the source is read as a space first, and as a plus if no such key exists.
 			from("%2F{b}%2Fd%2Fa%20b"), copied("space"),
 			from("{b}/c++"), copied("plus"),
 			from("{b}/d/a+b"), copied("space"),

@@ -15,16 +15,19 @@ import (
 type who uint8
 
 const (
-	main who = iota // owns the bucket of each case, and is the default sender
+	// main owns the bucket of each case, and is the default sender.
+	main who = iota
+	// alt and other are two further accounts.
 	alt
 	other
-	nobody // sends anonymous requests
+	// nobody sends anonymous requests.
+	nobody
 )
 
 // step is one request and the reply that it expects. Its strings can contain placeholders: {b} and
 // {c} for the names of buckets, and {name} for a value that an earlier step saved under that name.
 type step struct {
-	method, target string // target is the escaped path with its query
+	method, target string // target is the escaped path of the request, with its query
 	header         []string
 	content        string
 	user           who
@@ -32,8 +35,8 @@ type step struct {
 	v2             bool // whether the request is signed with Signature Version 2 instead of 4
 	tls            bool // whether the request goes to Site.Secure instead of Site.Endpoint
 
-	// prepare, if set, changes the step just before it is sent. expand replaces the placeholders in
-	// a string.
+	// prepare, if set, changes the step just before it is sent. Its argument expand replaces the
+	// placeholders in a string.
 	prepare func(s *Site, st *step, expand func(string) string)
 
 	status int
@@ -68,19 +71,24 @@ func get(target string) step        { return do("GET", target) }
 func head(target string) step       { return do("HEAD", target) }
 func put(target, body string) step  { return do("PUT", target).body(body) }
 func post(target, body string) step { return do("POST", target).body(body) }
-func del(target string) step        { return do("DELETE", target).gives(http.StatusNoContent) }
 
+// del returns a step that sends a DELETE, and expects the status 204.
+func del(target string) step { return do("DELETE", target).gives(http.StatusNoContent) }
+
+// body sets the body of the request.
 func (s step) body(b string) step {
 	s.content = b
 	return s
 }
 
-// with adds request headers.
+// with adds request headers, each as "Name: value".
 func (s step) with(headers ...string) step {
+	// Limiting the capacity makes append copy the slice, which other steps may share.
 	s.header = append(s.header[:len(s.header):len(s.header)], headers...)
 	return s
 }
 
+// by sets the user who sends the request.
 func (s step) by(w who) step {
 	s.user = w
 	return s
@@ -89,6 +97,7 @@ func (s step) by(w who) step {
 // gives expects a reply with this status and no S3 error, whose body contains these texts.
 func (s step) gives(status int, has ...string) step {
 	s.status = status
+	// Limiting the capacity makes append copy the slice, which other steps may share.
 	s.has = append(s.has[:len(s.has):len(s.has)], has...)
 	return s
 }
@@ -108,7 +117,8 @@ func (s step) hides(hasNot ...string) step {
 	return s
 }
 
-// fails expects an error with this status and code.
+// fails expects an error with this HTTP status and this S3 error code. The code is not checked for
+// a HEAD request, whose reply has no body.
 func (s step) fails(status int, code string) step {
 	s.status = status
 	s.code = code
@@ -118,12 +128,14 @@ func (s step) fails(status int, code string) step {
 // replyHeader expects headers in the reply, each as "Name: value". "Name:" expects the header to be
 // absent, and "Name: *" accepts any value.
 func (s step) replyHeader(headers ...string) step {
+	// Limiting the capacity makes append copy the slice, which other steps may share.
 	s.replies = append(s.replies[:len(s.replies):len(s.replies)], headers...)
 	return s
 }
 
 // times expects the body of the reply to contain a text exactly n times.
 func (s step) times(what string, n int) step {
+	// Limiting the capacity makes append copy the slice, which other steps may share.
 	s.counts = append(s.counts[:len(s.counts):len(s.counts)], count{what, n})
 	return s
 }
@@ -134,7 +146,7 @@ func (s step) inOrder(what ...string) step {
 	return s
 }
 
-// withMD5 sends the Content-MD5 of the body.
+// withMD5 adds a Content-MD5 header with the right digest of the body to the request.
 func (s step) withMD5() step {
 	s.digest = true
 	return s
@@ -186,6 +198,8 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 		}
 		return v
 	}
+
+	// Complete the request, and send it.
 	if s.prepare != nil {
 		s.prepare(site, &s, expand)
 	}
@@ -204,6 +218,9 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 		t.Errorf("%s %s %q: "+format+"\n%d %v\n%.2000s",
 			append(append([]any{s.method, s.target, s.header}, args...), got.status, got.header, got.body)...)
 	}
+
+	// Check the status and the error code. A successful reply has no code, although that of
+	// DeleteObjects may list errors for single keys.
 	code, _ := got.element("Code")
 	if !strings.Contains(got.body, "<Error>") || got.status < http.StatusMultipleChoices {
 		code = ""
@@ -286,6 +303,7 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 	}
 }
 
+// wellFormed returns an error if doc is not well-formed XML.
 func wellFormed(doc string) error {
 	dec := xml.NewDecoder(strings.NewReader(doc))
 	for {

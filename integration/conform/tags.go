@@ -30,7 +30,8 @@ func shownTags(pairs ...string) string { return strings.TrimPrefix(tagSet(pairs.
 
 // tagCases test the tags of objects and buckets.
 func tagCases() section {
-	longKey := strings.Repeat("k", 127) // numbered adds a digit, which gives the maximum length of 128
+	// numbered puts a digit before this text, which gives a key of the maximum length, 128.
+	longKey := strings.Repeat("k", 127)
 	longValue := strings.Repeat("v", 256)
 	umlauts := []string{strings.Repeat("\u00e9", 128), strings.Repeat("\u00e9", 256)}
 	const marker = "x-amz-delete-marker: true"
@@ -48,6 +49,7 @@ func tagCases() section {
 			del("/{b}/k?tagging"),
 			get("/{b}/k?tagging").shows(shownTags()),
 			del("/{b}/k?tagging"),
+			// An object can have at most 10 tags.
 			put("/{b}/k?tagging", tagSet(numbered(10, "", "v")...)),
 			get("/{b}/k?tagging").shows(shownTags(numbered(10, "", "v")...)),
 			del("/{b}/k?tagging"),
@@ -174,6 +176,7 @@ func tagCases() section {
 			get("/{b}?tagging").fails(404, "NoSuchTagSet"),
 			put("/{b}?tagging", tagSet("Hello", "World")).gives(204),
 			get("/{b}?tagging").shows(shownTags("Hello", "World")),
+			// A bucket can have at most 50 tags.
 			put("/{b}?tagging", tagSet(numbered(50, "", "v")...)).gives(204),
 			put("/{b}?tagging", tagSet(numbered(51, "", "v")...)).fails(400, "InvalidTag"),
 			put("/{b}?tagging", tagSet("AWS:a", "1")).fails(400, "InvalidTag"),
@@ -213,8 +216,10 @@ func randomETagSteps() []step {
 	const md5OfX = "9dd4e461268c8034f5c8564e155c67a6"
 	isMD5 := `ETag: "` + md5OfX + `"`
 	isRandom := []string{"ETag: *", "x-amz-checksum-crc64nvme: *"}
+	// from copies the object key to target.
 	from := func(target, key string) step { return put(target, "").with("x-amz-copy-source: " + key) }
 	return []step{
+		// Invalid settings are refused, and only the key of a tag can be a setting.
 		put("/{b}?tagging", tagSet("ostor:etag", "none")).fails(400, "InvalidTag"),
 		put("/{b}?tagging", tagSet("ostor:else", "random")).fails(400, "InvalidTag"),
 		put("/{b}?tagging", tagSet("a", "ostor:etag", "random", "b")).gives(204),
@@ -244,6 +249,8 @@ func randomETagSteps() []step {
 		from("/{b}/copy", "{c}/copy"),
 		head("/{b}/copy").replyHeader(isMD5),
 
+		// Parts get random ETags too. Such an ETag ends in "-1", like that of an upload with one
+		// part.
 		post("/{b}/m?uploads", "").save("u=UploadId"),
 		put("/{b}/m?partNumber=1&uploadId={u}", strings.Repeat("x", 5<<20)).save("p1=@Etag"),
 		from("/{b}/m?partNumber=2&uploadId={u}", "{b}/k").shows("-1&quot;</ETag>").save("p2=ETag"),
@@ -251,6 +258,7 @@ func randomETagSteps() []step {
 		post("/{b}/m?uploadId={u}", parts("1", "{p1}", "2", "{p2}")).shows("-2&quot;</ETag>"),
 		head("/{b}/m").replyHeader("ETag: {e}", "Content-Length: 5242881"),
 
+		// Without the tag ostor:etag, new objects get their MD5 as their ETag again.
 		del("/{b}?tagging"),
 		put("/{b}/k", "x").replyHeader(isMD5),
 	}

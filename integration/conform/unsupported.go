@@ -4,12 +4,15 @@ package conform
 // fail and change nothing.
 func unsupportedCases() section {
 	const date = "Sat, 29 Oct 1994 19:43:31 GMT"
+	// first stores the object k, and unchanged checks that it still has that content.
 	first := put("/{b}/k", "bar")
 	unchanged := get("/{b}/k").exactly("bar")
 	begin := post("/{b}/k?uploads", "").save("u=UploadId")
+	// lacking expects the error for an unsupported feature, and invalid the one for a bad argument.
 	lacking := func(st step) step { return st.fails(501, "NotImplemented") }
 	invalid := func(st step) step { return st.fails(400, "InvalidArgument") }
 	// each sends st once with each of the headers, and then checks that the object is unchanged.
+	// fails sets the error that each request expects.
 	each := func(fails func(step) step, st step, headers ...string) []step {
 		steps := []step{first, put("/{b}/from", "source")}
 		for _, h := range headers {
@@ -27,6 +30,7 @@ func unsupportedCases() section {
 		return append(steps, unchanged)
 	}
 	copying := put("/{b}/k", "").with("x-amz-copy-source: {b}/from")
+	// upload submits an anonymous form for the key k, with further names and values of fields.
 	upload := func(fields ...string) step {
 		return form{fields: append([]string{"key", "k"}, fields...), file: "x"}.step()
 	}

@@ -4,6 +4,7 @@ package conform
 func versionCases() section {
 	enable := put("/{b}?versioning", versioning("Enabled"))
 	suspend := put("/{b}?versioning", versioning("Suspended"))
+	// gone reads the key k, and expects its current version to be a delete marker.
 	gone := get("/{b}/k").fails(404, "NoSuchKey").shows("<Key>k</Key>").
 		replyHeader("x-amz-delete-marker: true", "x-amz-version-id: *")
 	return section{"version", []testCase{
@@ -128,6 +129,7 @@ func versionCases() section {
 // versionListCases test ListObjectVersions.
 func versionListCases() section {
 	enable := put("/{b}?versioning", versioning("Enabled"))
+	// filled creates five versions of four keys, and a delete marker for the key a-1.
 	filled := join(
 		[]step{enable},
 		[]step{
@@ -241,11 +243,16 @@ func idsWithoutVersioning() []step {
 			get(k + "&attributes").with("x-amz-object-attributes: ETag"),
 			put("/{b}/to", "").with(source), put("/{b}/to?partNumber=1&uploadId={u}", "").with(source),
 		} {
+			// A user without rights is denied before the version id is examined.
 			steps = append(steps, s.fails(400, "InvalidArgument"), s.by(alt).fails(403, denied))
 		}
+
+		// DeleteObjects succeeds as a whole, and reports the error for the key.
 		steps = append(steps, post("/{b}?delete", "<Delete><Object><Key>k</Key><VersionId>"+id+
 			"</VersionId></Object></Delete>").withMD5().shows("<Code>NoSuchVersion</Code>").hides("<Deleted>"))
 	}
+
+	// The version id "null" works even without versioning.
 	return append(steps, put("/{b}/to", "").with("x-amz-copy-source: {b}/k?versionId=null"),
 		del("/{b}/k?versionId=null"), get("/{b}/k").fails(404, "NoSuchKey"))
 }

@@ -17,7 +17,7 @@ func browseHead(path string) step {
 	return st
 }
 
-// redirects expects a redirect.
+// redirects expects a redirect with this status to the location to, and without a body.
 func (s step) redirects(status int, to string) step {
 	return s.gives(status).replyHeader("Location: "+to, "Content-Length: 0")
 }
@@ -37,8 +37,8 @@ func routes(rules ...string) string {
 		"</RoutingRule></RoutingRules>"
 }
 
-// rule returns the XML inside a website's RoutingRule. If condition is "", the rule has no
-// Condition element.
+// rule returns the XML inside a website's RoutingRule. condition and redirect are the XML inside
+// the elements of these names. If condition is "", the rule has no Condition element.
 func rule(condition, redirect string) string {
 	if condition != "" {
 		condition = "<Condition>" + condition + "</Condition>"
@@ -46,6 +46,7 @@ func rule(condition, redirect string) string {
 	return condition + "<Redirect>" + redirect + "</Redirect>"
 }
 
+// prefix returns the condition of a routing rule that matches the keys which begin with p.
 func prefix(p string) string { return "<KeyPrefixEquals>" + p + "</KeyPrefixEquals>" }
 
 const on404 = "<HttpErrorCodeReturnedEquals>404</HttpErrorCodeReturnedEquals>"
@@ -59,6 +60,7 @@ func websiteCases() section {
 		return put("/{b}?website", "<WebsiteConfiguration><RedirectAllRequestsTo><HostName>example.com</HostName>"+
 			protocol+"</RedirectAllRequestsTo></WebsiteConfiguration>")
 	}
+	// open sets a policy that lets everybody read all objects under a condition, or always for "".
 	open := func(condition string) step {
 		return put("/{b}?policy", allow("s3:GetObject", "{b}/*", condition)).gives(204)
 	}
@@ -258,6 +260,7 @@ func websiteErrors() []step {
 		refused(website(routes(rule("<HttpErrorCodeReturnedEquals>302</HttpErrorCodeReturnedEquals>",
 			"<HostName>a</HostName>"))),
 			"The provided HTTP error code (302) is not valid. Valid codes are 4XX or 5XX."),
+		// The split yields 50 rules and an empty 51st, which is one more than the limit.
 		refused(website(routes(strings.Split(strings.Repeat(rule("", "<HostName>a</HostName>")+"\n", 50), "\n")...)),
 			"51 routing rules provided, the number of routing rules in a website configuration is limited to 50."),
 		get("/{b}?website").shows("<HostName>h</HostName>"),
@@ -270,6 +273,8 @@ func websiteErrors() []step {
 // on the bucket's website.
 func redirectCases() section {
 	const header = "x-amz-website-redirect-location"
+	// to makes an upload a redirect to location. shows expects an object to have that location, or
+	// none for "".
 	to := func(st step, location string) step { return st.with(header + ": " + location) }
 	shows := func(key, location string) step { return head("/{b}/" + key).replyHeader(header + ": " + location) }
 	return section{"redirects", []testCase{
