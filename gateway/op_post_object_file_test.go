@@ -42,7 +42,7 @@ func (s *site) postForm(body io.Reader, length int) answer {
 }
 
 // wantStored checks that the object servers have the given number of objects, and that no guard is
-// left.
+// left. name identifies the test case in a failure.
 func (s *site) wantStored(name string, objects int) {
 	s.t.Helper()
 	s.cluster.mu.Lock()
@@ -52,7 +52,8 @@ func (s *site) wantStored(name string, objects int) {
 	}
 }
 
-// numberedFile returns a text whose pieces all differ, so that a misplaced piece is noticed.
+// numberedFile returns a text of size bytes whose lines all differ, so that a misplaced piece is
+// noticed. Each line begins like the boundary of a form, to test the parser.
 func numberedFile(size int) string {
 	var b strings.Builder
 	for b.Len() < size {
@@ -68,17 +69,18 @@ func TestFormsOfEverySize(t *testing.T) {
 	t.Parallel()
 	s := formSite(t)
 	const encryptionField = "x-amz-server-side-encryption"
+	const noContentLength = -1
 	usualEnd := "--b--\r\n"
 	allEnds := []string{usualEnd, "--b--", "--b--\n", "--b--\r\nepilogue", formField("submit", "Upload") + usualEnd}
 	for _, tc := range []struct {
 		size int
-		ends []string
+		ends []string // the texts that follow the file in the form
 	}{
 		{1000, allEnds},
 		{content.SmallBytes, []string{"--b--"}},
 		{content.SmallBytes + 1, []string{usualEnd, "--b--"}},
 		{content.SmallBytes + 4, allEnds},
-		// In a form without Content-Length, this file fills more than one segment.
+		// Without Content-Length, the gateway stores this file in more than one temporary segment.
 		{8*content.SmallBytes + 20, []string{usualEnd}},
 	} {
 		file := numberedFile(tc.size)
@@ -89,12 +91,15 @@ func TestFormsOfEverySize(t *testing.T) {
 			for _, encryption := range []string{"", formField(encryptionField, "AES256")} {
 				isEncrypted := encryption != ""
 				form := fields + encryption + formField("file", file) + end
-				for _, length := range []int{len(form), -1} {
+				for _, length := range []int{len(form), noContentLength} {
 					name := fmt.Sprintf("%d bytes, end %q, length %d, encrypted %v", tc.size, end, length, isEncrypted)
 					got := s.postForm(strings.NewReader(form), length)
 					if got.status != 204 {
 						t.Fatalf("%s: %+v", name, got)
 					}
+
+					// The file must be stored unchanged, as the only object. Without encryption,
+					// its ETag is its MD5.
 					etag := got.header["ETag"] //nolint:staticcheck // the gateway spells it so
 					if !isEncrypted && etag[0] != fmt.Sprintf(`"%x"`, sum) {
 						t.Fatalf("%s: %+v", name, got)
@@ -109,7 +114,8 @@ func TestFormsOfEverySize(t *testing.T) {
 	}
 
 	// A file of unknown size is first stored in temporary segments, whose guards are dropped
-	// afterwards. A form with Content-Length and the usual end must not need segments.
+	// afterwards. So the count of dropped guards shows whether segments were used. A form with
+	// Content-Length and the usual end must not need them.
 	if s.cluster.dropped == 0 {
 		t.Error("no form needed segments")
 	}
@@ -125,10 +131,12 @@ func TestFormsOfEverySize(t *testing.T) {
 func TestBadFormsStoreNothing(t *testing.T) {
 	t.Parallel()
 	s := formSite(t)
+	const noContentLength = -1
 	otherMD5 := formField("Content-MD5", "rL0Y20xC+Fzt72VPzMSk2A==")
 	for _, size := range []int{1000, 2 * content.SmallBytes} {
 		start := formField("key", "k") + formField("file", numberedFile(size))
 		form := start + formField("submit", "Upload") + "--b--\r\n"
+		// check posts a body, and expects the error code and empty object servers.
 		check := func(name, code string, body io.Reader, length int) {
 			t.Helper()
 			name = fmt.Sprintf("%s, %d bytes, length %d", name, size, length)
@@ -137,12 +145,17 @@ func TestBadFormsStoreNothing(t *testing.T) {
 			}
 			s.wantStored(name, 0)
 		}
+
+		// Break the connection in the file, at its end, in the following boundary and field, and
+		// before the last byte.
 		for _, at := range []int{len(start) / 2, len(start) - 2, len(start) + 3, len(start) + 20, len(form) - 1} {
-			for _, length := range []int{len(form), -1} {
+			for _, length := range []int{len(form), noContentLength} {
 				check(fmt.Sprint("broken after ", at), "IncompleteBody",
 					io.MultiReader(strings.NewReader(form[:at]), iotest.ErrReader(io.ErrUnexpectedEOF)), length)
 			}
 		}
+
+		// These forms arrive completely, but have a wrong end or digest.
 		for _, tc := range []struct{ name, code, form string }{
 			{"no end", "MalformedPOSTRequest", start},
 			{"half a boundary", "MalformedPOSTRequest", start + "--b-"},
@@ -152,12 +165,12 @@ func TestBadFormsStoreNothing(t *testing.T) {
 			{"digest, usual end", "BadDigest", otherMD5 + start + "--b--\r\n"},
 		} {
 			check(tc.name, tc.code, strings.NewReader(tc.form), len(tc.form))
-			check(tc.name, tc.code, strings.NewReader(tc.form), -1)
+			check(tc.name, tc.code, strings.NewReader(tc.form), noContentLength)
 		}
 	}
 
-	// NoBucket makes the gateway run the handler a second time. That attempt must not store the
-	// unread rest of the file as if it were the whole file.
+	// When the name server answers fault.NoBucket, the gateway runs the handler a second time. That
+	// attempt must not store the unread rest of the file as if it were the whole file.
 	form := formField("key", "k") + formField("file", numberedFile(2*content.SmallBytes)) + "--b--"
 	s.cluster.onCreate = func() error {
 		s.cluster.onCreate = nil

@@ -24,7 +24,9 @@ import (
 )
 
 const (
-	tagsOfBox     = "/v20180820/tags/arn%3Aaws%3As3%3A%3A%3Abox"
+	// tagsOfBox is the path of the tags of the bucket "box" in the API S3 Control.
+	tagsOfBox = "/v20180820/tags/arn%3Aaws%3As3%3A%3A%3Abox"
+	// accountHeader names alice's account. Each request for S3 Control has such a header.
 	accountHeader = "X-Amz-Account-Id: 00000000000a11ce"
 )
 
@@ -38,7 +40,8 @@ func tagList(tags ...string) string {
 	return list + "</Tags>"
 }
 
-// controlAsk returns a request for the API S3 Control, which the account header selects.
+// controlAsk returns a request for the API S3 Control. Its header X-Amz-Account-Id tells it apart
+// from a request for S3.
 func controlAsk(method, target string) ask {
 	return ask{method: method, target: target, header: []string{accountHeader}}
 }
@@ -56,12 +59,14 @@ func untagBox(keys ...string) ask {
 	return controlAsk("DELETE", tagsOfBox+"?tagKeys="+strings.Join(keys, "&tagKeys="))
 }
 
+// signedBy returns a copy of the request that the given access key will sign.
 func (a ask) signedBy(key string) ask {
 	a.key = key
 	return a
 }
 
-// wantBoxTags requires that ListTagsForResource returns these tags for the bucket box.
+// wantBoxTags checks that ListTagsForResource returns exactly these tags for the bucket "box". Each
+// tag has the form key=value.
 func (s *site) wantBoxTags(tags ...string) {
 	s.t.Helper()
 	want := xml.Header + `<ListTagsForResourceResult xmlns="http://awss3control.amazonaws.com/doc/2018-08-20/">` +
@@ -78,7 +83,9 @@ func TestResourceTags(t *testing.T) {
 	s := newSite(t, 1)
 	s.want(404, "NoSuchResource", controlAsk("GET", tagsOfBox))
 	s.want(200, "", ask{method: "PUT", target: "/box"})
-	s.wantBoxTags()
+	s.wantBoxTags() // A new bucket has no tags.
+
+	// TagResource adds tags and replaces their values. UntagResource ignores a key that is missing.
 	s.want(204, "", tagBox("team=red", "a b=", "a:b=1", "a-b=2"))
 	s.want(204, "", tagBox("team=blue", "Team=x"))
 	s.wantBoxTags("Team=x", "a b=", "a-b=2", "a:b=1", "team=blue")
@@ -96,10 +103,12 @@ func TestResourceTags(t *testing.T) {
 	}
 	s.want(400, "TooManyTags", tagBox(fifty[2:]...))
 	s.want(400, "TooManyTags", tagBox(append(fifty, "more")...))
+	// The list of tags must not be empty or too long, and its keys must be valid and distinct.
 	for _, a := range []ask{tagBox(), tagBox("x=1", "x=2"), tagBox("aws:x=1"), tagBox("ostor:etga=random"),
 		untagBox(""), untagBox("team", "aws:x"), untagBox(append(fifty, "team")...), controlAsk("DELETE", tagsOfBox)} {
 		s.want(400, "InvalidTag", a)
 	}
+	// The parameter tagKeys must not be repeated in another spelling.
 	s.want(400, "InvalidArgument", controlAsk("DELETE", tagsOfBox+"?tagKeys=team&tag%4Beys=a-b"))
 	s.wantBoxTags("a-b=2", "a:b=1", "team=blue")
 
@@ -126,6 +135,8 @@ func TestResourceTags(t *testing.T) {
 	}
 	resp.Body.Close()
 	s.wantBoxTags("team=blue")
+
+	// Without its last tag, the bucket has no tag set for the S3 API.
 	s.want(204, "", untagBox("a%3Ab", "a-b", "team"))
 	s.want(404, "NoSuchTagSet", ask{method: "GET", target: "/box?tagging"})
 
@@ -139,8 +150,8 @@ func TestResourceTags(t *testing.T) {
 	s.wantBoxTags(tags...)
 }
 
-// TestControlAddresses checks that only a request with the account header goes to S3 Control.
-// Without that header, the same path names a bucket or a key.
+// TestControlAddresses checks that only a request with the header X-Amz-Account-Id goes to the API
+// S3 Control. Without that header, the same path names a bucket or a key.
 func TestControlAddresses(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -151,6 +162,9 @@ func TestControlAddresses(t *testing.T) {
 	// With domains for both S3 and websites, the gateway treats unknown host names as websites.
 	s.gateway.settings.front = func() *Front { return front }
 	boxHost := s.bucketHost("box")
+
+	// Without the header X-Amz-Account-Id, the path of the tags names an object: in the bucket
+	// "v20180820" in path style, and in "box" on that bucket's virtual host.
 	s.want(200, "", ask{method: "PUT", target: "/v20180820"})
 	for _, host := range []string{"", boxHost} {
 		s.want(200, "", ask{method: "PUT", host: host, target: tagsOfBox, body: "an object"})
@@ -166,9 +180,13 @@ func TestControlAddresses(t *testing.T) {
 		s.want(204, "", a)
 		s.wantBoxTags("host=" + host)
 	}
+
+	// The path must end in an ARN, which may be of another partition of AWS.
 	s.want(200, "", controlAsk("GET", "/v20180820/tags/arn:aws-cn:s3:::box"))
 	s.want(400, "InvalidURI", controlAsk("GET", "/v20180820/tags/box"))
 	s.want(405, "MethodNotAllowed", controlAsk("PUT", tagsOfBox))
+
+	// The other operations and resources of S3 Control are refused in that API's format of errors.
 	for _, a := range []ask{
 		controlAsk("PUT", "/v20180820/configuration/publicAccessBlock"), controlAsk("GET", "/v20180820/accesspoint"),
 		controlAsk("GET", "/v20180820/tags/arn:aws:s3:us-east-1:123456789012:accesspoint/box"),
@@ -206,6 +224,7 @@ func TestResourceTagsAccess(t *testing.T) {
 		}
 	}
 
+	// Let bob set only the tag team=red, and remove only the key team.
 	const onlyTeam = `"ForAllValues:StringEqualsIgnoreCase":{"aws:TagKeys":["team"]}`
 	setPolicy(statement("Allow", "s3:TagResource", onlyTeam+`,"StringEquals":{"aws:RequestTag/team":"red"}`),
 		statement("Allow", "s3:UntagResource", onlyTeam))
@@ -216,6 +235,7 @@ func TestResourceTagsAccess(t *testing.T) {
 	s.want(204, "", untagBox("team").signedBy(bob))
 	s.want(204, "", tagBox("team=red").signedBy(bob))
 
+	// A condition on the bucket's own tags holds only once the bucket has turned ABAC on.
 	const isRed = `"StringEquals":{"aws:ResourceTag/team":"red"}`
 	setPolicy(statement("Allow", "s3:*", isRed))
 	s.want(403, "AccessDenied", tagBox("a=b").signedBy(bob))
@@ -226,6 +246,8 @@ func TestResourceTagsAccess(t *testing.T) {
 	setPolicy(statement("Allow", "s3:*", isRed), statement("Deny", "s3:PutBucketTagging", isRed))
 	s.want(403, "AccessDenied", tagBox("team=blue").signedBy(bob))
 	s.want(403, "AccessDenied", untagBox("team").signedBy(bob))
+
+	// A Deny of s3:PutBucketTagging has the same effect in bob's own policy.
 	setPolicy(statement("Allow", "s3:*", isRed))
 	s.setIdentity(bob, `{"Effect":"Allow","Action":"s3:*","Resource":"*"},`+
 		`{"Effect":"Deny","Action":"s3:PutBucketTagging","Resource":"*","Condition":{`+isRed+`}}`)
@@ -281,7 +303,8 @@ func TestTagsOfNewBucket(t *testing.T) {
 		s.setIdentity(bob, tc.statements)
 		got := s.do(ask{method: "PUT", target: fmt.Sprint("/box", i), key: bob,
 			body: "<CreateBucketConfiguration>" + tagList(tc.tag) + "</CreateBucketConfiguration>"})
-		if (got.status == 200) != (tc.refusal == "") || !strings.Contains(got.body, tc.refusal) {
+		isAllowed, wantAllowed := got.status == 200, tc.refusal == ""
+		if isAllowed != wantAllowed || !strings.Contains(got.body, tc.refusal) {
 			t.Errorf("%s with %s: %d %s", tc.tag, tc.statements, got.status, got.body)
 		}
 	}

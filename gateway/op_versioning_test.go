@@ -20,6 +20,8 @@ func TestVersionIDWithOldRecord(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box?versioning",
 		body: "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"})
 	id := s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"}).header.Get("X-Amz-Version-Id")
+
+	// Put the old record back into the cache, with a time that keeps it from expiring.
 	s.gateway.buckets.forget("box")
 	s.gateway.buckets.put(old, time.Now().Add(time.Hour))
 	s.want(200, "", ask{method: "GET", target: "/box/k?versionId=" + id})

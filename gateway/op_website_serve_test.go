@@ -6,7 +6,7 @@ import (
 	"ostor/gateway/proxies"
 )
 
-// TestHosts: a Host header selects a bucket, a website, or neither.
+// TestHosts checks whether a Host header selects a bucket, the website of a bucket, or neither.
 func TestHosts(t *testing.T) {
 	t.Parallel()
 	front := func(domains, websites []string) *Front {
@@ -16,6 +16,7 @@ func TestHosts(t *testing.T) {
 		}
 		return f
 	}
+	// s3 has the domains of the S3 API, and web those of websites.
 	s3 := []string{"s3.example.com"}
 	web := []string{"web.s3.example.com", "pages.example.com"}
 	both := front(s3, web)
@@ -46,11 +47,15 @@ func TestHosts(t *testing.T) {
 			t.Errorf("%q: got %q, %t", tc.host, bucket, website)
 		}
 	}
+
+	// A domain for websites must be a host name, and must differ from those of the S3 API.
 	for _, websites := range [][]string{s3, {"a/b"}, {""}} {
 		if _, err := NewFront(s3, websites, proxies.Trusted{}); err == nil {
 			t.Errorf("%q is accepted", websites)
 		}
 	}
+
+	// isOwn reports whether a host name is that of the gateway's S3 endpoint.
 	if !front(nil, web).isOwn("any.example.com") {
 		t.Error("without a domain for the S3 API, an unknown host name is not the endpoint's own")
 	}

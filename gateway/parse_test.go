@@ -26,20 +26,20 @@ func FuzzRequestLine(f *testing.F) {
 
 		// The bucket and the key together must give the decoded path.
 		bucket, _ := front.hostedBucket(r.Host)
-		a, err := addressOf(r, bucket)
+		addr, err := addressOf(r, bucket)
 		if err != nil {
 			wantS3Error(t, err)
 			return
 		}
-		whole := "/" + a.bucket
-		if a.key != "" {
-			whole += "/" + a.key
+		whole := "/" + addr.bucket
+		if addr.key != "" {
+			whole += "/" + addr.key
 		}
-		if a.hosted != "" {
-			whole = "/" + a.key
+		if bucketInHost := addr.hosted != ""; bucketInHost {
+			whole = "/" + addr.key
 		}
 		if decoded := u.Path; whole != decoded && whole+"/" != decoded {
-			t.Fatalf("%q is %q, %+v", path, decoded, a)
+			t.Fatalf("%q is %q, %+v", path, decoded, addr)
 		}
 
 		// The parameters must be those that net/url finds, except that a semicolon is plain text.
@@ -57,12 +57,16 @@ func FuzzRequestLine(f *testing.F) {
 				t.Fatalf("%q: %q is %q, not %q", rawQuery, p.name, p.value, v)
 			}
 		}
-		n, err := q.count("max-keys", 1000, 1000)
-		inRange := n >= 0 && n <= 1000
+
+		// An accepted max-keys must be within its limit.
+		const defaultKeys, maxKeys = 1000, 1000
+		n, err := q.count("max-keys", defaultKeys, maxKeys)
+		inRange := n >= 0 && n <= maxKeys
 		if err == nil && !inRange {
 			t.Fatalf("max-keys %q is %d", q.get("max-keys"), n)
 		}
-		op, err := routes.find(r, a, q)
+
+		op, err := routes.find(r, addr, q)
 		if err != nil {
 			wantS3Error(t, err)
 		} else if op == nil {
@@ -71,8 +75,8 @@ func FuzzRequestLine(f *testing.F) {
 	})
 }
 
-// FuzzCopySource: every accepted x-amz-copy-source names a valid bucket and key, and conditions of
-// a policy see the same names (request_authorize_keys.go).
+// FuzzCopySource parses any text as the header x-amz-copy-source. An accepted header must name a
+// valid bucket and key, and the conditions of a policy must see the same names.
 func FuzzCopySource(f *testing.F) {
 	f.Add("/box/a%2Fb%20c?versionId=null")
 	f.Add("box/../x")
@@ -83,6 +87,8 @@ func FuzzCopySource(f *testing.F) {
 			wantS3Error(t, err)
 			return
 		}
+
+		// src.request is the lookup that the gateway will send to the name server.
 		if s3.CheckExistingBucketName(src.bucket) != nil || s3.CheckKey(src.key) != nil || src.request.Key != src.key {
 			t.Fatalf("%q is %+v", header, src)
 		}
@@ -90,6 +96,8 @@ func FuzzCopySource(f *testing.F) {
 		if src.versioned != namesVersion {
 			t.Fatalf("%q is version %+v", header, src.request)
 		}
+
+		// copySourceNames returns the values of the condition key s3:x-amz-copy-source.
 		c := &call{r: &http.Request{Header: http.Header{"X-Amz-Copy-Source": {header}}}}
 		seen := c.copySourceNames()
 		if len(seen) == 0 || strings.TrimPrefix(seen[0], "/") != src.bucket+"/"+src.key {

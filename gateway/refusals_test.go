@@ -18,14 +18,16 @@ import (
 // It stops discarding if the client stalls or takes too long, and at a shutdown.
 func TestRefusedUploadIsRead(t *testing.T) {
 	t.Parallel()
+	// The gateway discards a body for at most 30 seconds. The 16 pieces take longer than that in
+	// the case "too long", although each of them arrives in time.
 	const size, piece = 1 << 20, 64 << 10
 	const lingerStall = 5 * time.Second // how long the gateway waits for each further piece
 	head := fmt.Sprintf("PUT /box/k HTTP/1.1\r\nHost: h\r\nAuthorization: wrong\r\nContent-Length: %d\r\n\r\n", size)
 	for _, tc := range []struct {
 		name     string
 		pause    time.Duration // how long the client waits before each piece of its body
-		shutdown bool
-		sent     bool // whether the client can send its whole body
+		shutdown bool          // whether the server shuts down before the client sends its body
+		sent     bool          // whether the client can send its whole body
 	}{
 		{name: "steady", pause: time.Second, sent: true},
 		{name: "stalls", pause: 2 * lingerStall},
@@ -33,12 +35,16 @@ func TestRefusedUploadIsRead(t *testing.T) {
 		{name: "shutdown", pause: time.Second, shutdown: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			g, l, server := slowSite(t, 10)
-			conn, _ := l.dial()
+			const objectSize = 10
+			g, listener, server := slowSite(t, objectSize)
+			conn, _ := listener.dial()
 			// A pipe has no buffer, so the client must read this reply before it can send the body.
 			if status := askOver(t, conn, head); status != http.StatusBadRequest {
 				t.Fatalf("%s: got %d", tc.name, status)
 			}
+
+			// While the gateway waits for the body, the request must not count as running, and must
+			// not delay a shutdown.
 			synctest.Wait()
 			if n := g.admission.inFlight.Load(); n != 0 {
 				t.Errorf("%s: %d refused requests keep their place", tc.name, n)
@@ -72,6 +78,9 @@ func TestCORSOfBusyGateway(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
+
+	// allowedOriginOf lets the gateway refuse a web page's request for the bucket with the error e,
+	// and returns the header Access-Control-Allow-Origin of the reply.
 	allowedOriginOf := func(e *s3.Error) string {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest("PUT", "/k", nil)
@@ -83,7 +92,8 @@ func TestCORSOfBusyGateway(t *testing.T) {
 		return w.Header().Get("Access-Control-Allow-Origin")
 	}
 
-	// The cache is empty for the first refusal. The second refusal fills it for the third.
+	// The first SlowDown finds no record in the cache, and so allows no origin. The wrong signature
+	// makes the gateway read the record, which the second SlowDown then finds in the cache.
 	s.gateway.buckets.forget("box")
 	for i, step := range []struct {
 		refusal *s3.Error

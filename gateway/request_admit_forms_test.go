@@ -25,12 +25,14 @@ func askOver(t *testing.T, conn net.Conn, request string) int {
 	return statusFrom(t, conn)
 }
 
+// statusFrom reads the next HTTP reply from conn, and returns its status.
 func statusFrom(t *testing.T, conn net.Conn) int {
 	t.Helper()
 	status, _ := replyFrom(t, conn)
 	return status
 }
 
+// replyFrom reads the next HTTP reply from conn.
 func replyFrom(t *testing.T, conn net.Conn) (status int, body string) {
 	t.Helper()
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -49,17 +51,22 @@ func replyFrom(t *testing.T, conn net.Conn) (status int, body string) {
 // served without delay.
 func TestIdleFormsTakeNoSlots(t *testing.T) {
 	t.Parallel()
+	// slots limits both the running requests and the forms whose fields are being read. idle is the
+	// number of idle connections, and formTimeout is how long the gateway waits for their fields.
 	const slots, idle, formTimeout = 8, 30, 15 * time.Second
 	const formHead = "POST /box HTTP/1.1\r\nHost: h\r\nContent-Type: multipart/form-data; boundary=b\r\n" +
 		"Content-Length: %d\r\n\r\n"
 	synctest.Test(t, func(t *testing.T) {
-		g, l, server := slowSite(t, 1)
-		g.admission.queue = fair.New(slots, 1<<30)
+		const objectSize, maxBytes = 1, 1 << 30
+		g, listener, server := slowSite(t, objectSize)
+		g.admission.queue = fair.New(slots, maxBytes)
 		g.admission.forms.Limit = slots
+
+		// Each idle connection announces a body of 1000 bytes, and sends none of it.
 		begun := time.Now()
 		conns := make([]net.Conn, idle)
 		for i := range conns {
-			conns[i], _ = l.dial()
+			conns[i], _ = listener.dial()
 			if _, err := fmt.Fprintf(conns[i], formHead, 1000); err != nil {
 				t.Fatal(err)
 			}
@@ -72,7 +79,8 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 			t.Errorf("%d forms are being read, want %d", n, slots)
 		}
 
-		client, _ := l.dial()
+		// Another client is served at once. In synctest, time passes only while everybody waits.
+		client, _ := listener.dial()
 		form := "--b\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\nk\r\n--b\r\nContent-Disposition: " +
 			"form-data; name=\"file\"\r\n\r\ncontent\r\n--b--\r\n"
 		for range 3 {
@@ -113,21 +121,24 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 	})
 }
 
-// TestStrangersTakeNoSlots sends requests whose access depends on keys or tags in the body, and
-// withholds the body. The caller has no rights whatever the body says, so the gateway must refuse
-// the request without waiting for the body. (net/http still waits for it before it sends the
-// reply.)
+// TestStrangersTakeNoSlots sends anonymous requests whose access depends on keys or tags in the
+// body, and withholds the body. The caller has no rights whatever the body says, so the gateway
+// must refuse each request at once, and not count it as running. net/http still waits for the body
+// before it sends the refusal.
 func TestStrangersTakeNoSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g, l, server := slowSite(t, 1)
+		const objectSize = 1
+		g, listener, server := slowSite(t, objectSize)
+
+		// The policy of this bucket has a condition on tags, but allows anonymous callers nothing.
 		tagged := `{"Version":"2012-10-17","Statement":[
 			{"Effect":"Deny","Principal":"*","Action":"s3:PutObjectTagging","Resource":"*","Condition":{"StringEquals":{"s3:RequestObjectTag/a":"b"}}},
 			{"Effect":"Allow","Principal":{"CanonicalUser":"0000000000000001"},"Action":"s3:*","Resource":"*"}]}`
 		g.topology.(*fakeCluster).buckets["tagged"] = cluster.Bucket{Name: "tagged", ID: 8, Owner: 1, Epoch: 1,
 			Attrs: []cluster.Attribute{{ID: cluster.AttrPolicy, Value: []byte(tagged)}}}
 		for _, line := range []string{"POST /box?delete", "POST /tagged?delete", "PUT /tagged/key?tagging"} {
-			conn, _ := l.dial()
+			conn, _ := listener.dial()
 			if _, err := io.WriteString(conn, line+" HTTP/1.1\r\nHost: h\r\nContent-Length: 1000\r\n\r\n"); err != nil {
 				t.Fatal(err)
 			}
@@ -135,6 +146,7 @@ func TestStrangersTakeNoSlots(t *testing.T) {
 			if n := g.admission.inFlight.Load(); n != 0 {
 				t.Errorf("%s takes a slot while its body does not come", line)
 			}
+			// Send the body, so that net/http sends the refusal.
 			if status := askOver(t, conn, strings.Repeat("x", 1000)); status != 403 {
 				t.Errorf("%s got %d", line, status)
 			}
@@ -159,8 +171,8 @@ func TestFormsAreBounded(t *testing.T) {
 		"value":    part + "\r\n" + strings.Repeat("x", 1<<20),
 		"fields":   strings.Repeat(part+"\r\nx\r\n", 1<<14),
 	} {
-		read := &countedBody{Reader: strings.NewReader(body)}
-		r, err := http.NewRequest(http.MethodPost, "/box", read)
+		counted := &countedBody{Reader: strings.NewReader(body)}
+		r, err := http.NewRequest(http.MethodPost, "/box", counted)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -168,8 +180,9 @@ func TestFormsAreBounded(t *testing.T) {
 		r.Header.Set("Content-Type", "multipart/form-data; boundary=b")
 		w := new(statusRecorder)
 		s.gateway.ServeHTTP(w, r)
-		if w.status != 400 || read.n > 25<<10 {
-			t.Errorf("%s: got %d after %d bytes", name, w.status, read.n)
+		const maxRead = 25 << 10
+		if w.status != 400 || counted.n > maxRead {
+			t.Errorf("%s: got %d after %d bytes", name, w.status, counted.n)
 		}
 	}
 }

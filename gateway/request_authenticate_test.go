@@ -19,6 +19,7 @@ import (
 func TestAuthenticate(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
+	// Set the clock to the date of the requests below, a few minutes before their URLs expire.
 	g.clock = func() time.Time { return time.Unix(1175139000, 0) }
 	sign := func(text string) string {
 		mac := hmac.New(sha1.New, []byte("alice's secret"))
@@ -27,8 +28,9 @@ func TestAuthenticate(t *testing.T) {
 	}
 	const date = "Thu, 29 Mar 2007 03:30:00 +0000"
 	header := "AWS " + alice + ":" + sign("GET\n\n\n"+date+"\n/box/key")
-	// presigned returns the query of a signed URL. lines are the x-amz- headers that the signature
-	// covers, and params are the parameters to append to the query.
+
+	// presigned returns the query of a presigned URL. lines has the x-amz- headers that the
+	// signature covers, each with a line feed. params is appended to the query.
 	presigned := func(lines, params string) string {
 		return "AWSAccessKeyId=" + alice + "&Expires=1175139620&Signature=" +
 			url.QueryEscape(sign("GET\n\n\n1175139620\n"+lines+"/box/key")) + params
@@ -41,10 +43,10 @@ func TestAuthenticate(t *testing.T) {
 		name, query   string
 		authorization []string
 		op            *operation // nil for GetObject
-		sender        *service
+		sender        *service   // set if a service of the gateway itself sends the request
 		want          error
-		who           principal
-		acl           string // the header X-Amz-Acl after the authentication
+		who           principal // the caller that the authentication must find
+		acl           string    // the header X-Amz-Acl after the authentication
 	}{
 		{name: "nothing", who: anonymous},
 		{name: "header", authorization: []string{header}, who: signed},
@@ -52,8 +54,9 @@ func TestAuthenticate(t *testing.T) {
 		{name: "another signature", query: presigned("x", ""), want: s3.ErrSignatureDoesNotMatch},
 		{name: "URL with an ACL", query: presigned("x-amz-acl:private\n", "&x-amz-acl=private"), who: signed,
 			acl: "private"},
+		// The signature does not cover the parameter, so it must not become a header.
 		{name: "header, and an ACL in the query", query: "x-amz-acl=private", authorization: []string{header},
-			who: signed}, // The signature does not cover the parameter, so it must not become a header.
+			who: signed},
 		{name: "management", query: presigned("x-amz-acl:private\n", "&x-amz-acl=private"), op: management,
 			who: signed},
 		{name: "another scheme", authorization: []string{"Bearer x"}, want: s3.ErrInvalidArgument},
@@ -74,7 +77,7 @@ func TestAuthenticate(t *testing.T) {
 		if c.op == nil {
 			c.op = get
 		}
-		op := c.op
+		opBefore := c.op // Authentication must not change the operation.
 		var err error
 		c.query, err = parseQuery(tc.query)
 		if err != nil {
@@ -83,7 +86,7 @@ func TestAuthenticate(t *testing.T) {
 		if err := c.authenticate(); !errors.Is(err, tc.want) || c.who != tc.who {
 			t.Errorf("%s: %v, and the caller is %+v", tc.name, err, c.who)
 		}
-		if got := c.header("X-Amz-Acl"); got != tc.acl || c.op != op {
+		if got := c.header("X-Amz-Acl"); got != tc.acl || c.op != opBefore {
 			t.Errorf("%s: %s with the ACL %q", tc.name, c.op, got)
 		}
 	}
@@ -123,6 +126,7 @@ func TestTakeQueryHeaders(t *testing.T) {
 		if err != nil {
 			continue
 		}
+		// Ordinary parameters and those of the signature must not become headers.
 		tookOthers := c.r.Header["Prefix"] != nil || c.r.Header["X-Amz-Date"] != nil
 		if c.op.name != tc.op || c.header("X-Amz-Acl") != tc.acl || tookOthers {
 			t.Errorf("%s: %s with the headers %v", tc.name, c.op, c.r.Header)
@@ -134,14 +138,14 @@ func TestTakeQueryHeaders(t *testing.T) {
 // request only if it is among the signed headers.
 func TestPayloadHeaderOfURL(t *testing.T) {
 	t.Parallel()
-	for list, want := range map[string]string{"host": "", "host;x-amz-content-sha256": s3.UnsignedPayload} {
+	for signedHeaders, want := range map[string]string{"host": "", "host;x-amz-content-sha256": s3.UnsignedPayload} {
 		c := &call{r: httptest.NewRequest("PUT", "/box/key", nil), op: operationNamed(t, "PutObject"),
-			sig: &s3.Signature{Version: 4, Presigned: true}, query: query{{"X-Amz-SignedHeaders", list}}}
+			sig: &s3.Signature{Version: 4, Presigned: true}, query: query{{"X-Amz-SignedHeaders", signedHeaders}}}
 		c.bucket = "box"
 		c.key = "key"
 		c.r.Header.Set("X-Amz-Content-Sha256", s3.UnsignedPayload)
 		if err := c.takeQueryHeaders(); err != nil || c.header("X-Amz-Content-Sha256") != want {
-			t.Errorf("%s: %v, and the headers are %v", list, err, c.r.Header)
+			t.Errorf("%s: %v, and the headers are %v", signedHeaders, err, c.r.Header)
 		}
 	}
 }

@@ -13,6 +13,8 @@ func TestNoSigV2(t *testing.T) {
 		"\r\n--b\r\nContent-Disposition: form-data; name=\"policy\"\r\n\r\ne30=\r\n--b\r\nContent-Disposition: " +
 		"form-data; name=\"signature\"\r\n\r\nAAAA\r\n" +
 		"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\nbody\r\n--b--\r\n"
+		// These requests have made-up signatures of version 2. The key nobody keeps s.do from
+		// adding one of version 4.
 	asks := []ask{
 		{
 			method: "GET", target: "/box/key", key: nobody,
@@ -28,7 +30,8 @@ func TestNoSigV2(t *testing.T) {
 		},
 	}
 
-	// While version 2 is on, these requests fail too, but not because of their version.
+	// While version 2 is on, the requests fail because their signatures are not valid, and not with
+	// InvalidRequest.
 	for _, a := range asks {
 		got := s.do(a)
 		isRefused := got.status == 403 || got.status == 400

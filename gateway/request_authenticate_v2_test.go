@@ -21,7 +21,8 @@ func TestVersion2SignsSubresources(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1175139000, 0)
 	lookup := fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}.Lookup
-	// verify signs a URL for the target, appends query to it, and verifies the signature.
+	// verify makes a presigned URL for target, appends query without signing it, and verifies the
+	// signature.
 	verify := func(method, target, query string) error {
 		mac := hmac.New(sha1.New, []byte("alice's secret"))
 		mac.Write([]byte(method + "\n\n\n1175139620\n" + target))
@@ -30,7 +31,8 @@ func TestVersion2SignsSubresources(t *testing.T) {
 			target+"?AWSAccessKeyId="+alice+"&Expires=1175139620&Signature="+url.QueryEscape(
 				base64.StdEncoding.EncodeToString(mac.Sum(nil)))+query,
 			http.NoBody)
-		_, err := sigv2.Verify(r, now, "", lookup)
+		const pathStyle = "" // No bucket is in the host name.
+		_, err := sigv2.Verify(r, now, pathStyle, lookup)
 		return err
 	}
 	for i := range operations {
@@ -47,6 +49,9 @@ func TestVersion2SignsSubresources(t *testing.T) {
 			t.Errorf("%s %s becomes %s when somebody adds %s: add it to gateway/sigv2", method, path, op, subresource)
 		}
 	}
+
+	// The signature must also cover the parameters that override headers of the reply, and those
+	// that select a version or a part.
 	for _, o := range overrides {
 		if verify("GET", "/box/key", "&"+o.param+"=x") == nil {
 			t.Errorf("%s can be added", o.param)

@@ -14,9 +14,9 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// keyInputs has the condition keys that only some actions have, each with the header or query
-// parameter that gives it a value. The entry is "" for a key that gets its value from the object,
-// the operation or the request's body.
+// keyInputs maps each condition key that only some actions have to the header or query parameter
+// that gives the key a value. It maps to "" if the value comes from the object, the operation or
+// the request's body.
 var keyInputs = map[string]string{
 	"s3:prefix":    "?prefix=a",
 	"s3:delimiter": "?delimiter=-",
@@ -72,8 +72,10 @@ var documents = map[string]string{
 func keysOfOperation(name string) string {
 	const (
 		grants = "s3:x-amz-acl s3:x-amz-grant-* "
-		oldTag = "s3:ExistingObjectTag/a s3:versionid "
-		part   = grants + "s3:x-amz-storage-class s3:x-amz-copy-source s3:x-amz-metadata-directive s3:if-* " +
+		// existingObject has the keys that describe a stored object.
+		existingObject = "s3:ExistingObjectTag/a s3:versionid "
+		// anyUpload has the keys that all requests for uploading an object or a part have.
+		anyUpload = grants + "s3:x-amz-storage-class s3:x-amz-copy-source s3:x-amz-metadata-directive s3:if-* " +
 			"s3:x-amz-website-redirect-location s3:RequestObjectTag* s3:object-lock-* s3:ObjectCreationOperation "
 	)
 	switch name {
@@ -92,11 +94,11 @@ func keysOfOperation(name string) string {
 	case "UntagResource":
 		return "aws:TagKeys"
 	case "GetObject", "HeadObject", "GetObjectAcl", "GetObjectAttributes", "GetObjectTagging", "DeleteObjectTagging":
-		return oldTag
+		return existingObject
 	case "PutObjectAcl":
-		return oldTag + grants + "s3:x-amz-storage-class"
+		return existingObject + grants + "s3:x-amz-storage-class"
 	case "PutObjectTagging":
-		return oldTag + "s3:RequestObjectTag*"
+		return existingObject + "s3:RequestObjectTag*"
 	case "PutObjectRetention":
 		return keyLockMode + " " + keyLockUntil + " " + keyLockDays
 	case "PutObjectLegalHold":
@@ -108,11 +110,11 @@ func keysOfOperation(name string) string {
 	case "DeleteObjects":
 		return "s3:if-match"
 	case "PutObject", "PostObject", "CopyObject", "CreateMultipartUpload":
-		return part + keyEncryption + "*"
+		return anyUpload + keyEncryption + "*"
 	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
 		// These requests cannot set the encryption method or the KMS key, which were fixed when the
 		// upload began.
-		return part + keyCustomer
+		return anyUpload + keyCustomer
 	}
 	return ""
 }
@@ -158,16 +160,19 @@ func TestKeysOfOperations(t *testing.T) {
 	}
 }
 
-// hasKey reports whether a request for an operation has a value for a condition key, if it is sent
-// with the header or parameter input. To find out, hasKey gives alice a Deny that applies only if
-// the key has a value.
+// hasKey reports whether the condition key has a value in a request for op. input is a header or
+// query parameter to send with the request. To find out, hasKey gives alice a Deny that applies
+// only if the key has a value, and sees whether her request is refused.
 func (s *site) hasKey(op *operation, key, input string) bool {
 	const all = `{"Effect":"Allow","Action":"*","Resource":"*"}`
+	// Store the object anew, with a tag, because an earlier request may have changed or deleted it.
 	s.setIdentity(alice, all)
 	s.want(200, "", ask{method: "PUT", target: "/box/key", header: []string{"X-Amz-Tagging: a=b"}})
-	// Append a wildcard to the action. A statement that names s3:ListBucketMultipartUploads exactly
-	// would see s3:prefix, which that action lacks otherwise: see policy.UploadsPrefix.
+
+	// Append a wildcard to the action. Without one, a statement for s3:ListBucketMultipartUploads
+	// would see s3:prefix as a special case: see policy.UploadsPrefix.
 	actions := op.needs.Name + "*"
+	// A request for a version needs another action, such as s3:GetObjectVersion.
 	if key == "s3:versionid" && op.needs.VersionName != "" {
 		actions = op.needs.VersionName
 	}
@@ -177,7 +182,7 @@ func (s *site) hasKey(op *operation, key, input string) bool {
 		input = "" // DeleteObjects would refuse If-Match before it reads the ETags in its body.
 	}
 	got := s.do(askFor(op, input))
-	// DeleteObjects reports the refusal of a key in its body, with the status 200.
+	// DeleteObjects answers with the status 200, and reports a refused object in the reply's body.
 	return got.status == 403 || strings.Contains(got.body, "AccessDenied")
 }
 
@@ -189,9 +194,11 @@ func askFor(op *operation, input string) ask {
 	a := ask{method: method, target: target, header: []string{accountHeader}, body: documents[op.name]}
 
 	// op.given names the header or parameter that selects the operation. Give it a value. The value
-	// for events is wrong on purpose, so that no endless watch begins.
+	// for events is wrong on purpose, so that the gateway does not stream events for ever.
 	given := strings.NewReplacer("X-Amz-Copy-Source", keyInputs["s3:x-amz-copy-source"], "list-type", "list-type=2",
 		eventsParam, eventsParam+"=wrong").Replace(op.given)
+
+	// Add the selector and the input to the request, but only once if they are equal.
 	for _, more := range slices.Compact([]string{given, input}) {
 		switch {
 		case more == "":
@@ -206,14 +213,17 @@ func askFor(op *operation, input string) ask {
 	if op.auth == signedForm {
 		return asForm(a)
 	}
+
+	// Some operations require a checksum of their body.
 	sum := sha256.Sum256([]byte(a.body))
 	a.header = append(a.header, "X-Amz-Checksum-Sha256: "+base64.StdEncoding.EncodeToString(sum[:]))
 	return a
 }
 
-// asForm turns a request of askFor into a form that alice has signed with version 2. All headers
-// but the first, which is the account header, become fields.
+// asForm turns a request from askFor into a POST form that alice has signed with signature
+// version 2. All headers become fields of the form, except the first, which is X-Amz-Account-Id.
 func asForm(a ask) ask {
+	// Each field also needs a condition in the form's policy, which rules collects.
 	fields := formField("key", "key")
 	rules := `{"bucket":"box"},{"key":"key"}`
 	for _, h := range a.header[1:] {
@@ -225,13 +235,15 @@ func asForm(a ask) ask {
 		fields += formField(name, value)
 		rules += fmt.Sprintf(",{%q:%q}", name, value)
 	}
+
+	// The signature of a form covers only its encoded policy.
 	rules = `{"expiration":"2099-01-01T00:00:00Z","conditions":[` + rules + "]}"
 	rules = base64.StdEncoding.EncodeToString([]byte(rules))
 	mac := hmac.New(sha1.New, []byte("alice's secret"))
 	mac.Write([]byte(rules))
 	a.body = fields + formField("AWSAccessKeyId", alice) + formField("policy", rules) +
 		formField("signature", base64.StdEncoding.EncodeToString(mac.Sum(nil))) + formField("file", "x") + "--b--\r\n"
-	a.key = nobody
+	a.key = nobody // Keep s.do from signing the request a second time.
 	a.header = append(a.header, "Content-Type: multipart/form-data; boundary=b")
 	return a
 }
@@ -247,6 +259,8 @@ func TestPrefixOfUploads(t *testing.T) {
 	s.want(200, "", ask{method: "GET", target: "/box?uploads&prefix=al/x"})
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box?uploads&prefix=bo/"})
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box?uploads"})
+
+	// For this operation, only a statement that names the action without a wildcard sees s3:prefix.
 	s.setIdentity(alice, `{"Effect":"Allow","Action":"s3:*`+inFolder)
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box?uploads&prefix=al/x"})
 }
@@ -260,6 +274,8 @@ func TestTagInTwoSpellings(t *testing.T) {
 		return fmt.Sprintf(`{"Effect":%q,"Action":"s3:*","Resource":"*","Condition":{%q:{%q:%q}}}`,
 			effect, operator, key, value)
 	}
+
+	// In the statements, KEY stands for the name of the condition key.
 	for _, tc := range []struct {
 		statements, tags string
 		want             int
@@ -278,6 +294,8 @@ func TestTagInTwoSpellings(t *testing.T) {
 		put := ask{method: "PUT", target: "/box/key", header: []string{"X-Amz-Tagging: " + tc.tags}}
 		s.want(200, "", ask{method: "PUT", target: "/box"})
 		s.want(200, "", put)
+
+		// Try the condition on the tags of an upload, and on the tags of the stored object.
 		for key, a := range map[string]ask{"s3:RequestObjectTag": put,
 			"s3:ExistingObjectTag": {method: "GET", target: "/box/key"}} {
 			s.setIdentity(alice, strings.ReplaceAll(tc.statements, "KEY", key))
@@ -294,6 +312,8 @@ func TestTagsOfCopy(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
+
+	// Store the objects "yes" and "no". Each has its name as the value of the tag "public".
 	for _, public := range []string{"yes", "no"} {
 		s.want(200, "",
 			ask{method: "PUT", target: "/box/" + public, header: []string{"X-Amz-Tagging: public=" + public}})

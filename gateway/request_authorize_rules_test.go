@@ -50,7 +50,7 @@ func callFor(t *testing.T, g *Gateway, operation string, who principal, headers 
 	return c
 }
 
-// policyOf returns the policy of the bucket box with the given statements.
+// policyOf returns the bucket attribute that stores a policy with the given statements.
 func policyOf(statements string) cluster.Attribute {
 	return cluster.Attribute{ID: cluster.AttrPolicy, Value: []byte(`{"Statement":[` + statements + `]}`)}
 }
@@ -65,15 +65,21 @@ func identityOf(t *testing.T, statements string) *policy.Identity {
 	return (*policy.Identity)(nil).With(policy.Layer{Policies: []policy.Named{{Policy: p}}})
 }
 
-// TestAuthorize has a case for each rule that call.authorize applies beyond the decision of package
-// access.
+// TestAuthorize has a case for each rule that call.authorize adds to the decision of package
+// access, such as the expected owner and "requester pays".
 func TestAuthorize(t *testing.T) {
 	t.Parallel()
 	const owner, friend = 1, 2
 	s := newSite(t, 1)
-	// Seal the bucket, so that each lookup of an object for a condition fails with NoBucket.
-	s.cluster.sealed[7] = true
+	// Make the fake cluster treat the bucket as deleted, so that each lookup of an object for a
+	// condition fails with NoBucket.
+	const bucketID = 7 // the id that callFor gives to the bucket
+	s.cluster.sealed[bucketID] = true
 	g := s.gateway
+
+	// statement returns a statement that allows the actions to everybody. condition is "" or the
+	// JSON of a condition, with a leading comma. allow makes a bucket policy of such a statement,
+	// and identity makes a user's policy of it.
 	const everybody = `"Principal":"*",`
 	statement := func(action, condition string) string {
 		return `{"Effect":"Allow",` + everybody + `"Action":[` + action +
@@ -84,7 +90,7 @@ func TestAuthorize(t *testing.T) {
 		return identityOf(t, strings.Replace(statement(action, condition), everybody, "", 1))
 	}
 	all := allow(`"s3:*"`, "")
-	// The requests of httptest come from 192.0.2.1, so they meet this condition.
+	// "Home" is the network from which the requests of httptest come, so they meet this condition.
 	const home = `,"Condition":{"IpAddress":{"aws:SourceIp":"192.0.2.0/24"}}`
 	fromHome := allow(`"s3:*"`, home)
 	denied := func(condition string) string {
@@ -102,10 +108,10 @@ func TestAuthorize(t *testing.T) {
 		who             principal
 		attrs           []cluster.Attribute
 		headers         string // in the form "name: value; ..."
-		work            int64  // the cost of the policies that the request has evaluated before
+		work            int64  // what the request has already spent on evaluating policies
 		noCORS          bool   // turns off the default CORS rule of buckets
 		charged         bool   // the reply says that the requester pays
-		asks            bool   // the decision is left open until the object has been read
+		asks            bool   // the decision must be left open until the object has been read
 		want            error
 	}{
 		{name: "owner", operation: "GetObject", who: principal{user: owner}, asks: true},
@@ -237,25 +243,29 @@ func TestAuthorize(t *testing.T) {
 		if asks := c.rights.decision.Effect == access.AskObject; asks != tc.asks {
 			t.Errorf("%s: the object must decide: %v", tc.name, asks)
 		}
+		// A charged request gets the header x-amz-request-charged with the value "requester".
 		if charged := slices.Contains(c.headers.values, "requester"); charged != tc.charged {
 			t.Errorf("%s: the requester pays: %v", tc.name, charged)
 		}
 	}
 }
 
-// TestAuthorizeKey checks the decision about each key of a DeleteObjects. Conditions on headers
-// must be evaluated once for the request, and not again for each of up to a thousand keys.
+// TestAuthorizeKey checks the access decision about each object of a DeleteObjects. Conditions on
+// headers must be evaluated once for the request, and not again for each of up to a thousand
+// objects.
 func TestAuthorizeKey(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
 	allow := func(action, condition string) string {
 		return `{"Effect":"Allow","Action":"` + action + `","Resource":"*","Condition":{` + condition + `}}`
 	}
+	// toAll makes a bucket policy that applies a statement to everybody.
 	toAll := func(statement string) cluster.Attribute {
 		return policyOf(strings.Replace(statement, "{", `{"Principal":"*",`, 1))
 	}
 	good := allow("s3:*", `"StringEquals":{"aws:UserAgent":"good"}`)
 	friend := principal{user: 2, name: "friend@example.com"}
+	// with gives a caller a policy of their own.
 	with := func(who principal, statement string) principal {
 		who.identity = identityOf(t, statement)
 		return who
@@ -264,7 +274,7 @@ func TestAuthorizeKey(t *testing.T) {
 		name, agent, version string
 		who                  principal
 		policy               cluster.Attribute
-		work                 int64
+		work                 int64 // what the request has already spent on evaluating policies
 		want                 error
 	}{
 		{name: "good agent", agent: "good", who: friend, policy: toAll(good)},
@@ -300,17 +310,19 @@ func TestAuthorizeSource(t *testing.T) {
 	g := newSite(t, 1).gateway
 	public := policyOf(`{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::box/public/*"}`)
+	// The requests of httptest come from this network.
 	fromHome := policyOf(`{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"*",` +
 		`"Condition":{"IpAddress":{"aws:SourceIp":"192.0.2.0/24"}}}`)
 	noACLs := cluster.Attribute{ID: cluster.AttrOwnership, Value: access.BucketOwnerEnforced.Encode()}
 	pays := cluster.Attribute{ID: cluster.AttrPayer, Value: access.EncodeRequesterPays()}
 	cors := cluster.Attribute{ID: cluster.AttrCORS, Value: []byte{1}}
+	const noVersion, noHeaders = "", ""
 	friend := principal{user: 2}
 	for _, tc := range []struct {
 		name, key, headers string
 		who                principal
 		attrs              []cluster.Attribute
-		work               int64
+		work               int64 // what the request has already spent on evaluating policies
 		want               error
 	}{
 		{name: "allowed", key: "public/a", who: friend},
@@ -334,17 +346,20 @@ func TestAuthorizeSource(t *testing.T) {
 		attrs := append([]cluster.Attribute{public, noACLs}, tc.attrs...)
 		c := callFor(t, g, "CopyObject", tc.who, tc.headers, attrs...)
 		c.rights.policyWork.Store(tc.work)
-		if err := c.authorizeSource(&copySource{bucket: "box", key: tc.key}, ""); !errors.Is(err, tc.want) {
+		if err := c.authorizeSource(&copySource{bucket: "box", key: tc.key}, noVersion); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
 	}
-	c := callFor(t, g, "CopyObject", friend, "")
-	if err := c.authorizeSource(&copySource{bucket: "nowhere", key: "a"}, ""); !errors.Is(err, s3.ErrNoSuchBucket) {
+
+	c := callFor(t, g, "CopyObject", friend, noHeaders)
+	inMissingBucket := &copySource{bucket: "nowhere", key: "a"}
+	if err := c.authorizeSource(inMissingBucket, noVersion); !errors.Is(err, s3.ErrNoSuchBucket) {
 		t.Errorf("a bucket that does not exist: %v", err)
 	}
 }
 
-// TestAuthorizeTagCopy: a copy takes the tags of its source if the caller may read and write tags.
+// TestAuthorizeTagCopy checks that a copy may take the tags of its source only if the caller may
+// read tags, write objects and write tags.
 func TestAuthorizeTagCopy(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
@@ -355,24 +370,28 @@ func TestAuthorizeTagCopy(t *testing.T) {
 		`"s3:PutObject","s3:PutObjectTagging"`:                       s3.ErrAccessDenied,
 	} {
 		policy := policyOf(`{"Effect":"Allow","Principal":"*","Resource":"*","Action":[` + actions + `]}`)
-		c := callFor(t, g, "CopyObject", principal{user: 2}, "", policy)
-		if err := c.authorize(); (err == nil) != strings.Contains(actions, `"s3:PutObject"`) {
+		const noHeaders = ""
+		c := callFor(t, g, "CopyObject", principal{user: 2}, noHeaders, policy)
+		mayWrite := strings.Contains(actions, `"s3:PutObject"`)
+		if err := c.authorize(); (err == nil) != mayWrite {
 			t.Errorf("%s: the copy itself: %v", actions, err)
 		}
 		if err := c.authorizeTagCopy(&copySource{target: c.target()}, nil); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", actions, err, want)
 		}
-		if ok, err := c.allows(readTags); err != nil || ok != strings.Contains(actions, "Get") {
+		mayReadTags := strings.Contains(actions, "Get")
+		if ok, err := c.allows(readTags); err != nil || ok != mayReadTags {
 			t.Errorf("%s: the caller may read tags: %v, %v", actions, ok, err)
 		}
 	}
 }
 
-// TestTagsInBody: conditions on the tags of a request also hold for the tags in the body of
-// PutObjectTagging.
+// TestTagsInBody checks that a policy's conditions on the tags of a request also apply to the tags
+// in the body of PutObjectTagging.
 func TestTagsInBody(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
+	// onlyRed is a statement without its opening brace, so that a Principal can be put in front.
 	const onlyRed = `"Effect":"Allow","Action":"s3:*","Resource":"*",` +
 		`"Condition":{"StringEquals":{"s3:RequestObjectTag/team":"red"}}}`
 	allowRed := policyOf(`{"Principal":"*",` + onlyRed)
@@ -403,7 +422,8 @@ func TestTagsInBody(t *testing.T) {
 		{"IAM user blue", "PutObjectTagging", tag("blue"), iamUser, nil, s3.ErrAccessDenied},
 		{"operation without tags", "GetBucketTagging", "", owner, []cluster.Attribute{allowRed}, nil},
 	} {
-		c := callFor(t, g, tc.operation, tc.who, "", tc.attrs...)
+		const noHeaders = ""
+		c := callFor(t, g, tc.operation, tc.who, noHeaders, tc.attrs...)
 		c.r.Body = io.NopCloser(strings.NewReader(tc.body))
 		c.r.ContentLength = int64(len(tc.body))
 		if err := c.authorize(); !errors.Is(err, tc.want) {
@@ -421,19 +441,22 @@ func TestEnterBucket(t *testing.T) {
 	s.cluster.buckets["box"] = cluster.Bucket{Name: "box", ID: 7, Owner: 1, Epoch: 2}
 	for _, tc := range []struct {
 		operation string
-		length    int64
+		length    int64 // the Content-Length; -1 if it is unknown
 		cached    bool
 	}{
 		{"GetObject", 0, true}, {"PutBucketAcl", 0, false}, {"PutObject", 0, true},
 		{"PutObject", content.SmallBytes, true},
 		{"PutObject", content.SmallBytes + 1, false}, {"PutObject", -1, false},
 	} {
-		c := callFor(t, s.gateway, tc.operation, principal{user: 1}, "")
+		const noHeaders = ""
+		c := callFor(t, s.gateway, tc.operation, principal{user: 1}, noHeaders)
 		c.r.ContentLength = tc.length
+
+		// Cache the record from callFor, which has epoch 1. The name server's record has epoch 2.
 		s.gateway.buckets.forget("box")
 		s.gateway.buckets.put(c.bkt, s.gateway.clock())
 		err := c.enterBucket(t.Context())
-		usedCache := c.bkt.Epoch == 1 // The name server's record has epoch 2.
+		usedCache := c.bkt.Epoch == 1
 		if err != nil || usedCache != tc.cached || c.fresh == tc.cached {
 			t.Errorf("%s of %d bytes: fresh %v, epoch %d, %v", tc.operation, tc.length, c.fresh, c.bkt.Epoch, err)
 		}
@@ -445,22 +468,24 @@ func TestEnterBucket(t *testing.T) {
 func TestEnterAccount(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
-	lists := principal{user: 1, identity: identityOf(t,
+	mayOnlyList := principal{user: 1, identity: identityOf(t,
 		`{"Effect":"Allow","Action":"s3:ListAllMyBuckets","Resource":"*"}`)}
 	for _, tc := range []struct {
 		operation string
 		who       principal
 		want      error
 	}{
-		{"ListBuckets", principal{user: 1}, nil}, {"ListBuckets", lists, nil},
-		{"CreateBucket", lists, s3.ErrAccessDenied},
+		{"ListBuckets", principal{user: 1}, nil}, {"ListBuckets", mayOnlyList, nil},
+		{"CreateBucket", mayOnlyList, s3.ErrAccessDenied},
 		{"ListBuckets", principal{anonymous: true}, s3.ErrAccessDenied},
-		{"SecurityToken", principal{anonymous: true}, nil}, {"SecurityToken", lists, nil},
+		{"SecurityToken", principal{anonymous: true}, nil}, {"SecurityToken", mayOnlyList, nil},
 	} {
-		c := callFor(t, g, tc.operation, tc.who, "")
+		const noHeaders = ""
+		c := callFor(t, g, tc.operation, tc.who, noHeaders)
 		if c.op.auth == signedSTS {
 			c.sts = &controlplane.Form{}
 		}
+		// enterBucket also authorises the operations that have no bucket.
 		if err := c.enterBucket(t.Context()); !errors.Is(err, tc.want) {
 			t.Errorf("%s by %+v: got %v, want %v", tc.operation, tc.who, err, tc.want)
 		}
@@ -486,6 +511,9 @@ func TestLateDecisions(t *testing.T) {
 	g := newSite(t, 1).gateway
 	const owner, friend = 1, 2
 	unavailable := fault.New(fault.Unavailable, "away")
+
+	// These functions finish a decision: for an object of the owner, for an upload that the name
+	// server u returns, and for an object whose lookup has failed with err.
 	object := func(c *call) error { return c.checkEntry(&cluster.Entry{Owner: owner}) }
 	upload := func(u uploadOf) func(c *call) error {
 		return func(c *call) error { return c.checkUpload(t.Context(), u, cluster.UploadID{}) }
@@ -496,7 +524,7 @@ func TestLateDecisions(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		user   cluster.UserID
-		effect access.Effect
+		effect access.Effect // the decision before the object or upload was read
 		check  func(c *call) error
 		want   error
 	}{
@@ -510,9 +538,11 @@ func TestLateDecisions(t *testing.T) {
 		{"missing object", owner, access.Allowed, missing(s3.ErrNoSuchKey), s3.ErrSlowDown},
 		{"hidden object", friend, access.Allowed, missing(s3.ErrNoSuchKey), errHidden},
 	} {
-		c := callFor(t, g, "GetObject", principal{user: tc.user}, "")
+		const noHeaders = ""
+		c := callFor(t, g, "GetObject", principal{user: tc.user}, noHeaders)
 		c.settings = &defaultSettings
 		c.rights.decision.Effect = tc.effect
+		// A request asks the bucket's rate limit only once. Preset the answer.
 		c.limits.bucketOnce.Do(func() { c.limits.bucketErr = s3.ErrSlowDown })
 		if err := tc.check(c); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
@@ -525,13 +555,17 @@ func TestLateDecisions(t *testing.T) {
 func TestHideMissing(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
+	const owner, stranger = 1, 2
+	const noHeaders = ""
 	for _, missing := range []error{s3.ErrNoSuchKey, s3.ErrNoSuchVersion, s3.ErrMethodNotAllowed, s3.ErrInternalError} {
-		for user, want := range map[cluster.UserID]error{1: missing, 2: errHidden} {
+		for user, want := range map[cluster.UserID]error{owner: missing, stranger: errHidden} {
+			// InternalError says nothing about the object, so everybody gets it unchanged.
 			if errors.Is(missing, s3.ErrInternalError) {
 				want = missing
 			}
-			c := callFor(t, g, "GetObject", principal{user: user}, "")
+			c := callFor(t, g, "GetObject", principal{user: user}, noHeaders)
 			c.settings = &defaultSettings
+			// This header would reveal a delete marker, so it must be hidden along with the error.
 			c.errorHeader("x-amz-delete-marker", "true")
 			target := c.target()
 			err := c.hideMissing(&target, missing)
@@ -543,9 +577,10 @@ func TestHideMissing(t *testing.T) {
 		}
 	}
 
-	// If the gateway cannot decide whether the user may list, it must not reveal NoSuchKey either.
-	c := callFor(t, g, "GetObject", principal{user: 1, identity: identityOf(t,
-		`{"Effect":"Allow","Action":"*","Resource":"*"}`)}, "")
+	// Use up the work that policies may cost, so that the gateway cannot decide whether the user
+	// may list. It must not reveal NoSuchKey then either.
+	c := callFor(t, g, "GetObject", principal{user: owner, identity: identityOf(t,
+		`{"Effect":"Allow","Action":"*","Resource":"*"}`)}, noHeaders)
 	c.settings = &defaultSettings
 	c.rights.policyWork.Store(maxPolicyWork + 1)
 	if err := c.hideOwnMissing(s3.ErrNoSuchKey); !errors.Is(err, s3.ErrSlowDown) {
@@ -557,12 +592,13 @@ func TestHideMissing(t *testing.T) {
 // part table was made, but never later than the version's own time.
 func TestBegunAt(t *testing.T) {
 	t.Parallel()
+	// An object id begins with its time of creation, in six bytes of milliseconds since 1970.
 	made := func(ms byte) cluster.ObjectID { return cluster.ObjectID{5: ms} }
 	stored := func(ms byte) cluster.Link { return cluster.Link{Server: 1, Object: made(ms)} }
 	for _, tc := range []struct {
 		name  string
 		entry cluster.Entry
-		want  int64
+		want  int64 // in milliseconds since 1970
 	}{
 		{"no content", cluster.Entry{}, 20},
 		{"content", cluster.Entry{Content: stored(10)}, 10},

@@ -18,8 +18,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestEveryOperationIsGuarded: every operation on a bucket or object has an action that policies
-// know, and every action of policies belongs to an operation.
+// TestEveryOperationIsGuarded checks that every implemented operation needs an action that policies
+// can name, unless it belongs to STS or is open to all. In turn, some operation must need each of
+// these actions.
 func TestEveryOperationIsGuarded(t *testing.T) {
 	t.Parallel()
 	needed := map[string]bool{
@@ -64,13 +65,18 @@ func meetsCondition(t *testing.T, c *call, operator, key, value string) bool {
 		t.Fatal(err)
 	}
 	target := c.target()
-	f := c.conditionsOf(&target, writeObject)
-	// Not every action has every key. Go through the operations until one has this key.
-	for i := 0; !policy.ActionHasKey(f.action, strings.ToLower(key)); i++ {
-		f.action = cmp.Or(operations[i].needs.VersionName, operations[i].needs.Name)
-		c.op = &operation{class: classList, needs: only(f.action)}
+	conds := c.conditionsOf(&target, writeObject)
+
+	// Not every action has every key. Pretend that the request has another action, until one has
+	// this key.
+	for i := 0; !policy.ActionHasKey(conds.action, strings.ToLower(key)); i++ {
+		conds.action = cmp.Or(operations[i].needs.VersionName, operations[i].needs.Name)
+		c.op = &operation{class: classList, needs: only(conds.action)}
 	}
-	return p.Decide(&policy.Request{Action: "s3:GetObject", Resource: "box/key", Condition: f.values}) == policy.Allow
+
+	// The policy allows every action, so only its condition decides.
+	request := &policy.Request{Action: "s3:GetObject", Resource: "box/key", Condition: conds.values}
+	return p.Decide(request) == policy.Allow
 }
 
 // TestConditionKeys tests each condition key with a value that matches, with one that does not, and
@@ -80,6 +86,9 @@ func TestConditionKeys(t *testing.T) {
 	now := time.Date(2026, 5, 6, 7, 8, 9, 0, time.UTC)
 	s := newSite(t, 1)
 	s.gateway.clock = func() time.Time { return now }
+
+	// A build changes an anonymous GET of box/key into the request of a case. query makes it a
+	// request for the bucket, whereas versionQuery keeps the object's key.
 	type build func(c *call)
 	header := func(name, value string) build { return func(c *call) { c.r.Header.Set(name, value) } }
 	query := func(raw string) build {
@@ -102,7 +111,7 @@ func TestConditionKeys(t *testing.T) {
 	nothing := func(*call) {}
 	for _, tc := range []struct {
 		key, operator, value string
-		yes, no              build // make a request meet the condition, or fail it
+		yes, no              build // yes makes a request meet the condition; no, unless nil, makes it fail
 		always               bool  // every request has this key
 	}{
 		{
@@ -298,19 +307,19 @@ func TestConditionKeys(t *testing.T) {
 	}
 }
 
-// TestConditionsOfCopySource: headers that describe the new object do not count in the decision
-// about the source of a copy.
+// TestConditionsOfCopySource checks that the headers which describe the new object of a copy do not
+// count in the access decision about its source.
 func TestConditionsOfCopySource(t *testing.T) {
 	t.Parallel()
 	c := &call{g: newSite(t, 1).gateway, r: httptest.NewRequest(http.MethodPut, "/box/key", nil)}
 	c.r.Header.Set("X-Amz-Acl", "private")
 	c.r.Header.Set("X-Amz-Tagging", "a=b")
-	f := c.conditionsOf(&target{bucket: &cluster.Bucket{}, version: "7", versioned: true, key: "k"},
+	source := c.conditionsOf(&target{bucket: &cluster.Bucket{}, version: "7", versioned: true, key: "k"},
 		readObject)
 	for key, want := range map[string][]string{
 		"s3:x-amz-acl": nil, "s3:requestobjecttag/a": nil, "s3:versionid": {"7"},
 	} {
-		if got := f.values(key); !slices.Equal(got, want) {
+		if got := source.values(key); !slices.Equal(got, want) {
 			t.Errorf("%s is %q, want %q", key, got, want)
 		}
 	}
@@ -320,15 +329,20 @@ func TestConditionsOfCopySource(t *testing.T) {
 // replace it.
 func TestDamagedACL(t *testing.T) {
 	t.Parallel()
-	e := &cluster.Entry{Owner: 7, Attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{0}}}}
-	askObject := decision{Effect: access.AskObject}
+	const owner, stranger = 7, 8
+	damaged := &cluster.Entry{Owner: owner, Attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{0}}}}
+	askObject := decision{Effect: access.AskObject} // leaves the decision to the object's ACL
 	for _, tc := range []struct {
 		user cluster.UserID
 		p    acl.Permission
 		want fault.Kind
-	}{{8, acl.Read, fault.Corrupt}, {7, acl.Read, fault.Corrupt}, {7, acl.WriteACP, fault.KindOf(nil)}} {
+	}{
+		{stranger, acl.Read, fault.Corrupt},
+		{owner, acl.Read, fault.Corrupt},
+		{owner, acl.WriteACP, fault.KindOf(nil)}, // no error
+	} {
 		c := &call{who: principal{user: tc.user}}
-		err := c.checkObject(&target{settings: &defaultSettings}, access.Action{ObjectACL: tc.p}, askObject, e)
+		err := c.checkObject(&target{settings: &defaultSettings}, access.Action{ObjectACL: tc.p}, askObject, damaged)
 		if fault.KindOf(err) != tc.want {
 			t.Errorf("user %d, permission %s: %v", tc.user, tc.p, err)
 		}
@@ -349,6 +363,7 @@ func TestSettingsCache(t *testing.T) {
 	if err != nil || first.Ownership != access.BucketOwnerPreferred {
 		t.Fatalf("got %v, %v", first, err)
 	}
+	// The same pointer shows that the settings came from the cache.
 	if again, err := s.gateway.settingsOf(b); err != nil || again != first {
 		t.Errorf("decoded again: %v", err)
 	}
@@ -360,6 +375,8 @@ func TestSettingsCache(t *testing.T) {
 	if r, err := s.gateway.settingsOf(&changed); err != nil || r.Ownership != access.BucketOwnerEnforced {
 		t.Errorf("after a change: %v, %v", r, err)
 	}
+
+	// All buckets without attributes share the default settings.
 	changed.Attrs = nil
 	if r, err := s.gateway.settingsOf(&changed); err != nil || r != &defaultSettings {
 		t.Errorf("without attributes: %v, %v", r, err)

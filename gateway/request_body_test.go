@@ -20,8 +20,9 @@ func TestBodyTakenAway(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	const query = ""
 	sign(
-		req, "/box", "", alice, cred,
+		req, "/box", query, alice, cred,
 		"<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value>b</Value></Tag></Tags></CreateBucketConfiguration>")
 	resp, err := testhttp.Transport.RoundTrip(req)
 	if err != nil {
@@ -32,6 +33,8 @@ func TestBodyTakenAway(t *testing.T) {
 		t.Errorf("status %d, want 400", resp.StatusCode)
 	}
 	s.want(404, "NoSuchBucket", ask{method: "GET", target: "/box"})
+
+	// A request without a body is refused too if it has the Content-MD5 of some other body.
 	s.want(400, "BadDigest", ask{
 		method: "PUT", target: "/box", header: []string{"Content-MD5: N7UdGUp1E+RbVvZSTy1R8g=="},
 	})
