@@ -24,8 +24,8 @@ type pausedRun struct {
 	mount   *faultfs.FS
 	clock   *fake.Clock // the clock of the leases
 	replies *history
-	steps   atomic.Int64
-	ending  atomic.Bool
+	steps   atomic.Int64 // counts the operations of all clients
+	ending  atomic.Bool  // tells the clients to stop
 	running sync.WaitGroup
 }
 
@@ -48,15 +48,18 @@ func startPausedRun(t *testing.T, seed uint64, faulty bool) *pausedRun {
 	}
 	r.replies.setUser(u)
 	c := &client{r.gateway, u}
-	if err := newWorker(c, r.replies, seed, 100).setUp(); err != nil {
+	const setUpID = 100 // differs from the ids of the workers below
+	if err := newWorker(c, r.replies, seed, setUpID).setUp(); err != nil {
 		t.Fatal(err)
 	}
+
+	// Each client works until endLoad is called, or until one of its requests fails.
 	for i := range 3 {
-		k := newWorker(c, r.replies, seed, i)
-		k.faulty = faulty
+		worker := newWorker(c, r.replies, seed, i)
+		worker.faulty = faulty
 		r.running.Go(func() {
-			for !r.ending.Load() && k.failed == 0 {
-				if err := k.step(); err != nil {
+			for !r.ending.Load() && worker.failed == 0 {
+				if err := worker.step(); err != nil {
 					t.Errorf("worker %d: %v", i, err)
 					return
 				}
@@ -84,6 +87,8 @@ func (r *pausedRun) endLoad() {
 // and delays the results of all operations on the mount until end is called.
 func (r *pausedRun) pause(d time.Duration) (end func()) {
 	thaw := make(chan struct{})
+	// The delay of 1 ns only keeps the rule from returning an error. The function Then does the
+	// blocking.
 	r.mount.Add(faultfs.Rule{Delay: 1, Then: func() { <-thaw }})
 	r.clock.Advance(d)
 	return sync.OnceFunc(func() {
@@ -113,10 +118,14 @@ var pauses = []time.Duration{pauseProfile.N, pauseProfile.Validity() - pauseProf
 func TestPauses(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
-	r := startPausedRun(t, seed, false)
+	const requestsMayFail = false
+	r := startPausedRun(t, seed, requestsMayFail)
 	var points []crashPoint
 	for i, d := range pauses {
 		end := r.pause(d)
+
+		// Every other power cut comes just after the pause, and the rest during it. It does no harm
+		// to call end twice.
 		if i%2 == 1 {
 			end()
 		}
@@ -128,6 +137,8 @@ func TestPauses(t *testing.T) {
 	if _, err := r.verify(t.Context(), r.replies); err != nil {
 		t.Errorf("after the pauses: %v", err)
 	}
+
+	// The cuts were made on clones of the files, so recover from each of them now.
 	for i, p := range points {
 		if _, err := p.recover(t.Context()); err != nil {
 			t.Errorf("power cut at the pause of %v: %v", pauses[i], err)
@@ -146,16 +157,22 @@ func TestSuccessorDuringAPause(t *testing.T) {
 			t.Parallel()
 			ctx := t.Context()
 			seed := seed + uint64(i)
-			r := startPausedRun(t, seed, true)
+			const requestsMayFail = true
+			r := startPausedRun(t, seed, requestsMayFail)
 			end := r.pause(d)
 			defer end()
-			m := machine{r.fs, memfs.New(), 1}
+
+			// The second host has the same files on the mount, but is not paused.
+			const firstBoot = 1
+			m := machine{r.fs, memfs.New(), firstBoot}
 			next, err := start(ctx, m, worldOptions{unit: pauseProfile.N, leaseClock: fake.RunningClock().Uptime(),
 				otherHost: true})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer func() { _ = next.Close() }()
+
+			// When the first host wakes up, it must notice that it has lost all its leases.
 			end()
 			r.running.Wait() // Each client stops at its first error.
 			for _, id := range r.services() {
@@ -167,9 +184,10 @@ func TestSuccessorDuringAPause(t *testing.T) {
 			if err != nil {
 				t.Fatalf("the successor: %v", err)
 			}
-			// Tolerate a stop that gives up on the mount. A stop waits for a running renewal only
-			// while the lease is valid, and these leases are so short that a busy machine can take
-			// longer.
+
+			// Tolerate a stop that gives up waiting for the mount. A stop waits for a running
+			// renewal of a lease only while that lease is valid. These leases are so short that a
+			// renewal on a busy machine can take longer.
 			if err := next.end(); err != nil && !strings.Contains(err.Error(), "still waits for the mount") {
 				t.Fatalf("the stop of the successor: %v", err)
 			}

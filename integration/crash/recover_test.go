@@ -17,7 +17,7 @@ import (
 type crashPoint struct {
 	fs      *memfs.FS // the mount
 	local   *memfs.FS // the host-local files, or nil if they are lost, as with a new disk
-	cache   *memfs.FS // if local is nil: a stale state of the mount in the recovering host's page cache, or nil
+	cache   *memfs.FS // an old state of the mount that the recovering host has cached; used only if local is nil
 	boot    uint64    // the boot number of the recovering host
 	replies *history  // the replies that the clients had got before the cut
 	what    string    // describes the point in messages
@@ -29,6 +29,8 @@ type crashPoint struct {
 // guards from before the crash have expired.
 func later() time.Time { return time.Now().Add(8 * 24 * time.Hour) }
 
+// machine returns the machine on which the cluster recovers. If the host-local files are lost, it
+// gets empty ones, and may see the mount through a stale cache.
 func (p crashPoint) machine() machine {
 	switch {
 	case p.local != nil:
@@ -39,6 +41,7 @@ func (p crashPoint) machine() machine {
 	return machine{p.fs, memfs.New(), p.boot}
 }
 
+// recovered has the options of a cluster that starts after a crash.
 var recovered = worldOptions{clock: later, unit: 2 * time.Second}
 
 // recover starts a cluster on the crashed files, compares it with the history, checks its used
@@ -84,7 +87,8 @@ func (p crashPoint) recover(ctx context.Context) (*history, error) {
 	return h, w.log.problem()
 }
 
-// verify is like settle, but works on a copy of the history, and returns that copy.
+// verify compares a cluster with the history of its replies. It returns a copy of the history,
+// which also records whether each unanswered request has taken effect.
 func (w *world) verify(ctx context.Context, replies *history) (*history, error) {
 	h := replies.copy()
 	return h, w.settle(ctx, h)
@@ -105,8 +109,8 @@ func (w *world) settle(ctx context.Context, h *history) error {
 	h.user = u
 	c := &client{w.gateway, u}
 
-	// A bucket may exist only if it was requested, and may be missing only if it was not
-	// acknowledged.
+	// A bucket may exist only if its creation was requested, and may be missing only if that was
+	// not acknowledged. A missing bucket is created here.
 	for _, b := range buckets {
 		acked, known := h.buckets[b]
 		switch a := c.do("HEAD", "/"+b, nil); {
@@ -154,7 +158,8 @@ func (w *world) settle(ctx context.Context, h *history) error {
 // of the history.
 func (h *history) matchesLists(c *client) error {
 	for i, b := range buckets {
-		got, err := c.list(b, []int{1000, 3}[i%2])
+		pageSize := []int{1000, 3}[i%2] // One bucket is listed at once, and the other in many pages.
+		got, err := c.list(b, pageSize)
 		if err != nil {
 			return err
 		}
@@ -190,6 +195,9 @@ func (h *history) settleUploads(c *client) error {
 			return fmt.Errorf("get what was completed after the crash: %v: %v", n, a.status)
 		}
 	}
+
+	// Abort whatever is still listed, which includes uploads whose ids the client has never
+	// learned.
 	for _, b := range buckets {
 		left, err := c.uploads(b)
 		if err != nil {
@@ -209,9 +217,9 @@ func (h *history) settleUploads(c *client) error {
 var orphans atomic.Int64
 
 // checkSpace collects all garbage, and then compares the bytes on the object servers with the sizes
-// of all objects that have a name. No bytes may be missing. Extra bytes are allowed only for
-// requests that were unanswered at the crash, because a power cut can keep an object's bytes and
-// lose their guard (docs/design/objects.md). The check allows for copies that share space.
+// of all objects that have a name. No bytes may be missing. Extra bytes are allowed for requests
+// that were unanswered at the crash, because a power cut can keep an object's bytes and lose their
+// guard (docs/design/objects.md). With p.mayLeak, any number of extra bytes is allowed.
 func (w *world) checkSpace(ctx context.Context, h *history, p crashPoint) error {
 	if err := w.collect(ctx); err != nil {
 		return fmt.Errorf("collect: %w", err)
@@ -226,7 +234,7 @@ func (w *world) checkSpace(ctx context.Context, h *history, p crashPoint) error 
 			return err
 		}
 	}
-	var stored atomic.Int64
+	var stored atomic.Int64 // the total size of all objects on the object servers, with or without a name
 	for _, o := range w.Objects {
 		err := o.EachObject(ctx, func(_ cluster.ObjectID, size int64) error {
 			stored.Add(size)
@@ -241,8 +249,11 @@ func (w *world) checkSpace(ctx context.Context, h *history, p crashPoint) error 
 	for _, n := range p.replies.inFlight {
 		inFlight += n
 	}
+
+	// A clone counts in stored with its full size, but in the live bytes only with a small record
+	// of its own. So deduct such a record for each object, and take the larger of the two totals.
 	got := w.usage()
-	const bytesPerClone = 48 // what a copy that shares the blocks of its source needs for itself
+	const bytesPerClone = 48
 	got.live = max(stored.Load(), got.live-bytesPerClone*got.objects)
 	missing := stored.Load() < want
 	leaked := got.live > want+inFlight && !p.mayLeak
@@ -259,16 +270,17 @@ func (w *world) checkSpace(ctx context.Context, h *history, p crashPoint) error 
 // workOn checks that a recovered cluster still works: it does a few random operations, and reads
 // their keys back.
 func (w *world) workOn(ctx context.Context, h *history, seed uint64) error {
-	k := newWorker(&client{w.gateway, h.user}, h, seed, 200)
-	k.keys = 4
+	const workerID = 200 // differs from the ids of the workers before the crash
+	worker := newWorker(&client{w.gateway, h.user}, h, seed, workerID)
+	worker.keys = 4
 	for i := range 8 {
-		if err := k.step(); err != nil {
+		if err := worker.step(); err != nil {
 			return fmt.Errorf("step %d after recovery: %w", i, err)
 		}
 	}
 	for _, n := range h.names() {
-		if strings.HasPrefix(n.key, k.prefix) {
-			if err := k.read(n); err != nil {
+		if strings.HasPrefix(n.key, worker.prefix) {
+			if err := worker.read(n); err != nil {
 				return fmt.Errorf("after recovery: %w", err)
 			}
 		}

@@ -12,8 +12,8 @@ import (
 
 var buckets = []string{"first", "second"}
 
-// sizes has the sizes of bodies: empty, small enough for a name server, one block, the largest that
-// goes to an object server's log, and several blocks.
+// sizes has the usual sizes of the workers' bodies. They cover the ways to store a body: not at
+// all, in a name server, through an object server's redo log, and directly in its blocks.
 var sizes = []int{0, 1, 2048, 4096, 60 << 10, 200 << 10}
 
 const (
@@ -27,30 +27,35 @@ type worker struct {
 	client  *client
 	h       *history
 	rng     *rand.Rand
-	prefix  string
+	prefix  string // begins each of its keys
 	keys    int    // how many different keys it uses in each bucket
 	huge    int    // how many bodies above 1 MiB it may still send
 	faulty  bool   // requests may fail with 5xx
 	failed  int    // how many requests have failed with 5xx
 	counter uint64 // counts the bodies that it has made
-	tag     uint64 // is added to counter, to give each body of each worker its own seed
+	tag     uint64 // the base of the seeds of its bodies, which differs from worker to worker
 }
 
+// newWorker returns a worker that uses ten keys in each bucket. Workers with different ids use
+// different keys.
 func newWorker(c *client, h *history, seed uint64, id int) *worker {
 	return &worker{client: c, h: h, rng: rand.New(rand.NewPCG(seed, uint64(id))), prefix: fmt.Sprintf("c%d/", id),
 		keys: 10, tag: seed ^ uint64(id)<<56}
 }
 
-// fresh returns a body that differs from all earlier ones.
+// fresh returns a random body from a seed that the worker has not used before.
 func (w *worker) fresh(size int) *value {
 	w.counter++
 	return content(w.tag+w.counter, size)
 }
 
+// pick returns one of the worker's keys at random. The keys have characters that need care in a
+// URL.
 func (w *worker) pick() name {
 	return name{buckets[w.rng.IntN(len(buckets))], fmt.Sprintf("%skey //%d ä", w.prefix, w.rng.IntN(w.keys))}
 }
 
+// body returns a new body of a random size. One in 40 is huge, as long as w.huge allows.
 func (w *worker) body() *value {
 	if w.huge > 0 && w.rng.IntN(40) == 0 {
 		w.huge--
@@ -74,6 +79,8 @@ func (w *worker) setUp() error {
 	for _, b := range buckets {
 		w.h.setBucket(b, false)
 		a := w.client.do("PUT", "/"+b, nil)
+
+		// After a 5xx, retry up to three times. A 409 means that the bucket exists already.
 		for i := 0; i < 3 && w.faulty && a.status/100 == 5; i++ {
 			a = w.client.do("PUT", "/"+b, nil)
 		}
@@ -90,22 +97,24 @@ func (w *worker) setUp() error {
 
 // step does one random operation.
 func (w *worker) step() error {
-	switch k := w.rng.IntN(100); {
-	case k < 48:
+	switch percent := w.rng.IntN(100); {
+	case percent < 48:
 		return w.put(w.pick(), w.body())
-	case k < 64:
+	case percent < 64:
 		return w.remove(w.pick())
-	case k < 72:
+	case percent < 72:
 		return w.copy(w.pick(), w.pick())
-	case k < 78:
+	case percent < 78:
 		return w.removeSome([]name{w.pick(), w.pick(), w.pick()})
-	case k < 88:
+	case percent < 88:
 		return w.multipart(w.pick())
 	default:
 		return w.read(w.pick())
 	}
 }
 
+// put writes v to the key n, and records the request in the history. At random, the request has a
+// Content-MD5, asks for a checksum, or does neither.
 func (w *worker) put(n name, v *value) error {
 	var headers []string
 	switch w.rng.IntN(3) {
@@ -126,6 +135,7 @@ func (w *worker) put(n name, v *value) error {
 	return nil
 }
 
+// remove deletes the key n. In the history, that sets the key to nil.
 func (w *worker) remove(n name) error {
 	w.h.begin(n, nil)
 	a := w.client.do("DELETE", n.target(), nil)
@@ -136,15 +146,16 @@ func (w *worker) remove(n name) error {
 	return nil
 }
 
-// removeSome deletes several keys with DeleteObjects.
-func (w *worker) removeSome(ns []name) error {
-	b := ns[0].bucket
-	ns = slices.DeleteFunc(ns, func(n name) bool { return n.bucket != b })
-	slices.SortFunc(ns, func(x, y name) int { return strings.Compare(x.key, y.key) })
-	ns = slices.Compact(ns)
+// removeSome deletes several keys with one DeleteObjects. It leaves out the keys that are in
+// another bucket than the first.
+func (w *worker) removeSome(names []name) error {
+	b := names[0].bucket
+	names = slices.DeleteFunc(names, func(n name) bool { return n.bucket != b })
+	slices.SortFunc(names, func(x, y name) int { return strings.Compare(x.key, y.key) })
+	names = slices.Compact(names)
 	var doc strings.Builder
 	doc.WriteString("<Delete><Quiet>true</Quiet>")
-	for _, n := range ns {
+	for _, n := range names {
 		w.h.begin(n, nil)
 		doc.WriteString("<Object><Key>" + n.key + "</Key></Object>")
 	}
@@ -155,7 +166,9 @@ func (w *worker) removeSome(ns []name) error {
 	if !a.ok() {
 		return w.failure("delete objects", a)
 	}
-	for _, n := range ns {
+
+	// A successful reply still lists each key that could not be deleted.
+	for _, n := range names {
 		if strings.Contains(string(a.body), "<Error><Key>"+n.key) {
 			if !w.faulty {
 				return fmt.Errorf("delete objects: %v", a)
@@ -168,6 +181,8 @@ func (w *worker) removeSome(ns []name) error {
 	return nil
 }
 
+// copy copies one key to another. It does nothing if the source is absent, if its value is
+// uncertain, or if both keys are the same.
 func (w *worker) copy(from, to name) error {
 	s := w.h.get(from)
 	if s.acked == nil || len(s.maybe) > 0 || from == to {
@@ -201,15 +216,18 @@ func (w *worker) multipart(n name) error {
 	}
 	m := multipart{id: made.UploadId, open: true}
 	w.h.setUpload(n, &m)
+
+	// The upload has one small part that is not empty, sometimes with a large part before it.
 	bodies := []*value{w.fresh(sizes[1+w.rng.IntN(len(sizes)-1)])}
 	if w.huge > 0 && w.rng.IntN(4) == 0 {
 		w.huge--
 		bodies = append([]*value{w.fresh(partBytes)}, bodies...)
 	}
 	for i, v := range bodies {
-		busy := m
-		busy.open = false
-		w.h.setUpload(n, &busy)
+		// While a part is unanswered, the history must not say that the upload can be completed.
+		sending := m
+		sending.open = false
+		w.h.setUpload(n, &sending)
 		w.h.setInFlight(w.prefix, len(v.data))
 		a := w.client.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", n.target(), i+1, m.id), v.data)
 		w.h.setInFlight(w.prefix, 0)
@@ -234,6 +252,7 @@ func (w *worker) multipart(n name) error {
 	return w.complete(n, m)
 }
 
+// document returns the body of the request that completes the upload.
 func (m *multipart) document() []byte {
 	var doc strings.Builder
 	doc.WriteString("<CompleteMultipartUpload>")
@@ -244,6 +263,7 @@ func (m *multipart) document() []byte {
 	return []byte(doc.String())
 }
 
+// value returns the content that the object has once the upload is completed.
 func (m *multipart) value() *value {
 	v := &value{}
 	for _, p := range m.parts {
@@ -252,6 +272,7 @@ func (m *multipart) value() *value {
 	return v
 }
 
+// complete completes the upload m to the key n, and records that in the history.
 func (w *worker) complete(n name, m multipart) error {
 	v := m.value()
 	m.open = false
@@ -259,7 +280,7 @@ func (w *worker) complete(n name, m multipart) error {
 	w.h.begin(n, v)
 	a := w.client.do("POST", n.target()+"?uploadId="+m.id, m.document())
 	if a.ok() && strings.Contains(string(a.body), "<Error>") {
-		a.status = 500
+		a.status = 500 // S3 reports a late error in the body of a 200.
 	}
 	if !a.ok() {
 		return w.failure("complete upload", a)

@@ -63,7 +63,8 @@ type world struct {
 	gateway  *gateway.Gateway
 }
 
-// newMachine returns a machine with an empty volume on its mount.
+// newMachine returns a machine in its first boot, with an empty volume on its mount. It also
+// returns that mount as a memfs.FS.
 func newMachine(t testing.TB) (machine, *memfs.FS) {
 	t.Helper()
 	fs := memfs.New()
@@ -122,7 +123,7 @@ func (o worldOptions) cluster(m machine, logger *slog.Logger) testcluster.Option
 			s.Geometry = tiny
 			s.JanitorEvery = 50 * time.Millisecond
 			if o.lazy {
-				s.JanitorEvery = -1
+				s.JanitorEvery = -1 // A negative interval turns the janitor off.
 			}
 		}}
 }
@@ -150,6 +151,8 @@ func (w *world) services() []cluster.ServiceID {
 	return slices.Concat(w.Volume.Objects(), w.Volume.Names)
 }
 
+// publish writes the files that tell other processes which host and which generation own a service.
+// The address in them is a dummy, because all calls stay in this process.
 func publish(fs fsbackend.FS, id cluster.ServiceID, l testcluster.Owner) error {
 	dir := discovery.ServiceDir(id)
 	return errors.Join(discovery.PublishHost(fs, dir, hostID),
@@ -212,6 +215,7 @@ func (l *logSink) Enabled(_ context.Context, level slog.Level) bool { return lev
 func (l *logSink) WithAttrs([]slog.Attr) slog.Handler               { return l }
 func (l *logSink) WithGroup(string) slog.Handler                    { return l }
 
+// Handle keeps the record among the last twelve, and for good if it mentions a panic.
 func (l *logSink) Handle(_ context.Context, r slog.Record) error {
 	line := r.Level.String() + " " + r.Message
 	r.Attrs(func(a slog.Attr) bool {
