@@ -36,12 +36,15 @@ func TestFaults(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("needs promtool: run contrib/install-e2e-deps.sh")
 	}
-	rows, err := faults.Choose(faults.Simulated, "")
+	const allRows = ""
+	rows, err := faults.Choose(faults.Simulated, allRows)
 	must.Succeed(t, err)
 	chosen, err := faults.Choose(faults.Simulated, os.Getenv("FAULTS"))
 	must.Succeed(t, err)
 	options := faults.Options{Profile: cmp.Or(os.Getenv("PROFILE"), "auto"), Seed: testseed.New(t)}
 
+	// The rows are dealt out to the clusters in turn. Each cluster runs its chosen rows one after
+	// the other.
 	reports := make([][]workload.Report, len(rows))
 	var running sync.WaitGroup
 	for n := range clusters {

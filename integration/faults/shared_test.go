@@ -48,12 +48,14 @@ func (s *sharedSite) try(t *testing.T, row faults.Row) []workload.Report {
 	return s.site.Load.Reports
 }
 
+// start starts a cluster of three hosts on the simulator, with a spare mount for a fourth host.
 func (s *sharedSite) start() {
 	var flags []string
 	if s.weak {
 		flags = rig.WeakMount
 	}
-	cluster := rig.IsolatedCluster(s, rig.Simulate(s, 4, flags...), 3)
+	const mounts, hosts = 4, 3
+	cluster := rig.IsolatedCluster(s, rig.Simulate(s, mounts, flags...), hosts)
 	s.site = faults.Start(s, cluster, s.options)
 	cluster.Hosts[0].Await("ostor status | grep ' on all 3 hosts'") // Wait until all hosts report one version.
 	cluster.Hosts[0].Run("ostor ctl agent-status --wide")
