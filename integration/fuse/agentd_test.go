@@ -23,21 +23,25 @@ func TestAgentd(t *testing.T) {
 	h := c.Hosts[0]
 	socket := h.Plain.Path("metrics")
 	h.Plain.AgentFlags = []string{"--metrics", "unix:" + socket}
-	c.Start(1, 1)
+	const nameServers, objectServers = 1, 1
+	c.Start(nameServers, objectServers)
 	rig.Exits(t, cli.ExitFailed, "runs already", h.Plain.Command("ostor-agentd", h.Dir()))
 
+	// Kill two of the three services, and freeze the third. The agent kills a service that does not
+	// answer for four units of the lease (4N), and restarts all three.
 	before := h.ServicePids()
 	if len(before) != 3 {
 		t.Fatalf("the agent has the children %v, want 3", before)
 	}
 	h.SignalPids(syscall.SIGKILL, before[0], before[1])
-	h.SignalPids(syscall.SIGSTOP, before[2]) // The agent kills a service that does not answer for 4N.
+	h.SignalPids(syscall.SIGSTOP, before[2])
 	h.AwaitEnd(before...)
 	h.AwaitServices("three services that were restarted once", func(all rig.ServiceTable) bool {
 		notOnce := func(r rig.ServiceRow) bool { return r.Restarts != 1 }
 		return len(all.Active()) == 3 && !slices.ContainsFunc(all, notOnce)
 	})
 
+	// The agent's metrics include those of its services.
 	metrics, err := harness.Metrics(socket)
 	must.Succeed(t, err)
 	for _, want := range []string{"ostor_agent_services 3", "ostor_agent_restarts_total 3",
@@ -48,6 +52,7 @@ func TestAgentd(t *testing.T) {
 		}
 	}
 
+	// When the agent is killed, its services release their leases and exit.
 	children := h.ServicePids()
 	h.Plain.Agent.Kill()
 	h.AwaitEnd(children...)

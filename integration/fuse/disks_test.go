@@ -17,11 +17,14 @@ import (
 // the name of the store's directory.
 func TestInitSurvivesPowerCut(t *testing.T) {
 	long(t)
-	simulator := rig.Simulate(t, 2)
+	const hosts = 2
+	simulator := rig.Simulate(t, hosts)
 	c := rig.PlainCluster(t, simulator)
 	c.Hosts[0].Plain.Init("--ns", "1", "--os", "2")
 	simulator.Ctl("power --host all")
 	simulator.Ctl("boot --host all")
+
+	// The other host must see the name server and both object servers.
 	out := c.Hosts[1].Run("ostor ctl agent-status")
 	if n := strings.Count(out, "STOPPED"); n != 3 {
 		t.Errorf("after the power cut there are %d services, want 3:\n%s", n, out)
@@ -33,9 +36,12 @@ func TestInitSurvivesPowerCut(t *testing.T) {
 // writes must go on.
 func TestThreeCopies(t *testing.T) {
 	long(t)
-	simulator := rig.Simulate(t, 3, rig.Copies(t, 3)...)
+	const hosts, disks = 3, 3
+	simulator := rig.Simulate(t, hosts, rig.Copies(t, disks)...)
 	c := rig.PlainCluster(t, simulator)
 	s := c.Hosts[0].Plain
+
+	// The attribute asks for three copies, of which one is enough to go on writing.
 	must.Succeed(t, os.Mkdir(s.Dir, 0o700))
 	if err := syscall.Setxattr(s.Dir, "user.vstorage.replicas", []byte("3:1"), 0); err != nil {
 		t.Skipf("no extended attributes here: %v", err)
@@ -47,6 +53,8 @@ func TestThreeCopies(t *testing.T) {
 	stopAtEnd(t, s.NameServers...)
 	stopAtEnd(t, gateway.Service)
 	gateway.Put("/copies", "")
+
+	// Lose two of the three disks after half of the writes.
 	path := func(i int) string { return fmt.Sprint("/copies/", i) }
 	for i := range 40 {
 		if i == 20 {

@@ -37,8 +37,9 @@ type timedStore struct {
 	waits waits
 }
 
-// BenchmarkBoundFrozen fails if a reply takes much longer than the gateway's timeout of 5 s, or if
-// the gateway waits again and again for a service that it knows to be frozen.
+// BenchmarkBoundFrozen measures how long clients wait while a server is frozen. It fails if a reply
+// takes much longer than the gateway's timeout of 5 s, or if the gateway waits again and again for
+// a server that it knows to be frozen.
 func BenchmarkBoundFrozen(b *testing.B) {
 	for name, try := range map[string]func(testing.TB) waits{"os": frozenObjectServer, "ns": frozenNameServer} {
 		b.Run(name, func(b *testing.B) {
@@ -46,6 +47,8 @@ func BenchmarkBoundFrozen(b *testing.B) {
 				w := try(b)
 				slices.Sort(w.later)
 				b.ReportMetric(w.longest.Seconds(), "s/longest")
+
+				// The middle of the sorted durations is their median.
 				if w.longest > 15*time.Second || w.later[len(w.later)/2] > time.Second {
 					b.Errorf("the longest wait was %v, and later requests took %v", w.longest, w.later)
 				}
@@ -55,7 +58,7 @@ func BenchmarkBoundFrozen(b *testing.B) {
 }
 
 // newProcesses starts a name server, two object servers and a gateway on a plain directory, without
-// agents. The gateway holds no requests.
+// agents. If a server does not answer, the gateway fails requests instead of letting them wait.
 func newProcesses(t testing.TB) *timedStore {
 	t.Helper()
 	longtest.Only(t, "builds the programs, and waits for timeouts")
@@ -151,6 +154,8 @@ func frozenObjectServer(t testing.TB) waits {
 	if len(lost) == 0 || len(lost) == keys {
 		t.Fatalf("%d of %d reads failed: want the share of one of two servers", len(lost), keys)
 	}
+
+	// By now the gateway has noticed, so it must place new objects on the other server.
 	written := 0
 	for i := range 40 {
 		// Vary the size, because small bodies go to the redo log, and large ones straight to
@@ -159,6 +164,8 @@ func frozenObjectServer(t testing.TB) waits {
 			written++
 		}
 	}
+
+	// Read each unreachable object twice more, to measure how long these failures take.
 	for _, key := range append(lost, lost...) {
 		took, ok := s.timedGet(key)
 		if ok {
@@ -221,6 +228,8 @@ func frozenNameServer(t testing.TB) waits {
 			})
 		},
 	}
+
+	// Send all kinds of requests together, before the gateway knows that the server is frozen.
 	for _, r := range requests {
 		wg.Go(func() {
 			if _, ok := r(); ok {
@@ -229,6 +238,8 @@ func frozenNameServer(t testing.TB) waits {
 		})
 	}
 	wg.Wait()
+
+	// Repeat the requests, to measure how long they take once the gateway has noticed the freeze.
 	for range 3 {
 		for _, r := range requests {
 			took, _ := r()

@@ -50,4 +50,5 @@ func stopAtEnd(t rig.T, services ...*rig.Service) {
 	}
 }
 
+// ended returns a condition for a wait, which holds once the process has exited.
 func ended(p *harness.Process) func() bool { return func() bool { return !p.Running() } }

@@ -36,20 +36,24 @@ type oneAway struct {
 	users   []string // the email addresses of the created users
 }
 
-// TestOneNameServerAway creates, changes, lists and uses users and buckets while their name server
-// is killed, frozen or destroyed. All users and buckets must be there when that server is back. The
-// commands are from docs/reference/repair.md.
+// TestOneNameServerAway creates, changes, lists and uses users and buckets while the name server of
+// the users is killed, frozen or destroyed. All users and buckets must be there when that server is
+// back. The commands that restore the destroyed server are from docs/reference/repair.md.
 func TestOneNameServerAway(t *testing.T) {
 	long(t)
 	a := newOneAway(t)
+
+	// Find the name server that has the records of the users, and back it up.
 	users := a.volume.Names[a.volume.Slots[discovery.SlotOfRecord("/u/")]]
 	backup := a.Path("backup")
 	a.Run("ostor-ctl", "backup", a.Dir, "--service", users.String(), "--output", backup)
 
-	// All keys of a bucket are on one name server. These six buckets and the next six make it
-	// unlikely that one name server has nearly all keys.
+	// Create the first six buckets while all servers run. All keys of such a small bucket are on
+	// one name server, and with these buckets and the next six it is unlikely that one server has
+	// nearly all keys.
 	a.work("before")
 	for _, how := range []string{"killed", "frozen", "destroyed"} {
+		// Lose the server once its partner has a full copy, and work without it.
 		a.settle()
 		p := a.nameServer(users)
 		switch how {
@@ -61,6 +65,8 @@ func TestOneNameServerAway(t *testing.T) {
 		began := time.Now()
 		a.work(how)
 		t.Logf("%s: all done in %v", how, time.Since(began))
+
+		// Bring the server back. A destroyed one is first restored from the old backup.
 		switch how {
 		case "frozen":
 			p.Thaw()
@@ -89,27 +95,30 @@ func TestOneNameServerAway(t *testing.T) {
 	stopAtEnd(t, a.NameServers...)
 }
 
+// newOneAway starts three name servers, an object server, and a gateway that answers 503 instead of
+// waiting for a lost server.
 func newOneAway(t *testing.T) *oneAway {
 	t.Helper()
 	store := rig.NewStore(t, "OSTOR_PROFILE=fast")
 	store.Init("--ns", "3", "--os", "1")
-	store.StartServers("--takeover", "--profile", "safe") // A lease must outlast a freeze.
+	store.StartServers("--takeover", "--profile", "safe") // With the profile safe, a lease outlasts a freeze.
 	gateway := store.StartGateway("--hold-for", "0")
 	stopAtEnd(t, gateway.Service)
 	mount, err := fsbackend.NewOS(store.Dir)
 	must.Succeed(t, err)
-	volume, err := daemon.FindVolume(mount, "")
+	const theOnlyVolume = ""
+	volume, err := daemon.FindVolume(mount, theOnlyVolume)
 	must.Succeed(t, err)
 	return &oneAway{Store: store, t: t, s3: store.SDK(harness.NoRetries), volume: volume}
 }
 
-// settle waits until each name server's partner has a full copy of its records. That is so when the
-// newest file about the server's terms ends in ".begun". The file appears a moment before the
-// partner follows, so it must also be some seconds old.
+// settle waits until each name server's partner has a full copy of its records. A server announces
+// that with a file whose name ends in ".begun", which must be the newest in its directory below
+// replica.Dir. The file appears a moment before the partner is ready, so it must also be 3 s old.
 func (a *oneAway) settle() {
 	a.t.Helper()
 	harness.Within(time.Minute).Until(a.t, "all records on two name servers", func() bool {
-		two := 0
+		copied := 0
 		for _, id := range a.volume.Names {
 			entries, _ := os.ReadDir(filepath.Join(a.Dir, replica.Dir, id.String()))
 			if len(entries) == 0 {
@@ -118,18 +127,20 @@ func (a *oneAway) settle() {
 			newest := entries[len(entries)-1]
 			info, err := newest.Info()
 			if err == nil && strings.HasSuffix(newest.Name(), ".begun") && time.Since(info.ModTime()) > 3*time.Second {
-				two++
+				copied++
 			}
 		}
-		return two == len(a.volume.Names)
+		return copied == len(a.volume.Names)
 	})
 }
 
+// nameServer returns the process of the name server with this id.
 func (a *oneAway) nameServer(id cluster.ServiceID) *rig.Service {
 	return a.NameServers[slices.Index(a.Volume.NameServers, id.String())]
 }
 
-// destroy removes the directory of a stopped name server, and makes an empty one.
+// destroy replaces the directory of a stopped name server by a new one, which only names the
+// volume.
 func (a *oneAway) destroy(id cluster.ServiceID) {
 	a.t.Helper()
 	dir := filepath.Join(a.Dir, discovery.ServiceDir(id))
@@ -154,8 +165,8 @@ func (a *oneAway) retry(what string, request func(ctx context.Context) error) {
 	})
 }
 
-// work creates and uses a user and six buckets, and checks that all earlier users and buckets are
-// still there. when names the phase of the test.
+// work creates a user and six buckets, changes a setting, and writes objects. It checks that all
+// earlier users and buckets are still there. when names the phase of the test.
 func (a *oneAway) work(when string) {
 	a.t.Helper()
 	email := strings.ReplaceAll(when, " ", "-") + "@example.com"
@@ -168,6 +179,8 @@ func (a *oneAway) work(when string) {
 			a.t.Errorf("%s: user %s is not listed", when, u)
 		}
 	}
+
+	// Switch a setting to the opposite of the last call, and read it back.
 	setting := fmt.Sprintf("ostor.default_cors.enabled=%d", len(a.users)%2)
 	a.Run("ostor-ctl", "put-settings", a.Dir, setting)
 	if out := a.Run("ostor-ctl", "get-settings", a.Dir); !strings.Contains(out, setting) {
@@ -200,7 +213,9 @@ func (a *oneAway) work(when string) {
 	if want := slices.Sorted(slices.Values(a.buckets)); !slices.Equal(found, want) {
 		a.t.Errorf("%s: the buckets are %v, want %v", when, found, want)
 	}
-	// Some objects must be writable, because their buckets are on the name servers that still run.
+
+	// Writes to the buckets of a lost name server may get 503, but the other buckets must be
+	// writable.
 	written := 0
 	for i := range 24 {
 		key := fmt.Sprintf("dir%d/key", i)
@@ -217,7 +232,9 @@ func (a *oneAway) work(when string) {
 	}
 }
 
-// admin runs ostor-s3-admin until it succeeds, because the name server may just have been lost.
+// admin runs a command of ostor-s3-admin, and returns its output. It retries, because a name server
+// may just have been lost. An error that says "already" counts as a success, because an earlier try
+// may have taken effect.
 func (a *oneAway) admin(name string, more ...string) string {
 	a.t.Helper()
 	args := append([]string{name, "-V", a.volume.ID.String(), "--mount", a.Dir}, more...)

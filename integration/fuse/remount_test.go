@@ -27,9 +27,12 @@ func TestMountComesBack(t *testing.T) {
 	simulator := rig.MountSimulator(t, options)
 	c := rig.PlainCluster(t, simulator)
 	c.Set("profile", "fast")
-	c.Start(1, 1)
+	const nameServers, objectServers = 1, 1
+	c.Start(nameServers, objectServers)
 	h := c.Hosts[0]
 	gateway := h.Plain.StartGateway()
+
+	// `ostor serve` gets a store of its own on the same mount.
 	alone := rig.NewStore(t, "OSTOR_PROFILE=fast")
 	alone.Dir = filepath.Join(mount, "alone")
 	alone.Serve()
@@ -40,18 +43,23 @@ func TestMountComesBack(t *testing.T) {
 		client.Transport.CloseIdleConnections()
 	}
 
+	// Kill the FUSE process, so that the mount returns ENOTCONN for a while.
 	simulator.Process.Kill()
-	time.Sleep(lease.Fast.N) // Meanwhile, the mount returns ENOTCONN.
+	time.Sleep(lease.Fast.N)
+
+	// Unmount it, and wait. No process may mistake the empty mount point for a new mount.
 	must.Succeed(t, syscall.Unmount(mount, syscall.MNT_DETACH))
-	time.Sleep(6 * lease.Fast.N) // No process may mistake the empty mount point for the new mount.
+	time.Sleep(6 * lease.Fast.N)
 	if !h.Plain.Agent.Running() {
 		t.Error("the agent ended before there was a new mount")
 	}
 	if !gateway.Running() {
 		t.Error("the gateway ended before there was a new mount")
 	}
+
+	// Once the file system is mounted again, all three programs exit.
 	rig.MountSimulator(t, options)
-	t.Cleanup(h.Kill) // Cleanups run in reverse order, so this runs before the new mount goes.
+	t.Cleanup(h.Kill) // Cleanups run in reverse order, so the host is killed before the unmount.
 	for _, p := range []*harness.Process{h.Plain.Agent, gateway.Process, alone.Server.Process} {
 		rig.AwaitExit(t, p, daemon.ExitLost)
 	}

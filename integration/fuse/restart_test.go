@@ -36,15 +36,20 @@ func TestRestartOfAnAgent(t *testing.T) {
 func TestClusterRestart(t *testing.T) {
 	longtest.Only(t, "starts two hosts")
 	t.Parallel()
-	c := rig.PlainCluster(t, rig.SharedDirectory(t, 2))
-	c.Start(1, 2)
+	const hosts, nameServers, objectServers = 2, 1, 2
+	c := rig.PlainCluster(t, rig.SharedDirectory(t, hosts))
+	c.Start(nameServers, objectServers)
 	load := c.Load(testseed.New(t))
 	one := c.Hosts[0]
 	two := c.Hosts[1]
 	agents := two.Pids("ostor-agentd")
 	services := two.ServicePids()
+
+	// The victim is nil, so no request to any gateway may fail.
 	load.Under("all agents restart", nil, func() { one.Run("ostor cluster restart " + rig.Quote(one.Dir())) })
 	load.Verify()
+
+	// The agent has restarted itself in the same process, and its old services have exited.
 	if now := two.Pids("ostor-agentd"); !slices.Equal(now, agents) {
 		t.Errorf("the agent has the pids %v, and had %v", now, agents)
 	}
@@ -56,11 +61,12 @@ func TestClusterRestart(t *testing.T) {
 // always has a name server.
 func TestLossOfAHostWithoutNameServer(t *testing.T) {
 	long(t)
-	c := rig.PlainCluster(t, rig.SharedDirectory(t, 3))
+	const hosts, nameServers, objectServers = 3, 1, 3
+	c := rig.PlainCluster(t, rig.SharedDirectory(t, hosts))
 	c.Set("profile", "fast")
 	c.Set("hold-for", "3m")
 	c.Set("garbage-delay", "1s")
-	c.Start(1, 3)
+	c.Start(nameServers, objectServers)
 	load := c.Load(testseed.New(t))
 
 	var victim *rig.Host
@@ -79,6 +85,7 @@ func TestLossOfAHostWithoutNameServer(t *testing.T) {
 	})
 	load.Verify(victim)
 
+	// Bring the host back, under a lighter load.
 	load.NoTransfers = true
 	load.Under("the host is back", victim, func() {
 		victim.Start()
@@ -94,9 +101,10 @@ func TestLossOfAHostWithoutNameServer(t *testing.T) {
 func BenchmarkBoundHandover(b *testing.B) {
 	longtest.Only(b, "starts three hosts")
 	for b.Loop() {
-		c := rig.PlainCluster(b, rig.Simulate(b, 3))
+		const hosts, nameServers, objectServers = 3, 1, 3
+		c := rig.PlainCluster(b, rig.Simulate(b, hosts))
 		c.Set("profile", "fast")
-		c.Start(1, 3)
+		c.Start(nameServers, objectServers)
 		victim := c.Busiest()
 		load := c.Load(testseed.New(b))
 		report := load.Under("an agent stops", victim, func() {

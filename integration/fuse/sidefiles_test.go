@@ -48,6 +48,8 @@ rules:
     policies: [AmazonS3ReadOnlyAccess]
 `
 
+// newNAS writes the side files to a mount of the simulator, and a configuration file that names
+// them. It does not start the store.
 func newNAS(t *testing.T) *nas {
 	long(t)
 	n := &nas{Store: rig.NewStore(t, "OSTOR_PROFILE=safe"), t: t, simulator: rig.Simulate(t, 1),
@@ -58,6 +60,8 @@ func newNAS(t *testing.T) *nas {
 		"kms": "s3 " + base64.StdEncoding.EncodeToString(make([]byte, 32)) + "\n"} {
 		must.Succeed(t, os.WriteFile(n.source(name), []byte(text), 0o600))
 	}
+
+	// In the configuration, NAS stands for the mount point.
 	n.settings = n.Path("ostor.yaml")
 	text := strings.ReplaceAll(`backup-dir: NAS/backup
 backup-key-file: NAS/backup.key
@@ -79,10 +83,12 @@ func (n *nas) source(name string) string { return filepath.Join(n.simulator.Opti
 // mounted returns the path of a side file on the mount, which hangs after freeze.
 func (n *nas) mounted(name string) string { return filepath.Join(n.simulator.Mounts()[0], name) }
 
+// args returns the arguments that name the store and its configuration file, followed by more.
 func (n *nas) args(more ...string) []string {
 	return append([]string{n.Dir, "--config", n.settings}, more...)
 }
 
+// serveArgs returns the arguments for `ostor serve` with a console and metrics, followed by more.
 func (n *nas) serveArgs(more ...string) []string {
 	return slices.Concat([]string{"serve"}, n.args("--json", "--listen", "127.0.0.1:0", "--console", "127.0.0.1:0",
 		"--metrics", n.metrics), more)
@@ -91,7 +97,8 @@ func (n *nas) serveArgs(more ...string) []string {
 func (n *nas) freeze() { n.simulator.Ctl("freeze --host 0") }
 func (n *nas) heal()   { n.simulator.Ctl("heal --host 0") }
 
-// unreleased returns the services whose newest claim has no release.
+// unreleased returns the services of a store whose latest owner has not stopped cleanly: their
+// newest claim has no release.
 func unreleased(t testing.TB, store string) (dirs []string) {
 	fsys, err := fsbackend.NewOS(store)
 	must.Succeed(t, err)
@@ -122,12 +129,14 @@ func (n *nas) stopCleanly(all ...*harness.Process) {
 	}
 }
 
+// put sends one PUT with the given kind of encryption, or without encryption if sse is empty.
 func (n *nas) put(sse types.ServerSideEncryption) error {
 	_, err := n.SDK(harness.NoRetries).PutObject(n.t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: new("key"),
 		Body: strings.NewReader("hello"), ServerSideEncryption: sse}, harness.Over(&http.Transport{}, hang))
 	return err
 }
 
+// fetch sends a GET with the bearer token of the metrics, and returns the reply.
 func (n *nas) fetch(url string) harness.Reply {
 	n.t.Helper()
 	reply, err := harness.Request{Method: http.MethodGet, URL: url, Header: []string{"Authorization: Bearer token"}}.
@@ -147,9 +156,13 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 	n.Keys = served.Keys
 	n.Endpoint = served.Endpoint
 	n.Put("/"+bucket, "")
+
+	// whileFrozen checks what must work and what must fail while the side files hang. It ends with
+	// a reload, and reloads is the number of reloads that the log must then show.
 	whileFrozen := func(reloads int) {
 		t.Helper()
-		must.Succeed(t, n.put(""))
+		const noEncryption = ""
+		must.Succeed(t, n.put(noEncryption))
 		if err := n.put(types.ServerSideEncryptionAwsKms); harness.Status(err) != http.StatusServiceUnavailable {
 			t.Errorf("SSE-KMS without its keys: %v", err)
 		}
@@ -170,6 +183,7 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 	}
 	whileFrozen(1)
 
+	// Once the files are back, each feature starts to work without a restart.
 	n.heal()
 	for what, works := range map[string]func() bool{
 		"SSE-KMS": func() bool { return n.put(types.ServerSideEncryptionAwsKms) == nil },
@@ -187,11 +201,14 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 		harness.Within(hang).Until(t, what, works)
 	}
 
+	// The files hang again, this time while the server is using them.
 	n.freeze()
 	whileFrozen(2)
 	n.stopCleanly(p)
 }
 
+// TestClusterWhileSideFilesHang checks that the separate programs, and then an agent, start, serve
+// and stop cleanly while their side files hang.
 func TestClusterWhileSideFilesHang(t *testing.T) {
 	n := newNAS(t)
 	n.Init("--config", n.settings)
@@ -208,10 +225,12 @@ func TestClusterWhileSideFilesHang(t *testing.T) {
 	n.Put("/"+bucket, "")
 	n.stopCleanly(all...)
 
+	// An agent runs the same services.
 	address := harness.FreeAddress(t)
 	agent := launch(t, n.Store, "ostor-agentd", n.args("--gateway", address)...)
 	n.Endpoint = "http://" + address
-	harness.Within(hang).For(t, "the services of the agent", func() error { return n.put("") })
+	const noEncryption = ""
+	harness.Within(hang).For(t, "the services of the agent", func() error { return n.put(noEncryption) })
 	n.stopCleanly(agent)
 }
 
@@ -225,6 +244,9 @@ func TestAgentStartsServicesWhileItsBackupHangs(t *testing.T) {
 	agent := launch(t, n.Store, "ostor-agentd",
 		n.args("--backup-dir", n.mounted("backup"), "--backup-every", "1s")...)
 	t.Cleanup(func() { n.simulator.Process.Signal(syscall.SIGCONT) })
+
+	// A backup writes each file under a name that ends in ".part". Freeze the FUSE process at a
+	// moment when the agent has such a file open, and try again if the agent could still close it.
 	hasOpenFile := func() bool {
 		descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", agent.Pid()))
 		return slices.ContainsFunc(descriptors, func(name string) bool {
@@ -244,12 +266,16 @@ func TestAgentStartsServicesWhileItsBackupHangs(t *testing.T) {
 		n.simulator.Process.Signal(syscall.SIGCONT)
 		return false
 	})
+
+	// Kill one of the two services. The agent must start it again.
 	active := func() int { return strings.Count(agent.Log(), "service is active") }
 	harness.Within(hang).Until(t, "both services", func() bool { return active() == 2 })
 	must.Succeed(t, syscall.Kill(harness.Children(agent.Pid())[0], syscall.SIGKILL))
 	harness.Within(hang).Until(t, "the restart of a service", func() bool { return active() == 3 })
 }
 
+// TestMistakesInSideFilesAreRefused checks that a side file that is missing, unlike one that hangs,
+// keeps `ostor serve` from starting. The message must name the file.
 func TestMistakesInSideFilesAreRefused(t *testing.T) {
 	n := newNAS(t)
 	for _, flag := range []string{"--backup-key-file", "--access-log", "--kms", "--metrics-token", "--oidc-token",

@@ -34,6 +34,7 @@ func TestSignalDuringAStart(t *testing.T) {
 		{"ostor-ctl", "trash", "list", s.Dir},
 		{"ostor", "backup", s.Dir, t.TempDir()},
 	} {
+		// The delays after the claim are 0, 1, 3, 7 ms and so on, up to 255 ms.
 		for delay := time.Duration(0); delay < 300*time.Millisecond; delay = 2*delay + time.Millisecond {
 			// Compare the names of the claims, not their number, because a new owner removes older
 			// claims.

@@ -16,17 +16,17 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestStatusEndsWhileADiskHangs checks that `ostor status` exits, and closes its output, although
-// it cannot be killed out of a lookup on a frozen mount. Another process looks up the same file
-// name first. The kernel makes a second lookup wait for the first one, and no signal interrupts
-// that wait.
+// TestStatusEndsWhileADiskHangs checks that `ostor status` exits and closes its output, even if it
+// is stuck in a lookup on a frozen mount that no signal can interrupt. To get such a lookup, the
+// test lets another process look up the same file name first: the kernel makes the second lookup
+// wait for the first one.
 func TestStatusEndsWhileADiskHangs(t *testing.T) {
 	long(t)
 	for name, test := range map[string]struct {
 		// prepare makes the store. It returns a file on the mount that status looks up, and that
 		// the kernel has not seen yet.
 		prepare func(t *testing.T, s *rig.Store, source, mount string) (hanging string)
-		says    string
+		says    string // a text that status must print
 	}{
 		"backups":       {withBackupsOnMount, "hangs"},
 		"store":         {withStoreOnMount, "does the mount hang?"},
@@ -55,6 +55,9 @@ func TestStatusEndsWhileADiskHangs(t *testing.T) {
 	}
 }
 
+// withBackupsOnMount makes a store whose backup directory is on the mount, and returns that
+// directory. It makes the backup in the backing directory source, and then switches a symbolic
+// link, so that the kernel has not looked up the directory on the mount.
 func withBackupsOnMount(t *testing.T, s *rig.Store, source, mount string) string {
 	s.Init()
 	must.Succeed(t, os.Mkdir(source+"/backups", 0o700))
@@ -65,12 +68,17 @@ func withBackupsOnMount(t *testing.T, s *rig.Store, source, mount string) string
 	return mount + "/backups"
 }
 
+// withStoreOnMount makes a store that lies on the mount, and returns its directory there. It
+// creates the store in the backing directory source, so that the kernel has not looked it up on the
+// mount.
 func withStoreOnMount(t *testing.T, s *rig.Store, source, mount string) string {
 	s.Run("ostor", "init", source+"/store")
 	must.Succeed(t, os.Symlink(mount+"/store", s.Dir))
 	return mount + "/store"
 }
 
+// withClassOnMount makes a store whose object server has its directory on the mount, as for a
+// storage class on a disk of its own. It returns a file in that directory.
 func withClassOnMount(t *testing.T, s *rig.Store, source, mount string) string {
 	s.Init()
 	dir := filepath.Join(s.Dir, "services", s.Volume.ObjectServers[0])

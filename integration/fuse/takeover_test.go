@@ -22,6 +22,7 @@ func TestTakeoverByHand(t *testing.T) {
 	for _, loss := range losses(t) {
 		t.Run(loss.name, func(t *testing.T) {
 			t.Parallel()
+			// A short wait would mean that the new owner has not waited for the old lease.
 			least := 4 * lease.Fast.N
 			if longest := takeOver(t, loss); longest < least {
 				t.Errorf("the longest wait is %v, want at least %v for the lease of the former owner", longest, least)
@@ -30,8 +31,9 @@ func TestTakeoverByHand(t *testing.T) {
 	}
 }
 
-// BenchmarkBoundLossOfAHost fails if a client waits much longer than the 9.4N for which a new owner
-// must wait. N is the unit of the lease profile.
+// BenchmarkBoundLossOfAHost measures how long clients wait when a server is lost. A new owner must
+// wait for 9.4 units of the lease profile (N), and the benchmark fails if a client waits for more
+// than 15.
 func BenchmarkBoundLossOfAHost(b *testing.B) {
 	longtest.Only(b, "waits for leases")
 	for b.Loop() {
@@ -87,6 +89,9 @@ func takeOver(t testing.TB, loss serverLoss) time.Duration {
 		stopAtEnd(t, server)
 		return server
 	}
+
+	// The server that will be lost runs on the first host. The other server and the only gateway
+	// run on the second.
 	var old *rig.Service
 	for _, program := range []string{"ostor-os", "ostor-ns"} {
 		if program == loss.program {
@@ -101,6 +106,7 @@ func takeOver(t testing.TB, loss serverLoss) time.Duration {
 	c.Keys = gateway.Keys
 	load := c.Load(testseed.New(t))
 
+	// Cause the fault, and start the server on the second host. No request may fail.
 	report := load.Under(loss.name+" of "+loss.program, nil, func() {
 		if loss.request == "" {
 			old.Kill()
@@ -113,6 +119,8 @@ func takeOver(t testing.TB, loss serverLoss) time.Duration {
 	if loss.request == "" {
 		return report.Longest
 	}
+
+	// The old process is still alive. When its mount works again, it must notice its loss and exit.
 	simulator.Ctl("boot --host 0")
 	lost.MendMount()
 	rig.AwaitExit(t, old.Process, daemon.ExitLost)

@@ -49,14 +49,18 @@ func TestTraces(t *testing.T) {
 	accessLog := h.Plain.Path("access.log")
 	h.Plain.Env = append(h.Plain.Env, "OTEL_BSP_SCHEDULE_DELAY=50") // in milliseconds
 	h.Plain.AgentFlags = []string{"--traces", collector.URL, "--access-log", accessLog}
-	hosts.Start(1, 1)
+	const nameServers, objectServers = 1, 1
+	hosts.Start(nameServers, objectServers)
 	h.Client().Put("/"+bucket, "")
 	c := h.Client().SDK(harness.NoRetries)
 	want := map[string]string{} // the expected spans, by request id
-	note := func(m middleware.Metadata, steps string) {
+	expect := func(m middleware.Metadata, steps string) {
 		id, _ := awsmiddleware.GetRequestIDMetadata(m)
 		want[id] = steps
 	}
+
+	// Write a small and a large object, whose keys end in their sizes. Only the trace of the large
+	// PUT is checked.
 	small := "customer-4096"
 	large := "customer-300000"
 	for key, steps := range map[string]string{small: "", large: putSteps} {
@@ -67,9 +71,11 @@ func TestTraces(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		note(put.ResultMetadata, steps)
+		expect(put.ResultMetadata, steps)
 	}
-	h.StopAgent() // Restart the services, so that the reads cannot come from a cache.
+
+	// Restart the services, so that the reads cannot come from a cache.
+	h.StopAgent()
 	h.StartAgent()
 	hosts.AwaitServing()
 	c = h.Client().SDK(harness.NoRetries)
@@ -82,9 +88,11 @@ func TestTraces(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = got.Body.Close()
-		note(got.ResultMetadata, steps)
+		expect(got.ResultMetadata, steps)
 	}
 
+	// Wait until the collector has all expected spans. After a failure, show which ones were
+	// missing.
 	missing := ""
 	defer func() {
 		if t.Failed() {
@@ -104,12 +112,15 @@ func TestTraces(t *testing.T) {
 		}
 		return missing == ""
 	})
+
+	// No span may reveal the key of an object or an access key.
 	for _, s := range all {
 		if text := s.String(); strings.Contains(text, "customer") || strings.Contains(text, hosts.Keys.AccessKey) {
 			t.Errorf("a span names a key: %s", text)
 		}
 
-		// The access log collects lines for a moment before it writes them.
+		// The access log must name the trace of each checked request. It collects lines for a
+		// moment before it writes them, so wait.
 		if id := s.Text("aws.request_id"); want[id] != "" {
 			rig.Wait.Until(t, "the trace of request "+id+" in the access log", func() bool {
 				return strings.Contains(harness.ReadFile(t, accessLog), "trace_id="+s.Trace())
@@ -121,7 +132,7 @@ func TestTraces(t *testing.T) {
 // spanPaths returns the path from the root span to each span of a request. id is the request id in
 // the S3 reply.
 func spanPaths(all []tracetest.Span, id string) (paths []string) {
-	var walk func(s tracetest.Span, way string)
+	var walk func(s tracetest.Span, path string)
 	walk = func(s tracetest.Span, path string) {
 		path += strings.TrimPrefix(s.Service, "ostor-") + " " + s.Name
 		paths = append(paths, path)
@@ -131,6 +142,8 @@ func spanPaths(all []tracetest.Span, id string) (paths []string) {
 			}
 		}
 	}
+
+	// The root span of the request is the one without a parent.
 	for _, s := range all {
 		if s.Text("aws.request_id") == id && hex.EncodeToString(s.ParentSpanId) == "" {
 			walk(s, "")

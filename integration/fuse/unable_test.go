@@ -23,7 +23,8 @@ func TestHostThatCannotStart(t *testing.T) {
 	unable := c.Hosts[1]
 	able.Plain.Init("--ns", "2", "--os", "2")
 	able.StartAgent()
-	able.AwaitActive(5)
+	const services = 5 // four servers and a gateway
+	able.AwaitActive(services)
 
 	// An agent starts the programs that lie beside its own binary. So give this agent a directory
 	// in which scripts stand in for them.
@@ -34,6 +35,8 @@ func TestHostThatCannotStart(t *testing.T) {
 		unable.Run(fmt.Sprintf("echo %s >new; chmod +x new; mv new %s", rig.Quote("#!/bin/sh\n"+script),
 			rig.Quote(own.Path(program))))
 	}
+
+	// repair installs a script that runs the real program.
 	repair := func(program string) { install(program, "exec "+rig.Quote(c.Programs.Path(program))+` "$@"`) }
 	repair("ostor-s3gw")
 	for _, program := range []string{"ostor-ns", "ostor-os"} {
@@ -42,7 +45,7 @@ func TestHostThatCannotStart(t *testing.T) {
 	unable.StartAgent()
 
 	able.Await(`ostor ctl agent-status | grep -F 'ostor-ns: ostor.yaml: unknown key "colour"'`)
-	time.Sleep(25 * lease.Fast.N) // This is long enough for a rebalancing to begin.
+	time.Sleep(25 * lease.Fast.N) // In this time, the cluster would have begun to move servers.
 	if all := able.Services(); len(all.Servers().On(able).Active()) != 4 {
 		t.Errorf("want all four servers untouched on %s, got:\n%s", able.ID(), all)
 	}
