@@ -12,10 +12,10 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// "make guide" runs TestGuide on a real MooseFS. integration/clusterfs starts the file system, and
-// then this test. The commands of the manual are the same, with one exception. MooseFS has no
-// tiers, so storage class 1 gets a storage class of MooseFS instead of attributes, as the manual
-// says.
+// "make guide" runs TestGuide on a real MooseFS: integration/clusterfs starts the file system, and
+// then the test. The test runs the same commands of the manual as on the simulator, with one
+// exception. MooseFS has no tiers, so ostor's storage class 1 gets a storage class of MooseFS
+// instead of attributes, as the manual says.
 
 // realFS returns the path of the script in integration/clusterfs that has started MooseFS. It
 // returns "" if the test runs on the simulator.
@@ -27,6 +27,8 @@ func newSiteOnMooseFS(t *testing.T, hosts int) *site {
 	t.Helper()
 	s := siteOn(t, nil, hosts)
 	s.copies = true
+
+	// A veth pair joins this process's network to the bridge of the hosts.
 	harness.Run(t, exec.Command("sh", "-ec", `ip link add storage type veth peer name storage netns $0
 		ip addr add 10.0.0.254/24 dev storage
 		ip link set storage up`, strconv.Itoa(s.Network.Pid)))
@@ -34,7 +36,7 @@ func newSiteOnMooseFS(t *testing.T, hosts int) *site {
 	for _, h := range s.Hosts {
 		h.Isolated.IP("route add default via 10.0.0.254")
 		h.Run("bash " + realFS() + " mount_host /mnt/cluster")
-		// By default ostor refuses MooseFS, because it is not safe in a power cut.
+		// By default ostor refuses MooseFS, because MooseFS is not safe in a power cut.
 		h.Isolated.Env = []string{"OSTOR_ACCEPT_UNSAFE_MOUNT=true"}
 	}
 	return s
@@ -52,8 +54,8 @@ func (s *site) forMooseFS(command string) string {
 	return strings.Replace(command, attributes, "policy=cheap", 1)
 }
 
-// copiesOf returns the distinct replication settings of the files of some services, one in each
-// line. services is a shell pattern for their ids.
+// copiesOf returns the different replication settings that the files of some services have, one on
+// each line. services is a shell pattern for the ids of these services.
 func (s *site) copiesOf(services string) string {
 	s.t.Helper()
 	files := "find /mnt/cluster/ostor/services/" + services + " -type f -exec "

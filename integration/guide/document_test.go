@@ -37,8 +37,8 @@ var pages = []string{
 	"reference/upgrades.md",
 }
 
-// notRun has the commands and the titles of sections that TestEveryCommandIsRun exempts, each with
-// the reason.
+// notRun lists what no test of this package needs to run. Each key is a command or the title of a
+// section of the manual, and its value is the reason.
 var notRun = map[string]string{
 	"CephFS":                                "a line of /etc/fstab, which needs that file system",
 	"NFS":                                   "a line of /etc/fstab, which needs that file system",
@@ -73,6 +73,7 @@ func steps(t *testing.T, page, title string) (all []transcript.Step) {
 // anyOutput matches whatever a command prints.
 const anyOutput = "...\n"
 
+// stepsOf returns the commands of all code blocks of a section, except those in notRun.
 func stepsOf(section transcript.Section) (all []transcript.Step) {
 	for _, block := range section.Blocks {
 		all = append(all, commandsOf(block)...)
@@ -81,7 +82,9 @@ func stepsOf(section transcript.Section) (all []transcript.Step) {
 }
 
 var (
-	setting     = regexp.MustCompile(`^[\w-]+:\s`)
+	// setting matches a block that begins with a line of the configuration file.
+	setting = regexp.MustCompile(`^[\w-]+:\s`)
+	// commandLine matches one command, with its lines that continue after a backslash.
 	commandLine = regexp.MustCompile(`(?m)^(?:.*\\\n)*.+$`)
 )
 
@@ -117,6 +120,7 @@ func (s *site) do(all ...transcript.Step) string {
 }
 
 var (
+	// attributes matches the flag that asks the file system for copies of the files.
 	attributes = regexp.MustCompile(` --vstorage-attr "[^"]*"`)
 	// installation matches `apt install`, and captures the names of the Debian packages.
 	installation = regexp.MustCompile(`^apt(?:-get)? install(?: [-.]\S+)*(.*)`)
@@ -124,8 +128,8 @@ var (
 	server = regexp.MustCompile(`^ostor-(os|ns|s3gw|agentd) `)
 )
 
-// byLinks rewrites commands to use the links ostor-ctl and ostor-s3-admin, which all releases have.
-// 0.2.0 lacks `ostor ctl` and `ostor admin`.
+// byLinks rewrites the commands of the manual to use the program names ostor-ctl and
+// ostor-s3-admin, which all releases have. Release 0.2.0 lacks `ostor ctl` and `ostor admin`.
 var byLinks = strings.NewReplacer("ostor ctl ", "ostor-ctl ", "ostor admin ", "ostor-s3-admin ",
 	"ostor account create ", "ostor-s3-admin create-user -e ")
 
@@ -134,6 +138,8 @@ var byLinks = strings.NewReplacer("ostor ctl ", "ostor-ctl ", "ostor admin ", "o
 func (s *site) typeStep(st transcript.Step) (out string, err error) {
 	s.t.Helper()
 	script := transcript.InSession("/run/session", s.adapt(st.Command))
+
+	// If the output is compared with the manual, it must include the standard error.
 	if st.Shown != anyOutput {
 		script = "exec 2>&1\n" + script
 	}

@@ -13,19 +13,23 @@ import (
 // TestUpgradeOfFirstRelease upgrades three hosts from 0.1.0, whose agents run as root and have no
 // configuration service. Clients store and read objects in each phase:
 //
-//  1. One host starts today's programs while the others still run 0.1.0. It must say what to do.
-//  2. All hosts stop, and two start today's programs with the unit and the settings of 0.1.0.
+//  1. One host starts the new programs while the others still run 0.1.0. Its commands must tell the
+//     operator to stop the old hosts.
+//  2. All hosts stop, and two start the new programs with the unit and the settings of 0.1.0.
 //  3. The third host comes back with 0.1.0. It must get no service.
 //  4. The services change from root to a user of their own.
 func TestUpgradeOfFirstRelease(t *testing.T) {
 	slow(t)
 	t.Parallel()
+	const services = 11 // nine servers and two gateways
 	r := releases.All(t)[0]
 	s := newSite(t, 3)
 	s.install(r)
 	s.followFirstRelease()
 	l := s.RetryingLoad(bucket)
 	l.Work()
+
+	// Stop all hosts, one after the other.
 	for _, h := range s.Hosts {
 		if s.running(h, r) == 0 {
 			t.Fatalf("host %d does not run the programs of %s", h.Number, r.Version)
@@ -39,15 +43,17 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 			h.Run("systemctl stop ostor-agentd.service")
 		}
 	}
+
+	// Start the first two hosts with the new programs.
 	s.installPrograms(s.Hosts[1])
 	for _, h := range s.Hosts[:2] {
 		h.Run("systemctl start ostor-agentd.service")
 	}
-	s.Hosts[0].AwaitActive(11)
+	s.Hosts[0].AwaitActive(services)
 	l.Work()
 
-	// An agent of 0.1.0 cannot read the heartbeats of the upgraded hosts, so it tries to take over
-	// all their services.
+	// The third host comes back with 0.1.0. Its agent cannot read the heartbeats of the upgraded
+	// hosts, so it tries to take over all their services, and must fail.
 	forgotten := s.Hosts[2]
 	const log = " /var/lib/ostor/ostor-agentd.service.log"
 	forgotten.Run("systemctl start ostor-agentd.service")
@@ -60,12 +66,14 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 	forgotten.Run("systemctl start ostor-agentd.service")
 	l.Work()
 	t.Logf("all hosts are upgraded, longest wait %.1f s", l.LongestWait().Seconds())
+
+	// Follow the manual's steps for running the services as the user ostor.
 	s.do(steps(t, "reference/upgrades.md", "From 0.1.0")...)
 	for _, h := range s.Hosts {
 		h.Run("chown ostor /etc/ostor/k.pem")
 		s.installUnits(h)
 		h.Run("systemctl stop ostor-agentd.service; systemctl start ostor-agentd.service")
-		h.AwaitActive(11)
+		h.AwaitActive(services)
 		l.Work()
 		t.Logf("host %d runs without root, longest wait %.1f s", h.Number, l.LongestWait().Seconds())
 	}
@@ -84,6 +92,9 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 // upgrade needs.
 func (s *site) followFirstRelease() {
 	s.t.Helper()
+
+	// Make a certificate authority, and then a certificate and a configuration for each host. Only
+	// the first two hosts get a gateway.
 	const newKey = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
 	ca := s.path("ca")
 	s.Hosts[0].Run(fmt.Sprintf(newKey+"-subj /CN=ostor -keyout %s.key -out %[1]s.pem", ca))
@@ -103,6 +114,7 @@ func (s *site) followFirstRelease() {
 		h.Isolated.Env = []string{"OSTOR_MOUNT=/mnt/cluster/ostor"}
 	}
 	s.Hosts[2].Gateway = ""
-	s.Hosts[0].AwaitActive(11)
+	const services = 11 // nine servers and two gateways
+	s.Hosts[0].AwaitActive(services)
 	s.Keys = s.CreateUser("user@example.com").Keys
 }

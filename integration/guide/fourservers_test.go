@@ -42,11 +42,13 @@ func TestFourServers(t *testing.T) {
 	s.do(steps(t, "moosefs.md", "Start the metadata server")...)
 	s.do(steps(t, "moosefs.md", "Start the other services")...)
 	s.do(steps(t, "moosefs.md", "Create the cluster")...)
-	s.Hosts[0].AwaitActive(12)
+	const services = 12 // eight servers and four gateways
+	s.Hosts[0].AwaitActive(services)
 	s.do(steps(t, "proxy.md", "Prepare the gateways")...)
-	s.Hosts[0].AwaitActive(12)
-	const lastServer = "  server host3 10.0.0.3:9000\n"
+	s.Hosts[0].AwaitActive(services)
+
 	// Set up HAProxy on each host, and add the fourth gateway to the manual's three.
+	const lastServer = "  server host3 10.0.0.3:9000\n"
 	for _, st := range steps(t, "proxy.md", "Set up HAProxy") {
 		st.Prompt = "each#"
 		st.Command = strings.Replace(st.Command, lastServer, lastServer+"  server host4 10.0.0.4:9000\n", 1)
@@ -62,6 +64,7 @@ func TestFourServers(t *testing.T) {
 	d := &steadyClient{site: s, c: c}
 	d.use("everything works")
 
+	// The fourth host loses its power.
 	lost := s.Hosts[3]
 	lost.Isolated.Disconnect()
 	lost.Signal(syscall.SIGKILL)
@@ -75,8 +78,8 @@ func TestFourServers(t *testing.T) {
 		return errors.New(out)
 	})
 
-	// Destroy only the metadata server on host1. The host's disks must stay, because MooseFS has
-	// not yet replaced the copies that host4 had.
+	// Destroy only the metadata server on host1, and remove its address. The host's disks must
+	// stay, because MooseFS has not yet replaced the copies that host4 had.
 	s.Hosts[0].Run("kill -9 $(cat /run/moosefs-master.pid); rm -r /var/lib/mfs/*; " +
 		"ip address delete 10.0.0.10/24 dev eth0")
 	s.do(steps(t, "moosefs.md", "Fail over the metadata server")...)
@@ -96,6 +99,8 @@ func (d *steadyClient) use(when string) {
 	d.t.Helper()
 	begin := time.Now()
 	bucket := "recipe"
+
+	// try repeats a request until it succeeds. The whole phase may take four minutes.
 	try := func(what string, f func() error) {
 		wait := harness.Within(4*time.Minute - time.Since(begin)).Every(200 * time.Millisecond)
 		if err := wait.Retry(d.t.Context(), f); err != nil {
@@ -108,6 +113,8 @@ func (d *steadyClient) use(when string) {
 			return err
 		})
 	}
+
+	// Every other object is large.
 	body := func(i int) string { return strings.Repeat(fmt.Sprint("object", i), 1+i%2*30_000) }
 	for range 20 {
 		key := fmt.Sprintf("directory%d/object%d", d.stored%5, d.stored)

@@ -17,8 +17,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestGrowth adds object servers and name servers while clients store and read objects. It kills
-// the command once, and runs it on two hosts at the same time.
+// TestGrowth adds object servers and name servers while clients store and read objects. It also
+// kills one add-services command, and lets two commands finish its work at the same time.
 func TestGrowth(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -29,8 +29,10 @@ func TestGrowth(t *testing.T) {
 	}
 	l := s.RetryingLoad(bucket)
 	l.Work()
-	l.LongestWait()
+	l.LongestWait() // This call resets the measurement.
 	begin := time.Now()
+
+	// Double the number of name servers, so that about half of the 4096 slots must move.
 	out := s.Hosts[0].Run("ostor-ctl add-services --os-count 3 --ns-count 3 --json")
 	var added struct {
 		Services []string
@@ -47,8 +49,8 @@ func TestGrowth(t *testing.T) {
 	t.Logf("6 servers after %.1f s: %d slots moved, closed for at most %d ms, longest wait %.1f s",
 		time.Since(begin).Seconds(), added.Balance.Slots, added.Balance.Closed, l.LongestWait().Seconds())
 
-	// Kill a command that moves slots. The move must continue, even if two commands resume it at
-	// once.
+	// Add two more name servers, and kill the command as soon as the first of them is in the
+	// volume's descriptor. Two commands at once must then be able to balance the slots.
 	s.Hosts[1].Run(`ostor-ctl add-services --ns-count 2 & command=$!
 		until grep -q 0800000100000004 /mnt/cluster/ostor/volumes/*/*; do kill -0 $command; sleep 0.05; done
 		kill -KILL $command || true`)
@@ -63,13 +65,14 @@ func TestGrowth(t *testing.T) {
 	if len(shares) != 8 {
 		t.Errorf("want 8 name servers:\n%s", list)
 	}
-	s.Hosts[0].AwaitActive(19)
+	const services = 19 // eight name servers, nine object servers and two gateways
+	s.Hosts[0].AwaitActive(services)
 	l.Work()
 	t.Logf("after two more name servers: longest wait %.1f s", l.LongestWait().Seconds())
 	l.End()
 
-	// A gateway spreads objects of this size round-robin over the object servers of its own host.
-	// So each new server beside a gateway must get some.
+	// A gateway spreads objects above 1 MiB round-robin over the object servers of its own host. So
+	// each new object server on a host with a gateway must get some.
 	name := bucket
 	large := strings.Repeat("x", 1<<20+1)
 	before := newServersBesideGateways(s.Cluster)
@@ -80,6 +83,9 @@ func TestGrowth(t *testing.T) {
 		must.Succeed(t, err)
 	}
 	l.Verify()
+
+	// The ids of the added object servers begin with 10000001. Check only those that were beside a
+	// gateway both before and after the writes, because servers can move.
 	used := strings.Fields(s.Hosts[0].Run(
 		"ls /mnt/cluster/ostor/services/10000001*/gen/*/pool-* | cut -d/ -f6 | sort -u"))
 	stayed := slices.DeleteFunc(newServersBesideGateways(s.Cluster), func(id string) bool {

@@ -24,12 +24,14 @@ import (
 func (s *site) follow() {
 	s.t.Helper()
 	all := steps(s.t, "reference/cluster-by-hand.md", "Set up a cluster by hand")
+	// Guard against a change of the manual after which most of its commands are not found.
 	if len(all) < 23 {
 		s.t.Fatalf("the manual has only %d commands", len(all))
 	}
 	for _, st := range all {
 		if strings.HasPrefix(st.Command, "ostor account") {
-			s.Hosts[0].AwaitActive(11)
+			const services = 11 // nine servers and two gateways
+			s.Hosts[0].AwaitActive(services)
 		}
 		if strings.Contains(st.Command, "nginx") && !has(s.t, "nginx", "nginx") {
 			continue
@@ -42,8 +44,8 @@ func (s *site) follow() {
 	s.Hosts[2].Gateway = ""
 }
 
-// TestGuide follows the manual, stores an object through one gateway, and reads it through another
-// one.
+// TestGuide sets up a cluster as the manual says, stores an object through one gateway, and reads
+// it through another one. It then follows the manual's sections about maintenance.
 func TestGuide(t *testing.T) {
 	t.Parallel()
 	s := newSiteWithCopies(t, 3)
@@ -67,20 +69,27 @@ func TestGuide(t *testing.T) {
 		t.Errorf("got %q, %v", b, err)
 	}
 	s.checkTrace(one, two, bucket)
+
+	// Add a storage class, which brings two more object servers.
 	s.do(steps(t, "reference/cluster.md", "Storage classes")...)
 	services := 13
 	s.Hosts[0].AwaitActive(services)
 	s.checkClass(one, two, bucket)
-	// The removal takes more than a minute, so only the end-to-end run does it. After a move of
-	// names, it would take 20 minutes.
+
+	// Removing a server takes more than a minute, so only the end-to-end run does it. It must come
+	// before servers are added, because after a move of slots it would take 20 minutes.
 	if os.Getenv("OSTOR_E2E") != "" {
 		s.removeServer(two, bucket)
 		services--
 	}
+
+	// The manual adds four servers.
 	s.do(steps(t, "reference/cluster.md", "Add servers")...)
 	s.Hosts[0].AwaitActive(services + 4)
 	s.loseReplicas()
 	s.readThroughNginx(bucket, key, content)
+
+	// All files must belong to the user ostor, and be known to `inspect check`.
 	checkOwners(s.Hosts[0], "/mnt/cluster/ostor /var/lib/ostor ! -name '*.log' ! -name '*.pid'")
 	if out := s.Hosts[2].Run("ostor-ctl inspect check /mnt/cluster/ostor"); strings.Contains(out, "unknown file") {
 		t.Errorf("inspect does not know all files:\n%s", out)
@@ -111,6 +120,9 @@ func (s *site) checkClass(one, two *awss3.Client, bucket string) {
 	if !has(s.t, "getfattr", "attr") {
 		return
 	}
+
+	// The ids of name servers begin with 0, those of the first object servers with 10000000, and
+	// those of the object servers of class 1 with 10000001.
 	for services, want := range map[string]string{"0*": "3\n", "10000000*": "3\n", "10000001*": copiesOfClass1()} {
 		if copies := s.copiesOf(services); copies != want {
 			s.t.Errorf("files of the services %s have %q copies, want %q", services, copies, want)
@@ -159,7 +171,8 @@ func (s *site) removeServer(c *awss3.Client, bucket string) {
 			s.t.Errorf("%s has %d bytes, want %d, %v", key, len(b), size, err)
 		}
 	}
-	s.Hosts[0].AwaitActive(12)
+	const services = 12 // one less than before
+	s.Hosts[0].AwaitActive(services)
 }
 
 // uploadParts creates an object of storage class 1 with a multipart upload of one part.
@@ -192,7 +205,7 @@ func (s *site) checkStartLog(h *rig.Host) {
 			s.t.Errorf("a line does not say who wrote it: %s", line)
 		}
 	}
-	processes := 1 + len(h.ServicePids())
+	processes := 1 + len(h.ServicePids()) // the agent and its services
 	if lines := strings.Count(log, "\n"); lines > 5*processes {
 		s.t.Errorf("%d processes wrote %d lines, want at most 5 each:\n%s", processes, lines, log)
 	}

@@ -31,6 +31,8 @@ func TestLeakedKey(t *testing.T) {
 	leaked := s.CreateUser("shop@example.com").Keys
 	first.Run("ostor bucket create invoices --account shop@example.com")
 
+	// The owner stores an invoice. The thief reads it, makes a second key, and makes the bucket
+	// public with that key.
 	first.Client().As(leaked).Put("/invoices/2026.pdf", "paid")
 	second.Client().As(leaked).Get("/invoices/2026.pdf")
 	var made harness.Keys
@@ -41,6 +43,8 @@ func TestLeakedKey(t *testing.T) {
 	}
 	third.Client().As(made).Want(204, harness.Request{Method: "PUT", URL: "/invoices?policy", Body: publicPolicy})
 
+	// The operator follows the manual, with the real keys in place of the manual's examples. The
+	// thief's second key must not be able to enable the leaked one again.
 	s.reader.Fill("dfba449974ed67d22EM1", leaked.AccessKey).Fill("dfba449974ed67d2Q7ZK", made.AccessKey)
 	s.do(steps(t, "leaked-key.md", "Stop the key")...)
 	s.awaitStatus(leaked, 403)
@@ -51,6 +55,8 @@ func TestLeakedKey(t *testing.T) {
 	s.reader.Await(steps(t, "leaked-key.md", "See what it did")...)
 	s.do(steps(t, "leaked-key.md", "Find what it has left behind")...)
 	s.awaitStatus(made, 403)
+
+	// The manual's last section uses the AWS CLI, so point that at the cluster.
 	s.do(transcript.Step{Prompt: "$",
 		Command: `aws() { command aws --region us-east-1 --endpoint-url ` + first.Endpoint() + ` "$@"; }`})
 	fresh := harness.UserIn(t, s.do(steps(t, "leaked-key.md", "Give a new key")...)).Keys
@@ -60,8 +66,8 @@ func TestLeakedKey(t *testing.T) {
 	s.checkObjectOfRole(fresh)
 }
 
-// checkSharedObject makes an object public with the key k, through the third host. `ostor key
-// leftovers` on the first host must list the object, and print a command that makes it private
+// checkSharedObject uses the access key k to store a public object through the third host. `ostor
+// key leftovers` on the first host must list the object, and print a command that makes it private
 // again.
 func (s *site) checkSharedObject(k harness.Keys) {
 	s.t.Helper()
@@ -79,9 +85,9 @@ func (s *site) checkSharedObject(k harness.Keys) {
 	}
 }
 
-// checkObjectOfRole uses the key k to create a role for another account, which then stores a public
-// object through that role. `ostor key leftovers` must list the object for k, although none of that
-// account's requests names k.
+// checkObjectOfRole uses the access key k to create a role for another account, which then stores a
+// public object through that role. `ostor key leftovers` must list the object for k, although none
+// of that account's requests names k.
 func (s *site) checkObjectOfRole(k harness.Keys) {
 	s.t.Helper()
 	h := s.Hosts[1]
@@ -92,6 +98,8 @@ func (s *site) checkObjectOfRole(k harness.Keys) {
 		`"Principal":{"AWS":"arn:aws:iam::` + thief.AccessKey[:idDigits] + `:root"}}}'`)
 	h.Run(awsOf(h, k) + " iam attach-role-policy --role-name door " +
 		"--policy-arn arn:aws:iam::aws:policy/AmazonS3FullAccess")
+
+	// The other account assumes the role, and stores the object with the temporary keys.
 	out := h.Run(awsOf(h, thief) + " sts assume-role --role-session-name work --output text --query " +
 		"'Credentials.[AccessKeyId,SecretAccessKey,SessionToken]' --role-arn " + strings.TrimSpace(role))
 	var session harness.Keys
@@ -112,7 +120,8 @@ func awsOf(h *rig.Host, k harness.Keys) string {
 		"--region us-east-1 --endpoint-url %s", k.AccessKey, k.SecretKey, h.Endpoint())
 }
 
-// awaitStatus waits until each gateway answers a download with the keys k with the given status.
+// awaitStatus waits until a GET that is signed with the keys k gets the given HTTP status from each
+// gateway.
 func (s *site) awaitStatus(k harness.Keys, status int) {
 	s.t.Helper()
 	for _, h := range s.Hosts {

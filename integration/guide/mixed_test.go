@@ -33,7 +33,8 @@ func (s *site) volume() discovery.Volume {
 	s.t.Helper()
 	fsys, err := fsbackend.NewOS(filepath.Join(s.Simulator().Options.Source, "ostor"))
 	must.Succeed(s.t, err)
-	v, err := daemon.FindVolume(fsys, "")
+	const theOnlyVolume = ""
+	v, err := daemon.FindVolume(fsys, theOnlyVolume)
 	must.Succeed(s.t, err)
 	return v
 }
@@ -47,6 +48,8 @@ func (s *site) pinNameServers() []cluster.ServiceID {
 	shown := harness.Decode[struct{ ID string }](s.t, printed)
 	id, err := strconv.ParseUint(shown.ID, 16, 64)
 	must.Succeed(s.t, err)
+
+	// Find the name server that has the slot of directory0/, and move it to the second position.
 	v := s.volume()
 	ids := slices.Clone(v.Names)
 	slot := v.BucketSlots.SlotOf(cluster.BucketID(id), "directory0/")
@@ -61,6 +64,8 @@ func (s *site) pinNameServers() []cluster.ServiceID {
 	return ids
 }
 
+// awaitPinned waits until each name server is active on the host to which pinNameServers has bound
+// it.
 func (s *site) awaitPinned(ids []cluster.ServiceID) {
 	s.t.Helper()
 	for i, id := range ids {
@@ -77,17 +82,22 @@ func (s *site) moveAll(from, to cluster.ServiceID) string {
 	return fmt.Sprintf("ostor-ctl slots move --service %s --to %s --count %d", from, to, slots.Len())
 }
 
-// moveUnpublished moves all slots of a name server of the old version to the upgraded one on the
-// first host. For a while, that host cannot publish the new descriptor of the volume. The upgraded
-// gateway must find the names all the same, by asking name servers of both versions.
+// moveUnpublished moves all slots from a name server of the old version to the upgraded one on the
+// first host. For a while, the simulator keeps that host from writing the volume's new descriptor,
+// which has the slot table. The upgraded gateway must find the names all the same, by asking name
+// servers of both versions.
 func (s *site) moveUnpublished(l *rig.RetryingLoad, from, to cluster.ServiceID) {
 	s.t.Helper()
 	s.Simulator().Ctl("fail --host 0 --ops create --name ostor/volumes/*/[0-9]*")
+
+	// Start the move in the background, and wait until only the new descriptor is missing.
 	old := s.Hosts[1]
 	old.Run("(" + s.moveAll(from, to) + "; touch /run/moved) >/run/move.log 2>&1 &")
 	old.Await(fmt.Sprintf("ostor-ctl slots list | grep '^%s.*publish'", to))
 	l.CheckListing(0)
 	l.Work()
+
+	// End the fault, and wait until the old name server has no slots left.
 	s.Simulator().Ctl("clear --host 0")
 	old.Await(fmt.Sprintf("test -e /run/moved && ostor-ctl slots list | grep -E '^%s +0 '", from))
 }
@@ -122,6 +132,8 @@ func deleteBucket(ctx context.Context, deleter, writer *awss3.Client, name strin
 		_, err := deleter.DeleteBucket(ctx, &awss3.DeleteBucketInput{Bucket: &name}, withRetries)
 		return err
 	}
+
+	// The bucket has an unfinished upload, which does not prevent its deletion.
 	if _, err := writer.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name}, withRetries); err != nil {
 		return err
 	}
@@ -129,15 +141,17 @@ func deleteBucket(ctx context.Context, deleter, writer *awss3.Client, name strin
 		withRetries); err != nil {
 		return err
 	}
-	var stored error
+
+	// Send the PUT and the DELETE at the same time.
+	var putErr error
 	var writing sync.WaitGroup
-	writing.Go(func() { stored = put() })
-	removed := remove()
+	writing.Go(func() { putErr = put() })
+	removeErr := remove()
 	writing.Wait()
 	switch {
-	case removed == nil && stored == nil:
+	case removeErr == nil && putErr == nil:
 		return errors.New("the bucket is gone with an acknowledged object")
-	case is(removed, "BucketNotEmpty"):
+	case is(removeErr, "BucketNotEmpty"):
 		if err := put(); err != nil {
 			return fmt.Errorf("after a refused deletion: %w", err)
 		}
@@ -145,10 +159,10 @@ func deleteBucket(ctx context.Context, deleter, writer *awss3.Client, name strin
 		if err != nil {
 			return err
 		}
-		removed = remove()
+		removeErr = remove()
 	}
-	if removed != nil {
-		return removed
+	if removeErr != nil {
+		return removeErr
 	}
 	if err := put(); !is(err, "NoSuchBucket") {
 		return fmt.Errorf("a PUT after the deletion must get NoSuchBucket: %w", err)
@@ -180,13 +194,14 @@ func (s *site) manageIAMUsers(l *rig.RetryingLoad) {
 	policy := url.QueryEscape(`{"Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
 	for i, creator := range l.Gateways {
 		other := l.Gateways[1-i]
-		member := fmt.Sprint("&UserName=member", i)
-		s.iam(creator, "CreateUser"+member, "<Arn>")
-		s.iam(other, "PutUserPolicy"+member+"&PolicyName=read&PolicyDocument="+policy, "")
-		s.iam(creator, "GetUserPolicy"+member+"&PolicyName=read", "GetObject")
-		s.iam(creator, "CreateAccessKey"+member, "<SecretAccessKey>")
-		s.iam(other, "ListAccessKeys"+member, ">Active<")
-		s.iam(other, "ListUserPolicies"+member, ">read<")
+		user := fmt.Sprint("&UserName=member", i)
+		const anyReply = ""
+		s.iam(creator, "CreateUser"+user, "<Arn>")
+		s.iam(other, "PutUserPolicy"+user+"&PolicyName=read&PolicyDocument="+policy, anyReply)
+		s.iam(creator, "GetUserPolicy"+user+"&PolicyName=read", "GetObject")
+		s.iam(creator, "CreateAccessKey"+user, "<SecretAccessKey>")
+		s.iam(other, "ListAccessKeys"+user, ">Active<")
+		s.iam(other, "ListUserPolicies"+user, ">read<")
 	}
 }
 
@@ -209,6 +224,7 @@ func (s *site) iam(gateway *awss3.Client, action, text string) {
 	}
 }
 
+// roundTripper makes an http.RoundTripper of a function.
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
@@ -216,8 +232,9 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 // backUpTogether makes full backups with the command of an upgraded host and of an old host. Each
 // command must take its cut on servers of both versions at once.
 //
-// From 0.4.0 on, any host may make the next backup. So the hosts take turns with one repository,
-// and each verifies what the other one has written. 0.3.0 needs a repository of its own.
+// If the old release r is 0.4.0 or later, any host may make the next backup. So the hosts take
+// turns with one repository, and each verifies what the other one has written. With 0.3.0, each
+// host needs a repository of its own.
 func (s *site) backUpTogether(r releases.Release, upgraded, old *rig.Host) {
 	s.t.Helper()
 	dir := "/run/backups" // Each host has its own /run.
@@ -226,15 +243,18 @@ func (s *site) backUpTogether(r releases.Release, upgraded, old *rig.Host) {
 		dir = "/mnt/cluster/backups"
 		rounds = []*rig.Host{old, upgraded, old}
 	}
-	place := " --backup-dir " + dir
+	dirFlag := " --backup-dir " + dir
 	for _, h := range rounds {
 		h.Run("mkdir -p " + dir)
-		h.Run("ostor-ctl backup --all --contents --backup-rate unlimited" + place)
-		h.Run("ostor-ctl backup --verify" + place)
-		h.Run("ostor-ctl restore --bucket " + bucket + " --as trial --dry-run" + place + " | grep directory0/object0")
+		h.Run("ostor-ctl backup --all --contents --backup-rate unlimited" + dirFlag)
+		h.Run("ostor-ctl backup --verify" + dirFlag)
+		h.Run("ostor-ctl restore --bucket " + bucket + " --as trial --dry-run" + dirFlag + " | grep directory0/object0")
 	}
+
+	// Remove the repository, and let the store forget it. Otherwise the status would report it as
+	// lost.
 	for _, h := range rounds {
 		h.Run("rm -rf " + dir)
 	}
-	upgraded.Run("ostor ctl backup --forget" + place) // Otherwise the status would report the repository as lost.
+	upgraded.Run("ostor ctl backup --forget" + dirFlag)
 }

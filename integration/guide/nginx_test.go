@@ -41,6 +41,8 @@ func (s *site) readThroughNginx(bucket, key, content string) {
 	if !has(s.t, "nginx", "nginx") {
 		return
 	}
+
+	// Whatever the URL says, this transport connects from the third host to the nginx on the first.
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return s.Hosts[2].Dial(ctx, "tcp", "10.0.0.1:80")
 	}}
@@ -49,13 +51,17 @@ func (s *site) readThroughNginx(bucket, key, content string) {
 		`"Resource":"arn:aws:s3:::` + bucket + `/*","Condition":{"IpAddress":{"aws:SourceIp":"10.0.0.3"}}}]}`
 	_, err := c.PutBucketPolicy(s.t.Context(), &awss3.PutBucketPolicyInput{Bucket: &bucket, Policy: &policy})
 	must.Succeed(s.t, err)
-	time.Sleep(1100 * time.Millisecond) // Gateways notice ostor-configure-nginx within a second.
+
+	// Gateways need up to a second to notice what ostor-configure-nginx has set up.
+	time.Sleep(1100 * time.Millisecond)
 	resp, err := (&http.Client{Transport: transport}).Get("http://" + bucket + ".s3.example.com/" + key)
 	must.Succeed(s.t, err)
 	b, err := io.ReadAll(resp.Body)
 	if err != nil || string(b) != content {
 		s.t.Errorf("through nginx, a client without credentials got %s %q, %v", resp.Status, b, err)
 	}
+
+	// A signed PUT must get through nginx too, even with a key that a proxy might decode.
 	through := awss3.New(c.Options(), func(o *awss3.Options) {
 		o.BaseEndpoint = aws.String("http://s3.example.com")
 		o.UsePathStyle = false

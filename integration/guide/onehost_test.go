@@ -20,12 +20,14 @@ ostor-ns /mnt/cluster/ostor --service 0800000000000001 &
 ostor-s3-admin create-user -e user@example.com --mount /mnt/cluster/ostor
 ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9000 &`
 
-// TestOneHost runs the commands of the sections that need only one host, as they are written there.
+// TestOneHost runs those sections of the manual that need only one host.
 func TestOneHost(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	h := s.Hosts[0]
 	dir := s.home
+
+	// Start one store with `ostor serve`, and another one as separate processes.
 	serve(h, dir, "ostor serve DIR --listen 127.0.0.1:9001")
 	s.do(commandsOf("ostor-s3-admin query-user-info -e admin@ostor.local --mount DIR")...)
 	s.do(commandsOf(separateProcesses)...)
@@ -43,6 +45,7 @@ func TestOneHost(t *testing.T) {
 	h.Run("ostor init /mnt/cluster/ostor --add") // A new gateway must still use the first volume.
 	serve(h, dir, "ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9003")
 
+	// The remaining sections need a fresh host, on which an agent runs.
 	s = newSite(t, 1)
 	h = s.Hosts[0]
 	s.home = dir // Reuse the certificates that the first site has made.
@@ -50,14 +53,19 @@ func TestOneHost(t *testing.T) {
 	s.do(steps(t, "reference/proxies.md", "The client address")...)
 	s.do(steps(t, "reference/metrics.md", "The metrics endpoint")...)
 	s.do(steps(t, "reference/cluster.md", "Without the configuration service")...)
-	h.AwaitActive(10)
+	const services = 10
+	h.AwaitActive(services)
 	h.Run("ostor ns /mnt/cluster/ostor --dry-run --metrics off --service 0800000000000000")
+
+	// The metrics endpoint must demand its token.
 	h.Run(`ask() { curl -so /dev/null -w '%{http_code}\n' -H "Authorization: Bearer $1" http://10.0.0.1:9110/metrics; }
 		[ $(ask wrong) = 401 ] && [ $(ask $(cat /etc/ostor/metrics-token)) = 200 ]`)
 	s.do(steps(t, "reference/configuration.md", "Files")...)
 	h.Run("ostor config | grep -E '^log +debug +/etc/ostor/conf.d/50-debug.yaml, line 1$'")
 }
 
+// settingRow matches a row in the manual's table of settings, and captures the name and the
+// default.
 var settingRow = regexp.MustCompile("(?m)^\\| `(\\w+\\.[\\w.]+)` \\| (\\d+) \\|")
 
 // documentedSettings returns the table of the cluster's settings as get-settings prints it.

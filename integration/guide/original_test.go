@@ -68,8 +68,9 @@ var original = []struct {
 	}},
 }
 
-// replacements lists all differences between the original manual and what the test types. $address
-// is the address of the host, $name its name, and $port a port that no other gateway has.
+// replacements lists all differences between the commands of the original product's manual and what
+// the test types. In the new texts, $address is the address of the host, $name is its name, and
+// $port is a port that no other gateway has.
 var replacements = []struct{ old, new, reason string }{
 	{"shaman join", "true", "the agents of ostor find out which hosts live"},
 	{"yum install vstorage-ostor", "true", "the test has built the programs"},
@@ -85,8 +86,8 @@ var replacements = []struct{ old, new, reason string }{
 	{"<NS_num>", "3", "likewise"},
 }
 
-// TestOriginal types the commands of the original manual. Then aws-cli and boto3 use the store
-// through nginx, with HTTPS.
+// TestOriginal types the commands from the setup manual of the original product, whose commands
+// ostor accepts. Then aws-cli and boto3 use the store through nginx, with HTTPS.
 func TestOriginal(t *testing.T) {
 	slow(t)
 	if !has(t, "nginx", "nginx") {
@@ -111,8 +112,11 @@ func TestOriginal(t *testing.T) {
 				t.Logf("step %d, host%d# %s\n%s", o.step, n, command, out)
 			}
 		}
+
+		// Step 12 starts the agents.
 		if o.step == 12 {
-			s.Hosts[0].AwaitActive(13)
+			const services = 13 // nine servers and four gateways
+			s.Hosts[0].AwaitActive(services)
 		}
 	}
 	t.Logf("the store is deployed after %.0f s", time.Since(begin).Seconds())
@@ -135,10 +139,14 @@ func (s *site) useClients() {
 	server.Run(fmt.Sprintf(certificate, "s3.example.com", "wildcard") + `
 		ostor-configure-nginx create -D s3.example.com -p 443 --ssl --ssl-cert wildcard.cert --ssl-key wildcard.key
 		nginx -s reload`)
-	// The original product needs this command before quotas can be set.
+
+	// The original product needs this command before quotas can be set, so ostor must accept it.
 	server.Run("ostor-ctl add-acc -V 0100000000000001 -s /mnt/cluster")
 	user := server.Run("ostor-s3-admin create-user -e user@example.com -V 0100000000000001")
 	keys := harness.UserIn(s.t, user)
+
+	// Give the client a profile for each addressing style, the server's certificate, and an
+	// /etc/hosts of its own.
 	config := ""
 	for _, style := range []string{"path", "virtual"} {
 		config += fmt.Sprintf("[profile %s]\nregion = us-east-1\naws_access_key_id = %s\naws_secret_access_key = %s\n"+

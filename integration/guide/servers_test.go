@@ -16,7 +16,7 @@ import (
 func newPlainServers(t *testing.T, hostCount int) *site {
 	t.Helper()
 	longtest.Only(t, "builds the programs, and starts several hosts")
-	disks := t.TempDir() // Create it first, so that it is removed after the hosts have stopped.
+	disks := t.TempDir() // Created before the hosts, this directory is removed after they have stopped.
 	s := siteOn(t, nil, hostCount)
 	s.copies = true
 	for _, h := range s.Hosts {
@@ -29,7 +29,8 @@ func newPlainServers(t *testing.T, hostCount int) *site {
 }
 
 // ownFiles is a script that gives a host its own /etc/systemd/system, /srv and /etc/fstab, so that
-// a recipe does not change those of this machine. It then stores its input as /run/system-units.
+// a recipe does not change those of this machine. It then stores its standard input as
+// /run/system-units. Its format argument is the directory that becomes /srv.
 const ownFiles = `
 mount -t tmpfs none /etc/systemd/system
 mount --bind %s /srv

@@ -36,8 +36,8 @@ func newSite(t *testing.T, hosts int, simulatorFlags ...string) *site {
 	return siteOn(t, rig.Simulate(t, hosts, simulatorFlags...), hosts)
 }
 
-// newSiteWithCopies returns hosts whose file system keeps copies of files. That is a real MooseFS
-// under `make guide`.
+// newSiteWithCopies returns hosts whose file system keeps copies of files. That file system is the
+// simulator, or a real MooseFS under `make guide`.
 func newSiteWithCopies(t *testing.T, hosts int) *site {
 	t.Helper()
 	if realFS() != "" {
@@ -48,6 +48,7 @@ func newSiteWithCopies(t *testing.T, hosts int) *site {
 	return s
 }
 
+// siteOn returns a site of new hosts that share fs. If fs is nil, the test must mount one itself.
 func siteOn(t *testing.T, fs rig.FileSystem, hosts int) *site {
 	t.Helper()
 	s := &site{t: t, home: t.TempDir()}

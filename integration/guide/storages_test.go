@@ -15,14 +15,17 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestTwoStorages makes one cluster with two storages, like the example of the original manual: the
-// hosts 1 and 2 mount stor1, and host 3 mounts stor2. Each storage has a volume with a gateway.
+// TestTwoStorages makes one cluster with two storages, which are separate shared file systems. As
+// in the example of the original product's manual, the hosts 1 and 2 mount stor1, and host 3 mounts
+// stor2. Each storage has a volume with a gateway.
 func TestTwoStorages(t *testing.T) {
 	slow(t)
 	t.Parallel()
 	s := newSite(t, 3)
 	first := s.Hosts[0]
 	third := s.Hosts[2]
+
+	// The third host sees a subdirectory as its whole mount, which so acts as another file system.
 	third.Run("mkdir /mnt/cluster/stor2 && mount --bind /mnt/cluster/stor2 /mnt/cluster")
 	first.Run("ostor-ctl create -r /var/lib/ostor/configuration -n 10.0.0.1")
 	first.Run("systemctl start ostor-cfgd.service")
@@ -43,7 +46,8 @@ func TestTwoStorages(t *testing.T) {
 	bucket := "storages"
 	key := "key"
 	for _, h := range []*rig.Host{first, third} {
-		h.AwaitActive(3)
+		const services = 3 // a name server, an object server and a gateway
+		h.AwaitActive(services)
 		h.Await("ostor-ctl status") // The command fails while anything is wrong.
 		user := harness.UserIn(t, h.Run("ostor-s3-admin create-user -e user@example.com"))
 		c := h.Client().As(user.Keys).SDK()
@@ -82,6 +86,8 @@ func (s *site) checkTwoStorages() {
 			}
 		}
 	}
+
+	// Each of these commands must fail, because it pairs a host with the wrong storage.
 	for _, c := range []struct{ command, want string }{
 		{"ostor-ctl bind -H host3 -S 1000000000000000",
 			"service 1000000000000000 is on file://stor1/ostor, which host"},

@@ -51,18 +51,21 @@ func TestThreeServers(t *testing.T) {
 	s.Keys = s.CreateUser("user@example.com").Keys
 	load := s.Load(testseed.New(t))
 
+	// All hosts lose their power at once. That needs a load whose clients retry.
 	l := s.RetryingLoad(bucket)
+
 	l.Work()
 	s.cutPower(s.Hosts...)
 	s.restorePower(s.Hosts...)
 	l.Work()
 	l.Verify()
-	// Wait until the bricks are healed. Before that, some files may be readable only from host3,
-	// which is about to lose its power.
+
+	// Wait until GlusterFS has healed its bricks, which are the copies on the three disks. Before
+	// that, some files may be readable only from host3, which is about to lose its power.
 	s.reader.Await(steps(t, "glusterfs.md", "When a server fails")...)
 
-	// Wait until each host has services. When its file system stalls, a gateway asks the servers of
-	// other hosts whether it stalls there too.
+	// Wait until each host has servers. A gateway needs them: when its file system stalls, it asks
+	// the servers of other hosts whether it stalls there too.
 	s.AwaitBalance()
 	load.Under("host3 loses its power", three, func() {
 		s.cutPower(three)
@@ -88,8 +91,9 @@ var healEntry = regexp.MustCompile(`(?m)^[/<]\S*`)
 // the id name the two directories in which a brick keeps a link to the file.
 var entryWithoutPath = regexp.MustCompile(`^<gfid:((\w\w)(\w\w)[\w-]+)>$`)
 
-// checkHealed returns nil if all bricks are connected, and the hosts that stayed up list no file as
-// waiting to be healed. The brick that has returned may go on listing files that only it has.
+// checkHealed returns nil if all bricks of GlusterFS are connected, and no file waits to be healed.
+// stayed has the hosts that have not lost power. A file that is listed only by its id does not
+// count if none of these hosts has it: the brick that has returned may go on listing such files.
 func checkHealed(stayed []*rig.Host) error {
 	info, err := stayed[0].Try("gluster volume heal gv0 info")
 	if err != nil {
@@ -128,8 +132,10 @@ func (s *site) cutPower(hosts ...*rig.Host) {
 	s.Network.Isolate(hosts...)
 	for _, h := range hosts {
 		h.Signal(syscall.SIGSTOP)
-		// Check the mount point first. Without a mount on /srv/disk, xfs_io would shut down a file
-		// system of this machine.
+
+		// xfs_io stops the disk's file system without writing anything more. Check the mount point
+		// first, because without a mount on /srv/disk, xfs_io would stop a file system of this
+		// machine.
 		h.Run("mountpoint -q /srv/disk && xfs_io -x -c shutdown /srv/disk")
 	}
 	for _, h := range hosts {
@@ -140,9 +146,9 @@ func (s *site) cutPower(hosts ...*rig.Host) {
 	}
 }
 
-// startOstor is a script that starts the units of ostor, as systemd does at a boot. It repeats the
-// ExecStartPre command that the guide has added to the agent's unit until it succeeds, because that
-// unit has Restart=always.
+// startOstor is a script that starts the units of ostor, as systemd does at a boot. The guide adds
+// an ExecStartPre command to the agent's unit. The script repeats that command until it succeeds,
+// as systemd would, because the unit has Restart=always.
 const startOstor = `
 until sed -n 's/^ExecStartPre=+//p' /etc/systemd/system/ostor-agentd.service.d/*.conf | bash -e; do
 	[ $SECONDS -lt 180 ]

@@ -28,6 +28,8 @@ func (s *site) checkTrace(one, two *awss3.Client, bucket string) {
 			return strings.Contains(out, bucket+"/"+key) && strings.Contains(out, "404 NoSuchKey")
 		})
 	}
+
+	// A search for failed requests must find the same two.
 	out := s.Hosts[2].Run("ostor trace --failed --since 1h --bucket s3://" + bucket + "/missing- || true")
 	if strings.Count(out, "missing-") != 2 {
 		s.t.Errorf("want the requests of both gateways, each once:\n%s", out)

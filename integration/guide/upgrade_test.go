@@ -47,6 +47,9 @@ func upgradeHosts(t *testing.T, r releases.Release) {
 		if n := s.running(h, r); n != 0 {
 			t.Fatalf("host %d still runs %d processes of %s", h.Number, n, r.Version)
 		}
+
+		// All hosts must report a healthy store. After the first upgrade, the status must also say
+		// which hosts run which version.
 		s.awaitPinned(names)
 		for _, other := range s.Hosts {
 			other.Await("ostor-ctl status")
@@ -57,6 +60,8 @@ func upgradeHosts(t *testing.T, r releases.Release) {
 		l.Work()
 		t.Logf("host %d is upgraded and has services after %.0f s, longest wait %.1f s", h.Number,
 			time.Since(begin).Seconds(), l.LongestWait().Seconds())
+
+		// Run the checks for mixed versions. After the third host, there is only one version.
 		switch h.Number {
 		case 1: // Only one gateway and one name server are upgraded.
 			s.deleteBuckets(l, "one")
@@ -78,7 +83,8 @@ func upgradeHosts(t *testing.T, r releases.Release) {
 	l.Verify()
 }
 
-// install mounts the programs and units of a release over today's, on all hosts.
+// install makes all hosts run a release, by mounting its programs and units over those of the
+// working tree.
 func (s *site) install(r releases.Release) {
 	s.t.Helper()
 	s.released = true
@@ -108,7 +114,8 @@ func (s *site) restart(h *rig.Host, units ...string) {
 	for _, unit := range units {
 		h.Run(fmt.Sprintf("systemctl stop %s.service; systemctl start %[1]s.service", unit))
 	}
-	h.AwaitActive(11)
+	const services = 11 // nine servers and two gateways
+	h.AwaitActive(services)
 	// Right after the restart, the other hosts may run all servers. Wait until this host has one.
 	h.Await(`ostor-ctl agent-status | grep -E "^[NO]S .* ACTIVE .* $(head -c 16 /var/lib/ostor/local/host-id)"`)
 }
