@@ -31,15 +31,18 @@ func BenchmarkBoundHeld(b *testing.B) {
 	}
 }
 
+// holdThousands is one run of BenchmarkBoundHeld, in which outage makes the first of two name
+// servers unreachable.
 func holdThousands(b *testing.B, outage outage) {
 	const crowd = 5000
 	const atOnce = 1000 // A larger burst would overload even a healthy server.
 	s := rig.NewStore(b, "OSTOR_PROFILE=safe")
-	gateway := start(s, 2)
+	const nameServers = 2
+	gateway := start(s, nameServers)
 	other := s.StartGateway(gatewayFlags...)
-	away := bucketOn(b, s, 0)
+	unreachable := bucketOn(b, s, 0)
 	healthy := bucketOn(b, s, 1) + "key"
-	s.Put(away+"key", "x")
+	s.Put(unreachable+"key", "x")
 	s.Put(healthy, "x")
 	outage.begin(s.NameServers[0])
 	for range 3 { // Warm up, while the partner takes over the lost name server's records.
@@ -50,9 +53,9 @@ func holdThousands(b *testing.B, outage outage) {
 	// Send the requests that the gateway must hold.
 	var clients sync.WaitGroup
 	for sent := 1; sent <= crowd; sent++ {
-		q := harness.Request{Method: "GET", URL: away + "key"}
+		q := harness.Request{Method: "GET", URL: unreachable + "key"}
 		if sent%2 == 0 {
-			q = harness.Request{Method: "PUT", URL: fmt.Sprint(away, sent), Body: strings.Repeat("x", 1000)}
+			q = harness.Request{Method: "PUT", URL: fmt.Sprint(unreachable, sent), Body: strings.Repeat("x", 1000)}
 		}
 		clients.Go(func() { expect(b, gateway.Client, http.StatusOK, q) })
 		if sent%atOnce == 0 {
@@ -60,7 +63,8 @@ func holdThousands(b *testing.B, outage outage) {
 		}
 	}
 
-	// Compare the rates of the two gateways in short, alternating rounds.
+	// Compare the rates of the two gateways in short, alternating rounds. beside is the rate of the
+	// gateway with the held requests, and alone is that of the other one.
 	var beside, alone float64
 	const rounds = 30
 	for range rounds {
@@ -119,6 +123,8 @@ func bucketOn(t testing.TB, s *rig.Store, server int) string {
 	defer func() { must.Succeed(t, running.Close()) }()
 	v := running.Volume()
 	slots := v.KeySlotsOf(v.Names[server])
+
+	// The slot depends on the bucket's id, so create buckets until one has a slot of that server.
 	for i := range 100 {
 		name := fmt.Sprint("box-", server, "-", i)
 		s.Put("/"+name, "")
@@ -126,7 +132,8 @@ func bucketOn(t testing.TB, s *rig.Store, server int) string {
 		must.Succeed(t, err)
 		b, err := ns.GetBucket(t.Context(), name)
 		must.Succeed(t, err)
-		if slots.Has(v.BucketSlots.SlotOf(b.ID, "")) {
+		const topLevel = ""
+		if slots.Has(v.BucketSlots.SlotOf(b.ID, topLevel)) {
 			return "/" + name + "/"
 		}
 	}
