@@ -45,6 +45,9 @@ func TestBucketCacheRevalidates(t *testing.T) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
+
+	// The record is used without a call until the last nanosecond of bucketTTL. Then the name
+	// server confirms it, and it is good for another bucketTTL.
 	wantLookup(read)
 	wantLookup(hit)
 	now = now.Add(bucketTTL - 1)
@@ -64,6 +67,7 @@ func TestBucketCacheRevalidates(t *testing.T) {
 	if got, _ := s.gateway.bucket(context.Background(), "box"); got.Versioning != cluster.VersioningEnabled {
 		t.Errorf("got %+v", got)
 	}
+
 	// A new bucket with the same name must replace the cached record, even if its epoch is the
 	// same.
 	b.ID = 8
@@ -81,6 +85,7 @@ func TestBucketCacheRevalidates(t *testing.T) {
 	if len(s.gateway.buckets.m) != 0 || s.gateway.buckets.bytes != 0 {
 		t.Errorf("%d records of %d bytes are kept", len(s.gateway.buckets.m), s.gateway.buckets.bytes)
 	}
+
 	// A record with an older epoch does not replace a newer one.
 	newer := &cluster.Bucket{Name: "x", ID: 1, Epoch: 5}
 	older := &cluster.Bucket{Name: "x", ID: 1, Epoch: 4}
@@ -97,41 +102,45 @@ func TestBucketCacheIsBounded(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name        string
-		count, size int
+		count, size int // how many buckets are cached, and the bytes of each one's policy
 	}{{"many small", 3 * maxCachedBuckets, 0}, {"large", 1000, 20 << 10}} {
 		s := newSite(t, 1)
-		bc := &s.gateway.buckets
+		cache := &s.gateway.buckets
 		now := time.Now()
 		policy := []byte(strings.Repeat("x", tc.size))
-		bc.put(&cluster.Bucket{Name: "busy", ID: 1, Epoch: 1}, now)
+
+		// Add more buckets than the cache may keep, and use the bucket "busy" after each of them.
+		cache.put(&cluster.Bucket{Name: "busy", ID: 1, Epoch: 1}, now)
 		lost := 0
 		for i := range tc.count {
-			bc.put(
+			cache.put(
 				&cluster.Bucket{
 					Name: fmt.Sprintf("b%d", i), ID: cluster.BucketID(i + 2), Epoch: 1,
 					Attrs: []cluster.Attribute{{ID: cluster.AttrPolicy, Value: policy}},
 				},
 				now)
-			if bc.get("busy", now) == nil {
+			if cache.get("busy", now) == nil {
 				lost++
 			}
-			if len(bc.m) > maxCachedBuckets || bc.bytes > maxCachedBytes {
-				t.Fatalf("%s: %d records of %d bytes", tc.name, len(bc.m), bc.bytes)
+			if len(cache.m) > maxCachedBuckets || cache.bytes > maxCachedBytes {
+				t.Fatalf("%s: %d records of %d bytes", tc.name, len(cache.m), cache.bytes)
 			}
 		}
+
+		// The cache's counts of bytes and evictions must agree with the records that it has.
 		sum := 0
-		for _, e := range bc.m {
+		for _, e := range cache.m {
 			sum += e.size
 		}
 		_, _, _, evicted := s.cacheCounts()
-		if sum != bc.bytes {
-			t.Errorf("%s: %d bytes counted of %d", tc.name, bc.bytes, sum)
+		if sum != cache.bytes {
+			t.Errorf("%s: %d bytes counted of %d", tc.name, cache.bytes, sum)
 		}
 		if lost > 0 {
 			t.Errorf("%s: the busy bucket was missed %d times", tc.name, lost)
 		}
-		if added := tc.count + 1; int(evicted)+len(bc.m) != added {
-			t.Errorf("%s: %v evicted, %d kept of %d", tc.name, evicted, len(bc.m), added)
+		if added := tc.count + 1; int(evicted)+len(cache.m) != added {
+			t.Errorf("%s: %v evicted, %d kept of %d", tc.name, evicted, len(cache.m), added)
 		}
 	}
 }
@@ -141,6 +150,7 @@ func TestBucketCacheIsBounded(t *testing.T) {
 func TestSizeOfDensePolicies(t *testing.T) {
 	const start = `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::box/*","Condition":`
+		// Each condition has many short items, which take far more memory than their text.
 	for name, condition := range map[string]string{
 		"numbers":   `{"NumericEquals":{"s3:max-keys":[` + strings.Repeat("1,", 10_000) + `1]}}`,
 		"texts":     `{"StringLike":{"aws:Referer":[` + strings.Repeat("1,", 10_000) + `1]}}`,
@@ -161,7 +171,8 @@ func TestSizeOfDensePolicies(t *testing.T) {
 	}
 }
 
-// liveHeap returns the bytes that are in use. A test that calls it must not run in parallel.
+// liveHeap collects garbage, and returns the bytes of the heap that are still in use. A test that
+// calls it must not run in parallel.
 func liveHeap() int {
 	runtime.GC()
 	var stats runtime.MemStats

@@ -18,7 +18,7 @@ import (
 type sdkRequest struct {
 	name, method, path string
 	query              query
-	headers            []string
+	headers            []string // only the names of the headers
 }
 
 // operationsOfTheSDK reads the example requests that the AWS SDK keeps for its own tests. They have
@@ -44,7 +44,8 @@ func operationsOfTheSDK(t *testing.T) (all []sdkRequest) {
 	return all
 }
 
-// readSnapshot reads a file with the method and the target, an empty line, and the headers.
+// readSnapshot reads one example request of the AWS SDK. The file has a line with the method and
+// the target, an empty line, and the headers. readSnapshot leaves out the headers of user metadata.
 func readSnapshot(t *testing.T, file string) (op sdkRequest) {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -70,6 +71,8 @@ func readSnapshot(t *testing.T, file string) (op sdkRequest) {
 // call routes the example request with all its query parameters, and returns the resulting call.
 func (m *sdkRequest) call() (*call, error) {
 	c := &call{r: &http.Request{Method: m.method, Header: http.Header{}}, query: m.query}
+
+	// The examples name their bucket in the host, so the path has only the object's key.
 	if m.name != "ListBuckets" {
 		c.bucket = "box"
 	}
@@ -85,8 +88,8 @@ func (m *sdkRequest) call() (*call, error) {
 }
 
 // TestOperationsOfTheSDK checks that no operation of S3 reaches the handler of another one. That
-// would happen to an operation without a row in operations: a DELETE of an unknown sub-resource
-// could be routed to DeleteObject.
+// could happen to an operation that the table of operations lacks: a DELETE of an unknown
+// sub-resource could be routed to DeleteObject.
 func TestOperationsOfTheSDK(t *testing.T) {
 	t.Parallel()
 	for _, m := range operationsOfTheSDK(t) {
@@ -112,6 +115,8 @@ func TestOperationsOfTheSDK(t *testing.T) {
 // SDK can send with an operation. No header may be ignored silently.
 func TestHeadersOfTheSDK(t *testing.T) {
 	t.Parallel()
+	// ofReads has the headers that the operations which only read support. ofContent has those that
+	// describe the body of a write.
 	ofReads := set("If-Match", "If-Modified-Since", "If-None-Match", "If-Unmodified-Since", "Range",
 		"X-Amz-Checksum-Mode", "X-Amz-Expected-Bucket-Owner", "X-Amz-Max-Parts", "X-Amz-Object-Attributes",
 		"X-Amz-Optional-Object-Attributes", "X-Amz-Part-Number-Marker", "X-Amz-Request-Payer",
@@ -126,6 +131,7 @@ func TestHeadersOfTheSDK(t *testing.T) {
 			continue
 		}
 		for _, name := range m.headers {
+			// writeHeaders says which writing operations support a header.
 			rule, listed := writeHeaders[name]
 			_, isChecksum := s3.ChecksumOfHeader(strings.ToLower(name))
 			isSupported := ofReads[name]
@@ -134,6 +140,7 @@ func TestHeadersOfTheSDK(t *testing.T) {
 				isSupported = isAllowedHere || isChecksum || ofContent[name]
 			}
 			isRefused := slices.Contains(refusedHeaders, name)
+			// Each header must be exactly one of the two: supported or refused.
 			if isSupported == isRefused {
 				t.Errorf("%s of %s: carry it out and add it to writeHeaders, or add it to refusedHeaders", name, m.name)
 			}

@@ -31,18 +31,18 @@ type outage struct {
 	call atomic.Value  // the name of the method that waits, as a string
 	over chan struct{} // closed when the outage ends
 
-	// sent imitates a call that has already been sent to a server which does not answer. Such a
-	// call does not watch whether the client is gone, and ends only with its context or the time
-	// limit.
+	// sent makes the waiting calls behave as if they had already been sent to a server that does
+	// not answer. Such a call does not notice that the client has gone. It ends only with the
+	// outage, its context or the time limit.
 	sent bool
 }
 
 // outageService is the id of the service for which the calls of an outage wait.
 const outageService = 0x0800000000000007
 
-// wait holds a call of the named method until the outage ends. It returns Unavailable if the
-// request may not be held, reaches its time limit, or is cancelled. Calls of other methods do not
-// wait.
+// wait blocks until the outage ends, if the outage affects the method that is named call. It
+// returns fault.Unavailable if the request may not be held, reaches its time limit, or is
+// cancelled.
 func (o *outage) wait(ctx context.Context, call string) error {
 	select {
 	case <-o.over:
@@ -52,25 +52,28 @@ func (o *outage) wait(ctx context.Context, call string) error {
 	if o.call.Load() != call {
 		return nil
 	}
-	r := hold.Of(ctx)
-	if r == nil || !r.Begin(outageService) {
+
+	// Register the request as held, as package discovery would.
+	request := hold.Of(ctx)
+	if request == nil || !request.Begin(outageService) {
 		return fault.Unavailable
 	}
-	defer r.End(outageService)
-	gone := r.Gone()
+	defer request.End(outageService)
+	gone := request.Gone()
 	if o.sent {
-		gone = nil
+		gone = nil // A nil channel never becomes ready.
 	}
 	select {
 	case <-o.over:
 		return nil
-	case <-time.After(r.Limit() - r.Waited(time.Now())):
+	case <-time.After(request.Limit() - request.Waited(time.Now())):
 	case <-gone:
 	case <-ctx.Done():
 	}
 	return fault.Unavailable
 }
 
+// server returns the cluster's only name server, wrapped so that the outage affects its calls.
 func (o *outage) server() outageNames { return outageNames{o.names[0], o} }
 
 func (o *outage) NameServerOfBucket(string) (cluster.NameServer, error)  { return o.server(), nil }
@@ -123,11 +126,12 @@ func (n outageNames) CreateEntry(ctx context.Context, r cluster.CreateEntryReque
 // of the named method wait until the outage ends.
 func gatewayWithOutage(t *testing.T, call string, o Options) (*Gateway, *outage) {
 	t.Helper()
-	fake := &outage{fakeCluster: newFake(1), over: make(chan struct{})}
+	const nameServers = 1
+	fake := &outage{fakeCluster: newFake(nameServers), over: make(chan struct{})}
 	fake.call.Store(call)
 	fake.buckets["box"] = cluster.Bucket{Name: "box", ID: 7, Owner: 1, Epoch: 1}
 	o.Topology = fake
-	o.EmbedBytes = -1
+	o.EmbedBytes = -1 // Embed no objects in the name server.
 	o.Accounts = fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}
 	g, err := New(o)
 	if err != nil {
@@ -136,7 +140,7 @@ func gatewayWithOutage(t *testing.T, call string, o Options) (*Gateway, *outage)
 	return g, fake
 }
 
-// signedBytes returns the bytes of a request that alice has signed.
+// signedBytes returns an HTTP request that alice has signed, as it is sent over a connection.
 func signedBytes(g *Gateway, method, target, body string) []byte {
 	r := httptest.NewRequest(method, "http://h"+target, strings.NewReader(body))
 	cred, _ := g.lookup(context.Background(), alice)
@@ -146,7 +150,8 @@ func signedBytes(g *Gateway, method, target, body string) []byte {
 	return b.Bytes()
 }
 
-// overPipe sends a request, and returns the status of its reply. It returns 0 if there is no reply.
+// overPipe sends a request over a new connection to the listener l, and returns the status of the
+// reply. It returns 0 if there is no reply.
 func overPipe(l *pipes, request []byte) int {
 	conn, _ := l.dial()
 	defer func() { _ = conn.Close() }()
@@ -173,10 +178,13 @@ func TestHeldBucketOfDeletedAccount(t *testing.T) {
 	for deleted, want := range map[bool]int{false: 200, true: 403} {
 		synctest.Test(t, func(t *testing.T) {
 			g, outage := gatewayWithOutage(t, "CreateBucket", Options{HoldFor: time.Minute})
-			l, server := servePipes(g)
+			listener, server := servePipes(g)
 			status := make(chan int)
-			request := signedBytes(g, "PUT", "/new", "")
-			go func() { status <- overPipe(l, request) }()
+			const body = ""
+			request := signedBytes(g, "PUT", "/new", body)
+			go func() { status <- overPipe(listener, request) }()
+
+			// Let the request wait for half of the time for which it may be held.
 			time.Sleep(30 * time.Second)
 			if deleted {
 				synctest.Wait()
@@ -187,7 +195,9 @@ func TestHeldBucketOfDeletedAccount(t *testing.T) {
 			if err := server.Shutdown(context.Background()); err != nil {
 				t.Error(err)
 			}
-			if _, exists := outage.buckets["new"]; got != want || exists == deleted {
+			_, exists := outage.buckets["new"]
+			wantExists := !deleted
+			if got != want || exists != wantExists {
 				t.Errorf("account deleted: %t: got %d, and the bucket exists: %t", deleted, got, exists)
 			}
 		})
@@ -201,11 +211,11 @@ func TestHeldRequests(t *testing.T) {
 	t.Parallel()
 	const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 	const outageTime = 140 * time.Second
-	for _, c := range []struct {
-		name, call, method, target, body string
-		requests                         int
-		limit                            time.Duration
-		want                             int
+	for _, tc := range []struct {
+		name, call, method, target, body string        // call is the name server's method that waits
+		requests                         int           // how many clients send the request at once
+		limit                            time.Duration // the longest time for which a request is held
+		want                             int           // the status of the replies
 	}{
 		{"unread small body", "GetBucket", "PUT", "/box/key", strings.Repeat("x", 50<<10), 20, hold.MaxLimit, 200},
 		{"unread large body", "GetBucket", "PUT", "/box/key", strings.Repeat("x", 200<<10), 20, hold.MaxLimit, 200},
@@ -216,26 +226,31 @@ func TestHeldRequests(t *testing.T) {
 		{"timeout", "GetBucket", "PUT", "/box/key", strings.Repeat("x", 50<<10), 20, 100 * time.Second, 503},
 		{"switched off", "GetBucket", "GET", "/box/key", "", 1, 0, 503},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, outage := gatewayWithOutage(t, c.call, Options{HoldFor: c.limit, Limits: Limits{Requests: 2}})
-				l, server := servePipes(g)
+				g, outage := gatewayWithOutage(t, tc.call, Options{HoldFor: tc.limit, Limits: Limits{Requests: 2}})
+				listener, server := servePipes(g)
+
+				// Each client must get its reply when the outage ends or the limit is reached,
+				// whichever comes first.
 				var clients sync.WaitGroup
 				begun := time.Now()
-				for range c.requests {
+				for range tc.requests {
 					clients.Go(func() {
-						status := overPipe(l, signedBytes(g, c.method, c.target, c.body))
-						late := time.Since(begun) - min(c.limit, outageTime)
-						if status != c.want || late.Abs() > time.Second {
-							t.Errorf("got %d after %v, want %d", status, time.Since(begun), c.want)
+						status := overPipe(listener, signedBytes(g, tc.method, tc.target, tc.body))
+						late := time.Since(begun) - min(tc.limit, outageTime)
+						if status != tc.want || late.Abs() > time.Second {
+							t.Errorf("got %d after %v, want %d", status, time.Since(begun), tc.want)
 						}
 					})
 				}
+
+				// During the outage, all these requests are held, but a ListBuckets is answered.
 				time.Sleep(10 * time.Second)
-				if n := g.Held()[outageService]; c.limit > 0 && n != c.requests {
-					t.Errorf("%d requests are held, want %d", n, c.requests)
+				if n := g.Held()[outageService]; tc.limit > 0 && n != tc.requests {
+					t.Errorf("%d requests are held, want %d", n, tc.requests)
 				}
-				if status := overPipe(l, signedBytes(g, "GET", "/", "")); status != 200 {
+				if status := overPipe(listener, signedBytes(g, "GET", "/", "")); status != 200 {
 					t.Errorf("a request that needs no wait got %d", status)
 				}
 				time.Sleep(outageTime - time.Since(begun))
@@ -257,6 +272,9 @@ func TestShutdownWithHeldRequests(t *testing.T) {
 		const grace = 20 * time.Second
 		g, _ := gatewayWithOutage(t, "CreateEntry", Options{HoldFor: time.Minute})
 		l, server := servePipes(g)
+
+		// The outage never ends. Begin the shutdown a second after the PUT below, which is held by
+		// then.
 		var stopping sync.WaitGroup
 		stopping.Go(func() {
 			time.Sleep(time.Second)
@@ -274,11 +292,13 @@ func TestShutdownWithHeldRequests(t *testing.T) {
 	})
 }
 
-// TestHeldClientLeaves checks that a held request ends when its client closes the connection. That
-// must work for each kind of connection while the body is unread, when net/http itself does not
-// notice the closing, and also during a commit.
+// TestHeldClientLeaves checks that a held request ends when its client closes the connection. While
+// the body is unread, net/http does not notice the closing, so the test tries each kind of
+// connection. It also tries a request that waits in its commit, and one whose call is already under
+// way.
 func TestHeldClientLeaves(t *testing.T) {
 	t.Parallel()
+	// This server is started only to get a TLS certificate from it.
 	certificates := httptest.NewTLSServer(nil)
 	certificates.Close()
 	trusted, err := proxies.Parse([]string{"127.0.0.1"}, string(proxies.ProxyProtocol))
@@ -289,6 +309,8 @@ func TestHeldClientLeaves(t *testing.T) {
 	for _, kind := range []string{"plain", "TLS", "PROXY", "FastCGI", "commit", "under way"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
+
+			// By default the request waits for its bucket's record, before its body is read.
 			o := Options{HoldFor: hold.MaxLimit}
 			call := "GetBucket"
 			switch kind {
@@ -310,6 +332,8 @@ func TestHeldClientLeaves(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
+			// Send a PUT in the protocol of this kind of connection.
 			request := signedBytes(g, "PUT", "/box/key", body)
 			switch kind {
 			case "TLS":
@@ -331,6 +355,8 @@ func TestHeldClientLeaves(t *testing.T) {
 					}
 				}
 			}
+
+			// The request is held until the client leaves. It must then count as cancelled.
 			waitUntilHeld(1)
 			_ = conn.Close()
 			waitUntilHeld(0)
@@ -346,9 +372,12 @@ func fastCGIPut(path, body string) []byte {
 	b := appendFastCGIRecord(nil, fastCGIBegin, fastCGIResponder)
 	for name, value := range map[string]string{"REQUEST_METHOD": "PUT", "REQUEST_URI": path, "HTTP_HOST": "h",
 		"CONTENT_LENGTH": fmt.Sprint(len(body))} {
+		// In FastCGI, a short name and value are preceded by their lengths, one byte each.
 		lengths := string([]byte{byte(len(name)), byte(len(value))})
 		b = appendFastCGIRecord(b, fastCGIParams, lengths+name+value)
 	}
+
+	// An empty record ends the parameters, and another one ends the body.
 	b = appendFastCGIRecord(b, fastCGIParams, "")
 	b = appendFastCGIRecord(b, fastCGIStdin, body)
 	return appendFastCGIRecord(b, fastCGIStdin, "")
@@ -364,10 +393,12 @@ const (
 // fastCGIResponder is the content of the record that begins an ordinary FastCGI request.
 const fastCGIResponder = "\x00\x01\x00\x00\x00\x00\x00\x00"
 
-// appendFastCGIRecord appends a FastCGI record of request 1. The content must be shorter than
-// 64 KiB.
+// appendFastCGIRecord appends a FastCGI record with the request id 1 to b. The content must be
+// shorter than 64 KiB.
 func appendFastCGIRecord(b []byte, kind byte, content string) []byte {
 	const version, requestID = 1, 1
+	// The header has the version, the type, two bytes each for the request id and the length, the
+	// length of the padding, and a reserved byte.
 	b = append(b, version, kind, 0, requestID, byte(len(content)>>8), byte(len(content)), 0, 0)
 	return append(b, content...)
 }
@@ -375,9 +406,10 @@ func appendFastCGIRecord(b []byte, kind byte, content string) []byte {
 // TestHoldingIsFree checks that the ability to hold requests costs no allocation while all services
 // answer.
 func TestHoldingIsFree(t *testing.T) {
-	var allocations [2]float64
+	var allocations [2]float64 // without holding, and with it
 	for i, limit := range []time.Duration{0, time.Minute} {
-		g, _ := gatewayWithOutage(t, "none", Options{HoldFor: limit})
+		const noMethod = "none" // No method has this name, so no call waits.
+		g, _ := gatewayWithOutage(t, noMethod, Options{HoldFor: limit})
 		r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(signedBytes(g, "HEAD", "/box/key", ""))))
 		if err != nil {
 			t.Fatal(err)

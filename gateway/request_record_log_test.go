@@ -24,6 +24,9 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 	s.gateway.recorder.accessLog = log
 	s.gateway.log = log
 	s.want(200, "", ask{method: "PUT", target: "/box"})
+
+	// Every secret that the test sends contains leak, so that one search finds them all. v4 and v2
+	// are the queries of presigned URLs with wrong signatures.
 	const leak = "5ec7e7"
 	sig := strings.Repeat(leak, 10)
 	now := time.Now().UTC()
@@ -48,6 +51,7 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 		}
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: leak, header: []string{"X-Amz-Meta-Secret: " + leak}})
+
 	// Remove the request ids from the log. They are random hex digits, so they can contain a secret
 	// of this test by chance.
 	text := regexp.MustCompile(`"request_id":"[0-9a-f]{32}"`).ReplaceAllString(logged.String(), `"request_id":""`)

@@ -20,7 +20,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// carol is an IAM user of alice's account.
+// These are the access key and the ARN of carol, an IAM user of alice's account.
 const (
 	carol    = "AKCAROL"
 	carolARN = "arn:aws:iam::00000000000a11ce:user/carol"
@@ -31,9 +31,11 @@ const (
 type explainingSite struct {
 	*site
 	proxy func(*http.Request) // changes each request on its way to the gateway; may be nil
-	last  chan explained
+	last  chan explained      // passes the explanation of the latest request from the handler to the test
 }
 
+// newExplainingSite starts a site with alice's bucket "box" and bob's bucket "bobs". The object
+// box/k has the tag kind=secret.
 func newExplainingSite(t *testing.T) *explainingSite {
 	s := &explainingSite{site: newSite(t, 1), last: make(chan explained, 1)}
 	s.want(200, "", ask{method: "PUT", target: "/box"})
@@ -44,18 +46,22 @@ func newExplainingSite(t *testing.T) *explainingSite {
 
 // ask sends a request. It returns the reply, and the explanation that the operator would see.
 func (s *explainingSite) ask(a ask) (answer, explained) {
+	// Serve the request through a handler of our own, which can see the gateway's state of the
+	// request after the reply.
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.proxy != nil {
 			s.proxy(r)
 		}
 		var served *call
-		s.gateway.answer(w, r, "", func(g *Gateway, c *call) error {
+		const pathStyle = "" // No bucket is in the host name.
+		s.gateway.answer(w, r, pathStyle, func(g *Gateway, c *call) error {
 			served = c
 			return g.serve(c)
 		})
 		s.last <- served.explanation()
 	}))
 	defer server.Close()
+	// Send the request with a copy of the site that points to this server.
 	through := *s.site
 	through.url = server.URL
 	return through.do(a), <-s.last
@@ -68,13 +74,14 @@ func (s *explainingSite) setCarol(layers ...policy.Layer) {
 		Identity: &policy.Identity{Layers: layers}}
 }
 
-// setPolicy sets the policy of a bucket, in a request that is signed with the access key.
+// setPolicy sets the policy of a bucket. key is the access key that signs the request.
 func (s *explainingSite) setPolicy(bucket, key string, statements ...string) {
 	s.want(204, "", ask{method: "PUT", target: "/" + bucket + "?policy", key: key,
 		body: `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`})
 }
 
-// layer returns a layer of policies for carol. It has one policy, with these statements.
+// layer returns a layer of the given kind for carol. It has one policy, named "group staff", with
+// these statements.
 func (s *explainingSite) layer(kind policy.Kind, statements ...string) policy.Layer {
 	p, err := policy.ParseCustomer([]byte(`{"Statement":[` + strings.Join(statements, ",") + `]}`))
 	if err != nil {
@@ -95,6 +102,7 @@ func bucketRule(sid, effect, action, resource string) string {
 		`","Resource":"arn:aws:s3:::` + resource + `"}`
 }
 
+// message returns the Message of the error document in the reply, or "" if there is none.
 func (a answer) message() string {
 	var e struct{ Message string }
 	_ = xml.Unmarshal([]byte(a.body), &e) // Message stays "" if the body is no error document.
@@ -111,6 +119,8 @@ func TestRefusalTellsOwnAccountWhy(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box?publicAccessBlock", body: `<PublicAccessBlockConfiguration>` +
 		`<BlockPublicAcls>true</BlockPublicAcls><BlockPublicPolicy>true</BlockPublicPolicy>` +
 		`</PublicAccessBlockConfiguration>`})
+
+	// own returns the layers of a user who has only an identity-based policy with these statements.
 	own := func(statements ...string) []policy.Layer {
 		return []policy.Layer{s.layer(policy.IdentityBased, statements...)}
 	}
@@ -120,8 +130,10 @@ func TestRefusalTellsOwnAccountWhy(t *testing.T) {
 	put := func(header string) ask { return ask{method: "PUT", target: "/box/new", header: []string{header}} }
 	const object, written = ` on resource: "arn:aws:s3:::box/k" `, ` on resource: "arn:aws:s3:::box/new" `
 	for _, tc := range []struct {
-		layers                  []policy.Layer
-		ask                     ask
+		layers []policy.Layer // the policies of carol, who sends the request
+		ask    ask
+		// action is the refused action, and message is what follows it in the client's error.
+		// reason is a part of the explanation for the operator.
 		action, message, reason string
 	}{
 		{own(writes), get, "s3:GetObject", object + "because no identity-based policy allows the s3:GetObject action",
@@ -159,16 +171,16 @@ func TestRefusalTellsOwnAccountWhy(t *testing.T) {
 	} {
 		s.setCarol(tc.layers...)
 		tc.ask.key = carol
-		got, x := s.ask(tc.ask)
+		got, why := s.ask(tc.ask)
 		want := "User: " + carolARN + " is not authorized to perform: " + tc.action + tc.message
 		if got.status != 403 || got.code() != "AccessDenied" || got.message() != want {
 			t.Errorf("%v: got %d %s\nwant %s", tc.ask, got.status, got.body, want)
 		}
-		namesCause := x.action == tc.action && strings.Contains(x.reason, tc.reason)
-		namesCarol := x.sender.AccessKey == carol && x.sender.UserID == 0xca &&
-			x.sender.AccountID == 0xa11ce && x.sender.User == "carol"
-		if !namesCause || !namesCarol || x.private {
-			t.Errorf("%v: explained as %+v, want %q", tc.ask, x, tc.reason)
+		namesCause := why.action == tc.action && strings.Contains(why.reason, tc.reason)
+		namesCarol := why.sender.AccessKey == carol && why.sender.UserID == 0xca &&
+			why.sender.AccountID == 0xa11ce && why.sender.User == "carol"
+		if !namesCause || !namesCarol || why.private {
+			t.Errorf("%v: explained as %+v, want %q", tc.ask, why, tc.reason)
 		}
 	}
 }
@@ -199,13 +211,13 @@ func TestRefusalTellsStrangersNothing(t *testing.T) {
 		{ask{method: "GET", target: "/box/k", key: bob, header: []string{"X-Amz-Expected-Bucket-Owner: 1"}},
 			"s3:GetObject", "does not name the owner"},
 	} {
-		got, x := s.ask(tc.ask)
+		got, why := s.ask(tc.ask)
 		if got.status != 403 || got.message() != "Access Denied." {
 			t.Errorf("%v: got %d %s", tc.ask, got.status, got.body)
 		}
-		namesRequest := x.action == tc.action && x.resource == "arn:aws:s3:::"+tc.ask.target[1:]
-		if !x.private || !namesRequest || !strings.Contains(x.reason, tc.reason) {
-			t.Errorf("%v: explained as %+v, want %q", tc.ask, x, tc.reason)
+		namesRequest := why.action == tc.action && why.resource == "arn:aws:s3:::"+tc.ask.target[1:]
+		if !why.private || !namesRequest || !strings.Contains(why.reason, tc.reason) {
+			t.Errorf("%v: explained as %+v, want %q", tc.ask, why, tc.reason)
 		}
 	}
 }
@@ -216,6 +228,8 @@ func TestRefusalTellsStrangersNothing(t *testing.T) {
 func TestRefusalHidesWhetherKeyExists(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
+
+	// The object "foreign" belongs to bob, "k" has the tag kind=secret, and "none" does not exist.
 	s.setPolicy("box", alice, bucketRule("", "Allow", "s3:PutObject", "box/*"))
 	s.want(200, "", ask{method: "PUT", target: "/box/foreign", key: bob})
 	rules := []string{ownRule("Allow", "s3:GetObject"), `{"Effect":"Deny","Action":"s3:GetObject","Resource":"*",` +
@@ -225,24 +239,27 @@ func TestRefusalHidesWhetherKeyExists(t *testing.T) {
 		s.setCarol(s.layer(policy.IdentityBased, rules...))
 		for _, a := range []ask{{method: "GET", target: "/box/" + key, key: carol},
 			{method: "PUT", target: "/box/copy", key: carol, header: []string{"X-Amz-Copy-Source: box/" + key}}} {
-			got, x := s.ask(a)
+			got, why := s.ask(a)
 			const want = "User: " + carolARN + ` is not authorized to perform: s3:ListBucket on resource: ` +
 				`"arn:aws:s3:::box" because no identity-based policy allows the s3:ListBucket action. Without that ` +
 				"permission, a missing key gets the same answer as an object that the user may not use."
-			if got.message() != want || !x.private || x.resource != "arn:aws:s3:::"+a.target[1:] {
-				t.Errorf("%v: got %s, explained as %+v", a, got.body, x)
+			if got.message() != want || !why.private || why.resource != "arn:aws:s3:::"+a.target[1:] {
+				t.Errorf("%v: got %s, explained as %+v", a, got.body, why)
 			}
 		}
 
 		// With the permission to list, the caller learns the real cause.
 		s.setCarol(s.layer(policy.IdentityBased, append(rules, ownRule("Allow", "s3:ListBucket"))...))
-		got, x := s.ask(ask{method: "GET", target: "/box/" + key, key: carol})
-		if x.private || !strings.Contains(got.message(), realCause) {
-			t.Errorf("%s with s3:ListBucket: got %s, explained as %+v", key, got.body, x)
+		got, why := s.ask(ask{method: "GET", target: "/box/" + key, key: carol})
+		if why.private || !strings.Contains(got.message(), realCause) {
+			t.Errorf("%s with s3:ListBucket: got %s, explained as %+v", key, got.body, why)
 		}
 	}
 }
 
+// TestRefusedKeysOfDeleteObjects lets a policy deny two of the three objects of a DeleteObjects.
+// The reply must give the reason for both. The explanation for the operator must count them, and
+// describe the first.
 func TestRefusedKeysOfDeleteObjects(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
@@ -253,14 +270,15 @@ func TestRefusedKeysOfDeleteObjects(t *testing.T) {
 	const body = "<Delete><Object><Key>k</Key></Object><Object><Key>keep1</Key></Object>" +
 		"<Object><Key>keep2</Key></Object></Delete>"
 	sum := md5.Sum([]byte(body))
-	got, x := s.ask(ask{method: "POST", target: "/box?delete", body: body,
+	got, why := s.ask(ask{method: "POST", target: "/box?delete", body: body,
 		header: []string{"Content-MD5: " + base64.StdEncoding.EncodeToString(sum[:])}})
 	if got.status != 200 || strings.Count(got.body, "with an explicit deny in a resource-based policy") != 2 ||
 		!strings.Contains(got.body, "arn:aws:s3:::box/keep2") {
 		t.Errorf("got %d %s", got.status, got.body)
 	}
-	if x.keys != 2 || x.resource != "arn:aws:s3:::box/keep1" || !strings.Contains(x.reason, "statement 2 (Keep)") {
-		t.Errorf("explained as %+v", x)
+	if why.keys != 2 || why.resource != "arn:aws:s3:::box/keep1" ||
+		!strings.Contains(why.reason, "statement 2 (Keep)") {
+		t.Errorf("explained as %+v", why)
 	}
 }
 
@@ -270,19 +288,25 @@ func TestRefusedKeysOfDeleteObjects(t *testing.T) {
 func TestStatementsOfOperatorArePrivate(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
+
+	// s.layer parses carol's policy as one that a customer has written, and s.setIdentity parses
+	// alice's as one of the operator.
 	s.setCarol(s.layer(policy.IdentityBased, ownRule("Deny", "s3:*")))
 	s.setIdentity(alice, ownRule("Deny", "s3:*"))
 	const body = "<Delete><Object><Key>k</Key></Object></Delete>"
 	sum := md5.Sum([]byte(body))
 	for key, private := range map[string]bool{alice: true, carol: false} {
-		_, x := s.ask(ask{method: "POST", target: "/box?delete", body: body, key: key,
+		_, why := s.ask(ask{method: "POST", target: "/box?delete", body: body, key: key,
 			header: []string{"Content-MD5: " + base64.StdEncoding.EncodeToString(sum[:])}})
-		if x.keys != 1 || x.private != private {
-			t.Errorf("%s: explained as %+v", key, x)
+		if why.keys != 1 || why.private != private {
+			t.Errorf("%s: explained as %+v", key, why)
 		}
 	}
 }
 
+// TestRefusalNamesBlockedPublicAccess makes an object public by its ACL and by the bucket's policy,
+// and then blocks public access for the whole gateway. The explanation of each refusal must name
+// the setting that has caused it.
 func TestRefusalNamesBlockedPublicAccess(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
@@ -290,8 +314,8 @@ func TestRefusalNamesBlockedPublicAccess(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box/open", header: []string{"X-Amz-Acl: public-read"}})
 	s.gateway.settings.blockPublic = func() bool { return true }
 	for method, want := range map[string]string{"GET": "IgnorePublicAcls", "DELETE": "RestrictPublicBuckets"} {
-		if _, x := s.ask(ask{method: method, target: "/box/open", key: nobody}); !strings.Contains(x.reason, want) {
-			t.Errorf("%s: explained as %+v, want %s", method, x, want)
+		if _, why := s.ask(ask{method: method, target: "/box/open", key: nobody}); !strings.Contains(why.reason, want) {
+			t.Errorf("%s: explained as %+v, want %s", method, why, want)
 		}
 	}
 }
@@ -316,13 +340,20 @@ func TestRefusalNamesLock(t *testing.T) {
 	} {
 		c := &call{g: s.gateway, r: httptest.NewRequest("DELETE", "/box/k", nil), who: principalOf(&cred),
 			bkt: &cluster.Bucket{Name: "box", Owner: 0xa11ce}, settings: &access.Settings{}}
-		locked := explainLock(cluster.CheckRemoval([]cluster.Attribute{lock}, time.Now(), false))
-		c.result.refused.err = c.explainBypass(locked, "k", "")
-		if x := c.explanation(); errorFor(c.result.refused.err) != s3.ErrLocked || x.reason != want {
-			t.Errorf("got %v, explained as %+v, want %s", c.result.refused.err, x, want)
+
+		// Build the error of a name server that refuses the deletion, and let the gateway explain
+		// it.
+		const mayBypass, noVersion = false, ""
+		locked := explainLock(cluster.CheckRemoval([]cluster.Attribute{lock}, time.Now(), mayBypass))
+		c.result.refused.err = c.explainBypass(locked, "k", noVersion)
+		if why := c.explanation(); errorFor(c.result.refused.err) != s3.ErrLocked || why.reason != want {
+			t.Errorf("got %v, explained as %+v, want %s", c.result.refused.err, why, want)
 		}
+
+		// If carol asks to bypass the lock, the error also tells her that she lacks that
+		// permission.
 		c.r.Header.Set("X-Amz-Bypass-Governance-Retention", "true")
-		got := errorFor(c.explainBypass(locked, "k", "")).Message
+		got := errorFor(c.explainBypass(locked, "k", noVersion)).Message
 		wantPrefix := s3.ErrLocked.Message +
 			" User: " + carolARN + " is not authorized to perform: s3:BypassGovernanceRetention"
 		if !strings.HasPrefix(got, wantPrefix) {
@@ -337,17 +368,21 @@ func TestWrongSignatureIsExplained(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
 	s.gateway.regions = newRegions("us-east-1")
+
+	// moveHost imitates a proxy that replaces the Host header, and adds a header of its own.
 	moveHost := func(header, value string) func(*http.Request) {
 		return func(r *http.Request) {
 			r.Host = "10.0.0.1:9000"
 			r.Header.Set(header, value)
 		}
 	}
+	// replace changes a text in the Authorization header.
 	replace := func(old, with string) func(*http.Request) {
 		return func(r *http.Request) {
 			r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), old, with, 1))
 		}
 	}
+	// dated leaves the request alone, and sets the gateway's clock ahead by d.
 	dated := func(d time.Duration) func(*http.Request) {
 		return func(*http.Request) {
 			now := time.Now().Add(d)
@@ -356,7 +391,7 @@ func TestWrongSignatureIsExplained(t *testing.T) {
 	}
 	const mismatch, changedHost = "SignatureDoesNotMatch", `changed the header Host from "store.test:9000"`
 	for _, tc := range []struct {
-		proxy        func(*http.Request)
+		proxy        func(*http.Request) // runs after the request is signed, before the gateway gets it
 		code, reason string
 	}{
 		{moveHost("X-Forwarded-Host", "store.test:9000, inner"), mismatch, changedHost},
@@ -385,12 +420,13 @@ func TestWrongSignatureIsExplained(t *testing.T) {
 	} {
 		s.proxy = tc.proxy
 		s.gateway.clock = time.Now
-		got, x := s.ask(ask{method: "GET", target: "/box/a//b", host: "store.test:9000",
+		// The word "hidden" marks the values of headers, which no explanation may show.
+		got, why := s.ask(ask{method: "GET", target: "/box/a//b", host: "store.test:9000",
 			header: []string{"X-Amz-Meta-A: hidden"}})
-		namesCause := got.code() == tc.code && strings.Contains(x.reason, tc.reason)
-		namesAlice := x.sender.AccessKey == alice && x.sender.UserID == 0xa11ce
-		if !namesCause || !namesAlice || strings.Contains(x.reason, "hidden") {
-			t.Errorf("got %s, explained as %+v\nwant %s: %s", got.code(), x, tc.code, tc.reason)
+		namesCause := got.code() == tc.code && strings.Contains(why.reason, tc.reason)
+		namesAlice := why.sender.AccessKey == alice && why.sender.UserID == 0xa11ce
+		if !namesCause || !namesAlice || strings.Contains(why.reason, "hidden") {
+			t.Errorf("got %s, explained as %+v\nwant %s: %s", got.code(), why, tc.code, tc.reason)
 		}
 	}
 }
@@ -401,23 +437,26 @@ func TestWrongSignatureIsExplained(t *testing.T) {
 func TestOnlyKnownKeysAreShown(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
-	const swapped = "wJal/rXUtnFEMI/K7MDENG"
+	const swapped = "wJal/rXUtnFEMI/K7MDENG" // a secret key in place of the access key
+	// The key must also be hidden when the request is refused for its time.
 	for _, skew := range []time.Duration{0, time.Hour} {
 		s.gateway.clock = func() time.Time { return time.Now().Add(skew) }
-		_, x := s.ask(ask{method: "GET", target: "/box/k", key: swapped})
-		if x.sender.AccessKey != "wJal... (22 characters)" || x.sender.UserID != 0 || x.reason == "" ||
-			strings.Contains(x.reason, "rXUt") {
-			t.Errorf("explained as %+v", x)
+		_, why := s.ask(ask{method: "GET", target: "/box/k", key: swapped})
+		if why.sender.AccessKey != "wJal... (22 characters)" || why.sender.UserID != 0 || why.reason == "" ||
+			strings.Contains(why.reason, "rXUt") {
+			t.Errorf("explained as %+v", why)
 		}
 	}
+
+	// Pretend that alice's key is disabled. Only the operator learns the reason.
 	s.gateway.clock = time.Now
 	s.gateway.lookup = func(context.Context, string) (s3.Credential, error) {
 		return s3.Credential{}, &account.KeyError{Err: s3.ErrInvalidAccessKeyID, Reason: "Off.", User: 2, Account: 1}
 	}
-	got, x := s.ask(ask{method: "GET", target: "/box/k"})
-	if got.message() != s3.ErrInvalidAccessKeyID.Message || x.sender.AccessKey != alice ||
-		x.reason != "Off." || x.sender.UserID != 2 {
-		t.Errorf("a disabled key: got %s, explained as %+v", got.body, x)
+	got, why := s.ask(ask{method: "GET", target: "/box/k"})
+	if got.message() != s3.ErrInvalidAccessKeyID.Message || why.sender.AccessKey != alice ||
+		why.reason != "Off." || why.sender.UserID != 2 {
+		t.Errorf("a disabled key: got %s, explained as %+v", got.body, why)
 	}
 }
 
@@ -426,17 +465,19 @@ func TestOnlyKnownKeysAreShown(t *testing.T) {
 func TestLimitsAndChunksAreExplained(t *testing.T) {
 	t.Parallel()
 	c := &call{r: httptest.NewRequest("PUT", "/box/k", nil), who: principal{user: 2}, bkt: &cluster.Bucket{Owner: 1}}
+	// Each error stands under a text that the operator's explanation must have, and the client's
+	// error must not.
 	for want, err := range map[string]error{
 		"may store 3 objects": c.quotaExceeded("bucket", limits.Quota{Objects: 3}, limits.Quota{}, limits.Quota{}),
 		"limit of 5 bytes":    c.slowDown(throttle.Subject{Bucket: 1}, time.Second, "5 bytes a second"),
 		"a signed chunk":      s3.ErrSignatureDoesNotMatch.With("The signature of a chunk does not match."),
 	} {
 		c.result.refused.err = err
-		x := c.explanation()
+		why := c.explanation()
 		wantPrivate := want != "a signed chunk"
 		clientLearnsIt := strings.Contains(err.Error(), want)
-		if !strings.Contains(x.reason, want) || clientLearnsIt || x.private != wantPrivate {
-			t.Errorf("%v is explained as %+v, want %q", err, x, want)
+		if !strings.Contains(why.reason, want) || clientLearnsIt || why.private != wantPrivate {
+			t.Errorf("%v is explained as %+v, want %q", err, why, want)
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 func TestRegions(t *testing.T) {
 	t.Parallel()
 	const unsigned, malformed = "-", "AuthorizationHeaderMalformed"
+	// in returns the body of a CreateBucket for a location, and topic returns a notification
+	// configuration with a topic in a region.
 	in := func(location string) string {
 		return "<CreateBucketConfiguration><LocationConstraint>" + location +
 			"</LocationConstraint></CreateBucketConfiguration>"
@@ -23,8 +25,10 @@ func TestRegions(t *testing.T) {
 			"<Event>s3:ObjectCreated:*</Event></TopicConfiguration></NotificationConfiguration>"
 	}
 	g := newSite(t, 1).gateway
+
+	// The cases run in order on one gateway, so later ones use the buckets of earlier ones.
 	for _, tc := range []struct {
-		gatewayRegion, signedRegion string
+		gatewayRegion, signedRegion string // a gatewayRegion of "" means that the gateway has none
 		request, body               string
 		status                      int
 		header                      string // the reply's x-amz-bucket-region
@@ -38,6 +42,7 @@ func TestRegions(t *testing.T) {
 		{"", "auto", "GET /west?location", "", 200, "", ">us-west-2<"},
 		{"", "auto", "GET /?bucket-region=us-west-2", "", 200, "", "<Name>west</Name>"},
 		{"", unsigned, "HEAD /west", "", 403, "us-west-2", ""},
+		// A placement target of Ceph is no region, so the bucket gets the default region.
 		{"", "auto", "PUT /ceph", in(":placement"), 200, "", ""},
 		{"", "auto", "HEAD /ceph", "", 200, "us-east-1", ""},
 

@@ -17,18 +17,21 @@ func TestErrorDetails(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "body"})
 	now := time.Now().UTC()
-	zeros := strings.Repeat("0", 64)
+	zeros := strings.Repeat("0", 64) // a wrong signature
 	stamp := now.Format("20060102T150405Z")
 	scope := now.Format("20060102") + "/us-east-1/s3/aws4_request"
 	// wrongAuth is a header with a wrong signature. Its %s takes further signed headers.
 	wrongAuth := "Authorization: AWS4-HMAC-SHA256 Credential=" + alice + "/" + scope +
 		",SignedHeaders=host;x-amz-content-sha256;x-amz-date%s,Signature=" + zeros
 	usual := []string{"X-Amz-Date: " + stamp, "X-Amz-Content-Sha256: UNSIGNED-PAYLOAD"}
+	// signed returns the headers of a request with a wrong signature, for an access key and a time.
+	// The word "hidden" marks every value that no error may show.
 	signed := func(key, at string) []string {
 		return []string{"X-Amz-Date: " + at, "X-Amz-Content-Sha256: UNSIGNED-PAYLOAD", "X-Proxy-Secret: hidden",
 			"Authorization: AWS4-HMAC-SHA256 Credential=" + key + "/" + scope +
 				",SignedHeaders=host;x-amz-content-sha256;x-amz-date;x-proxy-secret,Signature=" + zeros}
 	}
+	// presigned is the query of a URL that expired in 2020.
 	presigned := "X-Amz-Algorithm=AWS4-HMAC-SHA256" +
 		"&X-Amz-Credential=AKALICE%2F20200102%2Fus-east-1%2Fs3%2Faws4_request&X-Amz-Date=20200102T030405Z" +
 		"&X-Amz-Expires=60&X-Amz-SignedHeaders=host&X-Amz-Signature=" + zeros
@@ -37,7 +40,7 @@ func TestErrorDetails(t *testing.T) {
 		ask    ask
 		status int
 		code   string
-		has    []string
+		has    []string // texts that the error document must contain
 	}{
 		{ask{method: "GET", target: "/none"}, 404, "NoSuchBucket", []string{"<BucketName>none</BucketName>"}},
 		{
@@ -47,6 +50,7 @@ func TestErrorDetails(t *testing.T) {
 		{ask{method: "GET", target: "/box?tagging"}, 404, "NoSuchTagSet", []string{"<BucketName>box</BucketName>"}},
 		{ask{method: "GET", target: "/box/a%3Cb%01"}, 404, "NoSuchKey", []string{"<Key>a&lt;b\uFFFD</Key>"}},
 		{
+			// An error repeats at most 6144 bytes of a value.
 			ask{method: "GET", target: "/box/key?uploadId=" + strings.Repeat("u", 7000)}, 404, "NoSuchUpload",
 			[]string{"<UploadId>" + strings.Repeat("u", 6144) + "</UploadId>"},
 		},
@@ -201,6 +205,7 @@ func TestErrorDetails(t *testing.T) {
 				t.Errorf("%s %.80s %s: no %.80s in %s", tc.ask.method, tc.ask.target, tc.code, want, got.body)
 			}
 		}
+		// The document must be well-formed XML, whatever the request has put into it.
 		if err := xml.Unmarshal([]byte(got.body), new(struct{})); err != nil {
 			t.Errorf("%s %.80s: %v", tc.ask.method, tc.ask.target, err)
 		}

@@ -9,11 +9,13 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// TestRequestIDTravels: the request id in the reply is the one that the gateway sends to other
-// servers.
+// TestRequestIDTravels checks the two forms of a request id. The text for the client has the
+// gateway's id and a number, each in 16 hex digits. A context must carry the same number, which the
+// gateway sends to other servers.
 func TestRequestIDTravels(t *testing.T) {
 	t.Parallel()
-	g := &Gateway{ids: newRequestIDs(0x80000000000000ff)}
+	const gatewayID = 0x80000000000000ff
+	g := &Gateway{ids: newRequestIDs(gatewayID)}
 	number, text := g.ids.next()
 	if want := "80000000000000ff"; len(text) != 32 || text[:16] != want {
 		t.Errorf("request id %q, want 32 digits beginning with %s", text, want)

@@ -20,6 +20,9 @@ func hostSite(t *testing.T) *site {
 func TestBucketInUnknownHost(t *testing.T) {
 	t.Parallel()
 	s := hostSite(t)
+
+	// Each request is meant for the bucket "photos", so its path has only a key. In path style, the
+	// key "album" would be taken for the bucket of that name.
 	asks := []ask{
 		{method: "PUT", target: "/"}, {method: "DELETE", target: "/"}, {method: "GET", target: "/?list-type=2"},
 		{method: "GET", target: "/?versioning"}, {method: "POST", target: "/?delete"},
@@ -31,8 +34,8 @@ func TestBucketInUnknownHost(t *testing.T) {
 		{method: "PUT", target: "/album?acl", header: []string{"X-Amz-Acl: public-read"}},
 		{method: "DELETE", target: "/album?tagging"},
 	}
-	// The gateway recognises these requests as mistakes only if the host name looks like a bucket
-	// followed by the name of a server, such as localhost or s3.example.org.
+	// The gateway recognises these further requests as mistakes only if the host name looks like a
+	// bucket followed by the name of a server, such as localhost or s3.example.org.
 	more := []ask{
 		{method: "PUT", target: "/new", header: []string{"Content-Type: text/plain"}},
 		{method: "GET", target: "/photo.jpg", key: nobody},
@@ -48,6 +51,8 @@ func TestBucketInUnknownHost(t *testing.T) {
 			}
 		}
 	}
+
+	// No request has created a bucket or an object under the wrong reading of its path.
 	s.want(404, "NoSuchBucket", ask{method: "GET", target: "/new"})
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/album/new"})
 }
@@ -88,8 +93,9 @@ func TestHostRevealsNoBucketOfOthers(t *testing.T) {
 	}
 }
 
-// TestHostRevealsNoKey checks that a user who may not list "photos" gets no advice about the host
-// name, because that advice would reveal the key "album".
+// TestHostRevealsNoKey sends a request whose path could be a bucket, or the key "album" in the
+// bucket "photos" of its host name. A user who may not list "photos" must get no advice about the
+// host name, because that advice would reveal that the key exists.
 func TestHostRevealsNoKey(t *testing.T) {
 	t.Parallel()
 	s := hostSite(t)

@@ -17,7 +17,9 @@ func TestSemicolonInQuery(t *testing.T) {
 	if !strings.Contains(list, "<Key>a;b</Key>") || strings.Contains(list, "<Key>a</Key>") {
 		t.Errorf("the prefix a;b lists %s", list)
 	}
-	// These two requests would delete the object if the gateway ignored their unknown parameter.
+
+	// A semicolon makes the parameter of these two requests unknown. They would delete the object
+	// if the gateway ignored that parameter.
 	s.want(501, "NotImplemented", ask{method: "DELETE", target: "/box/a?tagging;versionId=null"})
 	s.want(501, "NotImplemented", ask{method: "DELETE", target: "/box/a?x-id=DeleteObjectTagging&amp;tagging"})
 	got := s.want(200, "", ask{method: "GET", target: "/box/a?response-content-disposition=inline;filename=a"})

@@ -17,8 +17,11 @@ import (
 	"ostor/internal/fault"
 )
 
+// browserAccept is the Accept header with which a browser asks for a page.
 const browserAccept = "Accept: text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"
 
+// TestWelcomePage checks the page that a browser gets for the root of the endpoint. The page must
+// say how to connect, and must have security headers, no script and no names of buckets.
 func TestWelcomePage(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -58,7 +61,8 @@ func TestWelcomePage(t *testing.T) {
 	}
 }
 
-// TestWelcomePageEscapes: a Host header cannot put markup into the page.
+// TestWelcomePageEscapes checks that a Host header cannot put markup into the welcome page, which
+// shows the host name.
 func TestWelcomePageEscapes(t *testing.T) {
 	t.Parallel()
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
@@ -75,6 +79,7 @@ func TestWelcomePageEscapes(t *testing.T) {
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
+	// These are the requests with which load balancers ask whether a gateway is ready.
 	checks := []ask{
 		{method: "GET", target: "/-/ready", key: nobody}, {method: "HEAD", target: "/", key: nobody},
 		{method: "OPTIONS", target: "/", key: nobody},
@@ -88,9 +93,13 @@ func TestHealth(t *testing.T) {
 			s.want(200, "", a)
 		}
 	}
+	// Allow one call for each second that has passed, and three to spare.
 	if n := servers.names.Load(); n < 1 || float64(n) > 3+time.Since(begin).Seconds() {
 		t.Errorf("60 health checks asked name servers %d times, want once a second", n)
 	}
+
+	// The checks also work under the gateway's domain. A misspelled path is taken for the bucket
+	// "-".
 	s.want(200, "", ask{method: "GET", target: "/-/healthy", key: nobody})
 	s.want(200, "", ask{method: "GET", target: "/-/ready", key: nobody, host: "s3.example.com"})
 	s.want(400, "InvalidBucketName", ask{method: "GET", target: "/-/health"})
@@ -110,20 +119,21 @@ func TestHealth(t *testing.T) {
 	// healthy in any case.
 	for _, tc := range []struct {
 		servers *countedServers
-		ready   int
+		ready   int // the status of /-/ready
 	}{
 		{&countedServers{Topology: s.cluster, silentNames: 1}, 200},
 		{&countedServers{Topology: s.cluster, silentNames: 1000}, 503},
 		{&countedServers{Topology: s.cluster, noObjects: true}, 503},
 	} {
+		// A new checker has no cached result.
 		s.gateway.readiness = readiness.New(readiness.Options{Topology: tc.servers})
 		s.want(tc.ready, "", checks[0])
 		s.want(200, "", ask{method: "GET", target: "/-/healthy", key: nobody})
 	}
 }
 
-// countedServers is a topology that counts how often it is asked for a name server, and that can
-// simulate unavailable servers.
+// countedServers is a cluster.Topology that counts how often it is asked for a name server, and
+// that can simulate unavailable servers.
 type countedServers struct {
 	cluster.Topology
 	names       atomic.Int64 // counts the calls of NameServerOfBucket
@@ -162,10 +172,10 @@ func (s *site) bucketHost(name string) string {
 }
 
 // BenchmarkRouting compares the gateway's routing table with the same routes in gorilla/mux. Each
-// round routes one request of each operation, or only GetObject. The time of the table includes the
-// parsing of path and query, which mux would leave to the handlers.
+// iteration routes either one GetObject, or one request of each operation. The time of the table
+// includes the parsing of path and query, which mux would leave to the handlers.
 func BenchmarkRouting(b *testing.B) {
-	m := mux.NewRouter().SkipClean(true).UseEncodedPath()
+	router := mux.NewRouter().SkipClean(true).UseEncodedPath()
 	var all []*http.Request
 	var getObject *http.Request
 	// mux takes the first route that matches. So add the specific routes first: those with a
@@ -179,12 +189,15 @@ func BenchmarkRouting(b *testing.B) {
 				if !inThisPass || !hasS3Path {
 					continue
 				}
+
+				// Add the operation's route to mux, and build a request that matches it. op.given
+				// names the header, or after "?" the parameter, that selects the operation.
 				method, target, _ := strings.Cut(op.request, " ")
 				path, name, _ := strings.Cut(target, "?")
 				template := map[string]string{
 					"/": "/", "/bucket": "/{bucket}", "/bucket/key": "/{bucket}/{key:.+}",
 				}[path]
-				route := m.Methods(method).Path(template)
+				route := router.Methods(method).Path(template)
 				r := httptest.NewRequest(method, target, nil)
 				if name != "" {
 					route.Queries(name, "{"+name+"}")
@@ -204,8 +217,11 @@ func BenchmarkRouting(b *testing.B) {
 			}
 		}
 	}
+
+	// table and inMux each route one request, and report whether they have found a route.
 	table := func(r *http.Request) bool {
-		a, err := addressOf(r, "")
+		const pathStyle = "" // No bucket is in the host name.
+		a, err := addressOf(r, pathStyle)
 		if err != nil {
 			return false
 		}
@@ -218,7 +234,7 @@ func BenchmarkRouting(b *testing.B) {
 	}
 	inMux := func(r *http.Request) bool {
 		var match mux.RouteMatch
-		return m.Match(r, &match)
+		return router.Match(r, &match)
 	}
 	for name, route := range map[string]func(*http.Request) bool{"table": table, "mux": inMux} {
 		for what, requests := range map[string][]*http.Request{"GetObject": {getObject}, "all": all} {

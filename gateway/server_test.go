@@ -41,6 +41,7 @@ func TestServeAndShutdown(t *testing.T) {
 	client.want(200, "", ask{method: "PUT", target: "/box"})
 	client.want(200, "", ask{method: "PUT", target: "/box/key", body: "body"})
 
+	// Start a GET, and block it in its read from the object server.
 	reading := make(chan struct{})
 	goOn := make(chan struct{})
 	c.onRead = func(cluster.Link) error {
@@ -51,9 +52,11 @@ func TestServeAndShutdown(t *testing.T) {
 	got := make(chan answer)
 	go func() { got <- client.do(ask{method: "GET", target: "/box/key"}) }()
 	<-reading
+
+	// Begin the shutdown. Let the GET go on only once the listener refuses connections.
 	stopped := make(chan error)
 	go func() { stopped <- server.Shutdown(context.Background()) }()
-	for { // Try until the listener refuses connections.
+	for {
 		conn, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			break
@@ -101,6 +104,7 @@ func TestHeaderLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := Serve(l, g)
+	// The request is anonymous, so 403 shows that its headers were accepted.
 	for _, tc := range []struct{ bytes, status int }{{10 << 10, 403}, {64 << 10, 431}} {
 		conn, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
@@ -160,6 +164,8 @@ func TestPipelinedBodyIsNeverHead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+
+	// Send a GET, and behind it a PUT with only the first part of its body.
 	const begun, rest = "begun", "\nExpect: 300\n"
 	fmt.Fprintf(
 		conn,
@@ -168,6 +174,7 @@ func TestPipelinedBodyIsNeverHead(t *testing.T) {
 		len(begun+rest), begun)
 	r := bufio.NewReader(conn)
 	for _, want := range []int{http.StatusNotFound, http.StatusOK} {
+		// The first reply has been read, so send the rest of the body.
 		if want == http.StatusOK {
 			fmt.Fprint(conn, rest)
 		}
@@ -202,10 +209,11 @@ func (l *countingListener) Accept() (net.Conn, error) {
 	return conn, nil
 }
 
+// countingConn is a TCP connection that counts the bytes that are written to it.
 type countingConn struct {
 	*net.TCPConn
-	sent int
-	all  *atomic.Int64
+	sent int           // the bytes written to this connection
+	all  *atomic.Int64 // the bytes written to all connections of the listener
 }
 
 // Write writes in pieces of 64 KiB, so that the count includes the progress of a write that blocks.
@@ -220,7 +228,8 @@ func (c *countingConn) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
-// ReadFrom hides the method of the TCP connection, which would bypass the counting in Write.
+// ReadFrom replaces TCPConn.ReadFrom, which would bypass the counting in Write. It wraps c, so that
+// io.Copy does not call ReadFrom again.
 func (c *countingConn) ReadFrom(r io.Reader) (int64, error) {
 	return io.Copy(struct{ io.Writer }{c}, r)
 }
@@ -230,7 +239,8 @@ func (c *countingConn) ReadFrom(r io.Reader) (int64, error) {
 // keep the object servers busy. The first conn.FewReplies replies are exempt from that bound.
 func TestStuckClients(t *testing.T) {
 	t.Parallel()
-	g := slowGateway(t, 64<<20)
+	const objectSize = 64 << 20
+	g := slowGateway(t, objectSize)
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -245,10 +255,10 @@ func TestStuckClients(t *testing.T) {
 		}
 		clients = append(clients, conn)
 		sendSlowly(t, g, conn, slowRequest{method: "GET", target: "/box/large"})
-		readSome(conn, 1) // Wait until this reply has begun, before the next client connects.
+		readSome(conn, 1) // Read one byte, so that this reply begins before the next client connects.
 	}
 
-	// Wait until the server can write no more.
+	// Wait until the count of written bytes stands still, because the server can write no more.
 	for last := int64(-1); last != l.sent.Load(); time.Sleep(100 * time.Millisecond) {
 		last = l.sent.Load()
 	}
@@ -258,8 +268,9 @@ func TestStuckClients(t *testing.T) {
 	if err := server.Shutdown(t.Context()); err != nil {
 		t.Error(err)
 	}
+	const maxSent = 2 << 20
 	for i, c := range l.conns {
-		if i >= conn.FewReplies && c.sent > 2<<20 {
+		if i >= conn.FewReplies && c.sent > maxSent {
 			t.Errorf("the server sent %d bytes to client %d, which reads nothing", c.sent, i)
 		}
 	}
@@ -279,6 +290,7 @@ func TestDrain(t *testing.T) {
 	}
 	server := Serve(l, g)
 	client := &http.Client{Transport: &http.Transport{}}
+	// expect sends a HEAD, and checks the status and whether the reply has "Connection: close".
 	expect := func(path string, status int, closes bool) {
 		t.Helper()
 		reply, err := client.Head("http://" + l.Addr().String() + path)
@@ -290,11 +302,13 @@ func TestDrain(t *testing.T) {
 			t.Errorf("%s: status %d, closes %t; want %d, %t", path, reply.StatusCode, reply.Close, status, closes)
 		}
 	}
-	expect("/-/ready", 200, false)
+	const staysOpen, closes = false, true
+	expect("/-/ready", 200, staysOpen)
 	server.Drain()
-	expect("/-/healthy", 200, true)
-	expect("/-/ready", 503, true)
-	expect("/box/key", 404, true) // An error document clears the reply's headers, but must keep this one.
+	expect("/-/healthy", 200, closes)
+	expect("/-/ready", 503, closes)
+	// The gateway clears the reply's headers before it sends an error, but must keep Connection.
+	expect("/box/key", 404, closes)
 	if err := server.Shutdown(t.Context()); err != nil {
 		t.Error(err)
 	}

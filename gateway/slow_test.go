@@ -20,8 +20,8 @@ import (
 // pipes is a listener whose connections are in memory and have no buffer. So a client that does not
 // read blocks the server's next write. Deadlines follow the fake clock of synctest.
 type pipes struct {
-	conns chan net.Conn
-	done  chan struct{}
+	conns chan net.Conn // the server's ends of the connections that wait for Accept
+	done  chan struct{} // closed by Close
 }
 
 func (p *pipes) Accept() (net.Conn, error) {
@@ -67,20 +67,21 @@ func (c *closeReporter) Close() error {
 func TestSlowClients(t *testing.T) {
 	t.Parallel()
 	const large = 1 << 20
-	// These timeouts repeat the gateway's values instead of using its constants, so that the test
-	// notices a wrong constant.
+	// These are the gateway's timeouts for the headers, for a transfer without enough progress, and
+	// for an idle connection. The test repeats the values instead of using the constants, so that
+	// it notices a wrong constant.
 	const headers, stall, idle = 15 * time.Second, time.Minute, 2 * time.Minute
 	// linger is how long net/http waits before it closes a connection with an unread body.
 	const linger = 500 * time.Millisecond
 	form := "--b\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\nk\r\n--b\r\nContent-Disposition: " +
 		"form-data; name=\"file\"; filename=\"f\"\r\n\r\n" + strings.Repeat("x", large) + "\r\n--b--\r\n"
 	for _, tc := range []struct {
-		name, method, target string
+		name, method, target string // without a method, the client sends headers for ever
 		header               []string
 		body                 string
 		anonymous            bool
-		send                 int           // see slowRequest
-		stop                 bool          // see slowRequest
+		send                 int           // how many bytes of the body are sent with the headers
+		stop                 bool          // the rest of the body never comes, instead of a byte a second
 		read                 int           // how many bytes of the reply the client reads
 		limit                time.Duration // the time within which the gateway must close the connection
 	}{
@@ -142,11 +143,12 @@ func TestSlowClients(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, l, server := slowSite(t, large)
-				conn, closed := l.dial()
+				g, listener, server := slowSite(t, large)
+				conn, closed := listener.dial()
 				begun := time.Now()
 				var client sync.WaitGroup
 				if tc.method == "" {
+					// Send one more header each second, until the connection is closed.
 					client.Go(func() {
 						for _, err := io.WriteString(conn, "GET / HTTP/1.1\r\n"); err == nil; time.Sleep(time.Second) {
 							_, err = io.WriteString(conn, "X-A: a\r\n")
@@ -160,6 +162,9 @@ func TestSlowClients(t *testing.T) {
 						})
 					})
 				}
+
+				// Read the beginning of the reply, and wait until the server closes the connection.
+				// Give up after ten minutes, which exceeds every limit.
 				got := readSome(conn, tc.read)
 				end := begun.Add(10 * time.Minute)
 				select {
@@ -188,7 +193,8 @@ func TestSlowClients(t *testing.T) {
 	}
 }
 
-// slowSite serves a slowGateway on connections in memory.
+// slowSite serves the gateway from slowGateway on connections in memory. large is the size of the
+// object "large" in its bucket "box".
 func slowSite(t *testing.T, large int) (*Gateway, *pipes, *Server) {
 	t.Helper()
 	g := slowGateway(t, large)
@@ -200,7 +206,8 @@ func slowSite(t *testing.T, large int) (*Gateway, *pipes, *Server) {
 // bucket has the object "large" with the given size, and 900 small objects.
 func slowGateway(t *testing.T, large int) *Gateway {
 	t.Helper()
-	c := newFake(1)
+	const nameServers, bucketID = 1, 7
+	c := newFake(nameServers)
 	users := fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}
 	g, err := New(Options{EmbedBytes: -1, Topology: c, Accounts: users})
 	if err != nil {
@@ -210,18 +217,21 @@ func slowGateway(t *testing.T, large int) *Gateway {
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":["s3:PutObject",` +
 			`"s3:ListBucket"],"Resource":["arn:aws:s3:::box","arn:aws:s3:::box/*"]}]}`)
 	c.buckets["box"] = cluster.Bucket{
-		Name: "box", ID: 7, Owner: 1, Epoch: 1, Attrs: []cluster.Attribute{{ID: cluster.AttrPolicy, Value: open}},
+		Name: "box", ID: bucketID, Owner: 1, Epoch: 1,
+		Attrs: []cluster.Attribute{{ID: cluster.AttrPolicy, Value: open}},
 	}
-	n := c.names[0]
-	n.entries[7] = map[string]cluster.Entry{}
+
+	// Put the objects directly into the name server. The small ones make a listing long.
+	nameServer := c.names[0]
+	nameServer.entries[bucketID] = map[string]cluster.Entry{}
 	link := cluster.Link{Server: 1, Object: cluster.NewObjectID()}
 	c.bytes[link] = make([]byte, large)
-	n.entries[7]["large"] = cluster.Entry{
+	nameServer.entries[bucketID]["large"] = cluster.Entry{
 		Key: "large", Owner: 1, Size: int64(large), Content: link, ETag: "d41d8cd98f00b204e9800998ecf8427e",
 	}
 	for i := range 900 {
 		k := fmt.Sprintf("key-%d", i)
-		n.entries[7][k] = cluster.Entry{
+		nameServer.entries[bucketID][k] = cluster.Entry{
 			Key: k, Owner: 1, Content: link, Size: 1, ETag: "d41d8cd98f00b204e9800998ecf8427e",
 		}
 	}
@@ -235,11 +245,12 @@ type slowRequest struct {
 	body           string
 	anonymous      bool // if false, alice signs the request
 	send           int  // how many bytes of the body are sent at once, together with the headers
-	stop           bool // the rest of the body is never sent, instead of one byte each second
+	stop           bool // if true, the rest of the body is never sent; if false, one byte each second
 }
 
-// sendSlowly sends a request. It returns when it has nothing more to send, or when the connection
-// is closed.
+// sendSlowly sends the headers of a request and the first r.send bytes of its body. Unless r.stop
+// is set, it then sends one more byte each second. It returns when it has nothing more to send, or
+// when the connection is closed.
 func sendSlowly(t *testing.T, g *Gateway, conn net.Conn, r slowRequest) {
 	path, query, _ := strings.Cut(r.target, "?")
 	req, err := http.NewRequest(r.method, "http://h"+r.target, nil)
@@ -251,6 +262,7 @@ func sendSlowly(t *testing.T, g *Gateway, conn net.Conn, r slowRequest) {
 		name, value, _ := strings.Cut(h, ": ")
 		req.Header.Set(name, value)
 	}
+	// A DeleteObjects announces a checksum of its body, but does not send one.
 	if strings.Contains(r.target, "delete") {
 		req.Header.Set("X-Amz-Sdk-Checksum-Algorithm", "CRC32")
 	}

@@ -23,7 +23,7 @@ import (
 	"ostor/internal/rpc/rpctest"
 )
 
-// logLines is a writer that sends each line of a log to the channel.
+// logLines is an io.Writer for a logger. It sends each line of the log to the channel.
 type logLines chan string
 
 func (r logLines) Write(p []byte) (int, error) {
@@ -32,19 +32,20 @@ func (r logLines) Write(p []byte) (int, error) {
 }
 
 // headOfRequest returns a request without a body that alice has signed, and the bytes of its
-// request line and headers.
+// request line and headers. header has further headers for these bytes, which are not signed.
 func headOfRequest(g *Gateway, method, path string, header http.Header) (*http.Request, []byte) {
 	req, _ := http.NewRequest(method, "http://h"+path, http.NoBody) // The URL is always valid.
 	cred, _ := g.lookup(context.Background(), alice)
-	sign(req, path, "", alice, cred, "")
+	const query, body = "", ""
+	sign(req, path, query, alice, cred, body)
 	head := bytes.NewBufferString(method + " " + path + " HTTP/1.1\r\nHost: h\r\nConnection: close\r\n")
 	_ = req.Header.Write(head) // Writing to memory cannot fail.
 	_ = header.Write(head)
 	return req, append(head.Bytes(), "\r\n"...)
 }
 
-// asFastCGI returns the FastCGI records of a request without a body. The request's values must be
-// shorter than 64 KiB.
+// asFastCGI returns the FastCGI records of a request without a body. The request's parameters and
+// headers together must be shorter than 64 KiB.
 func asFastCGI(r *http.Request) []byte {
 	values := map[string]string{"REQUEST_METHOD": r.Method, "REQUEST_URI": r.URL.Path, "HTTP_HOST": "h",
 		"CONTENT_LENGTH": "0"}
@@ -66,10 +67,11 @@ func asFastCGI(r *http.Request) []byte {
 	return appendFastCGIRecord(b, fastCGIStdin, "")
 }
 
-// readSteadily reads 1 MiB each second for the time slowFor, and then reads the rest at once. If
-// the machine delays it, it catches up with that rate.
+// readSteadily reads 1 MiB each second for the time slowFor, and then reads the rest at once. After
+// a delay by a busy machine, it reads more to catch up. It returns the number of bytes read.
 func readSteadily(r io.Reader, slowFor time.Duration) (n int64, err error) {
 	for began := time.Now(); time.Since(began) < slowFor && err == nil; time.Sleep(10 * time.Millisecond) {
+		// Read the bytes that are due by this time, and have not been read yet.
 		var k int64
 		k, err = io.CopyN(io.Discard, r, int64(time.Since(began).Seconds()*(1<<20))-n)
 		n += k
@@ -103,10 +105,13 @@ func (r *timedReader) Read(p []byte) (int, error) {
 func TestReadersOfRealSockets(t *testing.T) {
 	t.Parallel()
 	const large = 12 << 20 // more than the kernel's socket buffers hold
+	// With each 16 KiB that a client reads, it earns 300 ms for which it may block the server's
+	// writes. It can save up at most 900 ms.
 	limits := slowreader.Limits{Bytes: 16 << 10, Time: 300 * time.Millisecond, Most: 900 * time.Millisecond}
 
 	// check runs one download. way says how the gateway is reached, and client how the client
-	// behaves.
+	// behaves. The access log shows the outcome: status 200 for a complete reply, and 499 for one
+	// that the client did not take.
 	check := func(way, client string) error {
 		g := slowGateway(t, large)
 		log := make(logLines, 1)
@@ -117,6 +122,8 @@ func TestReadersOfRealSockets(t *testing.T) {
 			g.conns.TLS.ClientAuth = tls.NoClientCert
 			g.conns.TLS.VerifyConnection = nil
 		}
+		// The server's main listener stays unused. Also adds a TCP listener with the handler under
+		// test.
 		server := Serve(&pipes{done: make(chan struct{})}, g)
 		defer func() { _ = server.Shutdown(context.Background()) }()
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -124,7 +131,8 @@ func TestReadersOfRealSockets(t *testing.T) {
 			return err
 		}
 		var h http.Handler = g
-		if way == "another handler" { // This handler sets no deadlines, like the console.
+		// This handler sets no deadlines, like the console. It writes its own line of the log.
+		if way == "another handler" {
 			h = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				_, err := w.Write(make([]byte, large))
 				if err != nil {
@@ -153,11 +161,14 @@ func TestReadersOfRealSockets(t *testing.T) {
 		if _, err := conn.Write(head); err != nil {
 			return err
 		}
+
+		// A client that reads nothing needs no case here: it only waits for the log below.
 		want := `status=499 code="" `
 		switch client {
 		case "is steady":
 			want = `status=200 code="" `
 			r := &timedReader{Reader: conn, last: time.Now()}
+			// Read slowly for longer than the time that a client can save up.
 			if n, err := readSteadily(r, limits.Most+limits.Time); n < large || err != nil {
 				if r.longestGap > limits.Time {
 					return errNotSteady
@@ -202,13 +213,13 @@ func TestReadersOfRealSockets(t *testing.T) {
 // promises to accept. It uses the gateway's real timeouts, and the fake clock of synctest.
 func TestSlowestClients(t *testing.T) {
 	t.Parallel()
-	const large, perSecond = 1 << 20, 2 << 10
+	const large, perSecond = 1 << 20, 2 << 10 // the object's size, and the rate in bytes
 	t.Run("download", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			g, l, server := slowSite(t, large)
+			g, listener, server := slowSite(t, large)
 			server.jobs.inventories.Close() // The inventory job needs records, which the fake cluster lacks.
 			defer func() { _ = server.Shutdown(context.Background()) }()
-			conn, _ := l.dial()
+			conn, _ := listener.dial()
 			defer func() { _ = conn.Close() }()
 			_, head := headOfRequest(g, http.MethodGet, "/box/large", nil)
 			if _, err := conn.Write(head); err != nil {
@@ -216,6 +227,7 @@ func TestSlowestClients(t *testing.T) {
 			}
 			const step = 128 << 10 // A kernel reports a reader's progress in steps of about this size.
 			got := 0
+			// After each step, pause for as long as the step takes at the lowest rate.
 			for n := step; n == step; time.Sleep(step / perSecond * time.Second) {
 				n = len(readSome(conn, step))
 				got += n
@@ -226,8 +238,9 @@ func TestSlowestClients(t *testing.T) {
 		})
 	})
 
-	// One of the uploads is framed as Amazon's SDKs do it: a body in aws-chunked encoding, inside a
-	// single HTTP chunk. Each frame is the text before and after the object's bytes.
+	// Upload the object plainly, and as Amazon's SDKs do: in aws-chunked encoding, inside a single
+	// HTTP chunk. For each upload, frame has the texts that are sent before and after the object's
+	// bytes.
 	sum := binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(make([]byte, large)))
 	before := fmt.Sprintf("%x\r\n", large)
 	after := "\r\n0\r\nx-amz-checksum-crc32:" + base64.StdEncoding.EncodeToString(sum) + "\r\n\r\n"
@@ -240,10 +253,10 @@ func TestSlowestClients(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				_, l, server := slowSite(t, large)
+				_, listener, server := slowSite(t, large)
 				server.jobs.inventories.Close() // The inventory job needs records, which the fake cluster lacks.
 				defer func() { _ = server.Shutdown(context.Background()) }()
-				conn, _ := l.dial()
+				conn, _ := listener.dial()
 				sent := make(chan struct{})
 				go func() {
 					defer close(sent)
