@@ -53,7 +53,6 @@ func TestThreeServers(t *testing.T) {
 
 	// All hosts lose their power at once. That needs a load whose clients retry.
 	l := s.RetryingLoad(bucket)
-
 	l.Work()
 	s.cutPower(s.Hosts...)
 	s.restorePower(s.Hosts...)
