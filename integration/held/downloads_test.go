@@ -30,7 +30,7 @@ func TestDownloadOfReplacedObject(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "waits for garbage collection")
 	for name, c := range map[string]struct {
-		partBytes int64
+		partBytes int64 // the part size of the upload; with more than objectBytes, it is a single PUT
 		fault     func(*rig.Store, *rig.Gateway)
 	}{
 		"parts, no fault": {8 << 20, func(*rig.Store, *rig.Gateway) {}},
@@ -51,8 +51,12 @@ func TestDownloadOfReplacedObject(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := rig.NewSmallStore(t, "OSTOR_GARBAGE_DELAY=5s")
-			gateway := start(s, 1)
+			const nameServers = 1
+			gateway := start(s, nameServers)
 			body, rest := beginDownload(t, s, c.partBytes)
+
+			// Garbage collection runs before and after the fault, and must leave the old bytes
+			// alone.
 			awaitCollector(t, s, objectBytes)
 			c.fault(s, gateway)
 			awaitCollector(t, s, objectBytes)
@@ -71,8 +75,11 @@ func TestFreedDownloadIsNoLoss(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the programs")
 	s := rig.NewSmallStore(t, "OSTOR_GARBAGE_DELAY=0s")
-	gateway := start(s, 1)
-	body, _ := beginDownload(t, s, 8<<20)
+	const nameServers, partBytes = 1, 8 << 20
+	gateway := start(s, nameServers)
+	body, _ := beginDownload(t, s, partBytes)
+
+	// Keep the gateway frozen until the old bytes are freed.
 	gateway.Freeze()
 	crash(s.NameServers[0]) // Make the name server forget the download, if the gateway has reported it.
 	awaitStored(t, s, 0)
@@ -86,8 +93,8 @@ func TestFreedDownloadIsNoLoss(t *testing.T) {
 	}
 }
 
-// beginDownload stores an object, reads its first bytes, and replaces it by an empty one. It
-// returns the reply, and the bytes that must follow.
+// beginDownload stores an object in parts of partBytes, reads its first bytes, and replaces it by
+// an empty object. It returns the body of the running download, and the bytes that must still come.
 func beginDownload(t *testing.T, s *rig.Store, partBytes int64) (body io.Reader, rest []byte) {
 	t.Helper()
 	content := make([]byte, objectBytes)
@@ -112,8 +119,9 @@ func crash(server *rig.Service) {
 	server.Start()
 }
 
-// awaitCollector waits for a full pass of garbage collection. It creates new garbage, and waits
-// until only the wanted bytes are stored. By then the collector has also seen all older garbage.
+// awaitCollector waits for a full pass of garbage collection. It writes and deletes an object, and
+// waits until the object server stores only the wanted number of bytes. By then the collector has
+// also seen all older garbage.
 func awaitCollector(t *testing.T, s *rig.Store, wanted int64) {
 	t.Helper()
 	s.Put("/box/marker", strings.Repeat("m", 10000))

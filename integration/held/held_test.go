@@ -28,10 +28,13 @@ func TestEveryKindIsHeld(t *testing.T) {
 		t.Run(outage.name, func(t *testing.T) {
 			t.Parallel()
 			s := rig.NewSmallStore(t)
-			gateway := start(s, 1)
+			const nameServers = 1
+			gateway := start(s, nameServers)
 			all := everyKind(s)
 			outage.begin(s.NameServers[0])
 			time.Sleep(account.MaxTTL) // Let the gateway's cache of keys and buckets expire.
+
+			// Send all requests at once. Those for IAM and STS need a signature for their service.
 			var clients sync.WaitGroup
 			for _, c := range all {
 				clients.Go(func() {
@@ -51,6 +54,8 @@ func TestEveryKindIsHeld(t *testing.T) {
 					}
 				})
 			}
+
+			// Keep the outage going beyond the timeout of a bucket's deletion, and then end it.
 			awaitHeld(t, gateway, len(all))
 			time.Sleep(intent.AttemptTimeout)
 			outage.end(s.NameServers[0])
@@ -69,6 +74,7 @@ type kind struct {
 // everyKind returns one request of each kind, and creates the buckets and objects that they need.
 // The requests do not depend on each other.
 func everyKind(s *rig.Store) (all []kind) {
+	// add appends a request with the status that it must get, and returns it for further changes.
 	add := func(status int, method, path, body string, header ...string) *kind {
 		all = append(all, kind{Request: harness.Request{Method: method, URL: path, Body: body, Header: header},
 			status: status})
@@ -99,7 +105,10 @@ func everyKind(s *rig.Store) (all []kind) {
 		"</ETag></Part></CompleteMultipartUpload>")
 	const form = "Content-Type: application/x-www-form-urlencoded"
 	add(200, "POST", "/", "Action=GetSessionToken&Version=2011-06-15", form).service = "sts"
-	for i := range 8 { // Send more audited changes than may wait for the audit log at one time.
+
+	// Send more changes that need an audit record than the gateway lets wait for the audit log at
+	// once.
+	for i := range 8 {
 		add(200, "POST", "/", fmt.Sprint("Action=CreateUser&Version=2010-05-08&UserName=u", i), form).service = "iam"
 		add(204, "PUT", "/box?policy", `{"Statement":[{"Effect":"Deny","Principal":"*",`+
 			`"Action":"s3:PutObject","Resource":"arn:aws:s3:::box/never"}]}`)

@@ -49,7 +49,7 @@ func expect(t testing.TB, c rig.Client, status int, q harness.Request) {
 	}
 }
 
-// awaitHeld waits until a gateway holds n requests, or one of them has failed the test.
+// awaitHeld waits until a gateway holds exactly n requests, or the test has failed.
 func awaitHeld(t testing.TB, gateway *rig.Gateway, n int) {
 	t.Helper()
 	rig.Wait.For(t, "held requests", func() error {
