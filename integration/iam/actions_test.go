@@ -16,9 +16,13 @@ import (
 const actions = "testdata/actions.list"
 
 var (
+	// expectation matches the end of a script line, which says what the reply must be.
 	expectation = regexp.MustCompile(` (->|=|>) .*`)
+	// makesEntity matches the actions that would succeed in any account, because they need no
+	// existing entity.
 	makesEntity = regexp.MustCompile(`^Create(User|Group|Role|Policy|OpenIDConnectProvider)$`)
-	isRead      = regexp.MustCompile(`^(Get|List|DeleteLoginProfile)`)
+	// isRead matches the actions for which the test expects no record in the audit log.
+	isRead = regexp.MustCompile(`^(Get|List|DeleteLoginProfile)`)
 )
 
 // TestEveryAction checks the rights for each IAM action. A user who is allowed only that action
@@ -32,15 +36,21 @@ func TestEveryAction(t *testing.T) {
 		if !try() {
 			continue
 		}
+
+		// The user "clerk" sends the requests. Before each one, the owner replaces the clerk's
+		// policy.
 		s.values["owner"] = s.values[owner]
 		s.run(owner+" CreateUser UserName=clerk > clerk", owner+" CreateAccessKey UserName=clerk > clerk")
-		may := owner + " PutUserPolicy UserName=clerk PolicyName=p PolicyDocument="
+		setPolicy := owner + " PutUserPolicy UserName=clerk PolicyName=p PolicyDocument="
 		for _, line := range linesOf(t, actions) {
 			if line[0] == '[' {
-				continue
+				continue // This is the heading of a topic.
 			}
 			request := expectation.ReplaceAllString(line, "")
 			action := strings.Fields(line)[0]
+
+			// Another account must not find the owner's entities. An action without arguments
+			// succeeds, but must show none of them.
 			for _, other := range customers {
 				switch {
 				case other == owner || makesEntity.MatchString(action):
@@ -50,9 +60,14 @@ func TestEveryAction(t *testing.T) {
 					s.run(other + " " + request + " -> NoSuchEntity")
 				}
 			}
+
+			// The request fails without a signature, and with the right to all other actions. It
+			// succeeds with the right to this action alone.
 			s.run("anonymous "+request+" -> MissingAuthenticationToken",
-				may+"<<Allow !iam:"+action+" *>>", "clerk "+request+" -> AccessDenied = iam:"+action,
-				may+"<<Allow iam:"+action+" *>>", "clerk "+line)
+				setPolicy+"<<Allow !iam:"+action+" *>>", "clerk "+request+" -> AccessDenied = iam:"+action,
+				setPolicy+"<<Allow iam:"+action+" *>>", "clerk "+line)
+
+			// The newest audit record must name the action and the clerk, and show no secret.
 			if !isRead.MatchString(action) {
 				s.run(`operator GET /audit?limit=1 = "iam:` + action + `" "done" "user":"$clerk" !ecret`)
 			}
@@ -64,6 +79,8 @@ func TestEveryAction(t *testing.T) {
 // serves, and that the table in the manual lists the same actions.
 func TestManualActions(t *testing.T) {
 	t.Parallel()
+
+	// Group the actions by the topics of the list, whose headings are in square brackets.
 	var topics, all []string
 	byTopic := map[string][]string{}
 	topic := ""

@@ -25,7 +25,8 @@ var operatorOfRelease = regexp.MustCompile(`^(soon )?provider `)
 // TestScriptsOfReleases runs the scripts of each release, and its list of all actions, on today's
 // gateway. This catches a changed reply even if today's script was changed to match.
 //
-// It skips a script that a later release or today's source also has.
+// It skips a script if a later release, or the working tree, has a script that begins with the same
+// lines.
 func TestScriptsOfReleases(t *testing.T) {
 	longtest.Only(t, "needs the source of each release")
 	t.Parallel()
@@ -46,6 +47,8 @@ func TestScriptsOfReleases(t *testing.T) {
 				newStore(t).run(script...)
 			})
 		}
+
+		// The lines of the list of actions name no caller, so alice sends them all.
 		list := linesOf(t, filepath.Join(dir, actions))
 		if covered.has(list) {
 			continue

@@ -43,6 +43,7 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
+// TestScripts runs each script in testdata on a store of its own.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.txt")
@@ -69,11 +70,12 @@ var customers = []string{"alice", "bob", "carol"}
 type store struct {
 	t        *testing.T
 	endpoint string
-	keys     map[string]harness.Keys
-	values   map[string]string
-	signer   jose.Signer
+	keys     map[string]harness.Keys // the keys of each caller, by its name in the scripts
+	values   map[string]string       // the variables of the script, without the $
+	signer   jose.Signer             // signs the tokens of the fake OpenID Connect provider
 }
 
+// newStore starts ostor with the accounts alice, bob and carol, and a fake OpenID Connect provider.
 func newStore(t *testing.T) *store {
 	t.Helper()
 	c := storetest.Config(t)
@@ -135,6 +137,7 @@ var (
 	arnField          = fieldAfter(`<\w*Arn>`)
 )
 
+// fieldAfter returns a pattern that captures the value behind start, up to the next < or ".
 func fieldAfter(start string) *regexp.Regexp { return regexp.MustCompile(`(?:` + start + `)([^<"]*)`) }
 
 // try runs one script line, and returns an error if the reply is not what the line expects.
@@ -164,6 +167,8 @@ func (s *store) try(line string) error {
 		}
 		return ""
 	}
+
+	// The error must be the expected one. A failure without an error code counts by its status.
 	got := first(errorCodeField)
 	if reply.Status >= http.StatusMultipleChoices {
 		got = cmp.Or(got, fmt.Sprint(reply.Status))
@@ -227,6 +232,8 @@ func (s *store) send(words []string) harness.Reply {
 	return reply
 }
 
+// makeToken sets the variable name to a signed token of the fake provider, valid for an hour. given
+// is a JSON object whose claims are added, and override the defaults.
 func (s *store) makeToken(name, given string) (err error) {
 	claims := map[string]any{"iss": s.values["issuer"], "exp": time.Now().Add(time.Hour).Unix()}
 	err = json.Unmarshal([]byte(given), &claims)
@@ -239,6 +246,7 @@ func (s *store) makeToken(name, given string) (err error) {
 // policyOf expands the short form of a policy to JSON. A "!" before a list of actions or resources
 // makes it NotAction or NotResource.
 func policyOf(short string) string {
+	// field returns a JSON field whose value is the array of the items in list.
 	field := func(name, list string) string {
 		if rest, not := strings.CutPrefix(list, "!"); not {
 			name = "Not" + name

@@ -6,10 +6,14 @@ import (
 	"testing"
 )
 
+// TestLimitsOfSessionTags checks the limits of AssumeRole on session tags: 50 tags, keys of 128 and
+// values of 256 characters, and their total size.
 func TestLimitsOfSessionTags(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)
 	s.run("alice CreateRole RoleName=r AssumeRolePolicyDocument=<<Allow sts:* AWS=$alice>> > r")
+
+	// assume returns a script line that assumes the role with this many tags of these lengths.
 	assume := func(tags, keyLength, valueLength int) string {
 		var line strings.Builder
 		for i := 1; i <= tags; i++ {
