@@ -43,6 +43,8 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 		for i := range buckets {
 			s.Put("/"+name(i), "")
 		}
+
+		// Delete the buckets in parallel, and kill the server after a random number of deletions.
 		var gone [buckets]atomic.Bool
 		var acked atomic.Int64
 		stopAt := int64(4 + rng.IntN(24))
@@ -66,6 +68,8 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 		s.Kill()
 		wg.Wait()
 
+		// Restart the server, and wait until no bucket is left half deleted, which the test calls
+		// closed.
 		s.Serve()
 		begun := time.Now()
 		pass := 0
@@ -83,6 +87,8 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 				}
 			}
 			pass++
+			// The buckets that are closed at the first look are those whose deletion the kill has
+			// hit.
 			if pass == 1 {
 				interrupted += closed
 			}

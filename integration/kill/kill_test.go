@@ -33,6 +33,7 @@ func newStore(t testing.TB) *rig.Store {
 
 const versioningEnabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
+// TestKillUnderLoad kills the server under load several times. Nothing acknowledged may be lost.
 func TestKillUnderLoad(t *testing.T) {
 	t.Parallel()
 	rounds := 2
@@ -63,11 +64,13 @@ func killUnderLoad(t testing.TB, rounds int) (slowest time.Duration) {
 	l := newLoad(t, s)
 	s.Put("/"+buckets[1]+"?versioning", versioningEnabled)
 	for round := range rounds {
+		// Kill the server at a random moment of the load.
 		l.start()
 		time.Sleep(time.Duration(rng.IntN(700)) * time.Millisecond)
 		s.Kill()
 		l.endAfterFault()
 
+		// Restart it, and compare its objects and counters with what the workers know.
 		begun := time.Now()
 		s.Serve()
 		slowest = max(slowest, time.Since(begun))
@@ -97,7 +100,8 @@ func killUnderLoad(t testing.TB, rounds int) (slowest time.Duration) {
 func checkUsage(t testing.TB, s *rig.Store, bucket string) {
 	t.Helper()
 	got := harness.Decode[admin.Bucket](t, s.Get("/-/admin/v1/buckets/"+bucket)).Usage
-	listing, err := harness.ListAll(t.Context(), s.SDK(harness.NoRetries), bucket, 1000)
+	const pageSize = 1000
+	listing, err := harness.ListAll(t.Context(), s.SDK(harness.NoRetries), bucket, pageSize)
 	must.Succeed(t, err)
 	if want, _ := listing.Count(); got == nil || got.ClassUsage != want {
 		t.Errorf("the counters of bucket %s say %+v, and it has %+v", bucket, got, want)

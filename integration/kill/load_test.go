@@ -33,7 +33,8 @@ type load struct {
 	running sync.WaitGroup
 }
 
-// newLoad creates the buckets in a running store.
+// newLoad creates the two buckets in a running store, and returns a load of twelve workers that are
+// not started yet.
 func newLoad(t testing.TB, s *rig.Store) *load {
 	t.Helper()
 	for _, bucket := range buckets {
@@ -75,6 +76,8 @@ func (l *load) awaitProgress() {
 	for _, w := range l.workers {
 		before = append(before, w.steps.Load())
 	}
+
+	// The first step that ends may have begun earlier, so wait for two.
 	for i, w := range l.workers {
 		rig.Wait.Every(5*time.Millisecond).Until(l.t, "the progress of a worker", func() bool {
 			return w.steps.Load() >= before[i]+2 || len(l.errs) > 0
@@ -121,6 +124,8 @@ func (l *load) verify(s *rig.Store) {
 			}
 		}
 	}
+
+	// The listings, in small pages, must show exactly the keys that exist.
 	for i := range buckets {
 		listed, err := harness.Objects(l.t.Context(), client,
 			&awss3.ListObjectsV2Input{Bucket: &buckets[i], MaxKeys: aws.Int32(7)})

@@ -32,7 +32,8 @@ func TestPausesUnderLoad(t *testing.T) {
 	p := lease.Test
 	pauses := []time.Duration{p.N, p.Validity() - p.N, p.Validity(), p.Wait(), 3 * p.Wait()}
 	if longtest.On(t) {
-		pauses = append(pauses, 70*time.Second) // This exceeds the time for which a client may stall.
+		// This is longer than the gateway waits for a client that sends nothing.
+		pauses = append(pauses, 70*time.Second)
 	}
 	s := newStore(t).Serve(shortLeases)
 	l := newLoad(t, s)
@@ -45,6 +46,8 @@ func TestPausesUnderLoad(t *testing.T) {
 		l.awaitProgress()
 	}
 	must.Succeed(t, errors.Join(l.end()...))
+
+	// The longer pauses must have let a lease lapse, or the test has shown nothing.
 	if !strings.Contains(s.Server.Log(), "lease lapsed") {
 		t.Errorf("the log has no lapse:\n%s", s.Server.Log())
 	}
@@ -65,6 +68,8 @@ func TestTakeoverDuringAPause(t *testing.T) {
 	l.start()
 	first.Server.Freeze()
 	second := first.OnAnotherHost().Serve(shortLeases, "--takeover")
+
+	// Send a request to the first server after the takeover, while it is still frozen.
 	late := make(chan error, 1)
 	go func() {
 		_, err := first.Try(http.StatusOK, harness.Request{Method: http.MethodGet, URL: "/" + buckets[0]})

@@ -44,6 +44,8 @@ func TestKilledWhileReplicating(t *testing.T) {
 	s := newStore(t).Serve()
 	client := s.SDK(harness.NoRetries)
 	replicate(t, client, from, to)
+
+	// In each round, the workers overwrite their keys until the server is killed.
 	for round := range rounds {
 		var writing sync.WaitGroup
 		for w := range workers {
@@ -74,6 +76,8 @@ func TestKilledWhileReplicating(t *testing.T) {
 		writing.Wait()
 		s.Serve()
 	}
+
+	// read returns the content of a key, or the text of the error, and its replication status.
 	read := func(bucket *string, key string) (body string, status types.ReplicationStatus) {
 		got, err := client.GetObject(ctx, &awss3.GetObjectInput{Bucket: bucket, Key: &key})
 		if harness.Status(err) == http.StatusNotFound {
@@ -87,6 +91,8 @@ func TestKilledWhileReplicating(t *testing.T) {
 		must.Succeed(t, err)
 		return string(b), got.ReplicationStatus
 	}
+
+	// Within five minutes in all, each key must have the same content in both buckets.
 	begun := time.Now()
 	keys := 0
 	for w := range contents {

@@ -45,7 +45,7 @@ func TestTwoStoresAgree(t *testing.T) {
 
 	const rounds = 12
 	h := &history{}
-	first := 0
+	first := 0 // the index of the side that sends in this round
 	for round := range rounds {
 		sender := sides[first]
 		receiver := sides[1-first]
@@ -62,6 +62,8 @@ func TestTwoStoresAgree(t *testing.T) {
 				}
 			})
 		}
+
+		// Wait until the sender has been killed.
 		rig.Wait.Every(time.Millisecond).Until(t, "replicas", killed.Load)
 		// Let the receiver's client write alone for a moment.
 		time.Sleep(time.Duration(rng.IntN(30)) * time.Millisecond)
@@ -72,8 +74,10 @@ func TestTwoStoresAgree(t *testing.T) {
 		stop.Store(true)
 		clients.Wait()
 		sender.Server.Start()
+
 		// Swap the roles only if the receiver is restarted too. A receiver that has kept running
-		// sends nothing for a while, as if its link were down.
+		// makes a poor sender for the next round: after its failed requests, it pauses its
+		// replication for a while.
 		if both {
 			receiver.Server.Start()
 			first = 1 - first
@@ -100,6 +104,8 @@ type side struct {
 	executed atomic.Pointer[func()]
 }
 
+// newSide starts a store with the versioned bucket "box", and its proxy. The store may replicate to
+// local addresses.
 func newSide(t *testing.T) *side {
 	s := &side{Store: newStore(t)}
 	s.Init()
@@ -126,6 +132,8 @@ func newSide(t *testing.T) *side {
 	return s
 }
 
+// replicateTo makes s replicate its bucket to the other store, through that store's proxy. That
+// includes delete markers and changes of replicas.
 func (s *side) replicateTo(other *side) {
 	keys := other.Keys
 	s.Put("/box?replication", "<ReplicationConfiguration><Role>r</Role><Rule><Priority>1</Priority><Filter/>"+
@@ -161,8 +169,8 @@ func (s *side) send(method, target, body string) (harness.Reply, error) {
 	return reply, err
 }
 
-// act makes one random change of a key, and records a write in h. The request may fail, because the
-// store can be killed at any time.
+// act makes one random change of a key. It records each write and deletion in h, but no change of
+// tags. The request may fail, because the store can be killed at any time.
 func (s *side) act(h *history, rng *rand.Rand, key string) {
 	w := write{name: fmt.Sprint(h.count.Add(1)), begun: time.Now()}
 	var err error
@@ -190,6 +198,7 @@ func (s *side) act(h *history, rng *rand.Rand, key string) {
 
 var uploadID = regexp.MustCompile(`<UploadId>(\w+)`)
 
+// upload writes an object with a multipart upload of one part.
 func (s *side) upload(key, body string) error {
 	begun, err := s.send("POST", key+"?uploads", "")
 	if err != nil {
@@ -222,31 +231,32 @@ func (s *side) versions(key string) (all []storedVersion, err error) {
 		return nil, err
 	}
 	for _, m := range listedVersion.FindAllStringSubmatch(list.Body, -1) {
-		if m[1] == "DeleteMarker" {
-			all = append(all, storedVersion{name: deleteMarker, modified: m[3]})
+		kind, id, modified := m[1], m[2], m[3]
+		if kind == "DeleteMarker" {
+			all = append(all, storedVersion{name: deleteMarker, modified: modified})
 			continue
 		}
-		object, err := s.send("GET", key+"?versionId="+m[2], "")
+		object, err := s.send("GET", key+"?versionId="+id, "")
 		if err != nil {
 			return nil, err
 		}
 		if status := object.Header.Get("X-Amz-Replication-Status"); status != "COMPLETED" && status != "REPLICA" {
 			return nil, fmt.Errorf("a version of %s is %s", key, status)
 		}
-		tags, err := s.send("GET", key+"?tagging&versionId="+m[2], "")
+		tags, err := s.send("GET", key+"?tagging&versionId="+id, "")
 		if err != nil {
 			return nil, err
 		}
 		_, value, _ := strings.Cut(tags.Body, "<Value>")
 		value, _, _ = strings.Cut(value, "<")
-		all = append(all, storedVersion{strings.TrimSpace(object.Body), m[3], value})
+		all = append(all, storedVersion{strings.TrimSpace(object.Body), modified, value})
 	}
 	return all, nil
 }
 
 // history has the writes of all clients.
 type history struct {
-	count  atomic.Int64
+	count  atomic.Int64 // gives each request its number
 	mu     sync.Mutex
 	writes map[string][]write // by key
 }
@@ -275,6 +285,8 @@ func (h *history) compare(a, b *side) error {
 		if err := errors.Join(errHere, errThere); err != nil {
 			return err
 		}
+
+		// The older versions may be in any order, but the current one must be the same.
 		sameVersions := maps.Equal(counted(here), counted(there))
 		if !sameVersions || (len(here) > 0 && here[0] != there[0]) {
 			return fmt.Errorf("%s has the versions %v in one store, and %v in the other", key, here, there)
@@ -286,6 +298,7 @@ func (h *history) compare(a, b *side) error {
 	return nil
 }
 
+// counted returns how often each version occurs.
 func counted(versions []storedVersion) map[storedVersion]int {
 	counts := map[storedVersion]int{}
 	for _, v := range versions {
@@ -297,6 +310,7 @@ func counted(versions []storedVersion) map[storedVersion]int {
 // checkWrites checks that each acknowledged write of a key is among its versions, that no write is
 // stored twice, and that the current version does not hide a later write.
 func checkWrites(writes []write, versions []storedVersion) error {
+	// Count by the name of the write, which is the same for all deletions.
 	stored := map[string]int{}
 	acknowledged := map[string]int{}
 	sent := map[string]int{}
@@ -322,8 +336,10 @@ func checkWrites(writes []write, versions []storedVersion) error {
 	if len(versions) == 0 {
 		return nil
 	}
-	// Allow for some drift: when several writes fall into one millisecond, the store orders them
-	// with times that are slightly ahead of the clock.
+
+	// The current version must come from a write that was still running when the last acknowledged
+	// write began, or got no answer. Allow for some drift: when several writes fall into one
+	// millisecond, the store orders them with times that are slightly ahead of the clock.
 	const drift = 20 * time.Millisecond
 	mayWin := func(w write) bool {
 		if w.name != versions[0].name {

@@ -65,6 +65,9 @@ func (w *worker) step(ctx context.Context, c *awss3.Client) error {
 		v = &value{}
 		w.state[key] = v
 	}
+
+	// Choose a PUT, a DELETE, a multipart upload, a copy or a read. next is the content that the
+	// key will have, and stays nil for a DELETE.
 	var next []byte
 	var err error
 	switch op := w.rng.IntN(13); {
@@ -80,6 +83,8 @@ func (w *worker) step(ctx context.Context, c *awss3.Client) error {
 	case op < 12:
 		from := fmt.Sprintf("w%d/k%d", w.id, w.rng.IntN(12))
 		source := w.state[from]
+
+		// Read instead of copying, unless the source is another key with a known content.
 		if source == nil || source.acked == nil || source.pending != nil || from == key {
 			return w.read(ctx, c, key)
 		}
@@ -107,6 +112,7 @@ func (w *worker) multipart(ctx context.Context, c *awss3.Client, key string, v *
 	}
 	whole := append(bytes.Repeat([]byte{byte(w.rng.Uint32())}, 5<<20), w.body()...)
 	var parts []types.CompletedPart
+
 	// If the old object is large enough, make the first part a copy of its last 5 MiB.
 	if n := len(v.acked); n > 5<<20 && v.pending == nil {
 		copy(whole, v.acked[n-5<<20:])
@@ -120,7 +126,7 @@ func (w *worker) multipart(ctx context.Context, c *awss3.Client, key string, v *
 	}
 	for i, p := range [][]byte{whole[:5<<20], whole[5<<20:]} {
 		if i < len(parts) {
-			continue
+			continue // This part was copied.
 		}
 		out, err := c.UploadPart(ctx, &awss3.UploadPartInput{Bucket: w.bucket, Key: &key, UploadId: up.UploadId,
 			PartNumber: aws.Int32(int32(i + 1)), Body: bytes.NewReader(p)})
@@ -164,6 +170,7 @@ func (l *lost) Error() string { return l.what }
 // equal compares two values. An absent object (nil) differs from an empty one.
 func equal(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
 
+// describe returns a short description of a content, for messages.
 func describe(b []byte) string {
 	if b == nil {
 		return "nothing"
