@@ -65,7 +65,8 @@ func main() {
 	}
 }
 
-// choose returns the parts to mutate for the flags -only and -tests.
+// choose returns the parts to mutate for the flags -only and -tests. A path in only also gets the
+// tests of each default part that it overlaps.
 func choose(only, tests string) []part {
 	more := part{tests: strings.Fields(tests)}
 	if only == "" {
@@ -97,6 +98,9 @@ func mutate(ctx context.Context, root string, parts []part, budget time.Duration
 	if err != nil {
 		return err
 	}
+
+	// Drop the known mutations, and report each line of known that is about a mutated file but
+	// matches no mutation.
 	for line := range strings.Lines(known) {
 		line = strings.TrimSuffix(line, "\n")
 		before := len(r.mutations)
@@ -107,6 +111,8 @@ func mutate(ctx context.Context, root string, parts []part, budget time.Duration
 			fmt.Fprintln(w, "No mutation is like this line of equivalent.txt:", line)
 		}
 	}
+
+	// Run the tests once without a mutation, and then with each mutation that they can notice.
 	tests, err = measure(ctx, work, budget, tests, progress("tests without a mutation", len(tests)))
 	if err != nil {
 		return err
@@ -120,8 +126,10 @@ func mutate(ctx context.Context, root string, parts []part, budget time.Duration
 	return ctx.Err()
 }
 
-// prepare rewrites the code and compiles its tests.
+// prepare rewrites the files of parts so that they contain all mutations, and compiles their tests
+// into the directory work. The returned rewriter has the list of mutations.
 func prepare(ctx context.Context, root, work string, parts []part) (*rewriter, []*test, error) {
+	// Collect the packages that have a file to mutate, or tests to run.
 	var files, dirs []string
 	for _, p := range parts {
 		files = append(files, p.files...)

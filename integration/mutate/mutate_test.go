@@ -25,7 +25,8 @@ FILE:29: a == 4 is always false (no test tries it)
 5 of 10 mutations survive.
 `
 	var out strings.Builder
-	if err := mutate(t.Context(), root, choose(filepath.Dir(file), ""), time.Minute, known, &out); err != nil {
+	const noMoreTests = ""
+	if err := mutate(t.Context(), root, choose(filepath.Dir(file), noMoreTests), time.Minute, known, &out); err != nil {
 		t.Fatal(err)
 	}
 	if got := strings.ReplaceAll(out.String(), file, "FILE"); got != want {
@@ -33,6 +34,8 @@ FILE:29: a == 4 is always false (no test tries it)
 	}
 }
 
+// TestChoose checks that a path given with -only gets the tests of the default part that has it, if
+// any, and those given with -tests.
 func TestChoose(t *testing.T) {
 	t.Parallel()
 	for only, want := range map[string]string{

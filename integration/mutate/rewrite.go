@@ -96,6 +96,8 @@ func (r *rewriter) offset(p token.Pos) int { return r.fset.Position(p).Offset }
 // rewrite rewrites the wanted files of a package, and returns their new texts by absolute path.
 func (r *rewriter) rewrite(p *goPackage, all []*goPackage) (map[string][]byte, error) {
 	r.fset = token.NewFileSet()
+
+	// Parse the package and check its types, because the mutations depend on them.
 	var files []*ast.File
 	for _, name := range p.GoFiles {
 		f, err := parser.ParseFile(r.fset, filepath.Join(p.Dir, name), nil, parser.SkipObjectResolution)
@@ -161,7 +163,8 @@ func (r *rewriter) rewriteFile(f *ast.File) []byte {
 // applyEdits returns src with the texts of all edits inserted.
 func applyEdits(src []byte, edits []edit) []byte {
 	// Sort the edits by offset. At one offset, closing edits come first, and in reverse order: the
-	// visitor sees an outer expression first, but it must be closed last.
+	// edits of an outer expression were added before those of an inner one, but it must be closed
+	// last.
 	n := len(edits)
 	order := make([]int, n)
 	for i := range order {

@@ -35,6 +35,7 @@ type test struct {
 // compile builds the test binaries of pkgs with the rewritten sources, and returns all their tests.
 // It writes its files to the directory work.
 func compile(ctx context.Context, work string, sources map[string][]byte, pkgs []*goPackage) ([]*test, error) {
+	// With an overlay, go test compiles the rewritten files in place of the real ones.
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
 	for name, text := range sources {
 		replaced := filepath.Join(work, fmt.Sprintf("%d.go", len(overlay.Replace)))
@@ -50,6 +51,8 @@ func compile(ctx context.Context, work string, sources map[string][]byte, pkgs [
 	if err := os.WriteFile(filepath.Join(work, "overlay.json"), list, 0o600); err != nil {
 		return nil, fmt.Errorf("write overlay: %w", err)
 	}
+
+	// Build a binary for each package, and ask it for the names of its tests.
 	var tests []*test
 	for i, p := range pkgs {
 		binary := filepath.Join(work, fmt.Sprintf("%d.test", i))
@@ -74,14 +77,16 @@ func compile(ctx context.Context, work string, sources map[string][]byte, pkgs [
 	return tests, nil
 }
 
-// measure runs each test without a mutation, and finds out which mutations it can notice. Tests
-// that fail are left out.
+// measure runs each test without a mutation, to learn its cost and which mutations it can notice.
+// It returns only the tests that pass and can notice a mutation.
 func measure(ctx context.Context, work string, budget time.Duration, tests []*test, progress func()) ([]*test, error) {
 	group := errgroup.Group{}
 	group.SetLimit(runtime.NumCPU())
 	for i, t := range tests {
 		group.Go(func() error {
 			defer progress()
+
+			// The test process appends the id of each mutation that it reaches to this file.
 			name := filepath.Join(work, fmt.Sprintf("%d.reached", i))
 			if err := os.WriteFile(name, nil, 0o600); err != nil {
 				return fmt.Errorf("write file: %w", err)
@@ -113,8 +118,9 @@ func lastLine(out []byte) []byte {
 	return out[bytes.LastIndexByte(out, '\n')+1:]
 }
 
-// run runs some tests of one package in one process, and reports whether a test has failed or timed
-// out. cost is the processor time that the process has used.
+// run runs some tests of one package in one process, with env as one more environment variable. It
+// reports whether a test has failed or timed out. cost is the processor time that the process has
+// used.
 func run(ctx context.Context, tests []*test, timeout time.Duration, env string) (
 	failed bool, out []byte, cost time.Duration,
 ) {
@@ -146,10 +152,13 @@ type hunter struct {
 	tests []*test
 }
 
+// failure matches the line in which go test names a failed test.
 var failure = regexp.MustCompile(`(?m)^--- FAIL: (\w+)`)
 
 // hunt returns the mutations that survive all tests, and how many it tried before ctx ended.
 func (h *hunter) hunt(ctx context.Context, mutations []*mutation, progress func()) (survivors []*mutation, tried int) {
+	// A mutation is killed if a test fails with it. A result from after the end of ctx does not
+	// count.
 	const untried, killed, alive = 0, 1, 2
 	results := make([]int, len(mutations))
 	group := errgroup.Group{}
@@ -190,6 +199,8 @@ func (h *hunter) survives(ctx context.Context, m *mutation) bool {
 		for _, t := range tests {
 			took += t.took
 		}
+
+		// The timeout is generous, because a mutation that makes the tests hang counts as noticed.
 		failed, out, _ := run(ctx, tests, 10*time.Second+5*took, mutant.Active+"="+strconv.Itoa(m.id))
 		if !failed || ctx.Err() != nil {
 			continue
@@ -210,9 +221,9 @@ func (h *hunter) survives(ctx context.Context, m *mutation) bool {
 	return true
 }
 
-// choose returns the tests that can notice a mutation, as many as fit in the budget. Each group of
-// tests shares a process. The tests that are fast and have noticed many mutations come first, and
-// the first four run alone.
+// choose returns the tests that can notice the mutation with this id, as many as fit in the budget,
+// in groups that each run in one process. The tests that are fast and have noticed many mutations
+// come first. The first four get a group each, and the others share one group for each package.
 func (h *hunter) choose(id int) [][]*test {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -17,9 +17,10 @@ func (r *rewriter) visit(n ast.Node, stack []ast.Node) bool {
 	case *ast.GenDecl:
 		return n.Tok == token.VAR // Skip constants: their values must be known at compile time.
 	case *ast.ArrayType:
-		return false
+		return false // The length of an array must be a constant too.
 	case *ast.FuncDecl:
 		r.name = n.Name.Name
+		// These methods only produce text for people.
 		return !slices.Contains([]string{"String", "Error", "LogValue"}, n.Name.Name)
 	case ast.Stmt:
 		return r.visitStatement(n, stack)
@@ -29,6 +30,7 @@ func (r *rewriter) visit(n ast.Node, stack []ast.Node) bool {
 	return true
 }
 
+// visitStatement adds the mutations of a statement, and reports whether to visit its children.
 func (r *rewriter) visitStatement(n ast.Stmt, stack []ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.ExprStmt:
@@ -37,6 +39,7 @@ func (r *rewriter) visitStatement(n ast.Stmt, stack []ast.Node) bool {
 		}
 		r.deleteStatement(n, stack)
 	case *ast.AssignStmt:
+		// A declaration cannot be skipped, and an assignment to _ has no effect to miss.
 		onlyBlank := !slices.ContainsFunc(n.Lhs, func(e ast.Expr) bool {
 			id, ok := e.(*ast.Ident)
 			return !ok || id.Name != "_"
@@ -104,6 +107,8 @@ func (r *rewriter) isUntested(e ast.Expr) bool {
 // effect.
 func (r *rewriter) returnNil(n *ast.ReturnStmt, stack []ast.Node) {
 	var results *ast.FieldList
+
+	// Find the results of the innermost function.
 	for _, outer := range stack {
 		switch f := outer.(type) {
 		case *ast.FuncDecl:
@@ -112,6 +117,8 @@ func (r *rewriter) returnNil(n *ast.ReturnStmt, stack []ast.Node) {
 			results = f.Type.Results
 		}
 	}
+
+	// Skip a bare return, and one that passes on several results of a call.
 	if len(n.Results) == 0 || results.NumFields() != len(n.Results) {
 		return
 	}
@@ -130,6 +137,7 @@ func (r *rewriter) returnNil(n *ast.ReturnStmt, stack []ast.Node) {
 	}
 }
 
+// visitExpression adds the mutations of an expression, and reports whether to visit its children.
 func (r *rewriter) visitExpression(n ast.Expr, stack []ast.Node) bool {
 	if r.isUntested(n) {
 		return false
@@ -167,6 +175,8 @@ func (r *rewriter) formats(call *ast.CallExpr) bool {
 // 16, or it has a name and is at least 2.
 func (r *rewriter) changeConstant(n ast.Expr, parent ast.Node) {
 	t := r.info.Types[n]
+
+	// Invert a returned bool.
 	if ret, ok := parent.(*ast.ReturnStmt); ok && types.Identical(t.Type, types.Typ[types.Bool]) {
 		if last := ret.Results[len(ret.Results)-1]; last != n && r.text(last) != "nil" {
 			return // Callers ignore the other results when there is an error.
@@ -176,6 +186,9 @@ func (r *rewriter) changeConstant(n ast.Expr, parent ast.Node) {
 		r.wrap(n, fmt.Sprintf("mutant_.Bool(%d, %d, ", id, id), ")")
 		return
 	}
+
+	// Scale an integer or a duration. The inserted code must name its type, so a duration counts
+	// only in a file that imports time.
 	if literal, ok := n.(*ast.BasicLit); ok && literal.Kind == token.CHAR {
 		return
 	}
@@ -231,16 +244,18 @@ func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 		inner = parent
 	}
 
-	// isTrue and isFalse say which of the two mutations are wanted.
+	// toTrue and toFalse say whether n gets the mutation that makes it always true, or always
+	// false. Leave out those that have the same effect as a mutation of an operand, or of the
+	// enclosing expression.
 	whole, isBinary := n.(*ast.BinaryExpr)
-	isTrue := !isBinary || whole.Op != token.LAND
-	isFalse := !isBinary || whole.Op != token.LOR
+	toTrue := !isBinary || whole.Op != token.LAND
+	toFalse := !isBinary || whole.Op != token.LOR
 	switch p := parent.(type) {
 	case *ast.BinaryExpr:
-		isTrue = isTrue && p.Op == token.LAND
-		isFalse = isFalse && p.Op == token.LOR
+		toTrue = toTrue && p.Op == token.LAND
+		toFalse = toFalse && p.Op == token.LOR
 	case *ast.ForStmt:
-		isTrue = false // An endless loop would prove nothing about the tests.
+		toTrue = false // An endless loop would prove nothing about the tests.
 	case *ast.IfStmt, *ast.CaseClause, *ast.ReturnStmt:
 	case *ast.AssignStmt, *ast.KeyValueExpr, *ast.CallExpr:
 		if !isBinary {
@@ -249,8 +264,10 @@ func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 	default:
 		return
 	}
+
+	// An id stays 0 if its mutation is left out.
 	var ids [2]int
-	for i, wanted := range []bool{isTrue, isFalse} {
+	for i, wanted := range []bool{toTrue, toFalse} {
 		if wanted {
 			ids[i] = r.add(inner, "%s is always %t", r.text(n), i == 0)
 		}
@@ -266,6 +283,9 @@ func (r *rewriter) moveBoundary(n *ast.BinaryExpr) {
 	other := map[token.Token]token.Token{
 		token.LSS: token.LEQ, token.LEQ: token.LSS, token.GTR: token.GEQ, token.GEQ: token.GTR,
 	}[n.Op]
+
+	// The inserted code repeats both operands, so they must have no side effects. They must also be
+	// on one line, so that the line numbers stay the same.
 	if other == 0 || !isPure(n.X) || !isPure(n.Y) || strings.Contains(r.source(n), "\n") {
 		return
 	}
@@ -299,6 +319,7 @@ func (r *rewriter) add(n ast.Node, format string, args ...any) int {
 	return m.id
 }
 
+// source returns the source text of a node, as it is in the file.
 func (r *rewriter) source(n ast.Node) string {
 	return string(r.src[r.offset(n.Pos()):r.offset(n.End())])
 }
