@@ -34,6 +34,7 @@ func init() {
 	}
 }
 
+// openReached opens the file that the variable Reached names, or returns nil if it is not set.
 func openReached() *os.File {
 	name := os.Getenv(Reached)
 	if name == "" {
@@ -59,6 +60,7 @@ func On(id int) bool {
 // always true, and isFalse the id of the mutation that makes it always false. An id of 0 means that
 // there is no such mutation.
 func Bool(isTrue, isFalse int, x bool) bool {
+	// Only the mutation that forces the opposite of x can make a difference.
 	id := isTrue
 	if x {
 		id = isFalse
@@ -77,7 +79,8 @@ func Err(id int, err error) error {
 	return err
 }
 
-// Number returns x, or ten times x or a tenth of it when a mutation is on.
+// Number returns ten times x if the mutation with the id larger is on, a tenth of x if the mutation
+// smaller is on, and otherwise x.
 func Number[T ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64](
 	larger, smaller int, x T,
 ) T {
