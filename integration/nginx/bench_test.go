@@ -24,7 +24,8 @@ func BenchmarkNginx(b *testing.B) {
 		name  string
 		flags []string
 	}{{"HTTP", nil}, {"FastCGI", []string{"--fastcgi"}}} {
-		p := startProxy(b, false, way.flags)
+		const withTLS = false
+		p := startProxy(b, withTLS, way.flags)
 		bucket := "bench"
 		key := "k"
 		c := p.client()
@@ -32,6 +33,8 @@ func BenchmarkNginx(b *testing.B) {
 		must.Succeed(b, err)
 		for _, size := range []int{1 << 10, 16 << 20} {
 			body := bytes.Repeat([]byte("x"), size)
+
+			// Use presigned URLs, so that the client spends no time on signatures.
 			sign := s3.NewPresignClient(c)
 			put, err := sign.PresignPutObject(b.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key})
 			must.Succeed(b, err)

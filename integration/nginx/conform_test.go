@@ -14,7 +14,8 @@ func TestConformance(t *testing.T) {
 	for name, flags := range map[string][]string{"HTTP": nil, "FastCGI": {"--fastcgi"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := startProxy(t, true, append(flags, "--website-domain", conform.WebsiteDomain))
+			const withTLS = true
+			p := startProxy(t, withTLS, append(flags, "--website-domain", conform.WebsiteDomain))
 			(&conform.Site{Proxy: conform.Nginx, Endpoint: "http://" + p.addHTTP(), Secure: "https://" + p.address(),
 				Main: p.user("main@example.com"), Alt: p.user("alt@example.com"),
 				Other: p.user("other@example.com")}).Run(t)

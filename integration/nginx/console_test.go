@@ -22,11 +22,14 @@ import (
 // without a warning.
 func TestConsole(t *testing.T) {
 	t.Parallel()
-	p := startProxy(t, true, []string{"--console-domain", consoleDomain})
+	const withTLS = true
+	p := startProxy(t, withTLS, []string{"--console-domain", consoleDomain})
 	jar, err := cookiejar.New(nil)
 	must.Succeed(t, err)
 	browser := &http.Client{Transport: p.transport(), Jar: jar}
 	home := fmt.Sprintf("https://%s:%d", consoleDomain, p.port)
+
+	// ask sends a request as a browser does, and returns the reply and its text.
 	ask := func(method, path, body string) (*http.Response, string) {
 		r, err := http.NewRequestWithContext(t.Context(), method, home+path, strings.NewReader(body))
 		must.Succeed(t, err)
@@ -39,6 +42,8 @@ func TestConsole(t *testing.T) {
 		must.Succeed(t, err)
 		return reply, string(text)
 	}
+
+	// Sign in. The browser must have no cookie that it would send over plain HTTP.
 	login := url.Values{"access-key": {p.store.Keys.AccessKey}, "secret-key": {p.store.Keys.SecretKey}}
 	if _, page := ask("POST", "/login", login.Encode()); !strings.Contains(page, "Sign out") {
 		t.Fatalf("the login got\n%s", page)
@@ -46,6 +51,8 @@ func TestConsole(t *testing.T) {
 	if u, err := url.Parse("http://" + consoleDomain); err != nil || len(jar.Cookies(u)) > 0 {
 		t.Errorf("browsers send the session without TLS: %v, %v", jar.Cookies(u), err)
 	}
+
+	// Store an object, and download and share it through the console.
 	c := p.client()
 	bucket := "downloads"
 	_, err = c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
