@@ -1,5 +1,6 @@
 package main
 
+// checkpointLoop starts a checkpoint every 0.7 to 3.2 s, for as long as the process lives.
 func (p *Process) checkpointLoop() {
 	p.after(700+p.w.random(2500), func() {
 		p.checkpoint()
@@ -18,16 +19,18 @@ func (p *Process) checkpoint() {
 		root.number = p.root.number + 1
 		root.pages = p.root.pages
 	}
+
+	// Give each changed key a new page in a free cell of the tree file.
 	tree := p.manifest.tree
-	var pages []*Record
-	var cells []int
-	var unused []Address
+	var pages []*Record  // the new pages
+	var cells []int      // the cell of each new page
+	var unused []Address // the replaced pages in this tree file, which are free after the checkpoint
 	for k, e := range p.state {
 		if !e.has || !p.changed[k] {
 			continue
 		}
 		if len(p.freePages) == 0 {
-			return // cannot happen, because treePages is large enough
+			return // cannot happen, because a tree file has more than two cells for each key
 		}
 		address := p.freePages[len(p.freePages)-1]
 		p.freePages = p.freePages[:len(p.freePages)-1]
@@ -41,19 +44,22 @@ func (p *Process) checkpoint() {
 		p.changed[k] = false
 	}
 
-	// Each step starts when the I/O of the step before it has returned.
+	// Write the pages, sync, write the root, and sync again. Each step starts when the I/O of the
+	// step before it has returned.
 	p.checkpointing = true
+	const direct = false // the writes go through the cache of the host
 	sync := func(then func()) {
 		issued := p.w.now
 		p.io(func(bool) { tree.sync(p, issued) }, then)
 	}
 	writePages := func(torn bool) {
 		for i, cell := range cells {
-			tree.write(p, cell, pages[i], torn, false)
+			tree.write(p, cell, pages[i], torn, direct)
 		}
 	}
 	writeRoot := func(torn bool) {
-		tree.write(p, int(root.number%rootSlots), &Record{root: root, writer: p}, torn, false)
+		// The first cells of the tree file take the roots in turn.
+		tree.write(p, int(root.number%rootSlots), &Record{root: root, writer: p}, torn, direct)
 	}
 	finish := func() {
 		p.checked(p.w.rules.checkBeforeReuse, func() { p.endCheckpoint(root, unused) })
@@ -76,17 +82,19 @@ func (p *Process) endCheckpoint(root *Root, unused []Address) {
 	p.tail = root.lsn
 	p.freePages = append(p.freePages, unused...)
 	if first {
-		// After its first checkpoint, this generation's files have all the data but the blocks. So
-		// the files of older generations can go, except for their pools.
+		// After this generation's first checkpoint, its own files have all data except the blocks
+		// of objects. So the files of older generations can be removed, except for their pools.
 		for _, f := range p.service.files {
 			if f.generation < p.manifest.tree.generation && f.kind != "pool" && !f.unlinked {
 				p.unlink(f)
 			}
 		}
 	}
+	// The log has room again, so write the records that may have waited for that.
 	p.commit()
 }
 
+// unlink starts the removal of a file, and does not wait for it.
 func (p *Process) unlink(f *File) {
 	p.w.count[countUnlinked]++
 	p.io(func(bool) { f.unlinked = true }, func() {})
@@ -99,10 +107,13 @@ func (p *Process) moveLoop() {
 		if p.stopping {
 			return
 		}
+		// Schedule the next round. This round does nothing unless the lease is valid.
 		p.moveLoop()
 		if !p.valid() {
 			return
 		}
+
+		// Start to move a random part of the objects that are in old pools.
 		used := map[int]bool{} // the ids of the pool files that have blocks in use
 		for key, e := range p.state {
 			if !e.has || e.block == nowhere {
@@ -117,6 +128,8 @@ func (p *Process) moveLoop() {
 				return
 			}
 		}
+
+		// Remove the old pools in which no block belongs to an object, or is being read.
 		for block := range p.pins {
 			used[block.file] = true
 		}
@@ -129,14 +142,16 @@ func (p *Process) moveLoop() {
 	})
 }
 
-// move copies the block of an object to the pool of this process. It returns false if that pool is
-// full.
+// move starts to copy the block of an object to the pool of this process, and then logs the
+// object's new address. It returns false if that pool is full.
 func (p *Process) move(key int, e entry) bool {
 	to, ok := p.allocate()
 	if !ok {
 		return false
 	}
 	p.moving[key] = true
+	// Pin the old block, so that it is not reused during the read. The read sets ok to whether the
+	// block has the expected content.
 	p.pins[e.block]++
 	p.io(func(bool) { ok = p.readBlock(e) }, func() {
 		p.unpin(e.block)

@@ -27,8 +27,8 @@ var faultNames = []string{
 // mayFail reports whether faults of a class are possible now.
 func (w *World) mayFail(class int) bool { return w.faults&class != 0 && w.now < faultsEnd }
 
-// every repeats a fault of a class at random intervals, until the time of faults is over. The mean
-// interval is mean ms, divided by the intensity of the run.
+// every calls fault at random intervals, if the run allows its class, until the time faultsEnd. The
+// mean interval is the argument mean, in ms, divided by the run's intensity.
 func (w *World) every(class int, mean int64, fault func()) {
 	var again func()
 	again = func() {
@@ -43,8 +43,9 @@ func (w *World) every(class int, mean int64, fault func()) {
 	w.after(w.random(2*mean), again)
 }
 
-// faultTime returns a random duration for a fault, which is often short. It is at most longest, and
-// the fault ends by faultsEnd.
+// faultTime returns a random duration of at most longest ms for a fault. Half of the time, it is at
+// most a sixth of that. The fault does not last beyond faultsEnd, the time after which no faults
+// happen.
 func (w *World) faultTime(longest int64) int64 {
 	if w.chance(0.5) {
 		longest /= 6
@@ -52,6 +53,8 @@ func (w *World) faultTime(longest int64) int64 {
 	return min(1+w.random(longest), faultsEnd-w.now+1)
 }
 
+// scheduleFaults schedules all faults that can hit the host, each with its mean interval. N is the
+// unit of time for leases.
 func (h *Host) scheduleFaults() {
 	w := h.w
 	w.every(faultFreeze, 25*N, h.freeze)
@@ -66,15 +69,19 @@ func (h *Host) scheduleFaults() {
 			p.run(p.stop)
 		}
 	})
+	// Make the pings to a random host fail for a while.
 	w.every(faultPing, 20*N, func() { h.noPing[w.random(hostCount)] = w.now + w.faultTime(30*N) })
 	w.every(faultMount, 50*N, h.loseMount)
 	w.every(faultHeartbeats, 15*N, func() {
+		// Let this host see the heartbeats of a random host late, or on time again.
 		other := w.random(hostCount)
 		h.lag[other] = w.random(10 * N)
 		if w.chance(0.5) {
 			h.lag[other] = 0
 		}
 	})
+	// A backup is a fault too, because it fills the host's cache with content that will become
+	// stale.
 	w.every(faultCache, 15*N, h.backup)
 	w.every(faultPause, 90*N, h.pause)
 	w.every(faultPause, 150*N, h.sleep)
@@ -96,6 +103,7 @@ func (h *Host) freeze() {
 		return
 	}
 	if w.rules.clockStops && w.now >= h.frozenUntil {
+		// In this mutant the host's clock stands still during the freeze, and so falls behind.
 		w.after(d, func() { h.stolen += int64(float64(d) * h.clockRate) })
 	}
 	h.frozenUntil = max(h.frozenUntil, w.now+d)
@@ -117,7 +125,7 @@ func (h *Host) crash() {
 			h.processes[i] = nil
 		}
 	}
-	h.forget()
+	h.forget() // empties the page cache
 	w.after(w.faultTime(20*N), func() {
 		h.up = true
 		h.frozenUntil = 0
@@ -126,7 +134,8 @@ func (h *Host) crash() {
 	})
 }
 
-// loseMount disconnects the mount alone, or the whole network of the host.
+// loseMount cuts the host off from the mount for a while. Half of the time it also cuts it off from
+// all other hosts.
 func (h *Host) loseMount() {
 	w := h.w
 	h.noMount = w.now + w.faultTime(25*N)

@@ -12,8 +12,8 @@ import (
 type operation struct {
 	service, key int
 
-	// firstSeen is the earliest end of the write or of a read that returned its value. It is never
-	// if the write was neither acknowledged nor read.
+	// firstSeen is the earliest end of the write, or of a read that returned its value. It is the
+	// constant never if the write was neither acknowledged nor read.
 	firstSeen int64
 
 	// lastAsked is the latest start of the write or of a read that returned its value.
@@ -24,6 +24,7 @@ const never = math.MaxInt64
 
 // beginHistory gives each key a first state, as if it was written long ago.
 func (w *World) beginHistory() {
+	// Index 0 stays unused, because version 0 stands for a key that was never written.
 	w.history = make([]operation, 1, 20000)
 	for s := range maxServices {
 		for k := range keyCount {
@@ -32,15 +33,17 @@ func (w *World) beginHistory() {
 	}
 }
 
-// beginWrite returns the version of a new write.
+// beginWrite adds a write that begins now to the history, and returns its version.
 func (w *World) beginWrite(s *Service, key int) (version int64) {
 	w.history = append(w.history, operation{service: s.id, key: key, firstSeen: never, lastAsked: w.now})
 	return int64(len(w.history) - 1)
 }
 
-// endRead records that a read returned a version. Version 0 is the first state.
+// endRead records that a read, which began at the time begin, has just returned a version. Version
+// 0 means that the key was never written.
 func (w *World) endRead(s *Service, key int, version, begin int64) {
 	if version == 0 {
+		// Use the entry that beginHistory has made for the key's first state.
 		version = int64(1 + s.id*keyCount + key)
 	}
 	o := &w.history[version]
@@ -64,6 +67,7 @@ func (w *World) checkHistory() {
 	forward := map[int][]zone{}
 	backward := map[int][]zone{}
 	for i, o := range w.history {
+		// Skip the unused first entry, and the writes that nobody has seen.
 		if i == 0 || o.firstSeen == never {
 			continue
 		}
@@ -79,7 +83,10 @@ func (w *World) checkHistory() {
 	}
 }
 
-// checkRegister reports each conflict between the zones of one key as a violation.
+// checkRegister reports each conflict between the zones of one key as a violation. A forward zone
+// is a period throughout which a version was current. A backward zone is a period in which a
+// version was current at some moment. register is the number of the key among those of all
+// services.
 func (w *World) checkRegister(register int, forward, backward []zone) {
 	conflict := func(a, b zone) {
 		w.silent = true
@@ -88,6 +95,8 @@ func (w *World) checkRegister(register int, forward, backward []zone) {
 			register/keyCount, register%keyCount, a.version, float64(a.from)/1000, float64(a.to)/1000,
 			b.version, float64(b.from)/1000, float64(b.to)/1000))
 	}
+
+	// No two forward zones may overlap.
 	sort.Slice(forward, func(i, j int) bool { return forward[i].from < forward[j].from })
 	for i := 1; i < len(forward); i++ {
 		if forward[i].from < forward[i-1].to {
@@ -97,6 +106,9 @@ func (w *World) checkRegister(register int, forward, backward []zone) {
 			}
 		}
 	}
+
+	// No backward zone may lie inside a forward zone. Only the last forward zone that starts before
+	// it can contain it.
 	for _, b := range backward {
 		after := sort.Search(len(forward), func(i int) bool { return forward[i].from >= b.from })
 		if after > 0 && b.to < forward[after-1].to {

@@ -7,13 +7,13 @@ type Host struct {
 	id int
 
 	clockRate float64 // ms on the host's clock for each ms of true time
-	stolen    int64   // ms that the host's clock has missed; see Rules.clockStops
+	stolen    int64   // how many ms the host's clock has missed, in the mutant whose clock stops during a freeze
 
 	endsAtDeadline bool // the host runs release 0.3.0, whose owners exit at the deadline of their lease
 	short          bool // the host takes short leases
 
 	up          bool
-	boot        int
+	boot        int // the boot number, which grows with each crash
 	frozenUntil int64
 	noMount     int64            // the time until which the mount is unreachable
 	noPing      [hostCount]int64 // for each other host, the time until which pings to it fail
@@ -28,15 +28,19 @@ type heartbeat struct {
 	boot int
 }
 
+// newHost returns a host with a random clock rate and kind of lease, and schedules the start of its
+// agent.
 func newHost(w *World, id int) *Host {
 	h := &Host{w: w, id: id, boot: 1, up: true, clockRate: 1 + w.rules.clockDrift*(2*w.rand.Float64()-1)}
 	if w.chance(0.5) {
 		// Use the fastest or the slowest clock, because the extremes find most errors.
 		h.clockRate = 1 + w.rules.clockDrift*float64(1-2*w.random(2))
 	}
+	// One host in five runs release 0.3.0, which has no short leases.
 	h.endsAtDeadline = w.chance(0.2)
 	h.short = w.rules.shortLeases && !h.endsAtDeadline && w.chance(0.9)
-	w.after(w.random(500), func() { h.agent(1) })
+	const firstBoot = 1
+	w.after(w.random(500), func() { h.agent(firstBoot) })
 	return h
 }
 
@@ -46,12 +50,14 @@ func (h *Host) clock() int64 { return int64(float64(h.w.now)*h.clockRate) - h.st
 // trueTime converts a duration on the host's clock to true time.
 func (h *Host) trueTime(local int64) int64 { return int64(float64(local)/h.clockRate) + 1 }
 
+// mountAway reports whether the host can't reach the mount at present.
 func (h *Host) mountAway() bool { return h.w.now < h.noMount }
 
 // lastHeartbeat returns the newest heartbeat of another host that h can see. That host may have
 // sent newer ones, which h sees late.
 func (h *Host) lastHeartbeat(other int) (heartbeat, bool) {
 	t := h.w.now
+	// After the time of faults, all heartbeats are seen at once.
 	if h.w.now < faultsEnd {
 		t -= h.lag[other]
 	}
@@ -77,14 +83,16 @@ func (h *Host) suspects(other int) bool {
 // suspectAfter returns how long another host must be silent before this one suspects it.
 func (h *Host) suspectAfter(other *Host) int64 {
 	if h.short && other.short {
-		// Hosts with short leases notice a loss over the network, which is quicker than heartbeats.
+		// Hosts with short leases watch each other over the network, which is quicker than waiting
+		// for missed heartbeats.
 		return 6 * N / 5
 	}
 	return 4 * N
 }
 
-// agent is one round of the host's agent. It schedules itself about every N/2, until the host
-// crashes.
+// agent runs one round of the host's agent: it sends a heartbeat, and considers taking over each
+// service that does not run here. It schedules the next round after about N/2. boot is the host's
+// boot number when the agent started, so the rounds end with a crash.
 func (h *Host) agent(boot int) {
 	w := h.w
 	if h.boot != boot {
@@ -112,6 +120,7 @@ func (h *Host) sendHeartbeat() {
 		return
 	}
 	if n > 64 {
+		// Keep the list short. No host lags so far behind that it would need the older heartbeats.
 		h.heartbeats = append(h.heartbeats[:0], h.heartbeats[n-20:]...)
 	}
 	h.heartbeats = append(h.heartbeats, heartbeat{h.w.now, h.boot})
@@ -123,11 +132,11 @@ func (h *Host) considerTakeover(s *Service) {
 	last := s.lastClaim()
 	wanted, silentSince := h.ownerSeemsGone(s, last)
 	if !wanted && w.mayFail(faultHeartbeats) && w.chance(0.003) {
-		// Now and then, suspect an owner that is alive.
+		// Now and then, wrongly suspect an owner that is alive, as if it had been silent for 4N.
 		wanted = true
 		silentSince -= 4 * N
 	}
-	// Skip half of the chances, so that another host can be faster.
+	// Even if a takeover is due, wait in half of the rounds, so that another host can be faster.
 	if !wanted || w.chance(0.5) {
 		return
 	}
@@ -136,8 +145,9 @@ func (h *Host) considerTakeover(s *Service) {
 	p.claim()
 }
 
-// ownerSeemsGone reports whether the owner of the last claim seems to be gone. silentSince is the
-// time of that owner's last sign of life, on this host's clock.
+// ownerSeemsGone reports whether the owner of a service seems to be gone. last is the generation of
+// the newest claim, or 0 if there is none. silentSince is the time of that owner's last sign of
+// life, on this host's clock.
 func (h *Host) ownerSeemsGone(s *Service, last int64) (gone bool, silentSince int64) {
 	now := h.clock()
 	if last == 0 {
@@ -146,8 +156,11 @@ func (h *Host) ownerSeemsGone(s *Service, last int64) (gone bool, silentSince in
 	c := s.claims[last]
 	switch {
 	case !s.readable(c, h):
+		// The claim is empty. Give its process some time to write it.
 		return h.w.now-c.at > 5*N, now
 	case c.host == h.id, s.releases[last] == c, s.exits[last] == c:
+		// The claim is from this host, which has no process for it, or its owner is known to have
+		// ended.
 		return true, now
 	case h.suspects(c.host):
 		if seen, ok := h.lastHeartbeat(c.host); ok {

@@ -4,7 +4,8 @@ package main
 // every reply and every destructive step until a renewal shows whether it is still the owner. On a
 // host that runs 0.3.0 it exits instead.
 
-// whenValid calls step when the lease is valid: at once, after a renewal, or never.
+// whenValid calls step when the lease is valid: at once, or after a renewal. It never calls step if
+// the process is dead, or exits first.
 func (p *Process) whenValid(step func()) {
 	switch {
 	case !p.alive:
@@ -14,12 +15,14 @@ func (p *Process) whenValid(step func()) {
 	case p.host.endsAtDeadline:
 		p.exit("deadline passed")
 	default:
+		// The deadline has passed. Let the step wait, and start a renewal.
 		p.blocked = append(p.blocked, step)
 		p.renew(nil)
 	}
 }
 
-// mayGoOn reports whether the lease is valid, or can become valid again. It is for the checkers.
+// mayGoOn reports whether the lease is valid, or can become valid again. Only the checks for
+// violations use it, because it knows more than the process does.
 func (p *Process) mayGoOn() bool {
 	if !p.alive {
 		return false
@@ -30,8 +33,8 @@ func (p *Process) mayGoOn() bool {
 	return !p.host.endsAtDeadline && !p.detached && !p.service.claimedAbove(p.generation)
 }
 
-// checked calls step when the lease is valid, as whenValid does. If a mutant has turned the rule
-// off, it calls step at once.
+// checked calls step when the lease is valid, as whenValid does. rule is the field of Rules that
+// demands this check. If a mutant has turned it off, checked calls step at once.
 func (p *Process) checked(rule bool, step func()) {
 	if rule {
 		p.whenValid(step)
@@ -49,6 +52,7 @@ func (p *Process) unblock() {
 		p.w.count[countLapses]++
 		p.w.logf("%s goes on", p.name())
 	}
+	// Mutants skip that check, either always or when the lease has not lapsed.
 	rules := &p.w.rules
 	checksAgain := rules.checkAfterLapse && (rules.checkAfterRenewal || p.lapsed())
 	for _, step := range steps {
@@ -61,8 +65,9 @@ func (p *Process) unblock() {
 }
 
 // confirmClaim is the first step of a renewal that begins after a lapse. It checks that the claim
-// on the mount is still the one of this process. It then makes a durable change to the directory,
-// so that the listing which follows does not come from a cache.
+// on the mount is still the one of this process, and exits otherwise. It makes a durable change to
+// the directory, so that the listing which follows does not come from a cache. Finally it calls
+// then.
 func (p *Process) confirmClaim(then func()) {
 	rules := &p.w.rules
 	var found *Claim
@@ -75,6 +80,7 @@ func (p *Process) confirmClaim(then func()) {
 		case rules.sameFile && found != p.claimed:
 			p.exit("claim is a copy")
 		case rules.changeBeforeListing:
+			// The change to the directory ends the validity of a cached listing.
 			p.ioByName(func(bool) { p.cachedUntil = 0 }, then)
 		default:
 			then()
@@ -96,6 +102,7 @@ func (p *Process) seesHigherClaim() bool {
 // pauseTime returns the length of a pause: shorter than a renewal, about the validity of a lease,
 // about the time of a takeover, or much longer.
 func (w *World) pauseTime() int64 {
+	// Choose one of the ranges between these limits, and then a length in that range.
 	limits := []int64{0, 2 * N, 6 * N, 9 * N, 16 * N, 70 * N}
 	i := w.random(int64(len(limits) - 1))
 	return min(limits[i]+w.random(limits[i+1]-limits[i]), faultsEnd-w.now) + 1
@@ -117,6 +124,7 @@ func (h *Host) pause() {
 		w.after(w.random(d), w.powerCut)
 	}
 	if d > 10*N && w.mayFail(faultRestore) && w.chance(0.5) {
+		// Replace the directory during the pause, but only after the lease has expired.
 		w.after(9*N+w.random(d-9*N), p.replaceDirectory)
 	}
 }
@@ -133,8 +141,11 @@ func (h *Host) sleep() {
 		if p == nil {
 			continue
 		}
+		// A process can notice a sleep that is longer than one unit of a short lease.
 		p.slept = p.slept || d > shortUnit
 		if p.serving && d > 9*shortUnit {
+			// The sleep outlasts a short lease. Keep the present listing in the cache until just
+			// after the host wakes.
 			p.cachedHigher = p.seesHigherClaim()
 			p.cachedUntil = h.frozenUntil + N/2
 		}
@@ -159,6 +170,9 @@ func (p *Process) replaceDirectory() {
 	if !p.alive || !p.serving || p.stopping || s.lastClaim() != p.generation {
 		return
 	}
+
+	// The claim on the mount becomes another file, with the same nonce or a new one. The process
+	// keeps its old files open, so its I/O has no effect on the mount any more.
 	c := *p.claimed
 	if w.chance(0.5) {
 		c.nonce = w.rand.Int63()

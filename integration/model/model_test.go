@@ -10,12 +10,15 @@ import (
 // The seeds are fixed, so that a test always gives the same result. The package comment says how to
 // run more.
 
+// With the correct rules, no run has a violation, with long leases or with short ones.
 func TestCorrectedRules(t *testing.T) {
 	for _, v := range variants[:correctVariants] {
 		t.Run(v.name, func(t *testing.T) { wantNoViolation(t, v) })
 	}
 }
 
+// wantNoViolation runs a variant with 30 seeds. It fails on any violation, and also if the runs
+// have missed a situation that they should test.
 func wantNoViolation(t *testing.T, v variant) {
 	c := campaign{rules: corrected(), faults: allFaults, from: 1, seeds: 30, limit: never}
 	v.change(&c.rules)
@@ -27,6 +30,8 @@ func wantNoViolation(t *testing.T, v variant) {
 	for i, n := range r.count {
 		switch i {
 		case countShortViews, countWarned, countRefusals:
+			// These three situations must never happen with the correct rules. All others must
+			// happen.
 			if n > 0 {
 				t.Errorf("%d %s: a takeover did not see all of the log", n, counterNames[i])
 			}
@@ -38,7 +43,8 @@ func wantNoViolation(t *testing.T, v variant) {
 	}
 }
 
-// TestMutants runs each mutant with a seed that shows why its rule is needed.
+// Each mutant breaks one rule, and must cause a violation. The test runs it with a seed that is
+// known to show that.
 func TestMutants(t *testing.T) {
 	seeds := map[string]int64{
 		"aswritten": 2, "a": 13, "b": 1, "c": 1, "d": 3, "e": 11, "f": 55, "g": 7, "h": 3, "i": 1455,
@@ -59,15 +65,17 @@ func TestMutants(t *testing.T) {
 		}
 		rules := corrected()
 		v.change(&rules)
-		if w := run(seed, rules, allFaults, false); len(w.violations) == 0 {
+		const tracing = false
+		if w := run(seed, rules, allFaults, tracing); len(w.violations) == 0 {
 			t.Errorf("%s: the run of seed %d has no violation", v.name, seed)
 		}
 	}
 }
 
 func TestSameSeedSameRun(t *testing.T) {
-	a := run(3, corrected(), allFaults, true)
-	b := run(3, corrected(), allFaults, true)
+	const seed, tracing = 3, true
+	a := run(seed, corrected(), allFaults, tracing)
+	b := run(seed, corrected(), allFaults, tracing)
 	if len(a.trace) == 0 || !slices.Equal(a.trace, b.trace) {
 		t.Errorf("two runs of one seed differ: %d and %d lines", len(a.trace), len(b.trace))
 	}
@@ -88,6 +96,7 @@ func TestCheckHistory(t *testing.T) {
 		{"a write is lost", []operation{{firstSeen: 10, lastAsked: 50}, {firstSeen: 30, lastAsked: 20}}, 1},
 		{"never seen", []operation{{firstSeen: 10, lastAsked: 50}, {firstSeen: never, lastAsked: 20}}, 0},
 	} {
+		// The history starts with an unused entry, because versions count from 1.
 		w := &World{history: append(make([]operation, 1), test.ops...)}
 		w.checkHistory()
 		if len(w.violations) != test.want {
@@ -96,8 +105,8 @@ func TestCheckHistory(t *testing.T) {
 	}
 }
 
-// TestCache checks what the cache of a keepsPages mount shows to a writer on host 0, and to a
-// reader on host 1.
+// TestCache checks a mount on which each host keeps the pages that it has read, as ceph-fuse does.
+// It shows what a writer on host 0 and a reader on host 1 see of a file with one cell.
 func TestCache(t *testing.T) {
 	w := &World{rand: rand.New(rand.NewSource(1)), rules: corrected(), mount: keepsPages, now: 1}
 	for i := range w.hosts {
@@ -107,9 +116,11 @@ func TestCache(t *testing.T) {
 	w.services = append(w.services, s)
 	writer := &Process{w: w, host: w.hosts[0]}
 	reader := w.hosts[1]
-	f := s.newFile("log", 1, 1)
-	write := func(version int64, direct bool) {
-		f.write(writer, 0, &Record{version: version, writer: writer}, false, direct)
+	const generation, cellCount, cell = 1, 1, 0
+	const torn, cached, direct = false, false, true
+	f := s.newFile("log", generation, cellCount)
+	write := func(version int64, isDirect bool) {
+		f.write(writer, cell, &Record{version: version, writer: writer}, torn, isDirect)
 	}
 	expect := func(what string, r *Record, version int64) {
 		t.Helper()
@@ -117,17 +128,21 @@ func TestCache(t *testing.T) {
 			t.Errorf("%s: got version %d, want %d", what, r.version, version)
 		}
 	}
-	write(1, false)
-	expect("first read", f.readCached(reader, 0), 1)
-	write(2, false)
-	expect("a host keeps what it read", f.readCached(reader, 0), 1)
-	expect("the writer sees its write", f.readCached(writer.host, 0), 2)
-	expect("past the cache", f.readUncached(reader, 0), 2)
-	expect("that dropped the old content", f.readCached(reader, 0), 2)
-	write(3, true)
-	expect("the writer does not see its direct write", f.readCached(writer.host, 0), 2)
-	expect("past the cache", f.readUncached(writer.host, 0), 3)
-	expect("such old content cannot be dropped", f.readCached(writer.host, 0), 2)
+
+	// Another host sees an ordinary write only after it has read past its cache.
+	write(1, cached)
+	expect("first read", f.readCached(reader, cell), 1)
+	write(2, cached)
+	expect("a host keeps what it read", f.readCached(reader, cell), 1)
+	expect("the writer sees its write", f.readCached(writer.host, cell), 2)
+	expect("past the cache", f.readUncached(reader, cell), 2)
+	expect("that dropped the old content", f.readCached(reader, cell), 2)
+
+	// The writer's own cache hides a direct write until a reboot.
+	write(3, direct)
+	expect("the writer does not see its direct write", f.readCached(writer.host, cell), 2)
+	expect("past the cache", f.readUncached(writer.host, cell), 3)
+	expect("such old content cannot be dropped", f.readCached(writer.host, cell), 2)
 	writer.host.forget()
-	expect("after a reboot", f.readCached(writer.host, 0), 3)
+	expect("after a reboot", f.readCached(writer.host, cell), 3)
 }

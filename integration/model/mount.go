@@ -10,7 +10,7 @@ var nowhere = Address{-1, 0}
 
 // Record is the content of a cell: a block, a page, a root or a log record. It never changes.
 type Record struct {
-	torn   bool
+	torn   bool // the cell has garbage, because a write was interrupted
 	writer *Process
 
 	key     int
@@ -64,16 +64,17 @@ type File struct {
 	lost       []int // the indexes of the cells whose content a power cut has lost
 	unlinked   bool
 
-	touched [hostCount]int64      // when each host last used the file; 0 if not since its boot
-	kept    [hostCount][]keptCell // the page cache of each host
+	touched [hostCount]int64      // when each host last used the file; 0 if it has not since it booted
+	kept    [hostCount][]keptCell // what each host has of the file in its page cache
 
 	// Only logs use these fields.
-	highWater int64 // the highest LSN that was published in a file name durable-<LSN>, or 0
+	highWater int64 // the LSN up to which the owner has announced the log as durable, in the name of a file; or 0
 	synced    int64 // the highest LSN that was synced; only the counters use it
 }
 
-// write stores a record of p in a cell. A direct write bypasses the cache of the host. A torn write
-// may leave the old content, the new content or garbage.
+// write lets a write of the process p land: it stores the record r in a cell. A direct write
+// bypasses the cache of the host. A torn write may leave the old content, the new content or
+// garbage.
 func (f *File) write(p *Process, cell int, r *Record, torn, direct bool) {
 	w := p.w
 	c := &f.cells[cell]
@@ -101,6 +102,8 @@ func (f *File) write(p *Process, cell int, r *Record, torn, direct bool) {
 // by then. It also repeats the writes of p that a power cut has lost, as NFS does. So data is
 // durable once fsync returns.
 func (f *File) sync(p *Process, issued int64) {
+	// Restore the writes of p that a power cut has lost. Keep those of other living processes for
+	// their own fsync.
 	lost := f.lost[:0]
 	for _, i := range f.lost {
 		c := &f.cells[i]
@@ -115,6 +118,8 @@ func (f *File) sync(p *Process, issued int64) {
 		}
 	}
 	f.lost = lost
+
+	// Make the cells durable whose content had landed when the fsync was issued.
 	dirty := f.dirty[:0]
 	for _, i := range f.dirty {
 		if c := &f.cells[i]; c.since <= issued {
@@ -136,6 +141,9 @@ func (w *World) powerCut() {
 		for _, f := range s.files {
 			f.powerCut(w)
 		}
+
+		// Each claim and each manifest whose name is not durable vanishes with a chance of one
+		// half.
 		for g := int64(1); g <= s.newest; g++ {
 			if c := s.claims[g]; c != nil && !c.durable && w.chance(0.5) {
 				w.logf("svc%d claim %d vanishes", s.id, g)
@@ -146,6 +154,9 @@ func (w *World) powerCut() {
 				delete(s.manifests, g)
 			}
 		}
+
+		// The file name that announces how far a log is durable is not synced, so it can vanish
+		// too.
 		for _, f := range s.files {
 			if !w.rules.syncHighWater && w.chance(0.5) {
 				f.highWater = 0
@@ -154,6 +165,8 @@ func (w *World) powerCut() {
 	}
 }
 
+// powerCut decides the fate of each cell that is not durable. With a chance of one half its content
+// survives, and otherwise the cell falls back to its durable content.
 func (f *File) powerCut(w *World) {
 	for _, i := range f.dirty {
 		c := &f.cells[i]

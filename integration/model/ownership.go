@@ -9,6 +9,7 @@ func (p *Process) claim() {
 	s := p.service
 	w := p.w
 	var c *Claim
+	// The first I/O creates the file. c stays nil if the file exists already.
 	p.io(func(bool) {
 		if s.claims[p.generation] != nil {
 			return
@@ -28,6 +29,7 @@ func (p *Process) claim() {
 			// Delay the fsync, so that other faults can hit a claim that is not durable yet.
 			slow = w.random(4 * N)
 		}
+		// Write the content of the claim, sync it, and then begin to wait for the older owners.
 		p.io(func(torn bool) { c.readable = !torn }, func() {
 			p.after(slow, func() { p.io(func(bool) { p.syncClaim() }, p.beginWait) })
 		})
@@ -57,6 +59,8 @@ func (p *Process) syncClaim() {
 	c.durable = s.claims[p.generation] == c
 }
 
+// beginWait starts the wait for the older owners, after the claim was synced. The process exits if
+// a power cut has cost it the claim.
 func (p *Process) beginWait() {
 	if !p.claimed.durable {
 		p.exit("claim lost")
@@ -64,6 +68,7 @@ func (p *Process) beginWait() {
 	}
 	p.waitSince = p.host.clock()
 	if !p.w.rules.waitFromClaim {
+		// This mutant counts the wait from when the old owner fell silent, which is too early.
 		p.waitSince = p.silentSince
 	}
 	p.w.logf("%s: claim durable (host%d boot %d)", p.name(), p.host.id, p.boot)
@@ -74,7 +79,8 @@ func (p *Process) beginWait() {
 // older owners have ended, or a wait until their leases have expired.
 func (p *Process) await() {
 	if p.generation == 1 || !p.w.rules.wait {
-		p.recover("none")
+		const proof = "none" // there is no older owner, or the mutant does not wait
+		p.recover(proof)
 		return
 	}
 	if p.host.mountAway() {
@@ -98,6 +104,8 @@ func (p *Process) await() {
 // there is no proof for one of them.
 func (p *Process) proofOfDeath() string {
 	s := p.service
+
+	// A proof is needed for each generation back to the one that has written the newest manifest.
 	oldest := p.generation - 1
 	if p.w.rules.proofOfAll {
 		oldest = 1
@@ -126,8 +134,8 @@ func (p *Process) proofOfDeath() string {
 }
 
 // renew starts a renewal of the lease, unless one is running. If the renewal finds no newer claim,
-// it sets the deadlines, counted from its start, and schedules the next renewal after 2N. then is
-// nil except for the first renewal, which calls it when it has succeeded.
+// it sets the deadlines, counted from its start, and schedules the next renewal after 2N. The
+// callback then is nil except for the process's first renewal, which calls it after its success.
 func (p *Process) renew(then func()) {
 	if p.renewing {
 		return
@@ -138,6 +146,8 @@ func (p *Process) renew(then func()) {
 	afterPause := p.lapsed() || hasSlept
 	p.slept = false
 	if then == nil && afterPause && !p.host.endsAtDeadline {
+		// The directory may have been replaced during the pause, so check the claim before the
+		// listing.
 		p.confirmClaim(func() { p.list(begin, nil) })
 		return
 	}
@@ -145,9 +155,11 @@ func (p *Process) renew(then func()) {
 }
 
 // list is the main step of a renewal that started at the time begin. It lists the claims, and exits
-// if there is a newer one. Otherwise it extends the lease.
+// if there is a newer one. Otherwise it extends the lease. The callback then is nil except for the
+// process's first renewal.
 func (p *Process) list(begin int64, then func()) {
 	w := p.w
+	// Now and then, the process is slow to act on the listing.
 	slow := int64(0)
 	if w.mayFail(faultSlow) && w.chance(0.05) {
 		slow = w.random(4 * N)
@@ -164,6 +176,7 @@ func (p *Process) list(begin int64, then func()) {
 	}
 	ask := p.ioByName
 	if p.listsFromCache() {
+		// This mutant takes the cached listing of an evicted host, and does not ask the storage.
 		superseded = false
 		ask = func(_ func(bool), returned func()) { returned() }
 	}
@@ -181,12 +194,18 @@ func (p *Process) list(begin int64, then func()) {
 				p.exit("deadline passed")
 				return
 			}
+
+			// Extend the lease. One mutant counts it from the end of the renewal instead of its
+			// start.
 			if !w.rules.deadlineFromBegin {
 				begin = p.host.clock()
 			}
 			p.deadline = max(p.deadline, begin+p.replyTime())
 			p.lapseAt = max(p.lapseAt, begin+8*N)
 			p.renewing = false
+
+			// Schedule the next renewal for 2N after the start of this one, and resume the steps
+			// that have waited.
 			p.after(max(begin+2*N-p.host.clock(), 50), func() {
 				if p.lapseAt == begin+8*N { // otherwise a later renewal has set its own timer
 					p.renew(nil)
@@ -206,14 +225,15 @@ func (p *Process) watchDeadline() {
 	p.whenValid(func() { p.after(4*N, p.watchDeadline) })
 }
 
-// stop ends the owner cleanly. It accepts no new work, waits for all I/O, and then writes the
-// release.
+// stop ends the owner cleanly. It accepts no new work, and waits for all I/O. It then announces how
+// far its log is durable, and writes the release.
 func (p *Process) stop() {
 	if p.stopping || !p.serving {
 		return
 	}
 	p.stopping = true
 	var release func()
+	// release calls itself every 50 ms until no work is left.
 	release = func() {
 		hasWork := p.inFlight > 0 || len(p.queue) > 0 || len(p.blocked) > 0 || p.unblocked > 0
 		if hasWork && p.w.rules.drainBeforeRelease {

@@ -17,6 +17,7 @@ const (
 	lateDirect
 )
 
+// chooseMount chooses how the mount of this run hides the writes of other hosts.
 func (w *World) chooseMount() {
 	switch {
 	case w.faults&faultCache == 0:
@@ -31,8 +32,8 @@ func (w *World) chooseMount() {
 // keptCell is the copy of a cell in the cache of a host.
 type keptCell struct {
 	record *Record
-	valid  bool
-	fixed  bool // the copy is stale after a direct write of this host, and can't be dropped
+	valid  bool // the cache has the cell
+	fixed  bool // a direct write of this host has made the copy stale, and the copy can't be dropped
 }
 
 // keptBy returns the cached cells of a host.
@@ -53,6 +54,8 @@ func (f *File) readCached(h *Host, cell int) *Record {
 	}
 	k := &f.keptBy(h)[cell]
 	if !k.valid {
+		// The cell is not cached yet. Even this first read may get content that is a little out of
+		// date.
 		*k = keptCell{record: f.late(h, cell), valid: true}
 	}
 	if k.record != f.cells[cell].current {
@@ -79,7 +82,8 @@ func (f *File) readDropped(h *Host, cell int) *Record {
 	return f.readCached(h, cell)
 }
 
-// drop removes a cell from the cache of a host, unless the kernel is using the page.
+// drop removes a cell from the cache of a host. The cell stays if a direct write has made it stale,
+// or by chance, as a page does that the kernel is using.
 func (f *File) drop(h *Host, cell int) {
 	if f.kept[h.id] == nil {
 		return
@@ -105,9 +109,10 @@ func (f *File) late(h *Host, cell int) *Record {
 }
 
 // keepWritten updates the cache of the writer's host after a write. A direct write leaves the old
-// content in the cache.
+// content in the cache, where it can't be dropped any more.
 func (f *File) keepWritten(p *Process, cell int, r *Record, direct bool) {
 	h := p.host
+	// A write that lands after its host has rebooted does not reach the new cache.
 	if h.w.mount != keepsPages || h.boot != p.boot {
 		return
 	}
@@ -130,6 +135,7 @@ func (h *Host) backup() {
 			if f.unlinked || w.chance(0.2) {
 				continue
 			}
+			// Read each chosen file completely, at a random moment soon.
 			w.after(w.random(2*N), func() {
 				if !h.up || h.mountAway() || w.now < h.frozenUntil {
 					return

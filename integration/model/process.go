@@ -20,14 +20,14 @@ type Process struct {
 	waitSince   int64
 	deadline    int64  // the process must not reply after this time
 	lapseAt     int64  // when the lease lapses; later than deadline only for a short lease
-	proof       string // why the process has stopped waiting for the old owner
-	shortReads  int    // how often the old log was shorter than its high-water mark
+	proof       string // why the wait for the old owner has ended: none, release, exit, boot or timeout
+	shortReads  int    // how often recovery has seen less of the old log than its owner had announced as durable
 
 	// The state of renewals, and of the faults that they must survive.
 	renewing     bool
 	blocked      []func() // steps that wait for a renewal
 	unblocked    int      // steps that a renewal has woken, and that have not run yet
-	detached     bool     // the files that the process has open were replaced on the mount
+	detached     bool     // the directory was replaced, so the files that the process has open are not on the mount
 	cachedUntil  int64    // the true time until which listings come from a cache
 	cachedHigher bool     // the cached listing has a higher claim
 	slept        bool     // the host has slept since the last renewal began
@@ -35,7 +35,7 @@ type Process struct {
 
 	// The data of the service.
 	manifest *Manifest
-	state    [keyCount]entry // the value of each key, as of durableLSN
+	state    [keyCount]entry // the value of each key, with all durable log records applied
 	changed  [keyCount]bool  // which keys have changed since the last checkpoint
 	root     *Root           // the newest durable root
 	ownRoot  bool            // root is in the tree file that this process writes
@@ -59,10 +59,10 @@ type Process struct {
 type entry struct {
 	version int64
 	block   Address // nowhere if the key is deleted
-	has     bool
+	has     bool    // the key was written or deleted at least once
 }
 
-// request is a log record, and the client that waits for it.
+// request is a log record that waits for its commit, with the function to call when it is durable.
 type request struct {
 	record *Record
 	done   func()
@@ -111,14 +111,15 @@ func (p *Process) ioByName(land func(torn bool), returned func()) {
 	p.inFlight++
 	latency := p.w.latency()
 	if p.w.now < faultsEnd && p.w.now+latency > faultsEnd+N {
-		// A slow operation must return soon after the end of all faults, so that the service can
-		// recover.
+		// Shorten a slow operation so that it returns soon after the end of all faults, and the
+		// service can recover.
 		latency = faultsEnd + 1 + p.w.random(N) - p.w.now
 	}
 	p.w.after(latency, o.arrive)
 }
 
-// latency returns the duration of an I/O operation. Slow ones are rare.
+// latency returns a random duration for an I/O operation, in ms. Most take 1 to 14 ms. While faults
+// are possible, a few take up to about 2N, 6N or 40N, and the longer ones are rarer.
 func (w *World) latency() int64 {
 	x := w.rand.Float64() / w.intensity
 	switch {
@@ -141,7 +142,8 @@ type operationIO struct {
 	waiting  bool // the process has no answer yet
 }
 
-// arrive is called when the operation should reach the storage.
+// arrive is called when the operation should reach the storage. It lets the operation land and
+// answers the process, unless a fault of the host loses or delays it.
 func (o *operationIO) arrive() {
 	p := o.p
 	w := o.p.w
@@ -169,23 +171,25 @@ func (o *operationIO) arrive() {
 	}
 	o.land(torn)
 	if !o.waiting {
-		return
+		return // the process gets an error for this operation, and no second answer
 	}
+	const failed = false
 	if w.faults&faultSlow != 0 && w.chance(0.001) && w.now < faultsEnd {
 		// The operation has landed, but its answer is slow.
-		w.after(w.random(3*N), func() { o.answer(false) })
+		w.after(w.random(3*N), func() { o.answer(failed) })
 		return
 	}
-	o.answer(false)
+	o.answer(failed)
 }
 
 // hang delays an operation until the mount is back. Sometimes the process gets an error before
 // that, and the operation then lands later or never.
 func (o *operationIO) hang() {
 	w := o.p.w
-	back := o.p.host.noMount - w.now
+	back := o.p.host.noMount - w.now // the time until the mount is back
 	if o.waiting && w.chance(0.15) {
-		w.after(w.random(3*N)+1, func() { o.answer(true) })
+		const failed = true
+		w.after(w.random(3*N)+1, func() { o.answer(failed) })
 		o.waiting = false
 		if w.chance(0.5) {
 			return
@@ -226,18 +230,20 @@ func (p *Process) exit(why string) {
 	if p.claimed == nil {
 		return
 	}
+
+	// recordExit tries again until the agent runs and can reach the mount.
 	boot := h.boot
-	var note func()
-	note = func() {
+	var recordExit func()
+	recordExit = func() {
 		switch {
 		case h.boot != boot: // the agent has crashed with its host
 		case w.now < h.frozenUntil:
-			w.after(h.frozenUntil-w.now, note)
+			w.after(h.frozenUntil-w.now, recordExit)
 		case h.mountAway():
-			w.after(h.noMount-w.now+5, note)
+			w.after(h.noMount-w.now+5, recordExit)
 		default:
 			s.exits[p.generation] = p.claimed
 		}
 	}
-	w.after(5+w.random(300), note)
+	w.after(5+w.random(300), recordExit)
 }

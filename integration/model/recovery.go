@@ -8,13 +8,14 @@ import (
 // recovered is the state of the old owner, as the new owner has found it.
 type recovered struct {
 	root   *Root
-	sealed []Segment
-	last   int64  // the LSN of the last log record
-	short  bool   // the log is shorter than its high-water mark says
-	damage string // describes the damage that was found, if any
+	sealed []Segment // the parts of logs that must be replayed on top of root
+	last   int64     // the LSN of the last log record
+	short  bool      // the log ends before the LSN that its owner has announced as durable
+	damage string    // describes the damage that was found, if any
 }
 
-// recover renews the lease for the first time, and then reads the files of the old owner.
+// recover renews the lease for the first time, and then reads the files of the old owner. proof
+// says why the wait for that owner has ended.
 func (p *Process) recover(proof string) {
 	p.proof = proof
 	p.renew(func() {
@@ -23,16 +24,18 @@ func (p *Process) recover(proof string) {
 	})
 }
 
-// seal reads the files of the last owner, makes them durable and reads them again. Writes that land
-// later are ignored. Then the manifest of this generation says from which files it starts.
+// seal fixes which data of the last owner counts. It reads that owner's files, makes them durable,
+// and reads them again. Writes that land later are ignored. The manifest of this generation then
+// records from which files it starts.
 func (p *Process) seal() {
-	var base *Manifest
+	var base *Manifest // the manifest of the last owner; nil for a new service
 	var first recovered
 	readable := false
 	p.io(func(bool) {
 		base, readable = p.service.base(p.generation, p.host)
 		if readable {
-			first = p.read(base, 0)
+			const noLimit = 0
+			first = p.read(base, noLimit)
 			p.countMissing(base, first)
 		}
 	}, func() {
@@ -42,6 +45,8 @@ func (p *Process) seal() {
 		case first.short:
 			p.readLater()
 		case base == nil || !p.w.rules.syncBeforeSeal || first.damage != "":
+			// There is nothing to sync, a mutant skips the sync, or load only has to report the
+			// damage.
 			p.load(base, first)
 		default:
 			issued := p.w.now
@@ -74,8 +79,9 @@ func (p *Process) readAgain(base *Manifest, first recovered) {
 	})
 }
 
-// readLater reads the log again after a while, because its high-water mark says that it is longer.
-// It gives up after the fourth time.
+// readLater starts the recovery again after a pause, because the old log looked shorter than its
+// owner has announced as durable. The pause doubles each time, and after the fourth short read the
+// process exits.
 func (p *Process) readLater() {
 	p.shortReads++
 	if p.shortReads == 4 {
@@ -85,8 +91,9 @@ func (p *Process) readLater() {
 	p.after((N/4)<<p.shortReads, p.seal)
 }
 
-// countMissing counts takeovers that see less of the log than was synced, and how many of them have
-// a high-water mark that shows it.
+// countMissing updates two statistics after the first read of a takeover. One counts the takeovers
+// that see less of the old log than was synced. The other counts those of them that notice it,
+// because the old owner has announced more as durable.
 func (p *Process) countMissing(base *Manifest, r recovered) {
 	if base == nil || r.damage != "" || p.shortReads > 0 {
 		return
@@ -99,14 +106,15 @@ func (p *Process) countMissing(base *Manifest, r recovered) {
 	}
 }
 
-// refuse ends a process that does not see all files of the old owner. Another host may see them.
+// refuse ends a process that can't see all data of the old owner, so that it does not serve an
+// incomplete state. Another host may see that data.
 func (p *Process) refuse(why string) {
 	p.w.count[countRefusals]++
 	p.exit("refuses: " + why)
 }
 
-// trustedRead returns the way in which recovery reads logs, roots and manifests. No checksum shows
-// that such a cell is stale, so recovery has to trust what it reads.
+// trustedRead returns the function with which recovery reads logs, roots and manifests under these
+// rules. No checksum shows that such a cell is stale, so recovery has to trust what it reads.
 func (r *Rules) trustedRead() readFunc {
 	switch {
 	case r.readPastCache:
@@ -117,9 +125,9 @@ func (r *Rules) trustedRead() readFunc {
 	return (*File).readCached
 }
 
-// reads returns all ways in which recovery reads logs and roots. The second way, an ordinary read,
-// helps on mounts whose direct reads can be stale. It is safe because the direct read before it has
-// emptied the cache.
+// reads returns the functions with which recovery reads logs and roots, in the order in which it
+// uses them. The second one, an ordinary read, helps on mounts whose direct reads can be stale. It
+// is safe because the direct read before it has emptied the cache.
 func (r *Rules) reads() []readFunc {
 	if r.readPastCache && r.secondView {
 		return []readFunc{(*File).readUncached, (*File).readCached}
@@ -127,8 +135,8 @@ func (r *Rules) reads() []readFunc {
 	return []readFunc{r.trustedRead()}
 }
 
-// read returns the newest root of the tree in a manifest, and the valid records of its log. It
-// stops after the record with the LSN limit, unless limit is 0.
+// read returns the state that the owner of a manifest has left: the newest root of its tree, and
+// the valid records of its log. limit is the LSN of the last record to read, or 0 for no limit.
 func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 	if m == nil {
 		return r
@@ -142,7 +150,8 @@ func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 	from := m.logStart
 	root := p.newestRoot(m.tree)
 	if root != nil {
-		// A checkpoint of the old owner replaces the base of the manifest, and the sealed logs too.
+		// If the old owner has made a checkpoint, start from its root. That root includes all that
+		// the manifest's own root and older logs have.
 		isNewer := r.root == nil || root.number > r.root.number
 		reachesLog := root.lsn+1 >= from
 		if isNewer && reachesLog {
@@ -150,6 +159,8 @@ func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 			r.sealed = nil
 		}
 	}
+
+	// Read the old owner's log, without the records that the root includes.
 	if r.root != nil && r.sealed == nil {
 		from = max(from, r.root.lsn+1)
 	}
@@ -162,8 +173,9 @@ func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 	return r
 }
 
-// newestRoot returns the root with the highest number. It reads each slot in all ways of
-// Rules.reads, because a stale root looks just as valid as the newest.
+// newestRoot returns the root with the highest number in a tree file, or nil. It reads each cell
+// for a root both past the cache and through it, if the rules say so, because a stale root looks
+// just as valid as the newest.
 func (p *Process) newestRoot(tree *File) (newest *Root) {
 	for i := range rootSlots {
 		for _, read := range p.w.rules.reads() {
@@ -179,8 +191,9 @@ func (p *Process) newestRoot(tree *File) (newest *Root) {
 	return newest
 }
 
-// readLog returns the valid log records, starting at the LSN from. Where they end, it tries the
-// next way of Rules.reads, which may show more records.
+// readLog returns the valid log records, starting at the LSN from. It stops after the LSN limit,
+// unless that is 0. Where the records end, it reads the log again with the next function of
+// Rules.reads, which may show more of them.
 func (p *Process) readLog(log *File, from, limit int64) Segment {
 	tail := Segment{log: log, from: from, to: from - 1}
 	for _, read := range p.w.rules.reads() {
@@ -188,6 +201,7 @@ func (p *Process) readLog(log *File, from, limit int64) Segment {
 		for i := range records {
 			records[i] = read(log, p.host, i)
 		}
+		// The log is a ring, so it ends at the first cell that does not have the next LSN.
 		for limit == 0 || tail.to < limit {
 			r := records[(tail.to+1)%logRecords]
 			if r == nil || r.torn || r.lsn != tail.to+1 {
@@ -209,12 +223,15 @@ func (p *Process) damaged(format string, args ...any) {
 	p.exit("damage")
 }
 
-// load reads pages and log records into memory, writes the manifest and starts to serve.
+// load reads pages and log records into memory, writes the manifest and starts to serve. base is
+// the manifest of the last owner, or nil, and r is what was found in that owner's files.
 func (p *Process) load(base *Manifest, r recovered) {
 	if r.damage != "" {
 		p.damaged("%s", r.damage)
 		return
 	}
+
+	// Build the new manifest. It names either the last owner's files, or new ones.
 	inherits := base != nil && p.inherits(base)
 	m := &Manifest{generation: p.generation, host: p.host, base: r.root, sealed: r.sealed}
 	if inherits {
@@ -232,6 +249,8 @@ func (p *Process) load(base *Manifest, r recovered) {
 		m.pool = p.service.newFile("pool", p.generation, poolBlocks)
 	}
 	p.manifest = m
+
+	// Load the tree, and replay the logs on top of it.
 	damage := ""
 	p.io(func(bool) {
 		damage = p.readPages(r.root)
@@ -244,6 +263,9 @@ func (p *Process) load(base *Manifest, r recovered) {
 			return
 		}
 		p.prepare(r)
+
+		// Find out which log records may be overwritten. Without a root in the tree file that this
+		// process writes, all records of its log are still needed.
 		if inherits {
 			p.ownRoot = r.root != nil && r.root != base.base
 		}
@@ -255,7 +277,8 @@ func (p *Process) load(base *Manifest, r recovered) {
 	})
 }
 
-// inherits reports whether the process continues to write the files of the last owner.
+// inherits reports whether the process continues to write the files of the last owner. With the
+// correct rules, it does so only after a clean stop on the same host.
 func (p *Process) inherits(base *Manifest) bool {
 	rules := &p.w.rules
 	if !rules.ownFiles {
@@ -274,7 +297,8 @@ func (p *Process) inherits(base *Manifest) bool {
 	return false
 }
 
-// readPages reads the tree. It returns a description of damage, or "".
+// readPages loads the state of each key from the pages of a tree. It returns a description of the
+// damage if a page is wrong, and otherwise "".
 func (p *Process) readPages(root *Root) (damage string) {
 	if root == nil {
 		return ""
@@ -287,7 +311,8 @@ func (p *Process) readPages(root *Root) (damage string) {
 		if f.unlinked || !p.readVerified(f, page.address.cell, func(r *Record) bool { return r == page.content }) {
 			return fmt.Sprintf("page of key %d in %s of gen %d damaged", k, f.kind, f.generation)
 		}
-		p.state[k] = entry{page.content.version, page.content.block, true}
+		const hasEntry = true
+		p.state[k] = entry{page.content.version, page.content.block, hasEntry}
 	}
 	return ""
 }
@@ -307,8 +332,8 @@ func (p *Process) replay(sealed []Segment) (damage string) {
 	return ""
 }
 
-// hasSegment reports whether a log still has the records of a sealed segment, in at least one of
-// the ways of Rules.reads.
+// hasSegment reports whether a log still has all records of a sealed segment. It is enough if they
+// show either past the cache or through it.
 func (p *Process) hasSegment(s Segment) bool {
 	for _, read := range p.w.rules.reads() {
 		differs := func(r *Record) bool { return read(s.log, p.host, int(r.lsn%logRecords)) != r }
@@ -319,7 +344,8 @@ func (p *Process) hasSegment(s Segment) bool {
 	return false
 }
 
-// apply applies a log record to the state. It returns the block that is no longer needed.
+// apply applies a log record to the state. It returns the block that is no longer needed, or the
+// address nowhere if there is none.
 func (p *Process) apply(r *Record) (unused Address) {
 	e := &p.state[r.key]
 	p.changed[r.key] = true
@@ -331,22 +357,31 @@ func (p *Process) apply(r *Record) (unused Address) {
 		e.block = r.block
 		return r.old
 	}
+
+	// A put or a delete replaces the entry. A delete has the address nowhere as its block.
 	unused = nowhere
 	if e.has {
 		unused = e.block
 	}
-	*e = entry{r.version, r.block, true}
+	const hasEntry = true
+	*e = entry{r.version, r.block, hasEntry}
 	return unused
 }
 
-// prepare finds the free blocks and pages, and the LSN at which the log continues.
+// prepare gets the process ready to write after a recovery. It finds the free blocks and pages, and
+// the LSN at which the log continues.
 func (p *Process) prepare(r recovered) {
 	p.durableLSN = r.last
 	p.nextLSN = r.last + 1
 	p.root = r.root
+	// The first checkpoint must write all keys, so that the trees of older generations can be
+	// removed.
 	for k := range p.changed {
 		p.changed[k] = true
 	}
+
+	// All blocks and pages in this process's files are free, unless the state or the root refers to
+	// them.
 	used := map[Address]bool{}
 	for _, e := range p.state {
 		used[e.block] = true
@@ -371,18 +406,21 @@ func (p *Process) prepare(r recovered) {
 // writeManifest creates the manifest, writes it and syncs it. Then the process serves.
 func (p *Process) writeManifest() {
 	s := p.service
-	f := s.newFile("manifest", p.generation, 1)
+	const cellCount, onlyCell, direct = 1, 0, false
+	f := s.newFile("manifest", p.generation, cellCount)
 	create := func(bool) { s.manifests[p.generation] = f }
-	write := func(torn bool) { f.write(p, 0, &Record{manifest: p.manifest, writer: p}, torn, false) }
+	write := func(torn bool) { f.write(p, onlyCell, &Record{manifest: p.manifest, writer: p}, torn, direct) }
 	sync := func(then func()) {
 		issued := p.w.now
 		p.io(func(bool) {
 			f.sync(p, issued)
+			// Enter the name again, in case a power cut has removed it since its creation.
 			s.manifests[p.generation] = f
 			s.durable[p.generation] = true
 		}, then)
 	}
 	if !p.w.rules.manifestFirst {
+		// This mutant serves at once, and does not wait for the manifest.
 		p.io(create, func() { p.io(write, func() { sync(func() {}) }) })
 		p.serve()
 		return
@@ -391,6 +429,8 @@ func (p *Process) writeManifest() {
 		p.io(write, func() {
 			sync(func() {
 				p.whenValid(func() {
+					// If this generation has a log of its own, later owners can tell from it that
+					// the manifest was durable.
 					s.began[p.generation] = p.manifest.log.generation == p.generation
 					p.serve()
 				})

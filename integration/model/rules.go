@@ -25,11 +25,11 @@ type Rules struct {
 	changeBeforeListing bool // the owner changes the directory first, so that the listing is not from a cache
 
 	// Rules of short leases and fences.
-	shortLeases       bool // the run has short leases and fences; only then the rest of this group matters
-	repliesEndEarly   bool // an owner replies only for as long as its claim says
+	shortLeases       bool // the run has short leases and fences; the other rules of this group matter only then
+	repliesEndEarly   bool // an owner with a short lease stops replying as early as its claim has announced
 	waitForLongest    bool // a claimer waits for the longest lease of the former owners
 	checkAfterRenewal bool // a step that has waited for a renewal without a lapse checks the new deadline
-	noticeShortSleeps bool // a sleep without a lapse leads to the same steps as a lapse
+	noticeShortSleeps bool // after a sleep without a lapse, an owner checks its claim as it does after a lapse
 	confirmSession    bool // a renewal needs an answer of the storage, even if the listing is cached
 
 	// Rules of files. To inherit files is to go on writing those of the previous generation.
@@ -44,12 +44,12 @@ type Rules struct {
 	// Rules of caches. Another process of the host may have read any file at any time.
 	readPastCache bool    // recovery reads logs, roots and manifests past the cache of the host
 	dropCache     bool    // a read past the cache also drops the cell from the cache
-	secondView    bool    // at the end of the log or roots, recovery also reads through the emptied cache
-	readDropped   bool    // recovery only drops the cache, and then reads as usual
+	secondView    bool    // after reading a log or the roots past the cache, recovery also reads them through it
+	readDropped   bool    // instead of reading past the cache, recovery drops the cache and reads as usual
 	pagesInUse    float64 // the share of cached pages that are in use, and so can't be dropped
 	secondLook    bool    // pages and blocks with a wrong checksum are read again past the cache
-	highWater     bool    // a takeover refuses a log that is shorter than its high-water mark says
-	syncHighWater bool    // make the name of a high-water mark durable; ostor does not do that
+	highWater     bool    // a takeover refuses a log that is shorter than its owner has announced as durable
+	syncHighWater bool    // the file name that announces how far a log is durable is synced; ostor does not do that
 }
 
 // corrected returns the rules that ostor follows.
@@ -65,7 +65,8 @@ func corrected() Rules {
 	}
 }
 
-// asWritten returns the rules of the first design. The model found six errors in them.
+// asWritten returns the rules with six errors together. They are the rules of the first design, in
+// which the model found these errors.
 func asWritten() Rules {
 	r := corrected()
 	r.inheritExit = true
@@ -87,8 +88,8 @@ type variant struct {
 const correctVariants = 2
 
 // variants begins with the corrected rules, with long and with short leases. The others are
-// mutants, which the checkers must catch. Only the mutant F5 is harmless by itself, because
-// recovery reads past the cache.
+// mutants, which the checkers must catch. The only exception is the mutant F5, which lets another
+// host inherit files. That alone is harmless, because recovery reads past the cache.
 var variants = []variant{
 	{"corrected", func(*Rules) {}},
 	{"short", func(r *Rules) { r.shortLeases = true }},

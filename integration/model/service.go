@@ -11,7 +11,7 @@ type Service struct {
 	lostClaims map[int64]*Claim // the claims that a power cut has lost before they were durable
 	manifests  map[int64]*File  // each manifest is a file of one cell
 	durable    map[int64]bool   // whether the name of the manifest is durable
-	began      map[int64]bool   // whether files exist that a generation creates only after its manifest
+	began      map[int64]bool   // whether the generation has files that prove its manifest to have been durable
 	releases   map[int64]*Claim // the claims whose owners have stopped cleanly
 	exits      map[int64]*Claim // the claims whose owners an agent has seen exit
 
@@ -48,8 +48,8 @@ type Manifest struct {
 	generation int64
 	host       *Host
 
-	base   *Root // the tree of earlier generations
-	sealed []Segment
+	base   *Root     // the tree that earlier generations have left; nil if they have none
+	sealed []Segment // the parts of their logs that must be replayed on top of base
 
 	log, tree, pool *File
 	logStart        int64 // the LSN at which the log file begins
@@ -79,7 +79,8 @@ func (s *Service) lastClaim() int64 {
 	return 0
 }
 
-// claimedAbove reports whether there is a claim of a higher generation.
+// claimedAbove reports whether there is a claim of a higher generation. One mutant looks only for
+// the next generation.
 func (s *Service) claimedAbove(generation int64) bool {
 	if !s.w.rules.lookUpAll {
 		return s.claims[generation+1] != nil
@@ -92,22 +93,26 @@ func (s *Service) readable(c *Claim, h *Host) bool {
 	if s.w.rules.readPastCache || s.w.mount != keepsPages {
 		return c.readable
 	}
+	// These mutants read through the cache, so a host that has once seen the claim empty keeps
+	// seeing it so.
 	if !c.readable {
 		c.seenEmpty[h.id] = true
 	}
 	return c.readable && !c.seenEmpty[h.id]
 }
 
-// base returns the newest manifest below a generation as host h reads it, or nil. It skips an
-// unreadable manifest, whose owner has died while writing it. But if that owner has created further
-// files, its manifest was durable, and this host only sees stale content. Then ok is false.
+// base returns the newest manifest below a generation as host h reads it, or nil if there is none.
+// It skips an unreadable manifest, whose owner has died while writing it. But if that owner has
+// created further files, its manifest was durable, and this host only sees stale content. In that
+// case ok is false.
 func (s *Service) base(generation int64, h *Host) (m *Manifest, ok bool) {
 	for g := generation - 1; g > 0; g-- {
 		f := s.manifests[g]
 		if f == nil {
 			continue
 		}
-		if r := s.w.rules.trustedRead()(f, h, 0); r != nil && !r.torn {
+		const onlyCell = 0
+		if r := s.w.rules.trustedRead()(f, h, onlyCell); r != nil && !r.torn {
 			return r.manifest, true
 		}
 		if s.began[g] {
@@ -134,5 +139,7 @@ func (s *Service) rebooted(h *Host, generation int64) bool {
 	if s.w.rules.bootOrdered {
 		return seen.boot > c.boot
 	}
+	// This mutant accepts any other boot number, even an older one from a heartbeat that it sees
+	// late.
 	return seen.boot != c.boot
 }

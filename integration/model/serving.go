@@ -1,6 +1,7 @@
 package main
 
-// serve starts the clients, the checkpoints and the mover of a new owner.
+// serve starts the work of a new owner: its clients, its checkpoints, the moves out of old pools,
+// and the announcements of how far its log is durable.
 func (p *Process) serve() {
 	p.serving = true
 	p.pins = map[Address]int{}
@@ -13,7 +14,8 @@ func (p *Process) serve() {
 	}
 	p.w.logf("%s SERVES (%s), log from LSN %d in files of gen %d", p.name(), p.proof, p.nextLSN,
 		p.manifest.log.generation)
-	for range 4 {
+	const clients = 4
+	for range clients {
 		p.client()
 	}
 	p.checkpointLoop()
@@ -27,6 +29,7 @@ func (p *Process) client() {
 	p.after(20+p.w.random(160), func() { p.whenValid(p.beginRequest) })
 }
 
+// beginRequest starts a random request: 45 % are puts, 13 % deletes, and 42 % gets.
 func (p *Process) beginRequest() {
 	if p.stopping {
 		return
@@ -36,7 +39,8 @@ func (p *Process) beginRequest() {
 	kind := w.rand.Float64()
 	isWrite := kind < 0.58
 	if isWrite && w.chance(0.95) {
-		// Each generation mostly writes two keys of its own. Reads are spread over all keys.
+		// Each generation mostly writes just two keys, which depend on its number. Reads are spread
+		// over all keys.
 		key = int((p.generation*2 + w.random(2)) % keyCount)
 	}
 	switch {
@@ -56,6 +60,7 @@ func (p *Process) beginRequest() {
 func (p *Process) put(key int) {
 	block, ok := p.allocate()
 	if !ok {
+		// The pool is full. Drop the request, and let the client send another one later.
 		p.client()
 		return
 	}
@@ -65,12 +70,16 @@ func (p *Process) put(key int) {
 	})
 }
 
+// acknowledge replies to the client of a durable write, once the lease is valid. It records the
+// reply in the history, and lets the client go on.
 func (p *Process) acknowledge(version int64) {
 	p.checked(p.w.rules.checkBeforeReply, func() {
 		o := &p.w.history[version]
 		o.firstSeen = min(o.firstSeen, p.w.now)
 		p.w.count[countAcknowledged]++
-		if p.w.tracing { // acknowledgements are frequent, so save the cost of the arguments
+		// Check for tracing here, although logf does too, because acknowledgements are frequent and
+		// the arguments cost time.
+		if p.w.tracing {
 			p.w.logf("%s acks write ver %d of key %d (deadline in %d local ms, LSN durable %d)",
 				p.name(), version, o.key, p.deadline-p.host.clock(), p.durableLSN)
 		}
@@ -95,9 +104,11 @@ func (p *Process) get(key int) {
 		p.after(w.random(5), reply)
 		return
 	}
+
+	// Read the block, and keep it from being reused meanwhile.
 	p.pins[e.block]++
-	// The read is skipped if the directory was replaced. It then succeeds, because the open file
-	// keeps its content.
+	// If the directory was replaced, p.io skips the read, and ok stays true. That is right, because
+	// the file that the process has open keeps its content.
 	ok := true
 	p.io(func(bool) { ok = p.readBlock(e) }, func() {
 		if !ok {
@@ -116,8 +127,9 @@ func (p *Process) readBlock(e entry) bool {
 	return !f.unlinked && p.readVerified(f, e.block.cell, right)
 }
 
-// readVerified reads a cell whose checksum is known. It reads through the cache, and then past it
-// when the content is wrong.
+// readVerified reads a cell whose checksum is known, and reports whether it has the right content.
+// The function right stands in for the checksum. readVerified reads through the cache first, and
+// past the cache if that content is wrong.
 func (p *Process) readVerified(f *File, cell int, right func(*Record) bool) bool {
 	if r := f.readCached(p.host, cell); r != nil && right(r) {
 		return true
@@ -135,6 +147,8 @@ func (p *Process) readVerified(f *File, cell int, right func(*Record) bool) bool
 
 // ---- Space
 
+// allocate takes a free block, and returns false if there is none. It mostly takes the block that
+// was freed last, so that blocks are reused soon.
 func (p *Process) allocate() (Address, bool) {
 	n := len(p.freeBlocks)
 	if n == 0 {
@@ -149,8 +163,8 @@ func (p *Process) allocate() (Address, bool) {
 	return a, true
 }
 
-// free makes a block available again when it has no readers. Blocks of older generations are never
-// written again.
+// free makes a block available again, at once or after its last reader. It ignores the blocks in
+// the pools of older generations, which are never written again.
 func (p *Process) free(block Address) {
 	if block.file != p.manifest.pool.id {
 		return
@@ -163,6 +177,8 @@ func (p *Process) free(block Address) {
 	p.freeBlocks = append(p.freeBlocks, block)
 }
 
+// unpin ends one read of a block. After the last read it frees the block, if free was called for it
+// meanwhile.
 func (p *Process) unpin(block Address) {
 	p.pins[block]--
 	if p.pins[block] > 0 {
@@ -175,7 +191,7 @@ func (p *Process) unpin(block Address) {
 	}
 }
 
-// writeBlock writes the block of an object and syncs it.
+// writeBlock writes the block of an object, syncs it, and calls then.
 func (p *Process) writeBlock(block Address, key int, version int64, then func()) {
 	f := p.service.files[block.file]
 	p.io(func(torn bool) {
@@ -205,6 +221,7 @@ func (p *Process) checkNotInUse(block Address) {
 
 // ---- Log
 
+// highWaterLoop announces every 2N how far the log is durable.
 func (p *Process) highWaterLoop() {
 	p.after(2*N, func() {
 		p.publishHighWater(p.highWaterLoop)
@@ -232,11 +249,14 @@ func (p *Process) commit() {
 	if p.committing || len(p.queue) == 0 {
 		return
 	}
+	// The log is a ring, in which only the records up to p.tail may be overwritten.
 	room := p.tail + logRecords - p.nextLSN + 1
 	n := min(int64(len(p.queue)), room)
 	if n <= 0 {
 		return // the log is full; the next checkpoint frees space and calls commit again
 	}
+
+	// Take as many records from the queue as fit, and give them their LSNs.
 	p.committing = true
 	batch := append([]request(nil), p.queue[:n]...)
 	p.queue = p.queue[n:]
@@ -246,13 +266,16 @@ func (p *Process) commit() {
 	}
 	log := p.manifest.log
 	last := batch[n-1].record.lsn
+
+	// Write the records, sync the log, and then finish the batch.
+	const direct = false
 	p.io(func(torn bool) {
 		if p.service.owner != p {
 			p.w.logf("late log write of gen %d lands: LSN %d..%d in log of gen %d",
 				p.generation, batch[0].record.lsn, last, log.generation)
 		}
 		for _, r := range batch {
-			log.write(p, int(r.record.lsn%logRecords), r.record, torn, false)
+			log.write(p, int(r.record.lsn%logRecords), r.record, torn, direct)
 		}
 	}, func() {
 		issued := p.w.now
@@ -267,7 +290,8 @@ func (p *Process) commit() {
 	})
 }
 
-// finish replies to the clients of a durable batch.
+// finish applies a durable batch to the state, replies to its clients, and frees the blocks that it
+// has replaced. It then commits the next batch.
 func (p *Process) finish(batch []request) {
 	var unused []Address
 	for _, r := range batch {
@@ -285,6 +309,8 @@ func (p *Process) finish(batch []request) {
 		}
 		r.done()
 	}
+
+	// Free the blocks only while the lease is valid, because a newer owner may still need them.
 	p.checked(p.w.rules.checkBeforeReuse, func() {
 		for _, a := range unused {
 			p.free(a)
@@ -295,8 +321,8 @@ func (p *Process) finish(batch []request) {
 	}
 }
 
-// reuseAtOnce is what the mutant without checkBeforeReuse does: it frees the blocks, and lets a
-// waiting write take one, before the deadline is checked.
+// reuseAtOnce frees blocks, and starts a write to a free block, without checking the lease. Only
+// the mutant that lacks the rule checkBeforeReuse does that.
 func (p *Process) reuseAtOnce(unused []Address) {
 	if len(unused) == 0 {
 		return

@@ -6,7 +6,7 @@ package main
 // shortUnit is the unit of a short lease, in ms.
 const shortUnit = 2 * N / 15
 
-// unit returns the unit of the host's deadline for replies.
+// unit returns the unit of time of the host's leases, in ms.
 func (h *Host) unit() int64 {
 	if h.short {
 		return shortUnit
@@ -17,6 +17,7 @@ func (h *Host) unit() int64 {
 // replyTime returns how long a process may reply after the start of a renewal.
 func (p *Process) replyTime() int64 {
 	if !p.w.rules.repliesEndEarly {
+		// This mutant replies for as long as a long lease allows, whatever its claim says.
 		return 8 * N
 	}
 	return 8 * p.host.unit()
@@ -41,11 +42,13 @@ func (p *Process) waitTime() int64 {
 			case s.readable(c, p.host):
 				unit = max(unit, c.unit)
 			default:
+				// The claim is unreadable, so assume a long lease.
 				unit = N
 			}
 		}
 	}
-	return 8*unit*105/100 + unit // the validity, 5 % for the drift of clocks, and one unit to spare
+	// Wait for the validity of 8 units, 5 % more for the drift of clocks, and one unit to spare.
+	return 8*unit*105/100 + unit
 }
 
 // renewOnDemand renews a short lease that is in use, when half of its time is over.
@@ -66,6 +69,9 @@ func (h *Host) evict() {
 		h.noPing[i] = h.noMount
 	}
 	w.logf("host%d is evicted until %.3fs", h.id, float64(h.noMount)/1000)
+
+	// The owners whose cached listing has no higher claim keep seeing that listing during the
+	// eviction.
 	for _, p := range h.processes {
 		if p != nil && p.serving && !p.seesHigherClaim() {
 			p.evictedUntil = h.noMount
@@ -73,7 +79,8 @@ func (h *Host) evict() {
 	}
 }
 
-// listsFromCache reports whether a renewal succeeds now without an answer of the storage.
+// listsFromCache reports whether a renewal would take a cached listing, without an answer of the
+// storage. That happens only on an evicted host, in the mutant that lacks the rule confirmSession.
 func (p *Process) listsFromCache() bool {
 	return p.w.now < p.evictedUntil && !p.w.rules.confirmSession
 }

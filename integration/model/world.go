@@ -13,12 +13,12 @@ const (
 	maxServices = 2
 	keyCount    = 5  // keys in each service
 	poolBlocks  = 12 // blocks in each pool file
-	treePages   = 14
-	rootSlots   = 4
+	treePages   = 14 // cells for pages in each tree file
+	rootSlots   = 4  // cells for roots in each tree file, which are used in turn
 	logRecords  = 48 // records in each log, which is a ring
 
-	faultsEnd = 300 * N
-	runEnd    = faultsEnd + 45*N
+	faultsEnd = 300 * N          // the time after which no faults happen
+	runEnd    = faultsEnd + 45*N // the time by which all services must have recovered
 )
 
 // World is one run: simulated time, the mount, the hosts, and their history.
@@ -45,12 +45,14 @@ type World struct {
 	trace   []string
 }
 
-// run simulates one seed.
+// run simulates one seed, and returns the world with its violations and counts. faults has the bits
+// of the fault classes that may happen.
 func run(seed int64, rules Rules, faults int, tracing bool) *World {
 	w := &World{rand: rand.New(rand.NewSource(seed)), rules: rules, faults: faults, tracing: tracing}
 	w.intensity = []float64{0.5, 1, 2, 4}[w.random(4)]
 	if w.chance(0.25) {
-		// Leave some classes out, because with all faults few owners survive a long pause.
+		// Allow only these classes in a quarter of the runs, because with all faults few owners
+		// survive a long pause.
 		w.faults &= faultPause | faultRestore | faultPower | faultCache | faultSlow | faultStuck
 	}
 	w.chooseMount()
@@ -64,7 +66,10 @@ func run(seed int64, rules Rules, faults int, tracing bool) *World {
 	}
 	w.every(faultPower, 40*N, w.powerCut)
 	w.every(faultPause, 200*N, w.stall)
-	for len(w.events) > 0 && len(w.violations) < 3 {
+
+	// Run the events in the order of their times. A few violations are enough to end the run early.
+	const enoughViolations = 3
+	for len(w.events) > 0 && len(w.violations) < enoughViolations {
 		e := heap.Pop(&w.events).(event)
 		if e.at > runEnd {
 			break
@@ -163,7 +168,7 @@ const (
 	countStaleReads  // ordinary reads that returned old content
 	countSecondLooks // direct reads that found the right content after a wrong checksum
 	countShortViews  // takeovers that first saw less of the log than was synced
-	countWarned      // short views that the high-water mark revealed
+	countWarned      // takeovers that noticed a short log, because more was announced as durable
 	countRefusals    // takeovers that gave up because of a short log or an unreadable manifest
 	countLapses      // lapses after which the owner went on
 	countReplaced    // directories that were replaced under a paused owner
