@@ -26,7 +26,7 @@ func checkNoDeadlock(writerMount, readerMount string) error {
 		return err
 	}
 	ended := make(chan error, 1)
-	// If a read hangs, this goroutine stays until the run ends and its namespaces go.
+	// If a read hangs, this goroutine stays until the program exits.
 	go func() {
 		var files errgroup.Group
 		files.SetLimit(4)
@@ -47,6 +47,8 @@ func checkNoDeadlock(writerMount, readerMount string) error {
 // mount, while the writer opens and writes it again.
 func readWhileOpened(writer, reader fsbackend.FS, name string) error {
 	const size = 4 << 20
+	// writeLastByte takes the result of opening the file. It writes the file's last byte, syncs it,
+	// and closes it.
 	writeLastByte := func(f fsbackend.File, err error) error {
 		if err != nil {
 			return err

@@ -10,8 +10,8 @@ import (
 	"ostor/fsbackend"
 )
 
-// reportDirectWrites prints the result of checkDirectWrites, and returns the exit code. It runs on
-// the machine that has the mount.
+// reportDirectWrites checks direct writes on a mount, prints whether the mount's cache hides them,
+// and returns the exit code. It must run on the machine that has the mount.
 func reportDirectWrites(mount string) int {
 	hidden, err := checkDirectWrites(mount)
 	if err != nil {
@@ -39,9 +39,13 @@ func checkDirectWrites(mount string) (hidden bool, err error) {
 		_ = f.Close()
 		_ = fsys.Remove(f.Name())
 	}()
+
+	// Write the same range five times, each time with another letter. From the second round on, the
+	// cache may have the bytes of the round before.
+	const size = 128 << 10
 	for round := range byte(5) {
-		b := fsbackend.AlignedBuffer(1 << 17)
-		got := make([]byte, 1<<17)
+		b := fsbackend.AlignedBuffer(size)
+		got := make([]byte, size)
 		for i := range b {
 			b[i] = 'A' + round
 		}

@@ -36,7 +36,7 @@ type disk struct {
 type rack struct {
 	images disk // the XFS that has the images of the other disks
 	disks  []disk
-	idle   disk // the first of disks; only the control files are written to it
+	idle   disk // the first of disks; no server uses it, so only the test's own files are written to it
 }
 
 // newRack makes and mounts disks in base. Each line of the list has the directory of a disk, its
@@ -46,6 +46,7 @@ func newRack(base, list string) (*rack, error) {
 	if err := r.images.create("256G"); err != nil {
 		return nil, err
 	}
+	// Add one more disk, named "idle", which no server uses.
 	for line := range strings.Lines("idle xfs\n" + list) {
 		name, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		kind, options, _ := strings.Cut(rest, " ")
@@ -60,6 +61,7 @@ func newRack(base, list string) (*rack, error) {
 	return r, nil
 }
 
+// create makes the disk's image with a size such as "24G", formats it, and mounts it.
 func (d disk) create(size string) error {
 	if err := os.Mkdir(d.dir, 0o700); err != nil {
 		return err
@@ -88,7 +90,7 @@ func (d disk) unmount() error {
 }
 
 // settle syncs all disks, so that they are like storage that was set up long ago. Before that it
-// writes the control file that must survive a cut.
+// writes a control file to each disk, which must survive a power cut.
 func (r *rack) settle() error {
 	for _, d := range r.disks {
 		if err := os.WriteFile(filepath.Join(d.dir, syncedControl), oldBytes, 0o600); err != nil {
@@ -120,13 +122,15 @@ func (r *rack) cut() error {
 		return err
 	}
 	defer dir.Close()
-	var own, above unix.Stat_t
-	if err := errors.Join(unix.Fstat(int(dir.Fd()), &own), unix.Stat(r.images.image, &above)); err != nil {
+
+	// If the file system with the images were not mounted, its directory would belong to a file
+	// system of this machine, which must not be shut down. So check that the directory is on a loop
+	// device, and not on the device that has the image file.
+	var ofDir, ofImage unix.Stat_t
+	if err := errors.Join(unix.Fstat(int(dir.Fd()), &ofDir), unix.Stat(r.images.image, &ofImage)); err != nil {
 		return err
 	}
-	// Make sure not to shut down a file system of this machine, to which the directory would belong
-	// if its mount were gone.
-	if own.Dev == above.Dev || unix.Major(own.Dev) != loopMajor {
+	if ofDir.Dev == ofImage.Dev || unix.Major(ofDir.Dev) != loopMajor {
 		return fmt.Errorf("%s is not mounted from a loop device of this run", r.images.dir)
 	}
 	if err := unix.IoctlSetPointerInt(int(dir.Fd()), goingDown, noLogFlush); err != nil {
@@ -135,8 +139,9 @@ func (r *rack) cut() error {
 	return nil
 }
 
-// restore mounts all disks again after a cut. Their file systems then replay their journals.
+// restore mounts all disks again after a power cut. Their file systems then replay their journals.
 func (r *rack) restore() error {
+	// The file system that has the images of the other disks is unmounted last, and mounted first.
 	for _, d := range append(slices.Clone(r.disks), r.images) {
 		if err := d.unmount(); err != nil {
 			return err
@@ -150,8 +155,8 @@ func (r *rack) restore() error {
 	return nil
 }
 
-// The control files prove that a cut is real: the synced one must survive it, and the unsynced one
-// must not.
+// Each disk has two control files, which prove that a power cut is real: the synced file must
+// survive it, and the unsynced one must not.
 const (
 	syncedControl   = "control-synced"
 	unsyncedControl = "control-unsynced"
@@ -162,9 +167,10 @@ var (
 	newBytes = bytes.Repeat([]byte("n"), 4096)
 )
 
-// writeControls makes changes that the next cut must drop. Each disk gets a file that is not
-// synced. The idle disk also gets a direct write, which reaches only the disk's write cache. That
-// would not work on the other disks, where a server's next sync would flush the write.
+// writeControls makes changes that the next power cut must drop. Each disk gets a file that is not
+// synced. On the disk that no server uses, it also overwrites the synced control file with a direct
+// write, which reaches only the disk's write cache. That would not work on the other disks, where a
+// server's next sync would flush the write.
 func (r *rack) writeControls() error {
 	for _, d := range r.disks {
 		if err := os.WriteFile(filepath.Join(d.dir, unsyncedControl), newBytes, 0o600); err != nil {
@@ -182,8 +188,9 @@ func (r *rack) writeControls() error {
 	return err
 }
 
-// checkControls reports whether the last cut has dropped all changes of writeControls, and removes
-// what is left of them. It returns an error if the cut has harmed a file that was synced.
+// checkControls reports whether the last power cut has dropped all unsynced changes that
+// writeControls has made, and removes what is left of them. It returns an error if the cut has
+// harmed a file that was synced.
 func (r *rack) checkControls() (dropped bool, err error) {
 	dropped = true
 	for _, d := range r.disks {
@@ -192,6 +199,7 @@ func (r *rack) checkControls() (dropped bool, err error) {
 			return false, err
 		}
 		if d == r.idle && bytes.Equal(synced, newBytes) {
+			// The direct write has survived the cut.
 			dropped = false
 		} else if !bytes.Equal(synced, oldBytes) {
 			return false, fmt.Errorf("the cut has changed a file on %s that was synced", d.dir)
@@ -214,6 +222,7 @@ func (r *rack) checkControls() (dropped bool, err error) {
 		}
 	}
 	if !dropped {
+		// Restore the synced control files for the next cut.
 		return false, r.settle()
 	}
 	return true, nil

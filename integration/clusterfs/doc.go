@@ -15,7 +15,7 @@
 //	service  Kill the name servers and object servers of a host.
 //	upgrade  Stop and start the agent of one host after the other.
 //	power    A host is lost: its processes and the client of its mount fall silent for good.
-//	fence    The same, after the hosts have got the guide's key for fencing. Only on CephFS.
+//	fence    The same, after the hosts have got a key for fencing. Only on CephFS.
 //	stall    Stop the metadata server of CephFS or MooseFS for 60 s.
 //	kill     Kill ostor on a host that keeps its mount, and after the takeover on a successor.
 //	reader   As kill, while each host reads all files of all services until the end of the run.

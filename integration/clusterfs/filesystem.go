@@ -54,7 +54,7 @@ func newFilesystem(name, base string, hosts int) (*filesystem, error) {
 	return fs, os.WriteFile(fs.scriptFile(), text, 0o600)
 }
 
-// startFilesystem makes and starts a cluster file system.
+// startFilesystem makes a cluster file system, starts its servers, and mounts it for each host.
 func startFilesystem(name, base string, hosts int) (*filesystem, error) {
 	fs, err := newFilesystem(name, base, hosts)
 	if err != nil {
@@ -66,8 +66,8 @@ func startFilesystem(name, base string, hosts int) (*filesystem, error) {
 	return fs, fs.start("up")
 }
 
-// start starts the servers with the script's function up or boot, and mounts the file system for
-// each host.
+// start starts the file system's servers, and mounts it for each host. function names the function
+// of the script that starts them: "up" for a new file system, or "boot" after a power cut.
 func (fs *filesystem) start(function string) error {
 	if err := fs.script(5*time.Minute, function); err != nil {
 		return err
@@ -97,7 +97,8 @@ func (fs *filesystem) durable() bool { return fs.name != "moosefs" }
 // the kernel.
 func (fs *filesystem) virtual() bool { return fs.name == "nfs" || fs.name == "nfs3" }
 
-// runAt is like command, but runs the program on the machine that has the given mount.
+// runAt runs a program on the machine that has the mount with this index, and returns its output.
+// It gives up after the time limit.
 func (fs *filesystem) runAt(mount int, limit time.Duration, name string, args ...string) (string, error) {
 	cmd := exec.Command(name, args...)
 	if fs.virtual() {
@@ -106,6 +107,7 @@ func (fs *filesystem) runAt(mount int, limit time.Duration, name string, args ..
 	return command(limit, cmd.Path, cmd.Args[1:]...)
 }
 
+// scriptFile returns the path of the shell script that controls the file system.
 func (fs *filesystem) scriptFile() string {
 	if fs.virtual() {
 		return fs.base + "/nfs.sh"
@@ -116,10 +118,11 @@ func (fs *filesystem) scriptFile() string {
 	return fs.base + "/" + fs.name + ".sh"
 }
 
-// mount returns the mount point of a host.
+// mount returns the mount point of a host. Hosts count from 0 here.
 func (fs *filesystem) mount(host int) string { return fmt.Sprintf("%s/m%d", fs.base, host+1) }
 
-// script calls a function of the file system's script.
+// script calls a function of the file system's script. args has the name of the function, and then
+// its arguments. A failure counts as one of the file system, and not of ostor.
 func (fs *filesystem) script(limit time.Duration, args ...string) error {
 	if _, err := command(limit, "bash", append([]string{fs.scriptFile()}, args...)...); err != nil {
 		return fmt.Errorf("%w: %s %s: %w", faults.ErrStorage, fs.name, strings.Join(args, " "), err)
@@ -132,6 +135,7 @@ func (fs *filesystem) script(limit time.Duration, args ...string) error {
 func (fs *filesystem) recordDaemons() {
 	fs.daemons = map[int]string{}
 	for pid, args := range processes() {
+		// A virtual machine counts as a daemon, even if its command line contains "ostor".
 		isMachine := strings.HasPrefix(args, "linux.uml")
 		isOstor := strings.Contains(args, "ostor") && !isMachine
 		isShell := strings.HasPrefix(args, "bash")
@@ -145,6 +149,7 @@ func (fs *filesystem) recordDaemons() {
 // recognizes the process by its command line, which ends with the mount point.
 func (fs *filesystem) client(host int) (int, error) {
 	for pid, args := range fs.daemons {
+		// The command line may have a closing parenthesis after the mount point.
 		if strings.HasSuffix(strings.TrimRight(args, ") "), fs.mount(host)) {
 			return pid, nil
 		}
@@ -152,8 +157,8 @@ func (fs *filesystem) client(host int) (int, error) {
 	return 0, fmt.Errorf("%w: the mount of host %d has no client", faults.ErrStorage, host+1)
 }
 
-// release removes the mount of a host by force. Killing its client is not enough, because ceph-fuse
-// can hang in the kernel, and then all processes that wait for it hang too.
+// release unmounts the mount of a host by force. Killing its client is not enough, because
+// ceph-fuse can hang in the kernel, and then all processes that wait for it hang too.
 func (fs *filesystem) release(host int) error {
 	if fs.virtual() {
 		return nil // the mount ends with the machine
@@ -165,7 +170,7 @@ func (fs *filesystem) release(host int) error {
 	return err
 }
 
-// remount replaces the mount of a host.
+// remount kills the client of a host's mount, and mounts the file system there again.
 func (fs *filesystem) remount(host int) error {
 	pid, err := fs.client(host)
 	if err != nil {
@@ -178,7 +183,8 @@ func (fs *filesystem) remount(host int) error {
 	if err := fs.release(host); err != nil {
 		return fmt.Errorf("%w: unmount: %w", faults.ErrStorage, err)
 	}
-	// A dead process that is not reaped yet still has one thread.
+	// Wait until the old client is dead. A dead process that is not reaped yet still has one
+	// thread.
 	if !harness.Within(hangTimeout).Reached(func() bool { return threads(pid) <= 1 }) {
 		return fmt.Errorf("%w: the client of host %d cannot be killed", faults.ErrStorage, host+1)
 	}
@@ -213,7 +219,8 @@ func (fs *filesystem) healthy() error {
 	return nil
 }
 
-// processes returns the arguments of all running processes in the namespace.
+// processes returns the command line of each running process in the namespace, by its id. It leaves
+// this process out.
 func processes() map[int]string {
 	all := map[int]string{}
 	names, _ := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -226,6 +233,7 @@ func processes() map[int]string {
 	return all
 }
 
+// threads returns the number of threads of a process, or 0 if the process is gone.
 func threads(pid int) int {
 	all, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	return len(all)
@@ -234,6 +242,7 @@ func threads(pid int) int {
 // parent returns the pid of the parent of a process, or 0 if the process is gone.
 func parent(pid int) int {
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	// After the program's name, which is in parentheses, come the state and the parent's id.
 	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
 	if len(fields) < 2 {
 		return 0

@@ -25,18 +25,19 @@ type powerTest struct {
 	clients *rig.Load
 	rack    *rack
 	rng     *mathrand.Rand
-	cuts    int     // how many cuts have counted so far
-	spoiled int     // how many cuts did not count, because unsynced data survived them
-	audited bool    // no load has run since the last audit
-	lost    []error // has an error for each key that the last audit found lost
+	cuts    int     // how many valid power cuts there have been, which have dropped all unsynced data
+	spoiled int     // how many power cuts did not count, because unsynced data survived them
+	audited bool    // all keys were read after the last load, so the field lost is up to date
+	lost    []error // has an error for each key that was lost when all keys were last read
 }
 
-// mostSpoiled is the limit for cuts that do not count. With more of them, the run fails.
+// mostSpoiled is how many power cuts may fail to drop the unsynced data. Such a cut is repeated,
+// and with more of them the run fails.
 const mostSpoiled = 3
 
-// errDamage says that the store has not survived a cut whole, which is accepted on a file system
-// that is not durable. All other errors are about the test itself, or break a promise that holds on
-// every file system.
+// errDamage says that the store has not survived a power cut whole. The test accepts that on a file
+// system of which the manual warns. All other errors are about the test itself, or break a promise
+// that holds on every file system.
 var errDamage = errors.New("the store is damaged")
 
 // damage marks an error as errDamage. It returns nil for nil.
@@ -57,6 +58,8 @@ func (c *config) runPowerCuts() int {
 	return exitPassed
 }
 
+// cutPower runs the test of power cuts, and prints its table. Damage to the store is an error,
+// unless the manual warns of it for this file system.
 func (c *config) cutPower(owner rig.T) error {
 	t, err := c.startPowerTest(owner)
 	if err != nil {
@@ -75,6 +78,7 @@ func (c *config) cutPower(owner rig.T) error {
 	return err
 }
 
+// printTable prints the first five losses, and then the counts of the whole test.
 func (t *powerTest) printTable() {
 	for _, err := range t.lost[:min(len(t.lost), 5)] {
 		fmt.Println("lost:", err)
@@ -115,6 +119,8 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 			disks += fmt.Sprintf("\nlocal%d ext4", n+1)
 		}
 	}
+
+	// Make the disks, and start the file system on them.
 	t := &powerTest{fs: fs, rng: mathrand.New(mathrand.NewPCG(c.seed, 0))}
 	t.rack, err = newRack(c.base, disks)
 	if err != nil {
@@ -130,14 +136,17 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	say("ostor starts")
 	t.cluster = c.newCluster(owner, fs)
 	t.cluster.Set("profile", c.profile)
-	if fs.name == "ceph" || fs.name == "moosefs" { // as the manual says
+	// The manual advises a longer time for holding requests on these file systems.
+	if fs.name == "ceph" || fs.name == "moosefs" {
 		t.cluster.Set("hold-for", "3m")
 	}
-	// With the defaults, the load would cause no checkpoints, and use no freed block again.
+	// Use a short delay and small sizes. With the defaults, the load would cause no checkpoints,
+	// and would reuse no freed block.
 	t.cluster.Set("garbage-delay", "1s")
 	t.cluster.Set("memtable", "1")
 	t.cluster.Set("log-size", "16")
-	t.cluster.Start(2, 2)
+	const nameServers, objectServers = 2, 2
+	t.cluster.Start(nameServers, objectServers)
 	t.clients = t.cluster.LoadWith(workload.Options{Seed: c.seed})
 	var logs strings.Builder
 	for _, h := range t.cluster.Hosts {
@@ -163,14 +172,14 @@ func checkWarning(fs *filesystem, log string) error {
 // run cuts the power the given number of times. Short and long loads alternate.
 //
 // A short load has one client for each host, and begins as soon as the store serves. Its cut comes
-// before the file system writes the files of that start by itself, and there are few other syncs
-// that could hide a missing one. A long load has many clients, and lasts long enough for
-// checkpoints and the reuse of freed blocks.
+// before the file system writes back the files that the servers have made at their start, and there
+// are few other syncs that could hide a missing one. A long load has many clients, and lasts long
+// enough for checkpoints and the reuse of freed blocks.
 func (t *powerTest) run(cuts int) error {
 	for t.cuts < cuts {
 		short := t.cuts%2 == 0
-		clients := 1
-		changes := 1 + t.rng.IntN(8)
+		clients := 1                 // the number of clients for each host
+		changes := 1 + t.rng.IntN(8) // the acknowledged changes after which the power is cut
 		if !short {
 			clients = 8 / len(t.cluster.Hosts)
 			changes = 300 + t.rng.IntN(600)
@@ -186,7 +195,9 @@ func (t *powerTest) run(cuts int) error {
 			return err
 		}
 		if !short && t.cuts < cuts {
-			continue // the check after the next cut covers this one too
+			// Skip the check, so that the next load begins as soon as the store serves. The check
+			// after the next cut covers this one too.
+			continue
 		}
 		if err := t.check(); err != nil {
 			return err
@@ -202,13 +213,15 @@ func (t *powerTest) load(clients, changes int) error {
 	var cutErr error
 	err := t.clients.Write(context.Background(), clients, changes, func() { cutErr = t.cut() })
 	if err != nil && t.cuts > 0 {
+		// After an earlier cut, a failed request shows that this cut has damaged the store.
 		return damage("a request has failed", err)
 	}
 	return errors.Join(err, cutErr)
 }
 
-// cut cuts the power. It stops all processes first and with one call, so that none of them
-// acknowledges or syncs anything afterwards.
+// cut cuts the power. It first suspends all processes with a single call, so that none of them
+// acknowledges or syncs anything afterwards. It then makes the unsynced changes that must get lost,
+// cuts the disks off, and kills the processes.
 func (t *powerTest) cut() error {
 	if err := signalAll(syscall.SIGSTOP); err != nil {
 		return err
@@ -221,6 +234,8 @@ func (t *powerTest) cut() error {
 
 // signalAll sends a signal to all other processes in the namespace of the run, if there are any.
 func signalAll(sig syscall.Signal) error {
+	// A signal to process -1 reaches all processes. That is safe only for the first process of a
+	// PID namespace.
 	if os.Getpid() != 1 {
 		return errors.New("the run is not in a namespace of its own")
 	}
@@ -231,7 +246,8 @@ func signalAll(sig syscall.Signal) error {
 	return err
 }
 
-// boot starts everything after a cut, and waits until the store serves.
+// boot starts the disks, the file system and ostor after a power cut, and waits until the store
+// serves.
 func (t *powerTest) boot() error {
 	if err := t.bootStorage(); err != nil {
 		return err
@@ -243,13 +259,15 @@ func (t *powerTest) boot() error {
 	return damage("it does not start", wait.Retry(context.Background(), t.cluster.CheckServing))
 }
 
-// bootStorage starts the disks and the file system after a cut.
+// bootStorage starts the disks and the file system after a power cut. It also checks whether that
+// cut has really dropped the unsynced data, and counts it if so.
 func (t *powerTest) bootStorage() error {
 	if err := t.releaseMounts(); err != nil {
 		return err
 	}
 	if !harness.Within(hangTimeout).Reached(func() bool {
-		// Repeat the signal, because a host may just have restarted its agent.
+		// Repeat the signal, because the script that supervises an agent may just have restarted
+		// it.
 		return signalAll(syscall.SIGKILL) == nil && len(processes()) == 0
 	}) {
 		return fmt.Errorf("processes have survived the cut: %v", processes())
@@ -310,10 +328,12 @@ func newBoot() error {
 	return nil
 }
 
-// check reads every key, and lets fsck verify the running store.
+// check reads every key through a random gateway, and records which keys are lost. It then lets
+// fsck verify the running store at full speed.
 func (t *powerTest) check() error {
 	lost, err := t.clients.Audit(context.Background(), t.rng.IntN(len(t.cluster.Hosts)))
 	if errors.Is(err, workload.ErrInvented) {
+		// Wrong bytes are not accepted on any file system, so this error is not marked as damage.
 		return err
 	}
 	if err != nil {
@@ -331,7 +351,8 @@ func (t *powerTest) cutStopped() error {
 	for _, h := range t.cluster.Hosts {
 		h.StopAgent()
 	}
-	// Repeat the cut until one counts.
+	// Repeat the cut until one has really dropped the unsynced data. Each cut also tests whether
+	// synced names survive.
 	before := t.cuts
 	for t.cuts == before {
 		if err := t.fs.changeNames(); err != nil {
@@ -351,6 +372,8 @@ func (t *powerTest) cutStopped() error {
 	return t.fsck()
 }
 
+// fsck runs `ostor-ctl fsck --payloads` with more flags on the first host. A failure counts as
+// damage to the store.
 func (t *powerTest) fsck(flags ...string) error {
 	_, err := t.cluster.Hosts[0].Try("ostor-ctl fsck --payloads " + rig.Quote(flags...))
 	return damage("fsck fails", err)

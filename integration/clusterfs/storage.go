@@ -26,6 +26,8 @@ func (fs *filesystem) Mounts() (dirs []string) {
 	return dirs
 }
 
+// Freeze suspends the client of a mount. On GlusterFS it also drops the client's packets, because
+// the servers would otherwise consider the client alive.
 func (fs *filesystem) Freeze(mount int) error {
 	fs.undo = func() error { return fs.remount(mount) }
 	pid, err := fs.client(mount)
@@ -52,6 +54,8 @@ func (fs *filesystem) Thaw(mount int) error {
 // connections are open.
 func (fs *filesystem) trustsTCP() bool { return fs.name == "gluster" }
 
+// endSilence lets the packets of a frozen client through again, on the file systems on which Freeze
+// drops them.
 func (fs *filesystem) endSilence() error {
 	if !fs.trustsTCP() {
 		return nil
@@ -66,6 +70,7 @@ func (fs *filesystem) Break(mount int) error {
 	return fs.signalClient(mount, syscall.SIGKILL)
 }
 
+// Mend mounts the file system again for a host, unless the host's mount still works.
 func (fs *filesystem) Mend(mount int) error {
 	fs.undo = nil
 	// Give a thawed client time to send its late writes, and to learn of its eviction.
@@ -99,9 +104,10 @@ func (fs *filesystem) signalClient(mount int, sig syscall.Signal) error {
 	return fs.signal(pid, sig)
 }
 
-// signal sends a signal to the client of a mount. A virtual machine consists of several processes,
-// so SIGKILL goes to its whole process group. Other signals go only to its kernel, because that
-// kernel traces the other processes, and would take their stop for a fault.
+// signal sends a signal to the client of a mount, whose process id is client. A virtual machine
+// consists of several processes, so SIGKILL goes to its whole process group. Other signals go only
+// to the process of its kernel, because that kernel traces the other processes, and would take
+// their stop for a fault.
 func (fs *filesystem) signal(client int, sig syscall.Signal) error {
 	if fs.virtual() && sig == syscall.SIGKILL {
 		return syscall.Kill(-client, sig)
@@ -127,6 +133,8 @@ func (fs *filesystem) LoseServer() error {
 	return fs.script(time.Minute, "lose_storage")
 }
 
+// ReturnServer starts the storage server again that LoseServer has killed, and records its new
+// process as a daemon.
 func (fs *filesystem) ReturnServer() error {
 	fs.undo = nil
 	defer fs.recordDaemons()
@@ -141,6 +149,8 @@ func (fs *filesystem) Used(dir string) (int64, error) {
 	return strconv.ParseInt(printed, 10, 64)
 }
 
+// SetQuota limits the bytes in a directory, or removes the limit if bytes is 0. A limit counts as a
+// fault, which fs.undo ends.
 func (fs *filesystem) SetQuota(dir string, bytes int64) error {
 	fs.undo = nil
 	if bytes != 0 {
@@ -152,7 +162,8 @@ func (fs *filesystem) SetQuota(dir string, bytes int64) error {
 // canFence reports whether the file system can block a client, which fencing needs.
 func (fs *filesystem) canFence() bool { return fs.name == "ceph" }
 
-// AllowFencing makes a key with the command of the manual.
+// AllowFencing makes Ceph's key for fencing with the command that the manual shows. It returns the
+// environment variable with which agents find Ceph's configuration.
 func (fs *filesystem) AllowFencing() (variables []string, _ error) {
 	guide, err := os.ReadFile(fencingGuide)
 	if err != nil {

@@ -29,6 +29,7 @@ func (c *config) runTable() int {
 	return exitFailed
 }
 
+// tryRows starts the file system and a cluster on it, and tries the chosen faults until one fails.
 func (c *config) tryRows(t rig.T) {
 	rows, err := faults.Choose(faults.Real, c.faults)
 	must.Succeed(t, err)
@@ -42,8 +43,8 @@ func (c *config) tryRows(t rig.T) {
 	fs, err := startFilesystem(c.fs, c.base, hosts)
 	must.Succeed(t, err)
 	if c.fs == "ceph" {
-		// This check comes before the file system can be blamed: a deadlock breaks the mount, but
-		// it is ostor's fault.
+		// Do this check before the deferred function below can blame the file system. A deadlock
+		// breaks the mount, but it is ostor's fault.
 		must.Succeed(t, checkNoDeadlock(fs.mount(0), fs.mount(1)))
 		say("reads do not deadlock the mount")
 	}
@@ -53,7 +54,11 @@ func (c *config) tryRows(t rig.T) {
 			must.Succeed(t, fs.healthy())
 		}
 	}()
-	hidden, err := fs.runAt(0, timeout, filepath.Join(c.bin, "test-clusterfs"), "-direct-writes", fs.mount(0))
+
+	// Check direct writes with a copy of this program, on the machine that has the first mount.
+	const firstHost = 0
+	hidden, err := fs.runAt(firstHost, timeout, filepath.Join(c.bin, "test-clusterfs"), "-direct-writes",
+		fs.mount(firstHost))
 	must.Succeed(t, err)
 	say("the cache of a mount hides direct writes: %s", hidden)
 
@@ -84,7 +89,8 @@ func (c *config) tryRows(t rig.T) {
 	}
 }
 
-// withClock prints the log of the rig as the progress of the run.
+// withClock is a T that prints its log as the progress of the run, with the seconds since the
+// start.
 type withClock struct{ rig.T }
 
 func (withClock) Logf(format string, args ...any) { say(format, args...) }

@@ -23,7 +23,8 @@ import (
 func machineIP(mount int) string { return fmt.Sprintf("10.99.0.1%d", mount+1) }
 
 // moveToMachine changes a command so that it runs on a virtual machine, and passes its OSTOR_
-// variables along. The command becomes this program with -machine, which works like ssh.
+// variables along. The command is replaced by this program with the flag -machine, which works like
+// ssh.
 func moveToMachine(cmd *exec.Cmd, mount int) {
 	words := []string{"env", "PATH=" + os.Getenv("BIN") + ":/bin"}
 	for _, variable := range cmd.Env {
@@ -48,8 +49,8 @@ const remoteScript = `%s </dev/null 2>/run/log$$; code=$?; [ $code = 0 ] || cat 
 	`echo; echo ` + exitPrefix + "$code; exit\n"
 
 // runOnMachine runs a command line on a virtual machine, prints its output, and returns its exit
-// code. If the machine loses power, runOnMachine returns an error once the machine is back, and
-// answers a keep-alive probe with a reset.
+// code. If the machine loses power, runOnMachine returns an error when the machine has booted
+// again, because the machine then answers a keep-alive probe with a reset.
 func runOnMachine(ip, command string) (code int, err error) {
 	dialer := net.Dialer{Timeout: hangTimeout, KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: 2 * time.Second, Interval: 2 * time.Second, Count: 120}}
@@ -61,6 +62,8 @@ func runOnMachine(ip, command string) (code int, err error) {
 	if _, err := fmt.Fprintf(conn, remoteScript, command); err != nil {
 		return 0, err
 	}
+
+	// Print the output up to the line with the exit code.
 	lines := bufio.NewReader(conn)
 	for {
 		line, err := lines.ReadString('\n')
