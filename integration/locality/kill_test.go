@@ -17,7 +17,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// interruption is an empty part of a body. It calls its function when the upload reaches it.
+// interruption is a reader without bytes, to be put between two parts of a body. It calls its
+// function when the upload reaches it.
 type interruption func()
 
 func (f interruption) Read([]byte) (int, error) {
@@ -42,6 +43,10 @@ func TestServerDiesDuringUpload(t *testing.T) {
 		server := h.Pids("ostor-os")[0]
 		before, err := harness.IOOf(server)
 		must.Succeed(t, err)
+
+		// freezeAndKill runs when half of the body is sent. It waits until the server has read a
+		// quarter of the body. It then freezes the server, so that unread bytes pile up in its
+		// socket, and kills it a little later.
 		killed := make(chan error, 1)
 		freezeAndKill := func() {
 			err := awaitReads(t.Context(), server, before.Read+int64(size/4))

@@ -21,7 +21,10 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-func TestMain(m *testing.M) { rig.Main(m, 0) }
+func TestMain(m *testing.M) {
+	const defaultParallelism = 0
+	rig.Main(m, defaultParallelism)
+}
 
 // site is a cluster whose hosts call each other over TLS, with one object server each.
 type site struct {
@@ -29,8 +32,11 @@ type site struct {
 	t *testing.T
 }
 
+// startSite starts a cluster of three hosts, waits until each has an object server, and creates the
+// bucket "bucket".
 func startSite(t *testing.T) site {
-	c := rig.PlainCluster(t, rig.SharedDirectory(t, 3))
+	const hosts, nameServers, objectServers = 3, 2, 3
+	c := rig.PlainCluster(t, rig.SharedDirectory(t, hosts))
 	cert := t.TempDir() + "/cert.pem"
 	key := t.TempDir() + "/key.pem"
 	must.Succeed(t, harness.SelfSigned(cert, key, "IP:127.0.0.1,URI:ostor:host"))
@@ -41,7 +47,7 @@ func startSite(t *testing.T) site {
 	for _, h := range c.Hosts {
 		h.Plain.AgentFlags = []string{"--rpc", "127.0.0.1:0", "--metrics", "unix:" + metricsSocket(h)}
 	}
-	c.Start(2, 3)
+	c.Start(nameServers, objectServers)
 	s := site{c, t}
 	s.awaitShares()
 	c.Hosts[0].Client().Put("/bucket", "")
@@ -68,7 +74,7 @@ func (s site) stored() (bytes []int) {
 }
 
 // awaitUploadsOn waits until the gateway of a host sends its uploads to the object server on the
-// same host. A single upload could arrive there by chance, so several in a row must.
+// same host. A single upload could arrive there by chance, so it waits for eight in a row.
 func (s site) awaitUploadsOn(h *rig.Host) {
 	s.t.Helper()
 	const uploads, size = 8, 2 << 20
@@ -82,6 +88,7 @@ func (s site) awaitUploadsOn(h *rig.Host) {
 	})
 }
 
+// content returns random bytes, which are the same at each call.
 func content(size int) string {
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
@@ -105,7 +112,8 @@ func TestUploadsStayOnTheirHost(t *testing.T) {
 			body := content(size)
 			h.Client().Put(path, body)
 			want[i] += size
-			for range 3 { // the last read comes from the gateway's cache
+			// Read three times, so that the last read comes from the gateway's cache.
+			for range 3 {
 				if s.After(h).Client().Get(path) != body {
 					t.Fatalf("%s has other bytes", path)
 				}
@@ -128,13 +136,16 @@ func TestOneGatewayFillsOtherServers(t *testing.T) {
 	body := content(16 << 20)
 	busy.Client().Put("/bucket/read", body[:1<<20])
 	first := busy.Services().OfType("OS").On(busy)[0].ID
+	// A client of another host keeps reading an object that was uploaded through the busy host.
 	stopReading := keepReading(t, s.Hosts[1].Client(), "/bucket/read", body[:1<<20])
 
-	// Upload until the host has another server. That can take more than trade.LeastLead, because
-	// the bytes from before the agent first compares the hosts do not count.
+	// Upload until the host has exactly one server, and that is another one. trade.LeastLead is the
+	// least excess of bytes at which a host trades. The test may need more, because the bytes from
+	// before the agent first compares the hosts do not count.
 	uploads := 0
 	for s.serverOf(busy) == first || s.serverOf(busy) == "" {
 		if uploads*len(body) > 4*trade.LeastLead {
+			// The host has more than enough bytes, so stop uploading, and only wait.
 			s.Poll.Until(t, "a trade", func() bool { return s.serverOf(busy) != first })
 			break
 		}
@@ -142,6 +153,7 @@ func TestOneGatewayFillsOtherServers(t *testing.T) {
 			busy.Client().Put(fmt.Sprint("/bucket/", uploads), body)
 			uploads++
 		}
+		// Run fails the test unless the status is well.
 		s.Hosts[2].Run("ostor status")
 		time.Sleep(time.Second)
 	}
@@ -158,7 +170,7 @@ func TestOneGatewayFillsOtherServers(t *testing.T) {
 	}
 }
 
-// serverOf returns the object server of a host, or "" if it has none or several.
+// serverOf returns the id of a host's object server, or "" if the host has none or several.
 func (s site) serverOf(h *rig.Host) string {
 	if servers := h.Services().OfType("OS").On(h); len(servers) == 1 {
 		return servers[0].ID
@@ -166,7 +178,8 @@ func (s site) serverOf(h *rig.Host) string {
 	return ""
 }
 
-// keepReading reads an object until stop is called.
+// keepReading reads an object every 20 ms, until the caller calls stop. The test fails if a read
+// fails, or does not return the bytes in want.
 func keepReading(t *testing.T, c rig.Client, path, want string) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var reader sync.WaitGroup
