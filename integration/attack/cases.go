@@ -23,15 +23,16 @@ import (
 
 // This file sends odd requests to server processes, while the tenants work.
 
-// oddCase is a row of the table of odd requests.
+// oddCase is an attack with malformed or hostile requests. Each has a row in the table of odd
+// requests.
 type oddCase struct {
 	name     string
 	separate bool // the services are separate processes
 	run      func(c config, s *server) (tally, error)
 }
 
-// cases has the tests of integration/s3 that can run against a server process, and three cases of
-// this package.
+// cases has all attacks with odd requests: the tests of integration/s3 that can run against a
+// server process, and three attacks of this package.
 var cases = append(casesOfTests(
 	"TestAttacks/V4_header", "TestAttacks/V4_header,_virtual_host", "TestAttacks/V4_presigned",
 	"TestAttacks/V2_header", "TestAttacks/V2_query", "TestFormAttacks", "TestChunkAttacks", "TestAnnouncedLengths",
@@ -57,14 +58,18 @@ type tally struct {
 	unexpected []string
 }
 
+// These patterns sort the output of a test. logLine matches any line that the test has logged. Such
+// a line reports a failure, unless one of the other two patterns shows that it is only a count.
 var (
 	sentRequests = regexp.MustCompile(`_test\.go:\d+: sent (\d+) requests`)
 	otherLogs    = regexp.MustCompile(`_test\.go:\d+: \d+ (attacks|requests|bodies|documents)`)
 	logLine      = regexp.MustCompile(`^ +\w+_test\.go:\d+: `)
 )
 
-// runTest runs one test of integration/s3 on a server.
+// runTest runs the named test of integration/s3 against a server. program is the compiled test
+// binary. The test's failures become the unexpected results of the tally.
 func runTest(s *server, program, name string) (t tally, err error) {
+	// Match each level of the test's name exactly.
 	pattern := "^" + strings.Join(strings.Split(name, "/"), "$/^") + "$"
 	cmd := lowPriorityCommand(program, "-test.v", "-test.run", pattern)
 	cmd.Env = append(os.Environ(), "OSTOR_LONG=1", "OSTOR_SITE="+s.Home, "OSTOR_ENDPOINT=http://"+s.endpoint)
@@ -76,6 +81,8 @@ func runTest(s *server, program, name string) (t tally, err error) {
 			t.unexpected = append(t.unexpected, strings.TrimSpace(line))
 		}
 	}
+
+	// A test that fails with messages is a result, and not an error of this function.
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && len(t.unexpected) > 0 {
 		err = nil
@@ -90,7 +97,7 @@ func runTest(s *server, program, name string) (t tally, err error) {
 }
 
 // startForTests runs a server with the options that the tests of integration/s3 need. The server
-// logs every request, so that the method healthy can notice secrets that leak into the log.
+// logs every request, so that the later search for secret keys in its log can find a leak.
 func (s *server) startForTests() {
 	keys := s.Path("kms")
 	must.Succeed(s.t, os.WriteFile(keys, []byte(conform.KMSKeys), 0o600))
@@ -102,6 +109,7 @@ func (s *server) startForTests() {
 // certificate, with a certificate of another cluster, and with the right certificate. The server
 // must answer with nothing, or with "malformed frame".
 func sendGarbage(_ config, s *server) (t tally, err error) {
+	// Make a second certificate, which stands for another cluster.
 	other := filepath.Join(s.Home, "other")
 	if err := errors.Join(os.Mkdir(other, 0o700), certificate(other)); err != nil {
 		return t, err
@@ -114,6 +122,8 @@ func sendGarbage(_ config, s *server) (t tally, err error) {
 	if err != nil {
 		return t, err
 	}
+
+	// "OR" are the bytes with which a message between ostor's processes begins.
 	payloads := []string{"GET / HTTP/1.1\r\n\r\n", "OR", "OR\x01\x01",
 		strings.Repeat("OR\x01\x01\xff\xff\xff\xff", 1000), strings.Repeat("\x00", 1<<20),
 		strings.Repeat("\xff", 1<<20)}
@@ -137,7 +147,8 @@ func sendGarbage(_ config, s *server) (t tally, err error) {
 }
 
 // answerTo sends some bytes to a server, closes its own side of the connection, and returns the
-// server's answer.
+// server's answer. It uses TLS unless security is nil. If it can't connect, it returns the text of
+// the error.
 func answerTo(address string, security *tls.Config, bytes string) string {
 	nc, err := net.Dial("tcp", address)
 	if err != nil {
@@ -162,6 +173,8 @@ func answerTo(address string, security *tls.Config, bytes string) string {
 // guessPasswords tries to join the configuration service of a cluster with wrong passwords.
 func guessPasswords(_ config, s *server) (t tally, err error) {
 	address := harness.FreeAddress(s.t)
+	// ctl runs ostor-ctl with a text as its standard input. host names the directory below s.Home
+	// that has the local files of the host.
 	ctl := func(host, input string, args ...string) (string, error) {
 		cmd := lowPriorityCommand(s.Programs.Path("ostor-ctl"), append(args, "--local-dir", s.Home+host, "--run-dir",
 			s.Home+host+"/run")...)
@@ -169,11 +182,15 @@ func guessPasswords(_ config, s *server) (t tally, err error) {
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
+
+	// Start a configuration service with the password "correct horse".
 	if out, err := ctl("/host", "correct horse\ncorrect horse\n", "create", "-r", s.Path("cfg"), "-n",
 		address); err != nil {
 		return t, fmt.Errorf("ostor-ctl create: %w: %s", err, out)
 	}
 	s.running = append(s.running, s.Start("ostor-cfgd", s.Path("cfg")))
+
+	// A second host must be refused with each wrong password, and then accepted with the right one.
 	join := []string{"join", "-n", address, "-a", "127.0.0.2:23532", "-r", s.Path("cfg2")}
 	for _, guess := range []string{"", "ostor", "correct horse ", "CORRECT HORSE", "correct", "\x00", "' or ''='",
 		strings.Repeat("x", 1<<16)} {

@@ -38,7 +38,7 @@ type attack struct {
 	files     int  // how many files the server may open; 0 for the limit of this process
 	proxied   bool // attackers and tenants come through the same proxy
 	separate  bool // the services are separate processes, and the gateway seems to be on another host
-	names     bool // the attackers connect to the name server
+	names     bool // the attackers connect to the name server instead of the gateway
 	elsewhere bool // the attackers use another gateway than the tenants
 }
 
@@ -50,7 +50,7 @@ const (
 )
 
 var attacks = []attack{
-	{name: "none"}, // must come first, because the other rows are compared with it
+	{name: "none"}, // the run without an attack must come first, because the other rows are compared with it
 	{name: "idle forms", conns: 1100, connect: trickleForm},
 	{name: "idle forms, proxied", conns: 1100, proxied: true, connect: trickleForm},
 	{name: "idle connections", conns: 3000, files: 600, prepare: putSmall, connect: askOnce},
@@ -75,11 +75,14 @@ var attacks = []attack{
 	{name: "too many deletes", conns: 64, prepare: prepareDeletes(49_000, 100), connect: repeat},
 	{name: "huge policies", conns: 64, prepare: putPolicy, connect: repeat},
 	{name: "bad signatures", conns: 64, prepare: putSmall, connect: func(c *crowd, k *conn) error {
+		// Overwrite the first digits of the signature.
 		bad := bytes.Clone(c.request)
 		copy(bad[bytes.Index(bad, []byte("Signature="))+len("Signature="):], "0123456789")
 		return c.repeat(k, func() []byte { return bad })
 	}},
 	{name: "unknown keys", conns: 64, prepare: putSmall, connect: func(c *crowd, k *conn) error {
+		// Each request gets another random user id, which is the first 16 characters of the access
+		// key.
 		own := bytes.Clone(c.request)
 		user := own[bytes.Index(own, []byte(c.User.AccessKey)):][:16]
 		return c.repeat(k, func() []byte {
@@ -96,8 +99,8 @@ var noAttack = &attacks[0]
 // JSON.
 type crowd struct {
 	client
-	Attack string
-	Target string // host:port
+	Attack string // the name of the attack
+	Target string // the host:port to which the attackers connect
 
 	request []byte // the request that the clients repeat
 	replies atomic.Int64
@@ -110,6 +113,8 @@ func runCrowd(in io.Reader, out io.Writer) error {
 	if err := json.NewDecoder(in).Decode(&c); err != nil {
 		return err
 	}
+
+	// Create the attackers' bucket, and what the attack needs in it.
 	a := &attacks[slices.IndexFunc(attacks, func(a attack) bool { return a.name == c.Attack })]
 	err := c.once(c.sign("PUT", bucket, nil))
 	if err == nil && a.prepare != nil {
@@ -118,6 +123,8 @@ func runCrowd(in io.Reader, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("prepare: %w", err)
 	}
+
+	// Each client connects again and again, until the process exits.
 	for range a.conns {
 		go func() {
 			for ; ; time.Sleep(retry) {
@@ -130,6 +137,7 @@ func runCrowd(in io.Reader, out io.Writer) error {
 	}
 	begun := time.Now()
 	fmt.Fprintln(out, "ready")
+	// Wait until the parent closes the standard input.
 	_, _ = io.Copy(io.Discard, in)
 	fmt.Fprintln(out, float64(c.replies.Load())/time.Since(begun).Seconds())
 	return nil
@@ -142,7 +150,8 @@ func (c *crowd) count(status int) {
 	}
 }
 
-// repeat sends requests, one after the other.
+// repeat sends the requests that next returns, one after the other, until the server closes the
+// connection.
 func (c *crowd) repeat(k *conn, next func() []byte) error {
 	for {
 		status, ended, err := k.do(next())
@@ -156,12 +165,14 @@ func (c *crowd) repeat(k *conn, next func() []byte) error {
 	}
 }
 
-// trickle sends the beginning of a request, and then a piece of its body now and then, until the
-// server replies or closes the connection.
+// trickle sends the beginning of a request. It then sends the bytes in piece at the interval every,
+// until the server replies or closes the connection.
 func (c *crowd) trickle(k *conn, begin, piece []byte, every time.Duration) error {
 	_, err := k.Write(begin)
 	for err == nil {
-		_ = k.SetReadDeadline(time.Now().Add(every)) // a broken connection also fails in Peek
+		// Wait for the first byte of a reply, for one interval. If the connection is broken, Peek
+		// reports that too.
+		_ = k.SetReadDeadline(time.Now().Add(every))
 		_, err = k.r.Peek(1)
 		if err == nil {
 			var status int
@@ -183,9 +194,11 @@ func (c *crowd) trickle(k *conn, begin, piece []byte, every time.Duration) error
 func (c *crowd) form() []byte {
 	nobody := c.client
 	nobody.User = harness.Keys{}
-	return nobody.head("POST", "/no-such-bucket", 1<<20, "Content-Type: multipart/form-data; boundary=b")
+	const announcedBytes = 1 << 20
+	return nobody.head("POST", "/no-such-bucket", announcedBytes, "Content-Type: multipart/form-data; boundary=b")
 }
 
+// trickleForm sends only the headers of an upload from a form, and waits for the server to give up.
 func trickleForm(c *crowd, k *conn) error { return c.trickle(k, c.form(), nil, time.Minute) }
 
 // stall sends all but the last byte of c.request, and waits. Without a request it sends nothing.
@@ -193,26 +206,31 @@ func stall(c *crowd, k *conn) error {
 	return c.trickle(k, c.request[:max(0, len(c.request)-1)], nil, time.Minute)
 }
 
+// repeat sends c.request again and again on one connection.
 func repeat(c *crowd, k *conn) error { return c.repeat(k, func() []byte { return c.request }) }
 
-// askOnce sends one request, and keeps the connection.
+// askOnce sends one request, and then keeps the connection open and idle until the server closes
+// it.
 func askOnce(c *crowd, k *conn) error {
 	status, _, err := k.do(c.request)
 	if err == nil {
 		c.count(status)
-		_ = k.SetReadDeadline(time.Time{}) // a broken connection also fails in Peek
+		// Remove the deadline. If the connection is broken, Peek reports that too.
+		_ = k.SetReadDeadline(time.Time{})
 		_, err = k.r.Peek(1)
 	}
 	return err
 }
 
-// uploadSlowly uploads an object with 1 KiB a second.
+// uploadSlowly uploads an object of 1 MiB at 1 KiB a second.
 func uploadSlowly(c *crowd, k *conn) error {
-	return c.trickle(k, c.head("PUT", smallKey, 1<<20), make([]byte, 1<<10), time.Second)
+	const size, bytesPerSecond = 1 << 20, 1 << 10
+	return c.trickle(k, c.head("PUT", smallKey, size), make([]byte, bytesPerSecond), time.Second)
 }
 
 // readSlowly reads a large object with 1 KiB a second.
 func readSlowly(c *crowd, k *conn) error {
+	// With a small receive buffer, the kernel does not take much of the object ahead of the reads.
 	if err := k.Conn.(*net.TCPConn).SetReadBuffer(4 << 10); err != nil {
 		return err
 	}
@@ -225,6 +243,7 @@ func readSlowly(c *crowd, k *conn) error {
 	return err
 }
 
+// putSmall uploads an object of 4 KiB, and sets c.request to a GET of it.
 func putSmall(c *crowd) error {
 	c.request = c.sign("GET", smallKey, nil)
 	return c.once(c.sign("PUT", smallKey, make([]byte, 4<<10)))
@@ -237,11 +256,13 @@ func putLarge(c *crowd) error { return c.once(c.sign("PUT", largeKey, make([]byt
 func putFolders(c *crowd) error {
 	c.request = c.sign("GET", bucket+"?delimiter=%2F&list-type=2", nil)
 	var work sync.WaitGroup
-	errs := make([]error, 16)
+	const conns, folders = 16, 2000
+	errs := make([]error, conns)
 	for n := range errs {
 		work.Go(func() {
 			k, err := c.dial(c.Endpoint)
-			for i := n; i < 2000 && err == nil; i += len(errs) {
+			for i := n; i < folders && err == nil; i += len(errs) {
+				// Each folder has one empty object, whose name is 200 zeros.
 				_, _, err = k.do(c.sign("PUT", fmt.Sprintf("%s/%04d/%0200d", bucket, i, 0), nil))
 			}
 			errs[n] = err
@@ -256,8 +277,13 @@ func putFolders(c *crowd) error {
 func putMarkers(c *crowd) error {
 	err := c.once(c.sign("PUT", bucket+"?versioning=",
 		[]byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")))
-	for i := 0; i < 50 && err == nil; i++ {
-		err = prepareDeletes(1000, 10+i)(c)
+
+	// In a versioned bucket, deleting a key that does not exist creates a delete marker. Each batch
+	// has keys of another length, so that all keys differ.
+	const batches, keysPerBatch = 50, 1000
+	for i := 0; i < batches && err == nil; i++ {
+		keyLength := 10 + i
+		err = prepareDeletes(keysPerBatch, keyLength)(c)
 		if err == nil {
 			err = c.once(c.request)
 		}
@@ -282,11 +308,13 @@ func prepareDeletes(keys, length int) func(c *crowd) error {
 	}
 }
 
-// putPolicy sets a policy of 20 KB, whose patterns nearly match the key that all clients read.
+// putPolicy sets a bucket policy of 20 KB, and sets c.request to a GET of a long key. The patterns
+// of the policy nearly match that key, which makes them costly to evaluate.
 func putPolicy(c *crowd) error {
 	key := strings.Repeat("a", 1000)
 	c.request = c.sign("GET", bucket+"/"+key, nil)
 	pattern := `"arn:aws:s3:::crowd/` + strings.Repeat("a*", 90) + `b"`
+	// Repeat the pattern until the policy is just below the limit of 20 KiB.
 	policy := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":[` + pattern +
 		strings.Repeat(","+pattern, (20<<10-200)/(len(pattern)+1)-1) + `]}]}`
 	return errors.Join(c.once(c.sign("PUT", bucket+"/"+key, make([]byte, 4<<10))),
@@ -296,6 +324,7 @@ func putPolicy(c *crowd) error {
 // startCrowd starts the process of the attackers. It returns when the attack begins. stop ends it,
 // and returns how many replies per second the attackers got.
 func startCrowd(s *server, a *attack) (stop func() (replies float64, err error), err error) {
+	// The attacker's keys follow those of the tenants.
 	c := crowd{client: client{Endpoint: s.endpoint, User: s.users[len(tenants)], Address: crowdAddress,
 		Proxied: a.proxied}, Attack: a.name, Target: s.endpoint}
 	if a.names {
@@ -305,6 +334,9 @@ func startCrowd(s *server, a *attack) (stop func() (replies float64, err error),
 		c.Endpoint = s.second
 		c.Target = s.second
 	}
+
+	// Start a copy of this program as the attackers. It reads its orders from its standard input,
+	// and attacks until that input is closed.
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err

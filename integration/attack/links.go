@@ -30,6 +30,8 @@ func plantLinks(c config, _ *server) (t tally, err error) {
 	return t, err
 }
 
+// plantEach creates a store, and then tries a symbolic link in place of each kind of file in it.
+// Each try starts from a fresh copy of that store.
 func (s *server) plantEach() (t tally, err error) {
 	s.Serve()
 	s.Stop()
@@ -52,7 +54,9 @@ func (s *server) plantEach() (t tally, err error) {
 		return t, err
 	}
 
-	// Also try the names that the server creates at its next start, and finally no link at all.
+	// Also try the names that the server creates at its next start: the directory and the claim of
+	// a service's second generation. The last, empty path plants no link, and shows that the copy
+	// itself starts.
 	next := original + "/services/1000000000000000/gen/0000000002"
 	for _, path := range append(paths, next, next+".claim", "") {
 		t.sent++
@@ -101,6 +105,8 @@ func (s *server) plant(name string) (changed string, err error) {
 	if err != nil {
 		return "", err
 	}
+
+	// Start the server, and compare what the link points to with what was there before.
 	_ = s.startAndStop() // the server may refuse to start or to work
 	after, err := contents(outside)
 	for name, text := range after {

@@ -26,9 +26,10 @@ import (
 // is beyond these bounds.
 //
 // A server that shares its capacity fairly between users lets a thousand clients of one user slow
-// the others down only as much as a single client would. So the bounds come from measurements on a
-// busy machine with two processors. With one client of the costliest attack, 99 % of the tenants'
-// requests took up to 110 ms. With 300 slow readers, they took up to 200 ms.
+// the others down only as much as a single client would. So the bounds leave some room above what a
+// single client causes on a busy machine with two processors. With one client of the costliest
+// attack, 99 % of the tenants' requests took up to 110 ms there. With 300 slow readers, they took
+// up to 200 ms.
 const (
 	leastRate  = 0.5                    // a tenant's rate, as a share of its rate without an attack
 	mostWait   = 500 * time.Millisecond // the 99th percentile of a tenant's waits
@@ -62,6 +63,8 @@ func main() {
 	}
 }
 
+// run prints the table of attacks by load, and with -tests also the table of odd requests. It
+// returns an error if any result is out of bounds.
 func run(c config) error {
 	var r report
 	if err := c.underLoad(&r); err != nil {
@@ -98,6 +101,7 @@ func (r *report) verdict(broken bool) string {
 	return "!"
 }
 
+// wants reports whether the flag -only selects the attack with this name.
 func (c config) wants(name string) bool {
 	return c.only == "" || slices.ContainsFunc(strings.Split(c.only, ","), func(w string) bool {
 		return strings.Contains(name, w)
@@ -111,7 +115,7 @@ func (c config) underLoad(r *report) error {
 
 | attack                | tenant | rate | p50 ms | p99 ms | max ms | errors |  MiB | replies/s |   |
 |-----------------------|--------|-----:|-------:|-------:|-------:|-------:|-----:|----------:|---|`)
-	var alone []notice
+	var alone []notice // what each tenant has experienced without an attack
 	for i := range attacks {
 		a := &attacks[i]
 		if a != noAttack && !c.wants(a.name) {
@@ -129,8 +133,10 @@ func (c config) underLoad(r *report) error {
 			alone = found.notices
 		}
 		if err != nil {
+			// The row of an attack that could not run has empty cells, and counts as out of bounds.
+			const broken = true
 			fmt.Printf("| %-21s | failed |%6s|%8s|%8s|%8s|%8s|%6s|%11s| %s |\n", a.name, "", "", "", "", "", "", "",
-				r.verdict(true))
+				r.verdict(broken))
 			r.remark("%s: %v", a.name, err)
 			continue
 		}
@@ -141,9 +147,9 @@ func (c config) underLoad(r *report) error {
 
 // result is what an attack by load did.
 type result struct {
-	notices []notice
-	peak    int64   // the server's peak memory, in bytes
-	replies float64 // the replies that the attackers got per second
+	notices []notice // what each tenant has experienced
+	peak    int64    // the server's peak memory, in bytes
+	replies float64  // the replies that the attackers got per second
 }
 
 // try starts a server, and attacks it while the tenants work.
@@ -157,16 +163,18 @@ func (c config) try(s *server, a *attack) (r result, err error) {
 	if a.elsewhere {
 		_, s.second = s.addGateway()
 	}
-	work, err := prepareTenants(s, a.proxied)
+
+	// Prepare the tenants, and start the attackers.
+	startTenants, err := prepareTenants(s, a.proxied)
 	if err != nil {
 		return r, err
 	}
-	end, err := startCrowd(s, a)
+	stopAttackers, err := startCrowd(s, a)
 	if err != nil {
 		return r, err
 	}
-	end = sync.OnceValues(end)
-	s.t.Cleanup(func() { _, _ = end() }) // stop the attackers even if the gateway's restart fails
+	stopAttackers = sync.OnceValues(stopAttackers)
+	s.t.Cleanup(func() { _, _ = stopAttackers() }) // this also runs if the restart below ends with Fatal
 
 	if a.names {
 		// Restart the gateway, so that it has to open new connections to the name server under
@@ -174,17 +182,18 @@ func (c config) try(s *server, a *attack) (r result, err error) {
 		s.gateway.Kill()
 		s.gateway.Start()
 	}
-	stop := work()
+	stopTenants := startTenants()
 	time.Sleep(c.time)
-	r.replies, err = end()
-	r.notices = stop()
+	r.replies, err = stopAttackers()
+	r.notices = stopTenants()
 	if err == nil {
 		r.peak, err = s.peak()
 	}
 	return r, errors.Join(err, s.healthy())
 }
 
-// print prints a row for each tenant.
+// print prints a row for each tenant, and counts the rows that are out of bounds in r. alone has
+// what the tenants have experienced without an attack.
 func (f *result) print(r *report, attack string, alone []notice) {
 	for i := range f.notices {
 		n := &f.notices[i]
@@ -199,7 +208,8 @@ func (f *result) print(r *report, attack string, alone []notice) {
 	}
 }
 
-// good reports whether the replies are within the bounds.
+// good reports whether the tenant has had no error, and whether the 99th percentile and the maximum
+// of its waits are within the bounds.
 func (n *notice) good() bool { return n.errors == 0 && n.at(.99) <= mostWait && n.at(1) <= longest }
 
 func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
@@ -224,16 +234,19 @@ Odd requests. The tenants' values are the worst of all three.
 		if err != nil {
 			found.unexpected = append(found.unexpected, err.Error())
 		}
+		// Keep the first five unexpected results for the end of the run.
 		for _, text := range found.unexpected[:min(len(found.unexpected), 5)] {
 			r.remark("%s: %s", t.name, text)
 		}
-		var p99, last time.Duration
+
+		// The row shows the worst waits of all tenants, and the sum of their errors.
+		var p99, longestWait time.Duration
 		failures := 0
 		broken := len(found.unexpected) > 0
 		for i := range notices {
 			n := &notices[i]
 			p99 = max(p99, n.at(.99))
-			last = max(last, n.at(1))
+			longestWait = max(longestWait, n.at(1))
 			failures += n.errors
 			broken = broken || !n.good()
 			if n.errors > 0 {
@@ -241,7 +254,7 @@ Odd requests. The tenants' values are the worst of all three.
 			}
 		}
 		fmt.Printf("| %-35s | %8d | %10d | %6.0f | %6.0f | %6d | %s |\n", t.name, found.sent, len(found.unexpected),
-			milliseconds(p99), milliseconds(last), failures, r.verdict(broken))
+			milliseconds(p99), milliseconds(longestWait), failures, r.verdict(broken))
 	}
 }
 
@@ -252,12 +265,13 @@ func (c config) send(s *server, t oddCase) (found tally, notices []notice, err e
 	} else {
 		s.startForTests()
 	}
-	work, err := prepareTenants(s, false)
+	const proxied = false
+	startTenants, err := prepareTenants(s, proxied)
 	if err != nil {
 		return found, nil, err
 	}
-	stop := sync.OnceValue(work())
-	defer stop() // stop the tenants even if t.run ends with Fatal
+	stopTenants := sync.OnceValue(startTenants())
+	defer stopTenants() // this also runs if t.run ends with Fatal
 	found, err = t.run(c, s)
-	return found, stop(), errors.Join(err, s.healthy())
+	return found, stopTenants(), errors.Join(err, s.healthy())
 }

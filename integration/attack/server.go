@@ -52,7 +52,8 @@ func (c config) withServer(f func(s *server) error) error {
 	})
 }
 
-// prepare gives a command the common log, and the limit of open files.
+// prepare makes a command write to the log that all processes of the server share, and applies the
+// limit of open files if there is one.
 func (s *server) prepare(cmd *exec.Cmd) {
 	cmd.Stderr = s.log
 	if s.files > 0 {
@@ -96,6 +97,7 @@ func certificate(dir string) error {
 	return harness.SelfSigned(dir+"/c.pem", dir+"/k.pem", "IP:127.0.0.1,URI:ostor:host")
 }
 
+// createUsers creates a user for each tenant, and one more for the attacker.
 func (s *server) createUsers() {
 	for i := range len(tenants) + 1 {
 		s.users = append(s.users, s.CreateUser(fmt.Sprintf("user%d@example.com", i)).Keys)
@@ -103,7 +105,8 @@ func (s *server) createUsers() {
 	s.Keys = s.users[0]
 }
 
-// peak returns the most memory that the processes have used, in bytes.
+// peak returns the sum of the peak memory of all processes, in bytes. It fails if one of them has
+// exited.
 func (s *server) peak() (sum int64, err error) {
 	for _, p := range s.running {
 		peak, err := p.PeakMemory()
@@ -118,6 +121,7 @@ func (s *server) peak() (sum int64, err error) {
 // healthy returns an error if a process has exited or panicked, if others may read the cluster key,
 // or if a secret key appears in the log, the arguments or the environment of a process.
 func (s *server) healthy() error {
+	// Reading the peak memory fails if a process has exited.
 	if _, err := s.peak(); err != nil {
 		return err
 	}
@@ -135,6 +139,8 @@ func (s *server) healthy() error {
 	if _, rest, found := bytes.Cut(shown, []byte("panic")); found {
 		return fmt.Errorf("the server panicked: %.500s", rest)
 	}
+
+	// Search the log, and the arguments and environment of each process, for the secret keys.
 	for _, p := range s.running {
 		for _, file := range []string{"cmdline", "environ"} {
 			b, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.Pid(), file))

@@ -51,8 +51,9 @@ func (n *notice) at(q float64) time.Duration {
 	return n.waits[int(q*float64(len(n.waits)-1))]
 }
 
-// requests returns a request that makes the bucket of a tenant, and the requests that the tenant
-// then repeats.
+// requests returns the signed request that creates the tenant's bucket, and the requests that the
+// tenant then repeats. These upload 16 objects. Each upload is followed by a read of the object, or
+// else by a listing and the object's deletion.
 func (t tenant) requests(c client) (bucket []byte, all [][]byte) {
 	name := fmt.Sprintf("/tenant-%x", t.size)
 	body := make([]byte, t.size)
@@ -72,7 +73,7 @@ func (t tenant) requests(c client) (bucket []byte, all [][]byte) {
 // work sends the requests in a loop until ctx is cancelled. It waits for the reply to the last
 // request.
 func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice) {
-	var k *conn
+	var k *conn // nil while the tenant has no connection
 	defer func() {
 		if k != nil {
 			_ = k.Close()
@@ -83,14 +84,17 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 		time.Sleep(time.Until(next))
 		now := time.Now()
 		next = now.Add(t.pause)
+
+		// Send the next request, on a new connection if there is none.
 		status := 0
-		ended := true
+		ended := true // whether the connection can't be used again
 		var err error
 		if k == nil {
 			k, err = c.dial(c.Endpoint)
 		}
 		if err == nil {
-			_ = k.SetDeadline(now.Add(timeout)) // a broken connection also fails in the next line
+			// If the connection is broken, the request reports that too.
+			_ = k.SetDeadline(now.Add(timeout))
 			status, ended, err = k.do(requests[i%len(requests)])
 		}
 		n.waits = append(n.waits, time.Since(now))
@@ -112,8 +116,8 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 	return n
 }
 
-// prepareTenants creates the buckets of all tenants. The returned function work starts the tenants.
-// Its result stop ends them, and returns what each has experienced.
+// prepareTenants creates the buckets of all tenants, and returns a function that starts their work.
+// That function in turn returns one that stops the tenants, and returns what each has experienced.
 func prepareTenants(s *server, proxied bool) (work func() (stop func() []notice), err error) {
 	clients := make([]client, len(tenants))
 	requests := make([][][]byte, len(tenants))

@@ -34,8 +34,8 @@ type client struct {
 	Proxied  bool
 }
 
-// head returns the signed first part of a request, up to the body of size bytes. The signature is
-// valid for 15 minutes.
+// head returns the request line and the signed headers of a request whose body has size bytes. The
+// signature is valid for 15 minutes.
 func (c client) head(method, target string, size int, header ...string) []byte {
 	path, query, _ := strings.Cut(target, "?")
 	r := &http.Request{Method: method, Header: http.Header{}, Host: c.Endpoint, ContentLength: int64(size)}
@@ -72,6 +72,8 @@ type conn struct {
 	r *bufio.Reader
 }
 
+// dial opens a connection to an address. It comes from the client's own IP address, or from that of
+// the proxy.
 func (c client) dial(to string) (*conn, error) {
 	from := c.Address
 	if c.Proxied {
@@ -85,7 +87,8 @@ func (c client) dial(to string) (*conn, error) {
 	return &conn{nc, bufio.NewReader(nc)}, nil
 }
 
-// do sends a request and reads the reply. ended means that the server closes the connection.
+// do sends a request and reads the reply. ended reports that the connection can't be used again,
+// because the server closes it or it has failed.
 func (c *conn) do(request []byte) (status int, ended bool, err error) {
 	if _, err := c.Write(request); err != nil {
 		return 0, true, err
@@ -93,6 +96,8 @@ func (c *conn) do(request []byte) (status int, ended bool, err error) {
 	return c.reply()
 }
 
+// reply reads one reply, and discards its body. ended reports that the connection can't be used
+// again.
 func (c *conn) reply() (status int, ended bool, err error) {
 	resp, err := http.ReadResponse(c.r, nil)
 	if err != nil {
