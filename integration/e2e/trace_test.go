@@ -269,7 +269,7 @@ func TestOneWatcherTooMany(t *testing.T) {
 	first := w.background("admin trace s")
 	w.writeSentinel(first, "first")
 
-	// Fill all places. writeSentinel returns when a trace is connected.
+	// Start the other allowed traces. writeSentinel returns when a trace is connected.
 	const maxWatchers = 8
 	last := first
 	for i := range maxWatchers - 1 {

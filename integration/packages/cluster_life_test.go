@@ -25,7 +25,8 @@ const (
 	fileSystemType = `\(on \S+\)`
 )
 
-// TestThreeHosts follows docs/cluster.md through the life of a cluster, and compares the output.
+// TestThreeHosts follows docs/cluster.md through the life of a cluster: hosts are set up, fail, are
+// removed and join again. The commands must print what the page shows.
 func TestThreeHosts(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 3)
@@ -61,6 +62,8 @@ func TestThreeHosts(t *testing.T) {
 
 	s.reader().Vary(`after \d+ s`).Follow("cluster.md", "Change a setting")
 
+	// The first host fails. The page's three blocks read an object, show the status after the
+	// takeover, and remove the host. The store's control files must then have no trace of it.
 	failure := transcript.Read(t, "cluster.md", "When a host fails")
 	one.CutPower()
 	r.Type(failure[0]...)
@@ -70,6 +73,7 @@ func TestThreeHosts(t *testing.T) {
 	two.s3(k).check("first", "one")
 	two.Run("test $(ls "+sharedStore+"/control/hosts | wc -l) = 2", "! grep 10.0.0.1 "+sharedStore+"/control/name")
 
+	// A fourth host joins, and leaves again. It must keep no private key.
 	four := s.addHost()
 	r.Follow("cluster.md", "Work on a host")
 	r.Follow("cluster.md", "Add a host")
@@ -90,7 +94,8 @@ func TestThreeHosts(t *testing.T) {
 	four.Run("ostor cluster leave")
 	four.CutPower()
 
-	// Two of the three replicas die, and the last host removes them.
+	// Two of the three hosts with a replica of the configuration service die, and the last host
+	// removes them.
 	one.CutPower()
 	two.CutPower()
 	three.Run("ostor cluster remove 10.0.0.1", "ostor cluster remove host2")
@@ -135,6 +140,8 @@ func TestOnClusterFileSystem(t *testing.T) {
 	if script == "" {
 		t.Skip("needs a cluster file system: run `make deb-on-ceph`")
 	}
+
+	// Mount the file system once for each host.
 	t.Setenv("CEPH_ARGS", "--fuse_disable_pagecache=true")
 	mounts := []string{base + "/host1", base + "/host2", base + "/host3"}
 	for _, dir := range mounts {
@@ -142,6 +149,7 @@ func TestOnClusterFileSystem(t *testing.T) {
 	}
 	t.Setenv("OSTOR_MOUNTS", strings.Join(mounts, ":"))
 	s := newFleet(t, 3)
+	// ostor regards a MooseFS mount as unsafe, so each host must accept it.
 	if filepath.Base(script) == "moosefs.sh" {
 		s.hosts[0].Refuses(createCommand, "a power cut can lose acknowledged writes")
 		for _, h := range s.hosts {
@@ -149,12 +157,13 @@ func TestOnClusterFileSystem(t *testing.T) {
 		}
 	}
 	k := s.storeFirstObject(s.reader().Vary(fileSystemType))
+	// On such a file system, create must have raised the time for which gateways hold requests.
 	for _, h := range s.hosts {
 		h.s3(k).check("first", "one")
 		h.Run("ostor config | grep 'hold-for.*3m.*cluster-defaults'")
 	}
-	// DIR is a mount with the default options. A host that uses it must get advice about the page
-	// cache.
+	// The variable DIR names a mount of CephFS with the default options. A host that uses it must
+	// get advice about the page cache.
 	if filepath.Base(script) == "ceph.sh" {
 		s.rack.Mounts = []string{filepath.Join(os.Getenv("DIR"), filepath.Base(s.rack.Mounts[0]))}
 		if out := s.addHost().Run(joinCommand + " --dry-run 2>&1"); !strings.Contains(out, "fuse_disable_pagecache") {
@@ -189,6 +198,8 @@ func TestSingleHostBecomesCluster(t *testing.T) {
 	one.Run("ostor cluster leave")
 	two.awaitHosts("host2 up replica")
 
+	// Dissolve the cluster, move the store to a path with spaces, give its files another owner, and
+	// make a new cluster of it. The console's port must follow the port of S3.
 	const moved = "'/mnt/cluster/all data/my store'"
 	two.Run("ostor cluster leave --lost", "mkdir '/mnt/cluster/all data'", "mv "+sharedStore+" "+moved,
 		"chown -R 1000 "+moved, "ostor cluster create --takeover "+moved)
@@ -200,10 +211,13 @@ func TestSingleHostBecomesCluster(t *testing.T) {
 	two.awaitHosts("host1 up replica, host2 up replica")
 }
 
-// TestBothWays makes one cluster by hand and one with ostor cluster, and adds a host to each in the
-// other way. Both clusters must end up with the same configuration.
+// TestBothWays makes one cluster by hand, with ostor ctl, and one with ostor cluster create and
+// join. It adds a fourth host to each in the other way. Both clusters must end up with the same
+// configuration.
 func TestBothWays(t *testing.T) {
 	begin(t)
+
+	// Make the first cluster the long way, by hand, and let a fourth host join.
 	long := newFleet(t, 4)
 	r := long.reader()
 	r.Type(stepsByHand(t)...)
@@ -217,6 +231,7 @@ func TestBothWays(t *testing.T) {
 		h.CutPower()
 	}
 
+	// Make the second cluster the short way, with ostor cluster.
 	short := newFleet(t, 4)
 	short.hosts[0].Run(createCommand)
 	failed := make(chan error, 1)
@@ -230,6 +245,8 @@ func TestBothWays(t *testing.T) {
 	if other := <-failed; err != nil || other != nil {
 		t.Fatalf("%v, %v\n%s", other, err, out)
 	}
+
+	// Add the fourth host by hand, with the password of the configuration service.
 	four := short.hosts[3]
 	four.Append("/password", strings.TrimSpace(short.hosts[2].Run("cat /var/lib/ostor/configuration/password")))
 	four.Run("ostor ctl add-host --roles OBJ </password", "ostor ctl add-s3gw -a 10.0.0.4:9000 -V 0100000000000001",
@@ -238,6 +255,8 @@ func TestBothWays(t *testing.T) {
 	if got := four.layout(); got != want {
 		t.Errorf("ostor cluster has made\n%s\nand the steps by hand\n%s", got, want)
 	}
+
+	// When a host with a replica leaves, it must advise how the fourth host can get one instead.
 	contains(t, short.hosts[0].Run("ostor cluster leave"), "run this on host4")
 	four.Run(joinCommand)
 	four.awaitHosts("host2 up replica, host3 up replica, host4 up replica")
@@ -255,6 +274,8 @@ func TestHostsWithoutConfiguration(t *testing.T) {
 			sharedStore + " --local-dir /local" + n + " --run-dir /run/" + n + " --gateway 127.0.0.1:900" + n + "'")
 	}
 	h.awaitHosts("node1 up, node2 up, node3 up")
+
+	// A dead host can be removed, and a running one can leave.
 	h.Run("systemctl kill --signal KILL agent1", "ostor cluster remove node1")
 	h.Run("ostor cluster leave --local-dir /local2")
 	h.awaitHosts("node3 up")
@@ -267,7 +288,8 @@ func TestHostsWithoutConfiguration(t *testing.T) {
 func (m *machine) s3(k keys) user { return m.user(m.Link.Address+":9000", k) }
 
 // awaitHosts waits until the cluster is healthy, and has exactly the hosts in want, such as "host1
-// up replica, host2 up". Hosts that run another version than this machine are left out.
+// up replica, host2 up". The word "replica" marks a host with a replica of the configuration
+// service. Hosts that run another version than this machine are left out.
 func (m *machine) awaitHosts(want string) {
 	m.t.Helper()
 	await(m.t, want, func() (string, bool) {
@@ -297,6 +319,7 @@ func (m *machine) awaitHosts(want string) {
 // leaves out what is random, or depends on the order of commands.
 func (m *machine) layout() string {
 	m.t.Helper()
+	// The file with the highest number has the current configuration.
 	s, err := configuration.Decode([]byte(m.Run("cd " + sharedStore + "/control/configuration; cat $(ls | tail -n 1)")))
 	must.Succeed(m.t, err)
 	b, err := json.Marshal(configuration.State{Storages: s.Storages, Volumes: s.Volumes, Bindings: s.Bindings})

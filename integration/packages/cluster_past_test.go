@@ -6,6 +6,7 @@ import "testing"
 
 // The tests in this file run create and join on hosts that have been in a cluster before.
 
+// smallCluster is the command that creates a cluster with one name server and one object server.
 const smallCluster = createCommand + " --ns 1 --os 1"
 
 // TestReplicaStaysWhileNeeded checks that ostor cluster create does not delete a host's replica of
@@ -19,13 +20,16 @@ func TestReplicaStaysWhileNeeded(t *testing.T) {
 	t.Run("store is not mounted", func(t *testing.T) {
 		t.Parallel()
 		h := newFleet(t, 1).hosts[0]
+		// The store's path has vanished, as if it were not mounted. create must keep the replica
+		// until the operator says that its cluster is lost.
 		h.Run(smallCluster, stop, loseCluster, "mv "+sharedStore+" /mnt/cluster/other")
 		h.Refuses("ostor cluster create /mnt/cluster/other", "run ostor cluster leave --lost")
 		h.Run("ostor cluster leave --lost", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
 
-		// A stopped replica that served only the lost store does not prevent a new cluster. create
-		// deletes it, and also the copy of it that a killed command has left.
+		// A stopped replica whose only store has lost its configuration does not prevent a new
+		// cluster. create deletes that replica, and also the directory .ostor-replica-1, which
+		// stands for what a killed command has left of it.
 		h.Run("mkdir /var/lib/.ostor-replica-1")
 		h.Run(stop, "rm -r /mnt/cluster/other/control/configuration", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
@@ -34,6 +38,9 @@ func TestReplicaStaysWhileNeeded(t *testing.T) {
 	t.Run("second file system", func(t *testing.T) {
 		t.Parallel()
 		h := newFleet(t, 1).hosts[0]
+		// The cluster has a second store on another file system. Its first store is lost and
+		// restored from a backup. create must leave the replica alone, because the second store
+		// needs it.
 		h.Run(smallCluster, "mkdir /backup/ostor /srv/second", "ostor backup "+sharedStore+" /backup/ostor",
 			"mount -t tmpfs second /srv/second", "ostor ctl init-storage -n 10.0.0.1 -s /srv/second",
 			"ostor ctl add-vol --type OBJ -s /srv/second --os-count 1 --ns-count 1",
@@ -43,6 +50,9 @@ func TestReplicaStaysWhileNeeded(t *testing.T) {
 		if after := h.Run(files); after != before {
 			t.Fatalf("the replica had\n%s\nand has\n%s", before, after)
 		}
+
+		// With the replica running, create must advise a command that gives the restored store back
+		// to the old cluster.
 		h.Run("systemctl start ostor-cfgd")
 		const giveBack = "ostor ctl init-storage -n 10.0.0.1 -s /mnt/cluster --directory ostor"
 		h.Refuses(createCommand, giveBack)
@@ -62,11 +72,16 @@ func TestJoinAgain(t *testing.T) {
 			"gateway: 0.0.0.0:7000\nconsole: 0.0.0.0:7001\ncluster-key: /etc/ostor/key\n")
 	}
 	one.Run(smallCluster)
+
+	// join must refuse flags that contradict the operator's own file, and invalid host names.
 	one.Refuses(joinCommand+" --listen 8000", "change it in /etc/ostor/conf.d/own.yaml, line 1")
 	one.Refuses(joinCommand+" --console 8001", "change it in /etc/ostor/conf.d/own.yaml, line 2")
 	for _, name := range []string{"-", "'rack1;node(2)'"} {
 		two.Refuses(joinCommand+" --hostname "+name, "is no name for a host")
 	}
+
+	// The second host joins, loses its record of that, and gets another address. It can join again
+	// only after the cluster has removed its old entry.
 	two.Run(joinCommand, "systemctl stop ostor-agentd ostor-cfgd",
 		"rm -r /var/lib/ostor/local/member.json /var/lib/ostor/configuration")
 

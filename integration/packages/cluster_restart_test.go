@@ -47,6 +47,8 @@ func TestChangesUnderLoad(t *testing.T) {
 	// under makes a change while the clients work, and while another host watches the status. Only
 	// the gateway of the host that is rebooted may fail requests.
 	under := func(what string, rebooted *machine, change func()) {
+		// victim is the index of the gateway that may fail, or -1 if no gateway of the load is
+		// rebooted.
 		victim := slices.Index(s.hosts[:3], rebooted)
 		ctx, cancel := context.WithCancel(t.Context())
 		var watching sync.WaitGroup
@@ -66,11 +68,15 @@ func TestChangesUnderLoad(t *testing.T) {
 		contains(t, one.Run("ostor cluster restart"), "Restarted 3 hosts.")
 	})
 	contains(t, one.Run("ostor audit"), "restart-host")
+
+	// Start Prometheus with the packaged configuration, and with intervals of 2s. It is told only
+	// the first host, and must find the others by itself.
 	outside.Run(installDeb(t)[0], "cp /usr/share/ostor/monitoring/*.yml /", "echo any >/ostor-token",
 		"sed -i 's/127.0.0.1:9110/"+one.Link.Address+":9110/; s/ 1[05]s$/ 2s/' /prometheus.yml",
 		"systemd-run /prometheus --config.file /prometheus.yml --storage.tsdb.path /metrics")
 	outside.awaitTargets(3, 3)
 
+	// Leave out the large transfers in the following runs, because they cost most processor time.
 	load.NoTransfers = true
 	under("a host joins", nil, func() { four.Run(joinCommand) })
 	outside.awaitTargets(4, 4)
@@ -81,9 +87,13 @@ func TestChangesUnderLoad(t *testing.T) {
 			h.s3(k).check("first", "one")
 		})
 	}
+
+	// Check all that the clients have written, through each of their three gateways.
 	must.Succeed(t, load.Check(t.Context(), 0, 1, 2))
 	one.awaitHosts("host1 up replica, host2 up replica, host3 up replica, host4 up")
 	one.Run("ostor status | grep '^last backup .* ago'")
+	// The settings file of each host must still be as the package has installed it. The name of the
+	// host's sign of life must show the lease unit of the profile "safe", which is 5 s.
 	for _, h := range s.hosts {
 		h.Run("cmp "+settings+" /usr/share/ostor/ostor.yaml",
 			"ls "+sharedStore+"/control/alive/$(cat /var/lib/ostor/local/host-id).0005000000.unit")
@@ -102,10 +112,12 @@ func (m *machine) watchStatus(ctx context.Context, during string) {
 	}
 }
 
-// awaitTargets waits until Prometheus has exactly all targets, and up of them answer.
+// awaitTargets waits until the Prometheus on this machine has the number of targets in all, of
+// which the number in up answer.
 func (m *machine) awaitTargets(up, all int) {
 	m.t.Helper()
 	await(m.t, "the targets of Prometheus", func() (string, bool) {
+		// promtool prints a line for each target, with "=> 1" if it answers and "=> 0" if not.
 		out, _ := m.Try("/promtool query instant http://127.0.0.1:9090 up")
 		return out, strings.Count(out, "=> 1 ") == up && strings.Count(out, "=> ") == all
 	})
@@ -138,8 +150,8 @@ func TestFailedRestarts(t *testing.T) {
 	two.Run("sed -i /much/d "+settings, "systemctl restart ostor-agentd")
 	two.WantUnit("ostor-agentd", "StatusText=serving")
 
-	// Another program already uses the console's port. systemctl reports a failure, but the agent
-	// keeps running.
+	// Give the console the port 2531, which the configuration service already uses. systemctl
+	// reports a failure, but the agent keeps running.
 	const inUse = "address already in use"
 	two.Append(settings, "console: 10.0.0.2:2531")
 	one.Refuses("ostor cluster restart", inUse)

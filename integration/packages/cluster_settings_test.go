@@ -21,8 +21,14 @@ func TestSettingsOfNewHost(t *testing.T) {
 	one.Run(writeToken, smallCluster, "install -d -o ostor /mnt/cluster/backup")
 	const set = "ostor config set backup-dir=/mnt/cluster/backup backup-every=1h " +
 		"backup-key-file=/etc/ostor/backup.key audit-webhook=http://127.0.0.1:9/ metrics=9110"
+
+	// The command must refuse settings that cannot work: a missing key file, and a port that is in
+	// use.
 	one.Refuses(set, "/etc/ostor/backup.key")
 	one.Refuses("ostor config set metrics=9000", "in use for S3")
+
+	// With the key file, the settings are accepted, and wait for a restart. Restart without the
+	// audit webhook, which does not exist, and then set it again.
 	one.Run(writeKey, set)
 	one.awaitStatus("waits for a restart of host host1")
 	one.Run("ostor config unset audit-webhook", "ostor cluster restart", set)
@@ -33,6 +39,8 @@ func TestSettingsOfNewHost(t *testing.T) {
 	contains(t, refusal, "the secret audit-token")
 	one.awaitHosts("host1 up replica")
 
+	// With both files, the second host can join. join must advise how to remove the difference
+	// between the hosts.
 	one.Run("ostor config unset audit-webhook")
 	contains(t, two.Run(writeKey, writeToken, joinCommand), "ostor config set website-domain=web.example.com")
 	contains(t, two.Run("ostor config | tr -s ' '"), "metrics 10.0.0.2:9110 cluster")
@@ -46,6 +54,8 @@ func TestSettingsOfNewHost(t *testing.T) {
 		out, _ := one.Try("journalctl -u ostor-agentd --since -15s")
 		return out, strings.Contains(out, "reloaded the settings")
 	})
+
+	// The audit log must have the changes, and the store's control files must not have the token.
 	audit := two.Run("ostor audit")
 	contains(t, audit, "backup-every")
 	two.Run("! grep -r hush " + sharedStore + "/control")

@@ -29,13 +29,16 @@ func TestCluster(t *testing.T) {
 	m.awaitCluster(u)
 	u.makeBucket("first")
 	u.put("first", "one")
-	m.backUpByTimer(true)
+	const withContents = true
+	m.backUpByTimer(withContents)
 
+	// systemd must restart both services after a kill.
 	m.KillUnit("ostor-cfgd", "KILL")
 	m.KillUnit("ostor-agentd", "KILL")
 	m.awaitCluster(u)
 	u.check("first", "one")
 
+	// The manual's recovery from lost replicas must keep the configuration.
 	r.Type(referenceSteps(t, "reference/cluster.md", "Most replicas are lost")...)
 	contains(t, m.Run("ostor-ctl get-config"), gateway)
 
@@ -55,6 +58,7 @@ func TestCluster(t *testing.T) {
 	m.awaitCluster(u)
 	u.check("first", "one")
 
+	// The removal of the package must stop all units.
 	m.Run("apt remove --yes ostor")
 	for _, unit := range append(units, "ostor-backup.timer") {
 		m.WantUnit(unit, "ActiveState=inactive")
@@ -75,8 +79,8 @@ func stepsByHand(t *testing.T) []transcript.Step {
 	return slices.DeleteFunc(all, func(s transcript.Step) bool { return strings.Contains(s.Command, "nginx") })
 }
 
-// referenceSteps returns the commands of a section that does not show their output. The steps
-// accept any output.
+// referenceSteps returns the commands in a section of a reference page. Such a page does not show
+// their output, so the steps accept any output.
 func referenceSteps(t *testing.T, page, title string) []transcript.Step {
 	t.Helper()
 	all := slices.Concat(transcript.Read(t, page, title)...)
@@ -86,7 +90,7 @@ func referenceSteps(t *testing.T, page, title string) []transcript.Step {
 	return all
 }
 
-// awaitCluster waits until all services work, and the gateway of a user answers.
+// awaitCluster waits until all services work, and until the gateway that u uses answers.
 func (m *machine) awaitCluster(u user) {
 	m.t.Helper()
 	await(m.t, "the cluster", func() (string, bool) {

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	packagedStore = "/var/lib/ostor/data"
-	clusterStore  = "/mnt/cluster/ostor"
-	photos        = "photos"
+	packagedStore = "/var/lib/ostor/data" // the directory of a store on a single host
+	clusterStore  = "/mnt/cluster/ostor"  // the directory of a cluster's store
+	photos        = "photos"              // the bucket in which a drill stores its objects
 
 	backupReference = "reference/backups.md"
 	repairReference = "reference/repair.md"
@@ -72,11 +72,15 @@ func (d *drill) backUpDaily() {
 		d.sh(0, block...)
 		d.checkOwners()
 	}
+
+	// The section's first block has settings, and the second has the commands that enable the
+	// timer.
 	daily := blocks(d.T, backupReference, "Daily backups")
 	d.hosts[0].Append(settings, append(daily[0], "backup-key-file: /etc/ostor/backup.key")...)
 	d.hosts[0].Run(daily[1]...)
 }
 
+// user returns an S3 client that runs on the machine h, and uses that machine's gateway.
 func (d *drill) user(h *machine) user {
 	address := localS3
 	if d.dir == clusterStore {
@@ -85,6 +89,7 @@ func (d *drill) user(h *machine) user {
 	return user{d.T, rig.TransportOf(h.Pid), address, d.keys}
 }
 
+// put stores an object in the bucket photos, and adds its key to those that check reads.
 func (d *drill) put(key string) {
 	d.Helper()
 	d.user(d.hosts[0]).put(photos, key)
@@ -127,7 +132,8 @@ func (d *drill) follow(title string, numbers ...int) (out string) {
 // the services can use them.
 func (d *drill) checkOwners() {
 	d.Helper()
-	// Ignore the errors of find. They are about files that the running store has removed meanwhile.
+	// The inner find adds /var/lib/ostor to the search if that directory belongs to ostor. Errors
+	// are ignored, because they are about files that the running store has removed meanwhile.
 	found := d.hosts[0].Run("test -d " + d.dir + "; find " + d.dir + " /backup/ostor " +
 		"$(find /var/lib/ostor -maxdepth 0 -user ostor 2>/dev/null) ! -user ostor 2>/dev/null || true")
 	if found != "" {
@@ -135,13 +141,15 @@ func (d *drill) checkOwners() {
 	}
 }
 
-// The lines of a code block in the section "Stop and start ostor".
+// These are the indexes of the two lines in each code block of the section "Stop and start ostor"
+// of docs/reference/repair.md.
 const (
 	stopLine  = 0
 	startLine = 1
 )
 
-// switchAll runs the manual's stopLine or startLine, on one host after the other.
+// switchAll stops or starts ostor on one host after the other, with the manual's command. line is
+// stopLine or startLine.
 func (d *drill) switchAll(line int) {
 	d.Helper()
 	block := 0 // The section's first block is for a single host.
@@ -153,6 +161,7 @@ func (d *drill) switchAll(line int) {
 	}
 }
 
+// stop stops ostor on all hosts.
 func (d *drill) stop() {
 	d.Helper()
 	d.switchAll(stopLine)
@@ -191,7 +200,8 @@ func (d *drill) find(out, pattern string) []string {
 	return found
 }
 
-// replaceHost cuts the power of a host, and puts a new one in its place.
+// replaceHost cuts the power of the host with index i, and puts a new machine in its place. That
+// machine has the package, but has not joined.
 func (d *drill) replaceHost(i int) {
 	d.Helper()
 	d.hosts[i].CutPower()

@@ -31,11 +31,12 @@ type recipe struct {
 	proxy conform.Proxy
 	setUp func(*transcript.Reader)
 
-	// program is the path at which the proxy's program from OSTOR_PROXIES is installed. It is empty
-	// if the test uses Debian's package.
+	// program is the path on the machine to which the test copies the proxy's program, from the
+	// directory OSTOR_PROXIES. It is empty if the test uses Debian's package.
 	program string
 
-	// mtime is the spelling in which boto3 gets the metadata key "mtime" through this proxy.
+	// mtime is the spelling in which boto3 gets the metadata key "mtime" through this proxy. Some
+	// proxies capitalise the names of headers.
 	mtime string
 
 	// tlsVersion is true if policies can use the condition key s3:TlsVersion.
@@ -45,6 +46,8 @@ type recipe struct {
 	renewal renewal
 }
 
+// olderCaddy is the name of the recipe that uses Debian's package of Caddy, and not the newer
+// program in OSTOR_PROXIES.
 const olderCaddy = "Caddy of Debian"
 
 var recipes = []recipe{
@@ -111,6 +114,9 @@ func startProxy(t *testing.T, r recipe) proxied {
 	if r.program != "" {
 		m.Copy(filepath.Join(os.Getenv("OSTOR_PROXIES"), filepath.Base(r.program)), r.program)
 	}
+
+	// Give the machine the addresses of the manual's three gateways, and start a store on the
+	// first.
 	for n := range 3 {
 		m.AddAddress("10.0.0." + strconv.Itoa(n+1))
 	}
@@ -121,6 +127,8 @@ func startProxy(t *testing.T, r recipe) proxied {
 		"profile: safe")
 	m.Run("chown ostor /etc/ostor/kms.keys; chmod 600 /etc/ostor/kms.keys")
 	k := parseKeys(t, m.Run(install[1:]...))
+
+	// Get a certificate, and set up the proxy. The manual's commands are written for a cluster.
 	i := startInternet(m)
 	i.certify(m)
 	reader := m.reader().Fill("ostor cluster restart", "systemctl restart ostor").Fill("10.0.0.5", "10.0.0.0/24")
@@ -221,6 +229,8 @@ func (p proxied) checkClientAddress() {
 	}
 }
 
+// boto3Client is the shell command that checkBoto3 runs. It prints an object's metadata, a header
+// that a presigned URL has chosen, and two error codes.
 const boto3Client = `python3 - <<'END'
 import boto3, botocore.config, io, os, urllib.request
 s3 = boto3.client("s3", endpoint_url="https://s3.example.com", config=botocore.config.Config(
@@ -247,6 +257,7 @@ func (p proxied) checkBoto3() {
 		fmt.Sprintf("{'%s': '1'}\nattachment;filename=a\nNoSuchBucket\nBadDigest\n", p.mtime))
 }
 
+// checkConformance runs the S3 conformance tests through the proxy, with three new accounts.
 func (p proxied) checkConformance() {
 	account := func(email string) conform.User {
 		u := harness.UserIn(p, p.m.Run("ostor admin create-user --json -e "+email))
@@ -277,6 +288,8 @@ func (p proxied) checkBrokenGateway() {
 	p.m.Append("/srv/broken.py", brokenGateway)
 	p.m.Run("systemd-run --unit broken python3 /srv/broken.py")
 	write := func() error { return wantOK(p.request("PUT", photosURL+"once", "").Send(p.Context(), p.network)) }
+
+	// Write until the broken gateway has got a request. That write must have failed.
 	var last error
 	rig.Wait.For(p, "a write to the second gateway", func() error {
 		last = write()
@@ -286,6 +299,8 @@ func (p proxied) checkBrokenGateway() {
 	if last == nil {
 		p.Error("the proxy has repeated a write")
 	}
+
+	// When 30 writes in a row succeed, the proxy no longer uses the broken gateway.
 	p.m.Run("touch /srv/unready")
 	rig.Wait.For(p, "writes to avoid the second gateway", func() (err error) {
 		for n := 0; n < 30 && err == nil; n++ {

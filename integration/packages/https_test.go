@@ -37,6 +37,8 @@ func TestHTTPSOnOneHost(t *testing.T) {
 	m.Run("ostor health", "ostor config", "ostor status", "ostor account create app@example.com")
 	contains(t, m.Run("stat -c '%U %a' /etc/ostor/https.pem"), "ostor 600")
 
+	// Replace the certificate in each of three ways. No request may fail, and ostor must not
+	// restart.
 	started := m.Property("ostor", "InvocationID")
 	u.duringRenewal(m, func() { r.Follow("https.md", "Check the renewal") }, seamless)
 	u.duringRenewal(m, m.renewByTimer, seamless)
@@ -47,6 +49,7 @@ func TestHTTPSOnOneHost(t *testing.T) {
 	u.awaitCertificate(m, "https://console.example.com:9001")
 	m.WantUnit("ostor", "InvocationID="+started)
 
+	// HTTPS must work after a reboot too, which has removed the machine's public address.
 	m.Reboot()
 	u.network = i.client(m, "127.0.0.1")
 	u.awaitCertificate(m, secureS3)
@@ -59,6 +62,7 @@ func TestHTTPSInCluster(t *testing.T) {
 	first, second := s.hosts[0], s.hosts[1]
 	k := parseKeys(t, second.Run("ostor cluster create /mnt/cluster/ostor"))
 	i := startInternet(first)
+	// The second host reaches the DNS server and the certificate authority through the first.
 	second.Link.IP("route add 192.0.2.0/24 via " + first.Link.Address)
 	for _, h := range s.hosts {
 		i.certify(h)
@@ -133,9 +137,9 @@ const (
 	needsRetries
 )
 
-// duringRenewal checks that renew brings a new certificate into use, and that an upload which runs
-// during the whole renewal survives. If kind is seamless, short requests on new connections must
-// not fail either.
+// duringRenewal calls renew, which must bring a new certificate into use on the machine m. An
+// upload that runs during the whole renewal must survive. If kind is seamless, short requests on
+// new connections must not fail either.
 func (u user) duringRenewal(m *machine, renew func(), kind renewal) {
 	u.Helper()
 	old := m.certificate()
@@ -177,11 +181,13 @@ func (u user) uploadUntil(slow context.Context, key string) error {
 		return err
 	}
 	r.Body = trickle{r.Body, slow.Done()}
+	// Without GetBody, the transport cannot retry the upload.
 	r.GetBody = nil
 	return wantOK(harness.Exchange(u.network, r))
 }
 
-// trickle is a reader that delivers only 80 KiB a second, until hurry is closed.
+// trickle is a reader that delivers at most 80 KiB a second until the channel hurry is closed, and
+// then reads at full speed.
 type trickle struct {
 	io.ReadCloser
 	hurry <-chan struct{}
@@ -209,6 +215,7 @@ func (u user) checkOddKeys() {
 	}
 }
 
+// request returns a request with the user's keys, without sending it.
 func (u user) request(method, url, body string, header ...string) harness.Request {
 	return harness.Request{Method: method, URL: url, Body: body, Header: header,
 		Keys: harness.Keys{AccessKey: u.access, SecretKey: u.secret}}

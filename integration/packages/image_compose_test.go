@@ -68,6 +68,7 @@ var composeStyles = []composeStyle{
 		run: minioRoot + `-e MINIO_DEFAULT_BUCKETS=box -v $DIR:/bitnami/minio/data $IMAGE`},
 }
 
+// makeBox is a script for MinIO's client mc that creates the bucket "box" unless it exists.
 const makeBox = "mc alias set s http://127.0.0.1:9000 minio minio123 && mc mb --ignore-existing s/box"
 
 // styleOfGuide returns the style of the compose file in docs/minio.md. It changes the keys to those
@@ -98,6 +99,8 @@ func styleOfGuide(t *testing.T) composeStyle {
 func TestImageForMinIO(t *testing.T) {
 	begin(t)
 	e := newEngine(t)
+
+	// The commands of docs/minio.md load the image.
 	transcript.NewReader(t, func(s transcript.Step) (string, error) {
 		return e.try("cd ../../dist && " + s.Command)
 	}).Fill("amd64", runtime.GOARCH).FollowPage("minio.md")
@@ -113,6 +116,8 @@ func TestImageForMinIO(t *testing.T) {
 			t.Logf("like %s, start %d", c.like, i+1)
 			onDrive := name == "drive"
 			isRestart := i == 2
+
+			// Prepare the data directory, and the file of variables that one of the styles mounts.
 			dir := e.dir + "/" + strings.ReplaceAll(c.like, " ", "") + name
 			must.Succeed(t, os.MkdirAll(dir, 0o755))
 			must.Succeed(t, os.WriteFile(dir+".env",
@@ -122,6 +127,8 @@ func TestImageForMinIO(t *testing.T) {
 				// Without this directory, the drive looks as if MinIO had stopped long ago.
 				must.Succeed(t, os.RemoveAll(dir+"/.minio.sys/tmp"))
 			}
+
+			// Start the container. The set-up runs in a second container that shares its network.
 			e.run(sandboxed + names + key + "-d " +
 				strings.NewReplacer("$DIR", dir, "$IMAGE", "ostor:minio").Replace(c.run))
 			u := e.awaitHealth()
@@ -131,6 +138,9 @@ func TestImageForMinIO(t *testing.T) {
 				e.run(beside.Replace(sandboxed) + "--entrypoint /bin/sh ostor:minio -ec '" + c.setUp + "'")
 			}
 			await(t, "the bucket", func() (string, bool) { return "", u.status("HEAD", "/box") != http.StatusNotFound })
+
+			// The bucket must work, and so must the health check. MinIO's drive has a public
+			// object.
 			if !isRestart {
 				u.put("box", "one")
 			}
@@ -145,6 +155,8 @@ func TestImageForMinIO(t *testing.T) {
 			e.remove()
 		}
 	}
+
+	// Look at the drive of one style: ostor must have added only the directory .ostor.sys.
 	contains(t, onHost(t, "ls", "-A", e.dir+"/Supabasedrive"), ".minio.sys\n.ostor.sys\naudit\nhistory\n")
 }
 
@@ -163,6 +175,9 @@ func TestImageForMinIOAsAnyUser(t *testing.T) {
 			"--cap-drop ALL "
 		other = "-e MINIO_ROOT_USER=other -e MINIO_ROOT_PASSWORD=other-secret "
 	)
+
+	// The keys come from variables, from a file of variables, or from secret files. The files must
+	// win over the variables in other.
 	for _, run := range []string{
 		minioRoot + "-v one:/export --entrypoint /bin/sh ostor:minio -ce '/usr/bin/docker-entrypoint.sh minio server " +
 			"/export -S /etc/minio/certs/ --address :9000 --console-address :9001'",

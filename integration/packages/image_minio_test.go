@@ -11,9 +11,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// These are parts of a docker run command.
 const (
+	// sandboxed begins a command that runs the container "ostor" without a network and without
+	// control groups, which may not work where the tests run.
 	sandboxed = "docker run --name ostor --network none --cgroups disabled --ulimit nofile=4096:4096 " +
 		"--ulimit nproc=4096:4096 "
+
+	// minioRoot sets the root user's keys with MinIO's variables.
 	minioRoot = "-e MINIO_ROOT_USER=minio -e MINIO_ROOT_PASSWORD=minio123 "
 )
 
@@ -23,6 +28,9 @@ func TestImageAsMinIO(t *testing.T) {
 	begin(t)
 	e := newEngine(t)
 	e.run("docker load -i " + built(t, imageFile))
+
+	// The image's user cannot write to a directory that belongs to root. The error must have
+	// advice.
 	ofRoot := e.dir + "/bound"
 	must.Succeed(t, os.Mkdir(ofRoot, 0o755))
 	must.Succeed(t, os.WriteFile(e.dir+"/password", []byte("minio123\n"), 0o644))
@@ -32,6 +40,7 @@ func TestImageAsMinIO(t *testing.T) {
 	const box = "-e MINIO_DEFAULT_BUCKETS=box:public "
 	chosen := keys{"minio", "minio123"}
 	for _, c := range []struct {
+		// run has the arguments of docker run, health is the health check, and port is that of S3.
 		run, health, port string
 		keys              keys
 	}{
@@ -61,6 +70,8 @@ func TestImageAsMinIO(t *testing.T) {
 		}
 	}
 
+	// With certificates in MinIO's directory, the container must serve HTTPS. It has no keys in its
+	// environment, so it must warn about the default keys.
 	must.Succeed(t, harness.SelfSigned(ofRoot+"/public.crt", ofRoot+"/private.key", "DNS:localhost"))
 	e.run(sandboxed + "-d --user root -v " + ofRoot + ":/root/.minio/certs ostor server /data")
 	e.awaitHealth()

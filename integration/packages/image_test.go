@@ -27,6 +27,8 @@ func TestImage(t *testing.T) {
 	u := e.followGuide()
 	u.signIn(localConsole)
 	u.put("pictures", "one")
+
+	// The object must survive a kill of the container.
 	e.run("docker kill ostor")
 	e.run("docker wait ostor")
 	e.run("docker start ostor")
@@ -38,6 +40,8 @@ func TestImage(t *testing.T) {
 	if sockets := onHost(t, "find", volume, "-type", "s"); sockets != "" {
 		t.Errorf("the volume has sockets:\n%s", sockets)
 	}
+
+	// change is a script that runs in the volume, and options are added to docker run.
 	for _, c := range []struct{ name, change, options string }{
 		{"fsGroup", "chgrp -R 2000 . && chmod -R g+rwX . && find . -type d -exec chmod g+s {} +", "--group-add 2000"},
 		{"all rights", "chmod -R 777 .", ""},
@@ -82,21 +86,24 @@ func TestImageRepairsItself(t *testing.T) {
 }
 
 // TestImageUpgrade starts the current image on a volume that the image of each release has written.
-// The old container is killed, so the image of 0.2.0 leaves its sockets on the volume.
+// The old container is killed, so that the image of 0.2.0 leaves its sockets on the volume.
 func TestImageUpgrade(t *testing.T) {
 	begin(t)
 	fromEachRelease(t, upgradeImage)
 }
 
+// upgradeImage stores an object with the image of the release r, and reads it with the current
+// image. In between, it opens the files to their group, as Kubernetes does.
 func upgradeImage(t *testing.T, r releases.Release) {
 	e := newEngine(t)
 	e.lines = forAllReleases(e.lines)
-	e.install(released(t, r, imageFile), "").put("pictures", "one")
+	const noOptions = ""
+	e.install(released(t, r, imageFile), noOptions).put("pictures", "one")
 	e.run("docker kill ostor")
 	e.remove()
 	onHost(t, "chmod", "-R", "g+rwX", e.volume())
 	e.run("docker load -i " + built(t, imageFile))
-	e.start("").check("pictures", "one")
+	e.start(noOptions).check("pictures", "one")
 	contains(t, e.run("docker exec ostor ostor-s3-admin query-users"), "app@example.com")
 }
 
@@ -106,10 +113,13 @@ type engine struct {
 	*testing.T
 	dir string
 
-	// lines has the four commands of docs/install.md: load, run, status and account create.
+	// lines has the four commands for a container in docs/install.md: docker load, docker run,
+	// ostor status and ostor account create.
 	lines []string
 }
 
+// newEngine returns an engine without images. At the end of the test, its containers and its
+// directory are removed.
 func newEngine(t *testing.T) *engine {
 	t.Helper()
 	dir, err := os.MkdirTemp("/var/tmp", "ostor") // Podman needs a short path.
@@ -130,13 +140,15 @@ func newEngine(t *testing.T) *engine {
 	return e
 }
 
-// followGuide starts the image as docs/install.md says, and compares the output.
+// followGuide starts the image as docs/install.md says, and compares the output. It returns a
+// client of the container.
 func (e *engine) followGuide() (u user) {
 	e.Helper()
 	transcript.NewReader(e.T, func(s transcript.Step) (string, error) {
 		if !strings.HasPrefix(s.Command, "docker run ") {
 			return e.try("cd " + filepath.Dir(built(e.T, imageFile)) + " && " + s.Command)
 		}
+		// docker run must be adapted, and the next command needs a healthy container.
 		out := e.run(e.inSandbox(s.Command, ""))
 		u = e.awaitHealth()
 		return out, nil
@@ -148,16 +160,19 @@ func (e *engine) followGuide() (u user) {
 // of that page. It does not compare the output, so it also works for older images.
 func (e *engine) install(image, options string) user {
 	e.Helper()
-	e.run("cd " + filepath.Dir(image) + " && " + e.lines[0])
+	const loadLine, createAccountLine = 0, 3
+	e.run("cd " + filepath.Dir(image) + " && " + e.lines[loadLine])
 	u := e.start(options)
-	contains(e.T, e.run(e.lines[3]), "app@example.com")
+	contains(e.T, e.run(e.lines[createAccountLine]), "app@example.com")
 	return u
 }
 
-// start runs a new container.
+// start runs a new container with the command of docs/install.md and additional options, and
+// returns a client when the container is healthy.
 func (e *engine) start(options string) user {
 	e.Helper()
-	e.run(e.inSandbox(e.lines[1], options))
+	const runLine = 1
+	e.run(e.inSandbox(e.lines[runLine], options))
 	return e.awaitHealth()
 }
 
@@ -211,6 +226,7 @@ func (e *engine) try(line string) (string, error) {
 	return string(out), err
 }
 
+// run runs a Docker command that must succeed, and returns its output.
 func (e *engine) run(line string) string {
 	e.Helper()
 	out, err := e.try(line)

@@ -31,15 +31,16 @@ func TestLostStore(t *testing.T) {
 	d.loseInvoices()
 	d.damageTwoObjects()
 
-	// The store loses all its files.
+	// The store loses all its files. The file command.sock stands for the socket of a running
+	// command.
 	d.sh(0, "touch /run/ostor/command.sock")
 	d.empty()
 	d.restoreOneHost()
-	// rm fails unless the socket is still there: the failing unit must not remove the sockets of
-	// commands.
+	// rm fails unless that socket is still there. The unit of the lost store must not have removed
+	// it when it failed.
 	d.sh(0, "rm /run/ostor/command.sock")
 
-	// The store loses its disk.
+	// The store loses its disk: an empty directory is mounted in its place.
 	const mountDisk = "mkdir -p /mnt/cluster/disk $OSTOR_MOUNT; mount --bind /mnt/cluster/disk $OSTOR_MOUNT"
 	d.stop()
 	d.sh(0, mountDisk, "! systemctl start ostor")
@@ -82,19 +83,24 @@ func TestLostCluster(t *testing.T) {
 	d.empty()
 	// The agents keep running, and create their directories again.
 	d.sh(0, "until test -d $OSTOR_MOUNT/control/hosts; do sleep 0.2; done")
+
+	// Kill a restore when it has begun. The unfinished store must not become a cluster.
 	d.sh(0, "ostor restore $BACKUP $OSTOR_MOUNT --key-file $KEY &",
 		"until test -e $OSTOR_MOUNT/unfinished-restore; do kill -0 $!; sleep 0.1; done", "kill -9 $!")
-	contains(t, d.sh(1, "ostor cluster create $OSTOR_MOUNT"), "is not finished")
+	const refused = 1 // the exit code
+	contains(d.T, d.sh(refused, "ostor cluster create $OSTOR_MOUNT"), "is not finished")
 	d.restoreCluster("make it a cluster again")
 	d.put("after")
 	d.backUpNow()
 
-	// The two other hosts still form a quorum of the lost cluster.
+	// Lose the store and the first host. The two other hosts still form a quorum of the lost
+	// cluster.
 	d.replaceHost(0)
 	d.sh(0, remove)
 	d.putSettingsBack(0)
 	d.restoreCluster("to make it a cluster")
 
+	// Lose the store, all hosts, and the backups on the disk. Only the S3 server is left.
 	d.backUpTo(onS3)
 	for i := range d.hosts {
 		d.replaceHost(i)
@@ -110,8 +116,9 @@ func TestLostCluster(t *testing.T) {
 // store keeps creating files.
 func (d *drill) empty() { d.sh(0, "until rm -rf $OSTOR_MOUNT/*; do :; done") }
 
-// newReader returns a reader of the manual for the drill. The prompt host1 always means the first
-// of the drill's current hosts, also after a host was replaced.
+// newReader returns a reader of the manual for the drill. Times, sizes and counts may differ from
+// the manual. The prompt host1 always means the first of the drill's current hosts, also after a
+// host was replaced.
 func (d *drill) newReader() *transcript.Reader {
 	return newReader(d.T, func() []*machine { return d.hosts }).
 		Vary(`\S+ ago`, `(?:\S+Z \S+ \S+ the whole store, with contents\n)+`, `[\d.]+ [kKM]i?B`,
@@ -131,13 +138,15 @@ func (d *drill) removeDeadHost() {
 	d.check()
 }
 
-// guidedDrill is a store that is backed up and restored as the guides say.
+// guidedDrill is a store that is backed up and restored as docs/backup.md and docs/recovery.md say.
 type guidedDrill struct {
 	*drill
 	reader     *transcript.Reader
 	repository string
 }
 
+// newGuidedDrill sets up a store with some objects on the given number of hosts, and gives each
+// host the key for encrypted backups.
 func newGuidedDrill(t *testing.T, hosts int) *guidedDrill {
 	t.Helper()
 	d := &guidedDrill{drill: newDrill(t, hosts)}
@@ -159,6 +168,7 @@ func (d *guidedDrill) typeOn(i int, steps []transcript.Step) {
 	}
 }
 
+// typeOnEach runs the same steps of root on each host of the drill.
 func (d *guidedDrill) typeOnEach(steps []transcript.Step) {
 	d.Helper()
 	for i := range d.hosts {
@@ -166,8 +176,8 @@ func (d *guidedDrill) typeOnEach(steps []transcript.Step) {
 	}
 }
 
-// inRepository joins the blocks of a section. In their expected output, it replaces the page's
-// repository with the one that the drill uses.
+// inRepository joins the code blocks of a section of the manual into one list of steps. In their
+// expected output, it replaces the page's backup repository with the one that the drill uses.
 func (d *guidedDrill) inRepository(blocks [][]transcript.Step) []transcript.Step {
 	steps := slices.Concat(blocks...)
 	for i := range steps {
@@ -191,11 +201,14 @@ func (d *guidedDrill) backUpTo(repository string) {
 	d.reader.Await(d.inRepository(transcript.Read(d.T, "backup.md", "See that it works"))...)
 	d.reader.Type(d.inRepository(transcript.Read(d.T, "backup.md", "Verify the backups"))...)
 	d.backUpNow()
-	contains(d.T, d.sh(1, "ostor ctl backup --list --backup-key-file= --backup-dir "+onDisk), "encrypted")
+	// Without the key, the backups on the disk must be unreadable.
+	const refused = 1 // the exit code
+	contains(d.T, d.sh(refused, "ostor ctl backup --list --backup-key-file= --backup-dir "+onDisk), "encrypted")
 	d.check()
 }
 
-// startVault starts the S3 server for the backups, on a host of its own.
+// startVault starts a second ostor on a host of its own, as the S3 server that stores the backups.
+// docs/backup.md calls that server "vault".
 func (d *guidedDrill) startVault() {
 	d.Helper()
 	vault := d.fleet.addHost()
@@ -218,18 +231,23 @@ func (d *guidedDrill) backUpNow() {
 func (d *guidedDrill) putSettingsBack(i int) {
 	d.Helper()
 	blocks := transcript.Read(d.T, "recovery.md", "If you have only the backup key")
+	key, diskSettings, s3Settings := blocks[0], blocks[1], blocks[2]
 	if d.repository == onDisk {
-		d.typeOn(i, slices.Concat(blocks[0], blocks[1]))
+		d.typeOn(i, slices.Concat(key, diskSettings))
 		return
 	}
-	d.typeOn(i, slices.Concat(blocks[0], blocks[2], transcript.Read(d.T, "recovery.md", "Recovery")[0]))
+	// The first block of the page loads the keys of the S3 server into the shell.
+	d.typeOn(i, slices.Concat(key, s3Settings, transcript.Read(d.T, "recovery.md", "Recovery")[0]))
 }
 
+// restoreOneHost restores the store of a single host from its backup, and starts it.
 func (d *guidedDrill) restoreOneHost() {
 	d.Helper()
 	d.restore(transcript.Read(d.T, "recovery.md", "Step 2 on one host: Restore and start"))
 }
 
+// restoreCluster restores the store of three hosts from its backup, and makes it a cluster again.
+// The output of the manual's commands must contain advice.
 func (d *guidedDrill) restoreCluster(advice string) {
 	d.Helper()
 	contains(d.T, d.restore(transcript.Read(d.T, "recovery.md", "Step 2 in a cluster: Restore and join")), advice)
@@ -268,6 +286,7 @@ func (d *guidedDrill) loseInvoices() {
 	d.reader.Follow("recovery.md", "A bucket was deleted")
 	u.check(bucket, first)
 
+	// Make a backup, and remember its time. The restore below must go back to it.
 	before := d.find(d.sh(0, "ostor backup"), `backup of (\S+)`)[1]
 	_, err := u.client().DeleteObject(d.Context(), &s3.DeleteObjectInput{Bucket: new(bucket), Key: new(first)})
 	must.Succeed(d, err)
@@ -289,12 +308,15 @@ func (d *guidedDrill) loseInvoices() {
 func (d *guidedDrill) damageTwoObjects() {
 	const newer = "new.jpg"
 	d.put(newer)
-	// The newer object stays out of the backup, because a start makes no backup while the last one
-	// is fresh.
+	// The newer object stays out of the backup. The restart below does not change that, because a
+	// server makes no backup at its start while the last one is fresh.
 	d.stop()
+
+	// Overwrite the first byte of both objects in their pool files.
 	for _, key := range []string{d.objects[0], newer} {
 		at := d.find(d.poolOf(key), `(.*):(\d+)`)
-		d.sh(0, "printf X | dd bs=1 conv=notrunc of="+at[1]+" seek="+at[2])
+		file, offset := at[1], at[2]
+		d.sh(0, "printf X | dd bs=1 conv=notrunc of="+file+" seek="+offset)
 	}
 	d.switchAll(startLine)
 	u := d.user(d.hosts[0])
@@ -309,6 +331,9 @@ func (d *guidedDrill) damageTwoObjects() {
 	if err == nil {
 		d.Error("a damaged object is served")
 	}
+
+	// The page's first block shows the damage in the status. Its second block shows that the new
+	// upload has cleared the report.
 	blocks := transcript.Read(d.T, "recovery.md", "Objects are damaged")
 	d.newReader().MayFail("ostor status").Await(blocks[0]...)
 	u.put(photos, newer)

@@ -13,7 +13,7 @@ import (
 // settings is the file that the documents tell users to edit.
 const settings = "/etc/ostor/ostor.yaml"
 
-// machine is a virtual host of the rig, with methods for the steps that several tests share.
+// machine is a Debian host in a container, with methods for the steps that several tests share.
 type machine struct {
 	*rig.Machine
 	t *testing.T

@@ -20,6 +20,8 @@ func TestMinIOGuides(t *testing.T) {
 	m.installMinIO()
 	m.Run("apt install ./" + debFile)
 	root := keys{"admin", "minio-password"}
+	// checkAll checks that the root user, a user and a service account of MinIO can all read the
+	// objects and versions at an address.
 	checkAll := func(address string) {
 		t.Helper()
 		for _, k := range []keys{root, {"web", "web-password"}, {"backup", "backup-password"}} {
@@ -29,6 +31,7 @@ func TestMinIOGuides(t *testing.T) {
 		}
 	}
 
+	// Let ostor import MinIO's drive, and reboot. ostor must then serve in MinIO's place.
 	r := m.reader()
 	r.Follow("minio-drive.md", "Check the drive")
 	r.Follow("minio-drive.md", "Start ostor on the drive")
@@ -63,8 +66,10 @@ func TestMinIOGuides(t *testing.T) {
 	r.Follow("migration.md", "Export MinIO's users")
 	r.Follow("migration.md", "Give the command its keys")
 	r.Follow("migration.md", "See what will be copied")
-	// The copy runs until Ctrl-C, so run it in the background, upload one more object, and
-	// interrupt it. The page shows the rest of its output in the next section.
+
+	// The copy runs until Ctrl-C, so run it in the background. When it has caught up, pause it,
+	// upload one more object, and interrupt it. The page shows the rest of its output in the
+	// section "Switch over".
 	follow := transcript.Read(t, "migration.md", "Copy")[0][0]
 	follow.Command = "env --default-signal=INT " + follow.Command + ` --every 1h >log 2>&1 &
 		until grep -q 'has everything' log; do kill -0 $!; sleep 0.1; done
@@ -74,6 +79,8 @@ func TestMinIOGuides(t *testing.T) {
 	r.Type(follow)
 	r.Follow("migration.md", "Switch over")
 	checkAll(localS3)
+
+	// After this way of migration, the old root user's keys must not be able to manage users.
 	out, _ := m.Try("MC_HOST_s=http://admin:minio-password@" + localS3 + " mc admin user list s")
 	contains(t, out, "Access Denied")
 }

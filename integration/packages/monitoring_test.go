@@ -23,6 +23,8 @@ func TestMonitoringGuides(t *testing.T) {
 		"apt install ./"+debFile, "systemctl enable --now ostor")
 	followMonitoring(m)
 
+	// The other two guides need a bucket, the user web who may only read it, and an AWS CLI that
+	// has the keys of web and of the administrator.
 	r := m.reader()
 	m.Run("ostor bucket create photos", "ostor user create web --read photos",
 		"echo secret-of-web | ostor key create web --access-key web",
@@ -41,6 +43,7 @@ func onPC(command string) transcript.Step {
 	return transcript.Step{Prompt: "$", Command: command, Shown: "...\n"}
 }
 
+// followMonitoring follows docs/monitoring.md on a machine whose store is on a tmpfs of 4 GiB.
 func followMonitoring(m *machine) {
 	r := m.reader().Vary(`[\d.]+ [KMG]iB`, `\d+ %`, `@\[[\d.]+\]`)
 	r.Follow("monitoring.md", "Check the health of the store")
@@ -60,6 +63,7 @@ func followMonitoring(m *machine) {
 	blocks := transcript.Read(m.t, "monitoring.md", "Get alerts from Prometheus")
 	r.Type(blocks[0]...)
 	r.Type(blocks[1]...)
+	// The third block shows what Prometheus has collected, which takes a moment.
 	r.Await(blocks[2]...)
 	contains(m.t, m.Run("promtool query instant http://127.0.0.1:9090 ostor_status_problems"), `state="down"} => 0`)
 	m.Run("systemctl stop prometheus", "ls /usr/share/ostor/monitoring/dashboards/overview.json")
@@ -67,13 +71,15 @@ func followMonitoring(m *machine) {
 	r.Follow("monitoring.md", "Read the log")
 }
 
-// asOnOldStore makes a reader drop the remark with which the command trace says that the access log
-// does not reach back far enough. The manual has no such remark, because it shows a store that has
-// run for more than an hour.
+// asOnOldStore changes the command trace of the manual, so that its output lacks the remark that
+// the access log does not reach back far enough. The manual has no such remark, because it shows a
+// store that has run for more than an hour.
 func asOnOldStore(r *transcript.Reader, trace string) *transcript.Reader {
 	return r.Fill(trace, trace+" 2>&1 | sed '/^The access log of .* reaches back only to/d'")
 }
 
+// followDenied follows docs/denied.md, in which the user web is refused an upload: first because no
+// policy allows it, and then because a bucket policy denies it.
 func followDenied(m *machine, r *transcript.Reader) {
 	asOnOldStore(r, "ostor trace --failed --since 1h --bucket photos")
 	r.MayFail("aws s3 cp").Follow("denied.md", "Find the cause")
@@ -90,10 +96,13 @@ func followDenied(m *machine, r *transcript.Reader) {
 	blocks = transcript.Read(m.t, "denied.md", "A statement denies it")
 	r.Await(blocks[0]...)
 	r.Type(blocks[1]...)
+	// The page tells the reader to edit the policy by hand. sed does that here.
 	r.Type(onPC("sed -i s/PutObject/DeleteObject/ policy.json"), blocks[2][0])
 	r.Await(blocks[2][1])
 }
 
+// followSlow follows docs/slow.md. It causes the two problems that the page shows: a download that
+// a bandwidth limit slows down, and a user who sends many requests.
 func followSlow(m *machine, r *transcript.Reader) {
 	r.Type(onPC(`head -c 5000000 /dev/zero >film.mp4; aws s3 cp film.mp4 s3://photos/`))
 	// Restart the store, so that the limit applies at once. Also delete the access log, because on
@@ -109,6 +118,7 @@ func followSlow(m *machine, r *transcript.Reader) {
 		Await(transcript.Read(m.t, "slow.md", "See where the time goes")[0]...)
 	r.Follow("slow.md", "Raise a limit")
 
+	// Let the user web send requests in the background, until this function returns.
 	pid := r.Type(onPC(get + "'http://127.0.0.1:9000/photos/beach.jpg?n=[1-1000000]' --rate 400/s >&- 2>&- & echo $!"))
 	defer r.Type(onPC("kill " + strings.TrimSpace(pid)))
 	blocks := transcript.Read(m.t, "slow.md", "Find who causes the load")

@@ -24,6 +24,7 @@ import (
 )
 
 const (
+	// newStore is the directory to which the tests move a store.
 	newStore = "/mnt/new/ostor"
 	// mountNew is a command that mounts the second shared file system of the test's hosts at
 	// /mnt/new.
@@ -49,12 +50,14 @@ func TestMove(t *testing.T) {
 	w.makeBucket("moved")
 	w.fill(40)
 
+	// The move must be refused, and must leave nothing behind, while a host lacks the new mount.
 	one.Run(mountNew)
 	two.Run(mountNew)
 	one.Refuses("ostor cluster move "+newStore, "host3: its agent cannot use "+newStore)
 	one.Run("! ls "+sharedStore+"/move", `test -z "$(ls -A `+newStore+`)"`)
 	three.Run(mountNew)
 
+	// No request may fail during the copy. Requests may fail during the change-over.
 	r := s.reader().Vary(fileSystemType, shownSize)
 	stop := w.start()
 	r.Follow("move.md", "Copy to another file system")
@@ -68,10 +71,13 @@ func TestMove(t *testing.T) {
 	r.Await(transcript.Read(t, "move.md", "See that it works")[0]...)
 	one.awaitHosts(allUp)
 
+	// All commands that would use the old directory must say where the store has gone.
 	for _, command := range []string{joinCommand, createCommand + " --takeover", "ostor serve --new " + sharedStore,
 		"ostor agentd " + sharedStore} {
 		three.Refuses(command, "the store has moved to "+newStore)
 	}
+
+	// Another path to the same directory needs no move. The hosts only join again.
 	for _, h := range s.hosts {
 		h.Run("mkdir -p /srv/s3; mount --bind /mnt/new /srv/s3")
 	}
@@ -83,6 +89,7 @@ func TestMove(t *testing.T) {
 	// a large store, with the same few writes before the last step.
 	var stored, offline [2]int64
 	for i, dir := range []string{"/mnt/cluster/small", "/mnt/cluster/large"} {
+		// Only the second round adds 400 objects.
 		w.fill(i * 400)
 		one.Run("ostor cluster move " + dir)
 		w.fill(2)
@@ -101,9 +108,9 @@ func TestMove(t *testing.T) {
 	}
 }
 
-// finishMove runs the last step of a move, and returns how many bytes it has copied during the
-// downtime. The result leaves out the redo logs of the four servers, because their length varies.
-// finishMove only checks that they are within their bound.
+// finishMove runs the last step of a store's move to dir, and returns how many bytes that step has
+// copied during the downtime. The result leaves out the redo logs of the four servers, because
+// their length varies. finishMove only checks that they are within their bound.
 func (m *machine) finishMove(dir string) int64 {
 	m.t.Helper()
 	var result struct {
@@ -146,6 +153,7 @@ func (s *fleet) moveWithRedundancy(mount string) {
 	one.awaitStatus("All is well.")
 	one.Run("ostor cluster move /mnt/cluster/pooled --finish")
 
+	// The one server that has a storage attribute must have its record in the copy too.
 	records, err := filepath.Glob(filepath.Join(mount, "*/pooled/services/*/attributes"))
 	if err != nil || len(records) != 1 {
 		s.Fatalf("the copy has the records %q of attributes: %v", records, err)
@@ -174,12 +182,16 @@ func TestMoveIsInterrupted(t *testing.T) {
 	w.makeBucket("moved")
 	w.fill(10)
 
+	// A move must be cancelled before another one can begin. A copy that was made by hand must not
+	// be joined.
 	one.Run("ostor cluster move /mnt/new/other")
 	one.Refuses("ostor cluster move "+newStore, "ostor cluster move --cancel")
 	one.Run("ostor cluster move --cancel", `test -z "$(ls -A /mnt/new/other)"`)
 	two.Run("cp -a " + sharedStore + " /mnt/new/copy || true")
 	two.Refuses("ostor cluster join /mnt/new/copy", "is a copy of the store")
 
+	// Kill a move during its downtime. The status must advise how to finish it, and cancelling must
+	// bring the store back.
 	two.Run("systemctl stop ostor-agentd")
 	const finish = "ostor cluster move " + newStore + " --finish"
 	const killInLastCopy = `mkfifo /out; ` + finish + ` >/out 2>&1 &
@@ -191,6 +203,8 @@ func TestMoveIsInterrupted(t *testing.T) {
 	one.awaitGateway(w.user)
 	w.fill(10)
 
+	// Kill the move in each step, and then let it finish. The stopped host must find the new
+	// directory when it starts.
 	one.killInEachStep(finish)
 	one.awaitGateway(w.user)
 	w.checkAll(w.user)
@@ -208,7 +222,7 @@ func TestMoveIsInterrupted(t *testing.T) {
 	w.checkAll(two.s3(k))
 }
 
-// awaitGateway waits until the gateway of a user answers.
+// awaitGateway waits until the gateway that u uses answers.
 func (m *machine) awaitGateway(u user) {
 	m.t.Helper()
 	await(m.t, "the gateway", func() (string, bool) {
@@ -220,9 +234,9 @@ func (m *machine) awaitGateway(u user) {
 // writer stores objects in the bucket "moved", and remembers those that were acknowledged.
 type writer struct {
 	user
-	stored []string
-	next   int
-	failed atomic.Int64
+	stored []string     // the keys of the objects that must exist
+	next   int          // the number in the key that was used last
+	failed atomic.Int64 // counts the requests that have failed in the background
 }
 
 // fill stores n objects of 900 kB each.
@@ -233,6 +247,7 @@ func (w *writer) fill(n int) {
 	}
 }
 
+// putNext stores an object under a new key, and remembers the key if that succeeds.
 func (w *writer) putNext(ctx context.Context) error {
 	w.next++
 	key := fmt.Sprintf("%09d", w.next)
@@ -270,9 +285,10 @@ func (w *writer) start() (stop func()) {
 	return stop
 }
 
+// bytes returns the total size of the stored objects, which all have the same size.
 func (w *writer) bytes() int64 { return int64(len(w.stored) * len(content(w.stored[0]))) }
 
-// checkAll reads each acknowledged object through the client reader, and checks its content.
+// checkAll uses the given S3 client to read each acknowledged object, and checks its content.
 func (w *writer) checkAll(reader user) {
 	w.Helper()
 	for _, key := range w.stored {

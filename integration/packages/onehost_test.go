@@ -14,7 +14,8 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// installDeb returns the commands that install the deb, start the store and show its keys.
+// installDeb returns three commands of docs/install.md. The first installs the deb, the second
+// starts the store, and the third shows its keys.
 func installDeb(t *testing.T) []string {
 	t.Helper()
 	return commandsOf(slices.Concat(transcript.Read(t, "install.md", "Install the package")[0],
@@ -64,6 +65,7 @@ func (m *machine) wantManual(prefix string) {
 	contains(m.t, links, "images/cluster.svg")
 	for line := range strings.Lines(links) {
 		page, link, _ := strings.Cut(strings.TrimSpace(line), ":")
+		// Cut the target out of the syntax around it, such as ](target) or href="target".
 		link = link[strings.IndexAny(link, `("`)+1 : len(link)-1]
 		if strings.HasSuffix(link, "/") {
 			link += "README.md"
@@ -88,12 +90,15 @@ func TestDeb(t *testing.T) {
 	}
 	m.wantManual("/usr")
 	r.Follow("install.md", "Start the store")
-	u := m.firstObject(install[2])
+	showKeys := install[2]
+	u := m.firstObject(showKeys)
 	if strings.Contains(m.AwaitJournal("ostor", "access key"), u.secret) {
 		t.Error("the journal has the secret key")
 	}
-	// Check that the sandbox is really in force, because systemd silently leaves out what a machine
-	// does not support.
+
+	// Check that the unit's sandbox is really in force, because systemd silently leaves out what a
+	// machine does not support. The process must run as the user ostor, without capabilities, with
+	// a seccomp filter, and with read-only system directories.
 	process := "/proc/" + m.Property("ostor", "MainPID")
 	for _, want := range []string{"Uid:\t791\t", "CapBnd:\t0000000000000000", "NoNewPrivs:\t1", "Seccomp:\t2"} {
 		contains(t, m.Run("cat "+process+"/status"), want)
@@ -102,6 +107,7 @@ func TestDeb(t *testing.T) {
 		contains(t, m.Run("findmnt --tab-file "+process+"/mountinfo --noheadings --output VFS-OPTIONS "+dir), "ro,")
 	}
 
+	// systemd must restart the service after a kill.
 	m.KillUnit("ostor", "KILL")
 	u.check("first", "one")
 	// After SIGQUIT, the Go runtime ends the program as it does after a panic.
@@ -114,6 +120,8 @@ func TestDeb(t *testing.T) {
 	m.AddAddress(publicIP)
 	r.Follow("install.md", "Serve other computers")
 
+	// After a reboot, the service must run by itself, and must write an access log with the new
+	// setting.
 	m.Append(settings, "access-log: /var/log/ostor/access.log")
 	m.Reboot()
 	u = m.user(localS3, u.keys)
@@ -142,16 +150,18 @@ func TestFailingStart(t *testing.T) {
 	m := newMachine(t, built(t, debFile))
 	m.Run(installDeb(t)[0])
 
-	// After a wrong setting, systemd gives up.
+	// A wrong setting gives the exit code 2, after which systemd must not restart the unit.
 	m.Append(settings, "log: loud")
 	for _, unit := range []string{"ostor", "ostor-cfgd", "ostor-agentd", "ostor-backup"} {
 		m.Run("systemctl start --no-block " + unit)
 		m.AwaitUnit(unit, "ActiveState=failed", "ExecMainStatus=2", "NRestarts=0")
 	}
+	// Remove the last line, which has the wrong setting.
 	m.Run("sed -i '$d' " + settings)
 
-	// Other causes of a failure can go away by themselves, so systemd retries after a pause. Here
-	// each unit lacks one thing: a configuration, a mount or an address.
+	// Other causes of a failure can go away by themselves, so systemd retries after a pause, during
+	// which the unit is in the state stop-post. Here each unit lacks one thing: a configuration, a
+	// mount or an address.
 	m.Append(settings, "listen: 10.0.0.1:9000")
 	m.Append("/etc/ostor/agentd.env", "OSTOR_MOUNT=/mnt/cluster/ostor")
 	for _, unit := range []string{"ostor-cfgd", "ostor-agentd", "ostor"} {
@@ -172,7 +182,11 @@ func TestUpgrade(t *testing.T) {
 	fromEachRelease(t, upgradePackage)
 }
 
+// upgradePackage upgrades a machine from the deb of the release r to the current one. The service
+// must run the new program afterwards, and must have kept its objects.
 func upgradePackage(t *testing.T, r releases.Release) {
+	// upgrade installs the current deb. The added setting creates the bucket "after" at the next
+	// start, which shows that the service has restarted.
 	upgrade := func(m *machine) {
 		m.t.Helper()
 		m.Append(settings, "default-buckets: [after]")
@@ -226,10 +240,14 @@ func TestBackup(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
 	install := installDeb(t)
+	// The store gets its own file system, so that the backups are on another one.
 	m.Run(install[0], "mkdir -p /var/lib/ostor/data", "mount -t tmpfs -o mode=755 disk /var/lib/ostor/data")
 	u := m.firstObject(install[1:]...)
-	m.backUpByTimer(false)
+	const withContents = false
+	m.backUpByTimer(withContents)
 
+	// Make a name backup by hand too, and delete the directory of the only name server. The ids of
+	// name servers begin with 08.
 	m.Env = []string{"OSTOR_MOUNT=/var/lib/ostor/data", "NAMES=/backup/ostor"}
 	m.Run(commands(t, repairReference, nameBackup)...)
 	m.Run("systemctl stop ostor")
@@ -250,18 +268,21 @@ func TestBackup(t *testing.T) {
 func (m *machine) backUpByTimer(contents bool) {
 	m.t.Helper()
 	everyDay := blocks(m.t, backupReference, "Daily backups")
-	keys := everyDay[0]
-	done := ", with contents"
+	backupSettings := everyDay[0]
+	done := ", with contents" // the text with which the journal reports the backup
 	if !contents {
-		keys = slices.DeleteFunc(keys, func(line string) bool { return strings.HasPrefix(line, "backup-contents:") })
+		backupSettings = slices.DeleteFunc(backupSettings,
+			func(line string) bool { return strings.HasPrefix(line, "backup-contents:") })
 		done = ", everything"
 	}
-	m.Append(settings, keys...)
+	m.Append(settings, backupSettings...)
 	m.Override("ostor-backup.timer", "[Timer]", "RandomizedDelaySec=0")
+
+	// Pretend that the timer last fired two days ago, so that it fires as soon as it is enabled.
 	m.Run("mkdir -p /var/lib/systemd/timers",
 		"touch --date '2 days ago' /var/lib/systemd/timers/stamp-ostor-backup.timer")
 	lines := everyDay[1]
-	// Leave out the page's last command for now, because it starts the backup by hand.
+	// The page's last command starts a backup by hand, so it runs only after the timer's backup.
 	m.Run(lines[:len(lines)-1]...)
 	m.AwaitJournal("ostor-backup", done)
 	m.AwaitUnit("ostor-backup", "ActiveState=inactive", "Result=success")
@@ -285,6 +306,7 @@ func TestRPM(t *testing.T) {
 	m.Run("test -d /var/lib/ostor/data/volumes", "test ! -e /usr/bin/ostor-ctl")
 }
 
+// TestTarball installs the tarball with the manual's commands, and starts a store.
 func TestTarball(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, tarballFile))

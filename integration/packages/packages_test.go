@@ -63,6 +63,8 @@ func released(t *testing.T, r releases.Release, pattern string) string {
 	return onlyFile(t, r.Dist(t), pattern)
 }
 
+// onlyFile returns the path of the file in dir that matches pattern. It fails the test unless there
+// is exactly one.
 func onlyFile(t *testing.T, dir, pattern string) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(dir, pattern))
@@ -99,7 +101,7 @@ func blocksAsWritten(t *testing.T, page, title string) (all []string) {
 	return all
 }
 
-// commands returns the first code block of a section.
+// commands returns the lines of the first code block in a section of a page in docs.
 func commands(t *testing.T, page, title string) []string {
 	t.Helper()
 	return blocks(t, page, title)[0]

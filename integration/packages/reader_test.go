@@ -35,6 +35,7 @@ func (s *fleet) reader() *transcript.Reader {
 //   - "each#" is root on all running machines. The output is that of the last machine.
 func newReader(t *testing.T, machines func() []*machine) *transcript.Reader {
 	home := t.TempDir()
+	// This file keeps the variables and the directory of root's shell between the commands.
 	state := "/root/.session-" + strconv.FormatInt(time.Now().UnixNano(), 36)
 	return transcript.NewReader(t, func(s transcript.Step) (out string, err error) {
 		var chosen []*machine

@@ -15,11 +15,16 @@ import (
 )
 
 const (
+	// exampleTime is the time in the manual's examples of a restore.
 	exampleTime = "2026-12-22T10:00:00Z"
-	nameBackup  = "Make a name backup"
-	lostNames   = "A name server is damaged or gone"
-	confirm     = "Confirm the names"
-	services    = "$OSTOR_MOUNT/services/"
+
+	// These are titles of sections in docs/reference/repair.md.
+	nameBackup = "Make a name backup"
+	lostNames  = "A name server is damaged or gone"
+	confirm    = "Confirm the names"
+
+	// services is the directory that has the directories of all servers, as a shell spells it.
+	services = "$OSTOR_MOUNT/services/"
 )
 
 // TestRecovery causes the accidents of docs/reference/repair.md in one store, one after the other,
@@ -48,8 +53,8 @@ func TestRecovery(t *testing.T) {
 	}
 }
 
-// deleteFirst deletes the first object. It replaces the example time of the manual with a time at
-// which the object still existed.
+// deleteFirst deletes the first of the drill's objects. For the following commands, it replaces the
+// example time of the manual with a time at which the object still existed.
 func (d *drill) deleteFirst() {
 	// Add a second, because the times of backups are rounded up.
 	d.replacements = []string{exampleTime, time.Now().Add(time.Second).Format(time.RFC3339Nano)}
@@ -72,16 +77,17 @@ func (d *drill) deleteObject() {
 // returnToCopy copies the stopped store, deletes the original, and puts the copy in its place.
 func (d *drill) returnToCopy() {
 	d.stop()
-	d.follow("Copy a stopped store", 0)
+	const makeCopy, putCopyBack = 0, 1 // the code blocks of the section
+	d.follow("Copy a stopped store", makeCopy)
 	d.sh(0, "rm -r $OSTOR_MOUNT")
-	d.follow("Copy a stopped store", 1)
+	d.follow("Copy a stopped store", putCopyBack)
 	d.follow("Check a store", 0)
 	d.checkInspection(d.follow("Inspect files", 0))
 	d.start()
 }
 
-// checkInspection checks that ostor inspect has found no damage. It may only have notes about free
-// blocks, which a deletion or an interrupted upload can leave.
+// checkInspection checks the output of ostor ctl inspect, which must have found no damage. Its only
+// remarks may be about free blocks, which a deletion or an interrupted upload can leave.
 func (d *drill) checkInspection(output string) {
 	d.Helper()
 	contains(d.T, output, "damages=0 notes=")
@@ -99,8 +105,12 @@ func (d *drill) damageObjectServer() {
 	d.sh(0, "rm "+services+"1000000000000001/gen/*/tree-*")
 	d.failToStart("fsck --rebuild")
 	d.stop()
-	d.follow(title, 0)
-	contains(d.T, d.sh(1, d.block(title, 1)...), "nothing is missing")
+	const rebuild, acceptLoss = 0, 1 // the code blocks of the section
+	d.follow(title, rebuild)
+
+	// The rebuild has recovered everything, so the command that gives up lost objects must refuse.
+	const refused = 1 // the exit code
+	contains(d.T, d.sh(refused, d.block(title, acceptLoss)...), "nothing is missing")
 	d.start()
 }
 
@@ -127,17 +137,24 @@ func (d *drill) loseObjectServer() {
 	const title = "The directory of an object server is gone"
 	d.hosts[0].Run("systemctl start ostor-backup")
 	d.stop()
+
+	// Delete the server that has the second object, and put its id into the manual's commands.
 	id := d.find(d.poolOf(d.objects[1]), `services/(\w+)`)[1]
 	d.replacements = []string{"1000000000000001", id}
 	d.sh(0, "rm -r "+services+id)
 	d.failToStart("accept-loss")
-	d.follow(title, 0)
+	const acceptLoss, listLost = 0, 1 // the code blocks of the section
+	d.follow(title, acceptLoss)
 	d.stop()
-	contains(d.T, d.sh(1, d.block(title, 1)...), "bucket photos")
-	contains(d.T, d.sh(1, d.block("Contents are lost", 0)...), "bucket photos")
-	d.follow("Contents are lost", 1)
+
+	// Two commands list the lost objects, and a third fetches them from the backup.
+	const search, fetch, showStatus = 0, 1, 2 // the code blocks of the section "Contents are lost"
+	const foundProblems = 1                   // the exit code
+	contains(d.T, d.sh(foundProblems, d.block(title, listLost)...), "bucket photos")
+	contains(d.T, d.sh(foundProblems, d.block("Contents are lost", search)...), "bucket photos")
+	d.follow("Contents are lost", fetch)
 	d.start()
-	d.follow("Contents are lost", 2)
+	d.follow("Contents are lost", showStatus)
 }
 
 // poolOf finds the first bytes of an object in the pool files, and returns their position as
@@ -153,9 +170,13 @@ func (d *drill) damageObject() {
 	d.hosts[0].Run("systemctl start ostor-backup")
 	d.stop()
 	at := d.find(d.poolOf("victim"), `(.*):(\d+)`)
-	d.sh(0, "printf X | dd bs=1 conv=notrunc of="+at[1]+" seek="+at[2])
-	contains(d.T, d.sh(1, d.block(title, 0)...), `key "victim"`)
-	d.follow(title, 1, 0)
+	file, offset := at[1], at[2]
+	d.sh(0, "printf X | dd bs=1 conv=notrunc of="+file+" seek="+offset)
+
+	const verify, repair = 0, 1 // the code blocks of the section
+	const foundProblems = 1     // the exit code
+	contains(d.T, d.sh(foundProblems, d.block(title, verify)...), `key "victim"`)
+	d.follow(title, repair, verify)
 	d.start()
 }
 
@@ -163,6 +184,7 @@ func (d *drill) damageObject() {
 // backup.
 func (d *drill) loseNameServer() {
 	d.follow(nameBackup, 0)
+	// Repeat the deletion until it succeeds, because the server keeps creating files.
 	d.sh(0, "until rm -rf "+services+"0800000000000001; do :; done")
 	d.stop()
 	d.follow(lostNames, 0)
@@ -177,24 +199,30 @@ func (d *drill) rollBack() {
 	d.deleteFirst()
 	d.user(d.hosts[0]).put(photos, "orphan")
 	d.stop()
-	d.follow("Roll back to a name backup", 0, 1, 2)
+	const listBackups, restore, rebuild = 0, 1, 2 // the code blocks of the section
+	d.follow("Roll back to a name backup", listBackups, restore, rebuild)
 	d.follow(confirm, 0)
+
+	// Move the object without a name to the trash at once, and save its content from there.
 	d.sh(0, "ostor fsck --repair --believe-orphans --orphan-age 1ms")
 	d.start()
-	found := d.find(d.follow("The trash", 0), `([0-9a-f]{32})\s+(10[0-9a-f]{14})`)
-	d.replacements = []string{"OBJECT", found[1], "1000000000000000", found[2]}
-	d.follow("The trash", 1, 2)
+	const listTrash, saveObject, emptyTrash = 0, 1, 2 // the code blocks of the section "The trash"
+	found := d.find(d.follow("The trash", listTrash), `([0-9a-f]{32})\s+(10[0-9a-f]{14})`)
+	object, server := found[1], found[2]
+	d.replacements = []string{"OBJECT", object, "1000000000000000", server}
+	d.follow("The trash", saveObject, emptyTrash)
 	d.sh(0, "test -s saved")
 }
 
-// interruptRestore leaves the marker file of an unfinished restore, and tries both of the manual's
-// ways to go on.
+// interruptRestore creates the marker file that an unfinished restore leaves. It tries both of the
+// manual's ways to go on: repeating the restore, and abandoning it.
 func (d *drill) interruptRestore() {
 	d.follow(nameBackup, 0)
 	d.stop()
 	for way := range 2 {
 		d.sh(0, "cd $OSTOR_MOUNT/volumes/*; install -o ostor /dev/null restoring.2026-12-22T10-00-00Z")
-		contains(d.T, d.sh(1, "ostor fsck"), "is not finished")
+		const refused = 1 // the exit code
+		contains(d.T, d.sh(refused, "ostor fsck"), "is not finished")
 		d.follow("A restore was interrupted", way)
 	}
 	d.follow(confirm, 0)
@@ -230,12 +258,17 @@ func (d *drill) unit() string {
 // log seem missing. It repairs both.
 func (d *drill) damageLogAndVersion() {
 	d.stop()
+
+	// The format version is at offset 8 of a manifest. ostor ctl inspect must name the damaged
+	// place.
 	manifest := strings.TrimSpace(d.sh(0, "ls "+services+"0800000000000000/gen/*/manifest | tail -1"))
 	d.sh(0, "printf A | dd bs=1 seek=8 conv=notrunc of="+manifest)
-	contains(d.T, d.sh(1, d.block("Inspect files", 0)...), manifest+"+")
+	const foundProblems = 1 // the exit code
+	contains(d.T, d.sh(foundProblems, d.block("Inspect files", 0)...), manifest+"+")
 	d.replacements = []string{"FILE", manifest}
 	d.follow("A version number is damaged", 0)
 
+	// This file claims that the log was durable up to a record far beyond its end.
 	d.sh(0, "cd $(dirname $(ls "+services+"0800000000000000/gen/*/roots | tail -1))",
 		"install -o ostor /dev/null durable-00000000000000999999")
 	d.follow("The end of a log is missing", 0)
@@ -243,8 +276,9 @@ func (d *drill) damageLogAndVersion() {
 	d.start()
 }
 
-// loseClusterKey deletes the cluster key, and tries both of the manual's remedies. The second
-// remedy gives the users new keys.
+// loseClusterKey deletes the cluster key, and tries both of the manual's remedies. The first copies
+// the key back from a name backup. The second makes a new one, which gives the users new access
+// keys.
 func (d *drill) loseClusterKey() {
 	for way := range 2 {
 		d.stop()

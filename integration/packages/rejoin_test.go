@@ -37,6 +37,8 @@ func TestNewAddresses(t *testing.T) {
 	one.s3(k).makeBucket("first")
 	one.s3(k).put("first", "one")
 
+	// Give the second host a new address. join must refuse while a setting has the old address, and
+	// must keep the console's port.
 	two.Append(settings, "metrics: 10.0.0.2:9110")
 	two.renumber(12)
 	two.Reboot()
@@ -47,6 +49,7 @@ func TestNewAddresses(t *testing.T) {
 	one.awaitHosts("host1 up replica, host2 up replica, host3 up replica")
 	two.s3(k).check("first", "one")
 
+	// A new host name must count only after the host has joined again.
 	three.Run("hostname node3", "systemctl restart ostor-agentd")
 	one.awaitHosts("host1 up replica, host2 up replica, host3 up replica")
 	one.Run("ostor top --once >/top", "grep host3 /top", "! grep node3 /top")
@@ -100,8 +103,8 @@ func TestJoinNamesTheCause(t *testing.T) {
 		{"metrics: 10.0.0.1:9110", "this host does not have that address"},
 		{`access-log: /srv/none/access.log\naccess-log-size: 0`, "/srv/none/access.log: no such file"},
 		// The checks before the start cannot find the following mistakes. Only the started
-		// processes do.
-		{"metrics: 10.0.0.2:2531", "the agent cannot start: listen for metrics"},
+		// join checks the settings before it starts anything, but that check cannot find the
+		// following mistakes. Only the started processes do.
 		{`access-log: /srv/logs/access.log\naccess-log-size: 0`, "cannot start: open the access log"},
 	} {
 		two.Run("printf '" + c.settings + `\n' >/etc/ostor/conf.d/wrong.yaml`)

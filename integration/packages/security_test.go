@@ -4,7 +4,9 @@ package packages
 
 import "testing"
 
-// TestSecurityGuide follows docs/security.md in a cluster whose third host is broken into.
+// TestSecurityGuide follows docs/security.md as if somebody had broken into the third host of a
+// cluster. Afterwards the certificate authority must be new, and the old access key must be
+// refused.
 func TestSecurityGuide(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 3)

@@ -27,6 +27,7 @@ func TestUpgradeGuide(t *testing.T) {
 		r := upgradeReader(t, m.reader())
 		r.Follow("upgrade.md", "Before you begin")
 		r.Follow("upgrade.md", "Upgrade one host")
+		// The running process must be the newly installed program.
 		m.Run("cmp /usr/bin/ostor /proc/" + m.Property("ostor", "MainPID") + "/exe")
 		u.check("first", "one")
 		// Only a new installation turns the access log on. An upgrade must not.
@@ -35,6 +36,7 @@ func TestUpgradeGuide(t *testing.T) {
 		u.put("first", "two")
 
 		r.Follow("upgrade.md", "Go back")
+		// The running process must be the old program, which is installed again.
 		m.Run("cmp /usr/bin/ostor /proc/" + m.Property("ostor", "MainPID") + "/exe")
 		u.check("first", "one")
 		u.check("first", "two")
@@ -83,8 +85,9 @@ func TestUpgradeGuide(t *testing.T) {
 	})
 }
 
-// upgradeReader adapts a reader of docs/upgrade.md to the package files of this machine. Until it
-// is released, the new package has a suffix such as ~dev, which the page does not show.
+// upgradeReader adapts a reader of docs/upgrade.md to the package files of this machine. The
+// version of a package that is not released yet has a suffix such as ~dev, which the page does not
+// show.
 func upgradeReader(t *testing.T, r *transcript.Reader) *transcript.Reader {
 	t.Helper()
 	file := filepath.Base(built(t, debFile))
@@ -103,11 +106,15 @@ func (s *fleet) setUpReleasedCluster() keys {
 		h := s.addHost()
 		h.Copy(built(s.T, debFile), "/")
 	}
+
+	// Start the configuration service on all hosts.
 	one := s.hosts[0]
 	one.Run("ostor ctl create -r /var/lib/ostor/configuration -n 10.0.0.1", "systemctl enable --now ostor-cfgd")
 	for _, h := range s.hosts[1:] {
 		h.Run("ostor ctl join -n 10.0.0.1 -a "+h.Link.Address, "systemctl enable --now ostor-cfgd")
 	}
+
+	// Add the file system, the hosts, a volume and the gateways, and start the agents.
 	one.Run("ostor ctl init-storage -n 10.0.0.1 -s /mnt/cluster")
 	for _, h := range s.hosts {
 		h.Run("ostor ctl add-host --roles OBJ --hostname " + h.Hostname)

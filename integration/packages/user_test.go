@@ -39,6 +39,8 @@ var printedKeys = regexp.MustCompile(
 	`(?s)(?:access key id=|S3AccessKeyId:|access key  +)(\w+).*?` +
 		`(?:secret access key=|S3SecretAccessKey:|secret key  +)(\S+)`)
 
+// parseKeys returns the access key and the secret key that a command has printed. It fails the test
+// if there are none.
 func parseKeys(t *testing.T, out string) keys {
 	t.Helper()
 	m := printedKeys.FindStringSubmatch(out)
@@ -64,7 +66,7 @@ func (u user) makeBucket(bucket string) {
 // name server, so an object server stores it.
 func content(key string) string { return strings.Repeat(key, 100_000) }
 
-// put stores an object.
+// put stores an object whose content is derived from its key, so that check can verify it.
 func (u user) put(bucket, key string) {
 	u.Helper()
 	if _, err := u.client().PutObject(u.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key,
@@ -86,7 +88,8 @@ func (u user) check(bucket, key string) {
 	}
 }
 
-// signIn opens the console, signs in, and opens some further pages.
+// signIn signs in to the console at the given URL with the user's keys, and then opens each of the
+// paths.
 func (u user) signIn(console string, paths ...string) {
 	u.Helper()
 	jar, err := cookiejar.New(nil)
@@ -106,6 +109,8 @@ func (u user) signIn(console string, paths ...string) {
 		}
 		return string(b)
 	}
+
+	// Only the login page has a field for the secret key.
 	contains(u.T, read(browser.Get(console)), `name="secret-key"`)
 	page := read(browser.PostForm(console+"/login", url.Values{"access-key": {u.access}, "secret-key": {u.secret}}))
 	if strings.Contains(page, `name="secret-key"`) {

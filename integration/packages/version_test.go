@@ -30,9 +30,12 @@ func TestVersions(t *testing.T) {
 	}
 	contains(t, onHost(t, "head", "-n", "20", built(t, "ostor-*-"+runtime.GOARCH+".cdx.json")), want)
 
+	// Packages spell a development version with "~", which sorts before the release.
 	packaged := strings.Replace(want, "-", "~", 1)
 	contains(t, m.Run("dpkg-query --show ostor"), packaged)
 	contains(t, m.Run("rpm --query --package "+rpmFile), "ostor-"+packaged+"-")
+
+	// order lists the versions from the oldest to the newest. dpkg and rpm must agree with it.
 	var order []string
 	for _, r := range releases.All(t) {
 		order = append(order, r.Version)

@@ -39,12 +39,15 @@ func TestAbandonedUploads(t *testing.T) {
 		id := regexp.MustCompile("<UploadId>(.*)</UploadId>").FindStringSubmatch(send("POST", key+"?uploads", ""))
 		send("PUT", key+"?partNumber=1&uploadId="+id[1], strings.Repeat("x", size))
 	}
+
+	// New uploads must cause no notice in the status.
 	fsys := must.Get(fsbackend.NewOS(dir))
 	env := &daemon.Env{Config: c, FS: fsys, Path: dir}
 	if notices := env.UsedSpace(t.Context()).Notices; len(notices) > 0 {
 		t.Fatalf("new uploads cause %+v", notices)
 	}
 
+	// With a day of one second, the uploads soon count as abandoned.
 	must.Get(discovery.PutSettings(fsys, discovery.Setting{Key: discovery.SettingLifecycleDay, Value: "1"}))
 	var advice string
 	rig.Wait.For(t, "the notice", func() error {
@@ -56,7 +59,8 @@ func TestAbandonedUploads(t *testing.T) {
 		return nil
 	})
 
-	// The last word of the advice is a setting of the form KEY=VALUE.
+	// The last word of the advice is a setting of the form KEY=VALUE. With that setting, the store
+	// must abort the uploads.
 	key, value, _ := strings.Cut(advice[strings.LastIndexByte(advice, ' ')+1:], "=")
 	must.Get(discovery.PutSettings(fsys, discovery.Setting{Key: key, Value: value}))
 	rig.Wait.For(t, "the end of the uploads", func() error {

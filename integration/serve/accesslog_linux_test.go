@@ -29,6 +29,7 @@ func BenchmarkBoundAccessLog(b *testing.B) {
 	}
 	for _, q := range []harness.Request{{Method: "GET"}, {Method: "HEAD"}, {Method: "PUT", Body: body}} {
 		b.Run(q.Method, func(b *testing.B) {
+			// These are the CPU times of the server without an access log, and of the one with it.
 			var plain, logged time.Duration
 			for b.Loop() {
 				plain = cpuTimeOf(b, without)
@@ -54,6 +55,7 @@ func BenchmarkBoundAccessLog(b *testing.B) {
 	}
 }
 
+// In each of loadRounds rounds, loadClients concurrent clients send requestsOfClient requests each.
 const loadRounds, loadClients, requestsOfClient = 20, 16, 100
 
 // load sends the same request many times, from concurrent clients.
@@ -87,6 +89,7 @@ func cpuTimeOf(b *testing.B, s *rig.Store) (all time.Duration) {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", s.Server.Pid()))
 	must.Succeed(b, err)
 	for _, name := range threads {
+		// The first number in the file is the thread's CPU time, in nanoseconds.
 		var used time.Duration
 		_, err := fmt.Sscan(harness.ReadFile(b, name), &used)
 		must.Succeed(b, err)
