@@ -24,8 +24,11 @@ func cliCluster(s *cliSession) {
 	s.isolate()
 	s.stdin = "a-long-password\na-long-password\n"
 	s.vars["DIR"] = s.expand("$TMP/mount/ostor")
-	s.store.Env = append(s.store.Env, "OSTOR_MOUNT=") // the commands must find the storage themselves
+	// Clear OSTOR_MOUNT, so that the commands must find the storage themselves.
+	s.store.Env = append(s.store.Env, "OSTOR_MOUNT=")
 	const ctl, replica = "ostor-ctl ", " -r $TMP/replica"
+
+	// Create the cluster, and wait until its name server, object server and gateway are active.
 	s.shape(ctl + "create -n 127.0.0.1" + replica)
 	_, stopReplica := s.start("ostor-cfgd $TMP/replica")
 	s.exact(ctl + "init-storage -n 127.0.0.1 -s $TMP/mount" + replica)
@@ -37,6 +40,9 @@ func cliCluster(s *cliSession) {
 	_, stopAgent := s.start("ostor-agentd")
 	s.await(ctl+"agent-status", "ACTIVE", 3)
 	s.shape(ctl + "status")
+
+	// Add a second object server, whose id is the one in the output that begins with 10. Then
+	// remove it and the gateway.
 	added := s.read(ctl + "add-services -V $VOLUME --os-count 1 --no-balance" + replica)
 	s.vars["ADDED"] = regexp.MustCompile(`\b10[0-9a-f]{14}\b`).FindString(added.stdout)
 	s.await(ctl+"agent-status", "ACTIVE", 4)
@@ -44,6 +50,8 @@ func cliCluster(s *cliSession) {
 	s.exact(ctl + "remove-service $ADDED" + replica)
 	s.exact(ctl + "remove-s3gw $GATEWAY" + replica)
 	stopAgent()
+
+	// Change the configuration while no agent runs.
 	s.exact(ctl + "set-storage-class -s $TMP/mount -V $VOLUME -C 1 -O 1 --vstorage-attr=" + replica)
 	s.exact(ctl + "cfg-storage -V $VOLUME" + replica)
 	s.shape(ctl + "get-config" + replica)
@@ -53,10 +61,14 @@ func cliCluster(s *cliSession) {
 	s.text(ctl + "add-vol --type OBJ -s $TMP/mount --os-count 1 --ns-count 1" + replica)
 	s.shape(ctl + "remove-vol $VOLUME --delete-everything-in $VOLUME" + replica)
 	s.text(ctl + "add-s3gw -a 127.0.0.1:9001 -V 0100000000000002" + replica)
+
+	// A second replica of the configuration service joins and leaves. Then the host is removed.
 	s.shape(ctl + "join -n 127.0.0.1 -a 127.0.0.2 -r $TMP/second --local-dir $TMP/local2")
 	s.exact(ctl + "leave 127.0.0.2" + replica)
 	s.exact(ctl + "remove-host one" + replica)
 	stopReplica()
+
+	// These commands run while the configuration service is stopped.
 	s.shape(ctl + "rebuild-config" + replica)
 	s.writeAuthority()
 	s.shape(ctl + "make-certificate --authority $TMP -a 127.0.0.1 $TMP/tls")
@@ -67,6 +79,8 @@ func cliCluster(s *cliSession) {
 func cliHosts(s *cliSession) {
 	s.asPackagedHost()
 	s.shape("ostor cluster create $DIR --address 127.0.0.1 --dry-run", "dry_run")
+
+	// The other subcommands need a cluster. Create it with ostor ctl, which needs no systemd.
 	const replica = " -r $TMP/replica"
 	s.output("ostor ctl create -n 127.0.0.2" + replica)
 	s.start("ostor-cfgd $TMP/replica")
@@ -82,6 +96,8 @@ func cliHosts(s *cliSession) {
 // cliOperations runs the commands with which an operator maintains a running cluster.
 func cliOperations(s *cliSession) {
 	s.asPackagedHost()
+
+	// Create a cluster with one host.
 	const replica = " -r $TMP/replica"
 	s.output("ostor ctl create -n 127.0.0.1" + replica)
 	s.start("ostor-cfgd $TMP/replica")
@@ -89,11 +105,12 @@ func cliOperations(s *cliSession) {
 	s.output("ostor ctl add-host --hostname one --roles OBJ -H 127.0.0.1" + replica)
 	s.output("ostor ctl add-vol -s $TMP/mount --os-count 1 --ns-count 1" + replica)
 	s.output("ostor ctl add-s3gw -a 127.0.0.1:9000 -V $VOLUME" + replica)
-	// ostor cluster move needs agents that find the mount in their membership file, and not in a
-	// variable.
+	// Clear OSTOR_MOUNT, because ostor cluster move needs agents that take the mount from their
+	// host's membership file.
 	s.store.Env = append(s.store.Env, "OSTOR_MOUNT=")
 	_, stopAgent := s.start("ostor-agentd")
-	s.await("ostor ctl agent-status $DIR", "ACTIVE", 3)
+	const services = 3 // a name server, an object server and a gateway
+	s.await("ostor ctl agent-status $DIR", "ACTIVE", services)
 	s.shape("ostor config set $DIR region=eu")
 	s.shape("ostor config list $DIR")
 	s.shape("ostor cluster restart $DIR")
@@ -107,18 +124,20 @@ func cliOperations(s *cliSession) {
 	s.shape("ostor fsck $DIR")
 }
 
-// asPackagedHost isolates the session, and fakes what ostor cluster expects of a host with the
-// package installed: the user ostor, and systemctl.
+// asPackagedHost gives the session its own mounts and network, and fakes what ostor cluster expects
+// of a host on which the package is installed: the user ostor, and systemctl.
 func (s *cliSession) asPackagedHost() {
 	s.isolate()
 	s.write("passwd", "ostor:x:791:791::/:/bin/false\n")
-	// This systemctl prints nothing, so no unit seems to be in the way.
+	// This fake systemctl prints nothing, so the commands find no systemd unit that conflicts with
+	// them.
 	s.write("systemctl", "#!/bin/sh\n")
 	if err := errors.Join(unix.Mount(s.expand("$TMP/passwd"), "/etc/passwd", "", unix.MS_BIND, ""),
 		os.Chmod(s.expand("$TMP/systemctl"), 0o755), os.Chmod(s.vars["TMP"], 0o755)); err != nil {
 		s.t.Fatal(err)
 	}
 	s.store.Env = append(s.store.Env, s.expand("PATH=$TMP:/usr/bin"))
+	// Commands that ask for a new password read it twice from standard input.
 	s.stdin = "a-long-password\na-long-password\n"
 	s.vars["DIR"] = s.expand("$TMP/mount/ostor")
 }
@@ -128,6 +147,8 @@ func (s *cliSession) asPackagedHost() {
 // they must not see the mounts of other tests.
 func (s *cliSession) isolate() {
 	s.unshare()
+
+	// Keep the changes to this mount table from spreading to the rest of the machine.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		s.t.Fatal(err)
 	}
@@ -144,12 +165,13 @@ func (s *cliSession) isolate() {
 		}
 	}
 
-	// Use a bind mount on the disk, because a file system in memory is not safe for a cluster.
+	// $TMP/mount becomes a mount point by binding it onto itself. A tmpfs would not do, because a
+	// file system in memory is not safe for a cluster.
 	point := s.expand("$TMP/mount")
 	err = errors.Join(err, os.Mkdir(point, 0o755), unix.Mount(point, point, "", unix.MS_BIND, ""))
 	s.t.Cleanup(func() { unix.Unmount(point, unix.MNT_DETACH) })
 
-	// The loopback interface of a new network namespace starts out down.
+	// Bring up the loopback interface, which is down in a new network namespace.
 	socket, serr := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	defer unix.Close(socket)
 	loopback, _ := unix.NewIfreq("lo")
@@ -163,6 +185,7 @@ func (s *cliSession) isolate() {
 // ends. The thread then returns to its old namespaces instead of exiting, because its exit would
 // kill the servers that it has started for other tests.
 func (s *cliSession) unshare() {
+	// Remember the working directory and the namespaces, for the return.
 	directory := must.Get(os.Getwd())
 	mounts := must.Get(os.Open("/proc/thread-self/ns/mnt"))
 	s.t.Cleanup(func() { mounts.Close() })
@@ -177,7 +200,8 @@ func (s *cliSession) unshare() {
 	s.t.Cleanup(func() {
 		must.Succeed(s.t, unix.Setns(int(network.Fd()), unix.CLONE_NEWNET))
 		must.Succeed(s.t, unix.Setns(int(mounts.Fd()), unix.CLONE_NEWNS))
-		// Entering a mount namespace resets the working directory to the root.
+		// Go back to the old working directory, because entering a mount namespace resets it to the
+		// root.
 		must.Succeed(s.t, unix.Chdir(directory))
 		runtime.UnlockOSThread()
 	})

@@ -37,9 +37,11 @@ func TestCommandLines(t *testing.T) {
 	now := cliHelpOf(t, today(t))
 	source := cliReadSource(t, today(t))
 	oldSources := maps.Collect(sourceTopic.records(t))
-	d := newCLIDifferences(t, cliMeant)
+	differences := newCLIDifferences(t, cliMeant)
+
+	// Compare each release with today: first what its help says, then what its source declares.
 	for release, old := range commandsTopic.records(t) {
-		c := cliComparison{release, old, now, oldSources[release], source, d}
+		c := cliComparison{release, old, now, oldSources[release], source, differences}
 		for _, name := range slices.Sorted(maps.Keys(old)) {
 			c.command(name)
 		}
@@ -51,7 +53,9 @@ func TestCommandLines(t *testing.T) {
 		c.configuration(t)
 		c.types()
 	}
-	d.checkRows()
+
+	// Each intended difference in cliMeant must have occurred.
+	differences.checkRows()
 }
 
 // cliComparison compares today's commands with the record of one release.
@@ -63,6 +67,8 @@ type cliComparison struct {
 	differences       *cliDifferences
 }
 
+// differs reports a difference from the release. It fails the test unless the difference is
+// intended.
 func (c cliComparison) differs(format string, args ...any) {
 	c.differences.add(c.release, fmt.Sprintf(format, args...))
 }
@@ -85,6 +91,7 @@ var cliMoved = map[string]string{
 // kinds of values.
 func (c cliComparison) types() {
 	for name, fields := range c.oldSource.Types {
+		// Today the type may have some or all of its fields from a type in another package.
 		now := map[string]string{}
 		maps.Copy(now, c.source.Types[cliMoved[name]])
 		maps.Copy(now, c.source.Types[name])
@@ -104,6 +111,7 @@ func (c cliComparison) command(name string) {
 	was := c.old[name]
 	is := c.now.commands[name]
 	for _, alias := range was.Aliases {
+		// An alias replaces the last word of the command's name.
 		if line := name[:strings.LastIndex(name, " ")+1] + alias; !c.now.runs(line) {
 			c.differs("the command %s is gone", line)
 		}
@@ -112,6 +120,8 @@ func (c cliComparison) command(name string) {
 		c.differs("the command %s is gone", name)
 		return
 	}
+
+	// Each flag must keep its short name, its need for a value, and its default.
 	for _, flag := range slices.Sorted(maps.Keys(was.Flags)) {
 		old := was.Flags[flag]
 		switch now, listed := is.Flags[flag]; {
@@ -127,6 +137,8 @@ func (c cliComparison) command(name string) {
 			c.differs("%s --%s has the default %q, not %q", name, flag, now.Default, old.Default)
 		}
 	}
+
+	// The help does not list hidden commands and flags, so try them.
 	for _, hidden := range was.HiddenCommands {
 		if !c.now.runs(name + " " + hidden) {
 			c.differs("the hidden command %s %s is gone", name, hidden)
@@ -147,6 +159,8 @@ func (c cliComparison) command(name string) {
 			c.differs("%s does not document the exit code %s", name, code)
 		}
 	}
+
+	// The range of each setting, given as its lowest and highest value, may only widen.
 	for setting, old := range was.Settings {
 		now, ok := is.Settings[setting]
 		narrower := now[0] > old[0] || now[1] < old[1]
@@ -173,13 +187,15 @@ var cliUsageFlag = regexp.MustCompile(`(^|[\s\[{])(--?[A-Za-z][\w-]*)( [^-\s|\[\
 // cliArguments returns the least and the most positional arguments that a command takes, according
 // to its usage line.
 func cliArguments(c *cliCommand) (least, most int) {
-	// Remove the flags and their values. The word after a flag without a value is an argument.
+	// Remove the flags and their values. If a flag takes no value, the word after it is an argument
+	// and stays.
 	usage := cliUsageFlag.ReplaceAllStringFunc(c.Usage, func(text string) string {
 		m := cliUsageFlag.FindStringSubmatch(text)
-		if f, ok := c.Flags[strings.TrimPrefix(m[2], "--")]; ok && f.Value == "none" {
-			return m[1] + m[3]
+		before, flag, nextWord := m[1], m[2], m[3]
+		if f, ok := c.Flags[strings.TrimPrefix(flag, "--")]; ok && f.Value == "none" {
+			return before + nextWord
 		}
-		return m[1]
+		return before
 	})
 
 	// Each word in capitals is an argument. Brackets make it optional, and dots repeat it.
@@ -201,6 +217,8 @@ func (c cliComparison) program(program string) {
 	was := c.oldSource.Programs[program]
 	is := c.source.Programs[program]
 	for flag, kinds := range was.Flags {
+		// A flag may also be declared as a configuration key. A flag that is found in neither place
+		// is left to the comparison of the help texts.
 		now := slices.Clone(is.Flags[flag])
 		if kind, ok := c.source.Keys[flag]; ok {
 			now = append(now, kind)
@@ -228,8 +246,8 @@ func (c cliComparison) program(program string) {
 	}
 }
 
-// cliSameKind reports whether each kind of value in was is also in is. The kind "" is unknown, and
-// matches every kind.
+// cliSameKind reports whether each kind of value in the list was, such as "text", also occurs in
+// the list is. The kind "" is unknown, and matches every kind.
 func cliSameKind(was, is []string) bool {
 	if slices.Contains(is, "") {
 		return true
@@ -250,6 +268,9 @@ func (c cliComparison) configuration(t *testing.T) {
 	variables := c.old.variables()
 	maps.Copy(variables, c.oldSource.Variables)
 	mentioned := c.now.commands.variables()
+
+	// Each key of the release goes into a configuration file without a value, and also gives the
+	// name of a variable.
 	file := ""
 	for key, was := range c.oldSource.Keys {
 		if is, ok := c.source.Keys[key]; !ok {
@@ -261,14 +282,16 @@ func (c cliComparison) configuration(t *testing.T) {
 		variables["OSTOR_"+strings.ToUpper(strings.ReplaceAll(key, "-", "_"))] = true
 	}
 
-	// This unknown variable must cause the only warning. It proves that the program warns at all.
+	// Set all variables of the release, and one that no release knows. That one must cause the only
+	// warning, which proves that the program warns about unknown variables at all.
 	s.store.Env = []string{"OSTOR_NOBODY_READS_THIS=1"}
 	for name := range variables {
 		if strings.HasPrefix(name, "OSTOR_") {
 			s.store.Env = append(s.store.Env, name+"=")
 		}
 		isKey := c.source.Keys[strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(name, "OSTOR_"), "_", "-"))] != ""
-		// A variable that only the help of the release has named need only be in today's help.
+		// If the release mentioned a variable only in its help, it is enough that today's help
+		// mentions it too.
 		onlyDocumented := !c.oldSource.Variables[name] && mentioned[name]
 		if !isKey && !c.source.Variables[name] && !onlyDocumented {
 			c.differs("nothing reads the variable %s", name)
@@ -281,7 +304,7 @@ func (c cliComparison) configuration(t *testing.T) {
 	}
 }
 
-// variables returns the variables that the help of any command mentions.
+// variables returns the environment variables that the help of any command mentions.
 func (all cliCommands) variables() map[string]bool {
 	names := map[string]bool{}
 	for _, command := range all {

@@ -26,24 +26,25 @@ type cliCommand struct {
 	Flags     map[string]cliFlag
 	ExitCodes []string          `yaml:"exit-codes,omitempty"`
 	Settings  map[string][2]int `yaml:",omitempty"` // the lowest and the highest value of each setting
-	Variables []string          `yaml:",omitempty"` // the environment variables that the help mentions
+	Variables []string          `yaml:",omitempty"` // the environment variables that the command's help mentions
 
 	// HiddenCommands and HiddenFlags are accepted by the command, but missing from its help. They
 	// are set only in the records of releases.
 	HiddenCommands []string `yaml:"hidden-commands,omitempty"`
 	HiddenFlags    []string `yaml:"hidden-flags,omitempty"`
 
-	help string
+	help string // the whole text that --help prints
 }
 
+// cliFlag is what --help says about a flag.
 type cliFlag struct {
 	Short   string `yaml:",omitempty"`
-	Value   string // "none", "optional" or "required"
+	Value   string // whether the flag takes a value: "none", "optional" or "required"
 	Default string `yaml:",omitempty"` // "" if the default is the zero value, or is only described in words
 }
 
-// commandsTopic records the commands of a version. To find the hidden flags and subcommands of each
-// command, it tries every name that the source marks as hidden.
+// commandsTopic is the part of a release's record that describes its commands. To find the hidden
+// flags and subcommands of each command, it tries every name that the source marks as hidden.
 var commandsTopic = topic[cliCommands]{"commands", "0.1.0", func(t *testing.T, v *version) cliCommands {
 	help := cliHelpOf(t, v)
 	source := cliReadSource(t, v)
@@ -82,6 +83,8 @@ var cliHelps = struct {
 	byVersion map[string]*cliHelp
 }{byVersion: map[string]*cliHelp{}}
 
+// cliHelpOf returns the parsed help of all commands of a version. It reads the help on the first
+// call for that version.
 func cliHelpOf(t *testing.T, v *version) *cliHelp {
 	t.Helper()
 	cliHelps.Lock()
@@ -96,7 +99,8 @@ func cliHelpOf(t *testing.T, v *version) *cliHelp {
 	return cliHelps.byVersion[v.name]
 }
 
-// cliPrograms returns the source directory of each program of a version, by the program's name.
+// cliPrograms maps the name of each program of a version to the directory of its main.go, relative
+// to the root of the source.
 func cliPrograms(t *testing.T, v *version) map[string]string {
 	files, err := fs.Glob(os.DirFS(string(v.programs(t))), "ostor*")
 	must.Succeed(t, err)
@@ -138,7 +142,7 @@ func (h *cliHelp) runs(command string, flags ...string) bool {
 	if text == "" {
 		return false
 	}
-	// For an unknown subcommand, --help prints the help of the parent command.
+	// For an unknown subcommand, --help succeeds too, but prints the help of the parent command.
 	parent := h.commands[strings.Join(words[:len(words)-1], " ")]
 	return parent == nil || text != parent.help
 }
@@ -157,7 +161,8 @@ var (
 // cliFoldedLine matches the line of a help text that lists further commands only by name.
 var cliFoldedLine = regexp.MustCompile(`(?m)^For agents.*: (.*)$`)
 
-// readCommand reads the help of a command and of all commands below it.
+// readCommand parses the help of the command with this name and of all its subcommands, and adds
+// them to h.commands.
 func (h *cliHelp) readCommand(t *testing.T, name string) {
 	help := h.textOf(name)
 	at := strings.LastIndex(help, "Usage:\n")
@@ -167,6 +172,9 @@ func (h *cliHelp) readCommand(t *testing.T, name string) {
 	c := &cliCommand{Flags: map[string]cliFlag{}, ExitCodes: cliExitCodes(help), Settings: cliSettingRanges(help),
 		Variables: sortedSet(cliVariable.FindAllString(help, -1)), help: help}
 	h.commands[name] = c
+
+	// Some subcommands are only named on one line of the help, instead of being listed in a
+	// section.
 	if m := cliFoldedLine.FindStringSubmatch(help); m != nil {
 		for folded := range strings.SplitSeq(m[1], ", ") {
 			// Skip a command that is also a program of its own, such as ostor-agentd. Its help is
@@ -176,16 +184,20 @@ func (h *cliHelp) readCommand(t *testing.T, name string) {
 			}
 		}
 	}
+
+	// From the usage on, the help consists of sections, each with a title and a colon.
 	for section := range strings.SplitSeq(help[at:], "\n\n") {
 		switch title, body, _ := strings.Cut(section, ":\n"); title {
 		case "Usage":
 			line, _, _ := strings.Cut(strings.TrimSpace(body), "\n")
 			c.Usage = strings.TrimSpace(strings.TrimPrefix(line, name))
 		case "Aliases":
+			// The first name in the list is that of the command itself.
 			c.Aliases = strings.Split(strings.TrimSpace(body), ", ")[1:]
 		case "Flags", "Global Flags":
 			for _, m := range cliFlagLine.FindAllStringSubmatch(body, -1) {
-				c.Flags[m[2]] = cliParseFlag(m)
+				longName := m[2]
+				c.Flags[longName] = cliParseFlag(m)
 			}
 		default:
 			// Any other section has examples, or lists a group of subcommands.
@@ -205,18 +217,20 @@ func (h *cliHelp) readCommand(t *testing.T, name string) {
 	}
 }
 
-// cliParseFlag converts a match of cliFlagLine. Its groups are the short name, the long name, the
-// required value, the optional value and the description.
+// cliParseFlag describes a flag from its line in a help text. m is the match of cliFlagLine for
+// that line.
 func cliParseFlag(m []string) cliFlag {
-	f := cliFlag{Short: m[1], Value: "none"}
-	if m[4] != "" {
+	short, requiredValue, optionalValue, description := m[1], m[3], m[4], m[5]
+	f := cliFlag{Short: short, Value: "none"}
+	if optionalValue != "" {
 		f.Value = "optional"
-	} else if m[3] != "" {
+	} else if requiredValue != "" {
 		f.Value = "required"
 	}
-	if d := cliDefault.FindStringSubmatch(m[5]); d != nil {
+	if d := cliDefault.FindStringSubmatch(description); d != nil {
 		f.Default = strings.Trim(d[1], `"`)
 	}
+	// A default that is the current time would differ in each run.
 	if cliNanoseconds.MatchString(f.Default) {
 		f.Default = "TIME"
 	}
@@ -237,6 +251,7 @@ func cliExitCodes(help string) (codes []string) {
 // text lists. It ignores their defaults, which TestScripts compares.
 func cliSettingRanges(help string) map[string][2]int {
 	ranges := map[string][2]int{}
+	// The line of a setting has its name, and then a range such as 0..100.
 	for _, m := range regexp.MustCompile(`(?m)^  (\w+\.\S+) +(\d+)\.\.(\d+) `).FindAllStringSubmatch(help, -1) {
 		low, _ := strconv.Atoi(m[2])
 		high, _ := strconv.Atoi(m[3])
@@ -250,6 +265,7 @@ var cliVariable = regexp.MustCompile(`\b(OSTOR|MINIO|AWS|SOURCE)_[A-Z_]+\b`)
 // commandOf returns the name of the command that a command line runs. It returns "" if the version
 // lacks that command or one of the line's flags.
 func (all cliCommands) commandOf(words []string) string {
+	// The command is the longest run of leading words that names one.
 	name := words[0]
 	for _, word := range words[1:] {
 		if all[name+" "+word] == nil {
@@ -257,6 +273,8 @@ func (all cliCommands) commandOf(words []string) string {
 		}
 		name += " " + word
 	}
+	// A command with the usage "[command]" only groups subcommands, so the line's subcommand is
+	// unknown.
 	c := all[name]
 	if c == nil || c.Usage == "[command]" {
 		return ""
@@ -284,7 +302,8 @@ func newCLIDifferences(t *testing.T, meant map[string]string) *cliDifferences {
 	return &cliDifferences{t, meant, map[string]bool{}}
 }
 
-// add reports a difference from a release as an error, unless a row of d.meant excuses it.
+// add reports a difference from a release as a test error, unless a pattern in d.meant marks it as
+// intended. It returns whether the difference is intended.
 func (d *cliDifferences) add(release, difference string) (excused bool) {
 	d.t.Helper()
 	text := release + ": " + difference
@@ -298,7 +317,7 @@ func (d *cliDifferences) add(release, difference string) (excused bool) {
 	return false
 }
 
-// checkRows fails the test for each row of d.meant that has excused no difference.
+// checkRows fails the test for each intended difference in d.meant that has not occurred.
 func (d *cliDifferences) checkRows() {
 	d.t.Helper()
 	for pattern, reason := range d.meant {

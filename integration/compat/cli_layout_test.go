@@ -9,12 +9,12 @@ import (
 
 var (
 	// heading matches the first line of a table. maskRow matches a row that only looks like a
-	// heading, because its values were replaced by masks in capitals.
+	// heading, because its changing values were replaced by words in capitals, such as ID.
 	heading = regexp.MustCompile(`^[A-Z][A-Z_]+( \*?[A-Z][A-Z_/]+)+$`)
 	maskRow = regexp.MustCompile(`^(ID|KEY|LONG) `)
 
-	// changingRows matches the commands whose rows show the current activity. Only the headings of
-	// their tables are compared.
+	// changingRows matches the commands whose output shows the current activity of the store, and
+	// so differs in each run. Only the headings of their tables are compared.
 	changingRows = regexp.MustCompile(`^ostor-ctl (top|jobs)\b`)
 	// randomOrder matches the commands that sort their lines by random ids. The order of their
 	// lines is not compared.
@@ -51,8 +51,9 @@ func layoutOf(lines []string) (tables []pipeTable, text []string) {
 	return tables, text
 }
 
-// brokenInPipe describes the changes between two outputs of a command that could break a script. A
-// line may grow at its end, and new rows and lines may appear. Apart from that, these rules hold:
+// brokenInPipe describes the changes that could break a script, between the lines that a command
+// printed in a release (was) and those that it prints today (is). A line may grow at its end, and
+// new rows and lines may appear. Apart from that, these rules hold:
 //
 //   - A table keeps its columns and rows, and the table that follows it.
 //   - A table that begins or ends the output stays there.
@@ -64,10 +65,14 @@ func brokenInPipe(command string, was, is []string) []string {
 	}
 	oldTables, oldText := layoutOf(was)
 	tables, text := layoutOf(is)
-	facts := brokenTables(oldTables, tables, !changingRows.MatchString(command))
+	stableRows := !changingRows.MatchString(command)
+	facts := brokenTables(oldTables, tables, stableRows)
 	if changingRows.MatchString(command) {
 		return facts
 	}
+
+	// Look for each old line outside the tables. next is the position in today's text at which the
+	// previous one was found.
 	ordered := !randomOrder.MatchString(command)
 	next := 0
 	for i, line := range oldText {
@@ -86,11 +91,13 @@ func brokenInPipe(command string, was, is []string) []string {
 	return facts
 }
 
-// brokenTables describes the old tables that are gone or have moved. With withRows, it also
-// describes their missing rows.
+// brokenTables describes the tables of a release's output that are gone from today's output, or
+// have moved. With withRows, it also describes their missing rows.
 func brokenTables(old, now []pipeTable, withRows bool) (facts []string) {
+	// previous is today's position of the last old table that was found.
 	previous := -1
 	for _, was := range old {
+		// A table may have gained columns at its end.
 		at := slices.IndexFunc(now, func(t pipeTable) bool { return strings.HasPrefix(t.heading+" ", was.heading+" ") })
 		name := "the table " + was.heading
 		switch {
@@ -124,8 +131,12 @@ func beginsWith(old string) func(line string) bool {
 	return func(line string) bool { return strings.HasPrefix(line, old) }
 }
 
+// TestBrokenInPipe checks which changes of an output brokenInPipe accepts, and how it describes the
+// others.
 func TestBrokenInPipe(t *testing.T) {
 	t.Parallel()
+	// In these outputs, "|" separates the lines. The released one has two lines of text and two
+	// tables.
 	const text, hosts, users = "total|more||", "HOST REQ|a N||", "USER REQ|ID N"
 	const released = text + hosts + users
 	for now, want := range map[string]string{

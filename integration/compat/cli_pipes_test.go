@@ -24,7 +24,8 @@ var cliPipesMeant = map[string]string{
 	`^0.5.0: ostor-ctl status: the line \* N object servers .* are unavailable`: "one cause is one problem, so this " +
 		"text continues the line about the name servers",
 
-	// These rows excuse advice for human readers that later releases have reworded.
+	// These rows accept that later releases have reworded advice which is meant for people, not for
+	// scripts.
 	`^0.[23].0: .*: the line .*(start ostor-cfgd|see ostor-s3-admin|see ostor-ctl backup)`: "it names today's command",
 	`^0.2.0: ostor-ctl restore .*: the line before you start a service`:                    "restore does that itself",
 	`^0.2.0: ostor-ctl remove-service .*; make new backups`:                                "that is not needed",
@@ -48,7 +49,8 @@ var pipesTopic = topic[cliPipes]{"pipes", "0.1.0", func(t *testing.T, v *version
 // cliRunInPipes runs all scripts without --json, and returns what they print. complete is false if
 // a script was skipped or has stopped early.
 func cliRunInPipes(t *testing.T, v *version) (all cliPipes, complete bool) {
-	sessions, complete := cliSessions(t, v, true)
+	const asText = true
+	sessions, complete := cliSessions(t, v, asText)
 	all = cliPipes{}
 	for name, s := range sessions {
 		all[name] = s.pipes
@@ -62,7 +64,7 @@ func TestPipes(t *testing.T) {
 	longtest.Only(t, "runs all commands")
 	t.Parallel()
 	now, complete := cliRunInPipes(t, today(t))
-	d := newCLIDifferences(t, cliPipesMeant)
+	differences := newCLIDifferences(t, cliPipesMeant)
 	for release, old := range pipesTopic.records(t) {
 		for script, pipes := range now {
 			for _, line := range slices.Sorted(maps.Keys(old[script])) {
@@ -73,7 +75,7 @@ func TestPipes(t *testing.T) {
 				}
 				excused := true
 				for _, fact := range brokenInPipe(line, old[script][line], is) {
-					if !d.add(release, line+": "+fact) {
+					if !differences.add(release, line+": "+fact) {
 						excused = false
 					}
 				}
@@ -83,13 +85,15 @@ func TestPipes(t *testing.T) {
 			}
 		}
 	}
+
+	// Only a run of all scripts can show that an intended difference does not occur.
 	if complete {
-		d.checkRows()
+		differences.checkRows()
 	}
 }
 
-// onlyInPipe runs a command line only in a session that records text instead of JSON. The line must
-// not change the store, because the other sessions skip it.
+// onlyInPipe runs a command line only if the session records text instead of JSON. The command must
+// not change the store, because a session that records JSON skips it.
 func (s *cliSession) onlyInPipe(line string) {
 	s.t.Helper()
 	if s.pipes != nil {
@@ -118,6 +122,8 @@ func (s *cliSession) recordPipe(line, output string) {
 	if s.pipes == nil || strings.Contains(line, "inspect dump") {
 		return
 	}
+
+	// Mask the name of this machine, and the directory of the programs.
 	host := regexp.MustCompile(`(?m)(^|[ @])` + regexp.QuoteMeta(must.Get(os.Hostname())) + `( |$)`)
 	output = host.ReplaceAllString(output, "${1}this-host$2")
 	output = strings.ReplaceAll(output, string(s.store.Programs)+"/", "")
@@ -129,5 +135,7 @@ func (s *cliSession) recordPipe(line, output string) {
 		}
 		lines = append(lines, strings.Join(strings.Fields(text), " "))
 	}
+
+	// Adjacent lines that differed only in masked values are equal, and count as one.
 	s.pipes[numbered(line, s.pipes)] = slices.Compact(lines)
 }

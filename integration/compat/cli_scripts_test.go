@@ -25,8 +25,8 @@ import (
 // a script only if it has the command in the field needs. Each new command with --json needs a line
 // in one of the scripts.
 //
-// A release skips the lines that it does not know. So if an older release that runs the script
-// lacks a line, that line must not change what later lines print.
+// A release skips the lines whose commands or flags it lacks. So a line that some releases skip
+// must not change what the later lines of its script print.
 var cliScripts = []struct {
 	name, needs string
 	run         func(*cliSession)
@@ -38,7 +38,8 @@ var cliScripts = []struct {
 	{"cluster", "ostor-ctl create", cliCluster},
 	{"hosts", "ostor cluster create", cliHosts},
 	{"declared", "ostor-s3-admin apply", cliDeclared},
-	// This script needs backup --contents, which came in the same release as apply.
+	// The script "contents" really needs backup --contents. The command apply stands in for that
+	// flag, because both came in the same release.
 	{"contents", "ostor-s3-admin apply", cliContents},
 	{"everyday", "ostor backup", cliEveryday},
 	{"nouns", "ostor trace", cliNouns},
@@ -73,23 +74,26 @@ func TestScripts(t *testing.T) {
 	t.Parallel()
 	now, complete := cliRunScripts(t, today(t))
 	commands := maps.Collect(commandsTopic.records(t))
-	d := newCLIDifferences(t, cliScriptsMeant)
+	differences := newCLIDifferences(t, cliScriptsMeant)
 	for release, old := range scriptsTopic.records(t) {
 		for _, script := range cliScripts {
 			results := now[script.name]
 			if results == nil || commands[release][script.needs] == nil {
 				continue
 			}
+			// If the release could run a line of today's script, its record must have that line.
 			for line := range results {
 				if _, ok := old[script.name][line]; !ok && commands[release].commandOf(strings.Fields(line)) != "" {
 					t.Errorf("%s has no record of %q: run %s", release, line, recordCommand(release))
 				}
 			}
-			cliCompareResults(d, release, old[script.name], results)
+			cliCompareResults(differences, release, old[script.name], results)
 		}
 	}
+
+	// Only a run of all scripts can show that an intended difference does not occur.
 	if complete {
-		d.checkRows()
+		differences.checkRows()
 	}
 }
 
@@ -122,7 +126,8 @@ func cliCompareResults(d *cliDifferences, release string, old, now map[string]cl
 // script was skipped or has stopped early. After a complete run, it fails the test for each command
 // with --json that no script has covered.
 func cliRunScripts(t *testing.T, v *version) (all cliTranscripts, complete bool) {
-	sessions, complete := cliSessions(t, v, false)
+	const asText = false
+	sessions, complete := cliSessions(t, v, asText)
 	all = cliTranscripts{}
 	covered := map[string]bool{}
 	for name, s := range sessions {
@@ -161,6 +166,7 @@ func cliSessions(t *testing.T, v *version, asText bool) (all map[string]*cliSess
 					s.pipes = map[string][]string{}
 				}
 				script.run(s)
+				// A script that is skipped, or fails fatally, does not get here.
 				mu.Lock()
 				defer mu.Unlock()
 				all[script.name] = s
@@ -171,7 +177,8 @@ func cliSessions(t *testing.T, v *version, asText bool) (all map[string]*cliSess
 	return all, len(all) == started
 }
 
-// cliUsers manages the users and the settings of a store that runs in one process.
+// cliUsers is the script that manages the users and the settings of a store that runs in one
+// process.
 func cliUsers(s *cliSession) {
 	stop := s.serve()
 	const admin, user = "ostor-s3-admin ", " -e user@example.com"
@@ -201,6 +208,8 @@ func cliUsers(s *cliSession) {
 	s.fails("ostor-ctl fsck --repair")
 	s.fails("ostor serve --config $TMP/nothing.yaml")
 	s.shape("ostor config")
+
+	// Record what the server prints when it starts on an existing store.
 	stop()
 	s.serve()
 }
@@ -214,6 +223,7 @@ func cliDeclared(s *cliSession) {
 		"users: [{name: web, read: [photos], keys: [{accessKey: web, secretFile: web.secret}]}]\n")
 	const apply = "ostor-s3-admin apply -f store.yaml"
 	s.text(apply + " --dry-run")
+	// The second run records what apply prints when nothing is left to change.
 	s.exact(apply)
 	s.exact(apply)
 	s.fails("ostor-s3-admin apply -f nothing.yaml")
@@ -233,6 +243,8 @@ func cliContents(s *cliSession) {
 	s.shape("ostor-ctl backup --list"+repo, "complete", "contents")
 	s.shape("ostor-ctl backup --verify --sample 50%"+repo, "backups", "intact", "sample")
 	s.fails("ostor-ctl backup --verify --backup-dir $TMP/backups")
+
+	// Restore the bucket while the store runs, and then the whole store to a new directory.
 	s.put("/bucket/large", "overwritten")
 	s.shape("ostor-ctl restore --bucket bucket --dry-run"+repo, "action", "bucket", "key", "size", "dry_run")
 	s.shape("ostor-ctl restore --bucket bucket --as copy --keep-newer"+repo, "buckets", "bytes", "dry_run")
@@ -288,11 +300,14 @@ func cliNouns(s *cliSession) {
 		account delete a@example.com`, "\n") {
 		line = "ostor " + strings.TrimSpace(line)
 		if line == "ostor key create web" {
+			// Later lines need the new key, so this one runs with --json in every session.
 			s.vars["KEY"] = s.withJSON().shape(line).field("accessKey")
 		} else {
 			s.shape(line)
 		}
 	}
+
+	// Older releases lack the commands for leaked keys.
 	if s.has("ostor key disable") {
 		made := cliOutput{stdout: s.output("ostor account create leak@example.com --json")}
 		s.vars["KEY"] = made.field("accessKey")
@@ -302,14 +317,17 @@ func cliNouns(s *cliSession) {
 		s.shape("ostor account role leak@example.com read-only")
 		s.shape("ostor account purge leak@example.com --dry-run")
 	}
+
+	// Send a request that fails, and wait until ostor trace shows it.
 	s.send("GET", "/missing/key", "")
 	s.await("ostor trace --since 1h --bucket missing", "NoSuchBucket", 1)
 	s.shape("ostor trace --since 1h --bucket missing", "status", "code", "operation", "bucket", "key")
 	stop()
 }
 
-// cliRepair restores a name backup that is older than some objects, and repairs the store. Then it
-// damages the store, and runs the commands that detect and accept damage.
+// cliRepair restores a name backup that is older than some objects, which turns them into orphans,
+// and repairs the store. Then it damages the store, and runs the commands that detect and accept
+// damage.
 func cliRepair(s *cliSession) {
 	large := strings.Repeat("contents", 40_000)
 	stop := s.serve()
@@ -321,6 +339,8 @@ func cliRepair(s *cliSession) {
 		s.put(fmt.Sprint("/bucket/later", i), strings.ToUpper(large))
 	}
 	stop()
+
+	// Check the intact store.
 	s.shape("ostor-ctl inspect check $DIR", "damages")
 	s.shape("ostor-ctl inspect dump --limit 50 $DIR")
 	s.fails("ostor-ctl inspect check $TMP/nothing")
@@ -328,6 +348,9 @@ func cliRepair(s *cliSession) {
 	s.text("ostor-ctl fsck")
 	s.exact("ostor-ctl fsck --service $NS")
 	s.shape("ostor-ctl fsck --rebuild --object-server $OS", "objects", "bytes", "lost", "conflicts")
+
+	// The backups lack the three later objects. After the restore, fsck finds them as orphans and
+	// moves them to the trash.
 	s.shape("ostor-ctl restore $DIR --service $NS -i $TMP/names2")
 	s.text("ostor-ctl restore $DIR --service $NS --input $TMP/names")
 	s.exact("ostor-ctl confirm-names")
@@ -338,6 +361,8 @@ func cliRepair(s *cliSession) {
 	s.vars["OBJECT"] = s.withJSON().shape("ostor-ctl trash list", "bytes", "size").field("object")
 	s.exact("ostor-ctl trash restore $DIR $OBJECT")
 	s.exact("ostor-ctl trash empty $DIR --all")
+
+	// Damage the contents of objects, which both checks must notice.
 	pools, _ := filepath.Glob(s.expand("$DIR/services/$OS/gen/*/pool-*"))
 	for _, name := range pools {
 		cliDamage(s.t, name)
@@ -347,6 +372,8 @@ func cliRepair(s *cliSession) {
 	if s.has("ostor-ctl restore-files") {
 		s.exact("ostor-ctl restore-files")
 	}
+
+	// Lose the cluster key and then the object server's files, and accept both losses.
 	if s.has("ostor-ctl new-cluster-key") {
 		os.Remove(s.expand("$DIR/control/cluster.key"))
 		s.exact("ostor-ctl new-cluster-key")
@@ -355,8 +382,8 @@ func cliRepair(s *cliSession) {
 	}
 }
 
-// cliDamage corrupts the test objects in the first 4 MiB of a pool file. It overwrites the byte at
-// each multiple of 64 KiB where their text begins.
+// cliDamage corrupts the test objects in the first 4 MiB of a pool file. At each multiple of 64
+// KiB, it overwrites one byte if the objects' text "contents" begins there.
 func cliDamage(t *testing.T, name string) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
@@ -378,6 +405,7 @@ func cliServices(s *cliSession) {
 	s.exact("ostor init $DIR --ns 1 --os 1")
 	s.fails("ostor init $DIR")
 	s.text("ostor init $TMP/other --ns 2 --os 3")
+	// An object server refuses the id of a name server.
 	s.fails("ostor-os $DIR --service $NS")
 	var stops []func() string
 	for _, line := range []string{"ostor-os $DIR --service $OS", "ostor-ns --service $NS",
@@ -388,6 +416,8 @@ func cliServices(s *cliSession) {
 	for _, stop := range slices.Backward(stops) {
 		stop()
 	}
+
+	// The agent runs all three services: the object server, the name server and the gateway.
 	s.vars["FREE"] = harness.FreeAddress(s.t)
 	s.start("ostor-agentd --gateway $FREE")
 	s.await("ostor-ctl agent-status", "ACTIVE", 3)
@@ -395,6 +425,9 @@ func cliServices(s *cliSession) {
 	header, _, _ := strings.Cut(s.output("ostor-ctl agent-status"), "\n")
 	s.recordText("ostor-ctl agent-status", header)
 	s.fails("ostor-ctl agent-status $TMP/nothing")
+
+	// Of the output of --version, record only the first two words, because the version itself
+	// changes.
 	if _, ok := s.commands["ostor"].Flags["version"]; ok || s.version.name == todayName {
 		s.recordText("ostor --version", strings.Join(strings.Fields(s.output("ostor --version"))[:2], " "))
 		s.output("ostor --write-manual-pages $TMP")
@@ -404,6 +437,7 @@ func cliServices(s *cliSession) {
 // cliManagement runs the commands that manage accounts, policies, quotas and buckets. Then it runs
 // the commands that maintain a running store.
 func cliManagement(s *cliSession) {
+	// Prepare a target for notifications, the files that the commands read, and a fake nginx.
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer hook.Close()
 	s.vars["HOOK"] = hook.URL
@@ -411,6 +445,8 @@ func cliManagement(s *cliSession) {
 		"Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}`)
 	s.write("nginx", "#!/bin/sh\n")
 	s.write("iam.zip", cliMinIOExport(s.t))
+
+	// Start a store with a few buckets. Two of them have versioning, which replication needs.
 	s.output("ostor init $DIR --ns 2 --os 2")
 	s.output("ostor-ctl put-settings ostor.local_replication.enabled=1")
 	stop := s.serve()
@@ -422,6 +458,8 @@ func cliManagement(s *cliSession) {
 	for _, bucket := range []string{"/bucket", "/copy"} {
 		s.put(bucket+"?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	}
+
+	// Manage users, groups, policies, quotas, limits, notification targets and buckets.
 	const admin, owner, bob = "ostor-s3-admin ", " -e owner@example.com", " -e bob@example.com"
 	other := s.read(admin + "create-user" + owner)
 	for _, line := range []string{
@@ -446,6 +484,8 @@ func cliManagement(s *cliSession) {
 	s.shape(admin+"query-bucket-info -b bucket", "name", "versioning")
 	s.shape(admin + "query-usage --from 24h")
 	s.shape(admin + "delete-bucket -b deleted")
+
+	// Replicate one bucket to another of the same store.
 	s.write("secret", s.vars["SECRET"])
 	s.exact(admin + "set-replication-target -b bucket --to copy --endpoint $ENDPOINT --access-key $ACCESS " +
 		"--secret-file secret")
@@ -456,10 +496,13 @@ func cliManagement(s *cliSession) {
 	s.shape(admin + "list-failed-copies -b bucket")
 	s.shape(admin + "retry-failed-copies -b bucket")
 
+	// Plan a migration from the store to another account of the same store.
 	s.store.Env = append(s.store.Env, s.expand("SOURCE_ACCESS_KEY_ID=$ACCESS"),
 		s.expand("SOURCE_SECRET_ACCESS_KEY=$SECRET"),
 		"AWS_ACCESS_KEY_ID="+other.field("AWSAccessKeyId"), "AWS_SECRET_ACCESS_KEY="+other.field("AWSSecretAccessKey"))
 	s.shape("ostor migrate $ENDPOINT --dry-run --bucket bucket")
+
+	// Maintain the running store.
 	s.shape("ostor-ctl top --interval 1s")
 	s.shape("ostor-ctl jobs")
 	s.shape("ostor-ctl slots move --service $NS --to $NS1 --count 1")
@@ -476,6 +519,8 @@ func cliManagement(s *cliSession) {
 	s.exact("ostor-configure-nginx update" + nginx)
 	s.exact("ostor-configure-nginx remove --file $TMP/site.conf")
 	stop()
+
+	// These commands run on the stopped store.
 	s.fails("ostor-ctl status --json")
 	s.shape("ostor-ctl inspect dump --limit 100 $DIR")
 	s.shape("ostor-ctl restore --all --backup-dir $TMP/backups", "services")

@@ -35,8 +35,8 @@ type cliSession struct {
 	store    *rig.Store
 	vars     map[string]string
 	stdin    string
-	// pipes has the lines of text that each command line has printed. If it is not nil, the session
-	// runs its commands without --json.
+	// pipes has the lines of text that each command line has printed. It is nil in a session that
+	// records JSON. Otherwise the session runs its commands without --json.
 	pipes map[string][]string
 
 	// results has the result of each command line. The key of a repeated line ends in " #2", " #3"
@@ -47,14 +47,15 @@ type cliSession struct {
 	printedJSON map[string]bool
 }
 
-// cliResult has the parts of a command's output that a user's script can rely on.
+// cliResult has the exit code of a command, and the parts of its output that a user's script can
+// rely on.
 type cliResult struct {
 	Code   int      `yaml:",omitempty"`
-	Lines  []string `yaml:",omitempty"` // the lines of an output that is text
+	Lines  []string `yaml:",omitempty"` // the lines of the output, if it is text and not JSON
 	Fields textSets `yaml:",omitempty"` // the types of the JSON fields, by path, such as ".users[].id"
-	Values textSets `yaml:",omitempty"` // the values of the JSON fields whose values must not change
+	Values textSets `yaml:",omitempty"` // the values of those JSON fields that must not change, by path
 
-	output string
+	output string // the whole output, for the messages of a failed test
 }
 
 type cliOutput struct {
@@ -62,9 +63,13 @@ type cliOutput struct {
 	code           int
 }
 
+// newCLISession returns a session on a new, empty store. Its variables $VOLUME, $NS, $NS1 and $OS
+// are the ids that a new store gives its volume, its first two name servers and its first object
+// server.
 func newCLISession(t *testing.T, v *version) *cliSession {
 	store := v.newStore(t, "USER=tester")
-	// The output must not depend on the other programs of this machine.
+	// Limit PATH to the test's own files and programs, so that the output does not depend on what
+	// is installed on this machine.
 	store.Env = append(store.Env, "PATH="+store.Home+":"+string(store.Programs))
 	return &cliSession{t: t, version: v, commands: cliHelpOf(t, v).commands, store: store,
 		vars: map[string]string{"TMP": store.Home, "DIR": store.Dir, "VOLUME": "0100000000000001",
@@ -72,10 +77,12 @@ func newCLISession(t *testing.T, v *version) *cliSession {
 		results: map[string]cliResult{}, printedJSON: map[string]bool{}}
 }
 
+// expand replaces each $NAME in text with the session's variable of that name.
 func (s *cliSession) expand(text string) string {
 	return os.Expand(text, func(name string) string { return s.vars[name] })
 }
 
+// write creates a file in $TMP. The file is executable, so it can be a fake program.
 func (s *cliSession) write(name, text string) {
 	s.t.Helper()
 	if err := os.WriteFile(filepath.Join(s.vars["TMP"], name), []byte(text), 0o700); err != nil {
@@ -88,6 +95,7 @@ func (s *cliSession) has(line string) bool {
 	return s.version.name == todayName || s.commands.commandOf(strings.Fields(line)) != ""
 }
 
+// command returns the process for a command line, with its variables expanded. It will run in $TMP.
 func (s *cliSession) command(line string) *exec.Cmd {
 	words := strings.Fields(s.expand(line))
 	cmd := s.store.Command(words[0], words[1:]...)
@@ -103,6 +111,7 @@ func (s *cliSession) run(line string) cliOutput {
 	cmd := s.command(line)
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
+	// An exit code other than 0 is a result. Only a program that did not start is fatal.
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		s.t.Fatalf("%s: %v", line, err)
 	}
@@ -120,12 +129,14 @@ func (s *cliSession) output(line string) string {
 	return out.stdout
 }
 
-// allFields is the field name with which shape records the values of all fields.
+// allFields can be passed to cliSession.shape as the name of a field. shape then records the values
+// of all fields.
 const allFields = ""
 
-// shape runs a command line with --json, and records the names and types of its fields. It also
-// records the values of the fields that values names. Later versions must keep all that is
-// recorded.
+// shape runs a command line with --json, and records the names and types of its fields. For the
+// fields named in values, it also records their values. Later versions must keep all that is
+// recorded. In a session that records text, shape runs the line without --json and returns no
+// output.
 func (s *cliSession) shape(line string, values ...string) cliOutput {
 	s.t.Helper()
 	if s.pipes != nil {
@@ -145,10 +156,11 @@ func (s *cliSession) shape(line string, values ...string) cliOutput {
 // a session that records text.
 func (s *cliSession) read(line string) cliOutput { return s.withJSON().exact(line) }
 
-// withJSON returns a session on the same store that never leaves out --json.
+// withJSON returns a copy of the session that runs commands with --json, even if s records text. It
+// works on the same store.
 func (s *cliSession) withJSON() *cliSession {
 	other := *s
-	other.pipes = nil
+	other.pipes = nil // only a session with pipes records text
 	return &other
 }
 
@@ -172,6 +184,7 @@ func (s *cliSession) text(line string) {
 // also records the fields of the output.
 func (s *cliSession) fails(line string) {
 	s.t.Helper()
+	// One line passes --no-such-flag on purpose, and must not be skipped for lacking that flag.
 	if !s.has(strings.ReplaceAll(line, "--no-such-flag", "")) {
 		return
 	}
@@ -183,6 +196,8 @@ func (s *cliSession) fails(line string) {
 		s.t.Errorf("%s succeeds:\n%s", line, out.stdout)
 	}
 	s.recordPipe(line, out.stdout)
+
+	// Without --json, only the exit code goes into the result.
 	if !strings.Contains(line, "--json") {
 		out.stdout = ""
 	}
@@ -200,8 +215,8 @@ func (s *cliSession) await(line, text string, times int) {
 	})
 }
 
-// start starts a server, and returns the first line that it prints. stop stops the server and
-// returns its log.
+// start starts the server with this command line, and records and returns the first line that it
+// prints. stop stops the server and returns its log. The end of the test stops it too.
 func (s *cliSession) start(line string) (first cliOutput, stop func() string) {
 	s.t.Helper()
 	service := rig.StartService(s.t, func() *exec.Cmd { return s.command(line) })
@@ -214,7 +229,8 @@ func (s *cliSession) start(line string) (first cliOutput, stop func() string) {
 		return service.Log()
 	}
 	s.t.Cleanup(func() { stop() })
-	first.stdout = service.Ready(s.t, ".*", rig.Timeout)[0] + "\n"
+	const anyLine = ".*"
+	first.stdout = service.Ready(s.t, anyLine, rig.Timeout)[0] + "\n"
 	if strings.Contains(line, "--json") {
 		s.recordJSON(line, first, nil)
 	} else {
@@ -229,6 +245,7 @@ func (s *cliSession) serve() (stop func() string) {
 	first, stop := s.start("ostor serve $DIR --listen 127.0.0.1:0 --json")
 	s.vars["ENDPOINT"] = first.field("endpoint")
 	s.vars["ACCESS"] = first.field("accessKey")
+	// Keep the secret key of an earlier start if the server does not print one.
 	if secret := first.field("secretKey"); secret != "" {
 		s.vars["SECRET"] = secret
 	}
@@ -243,10 +260,11 @@ func (o cliOutput) field(name string) string {
 	return ""
 }
 
+// record stores the result of a command line. A repeated line gets a numbered key.
 func (s *cliSession) record(line string, r cliResult) { s.results[numbered(line, s.results)] = r }
 
-// numbered returns a key for a command line that recorded does not have yet. That is the line
-// itself, or the line followed by " #2", " #3" and so on.
+// numbered returns an unused key under which a command line can be stored in the map recorded. That
+// is the line itself, or the line followed by " #2", " #3" and so on.
 func numbered[T any](line string, recorded map[string]T) string {
 	key := line
 	for n := 2; ; n++ {
@@ -257,6 +275,8 @@ func numbered[T any](line string, recorded map[string]T) string {
 	}
 }
 
+// recordText records the text that a command line has printed, as a sorted set of lines. It masks
+// ids, keys and times, and collapses white space.
 func (s *cliSession) recordText(line, output string) {
 	s.recordPipe(line, output)
 	var lines []string
@@ -270,8 +290,11 @@ func (s *cliSession) recordText(line, output string) {
 // its output. It also records the values of the fields that values names.
 func (s *cliSession) recordJSON(line string, out cliOutput, values []string) {
 	s.t.Helper()
-	r := cliResult{Code: out.code, Fields: textSets{}, Values: textSets{}, output: out.stdout}
+	result := cliResult{Code: out.code, Fields: textSets{}, Values: textSets{}, output: out.stdout}
 	keepsAll := slices.Contains(values, allFields)
+
+	// walk records a JSON value and everything in it. The path of a whole document is "", and is
+	// recorded as ".".
 	var walk func(path string, v any)
 	walk = func(path string, v any) {
 		kind := fmt.Sprintf("%T", v)
@@ -280,7 +303,8 @@ func (s *cliSession) recordJSON(line string, out cliOutput, values []string) {
 			return // null says nothing about the type of the field
 		case map[string]any:
 			kind = "object"
-			// A command can print several kinds of documents. Keep their fields apart.
+			// A command can print several kinds of documents. Begin the path with the document's
+			// kind, to keep their fields apart.
 			if name, ok := v["kind"].(string); ok && path == "" {
 				path = name
 			}
@@ -295,10 +319,12 @@ func (s *cliSession) recordJSON(line string, out cliOutput, values []string) {
 		default:
 			name := path[strings.LastIndex(path, ".")+1:]
 			if keepsAll || slices.Contains(values, name) {
-				r.Values.add(cmp.Or(path, "."), s.mask(fmt.Sprint(v)))
+				result.Values.add(cmp.Or(path, "."), s.mask(fmt.Sprint(v)))
 			}
 		}
-		r.Fields.add(cmp.Or(path, "."), strings.Replace(kind, "float64", "number", 1))
+		result.Fields.add(cmp.Or(path, "."), strings.Replace(kind, "float64", "number", 1))
+
+		// The output can have several JSON documents.
 	}
 	decoder := json.NewDecoder(strings.NewReader(out.stdout))
 	for {
@@ -310,12 +336,14 @@ func (s *cliSession) recordJSON(line string, out cliOutput, values []string) {
 		}
 		walk("", v)
 	}
-	// With exact, an empty output covers the command too, because that may be what it must print.
-	covered := len(r.Fields) > 0 || keepsAll
+
+	// Remember that a script has seen this command's JSON output. If all values are recorded, an
+	// empty output counts too, because that may be what the command must print.
+	covered := len(result.Fields) > 0 || keepsAll
 	if out.code == 0 && covered {
 		s.printedJSON[s.commands.commandOf(strings.Fields(line))] = true
 	}
-	s.record(line, r)
+	s.record(line, result)
 }
 
 // cliMasks replace the parts of an output that differ between runs, such as times and ids.
@@ -332,6 +360,8 @@ var cliMasks = []struct {
 	{regexp.MustCompile(`[\d.]+ (bytes|B|[kKM]i?B|entries)\b`), "N $1"},
 }
 
+// mask replaces the parts of text that differ between runs, such as the temporary directory, times
+// and ids, with fixed words.
 func (s *cliSession) mask(text string) string {
 	text = strings.ReplaceAll(text, s.vars["TMP"], "TMP")
 	for _, m := range cliMasks {
@@ -362,16 +392,20 @@ func (r cliResult) lacks(old cliResult) (facts []string) {
 	return facts
 }
 
-// send sends a request with signature version 2 to $ENDPOINT, and returns its status and its body.
+// send sends a request to $ENDPOINT, signed with signature version 2, and returns the status and
+// the body of the reply.
 func (s *cliSession) send(method, resource, body string) (int, string) {
 	s.t.Helper()
 	date := time.Now().UTC().Format(http.TimeFormat)
 	mac := hmac.New(sha1.New, []byte(s.vars["SECRET"]))
+	// The two empty lines stand for Content-MD5 and Content-Type.
 	fmt.Fprintf(mac, "%s\n\n\n%s\n%s", method, date, resource)
 	return s.request(method, resource, body, http.Header{"Date": {date},
 		"Authorization": {"AWS " + s.vars["ACCESS"] + ":" + base64.StdEncoding.EncodeToString(mac.Sum(nil))}})
 }
 
+// request sends a request with these headers to $ENDPOINT, without signing it. It returns the
+// status and the body of the reply.
 func (s *cliSession) request(method, resource, body string, header http.Header) (int, string) {
 	s.t.Helper()
 	r, err := http.NewRequest(method, s.vars["ENDPOINT"]+resource, strings.NewReader(body))

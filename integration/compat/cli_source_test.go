@@ -21,7 +21,7 @@ import (
 // cliSource has the parts of a version's interface that can be read from its source, but not from
 // its help.
 type cliSource struct {
-	Keys      map[string]string // the kind of value of each key in the configuration file
+	Keys      map[string]string // the kind of value, such as "text", of each key in the configuration file
 	Variables map[string]bool   // the environment variables that the source reads by a literal name
 
 	// Types has the kinds of the JSON fields of exported types, by "folder.Type" and then by field.
@@ -31,12 +31,13 @@ type cliSource struct {
 	Programs map[string]*cliProgramSource // by the name of the program
 }
 
+// cliProgramSource has the flags and JSON fields that the source of one program declares.
 type cliProgramSource struct {
-	// Flags has the kinds of value of each flag. A flag can have several kinds, because different
-	// commands may use the same name.
+	// Flags has the kinds of value, such as "text" or "duration", of each flag. A flag can have
+	// several kinds, because different commands may use the same name.
 	Flags textSets
 
-	// Fields has the kinds of the JSON fields that the program's own code declares.
+	// Fields has the kinds of value of the JSON fields that the program's own code declares.
 	Fields textSets
 
 	hiddenFlags, hiddenCommands []string
@@ -45,6 +46,7 @@ type cliProgramSource struct {
 // textSets has a sorted set of texts for each name.
 type textSets map[string][]string
 
+// add puts text into the set of name. It ignores the name "".
 func (s textSets) add(name, text string) {
 	if name != "" && !slices.Contains(s[name], text) {
 		s[name] = sortedSet(append(s[name], text))
@@ -83,39 +85,45 @@ var cliWorthParsing = []string{`json:"`, `mapstructure:"`, "os.Getenv(", "os.Loo
 // cliReadSource parses the Go source of a version, and collects its configuration keys, environment
 // variables, flags and JSON fields.
 func cliReadSource(t *testing.T, v *version) *cliSource {
-	s := &cliSource{Keys: map[string]string{}, Variables: map[string]bool{}, Types: map[string]map[string]string{},
+	source := &cliSource{Keys: map[string]string{}, Variables: map[string]bool{}, Types: map[string]map[string]string{},
 		Programs: map[string]*cliProgramSource{}}
 	byDirectory := map[string]*cliProgramSource{}
 	for program, dir := range cliPrograms(t, v) {
-		s.Programs[program] = &cliProgramSource{Flags: textSets{}, Fields: textSets{}}
-		byDirectory[dir] = s.Programs[program]
+		source.Programs[program] = &cliProgramSource{Flags: textSets{}, Fields: textSets{}}
+		byDirectory[dir] = source.Programs[program]
 	}
 	v.walk(t, func(name string) {
+		// Find the program to which the file belongs, if any. Files are known by the path that they
+		// have today.
 		moved := releases.Today(name)
-		p := byDirectory[cmp.Or(cliParts[moved], cliParts[path.Dir(moved)], path.Dir(moved))]
-		isTestHelper := p == nil && strings.HasPrefix(name, "integration/")
+		owner := byDirectory[cmp.Or(cliParts[moved], cliParts[path.Dir(moved)], path.Dir(moved))]
+		isTestHelper := owner == nil && strings.HasPrefix(name, "integration/")
 		if !isCode(name) || isTestHelper {
 			return
 		}
 		text := v.read(t, name)
-		if p == nil && !slices.ContainsFunc(cliWorthParsing, func(w string) bool { return strings.Contains(text, w) }) {
+		occurs := func(w string) bool { return strings.Contains(text, w) }
+		if owner == nil && !slices.ContainsFunc(cliWorthParsing, occurs) {
 			return
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
 		must.Succeed(t, err)
-		s.read(moved, file)
-		if p != nil {
-			ast.Inspect(file, p.read)
+		source.read(moved, file)
+		if owner != nil {
+			ast.Inspect(file, owner.read)
 		}
 	})
-	if len(s.Keys) == 0 || len(s.Variables) == 0 {
-		t.Fatalf("the source of %s has %d keys and %d variables", v.name, len(s.Keys), len(s.Variables))
+
+	// Every version has keys and variables, so finding none means that the search is broken.
+	if len(source.Keys) == 0 || len(source.Variables) == 0 {
+		t.Fatalf("the source of %s has %d keys and %d variables", v.name, len(source.Keys), len(source.Variables))
 	}
-	return s
+	return source
 }
 
 // read adds the environment variables, configuration keys and exported JSON types of one file.
 func (s *cliSource) read(name string, file *ast.File) {
+	// Variables that only packages for tests read are no part of the interface.
 	forTests := regexp.MustCompile(`test\w*/`).MatchString(name)
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -130,6 +138,7 @@ func (s *cliSource) read(name string, file *ast.File) {
 			}
 		case *ast.TypeSpec:
 			if record, ok := n.Type.(*ast.StructType); ok && n.Name.IsExported() && file.Name.Name != "main" {
+				// A mapstructure tag names a key of the configuration file.
 				for key, kind := range cliTagged(record, "mapstructure") {
 					s.Keys[key] = kind
 				}
@@ -161,6 +170,8 @@ func (p *cliProgramSource) read(n ast.Node) bool {
 			p.Fields.add(cliLiteral(index.Index), "")
 		}
 	case *ast.CompositeLit:
+		// Programs also build JSON from literals of the types fields, field and map[string]any.
+		// These show the name of a field, but not its kind, which is recorded as "".
 		kind := ""
 		elements := map[string]ast.Expr{}
 		if n.Type != nil {
@@ -179,6 +190,8 @@ func (p *cliProgramSource) read(n ast.Node) bool {
 		if kind == "field" && len(n.Elts) > 0 {
 			p.Fields.add(cliLiteral(n.Elts[0]), "")
 		}
+
+		// The first word of Use is the name of a cobra command.
 		isHidden := elements["Hidden"] != nil || elements["Deprecated"] != nil
 		if kind == "cobra.Command" && isHidden {
 			name, _, _ := strings.Cut(cliLiteral(elements["Use"]), " ")
@@ -197,6 +210,9 @@ func (p *cliProgramSource) readCall(call *ast.CallExpr) {
 	if name := method.Sel.Name; name == "MarkHidden" || name == "MarkDeprecated" {
 		p.hiddenFlags = append(p.hiddenFlags, cliLiteral(call.Args[0]))
 	}
+
+	// A method that defines a flag has at least three arguments, such as a name, a default and a
+	// description.
 	m := cliFlagMethod.FindStringSubmatch(method.Sel.Name)
 	if m == nil || len(call.Args) < 3 {
 		return
@@ -218,8 +234,9 @@ func (p *cliProgramSource) readCall(call *ast.CallExpr) {
 	p.Flags.add(name, kind)
 }
 
-// cliTagged returns the kind of each field of a struct, by the name that the field has in a format
-// such as "json". It returns nil if no field has a tag for that format.
+// cliTagged returns the kind of value, such as "text", of each field of a struct. The result is
+// keyed by the name that the field has in a format such as "json". It is nil if no field has a tag
+// for that format.
 func cliTagged(record *ast.StructType, format string) map[string]string {
 	kinds := map[string]string{}
 	tagged := false
@@ -231,9 +248,11 @@ func cliTagged(record *ast.StructType, format string) map[string]string {
 		tagged = tagged || tag != ""
 		name, options, _ := strings.Cut(tag, ",")
 		kind := cliKind(types.ExprString(f.Type))
+		// The option "string" encodes a number or a boolean as text.
 		if strings.Contains(options, "string") {
 			kind = "text"
 		}
+		// Without a name in its tag, an exported field keeps its Go name. The name "-" omits it.
 		for _, id := range f.Names {
 			if name == "" && id.IsExported() {
 				kinds[id.Name] = kind
@@ -251,6 +270,7 @@ func cliTagged(record *ast.StructType, format string) map[string]string {
 // cliKind returns the kind of value that a user sees for a Go type, such as "text" or "list". It
 // returns "" if the name of the type does not show the kind.
 func cliKind(goType string) string {
+	// Ignore a pointer, and the size in names such as int64.
 	switch name := strings.TrimRight(strings.TrimPrefix(goType, "*"), "0123456789"); {
 	case name == "bool":
 		return "switch"

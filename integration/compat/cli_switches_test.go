@@ -17,6 +17,7 @@ func TestGatewaySwitches(t *testing.T) {
 	checkSwitches(t, []*version{today(t)})
 }
 
+// checkSwitches tests the settings sigv2 and default-cors on each of the versions that has them.
 func checkSwitches(t *testing.T, versions []*version) {
 	t.Parallel()
 	for _, v := range versions {
@@ -35,8 +36,9 @@ func cliSwitches(s *cliSession) {
 	s.write("c.json", `{"default-cors": false}`)
 	s.write("c.toml", "sigv2 = false\ndefault-cors = false\n")
 	s.write("c.env", "SIGV2=false\n")
+
 	// try runs a command line that starts a gateway, with these environment variables. The gateway
-	// must have exactly the features in want.
+	// must have exactly the features in want: "sigv2", "cors", both or none.
 	try := func(variables, line, want string) {
 		s.t.Helper()
 		defer func(env []string) { s.store.Env = env }(s.store.Env)
@@ -45,14 +47,17 @@ func cliSwitches(s *cliSession) {
 		first, stop := s.start(line)
 		if strings.HasPrefix(line, "ostor-agentd") {
 			s.vars["ENDPOINT"] = "http://" + s.vars["FREE"]
-			s.await("ostor-ctl agent-status $DIR", "ACTIVE", 3)
+			const services = 3 // a name server, an object server and the gateway
+			s.await("ostor-ctl agent-status $DIR", "ACTIVE", services)
 		} else {
+			// The first line of the output has the gateway's URL, as text or in JSON.
 			_, address, _ := strings.Cut(first.stdout, "http://")
 			s.vars["ENDPOINT"] = "http://" + address[:strings.IndexAny(address, "\"\n")]
 		}
 		if got := s.features(); got != want {
 			s.t.Errorf("%s %s allows %q, want %q", variables, line, got, want)
 		}
+		// The log must have no warning about the setting.
 		if log := stop(); strings.Contains(strings.ToLower(log), "sigv2") {
 			s.t.Errorf("%s %s complains:\n%s", variables, line, log)
 		}
@@ -60,6 +65,8 @@ func cliSwitches(s *cliSession) {
 	const gateway, serve = "ostor-s3gw $DIR --listen 127.0.0.1:0 ", "ostor serve $DIR --json --listen 127.0.0.1:0 "
 	stop := s.serve()
 	s.put("/bucket", "")
+
+	// Both features are on by default. A flag wins over a variable, and a variable over a file.
 	try("", gateway, "sigv2 cors")
 	try("", gateway+"--sigv2=false --default-cors=false", "")
 	try("OSTOR_SIGV2=false", gateway, "cors")
@@ -69,8 +76,12 @@ func cliSwitches(s *cliSession) {
 	try("OSTOR_SIGV2=true", gateway+"--config c.toml", "sigv2")
 	try("OSTOR_SIGV2=false", gateway+"--sigv2", "sigv2 cors")
 	stop()
+
+	// The programs that contain a gateway take the same settings.
 	try("OSTOR_SIGV2=false", serve+"--default-cors=false", "")
 	try("", "ostor-agentd $DIR --gateway $FREE --config c.yaml --default-cors=false", "")
+
+	// A flag cannot turn on what the cluster's settings have turned off.
 	s.output("ostor-ctl put-settings $DIR ostor.sigv2.enabled=0 ostor.default_cors.enabled=0")
 	try("", serve+"--sigv2=true --default-cors=true", "")
 }

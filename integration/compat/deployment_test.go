@@ -32,6 +32,7 @@ func TestChartValues(t *testing.T) {
 	breaks := map[string][]string{}
 	for release, old := range chartTopic.records(t) {
 		c := schemaComparison{old: old.Schema.Definitions, now: now.Schema.Definitions}
+		// Users write the values, so today's schema must accept all that the old one did.
 		c.compare("values", fromUser, old.Schema, now.Schema)
 		c.compareDefaults("values", old.Defaults, now.Defaults)
 		breaks[release] = c.breaks
@@ -39,6 +40,8 @@ func TestChartValues(t *testing.T) {
 	reportBreaks(t, breaks, meantInChart)
 }
 
+// compareDefaults reports each default value of an old Helm chart that is different today. It
+// descends into maps, and where is the path of the value.
 func (c *schemaComparison) compareDefaults(where string, old, now any) {
 	oldFields, wasMap := old.(map[string]any)
 	fields, isMap := now.(map[string]any)
@@ -60,8 +63,8 @@ var meantInUnits = map[string]string{}
 // They say where settings and data are kept, and how the unit is enabled.
 var unitSettings = regexp.MustCompile(`(?m)^(EnvironmentFile|StateDirectory|LogsDirectory|Alias|WantedBy)=-?(.*)$`)
 
-// TestUnitNames checks that each systemd unit of each release still exists, and has the same paths,
-// aliases and targets.
+// TestUnitNames checks that each systemd unit of each release still exists, and still has its
+// paths, its aliases and the targets that want it.
 func TestUnitNames(t *testing.T) {
 	t.Parallel()
 	now := unitsOf(t, today(t))
@@ -82,8 +85,8 @@ func TestUnitNames(t *testing.T) {
 	reportBreaks(t, breaks, meantInUnits)
 }
 
-// unitsOf returns, for each systemd unit in a version's source, the settings that unitSettings
-// matches.
+// unitsOf returns the systemd units in a version's source. For each unit it lists the settings on
+// which others rely, such as "WantedBy=multi-user.target".
 func unitsOf(t *testing.T, v *version) map[string][]string {
 	t.Helper()
 	units := map[string][]string{}
@@ -96,8 +99,9 @@ func unitsOf(t *testing.T, v *version) map[string][]string {
 			}
 			var settings []string
 			for _, m := range unitSettings.FindAllStringSubmatch(string(text), -1) {
-				for _, value := range strings.Fields(m[2]) {
-					settings = append(settings, m[1]+"="+value)
+				name, values := m[1], m[2]
+				for _, value := range strings.Fields(values) {
+					settings = append(settings, name+"="+value)
 				}
 			}
 			units[filepath.Base(file)] = settings

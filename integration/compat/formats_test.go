@@ -23,7 +23,8 @@ type storedFormat struct {
 	//
 	//   - PACKAGE:NAME is a constant whose value is a version.
 	//   - PACKAGE:"KIND" is a kind of control file, which declares its version.
-	//   - PACKAGE:=WORD stands for version 1 if the source of the package contains the word.
+	//   - PACKAGE:=WORD is for a format without a version number. It counts as version 1 if the
+	//     source of the package contains the word.
 	probes string
 
 	// golden is the directory of a package, followed by a pattern for the names of the format's
@@ -162,11 +163,13 @@ var unstoredVersions = []string{"internal/rpc:version", "gateway/fastcgi:version
 var (
 	versionConstant = regexp.MustCompile(`^\s*(?:const )?((?:[fF]ormat\w*|\w*(?:[vV]ersion|Format)))\s+= (\d+)\b`)
 	controlKind     = regexp.MustCompile(`\{Name: ("[a-z-]+"), Version: (\d+)\}`)
-	// listedFormat matches a format in a cell of the table, with its versions: "name\* (2, 3)".
+	// listedFormat matches a format with its versions in a cell of the table in
+	// docs/reference/formats.md, such as "name\* (2, 3)".
 	listedFormat = regexp.MustCompile(`^(.+?)(?:\\\*)?(?: \(([\d, ]+)\))?$`)
 )
 
-// formatVersions has the version numbers that each probe of storedFormats finds in a source tree.
+// formatVersions has the versions of stored formats that a source tree defines. Each key says where
+// they were found, in a form of storedFormat.probes such as PACKAGE:NAME.
 type formatVersions map[string][]string
 
 var formatsTopic = topic[formatVersions]{"formats", "0.1.0", func(t *testing.T, v *version) formatVersions {
@@ -176,13 +179,17 @@ var formatsTopic = topic[formatVersions]{"formats", "0.1.0", func(t *testing.T, 
 // formatSource is what a source tree says about formats.
 type formatSource struct {
 	versions formatVersions
-	words    map[string][]string // the words that the PACKAGE:=WORD probes look for, by package
-	pages    []string            // paths of the FORMAT.md files
+	words    map[string][]string // by package, the words whose presence shows that a format without a version exists
+	pages    []string            // the paths of all FORMAT.md files in the source tree
 }
 
+// readFormatSource searches the source of a version for the versions of stored formats, and for the
+// pages that describe these formats.
 func readFormatSource(t *testing.T, v *version) formatSource {
 	t.Helper()
 	s := formatSource{versions: formatVersions{}, words: map[string][]string{}}
+
+	// Collect the words that mark the formats without a version number.
 	for _, f := range storedFormats {
 		for probe := range strings.FieldsSeq(f.probes) {
 			if pkg, word, ok := strings.Cut(probe, ":="); ok {
@@ -190,6 +197,8 @@ func readFormatSource(t *testing.T, v *version) formatSource {
 			}
 		}
 	}
+
+	// Search all files but those of the integration tests.
 	v.walk(t, func(name string) {
 		switch {
 		case strings.HasPrefix(name, "integration/"):
@@ -202,9 +211,9 @@ func readFormatSource(t *testing.T, v *version) formatSource {
 	return s
 }
 
-// add collects the format versions in one Go file of the package pkg. Code has moved into internal
-// packages since the releases, and the same probe must fit both. So a package below pkg/internal
-// counts as pkg, and its exported constants count as unexported ones.
+// add collects the format versions in one Go file of the package pkg. A package below pkg/internal
+// counts as pkg, and its exported constants count as unexported ones. That way a constant has the
+// same key before and after a move into an internal package.
 func (s formatSource) add(pkg, code string) {
 	pkg, _, internal := strings.Cut(pkg, "/internal/")
 	for _, word := range s.words[pkg] {
@@ -213,11 +222,13 @@ func (s formatSource) add(pkg, code string) {
 		}
 	}
 	for line := range strings.Lines(code) {
+		// Skip most lines cheaply. The first letter of "version" or "format" can have either case.
 		if !strings.Contains(line, "ersion") && !strings.Contains(line, "ormat") {
 			continue
 		}
 		for _, m := range append(versionConstant.FindAllStringSubmatch(line, 1),
 			controlKind.FindAllStringSubmatch(line, -1)...) {
+			// In both kinds of match, m[1] is the name and m[2] is the version.
 			if internal {
 				m[1] = strings.ToLower(m[1][:1]) + m[1][1:]
 			}
@@ -243,7 +254,7 @@ func (v formatVersions) of(f storedFormat) (versions []string) {
 type formatTable struct {
 	page     string
 	releases []string
-	cells    map[string][]string // by format: the text of its versions in the column of each release
+	cells    map[string][]string // for each format, the versions that the column of each release lists, as text
 }
 
 // readFormatTable parses the table of format versions in docs/reference/formats.md.
@@ -253,6 +264,8 @@ func readFormatTable(t *testing.T) formatTable {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Cut out the table. Its first line names the releases, and its second line is a rule.
 	table := formatTable{page: string(b), cells: map[string][]string{}}
 	_, text, _ := strings.Cut(table.page, "\n| described in |")
 	text, _, _ = strings.Cut(text, "\n\n")
@@ -264,6 +277,9 @@ func readFormatTable(t *testing.T) formatTable {
 	for name := range storedFormats {
 		table.cells[name] = make([]string, len(table.releases))
 	}
+
+	// After the cell "described in", each cell lists formats, separated by semicolons. A format
+	// without numbers in parentheses has version 1.
 	for _, row := range lines[2:] {
 		cells := strings.Split(strings.Trim(row, "|"), "|")[1:]
 		if len(cells) != len(table.releases) {
@@ -273,7 +289,7 @@ func readFormatTable(t *testing.T) formatTable {
 			for item := range strings.SplitSeq(cell, ";") {
 				m := listedFormat.FindStringSubmatch(strings.TrimSpace(item))
 				if m == nil {
-					continue // an empty cell
+					continue // the cell is empty, so it lists no format
 				}
 				if table.cells[m[1]] == nil {
 					t.Fatalf("docs/reference/formats.md: the format %q needs a row in storedFormats", m[1])
@@ -285,6 +301,7 @@ func readFormatTable(t *testing.T) formatTable {
 	return table
 }
 
+// versionsIn returns the version numbers in texts such as "2, 3".
 func versionsIn(cells ...string) []string {
 	return strings.Fields(strings.ReplaceAll(strings.Join(cells, " "), ",", " "))
 }
@@ -296,6 +313,8 @@ func TestFormatTable(t *testing.T) {
 	root := releases.Root(t)
 	table := readFormatTable(t)
 	source := readFormatSource(t, today(t))
+
+	// Check each known format, and cross its versions off those that the source has.
 	unlisted := maps.Clone(source.versions)
 	for name, f := range storedFormats {
 		for _, v := range source.versions.of(f) {
@@ -311,6 +330,8 @@ func TestFormatTable(t *testing.T) {
 			t.Errorf("the format %q has no golden file %s", name, pattern)
 		}
 	}
+
+	// Any version that is left belongs to a format which the test does not know.
 	for probe := range unlisted {
 		if !slices.Contains(unstoredVersions, probe) {
 			t.Errorf("%s is the version of a format that docs/reference/formats.md and storedFormats do not have",
@@ -329,7 +350,8 @@ func TestFormatTable(t *testing.T) {
 func TestFormatTableOfReleases(t *testing.T) {
 	t.Parallel()
 	table := readFormatTable(t)
-	written := map[string][]string{} // by format: the versions that the releases checked so far have written
+	// written has, for each format, the versions of the releases that were checked so far.
+	written := map[string][]string{}
 
 	// check compares the column of a release with the versions that are new in that release.
 	check := func(release string, versions formatVersions) {
@@ -347,6 +369,8 @@ func TestFormatTableOfReleases(t *testing.T) {
 			}
 		}
 	}
+
+	// The last column is for today's source, unless it belongs to a release.
 	coming := table.releases[len(table.releases)-1]
 	for release, versions := range formatsTopic.records(t) {
 		check(release, versions)

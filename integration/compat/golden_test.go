@@ -17,8 +17,8 @@ const goldenDir = "/testdata/golden/"
 // were moved there, because newer formats use their original paths.
 const oldGoldenFiles = "internal/control/format1/testdata/golden/v1"
 
-// goldenColumns lists, by release and path, the golden files whose lines are compared only up to
-// the text upTo.
+// goldenColumns lists the golden files whose lines are compared only up to the text upTo. Each key
+// has a release and the path of the file.
 var goldenColumns = map[string]struct{ upTo, reason string }{
 	"0.1.0 discovery/testdata/golden/v1/placement.txt": {" name ",
 		"the other columns chose the object server of a new object, which its name stores"},
@@ -30,8 +30,8 @@ type goldenFile struct {
 	// Lines has the hash of each line of a text file. They allow a later version to add lines to
 	// the file.
 	Lines []string `yaml:",omitempty"`
-	// Beginnings is set for a file in goldenColumns. It has a hash of the compared beginning of
-	// each line.
+	// Beginnings is set only for a file of which goldenColumns says that just the beginning of each
+	// line is compared. It has a hash of each such beginning.
 	Beginnings []string `yaml:",omitempty"`
 }
 
@@ -49,6 +49,7 @@ func TestGoldenFilesOfReleases(t *testing.T) {
 			is, exists := now[name]
 			moved := now[path.Join(oldGoldenFiles, path.Base(name))]
 			switch {
+			// The file is unchanged, has only moved, or has only gained lines.
 			case is.Hash == was.Hash, moved.Hash == was.Hash, is.hasLines(was.Lines):
 			case is.hasLines(was.Beginnings):
 				excused[release+" "+name] = true
@@ -61,6 +62,8 @@ func TestGoldenFilesOfReleases(t *testing.T) {
 			}
 		}
 	}
+
+	// Each exception in goldenColumns must have been needed.
 	for name := range goldenColumns {
 		if !excused[name] {
 			t.Errorf("goldenColumns has a row for %s, which excuses nothing", name)
@@ -75,7 +78,8 @@ func (f goldenFile) hasLines(hashes []string) bool {
 	return len(hashes) > 0 && !slices.ContainsFunc(hashes, lacks)
 }
 
-// goldenFiles returns the golden files of a version, by their paths in today's source.
+// goldenFiles returns the hashes of a version's golden files. Each key is the path that the file
+// has in today's source.
 func goldenFiles(t *testing.T, v *version) map[string]goldenFile {
 	t.Helper()
 	files := map[string]goldenFile{}
@@ -102,4 +106,5 @@ func goldenFiles(t *testing.T, v *version) map[string]goldenFile {
 	return files
 }
 
+// shortHash returns the first 8 bytes of the SHA-256 of text, in hexadecimal.
 func shortHash(text string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text))) }

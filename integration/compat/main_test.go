@@ -17,4 +17,7 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-func TestMain(m *testing.M) { rig.Main(m, 8) }
+func TestMain(m *testing.M) {
+	const parallelTests = 8
+	rig.Main(m, parallelTests)
+}

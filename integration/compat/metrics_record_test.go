@@ -13,7 +13,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// metricRecord has what the programs of a release have exported.
+// metricRecord has the metrics that the programs of a release have exported, after each group of
+// requests in metricSteps.
 type metricRecord struct {
 	Steps []string // the names of the metricSteps that the release has run
 
@@ -22,28 +23,31 @@ type metricRecord struct {
 	Metrics map[string]map[string]*recordedMetric
 }
 
+// recordedMetric is one metric of a program, with its values over the steps of the test.
 type recordedMetric struct {
 	Type   string
 	Labels []string `yaml:",omitempty"`
 	Bounds string   `yaml:",omitempty"` // the bounds of a histogram's buckets, or a summary's quantiles
 
-	// Series maps the labels of each series to its values: one for each step, separated by spaces.
-	// The last value also holds for all later steps.
+	// Series maps the labels of each series to its values: one for each of metricSteps, separated
+	// by spaces. The last value also holds for all later steps.
 	Series map[string]string
 }
 
-// A record has these words in place of a number if it does not fix the value of a series.
+// In the record of a release, these words stand in for the value of a series where no certain
+// number is expected.
 const (
 	noValue  = "absent" // the series need not exist
 	anyValue = "any"    // the series exists, and its value differs from run to run
 )
 
-// after returns the value of each series that exists after the step with this index, by the labels
-// of the series.
+// after returns the recorded value of each series that exists after metricSteps[step], by the
+// labels of the series.
 func (m *recordedMetric) after(step int) map[string]string {
 	series := map[string]string{}
 	for labels, text := range m.Series {
 		values := strings.Fields(text)
+		// The last recorded value also holds for all later steps.
 		if value := values[min(step, len(values)-1)]; value != noValue {
 			series[labels] = value
 		}
@@ -51,8 +55,8 @@ func (m *recordedMetric) after(step int) map[string]string {
 	return series
 }
 
-// note records the value of a series after a step. It stores nothing if the value has not changed,
-// because the last stored value holds for all later steps.
+// note records the value that a series has after metricSteps[step]. It stores nothing if the value
+// has not changed, because the last stored value holds for all later steps.
 func (m *recordedMetric) note(labels string, step int, value string) {
 	values := strings.Fields(m.Series[labels])
 	last := noValue
@@ -62,6 +66,8 @@ func (m *recordedMetric) note(labels string, step int, value string) {
 	if value == last {
 		return
 	}
+
+	// Fill in the steps in which the value did not change.
 	for len(values) < step {
 		values = append(values, last)
 	}
@@ -79,6 +85,9 @@ func recordMetrics(t *testing.T, v *version) metricRecord {
 			record.Steps = append(record.Steps, step.name)
 		}
 	}
+
+	// The wirings run at the same time, each with its own store. The steps that the release can run
+	// are the first ones of metricSteps.
 	var mu sync.Mutex
 	var running sync.WaitGroup
 	for _, w := range metricWirings {
@@ -102,12 +111,13 @@ func recordMetrics(t *testing.T, v *version) metricRecord {
 	return record
 }
 
-// metricSample has the metrics of a store at one time, each with one value for each series.
+// metricSample has the metrics of a store at one moment. So each of their series has only one
+// value.
 type metricSample map[exportedMetric]recordedMetric
 
 type exportedMetric struct{ program, name string }
 
-// add records a sample that was taken after the step with this index.
+// add records a sample that was taken after metricSteps[step].
 func (r metricRecord) add(step int, sample metricSample) {
 	for key, sampled := range sample {
 		if r.Metrics[key.name] == nil {
@@ -151,8 +161,8 @@ func (s *metricStore) settle(t *testing.T, v *version, step int) metricSample {
 	return last
 }
 
-// sample scrapes all programs of the store. A series whose value differs between runs gets
-// anyValue.
+// sample scrapes all programs of the store after metricSteps[step]. A series whose value would
+// differ between runs gets the word anyValue instead of a number.
 func (s *metricStore) sample(t *testing.T, v *version, step int) metricSample {
 	sample := metricSample{}
 	for program := range s.services {
@@ -182,7 +192,8 @@ var unsteadyMetrics = regexp.MustCompile(`^(go|process)_|^ostor_(mount|(ns|os)_s
 	`^ostor_status_problems$|` +
 	`^ostor_os_(scrubs|scrub_passes|scrubbed|swept|pinned|cached|punched|orphan_(passes|searches)|orphans_examined)`)
 
-// isSteady reports whether a metric has reproducible values after the step with this index.
+// isSteady reports whether a metric has the same values in each run of the test, after
+// metricSteps[step].
 func isSteady(name string, step int) bool {
 	unsettles := func(s metricStep) bool { return s.unsettles != nil && s.unsettles.MatchString(name) }
 	return !unsteadyMetrics.MatchString(name) && !slices.ContainsFunc(metricSteps[:step+1], unsettles)

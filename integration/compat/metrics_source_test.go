@@ -22,6 +22,7 @@ func (c *metricComparison) compareUnseen(t *testing.T) {
 	for release, old := range declaredMetricsTopic.records(t) {
 		for name, was := range old {
 			is, ok := now[name]
+			// A metric that the release has exported is compared by its values instead.
 			if is == was || c.records[release].Metrics[name] != nil {
 				continue
 			}
@@ -32,7 +33,8 @@ func (c *metricComparison) compareUnseen(t *testing.T) {
 			changes = append(changes, metricChange{release, "the source", name, difference})
 		}
 	}
-	if err := c.judge(changes, "", metricSteps); err != nil {
+	const noWiring = "" // no store runs, so only the excuses for all wirings apply
+	if err := c.judge(changes, noWiring, metricSteps); err != nil {
 		t.Error(err)
 	}
 }
@@ -79,12 +81,16 @@ func declaredMetrics(t *testing.T, v *version) map[string]string {
 // It finds them in the innermost call around the metric's name. stack has the syntax nodes that
 // enclose the name, outermost first.
 func metricDeclaration(stack []ast.Node) string {
+	// Without a call around the name, use the node that directly encloses it.
 	around := stack[len(stack)-1]
 	for _, n := range stack {
 		if _, ok := n.(*ast.CallExpr); ok {
 			around = n
 		}
 	}
+
+	// The first identifier with a word such as "counter" gives the type. The strings in composite
+	// literals are the labels.
 	var kind string
 	var labels []string
 	for n := range ast.Preorder(around) {

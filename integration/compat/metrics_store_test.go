@@ -18,8 +18,8 @@ import (
 // condition.
 var metricWait = harness.Within(90 * time.Second).Every(time.Second)
 
-// metricWiring is one way to divide a store into processes. No program exports metrics in more than
-// one wiring, so a record can name metrics by program alone.
+// metricWiring is one way to divide the services of a store among processes. Each program exports
+// metrics in only one wiring, so a record need not say from which wiring a metric comes.
 type metricWiring struct {
 	name string
 
@@ -47,7 +47,8 @@ var metricWirings = []metricWiring{
 		s.services["ostor-agentd"] = agent
 		t.Cleanup(agent.Stop) // a clean stop of the agent also stops its services
 		metricWait.Until(t, "the services of the agent", func() bool {
-			return strings.Count(s.Run("ostor-ctl", "agent-status", s.Dir), " ACTIVE ") == 3
+			const services = 3 // a name server, an object server and a gateway
+			return strings.Count(s.Run("ostor-ctl", "agent-status", s.Dir), " ACTIVE ") == services
 		})
 		s.Keys = s.CreateUser("metrics@example.com").Keys
 	}},
@@ -56,7 +57,7 @@ var metricWirings = []metricWiring{
 // metricStore is a running store whose metrics the tests scrape.
 type metricStore struct {
 	*rig.Store
-	services map[string]*rig.Service // by program
+	services map[string]*rig.Service // the processes that export metrics, by the name of their program
 }
 
 // start starts a new store in this wiring. Each server process gets the flags.
@@ -80,12 +81,13 @@ func (s *metricStore) scrape(t *testing.T, program string) map[string]*dto.Metri
 	return all
 }
 
-// value returns the sum of a metric over all programs and labels, or -1 if none has it.
+// value returns the sum of a metric over all programs and labels, or -1 if no program exports it.
 func (s *metricStore) value(t *testing.T, name string) float64 {
 	t.Helper()
 	sum := -1.0
 	for program := range s.services {
 		if f := s.scrape(t, program)[name]; f != nil {
+			// Grouping by no labels sums all series. The max drops the initial -1.
 			sum = max(sum, 0) + metricSeriesOf(f, nil)[noLabels].value
 		}
 	}

@@ -21,9 +21,9 @@ import (
 type metricExcuse struct {
 	release string
 	metrics string // a regular expression for the whole names of the metrics
-	change  string // must equal metricDifference.what
-	wiring  string // the name of one of metricWirings, or "" for all of them
-	since   string // the first of metricSteps after which the excuse applies, or "" for all steps
+	change  string // the kind of difference, in the exact words of metricDifference.what
+	wiring  string // the wiring in which the excuse applies, or "" for all wirings
+	since   string // the name of the step from which on the excuse applies, or "" for all steps
 	reason  string
 }
 
@@ -55,6 +55,8 @@ func TestMetrics(t *testing.T) {
 	longtest.Only(t, "it runs programs")
 	t.Parallel()
 	c := &metricComparison{records: maps.Collect(metricsTopic.records(t))}
+
+	// Each release must have recorded the first steps of today's list.
 	for release, record := range c.records {
 		for i, name := range record.Steps {
 			if i >= len(metricSteps) || metricSteps[i].name != name {
@@ -73,7 +75,9 @@ func TestMetrics(t *testing.T) {
 			})
 		}
 	})
-	// An excuse may be unused only because a wiring was skipped or has stopped early.
+
+	// Each intended difference must have occurred. That cannot be checked if a wiring was skipped
+	// or has stopped early.
 	if int(compared.Load()) < len(metricWirings) {
 		return
 	}
@@ -98,11 +102,13 @@ func TestOldMetricNamesOff(t *testing.T) {
 				for process := range s.services {
 					for name, f := range s.scrape(t, process) {
 						found[name] = true
+						// Only the metrics with old names have no type.
 						if f.GetType() == dto.MetricType_UNTYPED {
 							t.Fatalf("%s exports the old name %s", process, name)
 						}
 					}
 				}
+				// These two metrics show that a name server and an object server were scraped.
 				return found["ostor_ns_garbage_queued_total"] && found["ostor_os_creates_total"]
 			})
 			if !found["ostor_build_info"] {
@@ -115,7 +121,7 @@ func TestOldMetricNamesOff(t *testing.T) {
 // metricComparison compares today's metrics with the records of all releases.
 type metricComparison struct {
 	records map[string]metricRecord // by release
-	used    sync.Map                // the set of those metricExcuses that have excused a change
+	used    sync.Map                // the rows of metricExcuses that have matched a difference, as keys
 }
 
 // run starts a store in one wiring, and compares its metrics with the records after each of
@@ -162,8 +168,9 @@ func (c *metricComparison) changesOf(program string, now map[string]*dto.MetricF
 const metricAdvice = "Keep them as they were: package exporter has the old names. If a quantity does not exist " +
 	"any more, or was wrong, add a row with the reason to metricExcuses."
 
-// judge returns an error that lists the changes which no row of metricExcuses allows. done has the
-// steps that have run so far. If all changes are allowed, judge marks their excuses as used.
+// judge returns an error that lists the changes of metrics which metricExcuses does not list as
+// intended. done has the steps that have run so far. If all changes are intended, judge remembers
+// the matching rows of metricExcuses as used.
 func (c *metricComparison) judge(changes []metricChange, wiring string, done []metricStep) error {
 	var faults []string
 	var used []metricExcuse
@@ -185,6 +192,8 @@ func (c *metricComparison) judge(changes []metricChange, wiring string, done []m
 	return nil
 }
 
+// allows reports whether the excuse covers a change that was found in this wiring, after the steps
+// in done.
 func (e metricExcuse) allows(change metricChange, wiring string, done []metricStep) bool {
 	switch {
 	case e.release != change.release, e.change != change.what:
@@ -206,7 +215,7 @@ type metricChange struct {
 }
 
 type metricDifference struct {
-	what   string // follows the name of the metric in a message, such as "is gone"
+	what   string // the words that follow the metric's name in a message, such as "is gone"
 	detail string
 }
 
@@ -219,20 +228,21 @@ func (c metricChange) String() string {
 	return strings.TrimSuffix(fmt.Sprintf("%s of %s: %s %s: %s", c.where, c.release, c.metric, c.what, c.detail), ": ")
 }
 
-// differencesTo compares a recorded metric, as it was after a step, with today's metric. is is nil
-// if today's programs do not export the metric. Additional series do not count as a difference.
-func (m *recordedMetric) differencesTo(is *dto.MetricFamily, step int) (all []metricDifference) {
+// differencesTo compares a recorded metric, as it was after metricSteps[step], with today's metric,
+// which is nil if today's programs do not export it. Additional series do not count as a
+// difference.
+func (m *recordedMetric) differencesTo(current *dto.MetricFamily, step int) (all []metricDifference) {
 	before := m.after(step)
 	if len(before) == 0 {
 		return nil
 	}
-	if is == nil {
+	if current == nil {
 		return []metricDifference{{what: metricGone}}
 	}
-	if m.Type != metricType(is) {
-		all = append(all, metricDifference{what: fmt.Sprintf("is a %s and was %s", metricType(is), m.Type)})
+	if m.Type != metricType(current) {
+		all = append(all, metricDifference{what: fmt.Sprintf("is a %s and was %s", metricType(current), m.Type)})
 	}
-	newLabels := labelNamesOf(is)
+	newLabels := labelNamesOf(current)
 	for _, l := range newLabels {
 		if !slices.Contains(m.Labels, l) {
 			all = append(all, metricDifference{what: "has the new label " + l})
@@ -243,7 +253,9 @@ func (m *recordedMetric) differencesTo(is *dto.MetricFamily, step int) (all []me
 			return append(all, metricDifference{what: "has lost the label " + l})
 		}
 	}
-	now := metricSeriesOf(is, m.Labels)
+
+	// Group today's series by the old labels, so that a new label does not split them.
+	now := metricSeriesOf(current, m.Labels)
 	for labels, value := range before {
 		switch series, ok := now[labels]; {
 		case !ok:
@@ -257,6 +269,7 @@ func (m *recordedMetric) differencesTo(is *dto.MetricFamily, step int) (all []me
 	return all
 }
 
+// labelNamesOf returns the sorted names of the labels that any series of a metric has.
 func labelNamesOf(f *dto.MetricFamily) (names []string) {
 	for _, m := range f.Metric {
 		for _, l := range m.Label {
@@ -269,13 +282,13 @@ func labelNamesOf(f *dto.MetricFamily) (names []string) {
 
 // metricSeries is a metric with one set of labels.
 type metricSeries struct {
-	value  float64 // for a histogram or a summary, this is the number of observations
+	value  float64 // the value, or the number of observations of a histogram or a summary
 	bounds string  // the bounds of a histogram's buckets, or a summary's quantiles
 }
 
 func (s metricSeries) text() string { return strconv.FormatFloat(s.value, 'f', -1, 64) }
 
-// noLabels names the only series of a metric without labels.
+// noLabels is the key that stands in for the labels of a series which has none.
 const noLabels = "total"
 
 // chosenLabelValues has, by label name, a pattern for the values that differ between stores or
@@ -290,10 +303,11 @@ var chosenLabelValues = map[string]*regexp.Regexp{
 }
 
 // metricSeriesOf returns the series of a metric, grouped by the labels in by. It sums the series
-// that differ only in other labels.
+// that differ only in other labels. Each key has the labels as name=value, separated by spaces.
 func metricSeriesOf(f *dto.MetricFamily, by []string) map[string]metricSeries {
 	all := map[string]metricSeries{}
 	for _, m := range f.Metric {
+		// Build the key. Values that differ between stores, such as ids, become "*".
 		var labels []string
 		for _, l := range m.Label {
 			name := l.GetName()
@@ -307,7 +321,9 @@ func metricSeriesOf(f *dto.MetricFamily, by []string) map[string]metricSeries {
 		}
 		slices.Sort(labels)
 		key := cmp.Or(strings.Join(labels, " "), noLabels)
-		// A series has only one of these types. The getters of the others return 0.
+
+		// A series is only one of counter, gauge, untyped, histogram and summary. The getters of
+		// the other types return 0.
 		own := m.Counter.GetValue() + m.Gauge.GetValue() + m.Untyped.GetValue() +
 			float64(m.Histogram.GetSampleCount()+m.Summary.GetSampleCount())
 		s := metricSeries{value: all[key].value + own}

@@ -15,13 +15,13 @@ import (
 type metricStep struct {
 	name      string
 	since     string         // the first release that can run the step, or "" if all can
-	unsettles *regexp.Regexp // matches the metrics whose values are not compared from this step on
+	unsettles *regexp.Regexp // matches the metrics whose values differ between runs or versions from this step on
 	do        func(*testing.T, *metricStore)
 }
 
-// metricSteps are the steps of TestMetrics, in order. Those on which all releases agree come first,
-// because an excuse for one step also applies to all later steps. Steps that need a newer release
-// come last.
+// metricSteps are the steps of TestMetrics, in order. The steps after which all releases have the
+// same values come first, because a difference that one step causes remains in all later steps.
+// Steps that need a newer release come last.
 var metricSteps = []metricStep{
 	{name: "objects", do: func(t *testing.T, s *metricStore) {
 		s.request(t, 200, "PUT /watched", "")
@@ -39,6 +39,7 @@ var metricSteps = []metricStep{
 		s.As(wrong).Want(403, harness.Request{Method: "HEAD", URL: "/watched"})
 		s.request(t, 204, "DELETE /watched/3", "")
 		s.request(t, 204, "DELETE /watched/4", "")
+		// Three of the five objects remain once the deleted ones are collected.
 		metricWait.Until(t, "garbage collection", func() bool { return s.value(t, "ostor_os_objects") == 3 })
 	}},
 	{name: "documents",
@@ -75,13 +76,16 @@ var metricSteps = []metricStep{
 		s.request(t, 200, "PUT /watched?notification", "<NotificationConfiguration><TopicConfiguration>"+
 			"<Topic>arn:aws:sns:::hook</Topic><Event>s3:ObjectCreated:*</Event>"+
 			"</TopicConfiguration></NotificationConfiguration>")
+		// Storing the configuration may have sent a test event. The value is -1 if the metric does
+		// not exist yet.
 		tests := s.value(t, "ostor_s3gw_events_total")
 		s.request(t, 200, "PUT /watched/event", "small")
 		metricWait.Until(t, "the event", func() bool { return s.value(t, "ostor_s3gw_events_total") > max(tests, 0) })
 	}},
 }
 
-// beginUpload returns the path and query of a new multipart upload.
+// beginUpload starts a multipart upload of the object at path, and returns that path with the
+// upload's id as its query.
 func (s *metricStore) beginUpload(t *testing.T, path string) string {
 	t.Helper()
 	_, id, _ := strings.Cut(s.request(t, 200, "POST "+path+"?uploads", "").Body, "<UploadId>")
@@ -94,13 +98,13 @@ func (s *metricStore) beginUpload(t *testing.T, path string) string {
 func (s *metricStore) request(t *testing.T, status int, line, body string, header ...string) harness.Reply {
 	t.Helper()
 	method, target, _ := strings.Cut(line, " ")
-	q := harness.Request{Method: method, URL: target, Body: body,
+	req := harness.Request{Method: method, URL: target, Body: body,
 		Header: []string{"X-Amz-Content-Sha256: UNSIGNED-PAYLOAD"}}
 	if body != "" {
-		q.Header = append(q.Header, harness.ContentMD5(body))
+		req.Header = append(req.Header, harness.ContentMD5(body))
 	}
 	if header != nil {
-		q.Header = append(q.Header, header[0]+": "+header[1])
+		req.Header = append(req.Header, header[0]+": "+header[1])
 	}
-	return s.Want(status, q)
+	return s.Want(status, req)
 }

@@ -14,7 +14,7 @@ import (
 // openAPI is the part of an OpenAPI document on which clients depend.
 type openAPI struct {
 	Servers    []struct{ URL string }
-	Paths      map[string]map[string]*apiOperation // by path and method
+	Paths      map[string]map[string]*apiOperation // the operations, by path and then by HTTP method
 	Components struct{ Schemas map[string]*jsonSchema }
 }
 
@@ -33,7 +33,7 @@ type apiParameter struct {
 
 type apiMessage struct {
 	Required bool                                    `yaml:",omitempty"`
-	Content  map[string]struct{ Schema *jsonSchema } `yaml:",omitempty"` // by media type
+	Content  map[string]struct{ Schema *jsonSchema } `yaml:",omitempty"` // the schema of the body, by media type
 	Headers  map[string]struct{ Schema *jsonSchema } `yaml:",omitempty"`
 }
 
@@ -90,6 +90,9 @@ func openAPIBreaks(old, now openAPI) []string {
 	return c.breaks
 }
 
+// compareOperations reports the incompatible changes of one operation: in its id, its parameters,
+// its request and its replies. now is nil if the operation is gone. where names the operation in
+// messages.
 func (c *schemaComparison) compareOperations(where string, old, now *apiOperation) {
 	if now == nil {
 		c.note(where, "is gone")
@@ -110,6 +113,9 @@ func (c *schemaComparison) compareOperations(where string, old, now *apiOperatio
 		}
 		c.compareMessages(where+" reply "+status, fromOstor, reply, now.Responses[status])
 	}
+
+	// A client can cope with a new error status, but not with a new status of success. Statuses
+	// have three digits, so they can be compared as strings.
 	for status := range now.Responses {
 		if _, ok := old.Responses[status]; !ok && status < "400" {
 			c.note(where+" reply "+status, "is a new kind of success")
@@ -123,8 +129,8 @@ func (o *apiOperation) parameterSchema() *jsonSchema {
 	all := &jsonSchema{Properties: map[string]*jsonSchema{}}
 	for _, p := range o.Parameters {
 		name := p.In + "." + p.Name
-		// Put the way in which a list is serialised into the name, so that a change of it is
-		// reported.
+		// Put the way in which a list is serialised into the parameter's name. If that way changes,
+		// the old parameter is then reported as gone.
 		isList := p.Schema != nil && p.Schema.Items != nil
 		hasStyle := p.Explode || p.Style != ""
 		if isList && hasStyle {
@@ -138,6 +144,8 @@ func (o *apiOperation) parameterSchema() *jsonSchema {
 	return all
 }
 
+// compareMessages reports the incompatible changes in the body and the headers of a request or a
+// reply. side says who writes the message.
 func (c *schemaComparison) compareMessages(where string, side schemaSide, old, now apiMessage) {
 	for mediaType, content := range old.Content {
 		if _, ok := now.Content[mediaType]; !ok {
@@ -180,6 +188,8 @@ components:
       required: [id]
       properties: {id: {type: string}, state: {enum: [up, down]}, peers: {items: {$ref: "#/components/schemas/User"}}}
 `
+	// Each case replaces the text old with now. want is a part of the expected report, or "" for a
+	// compatible change.
 	for _, c := range []struct{ old, now, want string }{
 		{"/v1", "/v2", "prefix /v1: is gone"},
 		{"/users", "/people", "POST /users: is gone"},

@@ -69,8 +69,8 @@ func versionsToRecord(t *testing.T) (versions []*version) {
 // recordCommand returns the command that writes the record of a release.
 func recordCommand(release string) string { return "make record RELEASE=" + release }
 
-// records yields the version number and the record of each release that has the topic, oldest
-// first.
+// records yields the version number of each release that has the topic, oldest first, together with
+// what was recorded about the topic for that release.
 func (p topic[T]) records(t *testing.T) iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
 		documents := p.read(t)
@@ -94,7 +94,8 @@ func (p topic[T]) newest(t *testing.T) (newest T) {
 	return newest
 }
 
-// check fails the test if a record is missing or cannot be read.
+// check fails the test if the topic's record of any release is missing or cannot be read. Looking
+// for the newest record reads them all.
 func (p topic[T]) check(t *testing.T) { p.newest(t) }
 
 // record observes the topic in each of the given releases, and replaces their files in testdata. It
@@ -102,6 +103,7 @@ func (p topic[T]) check(t *testing.T) { p.newest(t) }
 func (p topic[T]) record(t *testing.T, versions []*version) {
 	t.Run(p.name, func(t *testing.T) {
 		t.Parallel()
+		// Keep the records of the other releases, because each file depends on the previous one.
 		documents := p.read(t)
 		for _, v := range versions {
 			if v.has(t, p.since) {
@@ -119,7 +121,7 @@ func (p topic[T]) file(release string) string {
 }
 
 // read returns the records of the topic by release, up to the first release without a file. Each
-// file is a patch to the record of the previous release, and read applies these patches.
+// file has only the differences from the record of the previous release, and read applies them.
 func (p topic[T]) read(t *testing.T) map[string]object {
 	documents := map[string]object{}
 	var document object
@@ -135,7 +137,8 @@ func (p topic[T]) read(t *testing.T) map[string]object {
 	return documents
 }
 
-// write stores the record of each release as a patch to the record of the previous release.
+// write stores the record of each release as its differences from the record of the previous
+// release. It stops at the first release that documents lacks.
 func (p topic[T]) write(t *testing.T, documents map[string]object) {
 	previous := ""
 	for _, r := range releases.Since(t, p.since) {

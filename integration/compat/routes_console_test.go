@@ -57,6 +57,8 @@ var consoleTopic = topic[replies]{"console", "0.2.0", func(t *testing.T, v *vers
 func TestConsoleRoutes(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
+
+	// Collect the pages of all releases, and open each of them in today's console.
 	pages := replies{}
 	for _, old := range consoleTopic.records(t) {
 		maps.Copy(pages, old)
@@ -84,6 +86,8 @@ type consoleSession struct {
 func startConsole(t *testing.T, v *version) *consoleSession {
 	t.Helper()
 	s := &consoleSession{apiServer: startAPIServer(t, v, "--console", "127.0.0.1:0")}
+
+	// Create an account, an operator group, and a bucket with two objects.
 	for _, call := range []apiCall{
 		{"POST", apiPrefix + "/users", apiBodies["create-user"]},
 		{"PUT", apiPrefix + "/groups/{group}", apiBodies["put-group"]},
@@ -97,6 +101,8 @@ func startConsole(t *testing.T, v *version) *consoleSession {
 		s.expect(200, "s3", harness.Request{Method: "PUT", URL: s.Endpoint + "/box/" + key, Keys: s.Keys, Body: "x",
 			Header: []string{"Content-Type: " + mediaType}})
 	}
+
+	// Since 0.3.0, the console also shows IAM users, groups and roles.
 	form := []string{"Content-Type: application/x-www-form-urlencoded"}
 	if v.has(t, "0.3.0") {
 		for _, action := range []string{"CreateUser&UserName=app", "CreateGroup&GroupName=team",
@@ -105,7 +111,10 @@ func startConsole(t *testing.T, v *version) *consoleSession {
 				Body: "Action=" + action})
 		}
 	}
-	login := s.expect(303, "", harness.Request{Method: "POST", URL: s.Console + "/login", Header: form,
+
+	// Sign in, and keep the cookies. The form gives the keys, so the request is not signed.
+	const noService = ""
+	login := s.expect(303, noService, harness.Request{Method: "POST", URL: s.Console + "/login", Header: form,
 		Body: url.Values{"access-key": {s.Keys.AccessKey}, "secret-key": {s.Keys.SecretKey}}.Encode()})
 	for _, c := range (&http.Response{Header: login.Header}).Cookies() {
 		s.cookies = append(s.cookies, c.Name+"="+c.Value)
@@ -116,16 +125,16 @@ func startConsole(t *testing.T, v *version) *consoleSession {
 	return s
 }
 
-// expect signs a request for an AWS service such as "s3", sends it, and checks the status of the
-// reply.
-func (s *consoleSession) expect(status int, service string, q harness.Request) harness.Reply {
+// expect sends a request, and checks the status of the reply. If the request has keys, expect signs
+// it for an AWS service such as "s3".
+func (s *consoleSession) expect(status int, service string, req harness.Request) harness.Reply {
 	s.t.Helper()
-	r, err := q.SignedFor(s.t.Context(), service)
+	r, err := req.SignedFor(s.t.Context(), service)
 	must.Succeed(s.t, err)
 	got, err := harness.Exchange(s.Transport, r)
 	must.Succeed(s.t, err)
 	if got.Status != status {
-		s.t.Fatalf("%s %s: status %d, want %d: %s", q.Method, q.URL, got.Status, status, got.Body)
+		s.t.Fatalf("%s %s: status %d, want %d: %s", req.Method, req.URL, got.Status, status, got.Body)
 	}
 	return got
 }
@@ -134,16 +143,17 @@ func (s *consoleSession) expect(status int, service string, q harness.Request) h
 // redirect, unless that leads to the login page.
 func (s *consoleSession) open(call apiCall) apiReply {
 	s.t.Helper()
+	// The target is a pattern of http.ServeMux. Fill in its wildcards, and drop its end marker {$}.
 	target := strings.NewReplacer("{$}", "", "{bucket}", "box", "{user}", s.user, "{account}", s.user,
 		"{group}", "staff").Replace(call.target)
-	q := harness.Request{Method: call.method, URL: s.Console + target,
+	req := harness.Request{Method: call.method, URL: s.Console + target,
 		Header: []string{"Cookie: " + strings.Join(s.cookies, "; ")}}
-	got, err := q.Send(s.t.Context(), s.Transport)
+	got, err := req.Send(s.t.Context(), s.Transport)
 	must.Succeed(s.t, err)
 	if moved := got.Header.Get("Location"); strings.HasPrefix(moved, "../") && !strings.Contains(moved, "login") {
 		// The leading "../" elements of the redirect lead up to the root of the console.
-		q.URL = s.Console + "/" + strings.TrimLeft(moved, "./")
-		got, err = q.Send(s.t.Context(), s.Transport)
+		req.URL = s.Console + "/" + strings.TrimLeft(moved, "./")
+		got, err = req.Send(s.t.Context(), s.Transport)
 		must.Succeed(s.t, err)
 	}
 	mediaType, _, _ := strings.Cut(got.Header.Get("Content-Type"), ";")

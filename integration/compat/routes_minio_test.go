@@ -56,12 +56,12 @@ var minioCalls = []apiCall{
 const minioPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:GetObject"],` +
 	`"Resource":["arn:aws:s3:::box/*"]}]}`
 
-// minioCallRow matches a row of the table of MinIO's calls in ostor's source. It captures the
-// method with the path, and the rest of the row.
+// minioCallRow matches a row of the table in ostor's source that lists the calls of MinIO's admin
+// API. It captures the method with the path, and the rest of the row.
 var minioCallRow = regexp.MustCompile(`(?m)^\t"([A-Z]+ [\w/-]+)": +(\{.*)$`)
 
-// meantInMinIO maps each intended difference from a release's replies to MinIO's calls to its
-// reason.
+// meantInMinIO lists the intended differences between today's replies to MinIO's admin API and
+// those of a release, each with its reason.
 var meantInMinIO = map[string]string{}
 
 // sealing says whether the request and the reply of a call to MinIO's admin API have encrypted
@@ -93,6 +93,8 @@ var minioTopic = topic[replies]{"minio", "0.3.0", func(t *testing.T, v *version)
 func TestMinIORoutes(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
+
+	// The newest record says which calls to send, and which of their bodies are encrypted.
 	newest := minioTopic.newest(t)
 	served := map[string]sealing{}
 	for _, call := range minioCalls {
@@ -105,8 +107,9 @@ func TestMinIORoutes(t *testing.T) {
 
 const minioV3, minioV4 = "/minio/admin/v3/", "/minio/admin/v4/"
 
-// callMinIO starts a new server, sends it those minioCalls whose routes are in served, and returns
-// the shapes of the replies.
+// callMinIO starts a new server, sends it calls of MinIO's admin API, and returns the status, the
+// media type and the JSON fields of each reply. It sends only those minioCalls whose method and
+// path are in served, which also says whether their bodies are encrypted.
 func callMinIO(t *testing.T, v *version, served map[string]sealing) replies {
 	prefixes := []string{minioV3}
 	if v.has(t, "0.4.0") {
@@ -123,6 +126,8 @@ func callMinIO(t *testing.T, v *version, served map[string]sealing) replies {
 			}
 			call.target = prefix + call.target
 			reply := s.sendAsMC(call, sealed)
+			// If a release refuses a call, the test's request is wrong. A refusal by today's server
+			// shows in the comparison instead.
 			if reply.status >= 300 && v.name != todayName {
 				t.Errorf("%s answers %v with %d: correct the request\n%s", v.name, call, reply.status, reply.body)
 			}
@@ -138,14 +143,15 @@ func callMinIO(t *testing.T, v *version, served map[string]sealing) replies {
 	return all
 }
 
-// route returns the method and the path of a call.
+// route returns the method and the path of a call, without its query.
 func (call apiCall) route() string {
 	route, _, _ := strings.Cut(call.String(), "?")
 	return route
 }
 
-// MinIO's admin API encrypts bodies that contain secrets. Such an envelope has a salt, a byte for
-// the cipher suite, a nonce, and then a stream of package sio.
+// MinIO's admin API encrypts bodies that contain secrets. Such a body, called an envelope, begins
+// with a header: a salt, one byte for the cipher suite, and a nonce. The data follows, encrypted
+// with package sio.
 const (
 	envelopeSalt   = 32
 	envelopeHeader = envelopeSalt + 1 + 8
@@ -158,6 +164,7 @@ func (s *apiServer) sendAsMC(call apiCall, envelopes sealing) apiReply {
 	s.t.Helper()
 	body := []byte(call.body)
 	if envelopes.Request {
+		// The header is a random salt, the byte for the cipher suite, and a random nonce.
 		header := make([]byte, envelopeHeader)
 		_, _ = rand.Read(header) // never fails
 		header[envelopeSalt] = pbkdf2Suite
@@ -171,6 +178,8 @@ func (s *apiServer) sendAsMC(call apiCall, envelopes sealing) apiReply {
 	must.Succeed(s.t, err)
 	reply := apiReply{status: got.Status, body: []byte(got.Body)}
 	reply.mediaType, _, _ = strings.Cut(got.Header.Get("Content-Type"), ";")
+
+	// Only successful replies are encrypted.
 	if envelopes.Reply && got.Status == http.StatusOK {
 		if len(reply.body) < envelopeHeader || reply.body[envelopeSalt] != pbkdf2Suite {
 			s.t.Fatalf("the reply to %v is no envelope with PBKDF2: %.100q", call, reply.body)
@@ -183,11 +192,12 @@ func (s *apiServer) sendAsMC(call apiCall, envelopes sealing) apiReply {
 	return reply
 }
 
-// streamOf returns the cipher for an envelope. Its key derives from the secret key and the salt in
-// the envelope's header.
+// streamOf returns the cipher for an encrypted body of MinIO's admin API. Its key derives from the
+// user's secret key, and from the salt in the header of that body.
 func (s *apiServer) streamOf(header []byte) *sio.Stream {
 	s.t.Helper()
-	key, err := pbkdf2.Key(sha256.New, s.Keys.SecretKey, header[:envelopeSalt], 8192, 32)
+	const iterations, keyBytes = 8192, 32
+	key, err := pbkdf2.Key(sha256.New, s.Keys.SecretKey, header[:envelopeSalt], iterations, keyBytes)
 	must.Succeed(s.t, err)
 	stream, err := sio.AES_256_GCM.Stream(key)
 	must.Succeed(s.t, err)

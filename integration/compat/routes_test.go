@@ -75,8 +75,9 @@ var apiBodies = map[string]string{
 		`"Resource":"arn:aws:s3:::box/*"}]}}`,
 }
 
-// timedReplies identifies, by a part of their targets, the requests whose replies gain fields as
-// the server runs. Their fields are not recorded, because TestOpenAPI compares them.
+// timedReplies has parts of the targets of those requests whose replies gain fields while the
+// server runs. The fields of these replies are not recorded. TestOpenAPI compares their schemas
+// instead.
 var timedReplies = []string{"/cluster", "/jobs", "/audit", "/usage-history", "/traffic", "ostor-usage", "/openapi.",
 	"/requests"}
 
@@ -87,9 +88,10 @@ var meantInReplies = map[string]string{}
 // on.
 type replies map[string]replyShape
 
+// replyShape has the parts of an HTTP reply that clients can rely on.
 type replyShape struct {
-	Reply  string   // the status and the media type
-	Fields []string `yaml:",omitempty"`
+	Reply  string   // the status and the media type of the reply, such as "200 application/json"
+	Fields []string `yaml:",omitempty"` // the path and the type of each JSON field
 	// Sealed says which bodies are encrypted, for a call of MinIO's admin API.
 	Sealed sealing `yaml:",omitempty"`
 }
@@ -111,6 +113,8 @@ var routesTopic = topic[replies]{"routes", "0.1.0", func(t *testing.T, v *versio
 func TestRoutes(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
+
+	// A request that not even the newest release has answered would never be compared.
 	newest := routesTopic.newest(t)
 	for _, call := range otherRoutes {
 		if shape, ok := newest[call.String()]; !ok || shape.Reply == notServed {
@@ -122,14 +126,14 @@ func TestRoutes(t *testing.T) {
 }
 
 // callRoutes starts a new server, and sends it otherRoutes and all operations of an OpenAPI
-// document. It returns the shapes of the replies.
+// document. It returns the status, the media type and the JSON fields of each reply.
 func callRoutes(t *testing.T, v *version, document openAPI) replies {
 	s := startAPIServer(t, v)
 	all := replies{}
 	for _, call := range otherRoutes {
 		reply := s.send(call)
 		all[call.String()] = call.shapeOf(reply)
-		// A release that lacks the route takes the request for an S3 request. It refuses it, or
+		// A release that lacks the route treats the request as one of S3, and so refuses it or
 		// answers in XML.
 		lacksRoute := reply.status >= 300 || reply.mediaType == "application/xml"
 		if v.name != todayName && lacksRoute {
@@ -147,6 +151,7 @@ func callRoutes(t *testing.T, v *version, document openAPI) replies {
 func documentedCalls(document openAPI) (calls []apiCall) {
 	for _, method := range []string{"POST", "PUT", "PATCH", "GET", "DELETE"} {
 		paths := slices.Sorted(maps.Keys(document.Paths))
+		// Delete the things at longer paths, such as a user's keys, before their parents.
 		if method == "DELETE" {
 			slices.Reverse(paths)
 		}
@@ -156,6 +161,7 @@ func documentedCalls(document openAPI) (calls []apiCall) {
 				if o.Request.Content != nil {
 					call.body = cmp.Or(apiBodies[o.ID], "{}")
 				}
+				// This operation needs parameters in its query.
 				if o.ID == "explain" {
 					call.target += "?user={user}&action=s3:ListBucket&resource=box"
 				}
@@ -166,7 +172,8 @@ func documentedCalls(document openAPI) (calls []apiCall) {
 	return calls
 }
 
-// compareReplies compares today's replies with the records of all releases.
+// compareReplies compares today's replies with the records of all releases. It fails the test for
+// each incompatible change that meant does not list as intended.
 func compareReplies(t *testing.T, recorded topic[replies], now replies, meant map[string]string) {
 	t.Helper()
 	breaks := map[string][]string{}
@@ -186,7 +193,8 @@ func compareReplies(t *testing.T, recorded topic[replies], now replies, meant ma
 	reportBreaks(t, breaks, meant)
 }
 
-// changesIn describes what a client of this recorded reply would miss in today's reply.
+// changesIn describes what a client that relies on the recorded reply r would miss in today's
+// reply.
 func (r replyShape) changesIn(now replyShape) (changes []string) {
 	switch {
 	case r.Reply == notServed:
@@ -204,6 +212,8 @@ func (r replyShape) changesIn(now replyShape) (changes []string) {
 	return changes
 }
 
+// shapeOf returns the status, the media type and the JSON fields of the reply to a call. It leaves
+// out the fields of replies that gain fields while the server runs.
 func (call apiCall) shapeOf(reply apiReply) replyShape {
 	shape := replyShape{Reply: strings.TrimSpace(fmt.Sprint(reply.status, " ", reply.mediaType))}
 	if !slices.ContainsFunc(timedReplies, func(part string) bool { return strings.Contains(call.target, part) }) {
@@ -234,7 +244,7 @@ func (r apiReply) fields() map[string]bool {
 				visit(path+"[]", v)
 			}
 			all[path+" (list)"] = true
-		case nil:
+		case nil: // null says nothing about the type of a field
 		default:
 			all[fmt.Sprintf("%s (%T)", path, value)] = true
 		}
@@ -254,13 +264,14 @@ type apiServer struct {
 	user string // the id of the user that the operation create-user has created
 }
 
+// startAPIServer starts ostor serve of a version on a new store, with these flags.
 func startAPIServer(t *testing.T, v *version, flags ...string) *apiServer {
 	t.Helper()
 	return &apiServer{Store: v.newStore(t).Serve(flags...), t: t}
 }
 
-// send fills in the placeholders of a call and sends it. It signs every request except the probes
-// that monitors and load balancers send.
+// send fills in the placeholders of a call, such as {user}, and sends it. It signs every request
+// except those for metrics and the health probes of load balancers.
 func (s *apiServer) send(call apiCall) apiReply {
 	s.t.Helper()
 	fill := strings.NewReplacer("{user}", s.user, "{bucket}", "box", "{account}", "app", "{group}", "staff",
@@ -272,10 +283,12 @@ func (s *apiServer) send(call apiCall) apiReply {
 	}
 	transport := s.Transport
 	switch call.target {
+	// Metrics are served on a socket of their own.
 	case "/metrics":
 		transport = harness.UnixTransport(s.Server.MetricsSocket)
 	case "/", "/-/healthy", "/-/ready", "/minio/health/live", "/minio/health/ready", "/minio/health/cluster",
 		"/minio/health/cluster/read":
+		// These probes are sent unsigned.
 	default:
 		must.Succeed(s.t, sigv4.Sign(r, s.Keys.AccessKey, s.Keys.SecretKey, "us-east-1", time.Now()))
 	}

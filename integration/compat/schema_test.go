@@ -19,7 +19,7 @@ type jsonSchema struct {
 	Enum        []string               `yaml:",omitempty"`
 	Required    []string               `yaml:",omitempty"`
 	Properties  map[string]*jsonSchema `yaml:",omitempty"`
-	Definitions map[string]*jsonSchema `yaml:",omitempty"` // the schemas that $ref can name in the Helm chart
+	Definitions map[string]*jsonSchema `yaml:",omitempty"` // in the Helm chart, the schemas that a $ref can name
 	Items       *jsonSchema            `yaml:",omitempty"`
 	Others      *jsonSchema            `yaml:"additionalProperties,omitempty"`
 	Keywords    map[string]any         `yaml:",inline"` // all other keywords, such as minimum
@@ -29,6 +29,7 @@ type jsonSchema struct {
 // allows none. It drops the keywords that are only documentation.
 func (s *jsonSchema) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind != yaml.ScalarNode {
+		// The type plain lacks this method, which avoids an endless recursion.
 		type plain jsonSchema
 		if err := n.Decode((*plain)(s)); err != nil {
 			return err
@@ -38,6 +39,8 @@ func (s *jsonSchema) UnmarshalYAML(n *yaml.Node) error {
 		}
 		return nil
 	}
+
+	// The schema true needs nothing, because the zero schema allows every value.
 	if n.Value == "false" {
 		s.Type = schemaTypes{noType}
 	}
@@ -50,6 +53,7 @@ type schemaTypes []string
 // noType stands for the boolean schema false, which allows no value.
 const noType = "nothing"
 
+// UnmarshalYAML decodes the keyword type, which is a single name or a list of names.
 func (l *schemaTypes) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind == yaml.ScalarNode {
 		*l = schemaTypes{n.Value}
@@ -60,6 +64,7 @@ func (l *schemaTypes) UnmarshalYAML(n *yaml.Node) error {
 
 // within reports whether other allows every value that l allows.
 func (l schemaTypes) within(other schemaTypes) bool {
+	// An empty list allows every type.
 	if len(other) == 0 {
 		return true
 	}
@@ -67,6 +72,7 @@ func (l schemaTypes) within(other schemaTypes) bool {
 		return false
 	}
 	for _, t := range l {
+		// Every integer is also a number.
 		isNumber := t == "integer" && slices.Contains(other, "number")
 		if t != noType && !isNumber && !slices.Contains(other, t) {
 			return false
@@ -80,18 +86,21 @@ func (l schemaTypes) within(other schemaTypes) bool {
 type schemaSide bool
 
 const (
-	fromUser  schemaSide = true  // today's schema must accept all that the old one accepted
-	fromOstor schemaSide = false // today's schema must promise all that the old one promised
+	// fromUser marks input. Today's schema must accept all that the old one accepted.
+	fromUser schemaSide = true
+	// fromOstor marks output. Today's schema must promise all that the old one promised.
+	fromOstor schemaSide = false
 )
 
 // schemaComparison compares the schemas of a release with today's, and collects the changes that
 // could break their users.
 type schemaComparison struct {
-	old, now map[string]*jsonSchema // the schemas that $ref can name
-	entered  []string               // the references under comparison, to stop at recursive schemas
+	old, now map[string]*jsonSchema // the schemas that a $ref can name, in the release and today
+	entered  []string               // each $ref that is being compared, so that recursive schemas end
 	breaks   []string
 }
 
+// note adds an incompatible change to c.breaks. where names its position in the schema.
 func (c *schemaComparison) note(where, format string, args ...any) {
 	c.breaks = append(c.breaks, where+": "+fmt.Sprintf(format, args...))
 }
@@ -102,6 +111,8 @@ func (c *schemaComparison) compare(where string, side schemaSide, old, now *json
 	if old == nil && now == nil {
 		return
 	}
+
+	// Follow references, but do not enter a recursive schema again.
 	if old != nil && old.Ref != "" {
 		if slices.Contains(c.entered, old.Ref) {
 			return
@@ -111,9 +122,13 @@ func (c *schemaComparison) compare(where string, side schemaSide, old, now *json
 	}
 	old = resolveSchema(c.old, old)
 	now = resolveSchema(c.now, now)
+
+	// Nobody can depend on a schema that allowed no value.
 	if slices.Contains(old.Type, noType) {
 		return
 	}
+
+	// Input may allow more types than before, and output fewer.
 	compatible := old.Type.within(now.Type)
 	if side == fromOstor {
 		compatible = now.Type.within(old.Type)
@@ -124,6 +139,8 @@ func (c *schemaComparison) compare(where string, side schemaSide, old, now *json
 	}
 	c.compareEnums(where, side, old.Enum, now.Enum)
 	c.compareKeywords(where, side, old.Keywords, now.Keywords)
+
+	// Compare the fields of an object, and then the items of a list and any additional fields.
 	for _, name := range now.Required {
 		if side == fromUser && !slices.Contains(old.Required, name) {
 			c.note(where+"."+name, "is newly required")
@@ -143,8 +160,8 @@ func (c *schemaComparison) compare(where string, side schemaSide, old, now *json
 	c.compare(where+".*", side, old.Others, now.Others)
 }
 
-// resolveSchema follows the $ref of a schema. For a missing schema it returns one that allows every
-// value.
+// resolveSchema returns the schema in named to which s refers, or s itself if it has no $ref. For a
+// missing schema it returns one that allows every value.
 func resolveSchema(named map[string]*jsonSchema, s *jsonSchema) *jsonSchema {
 	if s != nil && s.Ref != "" {
 		s = named[path.Base(s.Ref)]
@@ -155,8 +172,8 @@ func resolveSchema(named map[string]*jsonSchema, s *jsonSchema) *jsonSchema {
 	return s
 }
 
-// compareEnums notes the values that an enum has lost. It also notes a new restriction of input,
-// and new values in replies. A nil enum allows every value.
+// compareEnums reports the values that an enum has lost. It also reports input that has become an
+// enum, and replies whose enum has gained values. A nil enum allows every value.
 func (c *schemaComparison) compareEnums(where string, side schemaSide, old, now []string) {
 	for _, value := range old {
 		if now != nil && !slices.Contains(now, value) {
@@ -181,6 +198,8 @@ func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, n
 	maps.Copy(all, old)
 	maps.Copy(all, now)
 	for name := range all {
+		// narrow comes from the schema that may allow fewer values: the old one for input, and
+		// today's for replies.
 		narrow := old[name]
 		wide := now[name]
 		if side == fromOstor {
@@ -191,7 +210,8 @@ func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, n
 		restricts := lower || upper || name == "pattern"
 		switch {
 		case reflect.DeepEqual(narrow, wide):
-		case wide == nil && restricts: // the wider schema may lack a restriction
+		case wide == nil && restricts:
+			// Lacking a restriction makes a schema wider.
 		case narrow != nil && lower && schemaNumber(wide) <= schemaNumber(narrow):
 		case narrow != nil && upper && schemaNumber(wide) >= schemaNumber(narrow):
 		default:
@@ -200,13 +220,14 @@ func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, n
 	}
 }
 
+// schemaNumber converts a number of any type that YAML decodes to a float64.
 func schemaNumber(v any) float64 {
 	return reflect.ValueOf(v).Convert(reflect.TypeFor[float64]()).Float()
 }
 
 // reportBreaks fails the test for each incompatible change in breaks, which lists them by release,
-// unless meant has a reason for the change. It also fails for each row of meant that excuses
-// nothing.
+// unless meant has a reason for the change. It also fails for each change in meant that has not
+// occurred.
 func reportBreaks(t *testing.T, breaks map[string][]string, meant map[string]string) {
 	t.Helper()
 	needless := maps.Clone(meant)

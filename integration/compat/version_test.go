@@ -17,17 +17,19 @@ import (
 // version is a version of ostor that the tests observe: the working tree, or a release that is
 // being recorded.
 type version struct {
-	name     string // todayName, or a number such as 0.2.0
-	source   string // the root directory of its source tree
+	name     string // "today" for the working tree, or the number of a release, such as 0.2.0
+	source   string // the root directory of the version's source tree
 	programs func(rig.T) rig.Programs
 }
 
 const todayName = "today"
 
+// today returns the version in the working tree.
 func today(t *testing.T) *version {
 	return &version{name: todayName, source: releases.Root(t), programs: rig.TodayWithFUSE}
 }
 
+// released returns the version of a release, with its own programs and source.
 func released(t *testing.T, r releases.Release) *version {
 	programs := rig.Programs(r.Bin(t))
 	return &version{name: r.Version, source: r.Source(t), programs: func(rig.T) rig.Programs { return programs }}
@@ -38,8 +40,9 @@ func (v *version) has(t *testing.T, release string) bool {
 	return v.name == todayName || releases.Release{Version: v.name}.AtLeast(t, release)
 }
 
-// newStore returns a store whose directory does not exist yet. The store has long leases, which do
-// not expire on a busy machine, and small logs and reserves, which make each start cheap.
+// newStore returns a store for the version's programs, with further environment variables. Its
+// directory does not exist yet. The store has long leases, which do not expire on a busy machine,
+// and small logs and memtables, which make each start cheap.
 func (v *version) newStore(t *testing.T, env ...string) *rig.Store {
 	settings := []string{"OSTOR_PROFILE=safe", "OSTOR_LOG_SIZE=16", "OSTOR_MEMTABLE=1", "GOGC=400"}
 	return v.programs(t).NewStore(t, append(settings, env...)...)

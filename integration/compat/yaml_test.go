@@ -15,12 +15,13 @@ import (
 // object is a mapping in a YAML document.
 type object = map[string]any
 
-// removed is the value with which a patch removes a key. Otherwise the patches of records work like
-// JSON merge patches. Those remove a key with null, which is impossible here because records
-// contain null as a real value.
+// removed is the value with which the record of a release removes a key of the previous record.
+// Apart from that, the file of a record works like a JSON merge patch. Such a patch removes a key
+// with null, which is impossible here because records contain null as a real value.
 const removed = "(removed)"
 
-// patchBetween returns the patch that turns one object into another.
+// patchBetween returns the merge patch that turns one YAML mapping into another. It has only the
+// keys that differ, and the value removed for those that are gone.
 func patchBetween(from, to object) object {
 	patch := object{}
 	for key := range from {
@@ -42,7 +43,8 @@ func patchBetween(from, to object) object {
 	return patch
 }
 
-// patched returns a copy of an object with the changes of a patch.
+// patched returns a copy of a YAML mapping with the changes of a merge patch. Inner mappings are
+// merged, and the value removed deletes a key.
 func patched(base, patch object) object {
 	result := object{}
 	maps.Copy(result, base)
@@ -60,6 +62,8 @@ func patched(base, patch object) object {
 	return result
 }
 
+// TestPatches checks, for each pair of small documents, that the merge patch between them turns the
+// first into the second, also after it was stored as YAML.
 func TestPatches(t *testing.T) {
 	texts := []string{"{}", "a: null", "a: 1", `a: "1"`, "a: []", "a: [1, 2]", "a: {}", "a: {b: 1, c: {d: 2}}",
 		"a: {c: {d: 3}}", `"200": "{x, y}: z"`}
@@ -98,7 +102,8 @@ func foldShort(n *yaml.Node) int {
 	for _, child := range n.Content {
 		width += foldShort(child)
 	}
-	if n.Kind != yaml.ScalarNode && width <= 90 {
+	const maxWidth = 90
+	if n.Kind != yaml.ScalarNode && width <= maxWidth {
 		n.Style = yaml.FlowStyle
 	}
 	return width
@@ -112,13 +117,14 @@ func convert[T any](t *testing.T, value any) T {
 	return decodeDocument[T](t, text)
 }
 
-// decodeDocument reads YAML or JSON.
+// decodeDocument decodes YAML or JSON into a value of the type T.
 func decodeDocument[T any](t *testing.T, text []byte) (document T) {
 	t.Helper()
 	must.Succeed(t, yaml.Unmarshal(text, &document))
 	return document
 }
 
+// readDocument decodes a file of YAML or JSON into a value of the type T.
 func readDocument[T any](t *testing.T, file string) T {
 	t.Helper()
 	text, err := os.ReadFile(file)

@@ -16,6 +16,7 @@ func (s *Site) runWire(t *testing.T) {
 	vars := map[string]string{"b": bucketName()}
 	put("/{b}", "").with("x-amz-acl: public-read-write").run(t, s, vars)
 	host := strings.TrimPrefix(s.Endpoint, "http://")
+	// The bucket named closed is private, and the bucket in the request missing does not exist.
 	closed := bucketName()
 	put("/"+closed, "").run(t, s, vars)
 	const missing = "PUT /no-such-bucket-here/k HTTP/1.1\r\nHost: h\r\n"
@@ -24,6 +25,8 @@ func (s *Site) runWire(t *testing.T) {
 		status        int
 		code          string
 	}
+
+	// A case with the code "" checks only the status.
 	cases := []wireCase{
 		{"no length", "PUT /{b}/k HTTP/1.1\r\nHost: h\r\n\r\n", 411, "MissingContentLength"},
 		{"length 0", "PUT /{b}/k HTTP/1.1\r\nHost: h\r\nContent-Length: 0\r\n\r\n", 200, ""},
