@@ -102,9 +102,9 @@ func TestJoinNamesTheCause(t *testing.T) {
 	for _, c := range []struct{ settings, cause string }{
 		{"metrics: 10.0.0.1:9110", "this host does not have that address"},
 		{`access-log: /srv/none/access.log\naccess-log-size: 0`, "/srv/none/access.log: no such file"},
-		// The checks before the start cannot find the following mistakes. Only the started
 		// join checks the settings before it starts anything, but that check cannot find the
 		// following mistakes. Only the started processes do.
+		{"metrics: 10.0.0.2:2531", "the agent cannot start: listen for metrics"},
 		{`access-log: /srv/logs/access.log\naccess-log-size: 0`, "cannot start: open the access log"},
 	} {
 		two.Run("printf '" + c.settings + `\n' >/etc/ostor/conf.d/wrong.yaml`)
