@@ -24,6 +24,8 @@ func acls(c client) func() {
 	c.as(guest).ask(403, "GET ")
 	c.anonymous().askAll("public")
 	c.anonymous().ask(403, "GET users")
+
+	// After the upgrade, the old grants still apply, and can be withdrawn.
 	return func() {
 		c.as(guest).put("new", "x")
 		c.put("public?acl", "", "X-Amz-Acl: private")
@@ -33,8 +35,8 @@ func acls(c client) func() {
 	}
 }
 
-// addressees stores ACLs with grants to an email address. The ACLs must go on showing that address
-// to the account that named it.
+// addressees stores ACLs with grants to an email address. After the upgrade, the ACLs must still
+// show that address to the account that named it.
 func addressees(c client) func() {
 	owner := c.newUser("owner")
 	guest := c.newUser("guest")
@@ -62,12 +64,16 @@ func (c client) setPolicy(statements ...string) {
 	c.do(204, "PUT ?policy", strings.ReplaceAll(policy, "BUCKET", "arn:aws:s3:::"+c.bucket))
 }
 
-// policies stores a bucket policy with conditions and variables.
+// policies stores a bucket policy with conditions and variables. After the upgrade, the policy must
+// still apply until it is deleted.
 func policies(c client) func() {
 	guest := c.as(c.newUser("guest"))
 	c.create().put("open/a", "x")
 	c.put("open/secret", "x", "X-Amz-Tagging: level=secret")
 	c.put("closed", "x")
+
+	// Everybody may read open/, except for objects tagged as secret. The guest may read and write
+	// below their own id.
 	c.setPolicy(`{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"BUCKET/open/*"}`,
 		`{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"BUCKET/*",
 			"Condition":{"StringEquals":{"s3:ExistingObjectTag/level":"secret"}}}`,
@@ -107,6 +113,9 @@ func ownership(c client) func() {
 	c.askAll("?requestPayment")
 	guest.ask(403, "GET key")
 	guest.ask(200, "GET key", "X-Amz-Request-Payer: requester")
+
+	// After the upgrade, the settings still refuse public ACLs. Without the public access block,
+	// the old public ACL applies again.
 	return func() {
 		enforced.do(400, "PUT key", "x", "X-Amz-Acl: public-read")
 		blocked.do(403, "PUT new", "x", "X-Amz-Acl: public-read")
@@ -115,6 +124,8 @@ func ownership(c client) func() {
 	}
 }
 
+// cors stores a CORS configuration. After the upgrade, it must give the same answers to preflight
+// requests, and can be deleted.
 func cors(c client) func() {
 	const origin = "Origin: https://app.example.com"
 	c.create().put("?cors", "<CORSConfiguration><CORSRule><ID>app</ID><AllowedOrigin>https://*.example.com"+
@@ -132,6 +143,8 @@ func cors(c client) func() {
 
 const websiteDomain = "web.test"
 
+// websites stores a website with an index, an error page and redirects. After the upgrade, it must
+// serve the old pages and a new one.
 func websites(c client) func() {
 	const public = "X-Amz-Acl: public-read"
 	c.create(public).put("?website", "<WebsiteConfiguration><IndexDocument><Suffix>index</Suffix></IndexDocument>"+
@@ -152,8 +165,8 @@ func websites(c client) func() {
 	}
 }
 
-// configurations stores the small bucket configurations that no other feature covers, such as
-// accelerate and metrics.
+// configurations stores the small bucket configurations that have no test of their own in this
+// package, such as accelerate and metrics.
 func configurations(c client) func() {
 	c.create()
 	documents := map[string]string{
@@ -165,6 +178,7 @@ func configurations(c client) func() {
 			"<AccessTier>ARCHIVE_ACCESS</AccessTier><Days>90</Days></Tiering></IntelligentTieringConfiguration>",
 	}
 	for target, document := range documents {
+		// S3 answers with 204 for the configurations that have an id, and with 200 for the others.
 		if strings.Contains(target, "&id=") {
 			c.do(204, "PUT "+target, document)
 		} else {
@@ -179,10 +193,11 @@ func configurations(c client) func() {
 	}
 }
 
-// largeSettings stores lifecycle rules and a website configuration that are too large for the
-// record of their bucket.
+// largeSettings stores lifecycle rules and a website configuration that are too large to fit into
+// the name server's record of their bucket. After the upgrade, they can be replaced and deleted.
 func largeSettings(c client) func() {
 	c.create()
+	// rules returns a lifecycle configuration with 1000 rules, whose ids begin with id.
 	rules := func(id string) string {
 		var all strings.Builder
 		for i := range 1000 {

@@ -21,7 +21,7 @@ import (
 // programs.
 type difference struct {
 	release string
-	change  *regexp.Regexp // matches "QUESTION: FACT was OLD and is NEW"
+	change  *regexp.Regexp // matches the change, described as "QUESTION: FACT was OLD and is NEW"
 	reason  string
 }
 
@@ -34,15 +34,16 @@ var differences = []difference{
 		"a policy that is written back must mean the same user"},
 }
 
-// volatile matches the names of facts that are not compared. Most of them change without an
-// upgrade, because they depend on the request or the clock. Error messages are for people, and may
-// be reworded.
+// volatile matches the names of the headers and fields that are not compared between two answers.
+// Most of them change without an upgrade, because they depend on the request or the clock. Error
+// messages are for people, and may be reworded.
 var volatile = regexp.MustCompile(`^(Date|X-Amz-Request-Id|X-Amz-Id-2|X-Amz-Req-Time-Micros)$|` +
 	`^/Error/(RequestId|HostId|Message|CanonicalRequest|StringToSign|SignatureProvided)|\.(lastHour|lastUsed)\b|` +
 	`^/\w+Response/(ResponseMetadata/RequestId|RequestId|Error/Message)$|^X-Amzn-Requestid$`)
 
 // items are the XML elements that stand for one stored thing in a list. Today's answers may have
-// new elements of other kinds, but no items where the release showed none.
+// new elements of other kinds. But a new element of these kinds counts as a change, even if the
+// release showed none.
 var items = []string{"Bucket", "CommonPrefixes", "Contents", "DeleteMarker", "Grant", "Part", "Tag", "Upload",
 	"Version", "member"}
 
@@ -51,13 +52,13 @@ var items = []string{"Bucket", "CommonPrefixes", "Contents", "DeleteMarker", "Gr
 type question struct {
 	name string
 
-	// status is the status with which the release must answer. It exposes a mistyped question,
-	// which would get the same error from every version.
+	// status is the HTTP status with which the release must answer, or 0 for a command. Checking it
+	// exposes a mistyped question, which would get the same error from every version.
 	status int
 	send   func() (reply, error)
 
-	// settles says that the right answer may take a while after a start, so that the question is
-	// retried.
+	// settles says that the right answer may take a while to appear, for example after a start. The
+	// question is then repeated until its answer matches.
 	settles bool
 	answer  facts
 }
@@ -66,22 +67,25 @@ type question struct {
 // header, and each value in an XML or JSON body.
 type facts map[string]string
 
-// ask adds a request to the store's questions, without sending it. The release answers all
-// questions after it has filled the store.
+// ask registers a read-only request whose reply must be the same before and after the upgrade, and
+// must have this status. It does not send the request. store.record sends it after the release has
+// filled the store.
 func (c client) ask(status int, request string, header ...string) *question {
 	name := fmt.Sprintf("%s in %s by %q %.60q", request, c.bucket, c.user.email, header)
 	return c.store.add(&question{name: name, status: status,
 		send: func() (reply, error) { return c.send(request, "", header...) }})
 }
 
-// askAll adds a question for each target: a GET that must succeed.
+// askAll registers a GET of each target, whose reply must have the status 200, and must be the same
+// before and after the upgrade. The target "" lists the client's bucket.
 func (c client) askAll(targets ...string) {
 	for _, target := range targets {
 		c.ask(200, "GET "+target)
 	}
 }
 
-// askCommand adds a command to the store's questions. Its output is the answer.
+// askCommand registers a command whose output must be the same before and after the upgrade. It
+// does not run the command yet.
 func (s *store) askCommand(program string, args ...string) *question {
 	return s.add(&question{name: program + " " + strings.Join(args, " "), send: func() (reply, error) {
 		out, err := s.output(program, args...)
@@ -89,6 +93,7 @@ func (s *store) askCommand(program string, args ...string) *question {
 	}})
 }
 
+// add registers a question, which will be asked before and after the upgrade, and returns it.
 func (s *store) add(q *question) *question {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +101,8 @@ func (s *store) add(q *question) *question {
 	return q
 }
 
-// answered sends the question, and returns an error if a service that it needs is unavailable.
+// answered sends the question's request. It returns an error if the request fails or gets a status
+// of 500 or more, as when a service that it needs is unavailable.
 func (q *question) answered() error {
 	r, err := q.send()
 	if err == nil && r.status >= 500 {
@@ -105,8 +111,8 @@ func (q *question) answered() error {
 	return err
 }
 
-// record asks the release all questions and keeps the answers. Each answer must have the status
-// that its question expects.
+// record sends the running programs all registered questions, and keeps their answers for later
+// comparisons. Each answer must have the status that its question expects.
 func (s *store) record() {
 	s.recordAgain()
 	for _, q := range s.questions {
@@ -132,6 +138,8 @@ func (s *store) recordAgain() {
 // when describes the moment, for the message.
 func (s *store) compare(when string) {
 	s.Helper()
+
+	// Intended differences count only if the recorded answers come from the release.
 	var allowed []difference
 	for _, d := range differences {
 		if d.release == s.release.Version && s.recordedBy != s.today {
@@ -147,6 +155,7 @@ func (s *store) compare(when string) {
 			return s.unexcused(q, factsOf(r), allowed)
 		}
 		err := check()
+		// Once the test has failed, do not spend time on retries.
 		if err != nil && q.settles && !s.Failed() {
 			err = wait.Retry(s.Context(), check)
 		}
@@ -173,17 +182,21 @@ func (s *store) unexcused(q *question, got facts, allowed []difference) error {
 		if i < 0 {
 			errs = append(errs, errors.New(change))
 		} else {
+			// Remember that this intended difference has occurred.
 			s.excused[allowed[i]] = true
 		}
 	}
+
+	// If the status has changed, all other changes follow from that, so report only the status.
 	if was := q.answer["status"]; len(errs) > 0 && got["status"] != was {
 		return fmt.Errorf("status was %s and is %s %s", was, got["status"], got["/Error/Code"])
 	}
-	return errors.Join(errs[:min(len(errs), 5)]...)
+	const maxReported = 5
+	return errors.Join(errs[:min(len(errs), maxReported)]...)
 }
 
-// checkDifferences fails the test for each row of differences for this release that has matched no
-// change.
+// checkDifferences fails the test for each change that the table differences lists as intended for
+// this release, but that has not occurred.
 func (s *store) checkDifferences() {
 	for _, d := range differences {
 		if d.release == s.release.Version && !s.excused[d] {
@@ -192,7 +205,8 @@ func (s *store) checkDifferences() {
 	}
 }
 
-// changedIn returns the names of the facts that are gone or different in a later answer.
+// changedIn returns the names of the headers and fields that are gone or different in a later
+// answer. It ignores those that may change at any time, such as the date.
 func (f facts) changedIn(later facts) (names []string) {
 	for name, was := range f {
 		value, ok := later[name]
@@ -205,7 +219,8 @@ func (f facts) changedIn(later facts) (names []string) {
 	return names
 }
 
-// factsOf breaks a reply up into facts. A body that is neither XML nor JSON is a single fact.
+// factsOf breaks a reply up into the details that are compared: the status, each header, and each
+// value of an XML or JSON body. Any other body is a single detail.
 func factsOf(r reply) facts {
 	f := facts{"status": strconv.Itoa(r.status)}
 	for name, values := range r.header {
@@ -221,11 +236,16 @@ func factsOf(r reply) facts {
 	default:
 		f["body"] = fmt.Sprintf("%.200s (%d bytes, CRC %08x)", r.body, len(r.body), crc32.ChecksumIEEE([]byte(r.body)))
 		if r.status < 300 {
+			// This is the content of an object, so its Content-Length is compared too.
 			return f
 		}
-		delete(f, "body") // an error page contains the request id, which differs each time
+		// Do not compare an error page, because it contains the request id, which differs each
+		// time.
+		delete(f, "body")
 	}
-	// The length of a document changes whenever a version adds something to it.
+
+	// Do not compare the length of a document, which changes whenever a version adds something to
+	// it.
 	delete(f, "Content-Length")
 	return f
 }
@@ -244,6 +264,9 @@ func (f facts) addXML(path string, e xmlElement) {
 	for _, a := range e.Attrs {
 		f[path+"@"+a.Name.Local] = a.Value
 	}
+
+	// Count the elements that stand for stored things even if there are none, so that a first one
+	// is noticed.
 	counts := map[string]int{}
 	for _, name := range items {
 		counts[name] = 0
@@ -251,11 +274,14 @@ func (f facts) addXML(path string, e xmlElement) {
 	for _, child := range e.Children {
 		name := child.XMLName.Local
 		counts[name]++
+		// Repeated names become A, A[2], A[3] and so on.
 		if counts[name] > 1 {
 			name += fmt.Sprintf("[%d]", counts[name])
 		}
 		f.addXML(path+"/"+name, child)
 	}
+
+	// An element without children gets no counts, unless it is known to be a list.
 	for name, n := range counts {
 		if n > 0 || len(e.Children) > 0 || slices.Contains(lists, e.XMLName.Local) {
 			f[path+"/"+name+" count"] = strconv.Itoa(n)
@@ -263,10 +289,12 @@ func (f facts) addXML(path string, e xmlElement) {
 	}
 }
 
-// lists are the XML elements that contain nothing but items. Their items are counted even if they
-// are empty.
+// lists are the XML elements that contain nothing but a list of stored things. The length of such a
+// list is compared even if it is empty.
 var lists = []string{"AccessControlList", "Buckets", "TagSet"}
 
+// addJSON adds each scalar in a JSON value under its path, such as ".keys[0].id". It also adds the
+// length of each list.
 func (f facts) addJSON(path string, value any) {
 	switch v := value.(type) {
 	case map[string]any:
@@ -283,14 +311,16 @@ func (f facts) addJSON(path string, value any) {
 	}
 }
 
+// TestChangedFacts checks which differences between two bodies count as a change. A new field does
+// not, but a new item in a list does.
 func TestChangedFacts(t *testing.T) {
-	const x = `<?xml version="1.0"?>`
+	const prolog = `<?xml version="1.0"?>`
 	for _, c := range []struct{ was, is, changed string }{
-		{x + "<L><A>1</A></L>", x + "<L><New>2</New><A>1</A></L>", ""},
-		{x + "<L><A>1</A></L>", x + "<L><A>2</A></L>", "/L/A"},
-		{x + "<L><A>1</A></L>", x + "<L><A>1</A><A>1</A></L>", "/L/A count"},
-		{x + "<L><A>1</A></L>", x + "<L><A>1</A><Contents/></L>", "/L/Contents count"},
-		{x + "<L><TagSet/></L>", x + "<L><TagSet><Tag/></TagSet></L>", "/L/TagSet/Tag count"},
+		{prolog + "<L><A>1</A></L>", prolog + "<L><New>2</New><A>1</A></L>", ""},
+		{prolog + "<L><A>1</A></L>", prolog + "<L><A>2</A></L>", "/L/A"},
+		{prolog + "<L><A>1</A></L>", prolog + "<L><A>1</A><A>1</A></L>", "/L/A count"},
+		{prolog + "<L><A>1</A></L>", prolog + "<L><A>1</A><Contents/></L>", "/L/Contents count"},
+		{prolog + "<L><TagSet/></L>", prolog + "<L><TagSet><Tag/></TagSet></L>", "/L/TagSet/Tag count"},
 		{`{"a":1}`, `{"a":1,"b":2}`, ""},
 		{`{"a":1}`, `{"a":"1"}`, ".a"},
 		{`{"a":1}`, `{"b":1}`, ".a"},

@@ -23,6 +23,9 @@ func TestUnfitKeysOfRelease(t *testing.T) {
 	longtest.Only(t, "builds the programs of a release")
 	t.Parallel()
 	old := rig.Programs(releases.Since(t, "0.3.0")[0].Bin(t))
+
+	// Each row has a file with a public key in place of a secret, or with a passphrase that is not
+	// read as its author meant it.
 	for _, tc := range []struct{ flag, file, text, warning string }{
 		{"--backup-key-file", "key.pub", "age1" + strings.Repeat("q", 58), "public key"},
 		{"--backup-key-file", "line", "OSTOR_BACKUP_PASSPHRASE=winter", "NAME=value"},
@@ -36,10 +39,14 @@ func TestUnfitKeysOfRelease(t *testing.T) {
 			s.Prepare = func(cmd *exec.Cmd) { cmd.Dir = s.Home }
 			harness.WriteFile(t, s.Path(tc.file), tc.text+"\n")
 			must.Succeed(t, os.Mkdir(s.Path("place"), 0o700))
+
+			// The release makes the first backup.
 			repository := []string{"--backup-dir", "place", tc.flag, tc.file}
 			backup := []string{"backup", s.Dir, "--all", "--contents"}
 			s.Init()
 			s.Run("ostor-ctl", slices.Concat(backup, repository)...)
+
+			// Each command of today's programs must work, and warn.
 			s.Programs = rig.Today(t)
 			for _, args := range [][]string{backup, {"backup", "--list"}, {"backup", "--verify"},
 				{"restore", s.Path("copy"), "--all"}} {

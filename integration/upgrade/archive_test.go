@@ -23,6 +23,7 @@ import (
 // programs must list, verify, restore and continue these backups.
 func TestBackupsOfReleases(t *testing.T) { eachRelease(t, "0.3.0", backupsOfRelease) }
 
+// backupsOfRelease is TestBackupsOfReleases for the store of one release.
 func backupsOfRelease(s *store) {
 	must.Succeed(s.T, os.WriteFile(s.path("backup.key"), []byte(content("a key that is no text", 32)), 0o600))
 	archives := []archive{
@@ -34,7 +35,9 @@ func backupsOfRelease(s *store) {
 	s.host.create(s)
 	s.putSettings()
 	s.host.start(s)
-	// The object in this bucket differs in each backup, so no question may be about it.
+
+	// The object in this bucket tells the backups apart. It differs in each of them, so it is left
+	// out of the answers that are compared.
 	c := s.client("changing").manager()
 	c = c.as(c.newUser("owner")).create()
 	version := func(name string) string { return content(name, 70_000) }
@@ -49,6 +52,8 @@ func backupsOfRelease(s *store) {
 		}
 	}
 	s.record()
+
+	// Since 0.4.0, repositories have format 2, and the store keeps a catalog of each.
 	format := 1
 	catalogs := facts{}
 	if s.has("0.4.0") {
@@ -83,12 +88,15 @@ func backupsOfRelease(s *store) {
 	for _, a := range archives {
 		first := saved[a.name][0]
 		next := a.backUp()
+		// The new backup must be small, because it reuses the contents that the release has saved.
 		if next.Written > first.Written/4 {
 			s.Errorf("%s: today's backup writes %d bytes and the first one %d: it does not use the contents that "+
 				"are there", a.name, next.Written, first.Written)
 		}
 		a.check(append(saved[a.name], next))
 		a.hasFormat(2)
+
+		// Restore the bucket from the release's first backup, under a new name.
 		a.run("restore", s.mount(), "--bucket", c.bucket, "--at", first.Time, "--as", c.in(a.name).bucket)
 		c.in(a.name).await(200, "HEAD key", "")
 		c.in(a.name).wantContent("key", version(string(inTree)))
@@ -99,6 +107,8 @@ func backupsOfRelease(s *store) {
 	s.host.stop(s, syscall.SIGKILL)
 	s.restoreWhole(archives[len(archives)-1])
 	c.wantContent("key", version("today"))
+
+	// Let the pending events and replicas through, and continue to use each feature.
 	s.receivers.open.Store(true)
 	s.goOn()
 }
@@ -129,6 +139,8 @@ func restoredAs(c client) func() {
 	a := archive{store: c.store, name: c.name()}
 	restored := c.in("copy")
 	a.backUp()
+
+	// Delete the repository, so that the copy cannot depend on it.
 	a.run("restore", c.store.mount(), "--bucket", c.bucket, "--as", restored.bucket)
 	must.Succeed(c.T, os.RemoveAll(c.store.path(a.name)))
 	restored.await(200, "HEAD key", "AES256")
@@ -143,7 +155,7 @@ func restoredAs(c client) func() {
 type archive struct {
 	store  *store
 	name   string
-	secret string // the environment variable that unlocks it, as NAME=VALUE; "" if it is unencrypted
+	secret string // the environment variable with its secret, as NAME=VALUE; "" if it is unencrypted
 }
 
 // backup has the JSON fields that ostor-ctl prints about a backup.
@@ -153,6 +165,8 @@ type backup struct {
 	Written                       int64 `json:"written_bytes"`
 }
 
+// backUp adds a backup of the running store to the repository, with the contents of all objects. It
+// returns what ostor-ctl reports about that backup.
 func (a archive) backUp() (b backup) {
 	a.store.Helper()
 	must.Succeed(a.store.T, os.MkdirAll(a.store.path(a.name), 0o700))
@@ -205,12 +219,14 @@ func (a archive) hasFormat(version int) {
 	}
 }
 
+// decode runs ostor-ctl with --json on the repository, and decodes its output into the value into.
 func (a archive) decode(into any, args ...string) {
 	a.store.Helper()
 	must.Succeed(a.store.T, json.Unmarshal([]byte(a.run(with(args, "--json")...)), into))
 }
 
-// run runs ostor-ctl on the archive. The command must succeed.
+// run runs ostor-ctl with these arguments on the backup repository, and returns its output. The
+// command must succeed.
 func (a archive) run(args ...string) string {
 	a.store.Helper()
 	out, err := a.output(args...)
@@ -218,6 +234,8 @@ func (a archive) run(args ...string) string {
 	return out
 }
 
+// output runs ostor-ctl with these arguments on the backup repository, and gives it the
+// repository's secret.
 func (a archive) output(args ...string) (string, error) {
 	cmd := a.store.rig.Command("ostor-ctl", with(args, "--backup-dir", a.store.path(a.name))...)
 	if a.secret != "" {

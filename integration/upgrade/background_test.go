@@ -19,15 +19,18 @@ import (
 // programs.
 type receivers struct {
 	open     atomic.Bool
-	webhook  *httptest.Server // receives events; it never refuses paths that begin with /early
-	replicas *httptest.Server // receives replicas, and forwards them to the store itself
+	webhook  *httptest.Server // receives events, and accepts those for paths below /early at any time
+	replicas *httptest.Server // receives replication requests, and forwards them to the store that sent them
 
 	mu     sync.Mutex
 	events []string // the path, the Authorization header and the body of each event received
 }
 
+// newReceivers starts the HTTP servers to which the store sends its events and replicas.
 func newReceivers(s *store) *receivers {
 	r := &receivers{}
+	// gate starts a server that refuses writes with 503 until r.open is set. Paths that begin with
+	// /early are always allowed.
 	gate := func(next http.Handler) *httptest.Server {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 			writes := req.Method != "GET" && req.Method != "HEAD"
@@ -94,6 +97,9 @@ func events(c client) func() {
 		"</Topic><Event>s3:ObjectCreated:*</Event></TopicConfiguration></NotificationConfiguration>")
 	c.put("?notification", "<NotificationConfiguration>"+rules+"</NotificationConfiguration>",
 		"X-Amz-Skip-Destination-Validation: true")
+
+	// arrives waits until the early or the late target has got an event for the key, with these
+	// texts in it.
 	arrives := func(kind, key string, texts ...string) {
 		texts = append(texts, "/"+kind+"-"+c.name()+" Bearer token ", `"key":"`+key+`"`, `"name":"`+c.bucket+`"`)
 		wait.For(c.T, "an answer", func() error { return c.store.receivers.got(texts...) })
@@ -104,7 +110,8 @@ func events(c client) func() {
 	c.delete("late-old")
 	c.askAll("?notification")
 	return func() {
-		// Change the key, or the retry of its undelivered events would wait for a minute.
+		// The release's undelivered events would be retried only after a minute. A new write to
+		// their key sends them at once.
 		c.put("late-old", "again")
 		arrives("late", "late-old", "ObjectCreated:Put", `"size":4321`, strings.Trim(etag, `"`), `"127.0.0.1"`)
 		arrives("late", "late-old", "ObjectRemoved:Delete")
@@ -123,7 +130,8 @@ func minioEvents(c client) func() {
 	c.put("key", content("event", 4321))
 	c.askAll("?notification")
 	return func() {
-		// Change the key, or the retry of its undelivered event would wait for a minute.
+		// The release's undelivered event would be retried only after a minute. A new write to its
+		// key sends it at once.
 		c.put("key", "again")
 		wait.For(c.T, "an event in MinIO's form", func() error {
 			return c.store.receivers.got("/"+target+" ", `"Key":"`+c.bucket+`/key"`, `"size":4321`)
@@ -136,6 +144,8 @@ func minioEvents(c client) func() {
 // after the upgrade.
 func replication(c client) func() {
 	c = c.as(c.newUser("owner"))
+	// replicate creates a bucket and its destination, sets up replication between them, and stores
+	// an object.
 	replicate := func(from client, header ...string) (to client) {
 		to = from.versioned().in("copy").versioned()
 		from.put("?replication", "<ReplicationConfiguration><Role>arn:aws:iam::1:role/copy</Role><Rule><ID>all</ID>"+
@@ -158,8 +168,12 @@ func replication(c client) func() {
 	nearCopy.askAll("key", "?versions")
 	farCopy.askAll("?versions")
 	return func() {
-		// Change the key, or the retry of its pending replica would wait for a minute.
+		// The release's pending replica would be retried only after a minute. A new write to its
+		// key sends it at once.
 		far.put("marked", "new")
+
+		// Each destination must get a new version, and must have the release's version with its tag
+		// as the second newest.
 		for from, to := range map[client]client{near: nearCopy, far: farCopy} {
 			from.put("key", "new")
 			from.await(200, "HEAD key", "COMPLETED")
@@ -193,6 +207,7 @@ func lifecycle(c client) func() {
 	c.await(404, "HEAD expired", "")
 	c.askAll("?lifecycle", "", "late", c.begin("upload").target)
 	return func() {
+		// The release's rule must also expire an object that gets its tag after the upgrade.
 		c.put("tagged-later?tagging", tagging("life", "short"))
 		c.await(404, "HEAD tagged-later", "")
 		c.wantContent("late", "stays")
@@ -203,15 +218,16 @@ func lifecycle(c client) func() {
 // access log, and returns its key. The object may be compressed.
 func (c client) awaitReport(text string) (key string) {
 	c.Helper()
-	read := map[string]bool{} // the objects that were already searched, by key and ETag
+	// searched has the objects that were already read, by key and ETag.
+	searched := map[string]bool{}
 	wait.For(c.T, "an answer", func() error {
 		list := c.do(200, "GET ", "")
 		etags := list.elements("ETag")
 		for i, name := range list.elements("Key") {
-			if read[name+etags[i]] {
+			if searched[name+etags[i]] {
 				continue
 			}
-			read[name+etags[i]] = true
+			searched[name+etags[i]] = true
 			key = name
 			body := c.do(200, "GET "+strings.ReplaceAll(key, "=", "%3D"), "").body
 			if unzip, err := gzip.NewReader(strings.NewReader(body)); err == nil {
@@ -236,6 +252,8 @@ func (c client) reports(service string) client {
 	return target
 }
 
+// inventory stores an inventory configuration, and waits for its first report. After the upgrade, a
+// later report must list a new object.
 func inventory(c client) func() {
 	target := c.reports("s3.amazonaws.com")
 	c.create().put("of-the-release", "x")
@@ -252,6 +270,8 @@ func inventory(c client) func() {
 	}
 }
 
+// bucketLogs enables the access log of a bucket, and waits for its first log object. After the
+// upgrade, that object must be unchanged, and new requests must be logged.
 func bucketLogs(c client) func() {
 	target := c.reports("logging.s3.amazonaws.com")
 	c.create().put("?logging", "<BucketLoggingStatus><LoggingEnabled><TargetBucket>"+target.bucket+

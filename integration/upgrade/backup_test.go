@@ -10,9 +10,10 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// backUp makes name backups of the running store after a round. If the release can, it backs up all
-// name servers to a directory, where the first backup is full and the second is incremental. After
-// the last round it also backs up each name server to its own file.
+// backUp makes name backups of the running store, after the release has used its features for the
+// first or the second time, as r says. If the release can, it backs up all name servers to a
+// directory, where the first backup is full and the second is incremental. The second time, it also
+// backs up each name server to its own file.
 func (s *store) backUp(r round) {
 	if s.has("0.2.0") {
 		s.rig.Run("ostor-ctl", "backup", s.mount(), "--all", "--running", "--backup-dir", s.path("backups"))
@@ -45,6 +46,8 @@ func (s *store) restoreLost() {
 	s.checkRestored()
 }
 
+// checkRestored rebuilds and checks the store after a restore of its names. The store must then
+// give the recorded answers. It is stopped again afterwards.
 func (s *store) checkRestored() {
 	s.rig.Run("ostor-ctl", "fsck", s.mount(), "--rebuild")
 	s.host.start(s)

@@ -22,7 +22,8 @@ import (
 // user has the keys with which a client signs its requests. The zero user is anonymous.
 type user struct{ id, email, accessKey, secretKey, token string }
 
-// client sends the requests of one part, that is, of one use of a feature in one round.
+// client sends requests as one user, for one bucket. It belongs to the test of one feature, in one
+// of the two rounds in which a release fills the store.
 //
 // A request is a method and a target, such as "GET key?acl". A target that does not begin with a
 // slash is in the bucket of the client. Headers have the form "Name: value".
@@ -41,14 +42,20 @@ type reply struct {
 
 const api = "/-/admin/v1"
 
+// as returns a client that signs its requests as the user u.
 func (c client) as(u user) client {
 	c.user = u
 	return c
 }
-func (c client) anonymous() client { return c.as(user{}) }
-func (c client) manager() client   { return c.as(c.store.admin) }
 
-// in returns a client for another bucket, whose name has this suffix.
+// anonymous returns a client that does not sign its requests.
+func (c client) anonymous() client { return c.as(user{}) }
+
+// manager returns a client that signs its requests as the administrator of the store.
+func (c client) manager() client { return c.as(c.store.admin) }
+
+// in returns a client for another bucket. Its name is that of c's bucket, followed by a hyphen and
+// suffix.
 func (c client) in(suffix string) client {
 	c.bucket += "-" + suffix
 	return c
@@ -57,7 +64,8 @@ func (c client) in(suffix string) client {
 // create creates the client's bucket.
 func (c client) create(header ...string) client {
 	c.Helper()
-	c.put("", "", header...)
+	const bucketItself, noBody = "", ""
+	c.put(bucketItself, noBody, header...)
 	return c
 }
 
@@ -99,8 +107,8 @@ func (c client) do(status int, request, body string, header ...string) reply {
 	return r
 }
 
-// await repeats a request until its reply has this status, and contains text in its headers or its
-// body.
+// await repeats a request without a body until its reply has this status, and contains text in its
+// headers or its body. If text is "", only the status counts.
 func (c client) await(status int, request, text string) (r reply) {
 	c.Helper()
 	wait.For(c.T, "an answer", func() (err error) {
@@ -113,6 +121,7 @@ func (c client) await(status int, request, text string) (r reply) {
 	return r
 }
 
+// try sends a request, and returns an error unless the reply has this status.
 func (c client) try(status int, request, body string, header ...string) (reply, error) {
 	r, err := c.send(request, body, header...)
 	if err == nil && r.status != status {
@@ -121,9 +130,10 @@ func (c client) try(status int, request, body string, header ...string) (reply, 
 	return r, err
 }
 
-// send sends a request, and retries it after a SlowDown error, as real clients do. A gateway lets
-// only a few changes of policies wait for the audit log, and all features make their changes at
-// once. It also refuses a request that has waited too long for a CPU.
+// send sends a request, and retries it after a SlowDown error, as real clients do. These errors are
+// normal here. A gateway lets only a few changes of policies wait for the audit log, while the
+// tests of all features make their changes at once. It also refuses a request that has waited too
+// long for a CPU.
 //
 // The reply to a HEAD has no error code, so every status 503 for a HEAD is retried.
 func (c client) send(request, body string, header ...string) (r reply, err error) {
@@ -144,6 +154,8 @@ func (c client) sendOnce(request, body string, header ...string) (reply, error) 
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), rig.Timeout)
 	defer cancel()
+
+	// The management API takes JSON, and some XML bodies of S3 need a Content-MD5.
 	if strings.HasPrefix(target, api) {
 		header = with([]string{"Content-Type: application/json"}, header...)
 	} else if strings.HasPrefix(body, "<") {
@@ -151,6 +163,8 @@ func (c client) sendOnce(request, body string, header ...string) (reply, error) 
 	}
 	q := harness.Request{Method: method, URL: c.store.url() + target, Header: header, Body: body,
 		Keys: harness.Keys{AccessKey: c.user.accessKey, SecretKey: c.user.secretKey, SessionToken: c.user.token}}
+
+	// A form for STS begins with its action, and a form for IAM with the version of that API.
 	sign := q.Signed
 	if strings.HasPrefix(body, "Action=") {
 		sign = q.SignedForSTS
@@ -191,9 +205,11 @@ func content(seed string, size int) string {
 	return string(b)
 }
 
+// md5Of returns the MD5 of text in base64, as the header Content-MD5 has it.
 func md5Of(text string) string {
 	sum := md5.Sum([]byte(text))
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
-func with(header []string, more ...string) []string { return slices.Concat(header, more) }
+// with returns a new slice that has the strings of list, followed by more.
+func with(list []string, more ...string) []string { return slices.Concat(list, more) }

@@ -17,10 +17,13 @@ import (
 // object.
 func TestClonesOfReleases(t *testing.T) {
 	eachRelease(t, "0.5.0", func(s *store) {
-		h := &serve{}
-		a := archive{store: s, name: "backups"}
-		h.create(s)
-		h.start(s)
+		server := &serve{}
+		backups := archive{store: s, name: "backups"}
+		server.create(s)
+		server.start(s)
+
+		// Copy a clip out of a film, and delete the film. Its blocks stay, because the clip shares
+		// them.
 		c := s.client("clones").manager().create()
 		film := content("film", 4<<20)
 		clip := film[5 : 1<<20]
@@ -30,24 +33,33 @@ func TestClonesOfReleases(t *testing.T) {
 		part.complete()
 		c.delete("film")
 		s.awaitRecord("deleted, has clones")
-		a.backUp() // the film is deleted, so the backup has only the bytes of the clip
+		// The film is deleted, so this backup has only the bytes of the clip.
+		backups.backUp()
+
+		// A copy of the clip records which objects its bytes come from.
 		c.put("copy", "", c.source("clip"))
 		c.delete("clip")
 		s.awaitRecord("made from")
-		h.stop(s, syscall.SIGTERM)
+		server.stop(s, syscall.SIGTERM)
+
+		// Damage the film outside the clip. No backup has these bytes, so the repair leaves a
+		// hollow block.
 		s.damage(film[3<<20:])
-		a.run("fsck", s.mount(), "--payloads", "--repair")
+		backups.run("fsck", s.mount(), "--payloads", "--repair")
 		s.awaitRecord("with hollow blocks")
 
+		// Today's programs find no damage, and read the copy.
 		s.useToday()
 		s.fsck()
 		s.inspect()
-		h.start(s)
+		server.start(s)
 		c.wantContent("copy", clip)
-		h.stop(s, syscall.SIGTERM)
+		server.stop(s, syscall.SIGTERM)
 
+		// Damage bytes that the copy needs. Today's programs must find them in the backup of the
+		// clip.
 		s.damage(clip[1000:])
-		h.startWith(s, "--backup-dir", s.path(a.name))
+		server.startWith(s, "--backup-dir", s.path(backups.name))
 		c.wantContent("copy", clip)
 		// A read returns before the repair is written, so wait until fsck finds no damage.
 		wait.For(s.T, "the repair", func() error {
@@ -55,19 +67,21 @@ func TestClonesOfReleases(t *testing.T) {
 			return err
 		})
 		c.do(404, "GET film", "")
-		h.stop(s, syscall.SIGTERM)
+		server.stop(s, syscall.SIGTERM)
 		s.fsck()
 		s.awaitRecord("with hollow blocks")
 	})
 }
 
-// awaitRecord waits until the output of inspect dump for the object servers contains text.
+// awaitRecord waits until a record of an object server contains text, as ostor-ctl inspect dump
+// prints it.
 func (s *store) awaitRecord(text string) {
 	s.Helper()
 	var last error
 	found := wait.Reached(func() bool {
 		var dump string
-		dump, last = s.dump("10*")
+		const objectServers = "10*" // the id of each object server begins with 10
+		dump, last = s.dump(objectServers)
 		return strings.Contains(dump, text)
 	})
 	if !found {

@@ -26,7 +26,9 @@ func TestCluster(t *testing.T) {
 	eachStop(t, func(s *store, stop syscall.Signal) {
 		s.host = newCluster()
 		s.fill(clusterFeatures, stop)
-		// Only calls between processes carry tickets, so TestServe cannot check their receipts.
+
+		// Only changes that are sent between processes carry tickets. So their receipts are checked
+		// here, and not with ostor serve.
 		if s.has("0.4.0") {
 			s.onCopy("receipts", s.settleTickets)
 		}
@@ -48,17 +50,21 @@ type cluster struct {
 	ip          string
 	cfgd, agent *rig.Service
 
-	// first serves the store during the first round, in place of the agent. An agent is slow to
-	// start, and under an agent the lifecycle rules wait for the clocks of other hosts.
+	// first runs the store with ostor serve until the release is first stopped, in place of the
+	// agent. An agent is slow to start, and under an agent the lifecycle rules wait for the clocks
+	// of other hosts.
 	first serve
 }
 
 // newCluster returns a cluster with its own loopback address. The configuration stores fixed
 // addresses and ports, which must not collide between tests.
 func newCluster() *cluster {
+	// The second byte counts the clusters of this process, and the last two come from its pid.
 	return &cluster{ip: fmt.Sprintf("127.%d.%d.%d", 100+clusters.Add(1)%100, os.Getpid()>>8&255, os.Getpid()&255)}
 }
 
+// create creates the store. Since 0.2.0 it does so with the configuration service, and stops that
+// service afterwards.
 func (h *cluster) create(s *store) {
 	if !s.has("0.2.0") {
 		s.rig.Run("ostor", "init", s.mount(), "--ns", fmt.Sprint(nameServers))
@@ -72,6 +78,8 @@ func (h *cluster) create(s *store) {
 		cmd.Args = with([]string{"unshare", "--mount", "sh", "-c", script, disk}, cmd.Args...)
 		cmd.Path, cmd.Err = exec.LookPath("unshare")
 	}
+
+	// Set up one host with one volume, a second storage class and a gateway.
 	must.Succeed(s.T, h.configure(s, "create"))
 	h.cfgd = s.rig.Start("ostor-cfgd", s.path("configuration"))
 	must.Succeed(s.T, h.configure(s, "init-storage", "-s", disk))
@@ -93,20 +101,26 @@ func (h *cluster) create(s *store) {
 func (h *cluster) configure(s *store, args ...string) error {
 	return wait.Retry(s.Context(), func() error {
 		cmd := s.rig.Command("ostor-ctl", with(args, "-n", h.ip+cfgPort, "-r", s.path("configuration"))...)
+		// A command that sets the password reads it twice.
 		cmd.Stdin = strings.NewReader(password + password)
 		_, err := harness.Output(cmd)
 		if err != nil && loginEnded.MatchString(err.Error()) {
 			return err
 		}
+		// Any other error ends the retries.
 		return harness.Final(err)
 	})
 }
 
+// loginEnded matches the error of a command whose login the configuration service has closed.
 var loginEnded = regexp.MustCompile(`log in to \S+: the configuration service at \S+ did not answer`)
 
+// start starts the services, and waits until they answer. The first start uses ostor serve, and
+// creates the administrator. Later starts use the agent.
 func (h *cluster) start(s *store) {
 	c := s.client("cluster")
 	switch {
+	// Only before the first start is there no administrator.
 	case s.admin.id == "":
 		h.first.start(s)
 		s.admin = c.newUser("admin", "--system")
@@ -118,15 +132,18 @@ func (h *cluster) start(s *store) {
 		h.agent = s.rig.Start("ostor-agentd", s.mount(), "--gateway", h.ip+gatewayPort)
 	}
 	s.setURL("http://" + h.ip + gatewayPort)
-	// The gateway answers before all servers have started. Wait until each question gets an answer,
-	// because later requests must not fail for that reason.
+
+	// The gateway answers before all servers have started. Wait until none of the registered
+	// requests gets a server error, so that later requests do not fail for that reason.
 	for _, q := range s.questions {
 		wait.For(s.T, "an answer", q.answered)
 	}
 	c.manager().await(200, "GET /", "")
 }
 
+// stop stops all processes of the cluster with SIGTERM, or kills them with SIGKILL.
 func (h *cluster) stop(s *store, signal syscall.Signal) {
+	// Until the agent has been started, the store runs under ostor serve.
 	if h.agent == nil {
 		h.first.stop(s, signal)
 		return
@@ -153,10 +170,11 @@ func killChildren(s *store, agent *rig.Service) {
 // with the password and the certificates that the release stored.
 func configuration(c client) func() {
 	h := c.store.host.(*cluster)
-	// Until a replica is elected leader, it shows the configuration of its last snapshot, so the
-	// question may need retries.
+	// Until a replica of the configuration service is elected leader, it shows the configuration of
+	// its last snapshot. So repeat the command until its output matches.
 	c.store.askCommand("ostor-ctl", "get-config", "--json", "-r", c.store.path("configuration")).settles = true
 	return func() {
+		// Add a second gateway, and wait until it answers.
 		must.Succeed(c.T, h.configure(c.store, "add-s3gw", "-a", h.ip+secondGatewayPort, "-V", volume))
 		first := c.store.url()
 		defer c.store.setURL(first)
@@ -172,6 +190,9 @@ func classes(c client) func() {
 	c.create().put("put", body, class)
 	running := c.begin("upload", class)
 	running.add(1, body)
+
+	// Only the first round runs under ostor serve, where lifecycle rules need not wait for other
+	// hosts.
 	if c.round == inTree {
 		c.put("?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><ObjectSizeGreaterThan>3000"+
 			"</ObjectSizeGreaterThan></Filter><Transition><Days>1</Days><StorageClass>STANDARD_IA</StorageClass>"+

@@ -27,6 +27,9 @@ func TestImportedDrive(t *testing.T) {
 		s.host = h
 		h.create(s)
 		h.start(s)
+
+		// The release has imported the drive at its start. Record how it serves the imported
+		// buckets and users.
 		s.hasNotes(`"moved":false,"copied":true`)
 		audit := s.bucketOfDrive("audit")
 		history := s.bucketOfDrive("history")
@@ -49,7 +52,7 @@ func TestImportedDrive(t *testing.T) {
 		s.compare("after the upgrade")
 		s.goOnWithDrive()
 
-		// The import has noted the time of MinIO's last write. Today's server must warn only if
+		// The import has recorded the time of MinIO's last write. Today's server must warn only if
 		// MinIO has written later.
 		const warning = "MinIO has written to this drive since the import"
 		if strings.Contains(s.rig.Server.Log(), warning) {
@@ -72,11 +75,15 @@ func TestUnfinishedImport(t *testing.T) {
 		h := &server{flags: []string{"--import-move"}}
 		s.host = h
 		h.create(s)
+
+		// Damage an object of the bucket history. The import stops there, after it has moved the
+		// bucket audit.
 		parts, err := filepath.Glob(s.mount() + "/history/key/*/part.1")
 		if err != nil || len(parts) != 1 {
 			s.Fatalf("the drive has the parts %q, want one: %v", parts, err)
 		}
-		err = s.importAndDamage(h.args(s), func() { flipBit(s.T, parts[0], 1000) })
+		const damagedByte = 1000
+		err = s.importAndDamage(h.args(s), func() { flipBit(s.T, parts[0], damagedByte) })
 		if err == nil || !strings.Contains(err.Error(), "bitrot") {
 			s.Fatalf("the import must stop at the damaged object: %v", err)
 		}
@@ -85,7 +92,8 @@ func TestUnfinishedImport(t *testing.T) {
 			s.Fatalf("the import has not moved %q: %v", left, err)
 		}
 
-		flipBit(s.T, parts[0], 1000)
+		// Flipping the bit again mends the object, so that today's programs can finish the import.
+		flipBit(s.T, parts[0], damagedByte)
 		s.useToday()
 		h.start(s)
 		s.hasNotes(`"moved":true,"copied":true`)
@@ -110,6 +118,8 @@ func (s *store) importAndDamage(args []string, damage func()) error {
 	}()
 
 	for moves := false; !moves; {
+		// Without blocking, a pipe can be opened for writing only once the import has opened it for
+		// reading.
 		var pipe *os.File
 		rig.Wait.For(s.T, "a reader of the progress", func() (err error) {
 			if len(ended) > 0 {
@@ -118,6 +128,9 @@ func (s *store) importAndDamage(args []string, damage func()) error {
 			pipe, err = os.OpenFile(progress, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 			return err
 		})
+
+		// The import is waiting. Its state file shows whether it is about to move objects. If not,
+		// a new pipe makes it wait again.
 		must.Succeed(s.T, os.Remove(progress))
 		moves = strings.Contains(s.notes(), `"moved":true`)
 		if moves {
@@ -125,6 +138,8 @@ func (s *store) importAndDamage(args []string, damage func()) error {
 		} else {
 			must.Succeed(s.T, syscall.Mkfifo(progress, 0o600))
 		}
+
+		// Let the import go on, with an empty progress.
 		_, err := pipe.WriteString("{}")
 		must.Succeed(s.T, err)
 		must.Succeed(s.T, pipe.Close())
@@ -141,8 +156,12 @@ var (
 )
 
 // fileOfDrive returns the content that the objects of this size have on the MinIO drive.
-func fileOfDrive(size int) string { return strings.Repeat("0123456789\n", size/11+1)[:size] }
+func fileOfDrive(size int) string {
+	const line = "0123456789\n"
+	return strings.Repeat(line, size/len(line)+1)[:size]
+}
 
+// bucketOfDrive returns a client with which MinIO's root user accesses an imported bucket.
 func (s *store) bucketOfDrive(name string) client { return s.client(name).manager() }
 
 // goOnWithDrive reads and changes the imported buckets. Then it stops the server and checks the
@@ -150,10 +169,14 @@ func (s *store) bucketOfDrive(name string) client { return s.client(name).manage
 func (s *store) goOnWithDrive() {
 	audit := s.bucketOfDrive("audit")
 	history := s.bucketOfDrive("history")
+
+	// The imported policies and users keep their rights.
 	audit.anonymous().wantContent("dir/blocks", fileOfDrive(2_500_000))
 	audit.as(alice).put("copy", "", audit.source("sse-s3.txt"))
 	audit.as(reader).wantContent("copy", fileOfDrive(17_000_000))
 	audit.as(reader).do(403, "PUT a", "x")
+
+	// A new version goes on top of the three that MinIO has written.
 	history.put("key", "new")
 	versions := history.do(200, "GET ?versions", "").elements("VersionId")
 	if len(versions) != 4 {
@@ -164,6 +187,7 @@ func (s *store) goOnWithDrive() {
 	s.fsck()
 }
 
+// importFile returns the path of a file in which the import of a MinIO drive keeps its state.
 func (s *store) importFile(name string) string { return s.mount() + "/.ostor.sys/minio-import/" + name }
 
 // notes returns the contents of notes.json, in which the import of a drive records its state.
@@ -174,7 +198,8 @@ func (s *store) notes() string {
 	return string(notes)
 }
 
-// hasNotes checks that the import's notes.json contains the given text.
+// hasNotes checks that the file notes.json, in which the import of a drive records its state,
+// contains the text part.
 func (s *store) hasNotes(part string) {
 	s.Helper()
 	if notes := s.notes(); !strings.Contains(notes, part) {
@@ -199,13 +224,17 @@ type server struct {
 	flags []string
 }
 
+// create unpacks the MinIO drive from the release's test data, and gives the store MinIO's
+// environment variables.
 func (h *server) create(s *store) {
 	drive, err := zip.OpenReader(filepath.Join(s.release.Source(s.T), "internal/miniodrive/testdata/2025.zip"))
 	must.Succeed(s.T, err)
 	defer drive.Close()
 	must.Succeed(s.T, os.CopyFS(s.mount(), drive))
-	// An import would wait if MinIO had written recently.
+	// Let MinIO's last write be an hour ago, because an import waits if MinIO has written recently.
 	s.setLastWrite(time.Now().Add(-time.Hour))
+
+	// The store takes its root user and its KMS key from MinIO's variables.
 	s.admin = minioRoot
 	s.rig.Env = slices.DeleteFunc(s.rig.Env, func(v string) bool { return strings.HasPrefix(v, "OSTOR_KMS=") })
 	s.rig.Env = append(s.rig.Env, "MINIO_BROWSER=off", "MINIO_ROOT_USER="+minioRoot.accessKey,

@@ -10,15 +10,16 @@ import (
 // feature is a function of ostor that stores something, with the code that tests it across an
 // upgrade.
 type feature struct {
-	name  string // also begins the name of the feature's bucket
+	name  string // the name of the feature, with which the names of its buckets begin
 	since string // the first release that has the feature
 
-	// fill uses the feature with the programs of the release, and adds questions about the result.
-	// It returns a function that continues to use the feature with today's programs.
+	// fill uses the feature with the programs of the release, and registers the requests whose
+	// replies must survive the upgrade. It returns a function that continues to use the feature
+	// with today's programs.
 	fill func(client) (goOn func())
 
-	// alone says that the feature affects the whole store. It then runs only once, by itself, at
-	// the end of the first round.
+	// alone says that the feature affects the whole store. It is then filled only once, after the
+	// other features have been filled for the first time, and while none of them runs.
 	alone bool
 }
 
@@ -101,9 +102,9 @@ const (
 	inLog  round = "log"
 )
 
-// part is the use of one feature in one round.
+// part is the test of one feature, in one of the two rounds in which a release fills the store.
 type part struct {
-	*testing.T // the subtest that is running, which changes between fill and goOn
+	*testing.T // the subtest that is running: one before the upgrade, and another after it
 	store      *store
 	feature    feature
 	round      round
@@ -112,18 +113,21 @@ type part struct {
 
 func (p *part) name() string { return p.feature.name + "-" + string(p.round) }
 
-// client returns an anonymous client that belongs to no feature.
+// client returns an anonymous client for the bucket with this name, for use outside the tests of
+// features.
 func (s *store) client(name string) client {
 	return client{part: &part{T: s.T, store: s, feature: feature{name: name}, round: inLog}, bucket: name}
 }
 
-// fillRound runs the fill function of each feature that the release has.
+// fillRound lets the release use each of the features that it has, and so fills the store. r says
+// which of the two rounds this is.
 func (s *store) fillRound(features []feature, r round) {
 	var parts []*part
 	for _, f := range features {
 		if !s.has(f.since) {
 			continue
 		}
+		// A feature that affects the whole store is used only in the first round.
 		if f.alone && r != inTree {
 			continue
 		}
@@ -133,11 +137,13 @@ func (s *store) fillRound(features []feature, r round) {
 	s.each(parts, "fill", func(p *part) { p.goOn = p.feature.fill(client{p, s.admin, p.name()}) })
 }
 
-// goOn continues to use every feature that the release has filled, with today's programs.
+// goOn lets today's programs continue to use every feature with which the release has filled the
+// store.
 func (s *store) goOn() { s.each(s.parts, "go-on", func(p *part) { p.goOn() }) }
 
-// each runs step for each part, in a subtest. The parts run concurrently, because most of them wait
-// for background work. Those whose feature must be alone run afterwards, one by one.
+// each runs step for the test of each feature in parts, in subtests whose names begin with name.
+// These run concurrently, because most of them wait for background work. The features that affect
+// the whole store run afterwards, one by one.
 func (s *store) each(parts []*part, name string, step func(*part)) {
 	run := func(p *part) {
 		s.Run(name+"-"+p.name(), func(t *testing.T) {

@@ -10,15 +10,20 @@ import (
 	"ostor/integration/internal/releases"
 )
 
-// history stores the usage history for one hour, with the traffic up to the store's last stop.
+// history stores one hour of usage history, with the traffic up to the store's last stop. After the
+// upgrade, the history of a user must outlive their bucket.
 func history(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", content("history", 4321))
+
+	// A helper program records the hour at once. It runs with the environment of ostor's programs.
 	record := c.store.rig.Command("ostor")
 	record.Path = buildHistory(c)
 	if out, err := record.CombinedOutput(); err != nil {
 		c.Fatalf("%s: %v\n%s", record, err, out)
 	}
+
+	// Ask for a period around the present, which includes that hour.
 	hours := func(n time.Duration) string { return time.Now().UTC().Add(n * time.Hour).Format(time.RFC3339) }
 	target := api + "/usage-history?from=" + hours(-2) + "&to=" + hours(3)
 	c.manager().await(200, "GET "+target+"&bucket="+c.bucket, `"bytes":4321`)

@@ -36,6 +36,7 @@ func iamUsers(c client) func() {
 	c.iam(200, "CreateUser&UserName=gone")
 	c.iam(200, "DeleteUser&UserName=gone")
 
+	// The inline policy lets the user write to the inbox, and the group lets them read.
 	active.await(200, "PUT inbox/old", "")
 	active.askAll("key")
 	active.ask(403, "GET ") // the group allows listing, but the permissions boundary does not
@@ -46,8 +47,12 @@ func iamUsers(c client) func() {
 	return func() {
 		active.put("inbox/new", "x")
 		active.do(403, "PUT key", "y")
+
+		// The name app is taken, even in capitals. The name of the deleted user is free.
 		c.iam(409, "CreateUser&UserName=APP")
 		c.iam(200, "CreateUser&UserName=gone")
+
+		// Changes to the old keys and to the boundary take effect.
 		c.iam(200, setStatus+"Active")
 		c.iam(200, "DeleteUserPermissionsBoundary"+app)
 		inactive.await(200, "GET ", "")
@@ -60,6 +65,9 @@ func iamUsers(c client) func() {
 // built-in policy to a user.
 func iamPolicies(c client) func() {
 	c = c.as(c.newUser("owner")).create()
+
+	// Version vN of the policy allows reading only the object vN. v2 becomes the default, and v4 is
+	// deleted.
 	document := func(key string) string { return "&PolicyDocument=" + allow("s3:GetObject", c.arn("/"+key)) }
 	arn := "&PolicyArn=" + c.iam(200, "CreatePolicy&PolicyName=p&Path=/apps/&Description=one+key"+
 		"&Tags.member.1.Key=team&Tags.member.1.Value=blue"+document("v1")).element("Arn")
@@ -83,6 +91,8 @@ func iamPolicies(c client) func() {
 		"GetPolicyVersion&VersionId=v3"+arn, "ListEntitiesForPolicy"+arn, "ListAttachedUserPolicies&UserName=reader")
 	return func() {
 		reader.do(403, "PUT new", "x")
+		// A policy that is attached cannot be deleted, and the number of a deleted version is not
+		// used again.
 		c.iam(409, "DeletePolicy"+arn)
 		if id := c.iam(200, "CreatePolicyVersion"+arn+document("v4")).element("VersionId"); id != "v5" {
 			c.Errorf("the version after the deleted v4 is %s, want v5", id)
@@ -93,7 +103,9 @@ func iamPolicies(c client) func() {
 	}
 }
 
-// iamRoles stores a role that trusts a user, and gets temporary keys for that role.
+// iamRoles stores a role that trusts a user, and gets temporary keys for that role. After the
+// upgrade, these keys must keep following the role's policies, and only the trusted user may assume
+// the role.
 func iamRoles(c client) func() {
 	const role = "&RoleName=auditor"
 	c = c.as(c.newUser("owner")).create()
@@ -130,6 +142,9 @@ func sessionTags(c client) func() {
 	c.put("blue/key", "x")
 	c.put("red/key", "x")
 	trusted := c.iam(200, "CreateUser&UserName=trusted").element("Arn")
+
+	// The role may use the prefix that its session's tag "team" names, and the prefix of its source
+	// identity.
 	arn := c.iam(200, "CreateRole&RoleName=team&MaxSessionDuration=43200&AssumeRolePolicyDocument="+
 		trust("sts:*", "AWS", trusted, "")).element("Arn")
 	c.iam(200, "PutRolePolicy&RoleName=team&PolicyName=own&PolicyDocument="+
@@ -140,6 +155,8 @@ func sessionTags(c client) func() {
 	assume := "Action=AssumeRole&RoleSessionName=work&SourceIdentity=kim&RoleArn=" + arn +
 		"&Tags.member.1.Key=team&Tags.member.1.Value="
 	blue := caller.session(assume + "blue")
+	// The first byte of a token is its format version. Four characters of base64 are enough to
+	// decode it.
 	if first, err := base64.URLEncoding.DecodeString(blue.user.token[:4]); err != nil || first[0] != 2 {
 		c.Errorf("the token begins with %x, want version 2: %v", first, err)
 	}
@@ -152,8 +169,8 @@ func sessionTags(c client) func() {
 	}
 }
 
-// endedSessions disables an access key and enables it again. The temporary keys that it got before
-// must stay revoked, and those that it gets afterwards must work.
+// endedSessions disables an access key and enables it again. The temporary keys that were requested
+// with it before must stay revoked, and those that are requested afterwards must work.
 func endedSessions(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
@@ -186,16 +203,21 @@ func endedSessions(c client) func() {
 // temporary keys.
 func iamProviders(c client) func() {
 	c = c.as(c.newUser("owner")).create()
-	p := c.store.provider
-	arn := c.iam(200, "CreateOpenIDConnectProvider&Url="+p.URL+"&ClientIDList.member.1=app&Tags.member.1.Key=team"+
+	issuer := c.store.provider
+	arn := c.iam(200, "CreateOpenIDConnectProvider&Url="+issuer.URL+"&ClientIDList.member.1=app&Tags.member.1.Key=team"+
 		"&ThumbprintList.member.1="+strings.Repeat("ab", 20)).element("OpenIDConnectProviderArn")
-	subject := strings.TrimPrefix(p.URL, "http://") + ":sub"
+
+	// The role trusts the subjects that begin with "shop", and gives each the prefix with its own
+	// name.
+	subject := strings.TrimPrefix(issuer.URL, "http://") + ":sub"
 	condition := fmt.Sprintf(`,"Condition":{"StringLike":{%q:"shop*"}}`, subject)
 	role := c.iam(200, "CreateRole&RoleName=shop&MaxSessionDuration=43200&AssumeRolePolicyDocument="+
 		trust("sts:AssumeRoleWithWebIdentity", "Federated", arn, condition)).element("Arn")
 	c.iam(200, "PutRolePolicy&RoleName=shop&PolicyName=own&PolicyDocument="+allow("s3:*", c.arn("/${"+subject+"}/*")))
+
+	// assume returns the form that exchanges an ID token of this subject for temporary keys.
 	assume := func(sub string) string {
-		token, err := p.token(claims{"sub": sub, "aud": "app"})
+		token, err := issuer.token(claims{"sub": sub, "aud": "app"})
 		if err != nil {
 			c.Fatal(err)
 		}
@@ -204,8 +226,8 @@ func iamProviders(c client) func() {
 	session := c.anonymous().session(assume("shop1"))
 	session.put("shop1/key", "x")
 
-	// The policy allows this key only if the temporary keys still carry the subject of the ID
-	// token.
+	// The role's policy allows reading this object only if the temporary keys still carry the
+	// subject of the ID token.
 	session.askAll("shop1/key")
 	session.ask(403, "GET shop2/key")
 	c.askIAM("ListOpenIDConnectProviders", "GetOpenIDConnectProvider&OpenIDConnectProviderArn="+arn,
@@ -246,6 +268,9 @@ func minioAdmin(c client) func() {
 	c.put("key", "x")
 	c.put(mc+"add-canned-policy?name=read", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
 		`"Action":["s3:GetObject","s3:ListBucket"],"Resource":["`+c.arn("/*")+`"]}]}`, mcAgent)
+
+	// One user gets the policy directly, and the other through a group. Then the first user and the
+	// group are disabled.
 	c.iam(200, "CreateUser&UserName=off")
 	c.iam(200, "CreateUser&UserName=grouped")
 	off := c.keyOf("off")
@@ -283,9 +308,13 @@ func minioSharing(c client) func() {
 	app.await(200, "PUT key", "")
 	app.askAll("key")
 	return func() {
+		// An upload with a public ACL succeeds, but its object does not become public.
 		app.do(403, "PUT ?acl", "", "X-Amz-Acl: public-read")
 		app.put("new", "x", "X-Amz-Acl: public-read")
 		c.anonymous().do(403, "GET new", "")
+
+		// The text of the policy must be marked as a translation, so that it is still corrected
+		// after a client writes it back.
 		arn := c.iam(200, "ListPolicies&Scope=Local").element("Arn")
 		text := c.iam(200, "GetPolicyVersion&VersionId=v1&PolicyArn="+arn).element("Document")
 		if !strings.Contains(text, "TranslatedFromMinIO") {
@@ -301,13 +330,15 @@ func (c client) iam(status int, action string) reply {
 	return c.do(status, "POST /", iamForm+action, formType)
 }
 
-// askIAM adds a question for each IAM action.
+// askIAM registers read-only IAM actions, whose replies must be the same before and after the
+// upgrade.
 func (c client) askIAM(actions ...string) {
 	for _, action := range actions {
 		c.store.add(&question{name: fmt.Sprintf("%s by %q", action, c.user.email), status: 200,
 			send: func() (reply, error) {
 				r, err := c.send("POST /", iamForm+action, formType)
-				// factsOf parses a body as XML only if it begins with an XML declaration.
+				// Add an XML declaration, because only a body that has one is compared element by
+				// element.
 				if !strings.HasPrefix(r.body, "<?xml") {
 					r.body = `<?xml version="1.0"?>` + r.body
 				}
@@ -330,6 +361,8 @@ func (c client) session(form string) client {
 	return c.withKeysIn(c.do(200, "POST /", form+"&Version=2011-06-15&DurationSeconds=43200", formType), "a session")
 }
 
+// withKeysIn returns a client that signs with the keys in a reply of IAM or STS. name stands for
+// that client in messages.
 func (c client) withKeysIn(r reply, name string) client {
 	return c.as(user{email: name, accessKey: r.element("AccessKeyId"), secretKey: r.element("SecretAccessKey"),
 		token: r.element("SessionToken")})
@@ -344,8 +377,8 @@ func allow(action, resource string) string {
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":%q,"Resource":%q}]}`, action, resource))
 }
 
-// trust returns a role's trust policy, escaped for use in a form. more is JSON with further fields
-// for its statement.
+// trust returns a role's trust policy, escaped for use in a form. kind is the type of the
+// principal, such as "AWS" or "Federated". more is JSON with further fields for the statement.
 func trust(action, kind, principal, more string) string {
 	return url.QueryEscape(fmt.Sprintf(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":%q,"Principal":{%q:%q}%s}]}`,

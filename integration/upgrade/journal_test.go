@@ -21,7 +21,7 @@ func TestJournalsOfReleases(t *testing.T) {
 		s.host = &serve{}
 		s.host.create(s)
 		s.host.start(s)
-		a := archive{store: s, name: "backups"}
+		backups := archive{store: s, name: "backups"}
 		c := s.client("journal").manager().create()
 		keys := []string{"same"}
 		for _, r := range []round{inTree, inLog} {
@@ -30,7 +30,10 @@ func TestJournalsOfReleases(t *testing.T) {
 		for _, key := range keys {
 			c.put(key, content(key, 70_000))
 		}
-		first := a.backUp()
+
+		// Both sets of changes follow the release's only backup. A clean stop writes the first set
+		// to the journals, and a kill leaves the second in the redo logs.
+		first := backups.backUp()
 		change := func(r round) {
 			c.put("changed-"+string(r), "new")
 			c.put("added-"+string(r), "new")
@@ -38,17 +41,20 @@ func TestJournalsOfReleases(t *testing.T) {
 		}
 		change(inTree)
 		s.host.stop(s, syscall.SIGTERM)
-		s.hasFiles("services/08*/journal/*")
+		const nameServerJournals = "services/08*/journal/*"
+		s.hasFiles(nameServerJournals)
 		s.host.start(s)
 		change(inLog)
 		c.askAll("", "same", "changed-tree", "changed-log", "added-tree", "added-log")
 		s.record()
 		s.host.stop(s, syscall.SIGKILL)
 
+		// Today's programs make the next backup. The store that is restored from it must have all
+		// changes.
 		s.useToday()
 		s.inspect()
 		s.host.start(s)
-		a.check([]backup{first, a.backUp()})
+		backups.check([]backup{first, backups.backUp()})
 		s.loseAndRestore()
 	})
 }
@@ -60,10 +66,12 @@ func TestFailedBackupsOfReleases(t *testing.T) {
 		s.host = &serve{}
 		s.host.create(s)
 		s.host.start(s)
-		a := archive{store: s, name: "backups", secret: "OSTOR_BACKUP_PASSPHRASE=ein grünes Pferd"}
-		a.backUp()
+		backups := archive{store: s, name: "backups", secret: "OSTOR_BACKUP_PASSPHRASE=ein grünes Pferd"}
+		backups.backUp()
+		// The first backup records its runner. The second fails, because it has the wrong
+		// passphrase.
 		s.hasFiles("control/backups/maker.*")
-		wrong := archive{store: s, name: a.name, secret: "OSTOR_BACKUP_PASSPHRASE=ein blaues Pferd"}
+		wrong := archive{store: s, name: backups.name, secret: "OSTOR_BACKUP_PASSPHRASE=ein blaues Pferd"}
 		if out, err := wrong.output("backup", s.mount(), "--all", "--contents", "--running"); err == nil {
 			s.Fatalf("a backup works with the wrong passphrase: %s", out)
 		}
@@ -76,7 +84,7 @@ func TestFailedBackupsOfReleases(t *testing.T) {
 		if !s.reportsProblem("passphrase") {
 			s.Error("status does not report the failed backup")
 		}
-		a.backUp()
+		backups.backUp()
 		if s.reportsProblem("passphrase") {
 			s.Error("status still reports the failed backup")
 		}

@@ -12,7 +12,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// putSettings stores the cluster settings that the features need. It runs before the first round.
+// putSettings stores the cluster settings that the tests of features need. They switch off two
+// defaults, shorten periods, and allow replicas and ID tokens from this machine.
 func (s *store) putSettings() {
 	args := []string{"put-settings", s.mount(), "ostor.sigv2.enabled=0", "ostor.default_cors.enabled=0"}
 	if s.has("0.2.0") {
@@ -29,6 +30,8 @@ func (s *store) putSettings() {
 // upgrade.
 func settings(c client) func() {
 	c.create().store.askCommand("ostor-ctl", "get-settings", "--json")
+
+	// The settings switch off the default CORS rule and signature version 2, so both requests fail.
 	c.anonymous().ask(403, "OPTIONS key", "Origin: https://example.com", "Access-Control-Request-Method: GET")
 	c.anonymous().ask(400, "GET ", "Authorization: AWS "+c.user.accessKey+":AAAAAAAAAAAAAAAAAAAAAAAAAAA=",
 		"Date: "+time.Now().UTC().Format(time.RFC1123Z))
@@ -45,6 +48,8 @@ func settings(c client) func() {
 // the quotas.
 func quotas(c client) func() {
 	c = c.as(c.newUser("owner")).versioned()
+
+	// The two versions and the part use 12,000 bytes, of the user's quota of 20,000.
 	c.put("key", content("old", 3000))
 	c.put("key", content("new", 4000))
 	c.delete("marked")
@@ -56,10 +61,12 @@ func quotas(c client) func() {
 	c.manager().put("/?ostor-limits&bandwidth&out=100000&bucket="+c.bucket, "")
 	c.manage("set-quotas", "-b", c.bucket, "--objects", "100")
 	c.manager().askAll(owner, "/?ostor-limits&bucket="+c.bucket)
+	// The usage may take a while to show after a start.
 	for _, target := range []string{bucket, owner + "/usage"} {
 		c.manager().ask(200, "GET "+target).settles = true
 	}
 	return func() {
+		// The old objects still count, so 9000 more bytes exceed the quota until it is removed.
 		c.do(403, "PUT large", content("large", 9000))
 		c.put("small", content("small", 1000))
 		c.manager().await(200, "GET "+bucket, `"totalBytes":13000`)
@@ -71,6 +78,8 @@ func quotas(c client) func() {
 	}
 }
 
+// defaults stores the default limits of users and buckets. After the upgrade, removing one of them
+// must keep the other.
 func defaults(c client) func() {
 	c.do(200, "PATCH "+api+"/defaults", `{"user":{"quotaBytes":100000000000},"bucket":{"list":100000}}`)
 	c.askAll(api+"/defaults", api+"/info", api+"/targets", api+"/groups")
@@ -105,6 +114,8 @@ func audit(c client) func() {
 		c.manage("delete-user", "-e", u.email)
 		// ostor-ctl audit verifies the hash of every line, and fails if the chain is broken.
 		out, err := c.store.output("ostor-ctl", "audit", "--json", "--subject", u.id)
+		// The creation and the change of the user are the release's entries, and the deletion is
+		// today's.
 		if err != nil || strings.Count(out, "\n") < 3 || !strings.Contains(out, "delete-user") {
 			c.Errorf("the audit log lacks old or new entries: %v\n%s", err, out)
 		}
@@ -126,6 +137,7 @@ func traffic(c client) func() {
 	}
 }
 
+// nameServer returns the service id of the name server with the index i.
 func nameServer(i int) string { return fmt.Sprintf("08%014x", i) }
 
 // movedSlots moves slots from the first name server to the second, both before and after the
@@ -140,8 +152,8 @@ func movedSlots(c client) func() {
 	return func() { move("300") }
 }
 
-// rotatedKey rotates the cluster key, both before and after the upgrade. The release leaves objects
-// and sessions that need the first key, and users that need the second.
+// rotatedKey rotates the cluster key, both before and after the upgrade. So the release leaves
+// objects and sessions that need the original key, and users that need the key from its rotation.
 func rotatedKey(c client) func() {
 	rotate := func() {
 		_, err := c.store.output("ostor-ctl", "rotate-cluster-key")

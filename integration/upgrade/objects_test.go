@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	embedded = 2 << 10 // the largest object that the name server stores with its name
-	minPart  = 5 << 20
+	embedded = 2 << 10 // the size of the largest object whose bytes the name server keeps
+	minPart  = 5 << 20 // the minimum size of any part of a multipart upload but the last
 )
 
-// sizes stores objects that are embedded in their names, objects in a block of each size, and an
-// object in several blocks.
+// sizes stores embedded objects, objects in a block of each size, and an object in several blocks.
 func sizes(c client) func() {
 	c.create()
+
+	// Only the first round goes up to the largest block. The key of each object is its size.
 	all := []int{0, 1, embedded, embedded + 1}
 	largestBlock := 1 << 20
 	if c.round == inTree {
@@ -35,13 +36,16 @@ func sizes(c client) func() {
 	c.ask(206, "GET 1048576", "Range: bytes=65000-140000")
 	c.askAll("", "?list-type=2&fetch-owner=true", "?location")
 	return func() {
+		// Replace an embedded object with a larger one and the other way round, and delete one.
 		c.put("1", content("larger", 9000))
 		c.put("8192", "smaller")
 		c.delete("65536")
 		c.wantContent("1", content("larger", 9000))
 		c.wantContent("8192", "smaller")
 		c.do(404, "GET 65536", "")
-		// Write new objects of many sizes. They must not overwrite the blocks of the old objects.
+
+		// Write new objects, from 2 KiB to 512 KiB. They must not overwrite the blocks of the old
+		// objects.
 		for _, size := range all[2:12] {
 			c.put(fmt.Sprint("new-", size), content("new", size))
 		}
@@ -59,9 +63,13 @@ func metadata(c client) func() {
 			"Content-Encoding: gzip", "Content-Disposition: attachment", "Expires: Thu, 01 Jan 2099 00:00:00 GMT",
 			"X-Amz-Meta-Colour: blue", "X-Amz-Meta-Long: "+strings.Repeat("v", 1500))
 	}
+
+	// These embedded objects fill several pages.
 	for i := range 30 {
 		c.put(fmt.Sprintf("many/%d/%d", i%5, i), content(fmt.Sprint(i), 1500))
 	}
+
+	// A continuation token and an ETag from the release must stay valid.
 	c.askAll(keys...)
 	c.askAll("?list-type=2", "?delimiter=/&prefix=many/", "?marker=many/2&max-keys=7")
 	next := c.do(200, "GET ?list-type=2&max-keys=9", "").element("NextContinuationToken")
@@ -79,6 +87,8 @@ func tagging(key, value string) string {
 	return "<Tagging><TagSet><Tag><Key>" + key + "</Key><Value>" + value + "</Value></Tag></TagSet></Tagging>"
 }
 
+// tags stores tags of a bucket and of objects. After the upgrade, changing the tags of an object
+// must keep its content.
 func tags(c client) func() {
 	c.create().do(204, "PUT ?tagging", tagging("team", "blue"))
 	c.put("by-header", "x", "X-Amz-Tagging: a=1&b=two%20words&empty=")
@@ -95,10 +105,13 @@ func tags(c client) func() {
 	}
 }
 
+// checksums stores objects with the checksum algorithms that every release has.
 func checksums(c client) func() {
 	return withChecksums(c, "CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256")
 }
 
+// newerChecksums stores objects with the checksum algorithms that 0.2.0 has added, and a bucket
+// whose objects get random ETags.
 func newerChecksums(c client) func() {
 	random := c.in("random").create()
 	random.do(204, "PUT ?tagging", tagging("ostor:etag", "random"))
@@ -107,6 +120,7 @@ func newerChecksums(c client) func() {
 	goOn := withChecksums(c, "MD5", "SHA512", "XXHASH3", "XXHASH64", "XXHASH128")
 	return func() {
 		goOn()
+		// A random ETag ends in -1, like that of an upload with one part.
 		if etag := random.put("new", "x").header.Get("ETag"); !strings.HasSuffix(etag, `-1"`) {
 			c.Errorf("the ETag %s is not random", etag)
 		}
@@ -119,18 +133,20 @@ func withChecksums(c client, algorithms ...string) func() {
 	body := content("sum", 3000)
 	c.create().put("source", body)
 	sums := map[string]string{}
-	for _, a := range algorithms {
-		sums[a] = c.put(a, "", c.source("source"), "X-Amz-Checksum-Algorithm: "+a).element("Checksum" + a)
-		c.put(a+"-sent", body, "X-Amz-Checksum-"+a+": "+sums[a])
-		c.ask(200, "GET "+a, "X-Amz-Checksum-Mode: ENABLED")
-		c.ask(200, "GET "+a+"-sent?attributes", allAttributes)
+	for _, algorithm := range algorithms {
+		sums[algorithm] = c.put(algorithm, "", c.source("source"), "X-Amz-Checksum-Algorithm: "+algorithm).
+			element("Checksum" + algorithm)
+		c.put(algorithm+"-sent", body, "X-Amz-Checksum-"+algorithm+": "+sums[algorithm])
+		c.ask(200, "GET "+algorithm, "X-Amz-Checksum-Mode: ENABLED")
+		c.ask(200, "GET "+algorithm+"-sent?attributes", allAttributes)
 	}
 	return func() {
-		for a, sum := range sums {
-			c.put("copy", "", c.source(a))
-			got := c.do(200, "HEAD copy", "", "X-Amz-Checksum-Mode: ENABLED").header.Get("X-Amz-Checksum-" + a)
+		// A copy by today's programs must keep the checksum that the release has stored.
+		for algorithm, sum := range sums {
+			c.put("copy", "", c.source(algorithm))
+			got := c.do(200, "HEAD copy", "", "X-Amz-Checksum-Mode: ENABLED").header.Get("X-Amz-Checksum-" + algorithm)
 			if got != sum {
-				c.Errorf("the copy has the %s %q, want %q", a, got, sum)
+				c.Errorf("the copy has the %s %q, want %q", algorithm, got, sum)
 			}
 		}
 	}
@@ -138,8 +154,12 @@ func withChecksums(c client, algorithms ...string) func() {
 
 const allAttributes = "X-Amz-Object-Attributes: ETag,Checksum,ObjectParts,StorageClass,ObjectSize"
 
+// source returns the header that makes a request a copy of this key in the client's bucket.
 func (c client) source(key string) string { return "X-Amz-Copy-Source: /" + c.bucket + "/" + key }
 
+// versions stores versions and delete markers in a bucket with versioning, and in one whose
+// versioning is suspended. After the upgrade, versions can be added and deleted, and the others
+// stay.
 func versions(c client) func() {
 	c.create().put("key", "null version")
 	c.setVersioning("Enabled")
@@ -174,9 +194,12 @@ func versions(c client) func() {
 	}
 }
 
+// locks stores object versions with each kind of object lock. After the upgrade, each must still be
+// protected from deletion.
 func locks(c client) func() {
 	const bypass, until = "X-Amz-Bypass-Governance-Retention: true", "2099-01-02T03:04:05Z"
 	c.create("X-Amz-Bucket-Object-Lock-Enabled: true")
+	// lock stores a version with these headers, and returns the target that names this version.
 	lock := func(key string, header ...string) string {
 		return key + "?versionId=" + c.put(key, "x", with(header, "Content-MD5: "+md5Of("x"))...).version()
 	}
@@ -194,6 +217,8 @@ func locks(c client) func() {
 		for _, version := range []string{compliance, governance, held, byDefault, lock("new")} {
 			c.do(403, "DELETE "+version, "")
 		}
+
+		// The bypass header overrides only a retention in governance mode.
 		c.do(403, "DELETE "+compliance, "", bypass)
 		c.do(403, "DELETE "+held, "", bypass)
 		c.delete(governance, bypass)
@@ -206,19 +231,23 @@ func locks(c client) func() {
 type upload struct {
 	client
 	key, target string
-	parts       [3]string // the XML that completes the parts 1 and 2; index 0 is unused
+	parts       [3]string // by part number, the XML for CompleteMultipartUpload; only 1 and 2 are used
 }
 
+// begin starts a multipart upload of the key in the client's bucket.
 func (c client) begin(key string, header ...string) *upload {
 	c.Helper()
 	id := c.do(200, "POST "+key+"?uploads", "", header...).element("UploadId")
 	return &upload{client: c, key: key, target: key + "?uploadId=" + url.QueryEscape(id)}
 }
 
+// add uploads the part with this number, which must be 1 or 2, and remembers it for the completion.
+// With a copy source among the headers, it copies the part.
 func (u *upload) add(number int, body string, header ...string) {
 	u.Helper()
 	r := u.put(fmt.Sprint(u.target, "&partNumber=", number), body, header...)
-	// UploadPart returns the ETag in a header, and UploadPartCopy returns it in the body.
+	// Only one of the two is set: UploadPart returns the ETag in a header, and UploadPartCopy
+	// returns it in the body.
 	part := "<ETag>" + r.header.Get("ETag") + r.element("ETag") + "</ETag>"
 	if sum := r.header.Get("X-Amz-Checksum-Sha256"); sum != "" {
 		part += "<ChecksumSHA256>" + sum + "</ChecksumSHA256>"
@@ -226,9 +255,11 @@ func (u *upload) add(number int, body string, header ...string) {
 	u.parts[number] = fmt.Sprintf("<Part><PartNumber>%d</PartNumber>%s</Part>", number, part)
 }
 
+// complete completes the upload with the parts that were added.
 func (u *upload) complete(header ...string) {
 	u.Helper()
 	document := "<CompleteMultipartUpload>" + u.parts[1] + u.parts[2] + "</CompleteMultipartUpload>"
+	// S3 can report a failed completion in a reply with the status 200.
 	if r := u.do(200, "POST "+u.target, document, header...); r.element("ETag") == "" {
 		u.Fatalf("the upload of %s does not complete: %s", u.key, r.body)
 	}
@@ -253,6 +284,7 @@ func uploads(c client) func() {
 	c.ask(206, "GET done", fmt.Sprintf("Range: bytes=%d-", minPart-100))
 	c.ask(200, "GET done?attributes", allAttributes)
 
+	// These uploads stay in progress, except for the last one.
 	running := c.begin("running", "X-Amz-Meta-Kind: running", "X-Amz-Tagging: a=1", "X-Amz-Acl: public-read")
 	running.add(2, "replaced")
 	running.add(2, small)
@@ -268,6 +300,8 @@ func uploads(c client) func() {
 	c.askAll("", "?uploads", running.target, summed.target, whole.target)
 	c.ask(404, "GET "+aborted.target)
 	return func() {
+		// The uploads complete with the parts, metadata, tags, ACL and checksums that the release
+		// has stored.
 		running.add(1, "", c.source("done"), fmt.Sprint("X-Amz-Copy-Source-Range: bytes=0-", minPart-1))
 		running.complete()
 		c.anonymous().wantContent("running", large+small)
@@ -277,7 +311,9 @@ func uploads(c client) func() {
 		c.wantContent("summed", small)
 		whole.complete("X-Amz-Checksum-Crc32: y/Q5Jg==")
 		c.delete(unwanted.target)
-		done.complete() // a retry, as from a client that has missed the reply before the upgrade
+
+		// A client that has missed the release's reply may repeat the completion after the upgrade.
+		done.complete()
 	}
 }
 
@@ -298,6 +334,7 @@ func copies(c client) func() {
 		c.put("new", "", c.source("a"))
 		c.delete("source")
 		c.delete("a")
+		// This object would overwrite the shared blocks if they had been freed.
 		c.put("other", content("other", len(body)))
 		c.wantContent("b", body)
 		c.wantContent("new", body)
@@ -309,18 +346,23 @@ func copies(c client) func() {
 // with the name of a deleted one.
 func deleted(c client) func() {
 	gone := c.in("gone")
+	// Fill two buckets and delete them, with an upload still in progress. The target "" is the
+	// bucket itself.
 	for _, b := range []client{c, gone} {
 		b.create().put("old", content("old", 20_000))
 		b.begin("upload").add(1, content("part", 20_000))
 		b.delete("old")
 		b.delete("")
 	}
+
+	// The first bucket is created again, and must have nothing of its predecessor.
 	c.create().put("new", "x")
 	c.askAll("", "?uploads")
 	c.ask(404, "GET old")
 	gone.ask(404, "GET ")
 	return func() {
 		gone.create().do(404, "GET old", "")
+		// The bucket that the release has created again cannot be deleted until it is empty.
 		c.do(409, "DELETE ", "")
 		c.delete("new")
 		c.delete("")
@@ -336,6 +378,7 @@ func encryption(c client) func() {
 		// SSE-C needs TLS, so pretend to be a proxy that has terminated it.
 		"X-Forwarded-For: 127.0.0.1", "X-Forwarded-Proto: https"}
 	context := base64.StdEncoding.EncodeToString([]byte(`{"team":"blue"}`))
+	// Each kind has the headers that start a write, and those that reads and parts need.
 	kinds := map[string]struct{ write, read []string }{
 		"s3": {write: []string{sse + ": AES256"}},
 		"kms": {write: []string{sse + ": aws:kms", sse + "-Aws-Kms-Key-Id: other",
@@ -343,8 +386,10 @@ func encryption(c client) func() {
 		"bucket-key": {write: []string{sse + ": aws:kms", sse + "-Bucket-Key-Enabled: true"}},
 		"customer":   {customer, customer},
 	}
+
+	// For each kind, store a large and a small object, a completed upload and one in progress.
 	c.create()
-	body := content("secret", 150_000) // is encrypted in three chunks of up to 64 KiB
+	body := content("secret", 150_000) // this size gives three encrypted chunks of up to 64 KiB
 	running := map[string]*upload{}
 	for name, kind := range kinds {
 		c.put(name, body, kind.write...)
@@ -368,6 +413,8 @@ func encryption(c client) func() {
 			running[name].complete(kind.read...)
 			c.wantContent(name+"-running", body, kind.read...)
 		}
+
+		// A copy without headers gets the bucket's default encryption.
 		c.put("copy", "", c.source("kms"))
 		c.wantContent("copy", body)
 		c.await(200, "HEAD copy", "AES256")

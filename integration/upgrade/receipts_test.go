@@ -20,6 +20,7 @@ var printedReceipt = regexp.MustCompile(`receipt for ticket (\d+) of book ([0-9a
 // It asks whether changes with a receipt were executed, as a gateway does after a lost reply. A
 // wrong "not executed" would make the gateway repeat the change.
 func (s *store) settleTickets() {
+	// The release's program dumps the receipts. Today's name server runs inside this process.
 	s.useRelease()
 	defer s.useToday()
 	config := daemon.Defaults()
@@ -31,7 +32,10 @@ func (s *store) settleTickets() {
 	for i := range nameServers {
 		dump, err := s.dump(nameServer(i))
 		must.Succeed(s.T, err)
-		last := map[uint64]uint64{} // the highest ticket number with a receipt, by ticket book
+
+		// Tickets are numbered within a book, which has a random id. Find the highest number with a
+		// receipt in each book.
+		last := map[uint64]uint64{}
 		for _, m := range printedReceipt.FindAllStringSubmatch(dump, -1) {
 			number, err := strconv.ParseUint(m[1], 10, 64)
 			must.Succeed(s.T, err)

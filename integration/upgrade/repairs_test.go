@@ -21,45 +21,50 @@ import (
 // own repairs too.
 func TestRepairsOfReleases(t *testing.T) {
 	eachRelease(t, "0.4.0", func(s *store) {
-		h := &serve{}
-		a := archive{store: s, name: "backups"}
-		startWithBackups := func() { h.startWith(s, "--backup-dir", s.path(a.name)) }
-		h.create(s)
-		h.start(s)
+		server := &serve{}
+		backups := archive{store: s, name: "backups"}
+		startWithBackups := func() { server.startWith(s, "--backup-dir", s.path(backups.name)) }
+		server.create(s)
+		server.start(s)
 		c := s.client("repairs").manager().create()
-		early := content("early", 9<<20) // has two blocks, of which only the first gets damaged
+		// The release will repair the object early, and today's programs the object late. early has
+		// two blocks, of which only the first gets damaged.
+		early := content("early", 9<<20)
 		late := content("late", 300_000)
 		c.put("early", early)
 		c.put("copy", "", c.source("early"))
 		c.put("late", late)
 		c.askAll("", "early", "copy", "late")
 		s.record()
-		a.backUp()
-		h.stop(s, syscall.SIGTERM)
+		backups.backUp()
+		server.stop(s, syscall.SIGTERM)
 
+		// Reading the damaged object makes the release repair it.
 		s.damage(early)
 		startWithBackups()
 		c.wantContent("early", early)
 		recorded := s.awaitRepairs(1)
-		h.stop(s, syscall.SIGKILL)
+		server.stop(s, syscall.SIGKILL)
 
+		// Today's programs run without the backup, and must read the repaired block.
 		s.useToday()
 		s.fsck()
 		s.inspect()
-		h.start(s)
+		server.start(s)
 		s.compare("after the upgrade")
 		if shown := s.awaitRepairs(1); !reflect.DeepEqual(shown, recorded) {
 			s.Errorf("status shows the repairs %+v, and has shown %+v", shown, recorded)
 		}
-		h.stop(s, syscall.SIGTERM)
+		server.stop(s, syscall.SIGTERM)
 
+		// With the backup, they repair a second object. The copy outlives its repaired origin.
 		s.damage(late)
 		startWithBackups()
 		c.wantContent("late", late)
 		s.awaitRepairs(2)
 		c.delete("early")
 		c.wantContent("copy", early)
-		h.stop(s, syscall.SIGTERM)
+		server.stop(s, syscall.SIGTERM)
 		s.fsck()
 	})
 }
@@ -72,7 +77,8 @@ func (s *store) damage(body string) {
 	for _, name := range files {
 		b, err := os.ReadFile(name)
 		must.Succeed(s.T, err)
-		if at := bytes.Index(b, []byte(body[:32])); at >= 0 {
+		const searchedBytes = 32 // enough to be unique, because the content is pseudo-random
+		if at := bytes.Index(b, []byte(body[:searchedBytes])); at >= 0 {
 			flipBit(s.T, name, int64(at))
 			return
 		}
@@ -80,6 +86,7 @@ func (s *store) damage(body string) {
 	s.Fatalf("none of %d pool files has the object", len(files))
 }
 
+// flipBit inverts the lowest bit of the byte at offset in a file.
 func flipBit(t *testing.T, name string, offset int64) {
 	t.Helper()
 	f, err := os.OpenFile(name, os.O_RDWR, 0)

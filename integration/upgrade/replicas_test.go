@@ -30,6 +30,8 @@ func TestReplicasOfReleases(t *testing.T) {
 		toOld := now.replicateTo(old)
 		toNow := old.replicateTo(now)
 
+		// The release writes three versions and a delete marker. Today's store writes one version,
+		// and changes its tags.
 		old.put("key", "first")
 		old.delete("key")
 		old.put("key", "second")
@@ -41,25 +43,29 @@ func TestReplicasOfReleases(t *testing.T) {
 		now.await(200, "HEAD key", "COMPLETED")
 		old.put("key", "last")
 		old.await(200, "HEAD key", "COMPLETED")
-		toNow.repeat(s.T, 4)
-		now.hasVersions("last", 5)
 
+		const sentByRelease, sentByToday = 4, 1
+		toNow.repeat(s.T, sentByRelease)
+		now.hasVersions("last", sentByRelease+sentByToday)
+
+		// Upgrade the release's store, and replay what it received before.
 		s.host.stop(s, syscall.SIGKILL)
 		s.useToday()
 		s.host.start(s)
-		toOld.repeat(s.T, 1)
-		old.hasVersions("last", 5)
+		toOld.repeat(s.T, sentByToday)
+		old.hasVersions("last", sentByRelease+sentByToday)
 	})
 }
 
 // TestLateReplicasAfterGoingBack checks a downgrade. Today's programs store replicas that arrive
-// after a newer version of their key, and a stamp, which orders the changes of a version's tags.
-// Each release to which a store can be downgraded must find no damage, and must read and delete
-// these versions.
+// after a newer version of their key. They also change the tags of such a version, which stores a
+// stamp that orders these changes. Each release to which a store can be downgraded must find no
+// damage, and must read and delete these versions.
 func TestLateReplicasAfterGoingBack(t *testing.T) {
 	eachRelease(t, "0.4.0", func(s *store) {
 		s.useToday()
 		c := startReplicating(s)
+		// This header makes a write a replica of a version from 2020, which is older than "new".
 		const old = "X-Ostor-Replica: 2020-01-02T03:04:05Z"
 		c.put("key", "new")
 		late := "key?versionId=" + c.put("key", "late", old).version()
@@ -99,15 +105,15 @@ func (c client) hasVersions(current string, n int) {
 	}
 }
 
-// link is a proxy through which one store replicates to another. It remembers the requests that
-// create replicas.
+// link is an HTTP proxy through which one store replicates to another. It remembers the requests
+// that create replicas, so that a test can replay them.
 type link struct {
 	mu       sync.Mutex
 	requests []*http.Request
 }
 
-// replicateTo makes the client's bucket replicate to the bucket of another client, through a new
-// link.
+// replicateTo makes the client's bucket replicate to the bucket of another client. The requests
+// pass through a new proxy, which it returns.
 func (c client) replicateTo(to client) *link {
 	l := &link{}
 	// Leave the Host header as it is, because the signature covers it.
@@ -116,6 +122,8 @@ func (c client) replicateTo(to client) *link {
 		r.Out.URL.Host = strings.TrimPrefix(to.store.url(), "http://")
 	}}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Remember new versions and delete markers. Other requests, such as changes of tags, have a
+		// query.
 		if r.Header.Get("X-Ostor-Replica") != "" && r.URL.RawQuery == "" {
 			l.remember(c.T, r)
 		}
@@ -130,7 +138,8 @@ func (c client) replicateTo(to client) *link {
 	return l
 }
 
-// remember keeps a copy of a request, with its signature.
+// remember keeps a copy of a request, with its signature, for a later replay. The body of r can
+// still be read afterwards.
 func (l *link) remember(t *testing.T, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {

@@ -12,12 +12,16 @@ import (
 // serve runs all services of a store in one ostor serve process.
 type serve struct{}
 
+// create creates the store by starting ostor serve once. The first user, whose keys it prints,
+// becomes the test's administrator.
 func (h *serve) create(s *store) {
 	h.start(s)
 	s.admin = user{email: "admin@ostor.local", accessKey: s.rig.Keys.AccessKey, secretKey: s.rig.Keys.SecretKey}
 	h.stop(s, syscall.SIGTERM)
 }
 
+// start starts ostor serve with two name servers and two object servers. It must print the same
+// access key as on its first start.
 func (h *serve) start(s *store) {
 	s.Helper()
 	h.startWith(s, "--ns", fmt.Sprint(nameServers), "--os", "2")
@@ -26,6 +30,8 @@ func (h *serve) start(s *store) {
 	}
 }
 
+// startWith starts ostor serve with these flags, and remembers its addresses. Since 0.3.0 it also
+// serves the console, with single sign-on.
 func (h *serve) startWith(s *store, flags ...string) {
 	s.Helper()
 	if s.has("0.3.0") {
@@ -45,6 +51,7 @@ func (h *serve) stop(s *store, signal syscall.Signal) { s.end(s.rig.Server, sign
 func (s *store) end(service *rig.Service, signal syscall.Signal) {
 	s.Helper()
 	s.rig.Transport.CloseIdleConnections()
+	// For a service that has already exited, Stop fails the test.
 	if signal == syscall.SIGKILL && service.Running() {
 		service.Kill()
 	} else {

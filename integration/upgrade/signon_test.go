@@ -32,18 +32,23 @@ func signOn(c client) func() {
 	c.put("key", "x")
 	c.iam(200, "CreateGroup&GroupName=staff")
 	c.iam(200, "PutGroupPolicy&GroupName=staff&PolicyName=write&PolicyDocument="+allow("s3:PutObject", "*"))
+
+	// The rules of single sign-on admit a person whose team has the name of this test.
 	person := func(subject, name, team string) claims {
 		return claims{"sub": subject + " of " + c.name(), "preferred_username": name, "team": team}
 	}
 	alice := c.signOn(200, person("1", "alice", c.name()))
+	// Alice signs out of a second session.
 	left := c.signOn(200, person("1", "alice", c.name()))
 	left.do(303, "POST /logout", "")
 	carol := c.signOn(200, person("2", "carol", c.name()))
 	keyOfAlice := c.keyOf("alice")
 	keyOfCarol := c.keyOf("carol")
+	// Carol has left the team, so her next sign-in fails and ends her access.
 	c.signOn(403, person("2", "carol", "none"))
 	keyOfCarol.await(403, "GET key", "")
 
+	// A session that has ended is redirected with 303.
 	alice.ask("alice", 200, "/buckets/"+c.bucket)
 	alice.ask("alice", 200, "/account/keys")
 	left.ask("alice, signed out", 303, "/")
@@ -62,6 +67,8 @@ func signOn(c client) func() {
 		if len(names) != 3 || names[0] != "alice" || !strings.HasPrefix(names[1], "alice-") || names[2] != "carol" {
 			c.Errorf("the members are %q, want alice, her namesake and carol", names)
 		}
+
+		// The release's session can be ended, and today's session stays open.
 		alice.do(303, "POST /logout", "")
 		alice.await(303, "/")
 		again.do(200, "GET /buckets/"+c.bucket, "")
@@ -69,7 +76,7 @@ func signOn(c client) func() {
 }
 
 // signOuts stores two console sessions that began with a login by access key. One has signed out,
-// and the other is still open.
+// and the other is still open. The console answers a session that has ended with a redirect, 303.
 func signOuts(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	logIn := func() *browser {
@@ -112,6 +119,9 @@ func (c client) browser() *browser { return &browser{c.part, map[string]string{}
 func (c client) signOn(status int, person claims) *browser {
 	c.Helper()
 	b := c.browser()
+
+	// The console redirects to the provider. The test skips the provider's login page, and
+	// registers the person under an authorization code, for which it reuses the state.
 	to, err := url.Parse(b.do(303, "GET /sign-on", "").header.Get("Location"))
 	must.Succeed(c.T, err)
 	state := to.Query().Get("state")
@@ -138,6 +148,7 @@ func (b *browser) do(status int, request, form string) reply {
 	return r
 }
 
+// await repeats a GET for a page of the console until its reply has this status.
 func (b *browser) await(status int, page string) {
 	b.Helper()
 	wait.For(b.T, "an answer", func() error {
@@ -149,8 +160,9 @@ func (b *browser) await(status int, page string) {
 	})
 }
 
-// ask adds a question for a page of the console. Only the status is compared, because the text of a
-// page is for people and may change.
+// ask registers a page of the console that must have this status before and after the upgrade. who
+// names the session in messages. The text of the page is not compared, because it is for people and
+// may change.
 func (b *browser) ask(who string, status int, page string) {
 	b.store.add(&question{name: fmt.Sprintf("the console's page %s in %s by %s", page, b.name(), who), status: status,
 		send: func() (reply, error) {
@@ -159,6 +171,8 @@ func (b *browser) ask(who string, status int, page string) {
 		}})
 }
 
+// send sends a request such as "POST /login" to the console, with the browser's cookies and with
+// form as its body.
 func (b *browser) send(request, form string) (reply, error) {
 	method, target, _ := strings.Cut(request, " ")
 	ctx, cancel := context.WithTimeout(context.Background(), rig.Timeout)
@@ -184,14 +198,17 @@ type provider struct {
 
 const signOnFile = "sign-on.yaml"
 
-// newProvider starts a provider, and writes the configuration of single sign-on to signOnFile. That
-// file has a rule for each round of the feature signOn.
+// newProvider starts a fake OpenID provider, and writes the configuration of single sign-on to
+// signOnFile.
 func newProvider(s *store) *provider {
 	public, private, err := ed25519.GenerateKey(nil)
 	must.Succeed(s.T, err)
 	p := &provider{}
 	p.signer, err = jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: private}, nil)
 	must.Succeed(s.T, err)
+
+	// The provider serves its discovery document, its public key, and an ID token for each
+	// registered code.
 	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var answer any
 		switch issuer := "http://" + r.Host; r.URL.Path {
@@ -215,6 +232,8 @@ func newProvider(s *store) *provider {
 	}))
 	s.Cleanup(p.Close)
 
+	// The test of single sign-on runs in two rounds, each with its own account. A rule for each
+	// admits the team of that name.
 	config := fmt.Sprintf("issuer: %s\nclient-id: ostor\nconsole-url: http://%s\ncreate-users: true\nrules:\n",
 		p.URL, consoleHost)
 	for _, r := range []round{inTree, inLog} {

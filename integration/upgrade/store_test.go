@@ -28,18 +28,18 @@ type store struct {
 	*testing.T
 	release releases.Release
 	today   rig.Programs
-	rig     *rig.Store // runs the programs in use: those of the release, or today's
+	rig     *rig.Store // runs the programs that are in use, which are the release's or today's
 	folder  string     // the test's subdirectory with the mount and the host's local files
 	host    host
 	admin   user
 
 	receivers    *receivers
 	provider     *provider
-	parts        []*part
-	writer       user
-	acknowledged acknowledged
-	recordedBy   rig.Programs // the programs that gave the recorded answers
-	excused      map[difference]bool
+	parts        []*part             // the tests of features that have filled the store
+	writer       user                // the user who writes while the store is stopped or killed
+	acknowledged acknowledged        // the writes that the release confirmed before it was stopped
+	recordedBy   rig.Programs        // the programs whose answers were last recorded for comparison
+	excused      map[difference]bool // the intended differences that have occurred
 
 	mu        sync.Mutex
 	endpoint  string
@@ -56,17 +56,22 @@ type host interface {
 	stop(*store, syscall.Signal)
 }
 
+// newStore prepares the directories, the keys and the fake outside servers for a test of a release.
+// It does not create the store itself.
 func newStore(t *testing.T, release releases.Release) *store {
 	s := &store{T: t, release: release, today: rig.Today(t), rig: rig.NewStore(t), excused: map[difference]bool{}}
 	if release != unreleased {
 		s.useRelease()
 	}
 	s.moveTo("original")
-	// A release ignores the variables that it does not know.
+
+	// All releases get the same variables, and each ignores those that it does not know.
 	s.rig.Env = []string{"OSTOR_PROFILE=safe", "OSTOR_GARBAGE_DELAY=100ms", "OSTOR_KMS=" + s.path("kms.keys"),
 		"OSTOR_CONSOLE=none", "OSTOR_TRUSTED_PROXY=127.0.0.0/8", "OSTOR_WEBSITE_DOMAIN=" + websiteDomain,
-		// These three settings save CPU time.
+		// Small logs and memtables, and less garbage collection, save CPU time.
 		"OSTOR_LOG_SIZE=16", "OSTOR_MEMTABLE=4", "GOGC=400"}
+
+	// The KMS has two names for the same key.
 	key := base64.StdEncoding.EncodeToString([]byte(content("kms", 32)))
 	must.Succeed(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+key+"\nother "+key+"\n"), 0o600))
 	must.Succeed(t, os.MkdirAll(s.path(s.folder, "disk"), 0o700))
@@ -80,7 +85,8 @@ func newStore(t *testing.T, release releases.Release) *store {
 func (s *store) useRelease() { s.rig.Programs = rig.Programs(s.release.Bin(s.T)) }
 func (s *store) useToday()   { s.rig.Programs = s.today }
 
-// moveTo makes all later commands use the store in another folder. It moves no files.
+// moveTo makes all later commands use the store in another subdirectory of the test. It moves no
+// files.
 func (s *store) moveTo(folder string) {
 	s.folder = folder
 	s.rig.Dir = s.path(folder, "disk", "ostor")
@@ -105,9 +111,10 @@ func (s *store) setURL(endpoint string) {
 	s.endpoint = endpoint
 }
 
-// onCopy runs a subtest on a copy of the stopped store. With copies, each of several tools can be
-// the first of today's programs to open the files of the release.
+// onCopy runs a subtest on a copy of the stopped store. That way several tools, such as fsck and
+// restore, can each be the first of today's programs to open the files of the release.
 func (s *store) onCopy(name string, test func()) {
+	// The subtest works through s, so point s at the copy, and back at the original afterwards.
 	parent := s.T
 	original := s.folder
 	originalRig := s.rig

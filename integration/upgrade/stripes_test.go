@@ -23,13 +23,14 @@ func TestSlowMount(t *testing.T) {
 			Control: s.path("control"),
 			Flags:   []string{"--fast-sync"},
 		})
+		// Delay each write to a pool file by 5 ms.
 		simulator.Ctl("fail --host 0 --ops write --name pool-* --delay-ms 5")
 		s.host = &serve{}
 		s.fill([]feature{{name: "stripes", since: "0.4.0", fill: stripes}}, syscall.SIGKILL)
 		s.upgrade(syscall.SIGKILL)
 
-		// Check a rebuild too. It reads the headers of the blocks, which do not say that their
-		// object is striped.
+		// The objects must also survive a rebuild of the object servers' records. A rebuild reads
+		// the headers of the blocks, which do not say that their object is striped.
 		s.rig.Run("ostor-ctl", "fsck", s.mount(), "--rebuild")
 		s.host.start(s)
 		s.compare("after a rebuild")
@@ -50,6 +51,8 @@ func stripes(c client) func() {
 	// This range spans the border at 16 MiB, where the whole blocks end and the stripes begin.
 	c.ask(206, "GET long", fmt.Sprintf("Range: bytes=%d-%d", 15<<20, 18<<20))
 	return func() {
+		// The copies must keep their stripes after the sources are deleted, and a new object has
+		// been written.
 		c.put("copy", "", c.source("long"))
 		c.delete("long")
 		c.delete("short")
@@ -67,6 +70,7 @@ func stripes(c client) func() {
 // its record in a dump.
 func (c client) putStriped(key string, size int) string {
 	c.Helper()
+	// The names of the two rounds differ in length.
 	body := content(c.name()+key, size+1000+len(c.round))
 	record := regexp.MustCompile(fmt.Sprintf(`: %d bytes, .* extents, striped`, len(body)))
 	wait.Until(c.T, "a record like "+record.String(), func() bool {
@@ -74,7 +78,8 @@ func (c client) putStriped(key string, size int) string {
 		var dump string
 		// Retry the dump, which fails if a running server removes a file meanwhile.
 		wait.For(c.T, "a dump", func() (err error) {
-			dump, err = c.store.dump("10*")
+			const objectServers = "10*" // the id of each object server begins with 10
+			dump, err = c.store.dump(objectServers)
 			return err
 		})
 		return record.MatchString(dump)

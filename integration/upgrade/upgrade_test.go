@@ -17,7 +17,8 @@ import (
 func TestMain(m *testing.M) {
 	// Collect garbage less often. The replies of the stores are large, and are soon discarded.
 	debug.SetGCPercent(400)
-	rig.Main(m, 12)
+	const parallelTests = 12
+	rig.Main(m, parallelTests)
 }
 
 // TestServe upgrades stores that run under ostor serve. Each release fills one store and is killed,
@@ -26,6 +27,9 @@ func TestServe(t *testing.T) {
 	eachRelease(t, "0.1.0", func(s *store) {
 		s.host = &serve{}
 		s.fill(serveFeatures, syscall.SIGKILL)
+
+		// Each of these checks gets its own copy of the killed store. The original is upgraded
+		// last.
 		s.onCopy("fsck", s.fsck)
 		if s.has("0.2.0") {
 			s.onCopy("restore", s.restoreLost)
@@ -47,6 +51,8 @@ func (s *store) upgradeAfterCleanStop() {
 	s.onCopy("clean-fsck", s.fsck)
 	s.onCopy("clean-restore", s.restoreFiles)
 
+	// Today's programs must give the same answers, have all acknowledged writes, and stop cleanly
+	// under load themselves.
 	s.inspect()
 	s.host.start(s)
 	s.compare("after a clean stop and the upgrade")
@@ -84,7 +90,7 @@ func eachRelease(t *testing.T, since string, test func(*store)) {
 }
 
 // fill lets the release use its features, records its answers, and stops it with the signal stop
-// while clients write.
+// while clients write. Afterwards, all commands run today's programs.
 //
 // It uses each feature in two rounds. A clean stop between them writes the data of the first round
 // to the B+trees. The data of the second round stays in the redo logs, if the release is killed.
@@ -108,15 +114,20 @@ func (s *store) fill(features []feature, stop syscall.Signal) {
 // continue to use each feature, and survive a kill. stop is the signal that has stopped the
 // release.
 func (s *store) upgrade(stop syscall.Signal) {
+	// After a kill, the test is only meaningful if the release has left changes that need a replay
+	// of the log.
 	if report := s.inspect(); stop == syscall.SIGKILL && !inTreeAndLog.MatchString(report) {
 		s.Fatalf("no name server has data both in its tree and only in its log:\n%s", report)
 	}
 	s.host.start(s)
 	s.compare("after the upgrade")
 	s.checkWrites(s.acknowledged)
+
+	// Let the pending events and replicas through, and continue to use each feature.
 	s.receivers.open.Store(true)
 	s.goOn()
 
+	// What today's programs have changed must survive a kill too.
 	s.recordAgain()
 	s.host.stop(s, syscall.SIGKILL)
 	s.host.start(s)
@@ -127,9 +138,14 @@ func (s *store) upgrade(stop syscall.Signal) {
 	s.inspect()
 }
 
+// inTreeAndLog matches the report of inspect check for a name server that has both entries in its
+// B+tree, and changes that are not in the tree yet.
 var inTreeAndLog = regexp.MustCompile(`type=NS .* entries_in_tree=[1-9]\d* changes_above=[1-9]`)
 
-func (s *store) fsck()           { s.rig.Run("ostor-ctl", "fsck", s.mount(), "--payloads") }
+// fsck checks the store and the contents of its objects. It must find no damage.
+func (s *store) fsck() { s.rig.Run("ostor-ctl", "fsck", s.mount(), "--payloads") }
+
+// inspect checks the files of all services, and returns the report. It must find no damage.
 func (s *store) inspect() string { return s.rig.Run("ostor-ctl", "inspect", "check", s.mount()) }
 
 // dump returns the output of inspect dump for the services whose ids match a glob pattern.

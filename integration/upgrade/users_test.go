@@ -23,12 +23,15 @@ func (c client) decode(text string, into any) {
 	must.Succeed(c.T, json.Unmarshal([]byte(text), into))
 }
 
-// newUser creates a user whose email address is unique to the client's feature and round. flags are
-// passed to create-user.
+// newUser creates an account with its root user. Its email address has name, and is unique to the
+// client's feature and round. flags are passed to create-user, and may make it another kind of
+// user.
 func (c client) newUser(name string, flags ...string) user {
 	c.Helper()
 	email := name + "@" + c.name() + ".example.com"
+
 	// Use the management API where possible, because a request is much cheaper than a command.
+	// 0.1.0 has no such API.
 	if c.store.has("0.2.0") && len(flags) == 0 {
 		var made struct {
 			ID   string
@@ -73,6 +76,8 @@ func users(c client) func() {
 	disabled := c.newUser("disabled")
 	removed := c.newUser("removed")
 	system := c.newUser("system", "--system")
+
+	// The user "keys" loses their first key. second and third are that user with other keys.
 	second := c.newKey(revoked)
 	c.manage("revoke-access-key", "-e", revoked.email, "-k", revoked.accessKey)
 	third := c.newKey(revoked)
@@ -86,8 +91,12 @@ func users(c client) func() {
 	}
 	c.store.askCommand("ostor-s3-admin", "query-user-info", "--json", "-e", second.email)
 	return func() {
+		// Only the system user may use the management API.
 		c.do(403, "GET "+api+"/users", "")
 		c.as(system).do(200, "GET "+api+"/users", "")
+
+		// Keys and users of the release can be revoked and enabled. The client c signs with the
+		// second key.
 		c.manage("revoke-access-key", "-e", second.email, "-k", second.accessKey)
 		c.manage("enable-user", "-e", disabled.email)
 		c.as(c.newKey(third)).await(200, "PUT new", "")
@@ -103,7 +112,8 @@ func users(c client) func() {
 
 const readOnly = `{"Statement":[{"Effect":"Allow","Action":["s3:Get*","s3:List*"],"Resource":"*"}]}`
 
-// accounts stores a key set with a policy, and an imported access key with an expiry date.
+// accounts stores a key set with a policy, and an imported access key with an expiry date. The
+// management API calls a key set an account.
 func accounts(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	path := api + "/users/" + c.user.id
@@ -128,13 +138,16 @@ func accounts(c client) func() {
 	}
 }
 
-// teams stores a user who belongs to an account, and has an operator group and an inline policy.
+// teams stores an IAM user whom the operator has created in an account, with an operator group and
+// an inline policy.
 func teams(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
 	iamUser := c.as(c.newUser("member", "--owner", c.user.email))
 	path := api + "/users/" + iamUser.user.id
 	group := api + "/groups/" + c.name()
+
+	// The group lets the user read, and the inline policy lets them write to the inbox.
 	c.manager().put(group, `{"policy":`+readOnly+`}`)
 	c.manage("join-group", "-g", c.name(), "-e", iamUser.user.email)
 	c.manager().do(200, "PATCH "+path,
@@ -148,6 +161,9 @@ func teams(c client) func() {
 		c.manage("leave-group", "-g", c.name(), "-e", iamUser.user.email)
 		iamUser.await(403, "GET key", "")
 		c.manager().delete(group)
+
+		// The IAM API knows the old user too. They may not create keys, but their account can put
+		// them into a group. The second call runs the returned checks at once.
 		iamUser.iam(403, "CreateAccessKey")
 		readThroughGroup(c, iamUser, iamUser.user.email)()
 		iamUser.put("inbox/last", "x")
@@ -183,10 +199,14 @@ func readThroughGroup(owner, iamUser client, name string) func() {
 func temporaryKeys(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	guest := c.as(c.newUser("guest"))
+
+	// The account trusts an OpenID issuer, which is never contacted, and the guest.
 	c.manage("add-trust", "-e", c.user.email, "--issuer", "https://127.0.0.1:1", "--audience", "ostor",
 		"--claim", "sub=a")
 	_, role, _ := strings.Cut(c.manage("add-trust", "-e", c.user.email, "--user", guest.user.email), "RoleArn: ")
 	assume := "Action=AssumeRole&RoleSessionName=test&RoleArn=" + url.QueryEscape(strings.TrimSpace(role))
+
+	// The guest's session is restricted to reading.
 	own := c.session("Action=GetSessionToken")
 	reader := guest.session(assume + "&Policy=" + url.QueryEscape(readOnly))
 	own.askAll("")
@@ -196,6 +216,8 @@ func temporaryKeys(c client) func() {
 		own.put("key", "x")
 		reader.do(403, "PUT key", "x")
 		guest.session(assume).put("key", "y")
+
+		// Revoking an access key ends the temporary keys that were requested with it.
 		c.manage("revoke-access-key", "-e", c.user.email, "-k", c.user.accessKey)
 		own.await(403, "GET ", "")
 	}

@@ -26,9 +26,12 @@ func TestWholeBackup(t *testing.T) {
 	s := startToday(t, &serve{})
 	s.fillAndBackUp(serveFeatures)
 	s.loseAndRestore("--ns", "3", "--os", "1")
+
+	// Let the pending events and replicas through, and continue to use each feature.
 	s.receivers.open.Store(true)
 	s.goOn()
 
+	// The restored store can itself be backed up and restored.
 	s.backUpWhole()
 	s.recordAgain()
 	s.loseAndRestore("--ns", "1", "--os", "3")
@@ -41,6 +44,7 @@ func TestWholeBackupOfCluster(t *testing.T) {
 		t.Skip("needs root, because init-storage wants a mount point")
 	}
 	s := startToday(t, newCluster())
+	// Leave out the test of the configuration service, which the restored store does not have.
 	s.fillAndBackUp(slices.DeleteFunc(slices.Clone(clusterFeatures),
 		func(f feature) bool { return f.name == "configuration" }))
 	s.loseAndRestore()
@@ -51,6 +55,8 @@ func TestWholeBackupOfCluster(t *testing.T) {
 // store.
 func TestDeletedBucketsReturn(t *testing.T) {
 	s := startToday(t, &serve{})
+
+	// Use only features whose state lies in their buckets.
 	names := strings.Fields("acls policies ownership cors sizes metadata tags checksums versions copies " +
 		"newer-checksums encryption websites configurations new-owner")
 	s.fillRound(slices.DeleteFunc(slices.Clone(serveFeatures),
@@ -58,6 +64,7 @@ func TestDeletedBucketsReturn(t *testing.T) {
 	s.backUpWhole()
 	s.record()
 
+	// Delete all buckets, and then restore them one by one.
 	c := s.client("accident").manager()
 	var list struct{ Buckets []struct{ Name string } }
 	c.decode(c.do(200, "GET "+api+"/buckets", "").body, &list)
@@ -71,7 +78,8 @@ func TestDeletedBucketsReturn(t *testing.T) {
 		s.rig.Run("ostor-ctl", "restore", s.mount(), "--bucket", b.Name, "--backup-dir", s.path("backups"))
 	}
 	for _, q := range s.questions {
-		q.settles = true // the gateway may still have the deleted buckets in its cache
+		// Allow retries, because the gateway may still have the deleted buckets in its cache.
+		q.settles = true
 	}
 	s.compare("after a restore of each bucket")
 	s.host.stop(s, syscall.SIGTERM)
@@ -90,8 +98,8 @@ func startToday(t *testing.T, h host) *store {
 	return s
 }
 
-// fillAndBackUp uses each feature in two rounds, and makes a backup with contents after each round.
-// Then it records the answers to all questions.
+// fillAndBackUp uses each feature in two rounds, with a restart between them, and makes a backup
+// with contents after each round. Then it records the answers that a restored store must repeat.
 func (s *store) fillAndBackUp(features []feature) {
 	s.fillRound(features, inTree)
 	s.backUpWhole()
@@ -102,6 +110,8 @@ func (s *store) fillAndBackUp(features []feature) {
 	s.record()
 }
 
+// backUpWhole backs up the running store with the contents of its objects, to the directory
+// "backups".
 func (s *store) backUpWhole() { archive{store: s, name: "backups"}.backUp() }
 
 // loseAndRestore kills the store, and deletes everything but its backups and the key file of the
@@ -114,24 +124,28 @@ func (s *store) loseAndRestore(flags ...string) {
 	s.restoreWhole(archive{store: s, name: "backups"}, flags...)
 }
 
-// restoreWhole restores the store into a new directory, starts it there, and asks all questions.
+// restoreWhole restores the store from a repository into a new directory, and starts it there. It
+// must give the recorded answers. flags are passed to the restore command.
 func (s *store) restoreWhole(a archive, flags ...string) {
 	s.moveTo(s.folder + "-new")
 	s.host = &restored{}
-	s.rig.Prepare = nil
+	s.rig.Prepare = nil // the restored store needs no mount namespace, even if the original had one
 	must.Succeed(s.T, os.MkdirAll(s.mount(), 0o700))
 	a.run(with([]string{"restore", s.mount(), "--all"}, flags...)...)
 	s.fsck()
 	s.inspect()
 	s.host.start(s)
+
+	// Drop the details of the recorded answers that a restore may change.
 	for _, q := range s.questions {
 		if strings.Contains(q.name, api) {
-			// These ETags are revisions of users, groups and buckets, which a restore resets.
+			// The ETags of the management API are revisions of users, groups and buckets, which a
+			// restore resets.
 			delete(q.answer, "Etag")
 		}
 		if strings.Contains(q.name, "usage-history") {
-			// The detail of this error names the failed call only if there are several name
-			// servers, and a restore may change their number.
+			// An error about the usage history names the failed call in its detail only if there
+			// are several name servers, and a restore may change their number.
 			delete(q.answer, ".detail")
 		}
 	}

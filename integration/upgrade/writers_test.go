@@ -11,37 +11,48 @@ import (
 // size of its object, or to -1 if the object was deleted.
 type acknowledged map[string]int
 
-// prepareWriters creates the user and the bucket for writeUntil. No question is about that bucket.
+// prepareWriters creates the user and the bucket with which writeUntil keeps the store busy. That
+// bucket is left out of the answers that are compared.
 func (s *store) prepareWriters() {
 	s.writer = s.writers().newUser("writer")
 	s.writers().create()
 }
 
+// writers returns the client with which writeUntil keeps the store busy.
 func (s *store) writers() client { return s.client("busy").as(s.writer) }
 
 // writeUntil starts several writers that put and delete objects under a prefix. It calls stop when
 // each of them has written some objects, and returns the writes that the store has acknowledged.
 // Each writer ends at its first error.
 func (s *store) writeUntil(prefix string, stop func()) acknowledged {
-	const enough = 8 // the number of the last object that each writer must write before the stop
-	w := s.writers()
-	a := acknowledged{}
+	// Each writer must have written the objects 0 to enough before the stop.
+	const enough = 8
+	writer := s.writers()
+	confirmed := acknowledged{}
 	var mu sync.Mutex
+	// atWork waits until each writer has written enough, and running until each has ended.
 	var atWork, running sync.WaitGroup
+
+	// write stores an object of this size, or deletes it if the size is negative, and records the
+	// result.
 	write := func(key string, size int) (err error) {
 		if size < 0 {
-			_, err = w.try(204, "DELETE "+key, "")
+			_, err = writer.try(204, "DELETE "+key, "")
 		} else {
-			_, err = w.try(200, "PUT "+key, content(key, size))
+			_, err = writer.try(200, "PUT "+key, content(key, size))
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		a[key] = size
+		confirmed[key] = size
 		if err != nil {
-			delete(a, key) // a write that has failed may or may not have happened
+			// Check nothing about this key, because a write that has failed may or may not have
+			// happened.
+			delete(confirmed, key)
 		}
 		return err
 	}
+
+	// There is one writer for each size. It deletes every third object again.
 	for _, size := range []int{100, 5000, 70_000, 600_000} {
 		atWork.Add(1)
 		running.Go(func() {
@@ -51,11 +62,12 @@ func (s *store) writeUntil(prefix string, stop func()) acknowledged {
 				key := fmt.Sprint(prefix, "/", size, "/", i)
 				err := write(key, size)
 				if err == nil && i%3 == 0 {
-					err = write(key, -1)
+					const deleted = -1
+					err = write(key, deleted)
 				}
 				if err != nil {
 					if i <= enough {
-						w.Errorf("a write fails before the stop: %v", err)
+						writer.Errorf("a write fails before the stop: %v", err)
 					}
 					return
 				}
@@ -68,17 +80,18 @@ func (s *store) writeUntil(prefix string, stop func()) acknowledged {
 	atWork.Wait()
 	stop()
 	running.Wait()
-	return a
+	return confirmed
 }
 
 // checkWrites checks that every acknowledged write and delete has survived.
-func (s *store) checkWrites(a acknowledged) {
-	w := s.writers()
-	for key, size := range a {
+func (s *store) checkWrites(confirmed acknowledged) {
+	writer := s.writers()
+	for key, size := range confirmed {
+		// A negative size marks a deleted object.
 		if size < 0 {
-			w.do(404, "GET "+key, "")
+			writer.do(404, "GET "+key, "")
 		} else {
-			w.wantContent(key, content(key, size))
+			writer.wantContent(key, content(key, size))
 		}
 	}
 }
