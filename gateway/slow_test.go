@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ostor/gateway/internal/content"
+	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
 
@@ -262,9 +263,9 @@ func sendSlowly(t *testing.T, g *Gateway, conn net.Conn, r slowRequest) {
 		name, value, _ := strings.Cut(h, ": ")
 		req.Header.Set(name, value)
 	}
-	// A DeleteObjects announces a checksum of its body, but does not send one.
+	// Without a checksum, the gateway would refuse DeleteObjects before it reads the slow body.
 	if strings.Contains(r.target, "delete") {
-		req.Header.Set("X-Amz-Sdk-Checksum-Algorithm", "CRC32")
+		req.Header.Set("X-Amz-Checksum-Crc32", s3.SumChecksum(s3.ChecksumCRC32, []byte(r.body)).Text(0))
 	}
 	if !r.anonymous {
 		cred, _ := g.lookup(context.Background(), alice)
