@@ -54,6 +54,7 @@ func TestClients(t *testing.T) {
 			p.addresses()
 			p.customerKey()
 			p.abort()
+
 			// nginx must not buffer bodies in temporary files. It unlinks such files at once, so
 			// only its log shows them.
 			if log, err := os.ReadFile(p.store.Path("error.log")); err != nil ||
@@ -64,7 +65,8 @@ func TestClients(t *testing.T) {
 	}
 }
 
-// objects stores objects under difficult names, and reads them.
+// objects creates a bucket, and stores objects whose keys a proxy might change. It reads them
+// whole, by range and with a presigned URL, and lists them.
 func (p *proxy) objects(c *s3.Client, bucket string) {
 	p.t.Helper()
 	ctx := p.t.Context()
@@ -84,6 +86,7 @@ func (p *proxy) objects(c *s3.Client, bucket string) {
 	}
 	for i, key := range keys {
 		body := bytes.Repeat([]byte(key), 1+i*30_000)
+
 		// Over HTTPS, hide that the body can seek. The SDK then sends it in aws-chunked encoding
 		// with a trailer.
 		var src io.Reader = bytes.NewReader(body)
@@ -112,7 +115,7 @@ func (p *proxy) objects(c *s3.Client, bucket string) {
 		}
 		part, err := c.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key, Range: aws.String("bytes=1-")})
 		if len(body) == 1 {
-			continue
+			continue // A body of one byte has no such range.
 		}
 		must.Succeed(p.t, err)
 		if b, err := io.ReadAll(part.Body); err != nil || !bytes.Equal(b, body[1:]) || part.ContentRange == nil {
@@ -146,6 +149,9 @@ func (p *proxy) addresses() {
 	must.Succeed(p.t, err)
 	_, err = c.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader("x")})
 	must.Succeed(p.t, err)
+
+	// The client is at 127.0.0.1, and claims to be at 198.51.100.9. The policy also demands the
+	// client's real protocol.
 	for _, tc := range []struct {
 		allowed string
 		status  int
@@ -211,8 +217,9 @@ func (p *proxy) abort() {
 	if _, err := p.transport().RoundTrip(req); !errors.Is(err, context.Canceled) {
 		p.t.Errorf("an aborted upload: %v", err)
 	}
-	// Wait for less than a minute, because after a minute the gateway would give up on the stalled
-	// upload anyway.
+
+	// Wait until the gateway logs the upload with a status of 4xx. The timeout is below a minute,
+	// because after a minute the gateway would give up on the stalled upload anyway.
 	harness.Within(45*time.Second).For(p.t, "the gateway to notice an aborted upload", func() error {
 		if log, _ := os.ReadFile(p.store.Path("access.log")); !strings.Contains(string(log), "key=aborted status=4") {
 			return fmt.Errorf("its log has %s", harness.Tail(string(log), 600))
@@ -247,7 +254,8 @@ func TestReadsGoOn(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {"--fastcgi"}} {
 		address, requests := brokenGateway(t)
-		p := startProxy(t, false, flags, address)
+		const withTLS = false
+		p := startProxy(t, withTLS, flags, address)
 		for i := range 6 {
 			if _, err := p.client().ListBuckets(t.Context(), &s3.ListBucketsInput{}); err != nil {
 				t.Errorf("%v: read %d: %v", flags, i, err)
@@ -256,6 +264,8 @@ func TestReadsGoOn(t *testing.T) {
 		if requests.Load() == 0 {
 			t.Errorf("%v: the broken gateway got no request", flags)
 		}
+
+		// Check IPv6 only if this machine has it.
 		if l, err := net.Listen("tcp6", "[::1]:0"); err == nil {
 			_ = l.Close()
 			c, err := net.Dial("tcp6", fmt.Sprintf("[::1]:%d", p.port))
@@ -269,6 +279,7 @@ func TestReadsGoOn(t *testing.T) {
 func TestCutRead(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {"--fastcgi"}} {
+		// The second gateway is a fake, which marks its replies and breaks them off.
 		l := harness.Listen(t, "127.0.0.1")
 		dying := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Dying", "1")
@@ -281,9 +292,11 @@ func TestCutRead(t *testing.T) {
 		})}
 		go func() { _ = dying.Serve(fastcgi.Listener{Listener: l}) }()
 		t.Cleanup(func() { _ = dying.Close() })
-		p := startProxy(t, false, flags, l.Addr().String())
+		const withTLS = false
+		p := startProxy(t, withTLS, flags, l.Addr().String())
+
 		// The timeout must be below 75 s, because then nginx would close the idle connection
-		// anyway.
+		// anyway. nginx uses the two gateways in turn, so each path is requested twice.
 		client := &http.Client{Transport: p.transport(), Timeout: time.Minute}
 		cut := 0
 		for _, path := range []string{"/box/k", "/box/k", "/box", "/box"} {
@@ -305,8 +318,8 @@ func TestCutRead(t *testing.T) {
 	}
 }
 
-// lateListener accepts connections that close as late as possible. Close waits until nginx has
-// closed its side, or has sent another request, which then gets no answer.
+// lateListener accepts connections that close as late as possible: their Close waits until nginx
+// has closed its side, or has sent another request, which then gets no answer.
 type lateListener struct{ net.Listener }
 
 func (l lateListener) Accept() (net.Conn, error) {
@@ -316,6 +329,7 @@ func (l lateListener) Accept() (net.Conn, error) {
 
 type lateConn struct{ net.Conn }
 
+// Close waits until the other side has closed the connection, or has sent another byte.
 func (c lateConn) Close() error {
 	_, _ = c.Read(make([]byte, 1))
 	return c.Conn.Close()
@@ -332,7 +346,8 @@ func TestEndOfConnection(t *testing.T) {
 	})}
 	go func() { _ = closing.Serve(fastcgi.Listener{Listener: lateListener{l}}) }()
 	t.Cleanup(func() { _ = closing.Close() })
-	p := startProxy(t, false, []string{"--fastcgi"}, l.Addr().String())
+	const withTLS = false
+	p := startProxy(t, withTLS, []string{"--fastcgi"}, l.Addr().String())
 	client := &http.Client{Transport: p.transport(), Timeout: rig.Timeout}
 	closed := 0
 	for range 6 { // nginx sends half of the requests to the real gateway.
@@ -358,7 +373,8 @@ func TestNoRepetition(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {"--fastcgi"}} {
 		address, writes := brokenGateway(t)
-		p := startProxy(t, false, flags, address)
+		const withTLS = false
+		p := startProxy(t, withTLS, flags, address)
 		bucket := "versions"
 		key := "k"
 		p.store.Put("/versions", "")
@@ -370,6 +386,9 @@ func TestNoRepetition(t *testing.T) {
 				done++
 			}
 		}
+
+		// Each write that has reached the broken gateway must have failed, and have made no
+		// version.
 		got, err := p.store.SDK().ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket})
 		must.Succeed(t, err)
 		if n := int(writes.Load()); n == 0 || done != 6-n || len(got.Versions) != done {
@@ -388,8 +407,11 @@ func TestNoRepetition(t *testing.T) {
 // keeps what an administrator has changed.
 func TestUpdate(t *testing.T) {
 	t.Parallel()
-	p := startProxy(t, false, nil)
+	const withTLS = false
+	p := startProxy(t, withTLS, nil)
 	read := func() string { return harness.ReadFile(t, p.store.Path("ostor-s3.conf")) }
+
+	// An administrator adds a comment to the file. It must survive both updates.
 	before := strings.Replace(read(), "gzip off;", "gzip off; # changed", 1)
 	harness.WriteFile(t, p.store.Path("ostor-s3.conf"), before)
 	if out := p.configure([]string{"update"}); !strings.Contains(out, "Nothing has changed") {
@@ -401,8 +423,9 @@ func TestUpdate(t *testing.T) {
 		t.Errorf("%s\ngot %s\nwant %s", out, got, want)
 	}
 
-	// The update must add the timeout for sending, which a file of 0.3.0 lacks. It must also warn
-	// of the few connections that distributions give nginx.
+	// An update must add proxy_send_timeout, which a file of release 0.3.0 lacks, and raise the
+	// timeouts to fit --hold-for. It must also warn that the 768 connections which distributions
+	// give nginx are too few.
 	old := strings.Replace(want, "    proxy_send_timeout 300s;\n", "", 1)
 	harness.WriteFile(t, p.store.Path("ostor-s3.conf"), old)
 	out = p.configure([]string{"update", "--hold-for", "2m"}, "127.0.0.1:9")

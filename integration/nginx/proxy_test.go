@@ -43,14 +43,14 @@ func TestMain(m *testing.M) { rig.Main(m, 6) }
 type proxy struct {
 	t      testing.TB
 	store  *rig.Store
-	port   int // the port on which nginx listens
-	pool   *x509.CertPool
-	secure bool // nginx serves HTTPS
-	nginx  int  // the pid of nginx's master process
+	port   int            // the port on which nginx listens
+	pool   *x509.CertPool // has the certificate of nginx, if it serves HTTPS
+	secure bool           // nginx serves HTTPS
+	nginx  int            // the pid of nginx's master process
 }
 
-// startProxy starts a store, and an nginx in front of it. flags go to ostor-configure-nginx, and
-// other has the addresses of further gateways.
+// startProxy starts a store, and an nginx in front of it, which serves HTTPS if secure is set.
+// flags go to ostor-configure-nginx, and other has the addresses of further gateways.
 func startProxy(t testing.TB, secure bool, flags []string, other ...string) *proxy {
 	t.Helper()
 	if _, isTest := t.(*testing.T); isTest {
@@ -80,6 +80,7 @@ func startProxy(t testing.TB, secure bool, flags []string, other ...string) *pro
 // configuration of this proxy.
 func (p *proxy) configure(args []string, other ...string) string {
 	p.t.Helper()
+	// The first call writes the wrapper and the main configuration file.
 	if _, err := os.Stat(p.store.Path("bin")); err != nil {
 		must.Succeed(p.t, os.Mkdir(p.store.Path("bin"), 0o700))
 		script := fmt.Sprintf("#!/bin/sh\nPATH=${PATH#*:}\nexec nginx -c %s \"$@\"\n", p.store.Path("nginx.conf"))
@@ -115,11 +116,13 @@ http {
 }
 `
 
+// startNginx starts nginx in the foreground, and waits until it can serve requests. A failed test
+// shows its log.
 func (p *proxy) startNginx() {
 	p.t.Helper()
 	args := []string{"-c", p.store.Path("nginx.conf"), "-g", "daemon off;"}
 	if os.Getuid() == 0 {
-		args[3] += " user root;"
+		args[3] += " user root;" // Otherwise the workers could not use the test's directory.
 	}
 	cmd := exec.Command("nginx", args...)
 	harness.EndWithParent(cmd, syscall.SIGTERM)
@@ -130,7 +133,9 @@ func (p *proxy) startNginx() {
 		}
 	})
 	p.waitFor(p.address())
-	time.Sleep(1100 * time.Millisecond) // Gateways notice ostor-configure-nginx within a second.
+
+	// Gateways need up to a second to notice what ostor-configure-nginx has set up.
+	time.Sleep(1100 * time.Millisecond)
 }
 
 // waitFor waits until nginx listens on an address.
@@ -155,7 +160,8 @@ func (p *proxy) addHTTP() string {
 
 func (p *proxy) address() string { return harness.Loopback(p.port) }
 
-// certificate makes a wildcard certificate for the API and for websites.
+// certificate writes a self-signed certificate and its key to s3.crt and s3.key, and lets the
+// test's clients trust it. It is valid for the domains of the API, the websites and the console.
 func (p *proxy) certificate() {
 	p.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -197,8 +203,9 @@ func (p *proxy) endpoint() string {
 // does not retry.
 func (p *proxy) client(options ...func(*s3.Options)) *s3.Client {
 	virtualHosts := func(o *s3.Options) { o.UsePathStyle = false }
-	return harness.SDK(p.endpoint(), p.store.Keys,
-		append([]func(*s3.Options){virtualHosts, harness.NoRetries, harness.Over(p.transport(), 0)}, options...)...)
+	const noTimeout = 0
+	return harness.SDK(p.endpoint(), p.store.Keys, append(
+		[]func(*s3.Options){virtualHosts, harness.NoRetries, harness.Over(p.transport(), noTimeout)}, options...)...)
 }
 
 // user makes another user.
