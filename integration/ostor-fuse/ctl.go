@@ -112,6 +112,7 @@ means every host.
 	return cmd
 }
 
+// ruleFlags adds the flags of `ctl fail`, which fill in the rule of the request q.
 func ruleFlags(c *cobra.Command, q *fusesim.Request) {
 	r := q.Rule
 	f := c.Flags()
@@ -130,6 +131,7 @@ func ruleFlags(c *cobra.Command, q *fusesim.Request) {
 	f.StringVar(&r.Stuck, "stuck", "", "error: fail now, and do the operation at release; hang: wait for release")
 }
 
+// parseHost parses the value of --host: the number of a host, or "all".
 func parseHost(s string) (int, error) {
 	if s == "all" {
 		return fusesim.AllHosts, nil

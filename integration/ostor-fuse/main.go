@@ -22,6 +22,7 @@ import (
 
 func main() { cli.Main(fuseCommand()) }
 
+// fuseCommand returns the main command, which mounts the simulator.
 func fuseCommand() *cobra.Command {
 	var o fusesim.Options
 	var control string
@@ -51,6 +52,7 @@ Root can mount without help. Other users need fusermount3 (package fuse3).
 		},
 		RunE: func(cmd *cobra.Command, mountpoints []string) error {
 			o.Mountpoints = mountpoints
+			// Only ctl can cut the power, so only then must the simulator track what is synced.
 			o.PowerCuts = o.PowerCuts || control != ""
 			return serve(cmd, o, control)
 		},
@@ -79,15 +81,19 @@ Root can mount without help. Other users need fusermount3 (package fuse3).
 // behind.
 const endWithin = 30 * time.Second
 
+// endAnyway waits for endWithin, and then prints the stacks of all goroutines and exits the
+// process.
 func endAnyway() {
 	time.Sleep(endWithin)
 	fmt.Fprintf(os.Stderr, "ostor-fuse: unmounting has not ended after %v; goroutines:\n", endWithin)
-	_ = pprof.Lookup("goroutine").WriteTo(os.Stderr, 2)
+	const fullStacks = 2
+	_ = pprof.Lookup("goroutine").WriteTo(os.Stderr, fullStacks)
 	os.Exit(1)
 }
 
 // serve mounts the simulator, and runs until a signal comes or all mount points are unmounted.
 func serve(cmd *cobra.Command, o fusesim.Options, control string) (err error) {
+	// After a signal, make sure that the process exits even if the unmount hangs.
 	defer context.AfterFunc(cmd.Context(), endAnyway)()
 	c, err := fusesim.Mount(o)
 	if err != nil {
