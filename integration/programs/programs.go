@@ -24,7 +24,7 @@ var (
 	dir string // the directory with the programs that this process has built
 
 	building sync.Mutex
-	built    []string // the packages that are built; a rebuild could replace a running program
+	built    []string // the packages built so far; building one again could replace a running program
 )
 
 // Main runs the tests of a package that calls Build, and removes the programs afterwards. Call it
@@ -65,6 +65,9 @@ func Build(packages ...string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
+	// Each command in cmd becomes a link to the one binary. Collect the packages that still must be
+	// built.
 	var build []string
 	for _, main := range strings.Fields(mains) {
 		if name, ok := strings.CutPrefix(main, "ostor/cmd/"); ok && main != oneProgram {
@@ -80,6 +83,7 @@ func Build(packages ...string) (string, error) {
 	if len(build) == 0 {
 		return dir, nil
 	}
+
 	// Build at the top of the module. The compiler flags that make sets have paths relative to it,
 	// so in another directory go would miss its cache and compile everything again.
 	modFile, err := goCommand("env", []string{"GOMOD"})
