@@ -7,9 +7,10 @@ import (
 	"strings"
 )
 
-// describeFailures returns a line for each failed test of each package. After the subtests of each
-// top-level test, it gives the command that repeats that whole test, because a subtest may depend
-// on the subtests before it. .ci/steps.sh searches for the first words of these lines.
+// describeFailures returns a line for each failed test. failed has these tests by package, and
+// repeat is the command that runs tests. Each top-level test also gets a line with the command that
+// repeats all of it, because a subtest may depend on the subtests before it. The script
+// .ci/steps.sh searches for the first words of these lines.
 func describeFailures(failed map[string][]string, repeat string) string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
@@ -29,8 +30,8 @@ func describeFailures(failed map[string][]string, repeat string) string {
 	return strings.Join(lines, "\n")
 }
 
-// innermost drops each test of which a subtest is in the list too, and groups the rest by their
-// top-level tests.
+// innermost groups a list of tests and subtests by their top-level tests. It drops each test that
+// has a subtest in the list.
 func innermost(tests []string) map[string][]string {
 	byTop := map[string][]string{}
 	for _, test := range slices.Compact(slices.Sorted(slices.Values(tests))) {

@@ -33,6 +33,8 @@ func (p *progress) startHeartbeat() (stop func()) {
 	}
 }
 
+// beat prints what is running, unless a package has ended recently, or the line would be the same
+// as the last one.
 func (p *progress) beat() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -35,7 +35,7 @@ type progress struct {
 	mu       sync.Mutex          // guards out and the fields below while the heartbeat runs
 	output   map[string][]line   // by package: the output of the tests that have not finished
 	running  map[string][]string // by package: the tests that are running, and not paused
-	failed   map[string][]string // by failed package: its failed tests, which may be none
+	failed   map[string][]string // the failed tests of each failed package; a package can fail without any
 	sampled  map[string]bool     // the tests that have tried only a sample of their cases
 	inReport map[string]bool     // the packages in which the runtime is reporting a race or a crash
 	results  []result
@@ -70,6 +70,8 @@ func (p *progress) follow(events io.Reader) error {
 	return nil
 }
 
+// read handles the events line by line, and runs the heartbeat meanwhile. A line that is no JSON is
+// printed as it is.
 func (p *progress) read(events io.Reader) error {
 	stop := p.startHeartbeat()
 	defer stop()
@@ -85,6 +87,7 @@ func (p *progress) read(events io.Reader) error {
 	return lines.Err()
 }
 
+// handle records one event of go test, and prints what is due.
 func (p *progress) handle(e event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -92,6 +95,8 @@ func (p *progress) handle(e event) {
 	case "build-output":
 		fmt.Fprint(p.out, e.Output)
 	case "output":
+		// A report of the runtime counts for the whole package, so that it is not dropped with the
+		// output of a test that passes. Lines such as "=== RUN" are left out.
 		if p.isFromRuntime(e) {
 			e.Test = ""
 		}
@@ -129,6 +134,7 @@ func (p *progress) isFromRuntime(e event) bool {
 	return p.inReport[e.Package]
 }
 
+// stopped removes a test that has paused or ended from the list of running tests.
 func (p *progress) stopped(e event) {
 	p.running[e.Package] = slices.DeleteFunc(p.running[e.Package], func(test string) bool { return test == e.Test })
 }
@@ -147,6 +153,8 @@ func (p *progress) endTest(e event) {
 		p.flush(e.Package, func(l line) bool { return l.test == e.Test })
 		return
 	}
+
+	// Drop the output. The last line that a skipped test has printed is its reason.
 	r := result{Test: name, Skipped: e.Action == "skip", Sampled: p.sampled[name]}
 	p.output[e.Package] = slices.DeleteFunc(p.output[e.Package], func(l line) bool {
 		text := strings.TrimSpace(l.text)
@@ -191,6 +199,7 @@ func (p *progress) printEnd(verdict string, e event) {
 
 // flush prints the chosen output of a package, and forgets it.
 func (p *progress) flush(pkg string, chosen func(line) bool) {
+	// Print a heading whenever the output goes on with another test.
 	test := ""
 	for _, l := range p.output[pkg] {
 		if !chosen(l) {

@@ -39,8 +39,10 @@ func TestProgress(t *testing.T) {
 	cmd.Dir = dir
 	events, _ := cmd.Output() // Some tests fail on purpose.
 
+	// The output must show each failure, and nothing of the tests that pass.
+	const verbose = false
 	var out strings.Builder
-	p := newProgress(&out, false)
+	p := newProgress(&out, verbose)
 	p.repeat = "SEED=7 make test"
 	err := p.follow(bytes.NewReader(events))
 	if err == nil {
@@ -65,6 +67,8 @@ FAILED: m/broken
 	if strings.Contains(said, "chatter") || strings.Contains(said, "m/none") {
 		t.Errorf("it prints too much:\n%s", said)
 	}
+
+	// The skipped tests must appear with their reasons, in the record and in the summary.
 	if err := record(dir, p.results); err != nil {
 		t.Fatal(err)
 	}
@@ -85,6 +89,8 @@ FAILED: m/broken
 	}
 }
 
+// TestSlowRunShowsProgress checks that a silent run prints what it is doing, once for each change,
+// and that the packages are counted as they end.
 func TestSlowRunShowsProgress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -99,8 +105,9 @@ func TestSlowRunShowsProgress(t *testing.T) {
 				{"Action":"output","Package":"n","Output":"ok  \tn\t(cached)\n"}
 				{"Action":"pass","Package":"n"}`)
 		}()
+		const verbose = false
 		var out strings.Builder
-		p := newProgress(&out, false)
+		p := newProgress(&out, verbose)
 		p.packages = 2
 		must.Succeed(t, p.follow(events))
 		const want = `...   compiling
@@ -115,10 +122,13 @@ ok    [  2/2] n (cached)
 	})
 }
 
+// TestFailureShowsAtOnce checks that the output of a failed test is printed while its package still
+// runs, and is not printed again at the end.
 func TestFailureShowsAtOnce(t *testing.T) {
 	t.Parallel()
+	const verbose = false
 	var out strings.Builder
-	p := newProgress(&out, false)
+	p := newProgress(&out, verbose)
 	p.handle(event{Action: "output", Package: "m", Test: "TestLong", Output: "chatter\n"})
 	p.handle(event{Action: "output", Package: "m", Test: "TestBad", Output: "wrong sum\n"})
 	p.handle(event{Action: "fail", Package: "m", Test: "TestBad"})
@@ -133,13 +143,16 @@ func TestFailureShowsAtOnce(t *testing.T) {
 	}
 }
 
+// TestIncompleteRunsFail checks that a run fails if it has no tests, or if it ends before its
+// package has a result.
 func TestIncompleteRunsFail(t *testing.T) {
 	t.Parallel()
 	for name, events := range map[string]string{
 		"no tests": `{"Action":"pass","Package":"m"}`,
 		"killed":   `{"Action":"pass","Package":"m","Test":"TestA"}`,
 	} {
-		if err := newProgress(&strings.Builder{}, false).follow(strings.NewReader(events)); err == nil {
+		const verbose = false
+		if err := newProgress(&strings.Builder{}, verbose).follow(strings.NewReader(events)); err == nil {
 			t.Errorf("%s: no failure", name)
 		}
 	}
@@ -155,8 +168,9 @@ func TestTimeOutShowsWhatHangs(t *testing.T) {
 		{"Action":"pass","Package":"m","Test":"TestQuick"}
 		{"Action":"fail","Package":"m"}`
 	const want = "panic: test timed out after 1s\nm.TestHangs()\nFAIL  m 0.0s\n"
+	const verbose = false
 	var out strings.Builder
-	if err := newProgress(&out, false).follow(strings.NewReader(events)); err == nil || out.String() != want {
+	if err := newProgress(&out, verbose).follow(strings.NewReader(events)); err == nil || out.String() != want {
 		t.Errorf("got %q, %v; want %q and an error", &out, err, want)
 	}
 }
@@ -170,8 +184,9 @@ func TestReportsOfRuntimeShow(t *testing.T) {
 		"panic: boom\nm.TestBad()\n":                        "",
 		"fatal error: concurrent map writes\nm.TestBad()\n": "",
 	} {
+		const verbose = false
 		var out strings.Builder
-		p := newProgress(&out, false)
+		p := newProgress(&out, verbose)
 		for text := range strings.Lines("chatter\n" + report + after) {
 			p.handle(event{Action: "output", Package: "m", Test: "TestQuick", Output: text})
 		}
@@ -183,6 +198,8 @@ func TestReportsOfRuntimeShow(t *testing.T) {
 	}
 }
 
+// TestSkips checks the list of excused tests against two recorded runs. TestLong has passed in the
+// second run, so only TestRoot/a needs an excuse.
 func TestSkips(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -215,6 +232,7 @@ func TestSkips(t *testing.T) {
 	}
 }
 
+// write writes a file below dir, with the directories that it needs, and returns its path.
 func write(t *testing.T, dir, name, text string) string {
 	t.Helper()
 	name = filepath.Join(dir, name)

@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// checkSkips returns an error for each test that never ran and that the file list does not excuse.
-// It also returns an error for each line of that file that excuses no test, so that the file stays
-// short.
+// checkSkips returns an error for each test that ran in none of the runs recorded in dir, unless
+// the file list excuses it. It also returns an error for each line of that file that excuses no
+// test, so that the file stays short.
 func checkSkips(out io.Writer, dir, list string) error {
 	skipped, err := neverRun(dir)
 	if err != nil {
@@ -23,6 +23,9 @@ func checkSkips(out io.Writer, dir, list string) error {
 	if err != nil {
 		return err
 	}
+
+	// Each line of the file has a pattern and a reason. Remove the tests that it matches from
+	// skipped.
 	var problems []error
 	for l := range strings.Lines(string(text)) {
 		l = strings.TrimSpace(l)
@@ -52,7 +55,8 @@ func checkSkips(out io.Writer, dir, list string) error {
 	return errors.Join(problems...)
 }
 
-// neverRun returns the tests that were skipped and passed in no run, with their reasons.
+// neverRun returns the tests that were skipped in some run and passed in none, with the reasons for
+// the skips.
 func neverRun(dir string) (map[string]string, error) {
 	results, err := readNotes(dir)
 	if err != nil {
