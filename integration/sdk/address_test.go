@@ -32,8 +32,9 @@ func TestAddresses(t *testing.T) {
 				settings = append(settings, "endpoint_url = "+endpoint)
 			}
 			compareAddresses(t, settings, regions, buckets)
-			// Try invalid regions with only one bucket. At Amazon we refuse them for every bucket,
-			// but the SDK refuses them only if the bucket's name goes into the host name.
+
+			// Try invalid regions with only one bucket. At Amazon our client refuses them for every
+			// bucket, but the SDK refuses them only if the bucket's name goes into the host name.
 			compareAddresses(t, settings, invalid, []string{"box"})
 		})
 	}
@@ -50,6 +51,8 @@ func TestOrderOfSettings(t *testing.T) {
 	} {
 		combine(all, func(settings []string) { compareAddresses(t, settings, []string{"eu-west-1"}, []string{"box"}) })
 	}
+
+	// Also try empty variables, and a region whose name asks for FIPS.
 	for _, other := range []string{"AWS_ENDPOINT_URL=", "AWS_ENDPOINT_URL_S3=", "region = fips-us-east-1"} {
 		settings := []string{other, "services = own", "endpoint_url = http://c.example"}
 		compareAddresses(t, settings, []string{"eu-west-1"}, []string{"box"})
@@ -74,7 +77,8 @@ func combine(all []string, f func([]string)) {
 func compareAddresses(t *testing.T, settings, regions, buckets []string) {
 	ctx := t.Context()
 	configure(t, settings)
-	p, err := profile.Load(ctx, "")
+	const defaultProfile = ""
+	p, err := profile.Load(ctx, defaultProfile)
 	must.Succeed(t, err)
 	ours, err := p.Client(ctx, func(*http.Transport) {})
 	must.Succeed(t, err)
@@ -94,6 +98,7 @@ func compareAddresses(t *testing.T, settings, regions, buckets []string) {
 	}
 }
 
+// outcome returns the text of err, or else the URL, so that both can be compared as texts.
 func outcome(u url.URL, err error) string {
 	if err != nil {
 		return err.Error()

@@ -21,6 +21,7 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
+// oddKeys has object keys that need care in URLs and in XML.
 var oddKeys = []string{"plain", "/first", "a//b/", "../up", "./.", "..", "a b+c%41&d=e?f#g", `<"ä'>\*~:@$,;(!)`,
 	"line\r\n\tend ", "\u0085\u2028\ue000😀"}
 
@@ -39,13 +40,15 @@ func TestCalls(t *testing.T) {
 		t.Run(bucket, func(t *testing.T) {
 			p := newPair(t, s3api.Client{Endpoint: store.Endpoint, Region: "us-east-1", Send: http.DefaultClient.Do,
 				Keys: s3client.Keys{AccessKey: store.AccessKey, SecretKey: store.SecretKey}})
-			like(t, p.ours.CreateBucket(t.Context(), bucket, true), p.sdk.CreateBucket,
+			const withObjectLock = true
+			like(t, p.ours.CreateBucket(t.Context(), bucket, withObjectLock), p.sdk.CreateBucket,
 				&s3.CreateBucketInput{Bucket: &bucket, ObjectLockEnabledForBucket: new(true)})
 			test(t, p, bucket)
 		})
 	}
 }
 
+// put writes an object with our client, and checks that the SDK would send the same request.
 func (p *pair) put(bucket, key, text string) s3api.Object {
 	o := s3api.Object{Bucket: bucket, Key: key}
 	in := &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader(text)}
@@ -53,6 +56,8 @@ func (p *pair) put(bucket, key, text string) s3api.Object {
 	return o
 }
 
+// compareObjects writes, reads, lists, copies and deletes an object under each of the odd keys,
+// with both clients. The content looks like an error document, which no client may take it for.
 func compareObjects(t *testing.T, p *pair, bucket string) {
 	const text = "<Error><Code>OnlyContent</Code></Error>"
 	ctx := t.Context()
@@ -68,6 +73,7 @@ func compareObjects(t *testing.T, p *pair, bucket string) {
 			&s3.ListObjectsV2Input{Bucket: &bucket, Prefix: &key, MaxKeys: aws.Int32(1), EncodingType: "url"})
 		same(t, "listed key", string(keys.Keys[0]), key)
 
+		// The bucket has versions, so the deletion leaves a version and a delete marker.
 		like(t, p.ours.DeleteObject(ctx, bucket, key, nil), p.sdk.DeleteObject,
 			&s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
 		got, err := p.ours.ListObjectVersions(ctx, bucket, key, 2)
@@ -91,6 +97,8 @@ func compareObjects(t *testing.T, p *pair, bucket string) {
 	}
 }
 
+// compareProperties sets and reads the headers, tags, retention, legal hold and ACL of an object,
+// with both clients.
 func compareProperties(t *testing.T, p *pair, bucket string) {
 	ctx := t.Context()
 	o := s3api.Object{Bucket: bucket, Key: "a"}
@@ -113,7 +121,8 @@ func compareProperties(t *testing.T, p *pair, bucket string) {
 	like(t, p.ours.PutObjectRetention(ctx, o, retention), p.sdk.PutObjectRetention,
 		&s3.PutObjectRetentionInput{Bucket: &bucket, Key: &o.Key,
 			Retention: &types.ObjectLockRetention{Mode: "GOVERNANCE", RetainUntilDate: &retention.Until}})
-	like(t, p.ours.PutObjectLegalHold(ctx, o, true), p.sdk.PutObjectLegalHold,
+	const holdOn = true
+	like(t, p.ours.PutObjectLegalHold(ctx, o, holdOn), p.sdk.PutObjectLegalHold,
 		&s3.PutObjectLegalHoldInput{Bucket: &bucket, Key: &o.Key, LegalHold: &types.ObjectLockLegalHold{Status: "ON"}})
 
 	got, err := p.ours.HeadObject(ctx, o)
@@ -130,6 +139,7 @@ func compareProperties(t *testing.T, p *pair, bucket string) {
 	same(t, "grant", acl.Grants[0], s3api.Grant{Permission: string(grant.Permission),
 		Grantee: s3api.Grantee{ID: *grant.Grantee.ID, DisplayName: aws.ToString(grant.Grantee.DisplayName)}})
 
+	// The version is locked, so both clients must report that it was not deleted.
 	locked := s3api.Object{Key: o.Key, Version: got.Version}
 	left, err := p.ours.DeleteObjects(ctx, bucket, []s3api.Object{locked})
 	why := like(t, err, p.sdk.DeleteObjects, &s3.DeleteObjectsInput{Bucket: &bucket, Delete: &types.Delete{
@@ -137,6 +147,7 @@ func compareProperties(t *testing.T, p *pair, bucket string) {
 	same(t, "undeleted", left[0], s3api.Undeleted{Object: locked, Code: *why.Code, Message: *why.Message})
 }
 
+// compareUploads starts, lists, aborts and completes multipart uploads with both clients.
 func compareUploads(t *testing.T, p *pair, bucket string) {
 	ctx := t.Context()
 	source := p.put(bucket, "source", "text")
@@ -146,6 +157,8 @@ func compareUploads(t *testing.T, p *pair, bucket string) {
 		like(t, err, p.sdk.CreateMultipartUpload, &s3.CreateMultipartUploadInput{Bucket: &bucket, Key: &o.Key})
 		return u
 	}
+
+	// Start two uploads, so that a page of one upload is truncated.
 	u := begin()
 	other := begin()
 	page, err := p.ours.ListMultipartUploads(ctx, s3api.Upload{Bucket: bucket, Key: "0"}, 1)
@@ -167,16 +180,22 @@ func compareUploads(t *testing.T, p *pair, bucket string) {
 	list := &types.CompletedMultipartUpload{Parts: []types.CompletedPart{{PartNumber: aws.Int32(1), ETag: part.ETag}}}
 	like(t, p.ours.CompleteMultipartUpload(ctx, u, parts, nil), p.sdk.CompleteMultipartUpload,
 		&s3.CompleteMultipartUploadInput{Bucket: &bucket, Key: &o.Key, UploadId: &u.ID, MultipartUpload: list})
+
+	// The completed object has no part 2.
 	_, err = p.ours.HeadPart(ctx, o, 2, nil)
 	failsLike(t, err, p.sdk.HeadObject, &s3.HeadObjectInput{Bucket: &bucket, Key: &o.Key, PartNumber: aws.Int32(2)})
 }
 
+// compareBuckets creates, lists and deletes a bucket, and uses bucket policies and ACLs, with both
+// clients.
 func compareBuckets(t *testing.T, p *pair, bucket string) {
 	ctx := t.Context()
 	second := bucket + ".2"
-	like(t, p.ours.CreateBucket(ctx, second, false), p.sdk.CreateBucket, &s3.CreateBucketInput{Bucket: &second})
+	const withObjectLock, fromStart, pageSize = false, "", 1
+	like(t, p.ours.CreateBucket(ctx, second, withObjectLock), p.sdk.CreateBucket,
+		&s3.CreateBucketInput{Bucket: &second})
 	like(t, p.ours.HeadBucket(ctx, second), p.sdk.HeadBucket, &s3.HeadBucketInput{Bucket: &second})
-	page, err := p.ours.ListBuckets(ctx, bucket, "", 1)
+	page, err := p.ours.ListBuckets(ctx, bucket, fromStart, pageSize)
 	want := like(t, err, p.sdk.ListBuckets, &s3.ListBucketsInput{Prefix: &bucket, MaxBuckets: aws.Int32(1)})
 	same(t, "name", page.Buckets[0].Name, *want.Buckets[0].Name)
 	same(t, "time", page.Buckets[0].Created, *want.Buckets[0].CreationDate)
@@ -206,6 +225,8 @@ func compareRefusals(t *testing.T, p *pair, bucket string) {
 	for _, name := range []string{bucket, "missing", bucket + "/a", "A b?c", ".."} {
 		failsLike(t, p.ours.DeleteBucket(ctx, name), p.sdk.DeleteBucket, &s3.DeleteBucketInput{Bucket: &name})
 	}
+
+	// An empty version id, upload id or key must not make the call delete something else.
 	failsLike(t, p.ours.DeleteVersion(ctx, o), p.sdk.DeleteObject,
 		&s3.DeleteObjectInput{Bucket: &bucket, Key: &o.Key, VersionId: new("")})
 	failsLike(t, p.ours.AbortMultipartUpload(ctx, s3api.Upload{Bucket: bucket, Key: o.Key}), p.sdk.AbortMultipartUpload,
@@ -236,7 +257,8 @@ func answering(documents ...string) s3api.Client {
 }
 
 // TestFailureAfterStatus200 checks that our client notices an error in the body of a reply with the
-// status 200. This matters for moves, which delete an object once its copy has succeeded.
+// status 200. A caller that moves an object relies on this, because it deletes the source once the
+// copy has succeeded.
 func TestFailureAfterStatus200(t *testing.T) {
 	t.Parallel()
 	const begun = `<?xml version="1.0" encoding="UTF-8"?>` + "\n   "
@@ -252,6 +274,8 @@ func TestFailureAfterStatus200(t *testing.T) {
 	failsLike(t, p.ours.CompleteMultipartUpload(ctx, u, nil, nil), p.sdk.CompleteMultipartUpload,
 		&s3.CompleteMultipartUploadInput{Bucket: &u.Bucket, Key: &u.Key, UploadId: &u.ID,
 			MultipartUpload: &types.CompletedMultipartUpload{}})
+
+	// A reply that breaks off is a failure too.
 	for _, cut := range []string{"", begun, begun + "<CopyObjectResult>"} {
 		c := answering(cut)
 		if c.CopyObject(ctx, o, o, nil) == nil {
@@ -260,6 +284,8 @@ func TestFailureAfterStatus200(t *testing.T) {
 	}
 }
 
+// TestPagesOfParts checks that our ListParts fetches all pages in one call, with the same requests
+// that the SDK sends page by page.
 func TestPagesOfParts(t *testing.T) {
 	t.Parallel()
 	const page = "<ListPartsResult><IsTruncated>%t</IsTruncated><NextPartNumberMarker>%d</NextPartNumberMarker>" +

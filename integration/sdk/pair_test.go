@@ -31,10 +31,11 @@ type pair struct {
 	ours *s3api.Client
 	sdk  *s3.Client
 
-	server   func(*http.Request) (*http.Response, error)
-	recorded []exchange
+	server   func(*http.Request) (*http.Response, error) // really sends a request
+	recorded []exchange                                  // the requests of our client that the SDK has not repeated yet
 }
 
+// exchange is a request, in the canonical form of describe, with its reply.
 type exchange struct {
 	request string
 	status  int
@@ -42,6 +43,8 @@ type exchange struct {
 	body    []byte
 }
 
+// newPair returns the client c together with an SDK client that has the same settings. The test
+// fails if it ends before the SDK has repeated each request of c.
 func newPair(t *testing.T, c s3api.Client) *pair {
 	p := &pair{t: t, ours: &c, server: c.Send}
 	c.Send = p.record
@@ -57,6 +60,7 @@ func newPair(t *testing.T, c s3api.Client) *pair {
 	return p
 }
 
+// record sends a request of our client to the server, and keeps the request and its reply.
 func (p *pair) record(r *http.Request) (*http.Response, error) {
 	request := describe(p.t, r)
 	reply, err := p.server(r)
@@ -69,6 +73,8 @@ func (p *pair) record(r *http.Request) (*http.Response, error) {
 	return e.reply(), nil
 }
 
+// replay checks that a request of the SDK equals the oldest recorded request, and returns the
+// recorded reply.
 func (p *pair) replay(r *http.Request) (*http.Response, error) {
 	want := describe(p.t, r)
 	if len(p.recorded) == 0 {
@@ -96,6 +102,8 @@ func describe(t *testing.T, r *http.Request) string {
 		must.Succeed(t, err)
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}
+
+	// Leave out the headers that differ between any two requests or clients.
 	h := r.Header.Clone()
 	for _, name := range []string{"Authorization", "X-Amz-Date", "User-Agent", "Amz-Sdk-Invocation-Id",
 		"Amz-Sdk-Request", "Expect"} {
@@ -122,6 +130,7 @@ func describe(t *testing.T, r *http.Request) string {
 	return fmt.Sprintf("%s %s\n%s\n%s", r.Method, r.URL, strings.Join(lines, "\n"), body)
 }
 
+// element is any XML element.
 type element struct {
 	XMLName  xml.Name
 	Text     string    `xml:",chardata"`

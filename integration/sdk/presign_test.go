@@ -31,6 +31,8 @@ func TestPresignedURLs(t *testing.T) {
 	})
 }
 
+// comparePresigned checks that both clients make the same presigned URLs for the object o, for each
+// kind of request.
 func comparePresigned(t *testing.T, p *pair, o s3api.Object) {
 	ctx := t.Context()
 	sdk := s3.NewPresignClient(p.sdk, s3.WithPresignExpires(time.Hour))

@@ -13,7 +13,8 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// compareSettings writes the settings that the console replaces as a whole, and reads them again.
+// compareSettings uses both clients to write the settings of a bucket that the console replaces as
+// a whole. It also compares their errors for a missing bucket.
 func compareSettings(t *testing.T, p *pair, bucket string) {
 	ctx := t.Context()
 	err := p.ours.Versioning(bucket).Put(ctx, messages.VersioningConfiguration{Status: s3api.Enabled})
