@@ -13,8 +13,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// accident is the loss with which a round ends, together with its repair. The repairs follow
-// docs/reference/repair.md.
+// accident is the loss of files or names with which a round of the test ends, together with its
+// repair. The repairs follow docs/reference/repair.md.
 type accident struct {
 	name   string
 	happen func(u *run, t *testing.T)
@@ -22,8 +22,8 @@ type accident struct {
 
 var noAccident = accident{"no-accident", func(*run, *testing.T) {}}
 
-// loseTree kills the store under load, and runs fsck. Then it deletes the tree files of an object
-// server, and rebuilds them.
+// loseTree kills the store under load, and runs fsck. Then it deletes the B-tree files of an object
+// server, which have its records of objects, and lets fsck rebuild them.
 var loseTree = accident{"lose-tree", func(u *run, t *testing.T) {
 	u.underLoad(t, func() {
 		u.awaitWrites(t, 60)
@@ -61,7 +61,8 @@ var returnToBackup = accident{"return-to-backup", func(u *run, t *testing.T) {
 }}
 
 // restore restores names from the last name backup, starts the store, and checks it. args choose
-// the name servers, and which says whether these have all keys.
+// the name servers to restore. The parameter which says whether that concerns all keys, or only
+// some.
 func (u *run) restore(t *testing.T, which extent, args ...string) {
 	must.Succeed(t, u.ctl(t.Context(), append([]string{"restore", "--backup-dir", u.path("backups")}, args...)...))
 
@@ -93,6 +94,8 @@ func (u *run) tryBackup(t *testing.T) {
 	}
 }
 
+// backUp makes one name backup of the running store. It records when the backup ran, and whether it
+// has failed.
 func (u *run) backUp(t *testing.T) error {
 	must.Succeed(t, os.MkdirAll(u.path("backups"), 0o700))
 	from := u.clock.now()

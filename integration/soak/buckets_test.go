@@ -12,6 +12,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
+// bucket describes one of the buckets that the clients use.
 type bucket struct {
 	name      string
 	versioned bool
@@ -36,6 +37,8 @@ func (u *run) destination(b *bucket) *awss3.Client {
 	return u.s3
 }
 
+// makeBuckets creates the four shared buckets, and sets up their replication and the lifecycle rule
+// of the bucket "archived". In this store, a day of a lifecycle rule lasts a second.
 func (u *run) makeBuckets(t *testing.T) {
 	for _, b := range []*bucket{plain, versioned, mirrored, archived} {
 		makeBucket(t, u.s3, b)
@@ -51,6 +54,7 @@ func (u *run) makeBuckets(t *testing.T) {
 	})
 }
 
+// makeBucket creates a bucket, and retries until that succeeds.
 func makeBucket(t *testing.T, s3 *awss3.Client, b *bucket) {
 	wait.For(t, "bucket "+b.name, func() error {
 		_, err := s3.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &b.name})
@@ -62,6 +66,8 @@ func makeBucket(t *testing.T, s3 *awss3.Client, b *bucket) {
 	})
 }
 
+// putReplication makes the bucket b replicate to the bucket b.copies, which is in the second store
+// if b expires.
 func (u *run) putReplication(ctx context.Context, b *bucket) error {
 	rule := types.ReplicationRule{Status: types.ReplicationRuleStatusEnabled, Priority: aws.Int32(1),
 		Filter:                  &types.ReplicationRuleFilter{},

@@ -28,6 +28,8 @@ func (u *run) check(t *testing.T) {
 	u.checkReplicas(t)
 }
 
+// checkBuckets lists each bucket, and compares each key with what its client remembers. No bucket
+// may have a key that no client knows.
 func (u *run) checkBuckets(t *testing.T) {
 	t.Helper()
 	buckets := []*bucket{plain, versioned, mirrored, archived}
@@ -38,6 +40,9 @@ func (u *run) checkBuckets(t *testing.T) {
 	for _, b := range buckets {
 		l := u.list(t, u.s3, b.name)
 		var wrong []error
+
+		// Remove each checked key from the listing, so that only unknown keys remain. A client
+		// forgets a key that is wrong.
 		for _, c := range u.clients {
 			c.keys = slices.DeleteFunc(c.keys, func(k *key) bool {
 				if k.bucket != b {
@@ -73,6 +78,7 @@ func report(t *testing.T, what string, wrong []error) {
 	}
 }
 
+// list returns all versions and uploads of a bucket, and retries until that succeeds.
 func (u *run) list(t *testing.T, s3 *awss3.Client, bucket string) (l harness.Listing) {
 	t.Helper()
 	wait.For(t, "listing "+bucket, func() (err error) {
@@ -95,9 +101,11 @@ func (c *client) checkKey(ctx context.Context, k *key, e *harness.Entry) error {
 	for i, v := range e.Versions {
 		read[i].err = untilAnswered(ctx, func() (err error) {
 			read[i].object, err = get(ctx, c.s3, k.bucket.name, k.name, v.VersionId, k.cipher)
-			// After a restore, a download can break off because a later part is lost. A retry would
-			// not help.
-			if k.safe != nil && err != nil && read[i].etag != "" {
+
+			// After a restore, a download can break off because a later part of the object is lost.
+			// A retry would not help.
+			afterRestore, hasBegun := k.safe != nil, read[i].etag != ""
+			if afterRestore && err != nil && hasBegun {
 				return harness.Final(err)
 			}
 			return err
@@ -125,6 +133,9 @@ func (k *key) match(s state, e *harness.Entry, read []reading) (state, error) {
 		return s, fmt.Errorf("it has %d versions, want %d", n, len(s.versions))
 	}
 	s.versions = slices.Clone(s.versions)
+
+	// s has versions and delete markers in one list, the newest first, but the listing has a list
+	// of each. Take the next element from the list of the right kind.
 	versions := e.Versions
 	markers := e.Markers
 	for i := range s.versions {
@@ -167,6 +178,8 @@ func (k *key) matchVersion(v *version, listed types.ObjectVersion, got reading) 
 			v.body.size(), v.etag)
 	}
 	v.etag = *listed.ETag
+
+	// After a restore, a version that was deleted since the backup may have lost its bytes.
 	mayBeLost := k.safe != nil && !k.safe[v.serial]
 	switch {
 	case got.err != nil && mayBeLost:
@@ -177,6 +190,8 @@ func (k *key) matchVersion(v *version, listed types.ObjectVersion, got reading) 
 	return v.compare(got.object, k.cipher)
 }
 
+// compare returns an error unless a download has the write, the bytes and the tag of v, and the
+// encryption c.
 func (v version) compare(got object, c cipher) error {
 	switch {
 	case got.serial != v.serial:
@@ -221,6 +236,7 @@ func matchUpload(want *upload, listed []harness.Upload) (*upload, error) {
 // dropLost cleans up a key after a restore, as its owner would. It deletes the versions that have
 // come back without their bytes, and aborts an upload whose parts may be lost.
 func (c *client) dropLost(ctx context.Context, k *key, e *harness.Entry, read []reading) error {
+	// k.safe is set only between a restore and the next check.
 	if k.safe == nil {
 		return nil
 	}
@@ -247,6 +263,8 @@ func (c *client) dropLost(ctx context.Context, k *key, e *harness.Entry, read []
 		}
 		s = ch.next
 	}
+
+	// From here on, s is the only state that the key has ever had.
 	k.past = []timedState{{s, period{0, forEver}}}
 	k.safe = nil
 	return nil
@@ -267,6 +285,8 @@ func (c *client) checkExpiring(ctx context.Context, k *key, e *harness.Entry, re
 			return err
 		}
 	}
+
+	// The key will expire anyway, so remember it as empty.
 	k.past = []timedState{{state{}, period{0, forEver}}}
 	return c.dropLost(ctx, k, e, read)
 }

@@ -20,13 +20,14 @@ import (
 // chore is the maintenance that an administrator does in a round, such as moving slots.
 type chore struct {
 	name       string
-	movesNames bool
+	movesNames bool // the chore moves slots between name servers
 	steps      func(u *run) []step
 }
 
 // step is a part of a chore. The administrator repeats it until it succeeds.
 type step func(ctx context.Context) error
 
+// work does the steps of a chore in order, and retries each one until it succeeds.
 func (u *run) work(t *testing.T, steps []step) {
 	for _, s := range steps {
 		if err := wait.Retry(t.Context(), func() error { return s(t.Context()) }); err != nil {
@@ -36,6 +37,7 @@ func (u *run) work(t *testing.T, steps []step) {
 	}
 }
 
+// ctlStep returns a step that runs ostor-ctl with these arguments.
 func (u *run) ctlStep(args ...string) step {
 	return func(ctx context.Context) error { return u.ctl(ctx, args...) }
 }
@@ -51,6 +53,8 @@ var moveSlots = chore{"move-slots", true, func(u *run) []step {
 		own := v.KeySlotsOf(id)
 		return own.Len()
 	}
+
+	// Sort the name servers by their number of slots, the largest first.
 	names := slices.SortedFunc(slices.Values(v.Names), func(a, b cluster.ServiceID) int { return slots(b) - slots(a) })
 	return []step{u.moveStep(names[0], pick(u.r, names[1:]...), func(int) bool { return u.r.IntN(2) == 0 })}
 }}
@@ -77,7 +81,8 @@ func (s *stores) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool
 	}
 }
 
-// noteSlots adds the slots that each name server has at present to slotsOnce.
+// noteSlots adds the slots that each name server has at present to s.slotsOnce, the record of all
+// slots that it has ever had.
 func (s *stores) noteSlots() {
 	v := s.descriptor()
 	for _, id := range v.Names {
@@ -95,6 +100,8 @@ var grow = chore{"grow", true, func(u *run) []step {
 	var move step
 	return []step{u.ctlStep("add-services", "--os-count", "1", "--ns-count", "1", "--no-balance"),
 		func(ctx context.Context) error {
+			// Choose the slots only once, so that a retry moves the same ones. The new name server
+			// has the highest id.
 			if move == nil {
 				move = u.moveStep(from, slices.Max(u.descriptor().Names), func(slot int) bool { return slot%4 < 2 })
 			}
@@ -110,12 +117,13 @@ var removeServer = chore{"remove-server", false, func(u *run) (steps []step) {
 		steps = append(steps, u.ctlStep("add-services", "--os-count", "1"))
 	}
 	id := pick(u.r, servers...)
-	// Cancel a removal that takes more than 45 s. By then it has moved the objects, but it waits
-	// for 20 minutes after a move of slots, and for an hour after a gateway was killed in a write.
+
+	// Cancel a removal that takes more than 45 s. By then it has moved the objects, and only waits:
+	// for 20 minutes after a move of slots, or for an hour after a gateway was killed in a write.
 	return append(steps, func(ctx context.Context) error {
 		short, cancel := context.WithTimeout(ctx, 45*time.Second)
 		defer cancel()
-		// Kills and restores leave orphans on the server.
+		// Kills and restores leave orphans on the server, so allow their deletion.
 		err := u.ctl(short, "remove-service", id.String(), "--delete-orphans")
 		if short.Err() == nil || !slices.Contains(u.descriptor().Objects(), id) {
 			return err
@@ -138,6 +146,8 @@ var transition = chore{"transition", false, func(u *run) (steps []step) {
 	for _, b := range buckets {
 		steps = append(steps, func(ctx context.Context) error { return u.putLifecycle(ctx, b, rule) })
 	}
+
+	// Wait until all older objects of each bucket have moved, and then remove its rule.
 	for _, b := range buckets {
 		steps = append(steps, func(ctx context.Context) error {
 			listed, err := listCurrent(ctx, u.s3, b.name)

@@ -39,6 +39,8 @@ type client struct {
 	writes atomic.Int64 // the number of acknowledged writes
 }
 
+// newClient returns client number i. It creates the client's own bucket for unfinished uploads,
+// with the one object that keeps the bucket from being deleted.
 func newClient(t *testing.T, u *run, i int, r *rand.Rand) *client {
 	c := &client{u: u, s3: u.s3, r: r, name: fmt.Sprint("client", i), drafts: &bucket{name: fmt.Sprint("drafts", i)}}
 	makeBucket(t, u.s3, c.drafts)
@@ -60,6 +62,7 @@ func (u *run) underLoad(t *testing.T, f func()) {
 		wg.Go(func() {
 			var wrong []error
 			defer func() { report(t, "answers to "+c.name, wrong) }()
+
 			// Pause longer and longer between requests, so that a long round does not write much
 			// more than a short one.
 			for rest := 5 * time.Millisecond; pause.For(working, rest) == nil; {
@@ -90,7 +93,7 @@ func (u *run) awaitWrites(t *testing.T, n int64) {
 	})
 }
 
-// readSettled reads the keeper of each client, an object that has not changed since the test began.
+// readSettled reads one object of each client that has not changed since the test began.
 func (u *run) readSettled(t *testing.T) error {
 	for _, c := range u.clients {
 		if err := untilAnswered(t.Context(), func() error { return c.read(t.Context(), c.keeper) }); err != nil {
@@ -106,6 +109,8 @@ func (c *client) step(ctx context.Context) error {
 		return c.deleteDrafts(ctx)
 	}
 	k := c.chooseKey()
+
+	// One in six requests for an existing object is a read. The rest are writes.
 	s, _ := k.certain()
 	var err error
 	if _, exists := s.current(); exists && !k.bucket.expires && c.r.IntN(6) == 0 {
@@ -113,6 +118,8 @@ func (c *client) step(ctx context.Context) error {
 	} else {
 		err = c.write(k, s, c.chooseWrite(ctx, k, s))
 	}
+
+	// A 4xx or wrong bytes are a failure. Any other error can come from the round's trouble.
 	if refused(err) || harness.IsFinal(err) {
 		return fmt.Errorf("%s/%s: %w", k.bucket.name, k.name, err)
 	}
@@ -125,11 +132,13 @@ func (c *client) step(ctx context.Context) error {
 // chooseKey returns the key for the next request: mostly a recent key, and otherwise a new one. It
 // rarely picks a key of an earlier round, so that many keys in a backup stay unchanged.
 func (c *client) chooseKey() *key {
+	// Choose among the last eight keys of this round, or once in 20 times among all keys.
 	from := c.keys[max(c.round, len(c.keys)-8):]
 	if c.r.IntN(20) == 0 {
 		from = c.keys
 	}
 	if len(from) > 0 && c.r.IntN(4) > 0 {
+		// Use a key again only if its state is certain, and it is not meant to stay as it is.
 		k := pick(c.r, from...)
 		if _, ok := k.certain(); ok && k != c.keeper && !k.bucket.expires {
 			return k
@@ -138,17 +147,20 @@ func (c *client) chooseKey() *key {
 	return c.newKey(pick(c.r, plain, plain, versioned, mirrored, archived, archived, c.drafts))
 }
 
+// newKey adds an unused key in the bucket b to the client's keys, with a random kind of encryption.
 func (c *client) newKey(b *bucket) *key {
 	c.made++
 	k := &key{bucket: b, name: fmt.Sprintf("dir %d/%s+ü%%2F%d", c.r.IntN(16), c.name, c.made),
 		cipher: pick(c.r, noCipher, noCipher, noCipher, sseS3, sseS3, sseKMS, sseC)}
 
-	// Avoid SSE-C in drafts, and in replicated buckets, because ostor does not replicate such
-	// objects.
+	// Avoid SSE-C in the client's bucket of unfinished uploads. Also avoid it in replicated
+	// buckets, because ostor does not replicate such objects.
 	allowsSSEC := b.copies == "" && b != c.drafts
 	if k.cipher == sseC && !allowsSSEC {
 		k.cipher = sseS3
 	}
+
+	// The key has been empty from the start.
 	k.mayBecome(state{}, 0)
 	c.keys = append(c.keys, k)
 	return k
@@ -161,7 +173,7 @@ type change struct {
 }
 
 // write sends a change of the key k, which is in the state s, and records the outcome. After an
-// error that is no refusal, the key may be in either state.
+// error other than a 4xx, the key may be in the old state or in the new one.
 func (c *client) write(k *key, s state, ch change) error {
 	from := c.u.clock.now()
 	err := ch.send(&ch.next)
@@ -194,6 +206,8 @@ func (c *client) read(ctx context.Context, k *key) error {
 	return nil
 }
 
+// deleteDrafts tries to delete the client's bucket of unfinished uploads. It returns an error if
+// that succeeds, because the bucket has an object.
 func (c *client) deleteDrafts(ctx context.Context) error {
 	c.u.changingBuckets.RLock()
 	defer c.u.changingBuckets.RUnlock()

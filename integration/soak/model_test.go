@@ -13,6 +13,7 @@ import (
 // tick is a logical time. It orders the events of the test.
 type tick int64
 
+// forEver is the end of a period that has not ended yet.
 const forEver tick = math.MaxInt64
 
 type clock struct{ last atomic.Int64 }
@@ -40,8 +41,8 @@ type key struct {
 	// be gone.
 	safe map[serial]bool
 
-	// touched says, after a restore, that the key has changed since the backup began. Parts of its
-	// upload may then be lost.
+	// touched is set by a restore if the key has changed since the backup began. Parts of its
+	// unfinished upload may then be lost.
 	touched bool
 }
 
@@ -108,8 +109,8 @@ func (k *key) become(s state, from, now tick) {
 	k.mayBecome(s, from)
 }
 
-// settle records that a check has found the key in state i of those that possible returns, and
-// drops the other possibilities. found is that state with all its ids filled in.
+// settle records that a check has found the key in the state k.possible()[i], and ends the other
+// possible states at now. found is that state with all its ids filled in.
 func (k *key) settle(i int, found state, now tick) {
 	n := 0 // counts the possible states
 	for j := range k.past {
@@ -148,11 +149,15 @@ func (k *key) returnTo(backup period, which extent) {
 	for _, v := range now.versions {
 		k.safe[v.serial] = true
 	}
+
+	// The key is touched if a state has begun or ended since the backup began.
 	k.touched = k.past[len(k.past)-1].from > backup.from
 	for _, s := range k.past {
 		replacedSinceBackup := s.until != forEver && s.until > backup.from
 		k.touched = k.touched || replacedSinceBackup
 	}
+
+	// Keep the states that the key may have after the restore, and make them all possible.
 	k.past = slices.DeleteFunc(k.past, func(s timedState) bool {
 		mayStay := which == someKeys && s.until == forEver
 		return !s.overlaps(backup) && !mayStay
@@ -195,6 +200,7 @@ func (s state) with(b *bucket, v version) state {
 	return s
 }
 
+// without returns the state after the version with the index i was deleted.
 func (s state) without(i int) state {
 	s.versions = slices.Delete(slices.Clone(s.versions), i, i+1)
 	return s
@@ -217,7 +223,8 @@ const (
 	secretText = "<<nobody may read this>>"
 )
 
-// All contents are cut from these two buffers. Only secret contains secretText.
+// The contents of all objects are slices of these two buffers. Only the buffer secret contains
+// secretText.
 var (
 	public = noise("")
 	secret = noise(secretText)
@@ -233,6 +240,8 @@ func noise(text string) []byte {
 	return b
 }
 
+// newContent returns size bytes from a random offset of a shared buffer. With isSecret, they
+// contain the text that no file may show unencrypted.
 func newContent(r *rand.Rand, size int, isSecret bool) content {
 	pool := public
 	if isSecret {
@@ -242,6 +251,7 @@ func newContent(r *rand.Rand, size int, isSecret bool) content {
 	return content{pieces: [][]byte{pool[offset : offset+size]}, secret: isSecret}
 }
 
+// join returns the content of an object that is made of these parts.
 func join(parts []part) (c content) {
 	for _, p := range parts {
 		c.pieces = append(c.pieces, p.body.pieces...)

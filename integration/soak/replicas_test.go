@@ -25,7 +25,7 @@ import (
 type replica struct {
 	key     *key
 	version version
-	acked   tick
+	acked   tick // when the write was acknowledged
 	seen    tick // when a check first found the replica, or 0
 }
 
@@ -58,6 +58,8 @@ func (u *run) checkReplicas(t *testing.T) (missing []error) {
 	for _, b := range []*bucket{mirrored, archived} {
 		l := u.list(t, u.destination(b), b.copies)
 		var wrong []error
+
+		// Download all versions in the destination, and index them by the serials of their writes.
 		copies := map[serial]object{}
 		for name, e := range l {
 			for _, v := range e.Versions {
@@ -73,6 +75,8 @@ func (u *run) checkReplicas(t *testing.T) (missing []error) {
 				}
 			}
 		}
+
+		// Compare each expected replica with what has arrived.
 		for _, c := range u.clients {
 			c.replicas = slices.DeleteFunc(c.replicas, func(r *replica) bool {
 				if r.key.bucket != b {
@@ -104,14 +108,16 @@ func (r *replica) check(got object, arrived bool, now tick) error {
 	case r.seen == 0:
 		r.seen = now
 	}
-	if strings.HasPrefix(got.tag, laterTag) { // A later change of the tags was replicated too.
+
+	// A later change of the tags may have been replicated too, so accept such a tag.
+	if strings.HasPrefix(got.tag, laterTag) {
 		got.tag = r.version.tag
 	}
 	return r.version.compare(got, r.key.cipher)
 }
 
-// awaitReplicas waits until no version waits for replication. Then all replicas must be there, and
-// the lifecycle rule must delete the originals.
+// awaitReplicas waits until all versions are replicated, and the lifecycle rule has deleted the
+// originals in the bucket that expires. Then it checks that no replica is missing.
 func (u *run) awaitReplicas(t *testing.T) {
 	done := map[string]bool{} // by key and version id
 	if err := wait.Retry(t.Context(), func() error {
@@ -135,8 +141,9 @@ func (u *run) awaitReplicas(t *testing.T) {
 	report(t, "replicas that never arrived", u.checkReplicas(t))
 }
 
-// replicated returns nil once a version needs no more waiting for. It returns an error while the
-// version waits for replication, or waits for its lifecycle rule to delete it.
+// replicated returns an error as long as a version waits for replication, or for its lifecycle rule
+// to delete it. A replication that has failed for good fails the test, and returns nil to end the
+// wait.
 func (u *run) replicated(t *testing.T, b *bucket, name string, id *string) error {
 	out, err := u.s3.HeadObject(t.Context(), &awss3.HeadObjectInput{Bucket: &b.name, Key: &name, VersionId: id})
 	switch {
@@ -181,6 +188,7 @@ func contains(path, text string) (bool, error) {
 	b := make([]byte, 1<<20)
 	for at := int64(0); ; {
 		at, err = f.Seek(at, unix.SEEK_DATA)
+		// ENXIO means that the file has no more data.
 		if errors.Is(err, unix.ENXIO) {
 			return false, nil
 		}

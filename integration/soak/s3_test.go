@@ -28,7 +28,8 @@ func dial(endpoint string, keys harness.Keys) *awss3.Client {
 	})
 }
 
-// tlsProxy sends requests as a proxy does that terminates TLS. SSE-C works only over TLS.
+// tlsProxy sends requests with the headers of a proxy that terminates TLS. The tests need that,
+// because SSE-C works only over TLS.
 type tlsProxy struct{ *http.Client }
 
 func (p tlsProxy) Do(r *http.Request) (*http.Response, error) {

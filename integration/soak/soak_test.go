@@ -71,9 +71,9 @@ func plan(t *testing.T, r *rand.Rand) []round {
 			pick(r, beforeChore, inTrouble, afterChore),
 			pick(r, noAccident, loseTree, loseNameServer, returnToBackup),
 		}
+		// If a name server is lost after a move of slots, the backup must be from after the move.
+		// An earlier backup of that server would lack the names that it has received.
 		if next.chore.movesNames && next.accident.name == loseNameServer.name {
-			// Back up after the move. The backup of one name server lacks the names that the server
-			// has received later.
 			next.backup = afterChore
 		}
 		rounds[i] = next
@@ -94,10 +94,12 @@ type run struct {
 
 	changingBuckets sync.RWMutex // clients hold it for reading while they change a bucket
 
-	backupFailed bool
+	backupFailed bool            // the latest name backup of this round has failed
 	forgotten    map[string]bool // keys and version ids that were reported as wrong
 }
 
+// TestEverything plays the rounds of the plan under load, checks the store once more, and at last
+// restores each full backup. The package comment describes it.
 func TestEverything(t *testing.T) {
 	longtest.Only(t, "it runs a cluster of processes for minutes")
 	if os.Geteuid() != 0 {
@@ -111,6 +113,7 @@ func TestEverything(t *testing.T) {
 	}
 	u.whole = newWholeBackups(t, u, rand.New(rand.NewPCG(seed, 100)))
 	for _, r := range plan(t, u.r) {
+		// interrupted stays true only if t.Fatal has ended the round.
 		interrupted := false
 		t.Run(r.String(), func(t *testing.T) {
 			interrupted = true
@@ -140,6 +143,7 @@ func (u *run) play(t *testing.T, r round) {
 		}
 	}
 	u.underLoad(t, func() {
+		// fsck checks the running store during the whole round.
 		var checking sync.WaitGroup
 		defer checking.Wait()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -147,6 +151,9 @@ func (u *run) play(t *testing.T, r round) {
 		checking.Go(func() { u.checkRunning(ctx, t) })
 		u.awaitWrites(t, 120)
 		backupAt(beforeChore)
+
+		// The trouble calls beginWork to start the chore and the full backups, and atWorst at its
+		// worst moment.
 		var working sync.WaitGroup
 		defer working.Wait()
 		u.backupFailed = false
@@ -163,6 +170,9 @@ func (u *run) play(t *testing.T, r round) {
 		r.trouble.cause(u, t, beginWork, atWorst)
 		working.Wait()
 		u.noteSlots()
+
+		// If the trouble has made the name backup fail, repeat it, because the accident may need
+		// one.
 		if u.backupFailed {
 			u.makeBackup(t)
 		}

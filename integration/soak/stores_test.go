@@ -52,6 +52,8 @@ type stores struct {
 	slotsOnce map[cluster.ServiceID]*cluster.SlotSet // the slots that each name server has had
 }
 
+// startStores creates and starts both stores under a supervisor, and creates the user of the
+// clients.
 func startStores(t *testing.T) *stores {
 	s := &stores{slotsOnce: map[cluster.ServiceID]*cluster.SlotSet{}}
 	s.createFirst(t)
@@ -99,7 +101,8 @@ func (s *stores) createFirst(t *testing.T) {
 	volumes, err := discovery.Volumes(env.FS)
 	must.Succeed(t, err)
 	s.volume = volumes[0]
-	_, err = discovery.AddClass(env.FS, s.volume, 1, 1, discovery.Attributes{})
+	const class, objectServers = 1, 1
+	_, err = discovery.AddClass(env.FS, s.volume, class, objectServers, discovery.Attributes{})
 	must.Succeed(t, err)
 	s.first.Run("ostor-ctl", "put-settings", "ostor.lifecycle.day_seconds=1", "ostor.local_replication.enabled=1")
 }
@@ -131,6 +134,7 @@ func (s *stores) descriptor() *discovery.Volume {
 	return &v
 }
 
+// config returns the settings with which the test's own process reaches the first store.
 func (s *stores) config() daemon.Config {
 	return daemon.Config{Local: s.first.LocalDir, Run: s.first.RunDir, Profile: "safe", RPC: "unix", Log: "error"}
 }

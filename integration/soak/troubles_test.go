@@ -15,9 +15,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// trouble is what goes wrong during a round. cause calls begin once the trouble has begun, and
-// worst at its worst moment. The trouble is over when cause returns. The sleeps in cause only set
-// how long the trouble lasts, and no check depends on them.
+// trouble is what goes wrong during a round. Its function cause calls begin once the trouble has
+// begun, and worst at the trouble's worst moment. The trouble is over when cause returns. The
+// sleeps in cause only set how long the trouble lasts, and no check depends on them.
 type trouble struct {
 	name  string
 	cause func(u *run, t *testing.T, begin, worst func())
@@ -70,9 +70,9 @@ var noInodes = exhaustion("no-inodes", func(st *syscall.Statfs_t) string {
 	return fmt.Sprint("nr_inodes=", st.Files-st.Ffree+16)
 }, nil)
 
-// exhaustion returns a trouble that shrinks the disk with a mount option, and keeps it full with
-// files that have the given content. Then it kills the whole store, which must start again and
-// serve reads.
+// exhaustion returns a trouble that shrinks the disk with the mount option that option returns, and
+// keeps the disk full with files that have the given content. Empty files use up only inodes. The
+// trouble then kills the whole store, which must start again and serve reads.
 func exhaustion(name string, option func(*syscall.Statfs_t) string, content []byte) trouble {
 	return trouble{name, func(u *run, t *testing.T, begin, worst func()) {
 		filler := filepath.Join(u.disk, "filler")
@@ -97,8 +97,8 @@ func exhaustion(name string, option func(*syscall.Statfs_t) string, content []by
 		if len(content) > 0 {
 			u.processes.EndAll(syscall.SIGKILL)
 		} else {
-			// Do not kill the store while a bucket changes. After such a kill, buckets can get 503
-			// until an inode is free (docs/design/storage.md).
+			// Without free inodes, do not kill the store while a bucket changes. After such a kill,
+			// buckets can get 503 until an inode is free (docs/design/storage.md).
 			u.changingBuckets.Lock()
 			u.processes.EndAll(syscall.SIGKILL)
 			u.changingBuckets.Unlock()
@@ -110,6 +110,7 @@ func exhaustion(name string, option func(*syscall.Statfs_t) string, content []by
 	}}
 }
 
+// resize remounts the tmpfs of the first store with an option that sets its limits.
 func (u *run) resize(option string) error {
 	return syscall.Mount("none", u.disk, "tmpfs", syscall.MS_REMOUNT, option)
 }

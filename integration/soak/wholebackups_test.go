@@ -18,8 +18,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// wholeBackups makes the backups with contents, and remembers what each snapshot may contain. The
-// backups are not encrypted, so that findPlainText can search them too.
+// wholeBackups makes the full backups, which have the contents of objects too, and remembers what
+// each snapshot may contain. The backups are not encrypted, so that findPlainText can search them.
 type wholeBackups struct {
 	u         *run
 	r         *rand.Rand
@@ -35,8 +35,8 @@ type snapshot struct {
 	keys    [][]*key // for each client, its keys as the snapshot may have them; remember sets this
 }
 
-// newWholeBackups starts the repository with two snapshots. The short run prunes exactly two, so
-// the snapshots of all its rounds are left to be restored.
+// newWholeBackups starts the repository with two snapshots. The default rounds prune exactly two,
+// so the snapshots of all these rounds are left to be restored.
 func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
 	w := &wholeBackups{u: u, r: r}
 	must.Succeed(t, os.Mkdir(u.path("whole"), 0o700))
@@ -53,17 +53,17 @@ func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
 // takeUnderKills kills two backups at random moments, and then retries until a backup succeeds. In
 // every second round, the backup also prunes the oldest snapshot.
 //
-// It kills no backup in the first round, which removes a server. A killed backup keeps garbage for
-// so long that the removal would give up.
+// It kills no backup in the first round, which by default removes a server. A killed backup delays
+// garbage collection for so long that the removal would give up.
 func (w *wholeBackups) takeUnderKills(t *testing.T) {
-	var keep time.Time
+	var keep time.Time // snapshots before this time may be pruned; zero keeps all
 	w.rounds++
 	if w.rounds%2 == 0 && len(w.snapshots) > 1 {
 		keep = w.snapshots[1].time.Add(-time.Millisecond)
 	}
 	attempts := 0
 	if err := wait.Retry(t.Context(), func() error {
-		life := rig.Timeout
+		life := rig.Timeout // the time after which the backup is killed
 		attempts++
 		if attempts <= 2 && w.rounds > 1 {
 			life = time.Duration(w.r.IntN(attempts*500)) * time.Millisecond
@@ -77,7 +77,8 @@ func (w *wholeBackups) takeUnderKills(t *testing.T) {
 }
 
 // take runs a backup, and kills it if it takes longer than life. Unless keep is zero, the backup
-// may prune the snapshots that are older than keep.
+// may prune the snapshots that are older than keep. The error is final if the repository is not as
+// it should be afterwards.
 func (w *wholeBackups) take(ctx context.Context, life time.Duration, keep time.Time, flags ...string) error {
 	args := append([]string{"backup", "--all", "--contents", "--backup-dir", w.u.path("whole")}, flags...)
 	if !keep.IsZero() {
@@ -91,6 +92,7 @@ func (w *wholeBackups) take(ctx context.Context, life time.Duration, keep time.T
 	switch {
 	case err != nil:
 		return harness.Final(err)
+	// A backup that has failed may have added a snapshot or not. One that has succeeded must have.
 	case added > 1 || (added == 0 && failure == nil):
 		return harness.Final(fmt.Errorf("one backup has added %d points", added))
 	}
@@ -108,6 +110,8 @@ func (w *wholeBackups) update(ctx context.Context, command period, keep time.Tim
 	if err := json.Unmarshal([]byte(out), &list); err != nil {
 		return 0, err
 	}
+
+	// Keep what is known about the old snapshots, and add the new ones.
 	var listed []*snapshot
 	for _, b := range list.Backups {
 		if i := slices.IndexFunc(w.snapshots, func(p *snapshot) bool { return p.time.Equal(b.Time) }); i >= 0 {
@@ -130,8 +134,8 @@ func (w *wholeBackups) update(ctx context.Context, command period, keep time.Tim
 	return added, nil
 }
 
-// remember records what each new snapshot may contain. Call it while no client works, and before an
-// accident, which rewrites the past of the keys.
+// remember records what each new snapshot may contain. Call it while no client works, and before
+// the accident of a round, because a restore rewrites the recorded past of the keys.
 func (w *wholeBackups) remember() {
 	for _, p := range w.snapshots {
 		if p.keys != nil {
@@ -151,6 +155,7 @@ func (w *wholeBackups) restoreEach(t *testing.T) {
 	w.u.processes.EndAll(syscall.SIGTERM)
 	must.Succeed(t, w.take(t.Context(), rig.Timeout, time.Time{}))
 	w.remember()
+	// By the fourth round, a backup must have pruned something.
 	if w.rounds >= 4 && w.pruned == 0 {
 		t.Error("--backup-keep has removed no point")
 	}
@@ -172,6 +177,8 @@ func (w *wholeBackups) restore(t *testing.T, p *snapshot) {
 		"--at", p.time.Format(time.RFC3339Nano), "--ns", fmt.Sprint(1+w.r.IntN(3)), "--os", fmt.Sprint(1+w.r.IntN(3)))
 	store.Run("ostor-ctl", "fsck", "--payloads")
 	store.Serve("--trusted-proxy", "127.0.0.0/8")
+
+	// Point the clients at the restored store, and let them remember the keys as they were then.
 	u.s3 = dial(store.Endpoint, store.Keys)
 	for i, c := range u.clients {
 		c.s3 = u.s3

@@ -26,6 +26,8 @@ func (c *client) chooseWrite(ctx context.Context, k *key, s state) change {
 	source, original := c.chooseSource(k)
 	hasUpload := s.upload != nil
 	isDraft := k.bucket == c.drafts // Drafts get nothing but multipart uploads.
+
+	// The first case that fits the state wins. A PUT fits every state.
 	switch n := c.r.IntN(20); {
 	case isDraft && hasUpload, n < 14 && hasUpload:
 		return c.continueUpload(ctx, k, s)
@@ -49,16 +51,20 @@ func (c *client) chooseWrite(ctx context.Context, k *key, s state) change {
 // server, in the redo log, and in blocks.
 func (c *client) size() int { return c.r.IntN(pick(c.r, 1, 2<<10, 8<<10, 40<<10, 150<<10, 700<<10)) }
 
+// content returns a random body for the key k. For an encrypted key, three of four bodies have the
+// secret text.
 func (c *client) content(k *key, size int) content {
 	return newContent(c.r, size, k.cipher != noCipher && c.r.IntN(4) > 0)
 }
 
+// newVersion returns a version with this body, a new serial, and sometimes a tag.
 func (c *client) newVersion(body content) version {
 	return version{serial: c.u.clock.now(), body: body, tag: pick(c.r, "", "", "b c", "a+b")}
 }
 
 func metadata(n serial) map[string]string { return map[string]string{"serial": fmt.Sprint(n)} }
 
+// tagging returns the header x-amz-tagging for the version, or nil if it has no tag.
 func (v version) tagging() *string {
 	if v.tag == "" {
 		return nil
@@ -82,7 +88,7 @@ func (c *client) putOf(ctx context.Context, k *key, s state, size int) change {
 		Metadata: metadata(v.serial), Tagging: v.tagging(), ServerSideEncryption: k.cipher.byServer(),
 		ChecksumAlgorithm: pick(c.r, "", types.ChecksumAlgorithmCrc32c, types.ChecksumAlgorithmSha1)}
 	switch old, exists := s.current(); {
-	case c.r.IntN(3) > 0 || k == c.keeper:
+	case c.r.IntN(3) > 0 || k == c.keeper: // Send no condition.
 	case exists:
 		in.IfMatch = &old.etag
 	default:
@@ -109,6 +115,8 @@ func (c *client) post(ctx context.Context, k *key, s state) change {
 		if err != nil {
 			return harness.Final(err)
 		}
+
+		// The file must be the last field of the form.
 		var body bytes.Buffer
 		form := multipart.NewWriter(&body)
 		for name, value := range signed.Values {
@@ -125,6 +133,8 @@ func (c *client) post(ctx context.Context, k *key, s state) change {
 			return err
 		}
 		defer reply.Body.Close()
+
+		// Report a failure as the SDK does, so that the caller can see its status.
 		if reply.StatusCode != http.StatusNoContent {
 			return &smithyhttp.ResponseError{Response: &smithyhttp.Response{Response: reply},
 				Err: fmt.Errorf("a form upload: %s", reply.Status)}
@@ -149,8 +159,11 @@ func (c *client) chooseSource(k *key) (*key, version) {
 	return source, v
 }
 
+// asSource returns the header x-amz-copy-source that names the key.
 func (k *key) asSource() *string { return aws.String(k.bucket.name + "/" + escape(k.name)) }
 
+// copyOf returns a write that copies the version original, the newest of the key source, to the key
+// k. The copy gets its own metadata and tag.
 func (c *client) copyOf(ctx context.Context, k *key, s state, source *key, original version) change {
 	v := c.newVersion(original.body)
 	return change{s.with(k.bucket, v), func(next *state) error {
@@ -169,6 +182,7 @@ func (c *client) copyOf(ctx context.Context, k *key, s state, source *key, origi
 // laterTag is the prefix of each tag that retag gives to an existing version.
 const laterTag = "later "
 
+// retag returns a write that gives the newest version a new tag.
 func (c *client) retag(ctx context.Context, k *key, s state) change {
 	s.versions = slices.Clone(s.versions)
 	s.versions[0].tag = fmt.Sprint(laterTag, c.u.clock.now())
@@ -179,6 +193,7 @@ func (c *client) retag(ctx context.Context, k *key, s state) change {
 	}}
 }
 
+// remove returns a write that deletes the key. In a versioned bucket, that adds a delete marker.
 func (c *client) remove(ctx context.Context, k *key, s state) change {
 	return change{s.with(k.bucket, version{marker: true}), func(next *state) error {
 		out, err := c.s3.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &k.bucket.name, Key: &k.name})
@@ -189,6 +204,7 @@ func (c *client) remove(ctx context.Context, k *key, s state) change {
 	}}
 }
 
+// removeVersion returns a write that deletes a random version or delete marker for good.
 func (c *client) removeVersion(ctx context.Context, k *key, s state) change {
 	i := c.r.IntN(len(s.versions))
 	return change{s.without(i), func(*state) error {
@@ -201,6 +217,7 @@ func (c *client) removeVersion(ctx context.Context, k *key, s state) change {
 	}}
 }
 
+// beginUpload returns a write that starts a multipart upload.
 func (c *client) beginUpload(ctx context.Context, k *key, s state) change {
 	up := &upload{serial: c.u.clock.now()}
 	return change{s.withUpload(up), func(*state) error {
@@ -215,9 +232,12 @@ func (c *client) beginUpload(ctx context.Context, k *key, s state) change {
 }
 
 // continueUpload returns a write that adds or replaces a part, or aborts or completes the upload.
-// Uploads in drafts only ever get parts.
+// An upload in the client's bucket of unfinished uploads only ever gets parts.
 func (c *client) continueUpload(ctx context.Context, k *key, s state) change {
 	parts := s.upload.parts
+
+	// Add a part only behind one that has S3's minimum size. Otherwise the last part can be
+	// replaced.
 	switch n := c.r.IntN(6); {
 	case len(parts) == 0 || parts[len(parts)-1].body.size() >= minPart:
 		return c.putPart(ctx, k, s, len(parts))
@@ -232,6 +252,7 @@ func (c *client) continueUpload(ctx context.Context, k *key, s state) change {
 // putPart returns a write of the part with the index i. It copies another object if it finds a
 // source, and otherwise uploads new bytes.
 func (c *client) putPart(ctx context.Context, k *key, s state, i int) change {
+	// Now and then, make the first part large enough for another part to follow it.
 	size := c.size()
 	if i == 0 && c.r.IntN(15) == 0 {
 		size = minPart
@@ -243,6 +264,8 @@ func (c *client) putPart(ctx context.Context, k *key, s state, i int) change {
 	} else {
 		source = nil
 	}
+
+	// The new part replaces the part with this index, if there is one.
 	up := *s.upload
 	up.parts = append(slices.Clone(up.parts[:i]), p)
 	number := aws.Int32(int32(i + 1))
@@ -265,6 +288,7 @@ func (c *client) putPart(ctx context.Context, k *key, s state, i int) change {
 	}}
 }
 
+// abort returns a write that aborts the key's upload.
 func (c *client) abort(ctx context.Context, k *key, s state) change {
 	return change{s.withUpload(nil), func(*state) error {
 		_, err := c.s3.AbortMultipartUpload(ctx, &awss3.AbortMultipartUploadInput{Bucket: &k.bucket.name,
@@ -273,6 +297,7 @@ func (c *client) abort(ctx context.Context, k *key, s state) change {
 	}}
 }
 
+// complete returns a write that completes the key's upload with all its parts.
 func (c *client) complete(ctx context.Context, k *key, s state) change {
 	var parts []types.CompletedPart
 	for i, p := range s.upload.parts {
