@@ -30,7 +30,9 @@ const (
 )
 
 // accidents has a function for each section of docs/reference/repair.md, by its title. The function
-// causes the accident, runs the commands of the section, and checks their effect.
+// causes the accident, runs the commands of the section, and checks their effect. commands has the
+// section's blocks of commands, in order. The number behind each script in s.run is the exit code
+// that the script must have.
 var accidents = map[string]func(s *store, commands []string){
 	namesAndKey: func(s *store, commands []string) {
 		s.upFilled()
@@ -79,6 +81,8 @@ var accidents = map[string]func(s *store, commands []string){
 		s.down()
 		s.run(commands[0], 0)
 		must.Succeed(s, os.RemoveAll(s.Dir))
+
+		// Another host serves the copy where it is.
 		lost := s.Dir
 		s.Store = s.OnAnotherHost()
 		s.Dir = filepath.Join(s.backup, "store")
@@ -87,6 +91,8 @@ var accidents = map[string]func(s *store, commands []string){
 		if said := s.down(); strings.Contains(said, copyWarning) {
 			s.Errorf("a copy of the stopped store is suspected:\n%s", said)
 		}
+
+		// A third host brings the copy back to the old path.
 		s.Dir = lost
 		must.Succeed(s, os.Mkdir(s.Dir, 0o700))
 		s.Store = s.OnAnotherHost()
@@ -128,6 +134,8 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 		s.checkObjects(objects)
 		log := s.down()
+
+		// All five servers must have begun to wait before the first one got its service.
 		if before, _, _ := strings.Cut(log, "ownership acquired"); strings.Count(before, "waiting until a former") < 5 {
 			s.Errorf("the five services did not wait at the same time:\n%s", log)
 		}
@@ -136,6 +144,8 @@ var accidents = map[string]func(s *store, commands []string){
 	"Files of an object server are damaged": func(s *store, commands []string) {
 		s.upFilled()
 		s.down()
+
+		// Each of the three object servers loses another kind of file.
 		for id, pattern := range map[string]string{
 			"1000000000000000": "tree-*", "1000000000000001": "log-*", "1000000000000002": "manifest",
 		} {
@@ -183,6 +193,8 @@ var accidents = map[string]func(s *store, commands []string){
 		s.run("ostor-ctl slots move --service 0800000000000000 --to 0800000000000001 --count 2048", 0)
 		s.put("a", objects)
 		s.run(s.block(namesAndKey, 0), 0)
+
+		// Save the pool files, then delete half of the objects, and wait until they are freed.
 		s.down()
 		s.run(`cd "$OSTOR_MOUNT" && cp -a --parents services/10*/gen/*/pool-* "$BACKUP"`, 0)
 		s.up()
@@ -193,9 +205,10 @@ var accidents = map[string]func(s *store, commands []string){
 		s.remove(deleted...)
 		s.awaitFreed(len(deleted))
 		s.down()
-		// Put the old pool files back. The accident is meant to happen before the janitor returns
-		// the freed blocks to the file system, but a slow test gives it the few seconds that it
-		// needs.
+
+		// Put the old pool files back. The accident is meant to happen while the freed blocks still
+		// have their bytes. But on a slow machine, the janitor has had time to return them to the
+		// file system.
 		s.run(`cp -a "$BACKUP/services" "$OSTOR_MOUNT"`, 0)
 		must.Succeed(s, os.RemoveAll(s.service("0800000000000001")))
 		s.run(commands[0], 0)
@@ -206,6 +219,8 @@ var accidents = map[string]func(s *store, commands []string){
 			s.Errorf("%d objects are whole, %d of them were deleted after the backup, and %d are lost", len(whole),
 				len(back), len(lost))
 		}
+
+		// The status must ask to confirm the restored names, until the operator has done so.
 		const reminder = "ostor-ctl confirm-names"
 		if said := s.status(); !strings.Contains(said, reminder) {
 			s.Errorf("status does not ask to confirm the names:\n%s", said)
@@ -217,13 +232,15 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"Roll back to a name backup": func(s *store, commands []string) {
-		// The server keeps garbage for two weeks. All other commands of the test have a delay of 10
-		// ms.
+		// The server keeps garbage for two weeks, while all other commands of the test have a
+		// garbage delay of 10 ms.
 		up := func() { s.upWith("--garbage-delay 336h") }
 		backup := s.block(namesAndKey, 0)
 		up()
 		s.put("a", objects)
 		s.run(backup, 0)
+
+		// After the first backup, delete half of the objects, and overwrite the others.
 		var deleted []string
 		for i := range objects {
 			if i%2 == 0 {
@@ -241,6 +258,8 @@ var accidents = map[string]func(s *store, commands []string){
 		s.put("b", objects) // New objects would reuse the deleted objects' blocks, if these were free.
 		s.run(backup, 0)
 		s.down()
+
+		// Roll back to the first of the four backups.
 		times := regexp.MustCompile(`(?m)^\S+Z`).FindAllString(s.run(commands[0], 0), -1)
 		if len(times) != 4 {
 			s.Fatalf("the list has the times %q", times)
@@ -259,6 +278,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.run(s.block(namesAndKey, 0), 0)
 		s.down()
 		for _, command := range commands {
+			// Create the file that an interrupted restore leaves behind.
 			volumes, err := filepath.Glob(filepath.Join(s.Dir, "volumes", "*"))
 			must.Succeed(s, err)
 			must.Succeed(s, os.WriteFile(filepath.Join(volumes[0], "restoring.2026-12-22T10-00-00Z"), nil, 0o600))
@@ -293,6 +313,9 @@ var accidents = map[string]func(s *store, commands []string){
 		s.run(s.block(namesAndKey, 0), 0)
 		s.down()
 		key := filepath.Join(s.Dir, "control", "cluster.key")
+
+		// The first block puts a copy of the key back. The second does without it, and gives the
+		// users new access keys.
 		for i, command := range commands {
 			must.Succeed(s, os.Remove(key))
 			if said := s.refusal(serve); !strings.Contains(said, "the cluster key is lost") {
@@ -324,6 +347,8 @@ var accidents = map[string]func(s *store, commands []string){
 		if said := s.down(); strings.Count(said, copyWarning) != 5 {
 			s.Errorf("no warning for each of the five services:\n%s", said)
 		}
+
+		// The manual's command must list the lost objects. Once they are deleted, it succeeds.
 		said := s.run(commands[0], 1)
 		s.up()
 		whole, lost := s.read("ContentLost")
@@ -344,6 +369,8 @@ var accidents = map[string]func(s *store, commands []string){
 	"The end of a log is missing": func(s *store, commands []string) {
 		s.upFilled()
 		s.down()
+
+		// Create a file whose name says that the log had far more records than it has.
 		roots := s.files("0800000000000000", "roots")
 		harness.WriteFile(s, filepath.Join(filepath.Dir(roots[len(roots)-1]), "durable-00000000000000999999"), "")
 		if said := s.refusal(serve); !strings.Contains(said, "record 999999 was durable") ||
@@ -420,7 +447,8 @@ var accidents = map[string]func(s *store, commands []string){
 		manifest := s.files("0800000000000000", "manifest")[0]
 		b, err := os.ReadFile(manifest)
 		must.Succeed(s, err)
-		b[8] ^= 0x40
+		const versionAt = 8 // the offset of the version number in a manifest
+		b[versionAt] ^= 0x40
 		must.Succeed(s, os.WriteFile(manifest, b, 0o600))
 		said := s.run(s.block("Inspect files", 0), 1)
 		if !strings.Contains(said, manifest+"+") || !strings.Contains(said, "the manifest has version") {
@@ -447,6 +475,8 @@ var accidents = map[string]func(s *store, commands []string){
 		s.down()
 		s.run(s.block(restore, 0)+s.block(restore, 1), 0)
 		s.run("ostor-ctl fsck --repair --believe-orphans --orphan-age 1ms", 0)
+
+		// The repair has moved the orphans to the trash. Take one, and save its bytes to a file.
 		s.up()
 		list := s.run(commands[0], 0)
 		found := regexp.MustCompile(`([0-9a-f]{32})\s+(10[0-9a-f]{14})`).FindStringSubmatch(list)
@@ -478,6 +508,8 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 }
 
+// testedElsewhere stands for a section that another package tests. It only checks that the section
+// has no commands which this package should run.
 func testedElsewhere(s *store, commands []string) {
 	if len(commands) > 0 {
 		s.Errorf("no test runs %q", commands)

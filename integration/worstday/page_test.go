@@ -59,12 +59,14 @@ func readSections(t *testing.T, name string) []section {
 	return all
 }
 
+// TestWorstDay runs the accident of each section of the manual on a store of its own. Each section
+// must have an accident, and each accident a section.
 func TestWorstDay(t *testing.T) {
 	t.Parallel()
 	page := readPage(t)
-	left := map[string]bool{}
+	unused := map[string]bool{} // the accidents whose section has not been found yet
 	for title := range accidents {
-		left[title] = true
+		unused[title] = true
 	}
 	for _, s := range page {
 		accident, ok := accidents[s.title]
@@ -72,14 +74,14 @@ func TestWorstDay(t *testing.T) {
 			t.Errorf("no test makes the accident %q", s.title)
 			continue
 		}
-		delete(left, s.title)
+		delete(unused, s.title)
 		t.Run(s.title, func(t *testing.T) {
 			t.Parallel()
-			d := newStore(t, page)
-			accident(d, s.commands)
+			store := newStore(t, page)
+			accident(store, s.commands)
 		})
 	}
-	for title := range left {
+	for title := range unused {
 		t.Errorf("the page has no section %q", title)
 	}
 }

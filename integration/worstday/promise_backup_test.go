@@ -33,7 +33,8 @@ func failing(name, says string, within time.Duration) promise.Row {
 		Check: "backup-fails"}
 }
 
-// backupFaults lists the faults of backups that TestPromise causes.
+// backupFaults lists the faults of backups that TestPromise causes. The last argument of s.run and
+// s.runAdvice is the exit code that the command must have.
 var backupFaults = []fault{
 	{
 		Row: failing("a repository is emptied", "are gone", 10*time.Second), prepare: backedUp,
@@ -122,7 +123,8 @@ var backupFaults = []fault{
 		Row:     failing("a backup disk hangs", "hangs", time.Minute),
 		prepare: func(s *store) { s.scheduled(`--backup-dir "$BACKUP"`) },
 		cause: func(s *store) {
-			device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0) // A FUSE mount whose device nobody reads hangs.
+			// A FUSE mount hangs as long as nobody reads its device.
+			device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
 			if err != nil {
 				s.Skip("needs FUSE:", err)
 			}
@@ -194,8 +196,11 @@ func TestBackupAdvice(t *testing.T) {
 	const (
 		status = `env -u INVOCATION_ID -u KUBERNETES_SERVICE_HOST ostor status "$OSTOR_MOUNT"`
 		secret = "correct-horse-battery-staple"
-		empty  = `; rm -r "$BACKUP"/*`
+		empty  = `; rm -r "$BACKUP"/*` // appended to a backup command, this loses the repository
 	)
+
+	// says runs a script that must exit with code, and returns its output with single spaces. The
+	// output must contain all words, and never the passphrase.
 	says := func(s *store, script string, code int, words ...string) string {
 		s.Helper()
 		out := strings.Join(strings.Fields(s.run(script, code)), " ")
@@ -206,11 +211,16 @@ func TestBackupAdvice(t *testing.T) {
 		}
 		return out
 	}
+
+	// Each case makes a backup in another way, and then loses the repository. The last argument of
+	// s.run is the exit code that the script must have.
 	for name, test := range map[string]func(s *store){
 		"flags": func(s *store) {
 			s.run(`printf 'backup-keep: 1s\nbackup-passphrase: `+secret+`\n' >c.yaml; chmod 600 c.yaml; `+
 				backUp+" --config c.yaml --keep 365d --rate 50MiB"+empty, 0)
 			out := says(s, status, 1, "--config /", "--keep 365d", "--rate 50MiB")
+
+			// The advised command must work in another directory, and encrypt the new repository.
 			_, again, _ := strings.Cut(out, "Then run ")
 			again, _, _ = strings.Cut(again, "50MiB")
 			s.run(backUp+" --forget; cd /; "+again+`50MiB --json | grep '"encrypted": *true'`, 0)
@@ -232,6 +242,7 @@ func TestBackupAdvice(t *testing.T) {
 			s.run(backUp+` --forget; mkdir left; mv "$BACKUP"/* left; `+backUp+" && "+status, 0)
 		},
 		"a catalog of 0.4.0": func(s *store) {
+			// Release 0.4.0 wrote no files maker.*, which say how a backup was made.
 			s.run(backUp+`; rm "$OSTOR_MOUNT"/control/backups/maker.*; `+status, 0)
 			says(s, `rm -r "$BACKUP"/*; `+status, 1, "are gone", s.Dir+" "+s.backup+" --forget", "--keep never")
 			s.run(backUp+" --forget; "+backUp+" && "+status, 0)
@@ -251,7 +262,8 @@ func TestBackupAdvice(t *testing.T) {
 }
 
 // bucketFault returns a fault of a repository in an S3 bucket. Scheduled backups go to a second
-// store through a proxy, which answers with fail while the fault lasts.
+// store through a proxy, which answers with fail while the fault lasts. The status must contain
+// says, and its advice must contain advice.
 func bucketFault(name, says, advice string, fail func(http.ResponseWriter)) fault {
 	var broken atomic.Bool
 	return fault{
@@ -259,7 +271,7 @@ func bucketFault(name, says, advice string, fail func(http.ResponseWriter)) faul
 		prepare: func(s *store) {
 			vault := newStore(s.T, s.page)
 			vault.up()
-			vault.put("x", 0)
+			vault.put("x", 0) // With no objects, this only creates the bucket.
 			target, err := url.Parse(vault.Endpoint)
 			must.Succeed(s, err)
 			forward := httputil.NewSingleHostReverseProxy(target)
@@ -282,18 +294,22 @@ func bucketFault(name, says, advice string, fail func(http.ResponseWriter)) faul
 	}
 }
 
+// backedUp starts the store, uploads six objects, and backs it up.
 func backedUp(s *store) {
 	s.up()
 	s.put("a", 6)
-	s.run(backUp, 0)
+	const exitOK = 0
+	s.run(backUp, exitOK)
 }
 
-// scheduled starts the store with backup-every, and waits for a backup.
+// scheduled starts the store with a backup every two seconds, and waits for a verified backup.
+// flags name the repository, and variables are set for the server.
 func (s *store) scheduled(flags string, variables ...string) {
 	s.upAs(strings.Join(variables, " ") + " " + serve + " --backup-every 2s " + flags)
 	s.awaitBackup()
 }
 
+// awaitBackup waits until the status says that a backup was verified.
 func (s *store) awaitBackup() {
 	rig.Wait.Every(time.Second).Until(s, "a verified backup", func() bool {
 		out, _ := s.Shell("ostor status").CombinedOutput() // Ignore the exit code: the store may be degraded.
@@ -306,9 +322,12 @@ func (s *store) awaitBackup() {
 func (s *store) runLastAdvice(a promise.Advice) {
 	_, command, _ := strings.Cut(a.Text, "Then run ")
 	a.Says("Then run ")
-	s.run("unset OSTOR_MOUNT; "+command, 0)
+	const exitOK = 0
+	s.run("unset OSTOR_MOUNT; "+command, exitOK)
 }
 
+// mountBackup calls mount(2) for the directory of the backups, and unmounts it at the end of the
+// test. It skips the test if the mount fails.
 func (s *store) mountBackup(source, kind string, flags uintptr, options string) {
 	if err := syscall.Mount(source, s.backup, kind, flags, options); err != nil {
 		s.Skip("needs the right to mount:", err)

@@ -20,7 +20,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// fileFaults lists the faults of a service's files that TestPromise causes.
+// fileFaults lists the faults of a service's files that TestPromise causes. The last argument of
+// s.run and s.runAdvice is the exit code that the command must have.
 var fileFaults = []fault{
 	{
 		Row: promise.Row{Fault: "a tree page is damaged", State: promise.Down, Says: "has a damaged page",
@@ -77,6 +78,8 @@ var fileFaults = []fault{
 		prepare: (*store).upFilled,
 		cause: func(s *store) {
 			s.down()
+
+			// Create a file whose name says that the log had far more records than it has.
 			home := filepath.Dir(s.files("0800000000000000", "roots")[0])
 			must.Succeed(s, os.WriteFile(filepath.Join(home, "durable-00000000000000999999"), nil, 0o600))
 		},
@@ -94,7 +97,8 @@ var fileFaults = []fault{
 		prepare: (*store).upFilled,
 		cause: func(s *store) {
 			s.down()
-			s.flip(s.files(nameServer, "manifest")[0], 8)
+			const versionAt = 8 // the offset of the version number in a manifest
+			s.flip(s.files(nameServer, "manifest")[0], versionAt)
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.refuses(a, "a newer ostor wrote it")
@@ -187,7 +191,7 @@ func (s *store) refuses(a promise.Advice, words string) {
 	}
 }
 
-// flip changes a bit of a file.
+// flip changes one bit in the byte at offset at of a file.
 func (s *store) flip(file string, at int) {
 	s.Helper()
 	b, err := os.ReadFile(file)
@@ -216,6 +220,7 @@ func (s *store) damageLeaf() {
 	s.flip(file, leaves[len(leaves)/2]+btree.PageBytes/2)
 }
 
+// lostKey matches a line in which fsck reports a lost object, and captures its key.
 var lostKey = regexp.MustCompile(`(?m)^problem\t.* key "([^"]+)".* its bytes are lost`)
 
 // damageRecord damages the checksum of a record in the middle of an object server's log.
@@ -223,6 +228,8 @@ func (s *store) damageRecord() {
 	for _, file := range s.files("10*", "log-*") {
 		b, err := os.ReadFile(file)
 		must.Succeed(s, err)
+
+		// Each record begins with this magic number, and its checksum follows.
 		if records := regexp.MustCompile("oRL1").FindAllIndex(b, -1); len(records) >= 10 {
 			s.flip(file, records[len(records)/2][1])
 			return

@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	soon       = 30 * time.Second
-	nameServer = "0800000000000001"
-	objServer  = "1000000000000001"
+	soon       = 30 * time.Second   // the time within which the status must report most faults
+	nameServer = "0800000000000001" // the id of the name server that the faults hit
+	objServer  = "1000000000000001" // the id of the object server that the faults hit
 )
 
 // exitedRow returns the row for a fault after which `ostor serve` is not running. check is the id
@@ -48,7 +48,7 @@ func downRow(fault, check, says string) promise.Row {
 }
 
 // storeFaults lists the faults of a store on one host that TestPromise causes. The slowest come
-// first.
+// first. The last argument of s.run and s.runAdvice is the exit code that the command must have.
 var storeFaults = []fault{
 	{
 		Row: degradedRow("the destination of a replication fails",
@@ -302,6 +302,8 @@ var storeFaults = []fault{
 		},
 		follow: func(s *store, a promise.Advice) {
 			a.Says("repair the file that the setting access-log names")
+
+			// Move the pipe out of the way, and open it, which ends the server's wait for a reader.
 			s.run("mv access.log pipe", 0)
 			reader, err := os.Open(s.Path("pipe"))
 			must.Succeed(s, err)
@@ -326,12 +328,15 @@ var storeFaults = []fault{
 
 const localTargets = "ostor.local_replication.enabled=1"
 
+// unconfirmed is the problem that the status reports after each restore of names.
 var unconfirmed = degradedRow("names were restored, and are not confirmed",
 	"names-unconfirmed", "are not confirmed", "OstorDegraded")
 
+// withNameBackup starts the store, uploads objects, and makes a name backup. The status stays well.
 func (s *store) withNameBackup() {
 	s.upFilled()
-	s.run(s.block(namesAndKey, 0), 0)
+	const firstBlock, exitOK = 0, 0
+	s.run(s.block(namesAndKey, firstBlock), exitOK)
 	s.declareCopied()
 }
 
@@ -352,9 +357,10 @@ func (s *store) configure(name, document string) {
 
 // certificate gives the S3 endpoint a new certificate, which is valid for the given days.
 func (s *store) certificate(days int) {
+	const exitOK = 0
 	s.run(fmt.Sprintf(`[ -e key.pem ] || openssl ecparam -genkey -name prime256v1 -noout -out key.pem
 		openssl req -x509 -key key.pem -subj /CN=ostor -addext subjectAltName=IP:127.0.0.1 -days %d -out new.pem
-		mv new.pem cert.pem`, days), 0)
+		mv new.pem cert.pem`, days), exitOK)
 }
 
 // ageCertificate moves the validity of the certificate the given days into the past.
@@ -368,7 +374,8 @@ func (s *store) ageCertificate(days int) {
 	must.Succeed(s, err)
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	must.Succeed(s, os.WriteFile(s.Path("new.pem"), text, 0o600))
-	s.run("mv new.pem cert.pem", 0)
+	const exitOK = 0
+	s.run("mv new.pem cert.pem", exitOK)
 }
 
 // onOwnDisk starts the store on a file system that the test can resize.
@@ -391,6 +398,8 @@ func (s *store) resize(percent uint64) {
 	})
 }
 
+// addDisks follows the advice to add disks, by making the disk ten times as large as its used
+// space.
 func addDisks(s *store, a promise.Advice) {
 	a.Says("add disks")
 	s.resize(1000)
@@ -403,6 +412,8 @@ type peer struct {
 	fails atomic.Bool
 }
 
+// startPeer starts the fake server. It claims that its buckets have versioning, which replication
+// demands.
 func startPeer(t *testing.T) *peer {
 	p := new(peer)
 	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -424,14 +435,17 @@ func TestCustomerCannotDegrade(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, readPage(t))
 	s.upFilled()
-	s.run("ostor ctl put-settings ostor.bucket_logs.seconds=1", 0)
+	const exitOK = 0
+	s.run("ostor ctl put-settings ostor.bucket_logs.seconds=1", exitOK)
 	s.down() // Restart, so that even the first delivery uses the new interval.
 	s.up()
+
+	// Log to the bucket itself, which has no policy that allows the delivery.
 	s.configure("logging", `<BucketLoggingStatus><LoggingEnabled><TargetBucket>`+bucket+
 		`</TargetBucket><TargetPrefix>logs/</TargetPrefix></LoggingEnabled></BucketLoggingStatus>`)
 	rig.Wait.Every(time.Second).Until(t, "a failing job", func() bool {
 		s.put("a", 1)
-		return strings.Contains(s.run("ostor jobs --failing || true", 0), "bucket-logs")
+		return strings.Contains(s.run("ostor jobs --failing || true", exitOK), "bucket-logs")
 	})
-	s.run("ostor status", 0)
+	s.run("ostor status", exitOK)
 }

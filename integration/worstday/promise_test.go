@@ -19,7 +19,8 @@ import (
 // and repair it.
 type fault struct {
 	promise.Row
-	// prepare starts the store, which must be well afterwards. If it is nil, store.up is used.
+	// prepare starts the store, which must be well afterwards. If prepare is nil, the store is
+	// started with store.up.
 	prepare func(s *store)
 	cause   func(s *store)
 	// follow does what the advice of the status says. It runs printed commands with
@@ -48,7 +49,8 @@ func TestPromise(t *testing.T) {
 			w.Well()
 			f.cause(s)
 			f.follow(s, w.Notice(f.Row))
-			// The alert for a fault that ostor has repaired by itself only informs, and keeps
+
+			// After a fault that ostor has repaired by itself, the alert only informs, and keeps
 			// firing. Any other alert must stop.
 			if f.State == promise.Well {
 				w.Well()
@@ -109,6 +111,8 @@ func TestBusyStoreStaysWell(t *testing.T) {
 	s := newStore(t, nil)
 	s.Dir = s.Path("ostor-data")
 	s.upAs("unset OSTOR_MOUNT; exec ostor serve")
+
+	// Write objects for as long as the shell asks. It stops at the first command that fails.
 	asking := harness.Start(t, s.Shell(`unset OSTOR_MOUNT
 		for i in $(seq 20); do ostor status >&2; done
 		ostor ctl agent-status; ostor ctl get-settings`), syscall.SIGKILL)

@@ -27,7 +27,8 @@ var vaultFaults = []fault{
 		func(http.ResponseWriter) { panic(http.ErrAbortHandler) }),
 }
 
-// vaultFault returns a fault during which a mock of Vault answers with fail.
+// vaultFault returns a fault during which a mock of Vault answers with fail. The status must
+// contain says, and its advice must contain advice.
 func vaultFault(name, says, advice string, fail func(http.ResponseWriter)) fault {
 	return fault{
 		Row: promise.Row{Fault: name, State: promise.Down, Says: says, Within: soon, Alert: "OstorKMSProblem",
@@ -43,9 +44,10 @@ func vaultFault(name, says, advice string, fail func(http.ResponseWriter)) fault
 					base64.StdEncoding.EncodeToString([]byte(strings.Repeat("k", 32))))
 			}))
 			s.Cleanup(vault.Close)
-			s.run("umask 077; echo token >token", 0)
+			const exitOK = 0
+			s.run("umask 077; echo token >token", exitOK)
 			s.upWith("--kms " + vault.URL + "/v1/transit --kms-token $PWD/token")
-			s.put("a", 0)
+			s.put("a", 0) // With no objects, this only creates the bucket.
 		},
 		cause: func(s *store) {
 			s.peer.fails.Store(true)

@@ -37,12 +37,14 @@ const bucket = "photos"
 type store struct {
 	*testing.T
 	*rig.Store
-	page   []section
-	backup string // the directory for full backups, $BACKUP in the shell
-	names  string // the directory for name backups, $NAMES in the shell
+	page   []section // the sections of the manual whose commands the test runs
+	backup string    // the directory for full backups, $BACKUP in the shell
+	names  string    // the directory for name backups, $NAMES in the shell
 	peer   *peer
 }
 
+// newStore makes the directories of a store and of its backups, and sets the shell variables that
+// the manual uses. It does not start the store.
 func newStore(t *testing.T, page []section) *store {
 	t.Helper()
 	longtest.Only(t, "builds the programs, and waits for leases")
@@ -61,7 +63,8 @@ func newStore(t *testing.T, page []section) *store {
 // run runs a shell script, and returns its output. It stops the test if the exit code is not want.
 func (s *store) run(script string, want int) string {
 	s.Helper()
-	out := rig.Exits(s, want, "", s.Shell(script))
+	const anyOutput = ""
+	out := rig.Exits(s, want, anyOutput, s.Shell(script))
 	if s.Failed() {
 		s.FailNow()
 	}
@@ -74,7 +77,8 @@ func (s *store) copyRunning(patterns string) {
 	s.Helper()
 	s.Server.Freeze()
 	defer s.Server.Thaw()
-	s.run(`mkdir -p "$BACKUP/store" && cd "$OSTOR_MOUNT" && cp -a --parents `+patterns+` "$BACKUP/store"`, 0)
+	const exitOK = 0
+	s.run(`mkdir -p "$BACKUP/store" && cd "$OSTOR_MOUNT" && cp -a --parents `+patterns+` "$BACKUP/store"`, exitOK)
 }
 
 const serve = `exec ostor serve "$OSTOR_MOUNT"`
@@ -98,6 +102,8 @@ func (s *store) upAs(script string) {
 	s.Server = rig.StartService(s, func() *exec.Cmd { return s.Shell(script) })
 	s.Server.Ready(s, serving, rig.Timeout)
 	said := s.Server.Printed()
+
+	// find returns the word that follows a label in what the server has printed.
 	find := func(what string) string {
 		m := regexp.MustCompile(what + `[ =]+(\S+)`).FindStringSubmatch(said)
 		if m == nil {
@@ -109,8 +115,11 @@ func (s *store) upAs(script string) {
 	if s.Keys != (harness.Keys{}) {
 		return
 	}
-	if !strings.Contains(said, "Try it:") { // Only a new store prints its keys.
-		said += s.run(`ostor-s3-admin query-user-info -e admin@ostor.local --mount "$OSTOR_MOUNT"`, 0)
+
+	// Only a new store prints its keys, with a hint to try them. Otherwise ask for them.
+	if !strings.Contains(said, "Try it:") {
+		const exitOK = 0
+		said += s.run(`ostor-s3-admin query-user-info -e admin@ostor.local --mount "$OSTOR_MOUNT"`, exitOK)
 	}
 	s.Keys = harness.Keys{AccessKey: find("access key"), SecretKey: find("secret (?:access )?key")}
 }
@@ -155,14 +164,15 @@ func (s *store) upFilled() {
 // keys spread over both name servers: all keys in one directory would be on one server.
 func key(prefix string, i int) string { return fmt.Sprintf("%02d/%s", i, prefix) }
 
-// content returns the content of the object with a key. It has more than 3 KB, so an object server
-// stores it, and not the name server.
+// content returns the content that the tests give the object with this key. It has more than 3 KB,
+// so an object server stores it, and not the name server.
 func content(key string) []byte {
 	sum := sha256.Sum256([]byte(key))
 	return bytes.Repeat(sum[:], []int{100, 500, 6400}[sum[0]%3])
 }
 
-// put creates the bucket if necessary, and uploads n objects.
+// put creates the bucket if necessary, and uploads the n objects key(prefix, 0), key(prefix, 1) and
+// so on.
 func (s *store) put(prefix string, n int) {
 	s.Helper()
 	_, err := s.SDK().CreateBucket(s.Context(), &awss3.CreateBucketInput{Bucket: aws.String(bucket)})
@@ -192,7 +202,8 @@ func (s *store) remove(keys ...string) {
 func (s *store) read(code string) (whole, lost []string) {
 	s.Helper()
 	counter := &countingTransport{next: s.Transport}
-	client := s.SDK(harness.Over(counter, 0))
+	const noTimeout = 0
+	client := s.SDK(harness.Over(counter, noTimeout))
 	list, err := client.ListObjectsV2(s.Context(), &awss3.ListObjectsV2Input{Bucket: aws.String(bucket)})
 	must.Succeed(s, err)
 	for _, o := range list.Contents {
@@ -233,7 +244,8 @@ func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // checkObjects checks that there are exactly n objects, each with the right bytes.
 func (s *store) checkObjects(n int) {
 	s.Helper()
-	if whole, lost := s.read(""); len(whole) != n || len(lost) > 0 {
+	const noErrorCode = ""
+	if whole, lost := s.read(noErrorCode); len(whole) != n || len(lost) > 0 {
 		s.Errorf("%d objects are whole and %d lost, want %d and none", len(whole), len(lost), n)
 	}
 }
