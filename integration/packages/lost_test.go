@@ -88,7 +88,7 @@ func TestLostCluster(t *testing.T) {
 	d.sh(0, "ostor restore $BACKUP $OSTOR_MOUNT --key-file $KEY &",
 		"until test -e $OSTOR_MOUNT/unfinished-restore; do kill -0 $!; sleep 0.1; done", "kill -9 $!")
 	const refused = 1 // the exit code
-	contains(d.T, d.sh(refused, "ostor cluster create $OSTOR_MOUNT"), "is not finished")
+	contains(t, d.sh(refused, "ostor cluster create $OSTOR_MOUNT"), "is not finished")
 	d.restoreCluster("make it a cluster again")
 	d.put("after")
 	d.backUpNow()
