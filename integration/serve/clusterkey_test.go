@@ -24,10 +24,13 @@ import (
 // error names the remedy. With a new key, the store must serve the same users with new credentials.
 func TestReplaceClusterKey(t *testing.T) {
 	t.Parallel()
+	// The key is lost in one of two ways: its file in the store is deleted, or the settings name a
+	// file outside of the store that has another key.
 	for _, outside := range []bool{false, true} {
 		c, dir := smallStore(t)
 		c.Names = 2
 		key := filepath.Join(dir, daemon.KeyFile)
+		// serve starts and stops the store, and returns the access key of the first user.
 		serve := func() (string, error) {
 			t.Helper()
 			s3, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
@@ -38,9 +41,13 @@ func TestReplaceClusterKey(t *testing.T) {
 		}
 		old, err := serve()
 		must.Succeed(t, err)
+
+		// The key must not be replaced while it exists.
 		if _, err := replaceKey(t, c, dir); !errors.Is(err, fault.Exists) {
 			t.Errorf("while the key is there: %v", err)
 		}
+
+		// Lose the key.
 		if outside {
 			c.Key = filepath.Join(t.TempDir(), "kept.key")
 			harness.WriteFile(t, c.Key, "0123456789abcdef0123456789abcdef")
@@ -53,6 +60,8 @@ func TestReplaceClusterKey(t *testing.T) {
 		} else if !outside && !strings.Contains(err.Error(), "new-cluster-key") {
 			t.Errorf("without the key: %v", err)
 		}
+
+		// Replace the key. That gives the only user a new access key.
 		if n, err := replaceKey(t, c, dir); err != nil || n != 1 {
 			t.Fatalf("%d users have new keys, want 1; %v", n, err)
 		}
@@ -62,7 +71,8 @@ func TestReplaceClusterKey(t *testing.T) {
 	}
 }
 
-// replaceKey calls ReplaceClusterKey, and returns how many users have new keys.
+// replaceKey gives a stopped store a new cluster key, and returns how many users have got new
+// access keys.
 func replaceKey(t *testing.T, c daemon.Config, dir string) (int, error) {
 	t.Helper()
 	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
@@ -91,6 +101,8 @@ func TestLostObjectKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	must.Succeed(t, server.Close())
+
+	// Lose the key that has encrypted the object, and give the store a new one.
 	old, err := os.ReadFile(file)
 	must.Succeed(t, err)
 	must.Succeed(t, os.Remove(file))
@@ -101,6 +113,8 @@ func TestLostObjectKey(t *testing.T) {
 	if err := readSecret(server, "k"); err == nil || !strings.Contains(err.Error(), "InternalError") {
 		t.Errorf("without the old key: %v", err)
 	}
+
+	// Install the old key as number 2, with the empty file that marks it as ready.
 	for name, b := range map[string][]byte{"-2": old, "-2.ready": nil} {
 		must.Succeed(t, os.WriteFile(file+name, b, 0o600))
 	}

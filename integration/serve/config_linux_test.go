@@ -20,6 +20,7 @@ import (
 func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program, and starts it many times")
+	// want says whether the arguments are valid. "foreign" is a directory that has other files.
 	for args, want := range map[string]bool{
 		"--backup-dir ostor-data/b --backup-every 1h": false,
 		"--access-log ostor-data/access.log":          true,
@@ -43,11 +44,15 @@ func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 			ostor := func(command string) *exec.Cmd {
 				cmd := s.Command("ostor", strings.Fields(command+" --listen 0.0.0.0:0 "+args)...)
 				cmd.Dir = dir
+				// The command runs as an ordinary user in new namespaces, so it may not use port
+				// 443.
 				cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET,
 					UidMappings: []syscall.SysProcIDMap{{ContainerID: 1000, HostID: os.Getuid(), Size: 1}},
 					GidMappings: []syscall.SysProcIDMap{{ContainerID: 1000, HostID: os.Getgid(), Size: 1}}}
 				return cmd
 			}
+
+			// ostor config must judge the arguments, and must create nothing.
 			before := allPaths(t, dir)
 			config := ostor("config")
 			said, err := config.CombinedOutput()
@@ -60,6 +65,8 @@ func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 			if after := allPaths(t, dir); !slices.Equal(before, after) {
 				t.Errorf("config has changed the files from %q to %q", before, after)
 			}
+
+			// The real start must come to the same result.
 			p := harness.Start(t, ostor("serve"), syscall.SIGKILL)
 			if _, err := p.WaitLine(`Stop with Ctrl-C`, rig.Timeout); (err == nil) != want {
 				t.Errorf("serve has started: %t, want %t: %s", err == nil, want, p.Log())

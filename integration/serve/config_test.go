@@ -15,8 +15,8 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// configCases maps lines of a configuration file to the servers that must refuse them. $D stands
-// for a directory with the files cert, key, secret and junk.
+// configCases maps lines of a configuration file to the commands of ostor that must refuse to start
+// with them. $D stands for a directory with the files cert, key, secret and junk.
 var configCases = map[string]string{
 	"region: eu": "",
 	"backup-every: 1h\nbackup-dir: $D/backup":              "",
@@ -84,14 +84,17 @@ func TestConfigAgreesWithTheStart(t *testing.T) {
 			base := []string{"listen: 127.0.0.1:0", "local-dir: $D/local", "run-dir: $D/run", "profile: fast",
 				"log-size: 16", "memtable: 4"}
 			write("base.yaml", strings.ReplaceAll(strings.Join(base, "\n"), "$D", dir))
-			// The case may replace one of the base settings. The first six letters tell the
-			// settings apart.
+			// A key may appear only once in the file, so drop the base setting that the case
+			// replaces. The first six letters tell the settings apart.
 			base = slices.DeleteFunc(base, func(line string) bool { return strings.HasPrefix(lines, line[:6]) })
 			write("case.yaml", strings.ReplaceAll(strings.Join(append(base, lines), "\n"), "$D", dir))
 			ostor := func(file string, args ...string) *exec.Cmd {
 				return programs.Command("ostor", append(args, path("store"), "--config", path(file))...)
 			}
 			harness.Run(t, ostor("base.yaml", "init"))
+
+			// For each kind of server, ask ostor config, which must change no file. Then really
+			// start the server.
 			for _, server := range []string{"s3gw", "serve", "server", "agentd"} {
 				want := !slices.Contains(strings.Fields(refusing), server)
 				before := allPaths(t, dir)

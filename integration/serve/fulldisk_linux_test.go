@@ -42,6 +42,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
+// restartOnFullDisk stores versions of one object on a disk, and then restarts the server several
+// times while that disk is full. Each start must be able to read and delete one version.
 func restartOnFullDisk(t *testing.T, disk string) {
 	const starts = 6
 	s := rig.NewSmallStore(t, "OSTOR_CACHE=4", "OSTOR_MEMTABLE=1", "OSTOR_GARBAGE_DELAY=0s")
@@ -53,11 +55,13 @@ func restartOnFullDisk(t *testing.T, disk string) {
 	s.Put("/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	body := string(randomBytes(2 << 20))
 	var versions []string
+	// Store one version for each start to delete, and four more to delete at the end.
 	for range starts + 4 {
 		versions = append(versions, s.Put("/bucket/key", body).Header.Get("X-Amz-Version-Id"))
 	}
 	newest := versions[len(versions)-1]
 	for i, version := range versions[:starts] {
+		// Alternate between a crash and a clean stop.
 		if i%2 == 0 {
 			s.Kill()
 		} else {
@@ -70,10 +74,11 @@ func restartOnFullDisk(t *testing.T, disk string) {
 		}
 		s.Delete("/bucket/key?versionId=" + version)
 
-		// The restarted processes share one generation, but must not give out the same version id
-		// twice.
+		// All these processes use the same generation of the name server, but must not give out the
+		// same version id twice. So a new delete marker must have a higher id than all before it.
 		s.Delete("/bucket/key")
-		listing, err := harness.ListAll(t.Context(), s.SDK(harness.NoRetries), "bucket", 1000)
+		const pageSize = 1000
+		listing, err := harness.ListAll(t.Context(), s.SDK(harness.NoRetries), "bucket", pageSize)
 		must.Succeed(t, err)
 		marker := listing.Of("key").Markers[0]
 		if !*marker.IsLatest || *marker.VersionId <= newest {
@@ -83,8 +88,8 @@ func restartOnFullDisk(t *testing.T, disk string) {
 	}
 	pingNameServer(t, disk)
 
-	// Deleting objects must make room for new ones. The test frees only the inodes that it has
-	// taken, and not the bytes.
+	// Deleting objects must make room for new ones. The test gives back the inodes that fillDisk
+	// has taken, but not the bytes.
 	must.Succeed(t, os.RemoveAll(filepath.Join(disk, "empty")))
 	for _, version := range versions[starts:] {
 		s.Delete("/bucket/key?versionId=" + version)
@@ -97,7 +102,8 @@ func restartOnFullDisk(t *testing.T, disk string) {
 }
 
 // mountDisk runs a shell command that mounts a file system on the directory "disk", and returns the
-// path of that directory. It skips the test if the command fails.
+// path of that directory. It creates the file "other" and the directory "empty" there, which
+// fillDisk uses. It skips the test if the command fails.
 func mountDisk(t *testing.T, command string) string {
 	tmp := shortdir.New(t)
 	disk := filepath.Join(tmp, "disk")
@@ -110,13 +116,14 @@ func mountDisk(t *testing.T, command string) string {
 	return disk
 }
 
-// fillDisk uses up all free bytes of a file system. It also uses up all inodes, unless their number
-// is unlimited.
+// fillDisk uses up all free bytes of a file system that mountDisk has made, by growing the file
+// "other". It also uses up all inodes with empty files, unless their number is unlimited.
 func fillDisk(t *testing.T, disk string) {
 	f, err := os.OpenFile(filepath.Join(disk, "other"), os.O_WRONLY, 0)
 	must.Succeed(t, err)
 	defer f.Close()
-	// Wait for pending frees first. Otherwise btrfs would have free space again a moment later.
+	// Let the file system finish freeing the space of deleted files first. Otherwise btrfs would
+	// have free space again a moment later.
 	settledUse(t, disk)
 	// Append ever smaller pieces, until not even one block fits.
 	for n := int64(8 << 20); n >= 4096; {
@@ -140,7 +147,8 @@ func fillDisk(t *testing.T, disk string) {
 	}
 }
 
-// pingNameServer checks that other processes find the name server, and that it answers them.
+// pingNameServer checks that another process can find the address of the name server in the store's
+// files on disk, and that the server answers there.
 func pingNameServer(t *testing.T, disk string) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(disk, "s3/services/0800000000000000/gen/0000000001/owner"))

@@ -33,6 +33,7 @@ func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
 	c.Names = 2
+	// Free the bytes of deleted objects without a delay.
 	c.Garbage = 0
 
 	// Create the volume with a first start, and add a second storage class while the store is
@@ -48,10 +49,11 @@ func TestLifecycle(t *testing.T) {
 	if err != nil || len(volumes) != 1 {
 		t.Fatalf("%v, %v", volumes, err)
 	}
-	volume, err := discovery.AddClass(fsys, volumes[0], 1, 2, discovery.Attributes{})
+	const secondClass, serversOfClass = 1, 2
+	volume, err := discovery.AddClass(fsys, volumes[0], secondClass, serversOfClass, discovery.Attributes{})
 	must.Succeed(t, err)
-	second := discovery.Setting{Key: discovery.SettingLifecycleDay, Value: "1"}
-	if _, err := discovery.PutSettings(fsys, second); err != nil {
+	shortDay := discovery.Setting{Key: discovery.SettingLifecycleDay, Value: "1"}
+	if _, err := discovery.PutSettings(fsys, shortDay); err != nil {
 		t.Fatal(err)
 	}
 	server, err := ostor.Start(t.Context(),
@@ -74,6 +76,7 @@ func TestLifecycle(t *testing.T) {
 		_, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: box, Key: &key, Body: bytes.NewReader(body)})
 		must.Succeed(t, err)
 	}
+	// upload begins a multipart upload, and returns its id.
 	upload := func(key string) *string {
 		u, err := client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: box, Key: &key})
 		must.Succeed(t, err)
@@ -98,7 +101,8 @@ func TestLifecycle(t *testing.T) {
 		etags = append(etags, p.ETag)
 	}
 	complete("move/parts", id, etags...)
-	// A copy of an object with two parts becomes one part with two pieces.
+	// Copy the object with two parts into a single part. ostor keeps the bytes of that part in two
+	// objects, which it calls pieces.
 	contents["move/pieces"] = data
 	id = upload("move/pieces")
 	copied, err := client.UploadPartCopy(ctx, &s3.UploadPartCopyInput{Bucket: box, Key: aws.String("move/pieces"),
@@ -107,6 +111,7 @@ func TestLifecycle(t *testing.T) {
 	complete("move/pieces", id, copied.CopyPartResult.ETag)
 	upload("tmp/never-completed")
 
+	// Set the rules: all below tmp/ expires, and all below move/ moves to the second class.
 	rule := func(prefix string, r types.LifecycleRule) types.LifecycleRule {
 		r.Filter = &types.LifecycleRuleFilter{Prefix: &prefix}
 		r.Status = types.ExpirationStatusEnabled
@@ -123,6 +128,8 @@ func TestLifecycle(t *testing.T) {
 		}}})
 	must.Succeed(t, err)
 
+	// Read all objects again and again, until each is where the rules want it. wrong is the key of
+	// an object that is not there yet.
 	rig.Wait.Every(300*time.Millisecond).For(t, "the effect of the rules", func() error {
 		wrong := ""
 		for key, body := range contents {
@@ -159,7 +166,8 @@ func TestLifecycle(t *testing.T) {
 	links := 0
 	for _, s := range startNameServers(t, c, dir, volume) {
 		must.Succeed(t, s.Name.(interface{ Check(context.Context) error }).Check(ctx))
-		for _, id := range volume.Class(1) {
+		for _, id := range volume.Class(secondClass) {
+			// Object ids begin with their time of creation, so all lie between these bounds.
 			page, err := s.Name.ListLinks(ctx, id, [16]byte{}, [16]byte{0xff})
 			must.Succeed(t, err)
 			links += len(page.Objects)

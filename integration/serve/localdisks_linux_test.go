@@ -31,6 +31,7 @@ var loopDisks = map[string]string{
 	"btrfs with zstd": "truncate -s 320M img && mkfs.btrfs -q img && mount -o loop,compress=zstd img disk",
 }
 
+// needMounts skips the test unless long tests are enabled, and the test runs as root.
 func needMounts(t *testing.T) {
 	longtest.Only(t, "it makes file systems and fills them")
 	if os.Geteuid() != 0 {
@@ -38,9 +39,9 @@ func needMounts(t *testing.T) {
 	}
 }
 
-// TestStoreFillsItsDisk uploads small objects until the disk is full, so that the sweep finds no
-// room to write them from the redo log to their blocks. Deleting every second object must still
-// work, and must make room for new ones.
+// TestStoreFillsItsDisk uploads small objects until the disk is full, so that the object server
+// finds no room to write them from its redo log to their blocks. Deleting every second object must
+// still work, and must make room for new ones.
 func TestStoreFillsItsDisk(t *testing.T) {
 	t.Parallel()
 	needMounts(t)
@@ -48,15 +49,18 @@ func TestStoreFillsItsDisk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := startLoopStore(t, mountDisk(t, mount))
+			const batch, everyOne, everySecond = 100, 1, 2
 			stored := 0
-			for s.each("PUT", stored, stored+100, 1) == nil {
-				stored += 100
+			for s.each("PUT", stored, stored+batch, everyOne) == nil {
+				stored += batch
 			}
-			must.Succeed(t, s.each("DELETE", 0, stored, 2))
+
+			// Delete the objects with even numbers. Those with odd numbers must stay readable.
+			must.Succeed(t, s.each("DELETE", 0, stored, everySecond))
 			rig.Wait.Every(time.Second).For(t, "room for new objects", func() error {
-				return s.each("PUT", stored, stored+100, 1)
+				return s.each("PUT", stored, stored+batch, everyOne)
 			})
-			must.Succeed(t, s.each("GET", 1, stored, 2))
+			must.Succeed(t, s.each("GET", 1, stored, everySecond))
 			s.Stop()
 		})
 	}
@@ -73,16 +77,22 @@ func TestSpaceComesBack(t *testing.T) {
 			const count, deletedBytes = 800, 400 * loopObjectBytes
 			disk := mountDisk(t, mount)
 			s := startLoopStore(t, disk)
-			must.Succeed(t, s.each("PUT", 0, count, 1))
+			const everyOne, everySecond = 1, 2
+			must.Succeed(t, s.each("PUT", 0, count, everyOne))
 			// Further objects push the first ones out of the redo log, into their blocks.
-			must.Succeed(t, s.each("PUT", count, count+200, 1))
+			must.Succeed(t, s.each("PUT", count, count+200, everyOne))
+
+			// Note the used space before the deletions, as the status reports it and as df shows
+			// it.
 			var reported int64
 			rig.Wait.For(t, "the used space", func() (err error) {
 				reported, err = s.total(t.Context())
 				return err
 			})
 			used := settledUse(t, disk)
-			must.Succeed(t, s.each("DELETE", 0, count, 2))
+
+			// Delete the objects with even numbers. Those with odd numbers must stay readable.
+			must.Succeed(t, s.each("DELETE", 0, count, everySecond))
 			rig.Wait.Every(time.Second).For(t, "the space of deleted objects", func() error {
 				total, err := s.total(t.Context())
 				claimed := reported - total
@@ -98,7 +108,7 @@ func TestSpaceComesBack(t *testing.T) {
 				}
 				return nil
 			})
-			must.Succeed(t, s.each("GET", 1, count, 2))
+			must.Succeed(t, s.each("GET", 1, count, everySecond))
 			s.Stop()
 		})
 	}
@@ -112,8 +122,11 @@ func TestReserveOfOneExtent(t *testing.T) {
 	needMounts(t)
 	disk := mountDisk(t, loopDisks["btrfs"])
 	s := startLoopStore(t, disk)
-	must.Succeed(t, s.each("PUT", 0, 10, 1))
+	const everyOne = 1
+	must.Succeed(t, s.each("PUT", 0, 10, everyOne))
 	s.Stop()
+
+	// Replace the reserve files of both servers.
 	reserves, err := filepath.Glob(filepath.Join(disk, "s3/services/*/gen/*/reserve"))
 	if len(reserves) != 2 {
 		t.Fatalf("reserves: %q, %v", reserves, err)
@@ -126,16 +139,21 @@ func TestReserveOfOneExtent(t *testing.T) {
 		must.Succeed(t, f.Truncate(1<<20))
 		must.Succeed(t, f.Close())
 	}
+
+	// Deletions must work on the full disk, and again after other files have taken the freed space.
 	fillDisk(t, disk)
 	s.Serve()
-	must.Succeed(t, s.each("DELETE", 0, 5, 1))
+	must.Succeed(t, s.each("DELETE", 0, 5, everyOne))
 	fillDisk(t, disk)
-	must.Succeed(t, s.each("DELETE", 5, 9, 1))
-	must.Succeed(t, s.each("GET", 9, 10, 1))
+	must.Succeed(t, s.each("DELETE", 5, 9, everyOne))
+	must.Succeed(t, s.each("GET", 9, 10, everyOne))
+
+	// Free the space that fillDisk has taken before the server stops.
 	must.Succeed(t, os.Remove(filepath.Join(disk, "other")))
 	s.Stop()
 }
 
+// loopObjectBytes is the size of each object in a loopStore.
 const loopObjectBytes = 64 << 10
 
 // loopStore is a store with one bucket, on a disk that mountDisk has made.
@@ -144,6 +162,8 @@ type loopStore struct {
 	body string // the content of every object
 }
 
+// startLoopStore starts a store on a disk, and creates the bucket "box". The store frees the bytes
+// of deleted objects without a delay.
 func startLoopStore(t *testing.T, disk string) *loopStore {
 	s := rig.NewSmallStore(t, "OSTOR_CACHE=4", "OSTOR_MEMTABLE=8", "OSTOR_GARBAGE_DELAY=0s")
 	s.Dir = filepath.Join(disk, "s3")
@@ -152,7 +172,7 @@ func startLoopStore(t *testing.T, disk string) *loopStore {
 }
 
 // each sends a request for each of the objects with the numbers first, first+step and so on, up to
-// but not including end.
+// but not including end. It sends several at a time, and returns the first error.
 func (s *loopStore) each(method string, first, end, step int) error {
 	var all errgroup.Group
 	all.SetLimit(16)
@@ -166,6 +186,8 @@ func (s *loopStore) each(method string, first, end, step int) error {
 	return all.Wait()
 }
 
+// send sends one request for an object, whose key must begin with a slash. It returns an error
+// unless the request succeeds, and a GET returns the right content.
 func (s *loopStore) send(method, key, body string) error {
 	reply, err := s.Send(harness.Request{Method: method, URL: "/box" + key, Body: body})
 	switch {

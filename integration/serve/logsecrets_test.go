@@ -20,14 +20,15 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// misplaced is the secret that TestNoOutputHasSecrets sends in the wrong places. ostor may show its
-// first four characters, but never hiddenPart.
+// misplaced is the secret that TestNoOutputHasSecrets sends in the wrong parts of requests. ostor
+// may show its first four characters, but never the rest.
 const misplaced = "head" + hiddenPart
 
+// hiddenPart is the part of the test's secret that no output may contain.
 const hiddenPart = "Zz9s3cr3tZz9s3cr3t"
 
-// lastKey is the name that the test's last requests use. An output that contains this name also has
-// all earlier requests.
+// lastKey is the name of the object, the bucket and the account in the last requests of
+// TestNoOutputHasSecrets. An output that contains this name also has all earlier requests.
 const lastKey = "the-last-one"
 
 // output collects the text that a connection or a webhook receives. It is safe for concurrent use.
@@ -65,6 +66,8 @@ func TestNoOutputHasSecrets(t *testing.T) {
 	// Change the setting while the server is stopped, because a running server would notice it only
 	// later.
 	s.Run("ostor-ctl", "put-settings", s.Dir, "ostor.bucket_logs.seconds=1")
+
+	// Turn on every output about requests.
 	s.Serve("--log", "debug", "--access-log", s.Path("access.log"), "--traces", collector.URL, "--console",
 		harness.FreeAddress(t))
 	s.Run("ostor-s3-admin", "add-target", "-n", "hooks", "--url", hook.URL)
@@ -77,6 +80,9 @@ func TestNoOutputHasSecrets(t *testing.T) {
 	watchAsMinIO(t, s, &minIO)
 
 	presigned := sendSecrets(t, s)
+
+	// Each output gets one last entry with the name lastKey. Wait for it, and then search the
+	// output.
 	s.Put("/box/"+lastKey, "")
 	s.Put("/"+lastKey, "")
 	s.CreateUser(lastKey + "@example.com")
@@ -104,8 +110,8 @@ func TestNoOutputHasSecrets(t *testing.T) {
 	}
 }
 
-// watchAsMinIO opens the stream that mc admin trace reads, and copies it to a writer until the test
-// ends.
+// watchAsMinIO opens the stream of requests that MinIO's command mc admin trace reads, and copies
+// it to a writer until the test ends.
 func watchAsMinIO(t *testing.T, s *rig.Store, to io.Writer) {
 	t.Helper()
 	r, err := harness.Request{Method: "GET", URL: s.Endpoint + "/minio/admin/v3/trace?s3=true",
@@ -121,6 +127,7 @@ func watchAsMinIO(t *testing.T, s *rig.Store, to io.Writer) {
 	t.Cleanup(copying.Wait)
 }
 
+// bucketLogs returns the contents of all objects in the bucket "logs", joined into one text.
 func bucketLogs(t *testing.T, s *rig.Store) (text string) {
 	t.Helper()
 	objects, err := harness.Objects(t.Context(), s.SDK(), &s3.ListObjectsV2Input{Bucket: aws.String("logs")})
@@ -131,8 +138,9 @@ func bucketLogs(t *testing.T, s *rig.Store) (text string) {
 	return text
 }
 
-// sendSecrets sends the secret misplaced in many wrong parts of requests. It also sends a real
-// presigned URL with temporary keys, and returns the secrets of that URL and those keys.
+// sendSecrets sends the constant misplaced in many parts of requests where no secret belongs. It
+// also sends a real presigned URL with temporary keys, and returns the secrets of that URL and
+// those keys.
 func sendSecrets(t *testing.T, s *rig.Store) []string {
 	t.Helper()
 	temporary := temporaryKeys(t, s, s.Keys)
@@ -140,10 +148,12 @@ func sendSecrets(t *testing.T, s *rig.Store) []string {
 		&s3.PutObjectInput{Bucket: aws.String("box"), Key: aws.String("presigned")})
 	must.Succeed(t, err)
 	sendRaw(t, s, "PUT", put.URL, "x")
+	// With its "?" escaped, the whole query becomes a part of the object's key.
 	sendRaw(t, s, "PUT", strings.Replace(put.URL, "?", "%3F", 1), "x")
 	signed, err := url.Parse(put.URL)
 	must.Succeed(t, err)
 
+	// Put queries with the secret into paths, parameters and headers, escaped up to two times.
 	const scope = "/20260101/us-east-1/s3/aws4_request"
 	queries := []string{"X-Amz-Signature=" + misplaced, "X-Amz-Security-Token=" + misplaced,
 		"X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=" + misplaced + scope + "&X-Amz-Signature=00",
@@ -165,6 +175,8 @@ func sendSecrets(t *testing.T, s *rig.Store) []string {
 		sendForm(t, s, s.Keys, "iam", "Action="+url.QueryEscape(query))
 		sendRaw(t, s, "GET", s.Console+"/buckets%3F"+query, "")
 	}
+
+	// Put the secret into headers, of anonymous and of signed requests.
 	for _, header := range []string{"Authorization: AWS " + misplaced + ":" + misplaced,
 		"Authorization: Bearer " + misplaced, "Authorization: AWS4-HMAC-SHA256 Credential=" + misplaced + scope,
 		"X-Amz-Security-Token: " + misplaced, "Cookie: id=" + misplaced, "X-Amz-Meta-Password: " + misplaced,
@@ -176,6 +188,8 @@ func sendSecrets(t *testing.T, s *rig.Store) []string {
 			must.Succeed(t, err)
 		}
 	}
+
+	// Use the secret as the access key, as somebody does who has mixed up the two keys.
 	swapped := harness.Keys{AccessKey: misplaced, SecretKey: s.Keys.AccessKey}
 	for _, path := range []string{"/box/k", "/box/k?unknown=%ff", "/-/admin/v1/users", "/?ostor-users",
 		"/minio/admin/v3/info", "/minio/admin/v3/unknown"} {
@@ -193,8 +207,8 @@ func sendSecrets(t *testing.T, s *rig.Store) []string {
 	return []string{signed.Query().Get("X-Amz-Signature"), temporary.SessionToken[:30], temporary.SecretKey}
 }
 
-// sendMisplacedToManagement sends the secret misplaced in requests and commands that expect the id
-// of an access key.
+// sendMisplacedToManagement sends the secret in the constant misplaced to management requests and
+// commands that expect the id of an access key.
 func sendMisplacedToManagement(t *testing.T, s *rig.Store) {
 	t.Helper()
 	customer := s.CreateUser("ada@example.com")

@@ -28,11 +28,13 @@ type linkedStore struct {
 	links  map[string]cluster.Link
 }
 
+// newLinkedStore chooses the settings and the directory of a small store, and starts nothing.
 func newLinkedStore(t *testing.T) *linkedStore {
 	c, dir := smallStore(t)
 	return &linkedStore{t, c, dir, map[string]cluster.Link{}}
 }
 
+// serve starts the store in this process. The test fails if the store loses one of its services.
 func (st *linkedStore) serve() (*ostor.Server, error) {
 	return ostor.Start(st.Context(),
 		ostor.Options{Dir: st.dir, Config: &st.config, OnLost: func(err error) { st.Error(err) }})
@@ -57,7 +59,8 @@ func (st *linkedStore) with(fn func(ns cluster.NameServer, os cluster.ObjectServ
 	}
 }
 
-// fill stores some objects.
+// fill stores 20 objects with the calls that a gateway makes: it creates a guard, writes the bytes,
+// and creates the entry. The content of each object is its key.
 func (st *linkedStore) fill(ns cluster.NameServer, os cluster.ObjectServer) {
 	st.Helper()
 	for i := range 20 {
@@ -102,6 +105,7 @@ func TestStartWithLostDirectory(t *testing.T) {
 		cluster.NewServiceID(cluster.TypeObject, 0)} {
 		dir := filepath.Join(st.dir, "services", id.String())
 		aside := filepath.Join(t.TempDir(), "aside")
+		// refused checks that the start fails, with the advice to accept the loss of this service.
 		refused := func(what string) {
 			t.Helper()
 			if s3, err := st.serve(); !errors.Is(err, fault.Precondition) ||
@@ -112,6 +116,8 @@ func TestStartWithLostDirectory(t *testing.T) {
 				}
 			}
 		}
+
+		// Move the directory away, and try three incomplete replacements. Then put it back.
 		must.Succeed(st, os.Rename(dir, aside))
 		refused("no folder")
 		must.Succeed(st, os.Mkdir(dir, 0o700))
@@ -123,6 +129,7 @@ func TestStartWithLostDirectory(t *testing.T) {
 		must.Succeed(st, errors.Join(os.RemoveAll(dir), os.Rename(aside, dir)))
 		st.with(st.read)
 
+		// Accept the loss. The store then starts with an empty service.
 		must.Succeed(st, errors.Join(os.Rename(dir, aside), os.Mkdir(dir, 0o700)))
 		e, err := daemon.OpenEnv(st.config, st.dir, slog.New(slog.DiscardHandler))
 		must.Succeed(st, err)
@@ -134,6 +141,9 @@ func TestStartWithLostDirectory(t *testing.T) {
 				t.Errorf("without service %s: %v", id, err)
 			}
 		})
+
+		// The original directory turns up again. It counts as an older copy, which must be accepted
+		// too.
 		must.Succeed(st, errors.Join(os.RemoveAll(dir), os.Rename(aside, dir)))
 		refused("an older copy")
 		must.Succeed(st, e.AcceptLoss(t.Context(), id))

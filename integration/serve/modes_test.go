@@ -18,8 +18,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// oneVolume returns the settings of a container with a single volume, dir. That volume has both the
-// store and the host's local files.
+// oneVolume returns the settings of a container that has only one Docker volume, which is mounted
+// at dir. That directory has both the store and the host's local files.
 func oneVolume(t *testing.T, dir string) daemon.Config {
 	c, _ := smallStore(t)
 	c.Local = filepath.Join(dir, "local")
@@ -27,7 +27,8 @@ func oneVolume(t *testing.T, dir string) daemon.Config {
 	return c
 }
 
-// startOnce starts a store and stops it.
+// startOnce starts a store and stops it again. It returns the stopped server, whose fields still
+// have the keys.
 func startOnce(t *testing.T, c daemon.Config, dir string) (*ostor.Server, error) {
 	s3, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
 	if err != nil {
@@ -48,8 +49,8 @@ func allPaths(t *testing.T, dir string) (paths []string) {
 	return paths
 }
 
-// TestStartAfterModesWereLost opens the modes of all files to other users. The store must still
-// start, and must make its sockets and secrets private again.
+// TestStartAfterModesWereLost changes the permissions of all files so that other users have access.
+// The store must still start, and must make its sockets and secrets private again.
 func TestStartAfterModesWereLost(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -59,7 +60,7 @@ func TestStartAfterModesWereLost(t *testing.T) {
 	must.Succeed(t, errors.Join(os.Mkdir(c.Local, 0o700), os.WriteFile(c.MetricsToken, []byte("t"), 0o600)))
 	first, err := startOnce(t, c, dir)
 	must.Succeed(t, err)
-	// The last modes are those that a plain copy leaves.
+	// The last of these modes are those that a plain copy leaves.
 	for _, modes := range []string{"g+rwX", "777", "u=rwX,go=rX"} {
 		harness.Run(t, exec.Command("chmod", "-R", modes, dir))
 		again, err := startOnce(t, c, dir)
@@ -69,6 +70,7 @@ func TestStartAfterModesWereLost(t *testing.T) {
 		if again.SecretKey != first.SecretKey {
 			t.Errorf("after chmod -R %s: the first user has another key", modes)
 		}
+		// closed has the permission bits that must be off.
 		for path, closed := range map[string]fs.FileMode{
 			c.Run: 0o077, c.MetricsToken: 0o007, filepath.Join(dir, daemon.KeyFile): 0o007,
 		} {
@@ -93,6 +95,8 @@ func TestStartInClutter(t *testing.T) {
 	for _, name := range []string{"#recycle", ".snapshot", ".gitkeep", "._.DS_Store", "$RECYCLE.BIN", ".Trash-1000"} {
 		must.Succeed(t, os.Mkdir(filepath.Join(dir, name), 0o700))
 	}
+
+	// Only the first start creates a volume. Before each start, add clutter to all directories.
 	for _, wantNew := range []bool{true, false} {
 		for _, path := range allPaths(t, dir) {
 			if st, err := os.Stat(path); err == nil && st.IsDir() {
@@ -118,6 +122,8 @@ func TestMinIOStaysUntouched(t *testing.T) {
 		must.Succeed(t, os.MkdirAll(filepath.Join(drive, name), 0o700))
 	}
 	before := allPaths(t, top)
+	// The settings in apart keep the host's own directories out of the drive. elsewhere is a
+	// directory for a store.
 	apart, elsewhere := smallStore(t)
 	serve := func(c daemon.Config, dir string) error {
 		_, err := startOnce(t, c, dir)
@@ -143,12 +149,14 @@ func TestMinIOStaysUntouched(t *testing.T) {
 }
 
 // TestVolumeOfAnotherOwner starts a store as a user who may not write to its directory, and checks
-// the advice in the error. Under root, the test runs itself again as the user nobody. Other users
-// cannot give a directory away, so they try to create one in the root directory.
+// the advice in the error. Under root, the test makes such a directory, and runs itself again as
+// the user nobody. Any other user cannot make a directory of another owner, and so tries to create
+// the store directly below "/".
 func TestVolumeOfAnotherOwner(t *testing.T) {
 	const nobody, variable = 65534, "OSTOR_TEST_VOLUME"
 	t.Parallel()
 	if os.Geteuid() != 0 {
+		// The variable is set if root has started this run of the test.
 		dir := os.Getenv(variable)
 		want := "chown -R %d:%d "
 		if dir == "" {
@@ -164,6 +172,9 @@ func TestVolumeOfAnotherOwner(t *testing.T) {
 		}
 		return
 	}
+
+	// This part runs as root. The user nobody may first only read the directory, and then not even
+	// that.
 	dir := t.TempDir()
 	for _, mode := range []fs.FileMode{0o755, 0o700} {
 		must.Succeed(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, mode)))

@@ -19,9 +19,12 @@ import (
 )
 
 const (
+	// acceptUnsafe is the flag with which the operator accepts a mount that ostor regards as
+	// unsafe.
 	acceptUnsafe = "--accept-unsafe-mount"
-	// unknownType is an option that gives sshfs another type. sshfs then stands for a file system
-	// that caches listings, and that ostor does not know.
+
+	// unknownType is a mount option that makes sshfs report another type of file system. It then
+	// stands for a file system that caches listings, and that ostor does not know.
 	unknownType = "subtype=unheardof"
 )
 
@@ -81,6 +84,7 @@ func missingIn(text string, phrases []string) string {
 	return ""
 }
 
+// wantLogged fails the test unless the log of a process has all the phrases.
 func wantLogged(t *testing.T, p *harness.Process, phrases ...string) {
 	t.Helper()
 	if missing := missingIn(p.Log(), phrases); missing != "" {
@@ -98,29 +102,31 @@ func TestStoreInMemory(t *testing.T) {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	h := storeOn(t, dir)
 
+	const well, degraded = 0, 1 // the exit codes of ostor status
 	server := h.Serve().Server
-	awaitStatus(t, h, 0, "All is well")
+	awaitStatus(t, h, well, "All is well")
 	server.Stop()
 	if log := server.Log(); strings.Count(log, "a reboot loses the data") != 1 || strings.Contains(log, "not safe") {
 		t.Errorf("want one line about the reboot:\n%s", log)
 	}
 
 	agent := h.Start("ostor-agentd", "--gateway", harness.FreeAddress(t))
-	awaitStatus(t, h, 1, "is not safe: the file system is in memory, so a reboot loses the data")
+	awaitStatus(t, h, degraded, "is not safe: the file system is in memory, so a reboot loses the data")
 	agent.Stop()
 	if n := strings.Count(agent.Log(), "the mount is not safe"); n != 1 {
 		t.Errorf("the agent and its services warn %d times, want once:\n%s", n, agent.Log())
 	}
 }
 
-// TestUnsafeMountUntilAccepted serves a store on a mount that caches listings. The status must
-// report a problem until the operator accepts the mount, and a takeover must be refused. The log
-// warns in both cases.
+// TestUnsafeMountUntilAccepted serves a store on a mount that caches listings. Until the operator
+// accepts the mount, the status must report a problem, and a takeover must be refused. The log must
+// warn both before and after that.
 func TestUnsafeMountUntilAccepted(t *testing.T) {
 	t.Parallel()
 	first, second := twoHostsOnSSHFS(t)
+	const well, degraded = 0, 1 // the exit codes of ostor status
 	server := first.Serve().Server
-	awaitStatus(t, first, 1, "sshfs caches listings", "dir_cache=no", acceptUnsafe)
+	awaitStatus(t, first, degraded, "sshfs caches listings", "dir_cache=no", acceptUnsafe)
 	wantLogged(t, server.Process, "the mount is not safe", "two owners")
 
 	taker := harness.Start(t, second.ServeCommand("--takeover"), syscall.SIGKILL)
@@ -132,7 +138,7 @@ func TestUnsafeMountUntilAccepted(t *testing.T) {
 
 	server.Stop()
 	server = first.Serve(acceptUnsafe).Server
-	awaitStatus(t, first, 0, "All is well")
+	awaitStatus(t, first, well, "All is well")
 	wantLogged(t, server.Process, "the mount is not safe", "two owners")
 }
 
@@ -141,6 +147,8 @@ func TestUnsafeMountUntilAccepted(t *testing.T) {
 // server must exit.
 func TestTakeoverOnCachedListings(t *testing.T) {
 	t.Parallel()
+	// A takeover is allowed if the operator accepts the mount, or if ostor does not know its type.
+	// options are for sshfs, and flags for ostor.
 	for name, c := range map[string]struct {
 		options, flags []string
 		warning        string
@@ -166,8 +174,9 @@ func TestTakeoverOnCachedListings(t *testing.T) {
 	}
 }
 
-// TestAgentsFindCachedListings checks that the status reports cached listings which the agents have
-// observed themselves, even if the operator has accepted the mount.
+// TestAgentsFindCachedListings runs two agents on a mount whose type ostor does not know. They must
+// notice by themselves that it caches directory listings. The status must report that, although the
+// operator has accepted the mount.
 func TestAgentsFindCachedListings(t *testing.T) {
 	t.Parallel()
 	first, second := twoHostsOnSSHFS(t, unknownType)

@@ -31,6 +31,8 @@ func TestKeyOwnersLearnNoReason(t *testing.T) {
 	must.Succeed(t, client.SetBucketPolicy(ctx, "box", `{"Version":"2012-10-17","Statement":[{"Effect":"Deny",`+
 		`"Principal":"*","Action":["s3:PutObject","s3:ListBucket"],`+
 		`"Resource":["arn:aws:s3:::box","arn:aws:s3:::box/*"]}]}`))
+	// check sends a request, which must be refused with a message that begins with want. A "<" at
+	// the end of want matches the end of the message.
 	check := func(q harness.Request, want string) {
 		t.Helper()
 		got, err := q.Send(ctx, http.DefaultTransport)
@@ -45,6 +47,7 @@ func TestKeyOwnersLearnNoReason(t *testing.T) {
 		check(harness.Request{Method: method, URL: u.String()}, "Access Denied.<")
 	}
 
+	// Upload with a presigned form.
 	policy := minio.NewPostPolicy()
 	must.Succeed(t, policy.SetBucket("box"))
 	must.Succeed(t, policy.SetKey("k"))

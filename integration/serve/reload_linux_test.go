@@ -29,6 +29,8 @@ func storeWithFile(t *testing.T) *rig.Store {
 	return s
 }
 
+// settingsFile is the name of the file from which the commands of storeWithFile read their
+// settings.
 const settingsFile = "ostor.yaml"
 
 // reload writes new settings to the file, and sends SIGHUP. It waits until the process logs text,
@@ -49,10 +51,15 @@ func TestHangupReloadsServe(t *testing.T) {
 	s := storeWithFile(t)
 	harness.WriteFile(t, s.Path(settingsFile), "log: error")
 	p := s.Serve().Server.Process
+
+	// The region is the only setting that needs a restart, because ostor serve does not use the
+	// setting gateway. The value "hush" stands for a secret.
 	log := reload(t, s, p, "log: info\nregion: hush\ngateway: hush:1", "need_restart=1")
 	if !strings.Contains(log, "setting=region") || strings.Contains(log, "hush") {
 		t.Errorf("the log must name only region, and no value:\n%s", log)
 	}
+
+	// This file is invalid, so its log level must not apply.
 	reload(t, s, p, "log: error\ncache: lots", s.Path(settingsFile)+", line 2")
 	s.Get("/")
 	before := len(p.Log())
@@ -62,8 +69,9 @@ func TestHangupReloadsServe(t *testing.T) {
 	}
 }
 
-// TestHangupAtStart checks that SIGHUP does not kill a program that is still starting. The program
-// is kept waiting with a named pipe as its settings file.
+// TestHangupAtStart checks that SIGHUP does not kill a program that is still starting. Its settings
+// file is a named pipe, so that it waits until the test closes the pipe. The reload that follows
+// the start must then say that the file cannot be read again.
 func TestHangupAtStart(t *testing.T) {
 	t.Parallel()
 	s := storeWithFile(t)
@@ -71,6 +79,7 @@ func TestHangupAtStart(t *testing.T) {
 	p := harness.Start(t, s.ServeCommand(), syscall.SIGKILL)
 	var pipe *os.File
 	rig.Wait.For(t, "the program to open the pipe", func() (err error) {
+		// Without a reader, this call fails at once.
 		pipe, err = os.OpenFile(s.Path(settingsFile), os.O_WRONLY|syscall.O_NONBLOCK, 0)
 		return err
 	})
@@ -89,15 +98,20 @@ func TestHangupReloadsAgent(t *testing.T) {
 	harness.WriteFile(t, s.Path(settingsFile), "log: error")
 	s.Init()
 	agent := s.Start("ostor", "agentd")
-	first := awaitChild(t, agent, "ostor-os", 0)
-	awaitChild(t, agent, "ostor-ns", 0)
+	const noFormerPid = 0
+	first := awaitChild(t, agent, "ostor-os", noFormerPid)
+	awaitChild(t, agent, "ostor-ns", noFormerPid)
 	reload(t, s, agent.Process, "log: info", "need_restart=0")
+
+	// Kill the object server, so that the agent starts a new one. The name server keeps running.
 	must.Succeed(t, syscall.Kill(first, syscall.SIGKILL))
 	awaitChild(t, agent, "ostor-os", first)
 	logs := func(process string) bool {
 		return regexp.MustCompile(`level=INFO.* process=` + process).MatchString(agent.Log())
 	}
 	rig.Wait.Until(t, "the log of the new object server", func() bool { return logs("os/") })
+
+	// The name server logs its stop, but only if it has got the level info.
 	agent.Stop()
 	if !logs("ns/") {
 		t.Error("the name server has kept the level error")
@@ -115,6 +129,7 @@ func awaitChild(t *testing.T, agent *rig.Service, program string, former int) (p
 		for _, child := range harness.Children(agent.Pid()) {
 			// The read fails if the process has just exited, and line is then empty.
 			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child))
+			// With --dry-run, the agent only tries whether the service could start.
 			serves := bytes.Contains(line, []byte(program+"\x00")) && !bytes.Contains(line, []byte("dry-run"))
 			if serves && child != former {
 				pid = child
@@ -131,7 +146,8 @@ func TestHangupOfTerminal(t *testing.T) {
 	t.Parallel()
 	s := storeWithFile(t)
 
-	// Open a pseudo-terminal. window is the side that a terminal emulator would have.
+	// Open a pseudo-terminal. window is the side that a terminal emulator would have. The two
+	// ioctls unlock the other side, and return its number.
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	must.Succeed(t, err)
 	defer window.Close()
@@ -142,6 +158,7 @@ func TestHangupOfTerminal(t *testing.T) {
 	must.Succeed(t, err)
 	defer terminal.Close()
 
+	// Start the server in a new session, with its standard output as the controlling terminal.
 	harness.WriteFile(t, s.Path(settingsFile), "")
 	cmd := s.ServeCommand()
 	cmd.Stdout = terminal
@@ -149,6 +166,8 @@ func TestHangupOfTerminal(t *testing.T) {
 	p := harness.Start(t, cmd, syscall.SIGKILL)
 	// Close the test's copy of the terminal, so that the read below ends if the program exits.
 	must.Succeed(t, terminal.Close())
+
+	// The server's first output shows that it has started.
 	_, err = io.ReadFull(window, make([]byte, 1))
 	must.Succeed(t, err)
 	reload(t, s, p, "", "reloaded the settings")

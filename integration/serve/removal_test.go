@@ -26,12 +26,12 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// removalClient writes, reads and deletes objects below its own prefix, and remembers what each
-// object must contain.
+// removalClient is an S3 client that works while servers are removed. It writes, reads and deletes
+// objects below its own prefix, and remembers what each object must contain.
 type removalClient struct {
 	s3     *minio.Core
 	bucket string
-	name   string
+	name   string // the prefix of the client's keys
 	r      *rand.Rand
 	want   map[string][sha256.Size]byte // the hash of each object that must exist, by key
 }
@@ -49,7 +49,8 @@ func (c *removalClient) body(size int) ([]byte, [sha256.Size]byte) {
 	return b, sha256.Sum256(b)
 }
 
-// step makes one random request, and checks its result.
+// step makes one random request for one of twelve keys, and checks its result. Of 20 requests,
+// about nine are a PUT, two a DELETE, one a multipart upload, and eight a GET.
 func (c *removalClient) step(ctx context.Context) error {
 	key := fmt.Sprintf("%s/%d", c.name, c.r.IntN(12))
 	switch n := c.r.IntN(20); {
@@ -122,9 +123,9 @@ func (c *removalClient) check(ctx context.Context, key string) error {
 func TestRemoveObjectServer(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
-	c.Objects = 3
-	c.Names = 2
-	c.Garbage = 200 * time.Millisecond
+	c.Objects = 3                      // object servers
+	c.Names = 2                        // name servers
+	c.Garbage = 200 * time.Millisecond // the delay until the bytes of deleted objects are freed
 	s3 := startStore(t, c, dir)
 	seed := testseed.New(t)
 	client := func(name string) *removalClient {
@@ -164,12 +165,15 @@ func TestRemoveObjectServer(t *testing.T) {
 			}
 		})
 	}
+
+	// Remove the first two object servers, and delete their files.
 	running := connect(t, c, dir)
 	topology := running.Topology
 	fsys := running.Store.FS
 	v := topology.Volume()
 	for _, id := range v.Objects()[:2] {
-		// A notice of 3 seconds is enough, because the gateway reads the volume each second.
+		// Notice is the time that gateways get to learn that a server is leaving. 3 seconds are
+		// enough, because the gateway reads the volume's description each second.
 		p, err := removal.Server(t.Context(), removal.Options{FS: fsys, Topology: topology, Server: id,
 			Pause: 200 * time.Millisecond, Notice: 3 * time.Second})
 		if err != nil {

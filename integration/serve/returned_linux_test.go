@@ -30,14 +30,18 @@ func TestRemovedFilesComeBack(t *testing.T) {
 		t.Run(stop.String(), func(t *testing.T) {
 			t.Parallel()
 			s := rig.NewSmallStore(t, "OSTOR_PROFILE=fast", "OSTOR_GARBAGE_DELAY=1s")
+			// brick is a copy of the store, and stands for the disk of the absent GlusterFS server.
 			brick := s.Path("brick")
-			oldData := s.Dir + "/services/*/gen/0000000001/[lp]*" // logs and pool files
+			// oldData matches the logs and the pool files of the first generation.
+			oldData := s.Dir + "/services/*/gen/0000000001/[lp]*"
 
 			s.Serve().Put("/bucket", "")
 			old := putObjects(t, s, "old")
 			s.Kill()
 			harness.Run(t, exec.Command("cp", "-a", s.Dir, brick))
 
+			// Start again, replace all objects with new ones, and wait until ostor has removed the
+			// files of the first generation.
 			s.Serve()
 			want := putObjects(t, s, "new")
 			for key := range old {
@@ -45,6 +49,7 @@ func TestRemovedFilesComeBack(t *testing.T) {
 			}
 			awaitNoFiles(t, oldData)
 
+			// Bring the removed files back, and restart the server.
 			harness.Run(t, exec.Command("cp", "-a", "--no-clobber", brick+"/.", s.Dir))
 			if back, _ := filepath.Glob(oldData); len(back) == 0 {
 				t.Fatal("no file has come back")
@@ -57,7 +62,8 @@ func TestRemovedFilesComeBack(t *testing.T) {
 			s.Serve()
 			wantObjects(t, s, want)
 			awaitNoFiles(t, oldData)
-			awaitStatus(t, s, 0, "All is well")
+			const well = 0 // the exit code of ostor status
+			awaitStatus(t, s, well, "All is well")
 			s.Stop()
 			s.Run("ostor", "ctl", "fsck", "--payloads")
 		})
@@ -96,6 +102,7 @@ func wantObjects(t *testing.T, s *rig.Store, want map[string]string) {
 	}
 }
 
+// awaitNoFiles waits until no file matches a glob pattern.
 func awaitNoFiles(t *testing.T, pattern string) {
 	t.Helper()
 	rig.Wait.Every(time.Second).For(t, "the removal of old files", func() error {

@@ -40,6 +40,8 @@ func TestRotateClusterKey(t *testing.T) {
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
 	must.Succeed(t, err)
 	ctx := t.Context()
+
+	// Make temporary keys for the first user, and remember the first cluster key.
 	running := connect(t, c, dir)
 	users, err := running.Accounts()
 	must.Succeed(t, err)
@@ -62,6 +64,8 @@ func TestRotateClusterKey(t *testing.T) {
 		return err
 	}
 	must.Succeed(t, put(permanent, "first"))
+
+	// Keep one client with each kind of keys writing encrypted objects in the background.
 	var clients sync.WaitGroup
 	working, stop := context.WithCancel(ctx)
 	defer stop()
@@ -78,6 +82,8 @@ func TestRotateClusterKey(t *testing.T) {
 			}
 		})
 	}
+
+	// rotate replaces the cluster key. While the clients work, it then waits for one more request.
 	rotate := func(endSessions bool) {
 		t.Helper()
 		before := requests.Load()
@@ -90,13 +96,17 @@ func TestRotateClusterKey(t *testing.T) {
 	const keepSessions, endSessions = false, true
 	rotate(keepSessions)
 	rotate(keepSessions)
-	// Wait until the gateway's cache has expired, so that it has read the users again.
+	// Let the clients go on until the gateway's cache of users has expired. The gateway must then
+	// decrypt their secrets with the new key.
 	time.Sleep(account.MaxTTL + time.Second)
 	stop()
 	clients.Wait()
+	// The object "first" is older than the rotations, and "permanent" was written after them.
 	if keyOf(t, running, "first") == keyOf(t, running, "permanent") {
 		t.Error("new objects are encrypted with the old key")
 	}
+
+	// A rotation that ends the sessions must invalidate the temporary keys.
 	rotate(endSessions)
 	rig.Wait.For(t, "the end of the temporary keys", func() error {
 		switch _, err := session.ListBuckets(ctx, nil); {
@@ -118,6 +128,8 @@ func TestRotateClusterKey(t *testing.T) {
 	if _, err := before.Get(ctx, first.ID); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("the old key still opens secrets: %v", err)
 	}
+
+	// After a restart, the same keys must read the old and the new object.
 	must.Succeed(t, server.Close())
 	again := startStore(t, c, dir)
 	if again.SecretKey != server.SecretKey {
@@ -131,7 +143,8 @@ func TestRotateClusterKey(t *testing.T) {
 	}
 }
 
-// keyOf returns the id of the cluster key that encrypts an object in the bucket "box".
+// keyOf returns the id of the cluster key that encrypts the object with the name key in the bucket
+// "box". It reads that id from the object's entry in the name server.
 func keyOf(t *testing.T, running *daemon.Running, key string) sse.KeyID {
 	t.Helper()
 	names, err := running.NameServerOfBucket("box")
@@ -168,7 +181,8 @@ func readSecret(s *ostor.Server, key string) error {
 	return err
 }
 
-// TestRotateLocalKey replaces a cluster key that is not on the mount, twice.
+// TestRotateLocalKey replaces a cluster key that is not on the mount, twice. The operator must
+// supply the file of each new key, and the first user's secret key must survive.
 func TestRotateLocalKey(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
@@ -182,7 +196,8 @@ func TestRotateLocalKey(t *testing.T) {
 	write(c.Key)
 	server := startStore(t, c, dir)
 	rotate := func() error {
-		return daemon.RotateClusterKey(t.Context(), c, dir, false, func(string) {})
+		const endSessions = false
+		return daemon.RotateClusterKey(t.Context(), c, dir, endSessions, func(string) {})
 	}
 	for _, name := range []string{c.Key + "-2", c.Key + "-3"} {
 		if err := rotate(); !errors.Is(err, fault.Invalid) {
@@ -204,6 +219,8 @@ func TestLostNewestKey(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
 	key := filepath.Join(dir, daemon.KeyFile)
+	// serve starts and stops the store, and returns the access key of the first user. If there is
+	// no second cluster key, it rotates the key in between.
 	serve := func() (string, error) {
 		t.Helper()
 		s3, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
@@ -211,7 +228,8 @@ func TestLostNewestKey(t *testing.T) {
 			return "", err
 		}
 		if _, err := os.Stat(key + "-2"); err != nil {
-			err = daemon.RotateClusterKey(t.Context(), c, dir, false, func(string) {})
+			const endSessions = false
+			err = daemon.RotateClusterKey(t.Context(), c, dir, endSessions, func(string) {})
 			if err != nil {
 				t.Error(err)
 			}
@@ -222,6 +240,8 @@ func TestLostNewestKey(t *testing.T) {
 	must.Succeed(t, err)
 	old, err := os.ReadFile(key)
 	must.Succeed(t, err)
+
+	// Without the file of the second key, the start must fail and name the remedy.
 	must.Succeed(t, os.Remove(key+"-2"))
 	if _, err := serve(); err == nil || !strings.Contains(err.Error(), "new-cluster-key") {
 		t.Errorf("without the newest key: %v", err)

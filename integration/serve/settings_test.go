@@ -50,7 +50,8 @@ func TestGatewayFollowsSettings(t *testing.T) {
 	}
 }
 
-// TestGatewaySwitches switches features off on one gateway, although the cluster allows them.
+// TestGatewaySwitches switches signature version 2 and the default CORS rule off on one gateway,
+// although the cluster allows them. The gateway must refuse the requests that need them.
 func TestGatewaySwitches(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)

@@ -27,6 +27,7 @@ func TestUsedSpace(t *testing.T) {
 	c, dir := smallStore(t)
 	c.Garbage = time.Hour
 	s := startStore(t, c, dir)
+	// request returns a signed request whose body has size bytes.
 	request := func(method, target string, size int, header ...string) harness.Request {
 		return harness.Request{Method: method, URL: s.Endpoint + target, Header: header, Keys: keysOf(s),
 			Body: strings.Repeat("x", size)}
@@ -41,8 +42,12 @@ func TestUsedSpace(t *testing.T) {
 	}
 	fsys, err := fsbackend.NewOS(dir)
 	must.Succeed(t, err)
+
+	// figures are bytes of current versions, old versions, unfinished uploads, deleted contents
+	// that wait to be freed, and what copies save by sharing blocks.
 	type figures struct{ current, old, uploads, waiting, shared int64 }
 	var want figures
+	// check waits until the store reports the figures in want, and a total that equals du's.
 	check := func(when string) {
 		t.Helper()
 		rig.Wait.For(t, when, func() error {
@@ -65,9 +70,14 @@ func TestUsedSpace(t *testing.T) {
 			return nil
 		})
 	}
+
+	// The total must also count a file that does not belong to ostor.
 	must.Succeed(t, os.WriteFile(filepath.Join(dir, "notes.txt"), make([]byte, 100_000), 0o600))
 	check("an empty store")
 
+	// Store three objects of each size: one that is overwritten once, an encrypted one, and a copy.
+	// The overwritten bytes wait to be freed, unless the name server has embedded them. Only the
+	// large copy shares the blocks of its source.
 	const tiny, small, large = 100, 30_000, 1_000_000
 	send(request("PUT", "/box", 0))
 	for _, size := range []int{tiny, small, large} {
@@ -80,6 +90,7 @@ func TestUsedSpace(t *testing.T) {
 	want = figures{current: 3 * (tiny + small + large), waiting: small + large, shared: large}
 	check("objects")
 
+	// With versioning, a deletion makes an old version. Also upload one part.
 	versioning := request("PUT", "/box?versioning", 0)
 	versioning.Body = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 	send(versioning)
@@ -96,7 +107,8 @@ func TestUsedSpace(t *testing.T) {
 	want.waiting += large
 	check("an aborted upload")
 
-	// Pause a PUT in the middle of its body, until opener is closed.
+	// Pause a PUT just after the middle of its body. The body waits for the pipe gate, until its
+	// other end, opener, is closed.
 	const half = 4 << 20
 	slow, err := request("PUT", "/box/slow", 2*half).Signed(t.Context())
 	must.Succeed(t, err)
@@ -121,6 +133,7 @@ func TestUsedSpace(t *testing.T) {
 func diskUsage(dir string) (bytes int64, err error) {
 	err = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
 		if err == nil {
+			// stat counts blocks of 512 bytes.
 			bytes += 512 * info.Sys().(*syscall.Stat_t).Blocks
 		}
 		return err

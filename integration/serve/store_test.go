@@ -12,6 +12,7 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
+// TestMain runs up to ten tests at once, and removes the programs that they have built.
 func TestMain(m *testing.M) { rig.Main(m, 10) }
 
 // smallStore returns the settings of a store with one name server and one object server, and its
