@@ -10,8 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// backUpToS3 sets the values for backups to S3, as docs/kubernetes.md shows them. A second ostor in
-// another namespace is the S3 server.
+// backUpToS3 sets the chart's values for backups to S3, as docs/kubernetes.md shows them. It
+// installs a second ostor in another namespace as the S3 server.
 func (s *operator) backUpToS3() {
 	server := newOperator(s.T, s.manual, "for-"+s.namespace)
 	server.sh(`kubectl create secret generic keys --from-literal={root-user=backup,root-password=its-secret-key}
@@ -20,12 +20,16 @@ func (s *operator) backUpToS3() {
 	s.prepareBackups("http://ostor." + server.namespace + ":9000")
 }
 
+// backUpToVolume sets the chart's values for backups to a new PersistentVolumeClaim.
 func (s *operator) backUpToVolume() {
-	s.prepareBackups("")
+	const noEndpoint = ""
+	s.prepareBackups(noEndpoint)
 	s.createClaim("safe", "ReadWriteOnce")
 	s.set("backup: {s3: '', existingClaim: safe}")
 }
 
+// prepareBackups creates the Secret and adds the chart's values for backups, as docs/kubernetes.md
+// says. endpoint is the URL of the S3 server. Backups are made every 15 seconds.
 func (s *operator) prepareBackups(endpoint string) {
 	s.reader.Fill("https://s3.example.net", endpoint)
 	s.run("kubernetes.md", "Make backups", "create secret")
@@ -55,6 +59,8 @@ func (s *operator) restoreBucket(pod string) {
 	s.checkObjects()
 	s.awaitBackup()
 	s.run("kubernetes.md", "Make backups", "last backup")
+
+	// Make the manual's command restore the present state, and run in the given pod.
 	s.reader.Fill("--at 2h", "--at "+time.Now().UTC().Format(time.RFC3339Nano))
 	s.reader.Fill("ostor-0 -c backup", pod+" -c backup")
 	// Wait a moment, so that a backup which has just begun still finds the object.
@@ -84,10 +90,14 @@ func (s *operator) failToRestore() {
 	if !strings.Contains(out, "passphrase") {
 		s.Errorf("the restore does not ask for the passphrase:\n%s", out)
 	}
+
+	// After the failed restore, the command that starts ostor must fail and create no pod.
 	start := s.steps("reference/helm.md", "Restore the store", "helm upgrade")[0]
 	if out, err := s.try(start.Command); err == nil || s.podIDs() != "" {
 		s.Fatalf("ostor starts after a restore that has failed:\n%s", out)
 	}
+
+	// Clean up, and give the passphrase back.
 	s.run("reference/helm.md", "Uninstall", "helm")
 	s.set("backup: {existingSecret: ostor-backup}")
 }

@@ -32,6 +32,7 @@ type client struct {
 // connection. So a server that closes a connection without notice always causes an error.
 type keptAlive struct{ conn net.Conn }
 
+// RoundTrip sends a request on the open connection, or on a new one, and reads the whole reply.
 func (k *keptAlive) RoundTrip(r *http.Request) (reply *http.Response, err error) {
 	if k.conn == nil {
 		k.conn, err = new(net.Dialer).DialContext(r.Context(), "tcp", r.URL.Host)
@@ -44,6 +45,7 @@ func (k *keptAlive) RoundTrip(r *http.Request) (reply *http.Response, err error)
 			k.close()
 		}
 	}()
+	// If the request has no deadline, end is zero, which means no deadline here too.
 	end, _ := r.Context().Deadline()
 	if err := k.conn.SetDeadline(end); err != nil {
 		return nil, err
@@ -67,10 +69,12 @@ func (k *keptAlive) close() {
 	}
 }
 
+// endpoint returns the S3 URL of the store's Kubernetes service.
 func (s *operator) endpoint() string {
 	return "http://" + s.sh("kubectl get service ostor -o jsonpath={.spec.clusterIP}") + ":9000"
 }
 
+// client returns an S3 client of the user web, which opens a new connection for each request.
 func (s *operator) client() client {
 	return client{s.endpoint(), harness.Keys{AccessKey: "web", SecretKey: s.sh("cat web.secret")},
 		&http.Transport{DisableKeepAlives: true}}
@@ -108,7 +112,7 @@ func (c client) upload(s *operator, bucket string) string {
 	return key
 }
 
-// checkObjects stores one more object, and reads all that were ever acknowledged.
+// checkObjects stores one more object, and reads all objects whose upload was ever acknowledged.
 func (s *operator) checkObjects() {
 	s.Helper()
 	c := s.client()
@@ -141,8 +145,8 @@ func (s *operator) underLoad(step func()) (failures error) {
 				key := rand.Text()
 				err := c.do(http.MethodPut, "photos", key)
 				stored := err == nil
-				// Read the object ten times. The pause comes first, so that it also follows an
-				// error.
+				// Read the object ten times. The loop's condition pauses first, so that a client
+				// also pauses after an error.
 				for n := 0; pause.For(ctx, 100*time.Millisecond) == nil && err == nil && n < 10; n++ {
 					err = c.do(http.MethodGet, "photos", key)
 				}

@@ -17,6 +17,9 @@ func TestPage(t *testing.T) {
 		t.Skip("needs a kubelet: run `make kubelet`")
 	}
 	p := readManual(t)
+
+	// Push the images of two old releases, and the current image also under the tag "next". The
+	// namespace shop has the service account whose tokens the scenarios exchange for keys.
 	s := newOperator(t, p, "shop")
 	for _, r := range []releases.Release{firstRelease(t), lastRelease(t)} {
 		s.sh(`docker load -i %q/ostor-*-image-*.tar && docker push ostor registry.example.com/ostor:%s`,
@@ -29,6 +32,7 @@ func TestPage(t *testing.T) {
 	scenarios := map[string]func(*operator){"new-pod": newPod, "old-pod": oldPod, "new-cluster": newCluster,
 		"old-cluster": oldCluster, "accidents": accidents}
 	var played atomic.Int64
+	// If all scenarios have run to their end, they must have used all commands of the manual.
 	t.Cleanup(func() {
 		if int(played.Load()) == len(scenarios) {
 			p.checkAllRan(t)
@@ -46,6 +50,7 @@ func TestPage(t *testing.T) {
 // firstRelease returns the oldest release whose chart has all values that the manual uses.
 func firstRelease(t *testing.T) releases.Release { return releases.Since(t, "0.4.0")[0] }
 
+// lastRelease returns the newest release.
 func lastRelease(t *testing.T) releases.Release {
 	all := releases.All(t)
 	return all[len(all)-1]
@@ -60,6 +65,8 @@ func newPod(s *operator) {
 	if !strings.Contains(s.run("kubernetes.md", "Get the first keys", "show"), secret) {
 		s.Error("the first account lacks the key of secret/ostor-root")
 	}
+
+	// Add a user, a bucket, backups, and keys for pods to the values, and check that they work.
 	s.declare()
 	s.backUpToS3()
 	s.add("reference/helm.md", "Keys for pods", "issuer:")
@@ -69,6 +76,8 @@ func newPod(s *operator) {
 	s.checkObjects()
 	s.exchangeToken()
 
+	// A mistake in the declared users and groups must appear in the log of the container apply.
+	// That container, the first in the list, must not restart.
 	for _, mistake := range []string{"groups: [{name: staff, policies: [misspelt]}]",
 		"ownerKeys: [{accessKey: boss, secretFile: s3-keys/misspelt}]"} {
 		s.set("declared: {" + mistake + "}")
@@ -83,6 +92,7 @@ func newPod(s *operator) {
 	}
 	s.redeclare()
 
+	// Restore one bucket, and then the whole store as a cluster.
 	s.restoreBucket("ostor-0")
 	s.checkObjects()
 	s.awaitBackup()
@@ -97,6 +107,9 @@ func newPod(s *operator) {
 func oldPod(s *operator) {
 	s.declare()
 	s.installOld(firstRelease(s.T))
+
+	// The chart must refuse upgrades that would lose the store or the image. The last lacks -f
+	// values.yaml.
 	s.refuse("-f values.yaml --set cluster.enabled=true", "one pod into a cluster")
 	s.refuse("-f values.yaml --set storage.storageClass=other", "storage.storageClass")
 	s.refuse("--set image.tag=next", "image.repository")
@@ -107,6 +120,7 @@ func oldPod(s *operator) {
 	s.crash()
 	s.loseNode()
 
+	// Make a backup, delete the store, and restore it: first without the passphrase, then with it.
 	s.backUpToVolume()
 	s.upgrade()
 	s.awaitBackup()
@@ -116,6 +130,8 @@ func oldPod(s *operator) {
 	s.failToRestore()
 	s.restore()
 
+	// An uninstall keeps the store's volume. It must not be reused for a cluster, but a new pod
+	// must find its objects.
 	s.run("reference/helm.md", "Uninstall", "helm")
 	s.refuse("--install -f values.yaml --set cluster.enabled=true", "one pod into a cluster")
 	s.install()
@@ -133,6 +149,9 @@ func newCluster(s *operator) {
 	if log := s.sh("kubectl logs ostor-0"); strings.Contains(log, "has no effect") {
 		s.Errorf("the agent warns of the chart's settings:\n%s", log)
 	}
+
+	// Add a user, a bucket and backups. In a cluster, a Job applies the declared users, and a
+	// Deployment makes the backups.
 	s.run("kubernetes.md", "Get the first keys", "create")
 	s.declare()
 	s.backUpToS3()
@@ -141,6 +160,8 @@ func newCluster(s *operator) {
 	s.run("kubernetes.md", "Give an application a bucket and a key", "logs ostor-0")
 	s.exchangeToken()
 	s.restoreBucket("deployment/ostor-backup")
+
+	// No client may notice a refused upgrade, a new image, or the scaling down to one pod.
 	s.withoutClientErrors(func() {
 		s.run("reference/helm.md", "Upgrades that the chart refuses", "FAILED")
 		s.set("image: {tag: next}")
@@ -148,6 +169,8 @@ func newCluster(s *operator) {
 		s.scale(1)
 	})
 	s.checkNoLeaseExpired()
+
+	// Delete the store, and restore it as a new cluster.
 	s.awaitBackup()
 	s.run("reference/helm.md", "Verify the backups", "cronjob")
 	s.uninstall()
@@ -162,8 +185,10 @@ func oldCluster(s *operator) {
 	s.add("kubernetes.md", "Install", "cluster:")
 	s.declare()
 	s.installOld(lastRelease(s.T))
+	// Without -f values.yaml, the upgrade would fall back to the default of one pod.
 	s.refuse("--set image.tag=next", "a cluster into one pod")
 	s.backUpToVolume()
+	// A yearly schedule gives a CronJob that runs only when the test starts it.
 	s.set("backup: {schedule: '@yearly'}")
 	// Only wrong replies count here, because the pods of the old release may close connections
 	// without notice.
@@ -176,6 +201,8 @@ func oldCluster(s *operator) {
 		s.run("reference/helm.md", "Scale a cluster", "add-services")
 		s.await(status, "7 of 7 work")
 	})
+
+	// Make a backup, delete the cluster, and restore the store as one pod.
 	s.sh(`kubectl create job backup --from=cronjob/ostor-backup
 		kubectl wait job/backup --for=condition=complete --timeout=4m`)
 	s.uninstall()
@@ -200,8 +227,8 @@ func accidents(s *operator) {
 	s.crash()
 	s.loseNode()
 
-	// One pod dies and is replaced. Then another pod dies while the cluster is scaled down to one
-	// host.
+	// One pod freezes and is replaced. Then another pod freezes and dies while the cluster is
+	// scaled down to one host, so that it cannot leave the cluster cleanly.
 	s.signaller("ostor-1")("SIGSTOP")
 	s.sh("kubectl delete pod ostor-1 --force && kubectl rollout status statefulset/ostor")
 	s.awaitWell()
@@ -214,8 +241,8 @@ func accidents(s *operator) {
 	s.removeLostHost()
 	s.withoutClientErrors(func() { s.scale(3) })
 
-	// It must be possible to delete the claim after an uninstall. Not even the job of an earlier
-	// Helm revision may still use it.
+	// It must be possible to delete the PersistentVolumeClaim after an uninstall. Not even the Job
+	// of an earlier Helm revision may still use it.
 	s.set("declared: {buckets: [], users: []}")
 	s.upgrade()
 	s.sh("helm uninstall ostor && kubectl delete pvc own")

@@ -19,6 +19,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// wait polls a condition every two seconds, which suits checks that run kubectl.
 var wait = rig.Wait.Every(2 * time.Second)
 
 // operator is somebody who follows the manual. Each operator has a working directory, and a
@@ -34,6 +35,8 @@ type operator struct {
 	stored    []string                  // the keys of the acknowledged objects in photos
 }
 
+// newOperator creates a namespace, and a working directory with a kubeconfig for that namespace and
+// a first values.yaml. If the test fails, it logs the state and the logs of the pods.
 func newOperator(t *testing.T, m manual, namespace string) *operator {
 	t.Helper()
 	s := &operator{T: t, manual: m, namespace: namespace, dir: t.TempDir(), values: map[string]map[string]any{}}
@@ -58,7 +61,8 @@ func newOperator(t *testing.T, m manual, namespace string) *operator {
 	return s
 }
 
-// try runs commands until one fails, and returns all that they have printed.
+// try runs a bash script in the operator's directory until a command fails, and returns all that
+// the script has printed.
 func (s *operator) try(script string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*rig.Timeout)
 	defer cancel()
@@ -73,7 +77,8 @@ func (s *operator) try(script string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// sh runs commands that must succeed.
+// sh formats a bash script as fmt.Sprintf does, runs it, and returns its output. The script must
+// succeed.
 func (s *operator) sh(format string, args ...any) string {
 	s.Helper()
 	out, err := s.try(fmt.Sprintf(format, args...))
@@ -89,15 +94,15 @@ func (s *operator) typeStep(step transcript.Step) (string, error) {
 	return strings.ReplaceAll(out, s.namespace, "default"), err
 }
 
-// steps returns the commands of the first code block that stands below a heading and contains
-// words.
+// steps returns the commands of a code block in the manual. It takes the first block below the
+// heading that contains the text in words.
 func (s *operator) steps(page, heading, words string) []transcript.Step {
 	s.Helper()
 	return transcript.Parse(s.manual.find(s.T, page, heading, words).text)
 }
 
-// run runs the commands of the first code block that stands below a heading and contains words. It
-// compares their output with the page.
+// run runs the commands of a code block in the manual, and compares their output with the page. It
+// takes the first block below the heading that contains the text in words.
 func (s *operator) run(page, heading, words string) string {
 	s.Helper()
 	return s.reader.Type(s.steps(page, heading, words)...)
@@ -117,8 +122,8 @@ func (s *operator) await(script, words string) (out string) {
 	return out
 }
 
-// add merges a YAML block of the manual into values.yaml. It takes the first block that stands
-// below the heading and contains words.
+// add merges a YAML block of the manual into values.yaml. It takes the first block below the
+// heading that contains the text in words.
 func (s *operator) add(page, heading, words string) {
 	s.Helper()
 	s.set(s.manual.find(s.T, page, heading, words).text)
@@ -140,13 +145,15 @@ func (s *operator) set(text string) {
 	s.write("values.yaml", string(all))
 }
 
+// write writes a file in the operator's directory.
 func (s *operator) write(name, text string) {
 	s.Helper()
 	must.Succeed(s, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
 }
 
-// signaller returns a function that sends a signal to all processes in a pod's container ostor. The
-// function still works while the pod is being deleted.
+// signaller returns a function that sends a signal to all processes in the container named "ostor"
+// of a pod. The function still works while the pod is being deleted, because the container's id is
+// looked up in advance.
 func (s *operator) signaller(pod string) func(signal string) {
 	s.Helper()
 	id := s.sh(`kubectl get pod %s -o jsonpath='{.status.containerStatuses[?(@.name=="ostor")].containerID}'`, pod)

@@ -12,11 +12,13 @@ import (
 // manual has the code blocks of the two pages about Kubernetes.
 type manual []*block
 
+// block is a code block of the manual. used is set when a scenario has used it.
 type block struct {
 	page, heading, text string
 	used                atomic.Bool
 }
 
+// readManual returns all code blocks of docs/kubernetes.md and docs/reference/helm.md.
 func readManual(t *testing.T) (m manual) {
 	t.Helper()
 	for _, page := range []string{"kubernetes.md", "reference/helm.md"} {
@@ -29,8 +31,8 @@ func readManual(t *testing.T) (m manual) {
 	return m
 }
 
-// find returns the first code block that stands below a heading and contains words, and marks it as
-// used.
+// find returns the first code block below a heading that contains the text in words, and marks that
+// block as used.
 func (m manual) find(t *testing.T, page, heading, words string) *block {
 	t.Helper()
 	i := slices.IndexFunc(m, func(b *block) bool {
@@ -43,9 +45,9 @@ func (m manual) find(t *testing.T, page, heading, words string) *block {
 	return m[i]
 }
 
-// checkAllRan fails the test for each transcript in the manual that no scenario has run. It skips
-// YAML blocks, which package chart checks. The manual's command for Rook is not written as a
-// transcript, because the test would need Rook's images.
+// checkAllRan fails the test for each block of commands in the manual that no scenario has run. It
+// skips YAML blocks, which package chart checks. It also skips commands without a prompt, such as
+// the one for Rook, whose images the test lacks.
 func (m manual) checkAllRan(t *testing.T) {
 	t.Helper()
 	for _, b := range m {

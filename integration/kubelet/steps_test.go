@@ -11,6 +11,8 @@ import (
 	"ostor/integration/internal/releases"
 )
 
+// These commands print the status of the store, and the log of the container that applies the
+// declared users and buckets.
 const (
 	status   = "kubectl exec ostor-0 -- ostor status"
 	applyLog = "kubectl logs ostor-0 -c apply"
@@ -21,8 +23,10 @@ func (s *operator) pods(field string) string {
 	return s.sh("kubectl get pods -l app.kubernetes.io/name=ostor -o jsonpath={.items[*].%s}", field)
 }
 
+// podIDs returns the UIDs of the store's pods. They change when a pod is replaced.
 func (s *operator) podIDs() string { return s.pods("metadata.uid") }
 
+// install installs the chart with the manual's commands.
 func (s *operator) install() { s.run("kubernetes.md", "Install", "helm install") }
 
 // installOld installs the chart and the image of an earlier release. values.yaml keeps the tag of
@@ -60,6 +64,7 @@ func (s *operator) refuse(flags, why string) {
 	}
 }
 
+// scale changes the number of the cluster's pods, and waits until the cluster is healthy.
 func (s *operator) scale(hosts int) {
 	s.set(fmt.Sprintf("cluster: {hosts: %d}", hosts))
 	s.upgrade()
@@ -67,14 +72,15 @@ func (s *operator) scale(hosts int) {
 	s.awaitWell()
 }
 
+// awaitWell waits until the store is healthy, and compares its status with the manual.
 func (s *operator) awaitWell() {
 	s.Helper()
 	s.await(status, "All is well.")
 	s.run("kubernetes.md", "Install", "ostor status")
 }
 
-// checkNoLeaseExpired checks in the log of ostor-0 that it has taken over only services which their
-// last owner had released. Otherwise a pod has not stopped cleanly.
+// checkNoLeaseExpired checks in the log of the pod ostor-0 that it has started only services whose
+// last owner had stopped cleanly, so that no lease had to expire.
 func (s *operator) checkNoLeaseExpired() {
 	starts := s.sh("kubectl logs ostor-0 | grep 'starting a service'")
 	if strings.Contains(starts, "released=false") || !strings.Contains(starts, "released=true") {
@@ -85,6 +91,7 @@ func (s *operator) checkNoLeaseExpired() {
 // crash kills the processes of the pod ostor-0, and waits until the kubelet has restarted them.
 func (s *operator) crash() {
 	s.signaller("ostor-0")("SIGKILL")
+	// The exit code 137 means that SIGKILL has ended the container.
 	s.await("kubectl get pod ostor-0 -o jsonpath={..lastState.terminated.exitCode}", "137")
 	s.sh("kubectl wait pod/ostor-0 --for=condition=ready --timeout=4m")
 	s.awaitWell()
@@ -103,10 +110,13 @@ func (s *operator) loseNode() {
 // removeLostHost removes the dead host ostor-2 as the status advises. That advice must be the
 // command that the manual shows.
 func (s *operator) removeLostHost() {
+	// Wait until the remaining host runs all six object servers and all three name servers.
 	s.await(status, "ostor-2 sends no heartbeats")
 	s.await(status, "6 of 6 work")
 	s.await(status, "name servers     3 of 3 work")
 	report := s.run("reference/helm.md", "When a pod dies", "ostor status")
+
+	// Compare the advice with the manual's command, apart from the id of the host.
 	_, advice, _ := strings.Cut(report, "run in another pod: ")
 	advice, _, _ = strings.Cut(advice, "\n")
 	id := regexp.MustCompile(`[0-9a-f]{16}`)
@@ -119,12 +129,15 @@ func (s *operator) removeLostHost() {
 	s.awaitWell()
 }
 
+// uninstall removes the release and its PersistentVolumeClaim as the manual says, and waits until
+// nothing of it runs.
 func (s *operator) uninstall() {
 	s.run("reference/helm.md", "Uninstall", "helm")
 	s.run("reference/helm.md", "Uninstall", "delete pvc")
 	s.await("kubectl get all", "No resources found")
 }
 
+// createClaim creates a PersistentVolumeClaim with the given access mode.
 func (s *operator) createClaim(name, mode string) {
 	s.sh(`kubectl create -f - <<<'{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": %q},
 		"spec": {"accessModes": [%q], "resources": {"requests": {"storage": "1Gi"}}}}'`, name, mode)
@@ -137,7 +150,8 @@ func (s *operator) declare() {
 	s.add("kubernetes.md", "Give an application a bucket and a key", "declared:")
 }
 
-// redeclare changes a secret key and adds a customer, which must restart no pod.
+// redeclare changes the secret key of the user web, and adds the account acme to values.yaml. The
+// new keys must work after the upgrade, and no pod may be replaced.
 func (s *operator) redeclare() {
 	before := s.podIDs()
 	s.sh(`openssl rand -hex 20 >web.secret
@@ -152,6 +166,8 @@ func (s *operator) redeclare() {
 		c.url = "http://" + address + ":9000"
 		c.upload(s, "photos")
 	}
+
+	// The account acme has the same secret key as web.
 	c.keys.AccessKey = "acme"
 	c.upload(s, "acme")
 	if s.podIDs() != before {
@@ -159,7 +175,8 @@ func (s *operator) redeclare() {
 	}
 }
 
-// exchangeToken gets temporary keys for the token of a service account.
+// exchangeToken lets an account trust a service account of Kubernetes, as the manual says. It then
+// exchanges a token of that service account for temporary keys.
 func (s *operator) exchangeToken() {
 	s.run("reference/helm.md", "Keys for pods", "--raw")
 	role := regexp.MustCompile(`arn:aws:\S+`).FindString(s.run("reference/helm.md", "Keys for pods", "add-trust"))
