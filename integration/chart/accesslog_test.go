@@ -12,7 +12,7 @@ func TestAccessLog(t *testing.T) {
 	for _, tc := range []struct {
 		values    string
 		isUpgrade bool
-		size      string
+		size      string // the expected value of OSTOR_ACCESS_LOG_SIZE, or "" if the chart must not set it
 	}{
 		{"", false, "1GiB"},
 		{"cluster: {enabled: true}", false, "1GiB"},
@@ -32,6 +32,7 @@ func TestAccessLog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// Decoding fails the test if a manifest is invalid.
 		decode(t, out)
 		_, size, _ := strings.Cut(out, "{name: OSTOR_ACCESS_LOG_SIZE, value: ")
 		size, _, _ = strings.Cut(size, "}")

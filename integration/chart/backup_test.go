@@ -33,8 +33,8 @@ func workloads(objects []runtime.Object) map[string]*corev1.PodTemplateSpec {
 	return all
 }
 
-// TestBackupModes checks which workloads run the backup commands, for several values. It also
-// checks that services send requests only to the pods of the store.
+// TestBackupModes checks which workloads run the backup commands, for several values of the chart.
+// It also checks that the Kubernetes services select only the pods of the store.
 func TestBackupModes(t *testing.T) {
 	t.Parallel()
 	const (
@@ -47,9 +47,9 @@ func TestBackupModes(t *testing.T) {
 	)
 	for _, tc := range []struct {
 		values string
-		want   []string
+		want   []string // each is "KIND/NAME: ARGUMENTS", and perhaps the pod whose node it must share
 	}{
-		// helm upgrade --reuse-values leaves new values null.
+		// helm upgrade --reuse-values leaves values null that the old chart did not have.
 		{"backup: null\nrestore: null", nil},
 		{toClaim + "}", []string{verify + " beside ostor", "statefulset/ostor" + every}},
 		{toS3 + ", verify: {schedule: ''}}", []string{"statefulset/ostor" + every}},
@@ -63,6 +63,7 @@ func TestBackupModes(t *testing.T) {
 		var got []string
 		for name, p := range workloads(objects) {
 			checkWiring(t, objects, name, p)
+			// If a pod runs a backup command, it does so in its last container.
 			if c := p.Spec.Containers[len(p.Spec.Containers)-1]; c.Command[0] == "ostor-ctl" {
 				got = append(got, name+": "+strings.Join(c.Command[1:], " ")+beside(p))
 			}
@@ -84,8 +85,9 @@ func beside(p *corev1.PodTemplateSpec) string {
 	return " beside " + term.LabelSelector.MatchLabels["app.kubernetes.io/name"]
 }
 
-// checkWiring checks that a pod has a volume for each of its mounts, and that services select the
-// pod only if it belongs to the store.
+// checkWiring checks that a pod has a volume for each of its mounts, and that the Kubernetes
+// services select the pod if and only if it belongs to the store. name is the pod's workload, such
+// as "statefulset/ostor".
 func checkWiring(t *testing.T, objects []runtime.Object, name string, p *corev1.PodTemplateSpec) {
 	t.Helper()
 	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
@@ -104,12 +106,16 @@ func checkWiring(t *testing.T, objects []runtime.Object, name string, p *corev1.
 		if selected != (name == "statefulset/ostor") {
 			t.Errorf("the service %s selects %s: %t", s.Name, name, selected)
 		}
+		// A sidecar that fails makes the whole pod unready. The service must still send it
+		// requests.
 		if len(p.Spec.Containers) > 1 && !s.Spec.PublishNotReadyAddresses {
 			t.Errorf("a backup that fails takes %s out of the service %s", name, s.Name)
 		}
 	}
 }
 
+// TestWrongBackupValues checks that the chart refuses invalid values for backups, with a message
+// that says why.
 func TestWrongBackupValues(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{

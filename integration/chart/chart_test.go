@@ -53,8 +53,8 @@ func manifests(text string) (all []string) {
 	return all
 }
 
-// helm runs a command of helm on the chart, with values in YAML. helm has no access to a cluster,
-// and needs no network.
+// helm runs a command of helm on the chart, with values in YAML, and returns its standard output.
+// helm has no access to a cluster, and needs no network.
 func helm(t *testing.T, values string, command ...string) (string, error) {
 	t.Helper()
 	dir := os.Getenv("OSTOR_HELM")
@@ -98,6 +98,7 @@ func decode(t *testing.T, text string) (all []runtime.Object) {
 	return all
 }
 
+// read returns the content of a file, or fails the test.
 func read(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(name)
@@ -144,6 +145,7 @@ func TestGuide(t *testing.T) {
 	decoder := kinds(t)
 	for _, block := range blocks {
 		block, _, _ = strings.Cut(block, "\n```")
+		// A block without apiVersion has values, which render checks against the schema.
 		if !strings.Contains(block, "apiVersion:") {
 			render(t, block)
 			continue
@@ -199,6 +201,7 @@ func TestValuesExist(t *testing.T) {
 	}
 	for _, file := range files {
 		for _, m := range regexp.MustCompile(`\.Values\.([\w.]+)`).FindAllStringSubmatch(read(t, file), -1) {
+			// Follow the path, such as backup.enabled, through the nested maps.
 			at := values
 			for name := range strings.SplitSeq(m[1], ".") {
 				value, ok := at[name]

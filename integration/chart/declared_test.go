@@ -14,8 +14,10 @@ func TestDeclaredModes(t *testing.T) {
 	t.Parallel()
 	const backup = "backup: {enabled: true, existingClaim: safe}\n"
 	declared := read(t, "testdata/declared.yaml")
+	// want has the workload, followed by the Secrets that testdata/declared.yaml names. The chart
+	// mounts these as optional.
 	for values, want := range map[string][]string{
-		// helm upgrade --reuse-values leaves new values null.
+		// helm upgrade --reuse-values leaves values null that the old chart did not have.
 		"declared: null":                               nil,
 		"declared: {users: []}":                        nil,
 		"declared: {buckets: [photos]}":                {"statefulset/ostor"},
@@ -37,6 +39,7 @@ func TestDeclaredModes(t *testing.T) {
 				}
 			}
 		}
+		// Only the Job may be a Helm hook.
 		hook := strings.Contains(text, "helm.sh/hook: post-install,post-upgrade")
 		if !slices.Equal(got, want) || hook != slices.Contains(want, "job/ostor-apply") {
 			t.Errorf("%s\ngot %q with hook %t, want %q", values, got, hook, want)
@@ -44,6 +47,8 @@ func TestDeclaredModes(t *testing.T) {
 	}
 }
 
+// TestWrongDeclaredValues checks that the chart's schema refuses invalid declarations of users,
+// buckets, policies and keys.
 func TestWrongDeclaredValues(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"user: []", "users: [{name: a, write: [b]}]", "users: [{name: no}]",

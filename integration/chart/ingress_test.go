@@ -7,10 +7,12 @@ import (
 )
 
 // TestIngressAllowsForHeldRequests checks that the timeouts of the Ingress grow with the setting
-// hold-for, unless the user has set them.
+// hold-for, which is how long a gateway lets a request wait for a server. A timeout that the user
+// has set must stay.
 func TestIngressAllowsForHeldRequests(t *testing.T) {
 	t.Parallel()
 	const prefix = "nginx.ingress.kubernetes.io/proxy-"
+	// read and send are the expected timeouts, in seconds.
 	for _, tc := range []struct{ settings, annotations, read, send string }{
 		{"", "", "300", "300"},
 		{"hold-for: 0", "", "300", "300"},

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestOldMetricNames checks that a setting with the value false reaches the configuration file.
+// TestOldMetricNames checks that old-metric-names: false reaches ostor's configuration file. A
+// template could easily drop a setting with the value false as empty.
 func TestOldMetricNames(t *testing.T) {
 	t.Parallel()
 	const want = " old-metric-names: false\n"

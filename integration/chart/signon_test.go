@@ -23,6 +23,7 @@ func TestSignOn(t *testing.T) {
 			pod = o.Spec.Template.Spec
 		}
 	}
+	// setting returns the value of a key in one of the ConfigMap's YAML files.
 	setting := func(file, key string) string {
 		var all map[string]any
 		if err := yaml.Unmarshal([]byte(files[path.Base(file)]), &all); err != nil {
@@ -31,8 +32,9 @@ func TestSignOn(t *testing.T) {
 		text, _ := all[key].(string)
 		return text
 	}
-	sources := map[string]string{}
-	mounted := map[string]string{}
+
+	sources := map[string]string{} // the Secret or ConfigMap of each volume, by the volume's name
+	mounted := map[string]string{} // the Secret or ConfigMap at each mount path
 	for _, v := range pod.Volumes {
 		if v.Secret != nil {
 			sources[v.Name] = v.Secret.SecretName
@@ -43,6 +45,8 @@ func TestSignOn(t *testing.T) {
 	for _, m := range pod.Containers[0].VolumeMounts {
 		mounted[m.MountPath] = sources[m.Name]
 	}
+
+	// Each path in the settings must lead to the expected SOURCE/FILE.
 	file := setting("ostor.yaml", "sign-on")
 	for want, name := range map[string]string{"ostor/sign-on.yaml": file, "company-ca/ca.crt": setting(file, "ca-file"),
 		"ostor-client/client-secret": setting(file, "client-secret-file")} {
