@@ -1,4 +1,4 @@
-# The resources and data sources of the AWS provider that are about buckets, for TestTerraform.
+# The resources and data sources of the AWS provider that are about buckets, for TestClientTerraform.
 
 variable "endpoint" { type = string }
 variable "second" { type = bool } # the second apply changes tags, and imports a bucket
