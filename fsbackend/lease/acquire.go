@@ -122,7 +122,7 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 }
 
 // FollowsRelease reports whether g is the generation just before this one, and has left a release.
-// A release proves that no more writes to that generation's files can arrive (rule 6).
+// A release proves that no more writes to that generation's files can arrive (rule 6 in doc.go).
 func (l *Lease) FollowsRelease(g uint64) bool { return l.afterRelease && g+1 == l.claim.generation }
 
 // handOut is the last step of Acquire. It returns the lease if that is valid, and enables the

@@ -20,8 +20,8 @@ type Boot struct {
 }
 
 // UnknownBoot is the number of a boot whose kernel shows no id, as in gVisor. Only a higher boot
-// number proves that a process has ended (rule 4). No number is higher than this one, so such a
-// boot's processes never get that proof.
+// number proves that a process has ended (rule 4 in doc.go). No number is higher than this one, so
+// such a boot's processes never get that proof.
 const UnknownBoot = math.MaxUint64
 
 // RegisterBoot returns this boot of a host. All processes of a boot get the same number, and later

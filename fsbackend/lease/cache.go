@@ -15,7 +15,8 @@ import (
 // that answer from a cache instead (rules 13 and 14 in doc.go).
 
 // listPastCache returns the names in gen/ for a renewal. On a mount that may cache, it changes the
-// directory before it lists, and also looks up the next generation's claim by name (rule 13).
+// directory before it lists, and also looks up the next generation's claim by name (rule 13 in
+// doc.go).
 func (l *Lease) listPastCache() ([]string, error) {
 	o := &l.opts
 	if !o.MayCache {

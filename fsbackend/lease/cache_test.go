@@ -83,7 +83,8 @@ func (w *world) wantInGen(want string) {
 }
 
 // TestOwnerSeesPastCache checks that with MayCache, an owner notices its successor's claim although
-// its mount caches (rule 13). The last case shows that the cache would otherwise hide the claim.
+// its mount caches (rule 13 in doc.go). The last case shows that the cache would otherwise hide the
+// claim.
 func TestOwnerSeesPastCache(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -116,7 +117,7 @@ func TestOwnerSeesPastCache(t *testing.T) {
 }
 
 // TestUnsafeTakeoverIsRefused checks that a host whose mount caches names does not take a service
-// over (rule 14). The owner must keep its lease, and no file may be left behind.
+// over (rule 14 in doc.go). The owner must keep its lease, and no file may be left behind.
 func TestUnsafeTakeoverIsRefused(t *testing.T) {
 	t.Parallel()
 	errKnown := errors.New("the mount is known to cache listings")

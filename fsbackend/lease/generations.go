@@ -43,7 +43,7 @@ type formerOwner struct {
 
 	// hadRelease says that the generation had a release when gen/ was read. That permits a new
 	// claim, but does not prove that the owner has ended: until the new claim exists, another
-	// process can still resume the generation (rule 8).
+	// process can still resume the generation (rule 8 in doc.go).
 	hadRelease bool
 }
 

@@ -183,9 +183,9 @@ func (l *Lease) confirmClaim() error {
 }
 
 // refreshListing changes gen/ and syncs it, so that the next listing does not come from a cache
-// (rule 10). A refusal for lack of space is no error, because it shows that the storage was
-// reached. Any other failed sync returns fault.Stale, because it may have lost a name that package
-// store has created in gen/.
+// (rule 10 in doc.go). A refusal for lack of space is no error, because it shows that the storage
+// was reached. Any other failed sync returns fault.Stale, because it may have lost a name that
+// package store has created in gen/.
 func (l *Lease) refreshListing() error {
 	o := &l.opts
 	if err := l.changeDirectory(); err != nil {

@@ -68,15 +68,16 @@ type Options struct {
 	Takeover bool
 
 	// NoTakeover says why the mount is not safe for a takeover. If it is not nil, Acquire returns
-	// it instead of taking the service from another host whose owner may still run (rule 14).
+	// it instead of taking the service from another host whose owner may still run (rule 14 in
+	// doc.go).
 	NoTakeover error
 
-	// NewFiles keeps this owner from inheriting the files of the previous owner (rule 5), so that
-	// those files stay as they are.
+	// NewFiles keeps this owner from inheriting the files of the previous owner (rule 5 in doc.go),
+	// so that those files stay as they are.
 	NewFiles bool
 
 	// MayCache is set for a mount that is not known to show the new names of other hosts at once.
-	// Each renewal then takes additional steps to get past the mount's caches (rule 13).
+	// Each renewal then takes additional steps to get past the mount's caches (rule 13 in doc.go).
 	MayCache bool
 
 	// Over is the newest generation that the caller has seen. If there is another one by now,
@@ -91,17 +92,17 @@ type Options struct {
 	After uint64
 
 	// If Resume is not nil, Acquire resumes the newest generation instead of claiming the next one.
-	// Where rule 8 forbids that, Acquire returns ErrCannotResume. Set it only on a local file
-	// system (fsbackend.Space.Local) that is full. The function must return the newest generation
-	// with a valid manifest, or 0 if there is none.
+	// Where rule 8 in doc.go forbids that, Acquire returns ErrCannotResume. Set it only on a local
+	// file system (fsbackend.Space.Local) that is full. The function must return the newest
+	// generation with a valid manifest, or 0 if there is none.
 	Resume func() uint64
 
-	// MayLapse makes a passed deadline a pause instead of the end (rule 9): Check waits until a
-	// renewal decides. That takes as long as the mount hangs, so call [Lease.Hurry] when the
-	// process begins to stop.
+	// MayLapse makes a passed deadline a pause instead of the end (rule 9 in doc.go): Check waits
+	// until a renewal decides. That takes as long as the mount hangs, so call [Lease.Hurry] when
+	// the process begins to stop.
 	MayLapse bool
 
-	// Short makes the lease a short one (rule 15), so that a successor waits only for
+	// Short makes the lease a short one (rule 15 in doc.go), so that a successor waits only for
 	// Profile.Short().Wait(). A stall of the mount then delays replies sooner. Do not combine it
 	// with MayCache, because each of the many renewals would write to the mount.
 	Short bool
@@ -171,7 +172,7 @@ type Lease struct {
 	afterRelease bool
 
 	// resumedFrom is the generation whose files this owner continues after it has resumed a
-	// generation (rule 8). It is 0 if the owner has made its own claim.
+	// generation (rule 8 in doc.go). It is 0 if the owner has made its own claim.
 	resumedFrom uint64
 
 	// deadline is the time on Clock before which the owner may reply. Once the ownership has ended,
@@ -179,10 +180,11 @@ type Lease struct {
 	deadline atomic.Int64
 
 	// renewFrom is the time on Clock from which Check asks for an early renewal of a short lease
-	// (rule 16).
+	// (rule 16 in doc.go).
 	renewFrom atomic.Int64
 
-	// If removeAtRelease is not 0, Release removes the claims before that generation (rule 12).
+	// If removeAtRelease is not 0, Release removes the claims before that generation (rule 12 in
+	// doc.go).
 	removeAtRelease atomic.Uint64
 
 	mu           sync.Mutex
@@ -218,9 +220,9 @@ var (
 // fsbackend.GenerationDir(Dir, Generation()).
 func (l *Lease) Generation() uint64 { return l.claim.generation }
 
-// Inherits reports whether this owner may continue to write the files of generation prior (rule 5).
-// If not, it may only read the files of older generations. For an owner that has resumed a
-// generation, prior may be that generation itself.
+// Inherits reports whether this owner may continue to write the files of generation prior (rule 5
+// in doc.go). If not, it may only read the files of older generations. For an owner that has
+// resumed a generation, prior may be that generation itself.
 func (l *Lease) Inherits() (prior uint64, ok bool) {
 	if l.resumedFrom != 0 {
 		return l.resumedFrom, true
@@ -356,7 +358,7 @@ func (l *Lease) renew() error {
 
 // lookForSuccessor does the I/O of a renewal. It returns fault.Stale if this process is not the
 // owner any more. afterPause says that the lease has lapsed or the machine has slept, which needs
-// additional checks (rule 10).
+// additional checks (rule 10 in doc.go).
 func (l *Lease) lookForSuccessor(afterPause bool) error {
 	if afterPause {
 		if err := l.confirmClaim(); err != nil {
@@ -367,7 +369,7 @@ func (l *Lease) lookForSuccessor(afterPause bool) error {
 		}
 	}
 
-	// A blocklisted client of CephFS would answer the listing from its cache (rule 18).
+	// A blocklisted client of CephFS would answer the listing from its cache (rule 18 in doc.go).
 	if err := fsbackend.ConfirmSession(l.opts.FS, l.opts.gen()); err != nil {
 		return err
 	}
@@ -444,8 +446,9 @@ func (l *Lease) renewUntilEnd(ctx context.Context) {
 
 // Release ends the ownership and writes a durable release. The next owner then needs no wait, and
 // if it runs on this host, it can inherit the files. Before the call, all I/O must have returned
-// without error, and all replies must have been sent (rule 6). If the ownership has already ended,
-// Release returns fault.Stale and writes nothing. Call it at most once, and Close after it.
+// without error, and all replies must have been sent (rule 6 in doc.go). If the ownership has
+// already ended, Release returns fault.Stale and writes nothing. Call it at most once, and Close
+// after it.
 //
 // If the lease has lapsed, Release waits for a renewal as long as [Lease.Hurry] permits.
 //
@@ -501,7 +504,7 @@ func (l *Lease) Release(ctx context.Context) error {
 // leaves no release if
 //
 //   - the ownership has ended, as after Fail;
-//   - the storage is full, because a write may have been cut short (rule 6);
+//   - the storage is full, because a write may have been cut short (rule 6 in doc.go);
 //   - the generation was resumed, because its previous process may have been killed, and nobody has
 //     synced its files. The next owner runs on this host, so it has a proof of the exit anyway.
 func (l *Lease) Abandon(ctx context.Context, cause error) (err error) {

@@ -16,7 +16,7 @@ import (
 const foreignClaims = 6
 
 // RemoveOldClaims lets the lease remove the claims and releases that nobody needs any more, in the
-// background (rule 12). Call it when the manifest of this generation is durable.
+// background (rule 12 in doc.go). Call it when the manifest of this generation is durable.
 func (l *Lease) RemoveOldClaims() { pause.Wake(l.opened) }
 
 // tidy removes the lock files, claims and releases of the owners before the generation s.manifest
@@ -117,7 +117,7 @@ func isLeaseFile(suffix string) bool {
 
 // confirmListing checks, on a local file system, that this owner's claim still exists after a
 // listing of gen/. Otherwise the listing may have missed a higher claim that was removed while it
-// ran (rule 12).
+// ran (rule 12 in doc.go).
 func (l *Lease) confirmListing() error {
 	if !l.local {
 		return nil

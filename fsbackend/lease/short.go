@@ -45,8 +45,8 @@ func (l *Lease) extendLocked(t0 time.Duration) {
 	}
 }
 
-// askForRenewal wakes the goroutine that renews, if half of a short lease is over (rule 16). Only
-// the first caller after a renewal does that.
+// askForRenewal wakes the goroutine that renews, if half of a short lease is over (rule 16 in
+// doc.go). Only the first caller after a renewal does that.
 func (l *Lease) askForRenewal(now time.Duration) {
 	from := l.renewFrom.Load()
 	if int64(now) >= from && l.renewFrom.CompareAndSwap(from, notOnDemand) {
@@ -86,7 +86,7 @@ func (l *Lease) moment() moment {
 }
 
 // sleptBetween reports whether the machine has slept for so long that a successor may have claimed
-// the service unnoticed (rule 17). It allows for clocks that run at different rates.
+// the service unnoticed (rule 17 in doc.go). It allows for clocks that run at different rates.
 func (l *Lease) sleptBetween(from, to moment) bool {
 	total := to.total - from.total
 	asleep := total - to.awake.Sub(from.awake)

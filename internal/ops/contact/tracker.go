@@ -21,12 +21,12 @@ const (
 	ConnectLimit = 8
 
 	namedAfter    = 1   // a host that is silent for this long appears in this host's reports
-	proofAfter    = 2   // after this silence of another host, this host publishes extra heartbeats (rule 7)
+	proofAfter    = 2   // after this silence of another host, this host publishes extra heartbeats (rule 7 in doc.go)
 	freshFor      = 3   // the report of another host counts for this long
-	minorityAfter = 4   // a host that is silent for this long is not part of this host's majority (rule 6)
-	voteAfter     = 4   // a reported silence of this length is a vote for the loss (rule 2)
-	lostAfter     = 6   // this host must itself have missed a host for this long to call it lost (rule 2)
-	excusedFor    = 40  // silent hosts get this much more time when the majority returns (rule 6)
+	minorityAfter = 4   // a host that is silent for this long is not part of this host's majority (rule 6 in doc.go)
+	voteAfter     = 4   // a reported silence of this length is a vote for the loss (rule 2 in doc.go)
+	lostAfter     = 6   // this host must itself have missed a host for this long to call it lost (rule 2 in doc.go)
+	excusedFor    = 40  // silent hosts get this much more time when the majority returns (rule 6 in doc.go)
 	forgetAfter   = 360 // a silence that is older than this no longer makes agents call all hosts
 )
 
@@ -53,7 +53,7 @@ type peer struct {
 	silentSince  time.Duration // when the first unanswered call began; 0 = the host is not silent
 	refused      bool          // the host has refused a connection in this silence
 	proven       bool          // NeedsProof has returned true for this silence already
-	excusedUntil time.Duration // the host does not count as lost before this time (rule 6)
+	excusedUntil time.Duration // the host does not count as lost before this time (rule 6 in doc.go)
 }
 
 // NewTracker returns a tracker that knows no other hosts yet. Its rotation of calls begins with the
@@ -138,7 +138,8 @@ func (t *Tracker) setHosts(now time.Duration, hosts map[cluster.HostID]bool) {
 	}
 }
 
-// restartSilences counts all recent silences from now, after this agent has paused (rule 5).
+// restartSilences counts all recent silences from now, after this agent has paused (rule 5 in
+// doc.go).
 func (t *Tracker) restartSilences(now time.Duration) {
 	for _, p := range t.peers {
 		if p.silentSince != 0 && p.silentFor(now) < t.rounds(forgetAfter) {
@@ -163,7 +164,8 @@ func (t *Tracker) hasMajority(now time.Duration) bool {
 	return 2*heard > all
 }
 
-// excuseSilences gives the silent hosts more time, because this host has no majority (rule 6).
+// excuseSilences gives the silent hosts more time, because this host has no majority (rule 6 in
+// doc.go).
 func (t *Tracker) excuseSilences(now time.Duration) {
 	for _, p := range t.peers {
 		if p.silentSince != 0 {
@@ -173,7 +175,7 @@ func (t *Tracker) excuseSilences(now time.Duration) {
 }
 
 // due returns the hosts that this round should call: the next four of the rotation, or all hosts
-// while a silence is known (rule 1).
+// while a silence is known (rule 1 in doc.go).
 func (t *Tracker) due(now time.Duration) []cluster.HostID {
 	all := slices.Sorted(maps.Keys(t.peers))
 	if len(all) <= callsPerRound || t.knowsOfSilence(now) {
@@ -255,7 +257,8 @@ func (t *Tracker) Silences(now time.Duration) (all []Silence) {
 	return all
 }
 
-// ProofHeartbeats is the number of heartbeats that prove that a silent host lives (rule 7).
+// ProofHeartbeats is the number of heartbeats that prove that a silent host lives (rule 7 in
+// doc.go).
 const ProofHeartbeats = 2
 
 // NeedsProof reports whether this host must now publish ProofHeartbeats heartbeats, to show on the

@@ -255,7 +255,8 @@ func (m *Move) Finish(ctx context.Context, progress func(bytes int64)) (Copied, 
 		return copied, err
 	}
 
-	// Retire the old store, and only then check that no server has started meanwhile (rule 4).
+	// Retire the old store, and only then check that no server has started meanwhile (rule 4 in
+	// doc.go).
 	for _, name := range retiredNames {
 		if err := renameIfExists(m.Source, name, name+retiredSuffix); err != nil {
 			return copied, err
