@@ -65,7 +65,7 @@ func (c *call) checkParameter(p param) error {
 	if versionOfBucket || narrowsDelete {
 		return badArgument(p.name, p.value, c.op.name+" does not take the parameter "+p.name+".")
 	}
-	if meant := misspelt(p.name, "versionId", "uploadId", "partNumber"); meant != "" && c.couldMiss(meant) {
+	if meant := misspelt(p.name, "versionId", "uploadId", "partNumber"); meant != "" && c.mayHaveMeant(meant) {
 		return badArgument(p.name, p.value, "The parameter "+strconv.Quote(p.name)+" is unknown. Is it "+meant+"?")
 	}
 
@@ -79,15 +79,20 @@ func (c *call) checkParameter(p param) error {
 	return nil
 }
 
-// couldMiss reports whether the request lacks the parameter with this name, and would do something
-// else if it had that parameter. Then a similar name is probably a misspelling.
-func (c *call) couldMiss(name string) bool {
+// mayHaveMeant reports whether the request lacks the parameter with this name, and would do
+// something else if it had that parameter. Then a similar name is probably a misspelling.
+func (c *call) mayHaveMeant(name string) bool {
 	switch {
-	case c.query.has(name), c.op.name == "DeleteObjects" && name != "versionId":
+	case c.query.has(name):
 		return false
-	case c.query.has("uploadId"): // the sender of an abort may mean only one part
+	case c.op.name == "DeleteObjects" && name != "versionId":
+		// Uploads and parts have no meaning for DeleteObjects.
+		return false
+	case c.query.has("uploadId"):
+		// The request already names its upload. Only an abort may be meant for just one part.
 		return c.op.name == "AbortMultipartUpload" && name == "partNumber"
 	}
+	// A write of a whole object may have parameters of the application with such names.
 	return !c.isPlainWrite()
 }
 

@@ -233,8 +233,8 @@ func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 	}
 	slices.Sort(serving)
 
-	// Find the hosts that are separated from too many others (rule 1, and the first half of rule
-	// 2).
+	// Find the hosts that are separated from too many others (rule 1 of cutOffHosts, and the first
+	// half of rule 2).
 	out := hostSet{}
 	sides := map[cluster.HostID]side{}
 	for h, m := range members {
@@ -267,7 +267,8 @@ func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 		}
 	}
 
-	// A serving host is cut off only if another side is better (the second half of rule 2).
+	// Cut a serving host off only if it is separated from a group of hosts that is better suited to
+	// run the services than its own group: see side.isBetter.
 	cutOffCount := len(members) - len(serving)
 	for _, h := range serving {
 		if !out[h] {
@@ -286,7 +287,8 @@ func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 		}
 	}
 
-	// If more than half of all hosts would be cut off, cut off no further host (rule 3).
+	// If more than half of all hosts would be cut off, cut off no further host (rule 3 of
+	// cutOffHosts).
 	if 2*cutOffCount > len(members) {
 		maps.DeleteFunc(out, func(h cluster.HostID, _ bool) bool { return !members[h].cutOff })
 	}

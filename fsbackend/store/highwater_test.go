@@ -249,7 +249,8 @@ func TestLostReaderDoesNotBlockTheDirectory(t *testing.T) {
 		time.Sleep((reclaimAfter + 1) * s.opts.HighWaterEvery)
 		reader.Lose()
 
-		// The file that the store must create is the high-water mark for this update.
+		// After an update, the store records its new high-water mark by creating a file. The lost
+		// reader must not block that.
 		mustUpdate(t, s, put("a", "1"))
 		time.Sleep(2 * s.opts.HighWaterEvery)
 		names, _, err := highWaterMarks(fsys, testDir, 1)

@@ -17,7 +17,7 @@ type Inspected struct {
 	Manifest *Manifest         // the newest valid manifest; nil when there is none
 	Root     btree.Root        // the root from which a recovery would start
 	Last     uint64            // LSN of the last record
-	Segments []redolog.Segment // the log segments with records above the root, oldest first
+	Segments []redolog.Segment // the log segments with records that Root lacks, oldest first
 	Files    []redolog.Segment // all log segments in the directory of the home generation
 }
 
@@ -86,7 +86,7 @@ func (in *Inspected) read(ctx context.Context, fsys fsbackend.FS, dir string, fn
 	}
 	in.Last = in.Root.LSN
 
-	// Read the sealed segments of older generations that have records above the root.
+	// Read the sealed segments of older generations whose records the tree's root lacks.
 	apply := func(rec *redolog.Record) error {
 		if rec.LSN <= in.Root.LSN || fn == nil {
 			return nil

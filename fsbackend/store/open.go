@@ -611,7 +611,7 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 		}
 	}()
 
-	// apply gets every record that is read, and replays those above the root.
+	// apply gets every record that is read, and replays those that the tree's root lacks.
 	r.last = r.root.LSN
 	r.manifest.Sealed = nil
 	apply := func(*redolog.Record) error { return nil }

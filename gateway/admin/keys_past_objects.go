@@ -20,7 +20,8 @@ import (
 // requests.Request.Lasting.
 
 const (
-	// maxLasting bounds how many objects and buckets are examined for the leftovers of one key.
+	// maxLasting bounds how many objects and buckets are examined, when we search for the changes
+	// of one access key that are still in effect.
 	maxLasting = 1000
 	// maxSearchedKeys bounds how many access keys and users are searched for in the access logs.
 	// Each costs a search of all logs.

@@ -105,7 +105,7 @@ func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error)
 
 	// Remember the miss, unless damaged names may have hidden the object.
 	if q.damage == nil {
-		v.history.lacks(key, q.known)
+		v.history.recordMiss(key, q.known)
 	}
 	return nil, q.damage
 }
@@ -117,9 +117,9 @@ func (h *searchedHistory) searched(key searchKey) int {
 	return h.absent[key]
 }
 
-// lacks records that an object is in none of the snapshots that became known first. snapshots is
-// their number.
-func (h *searchedHistory) lacks(key searchKey, snapshots int) {
+// recordMiss remembers that a search has not found an object, and how many snapshots were known
+// then. A later search needs to read only the snapshots that have become known since.
+func (h *searchedHistory) recordMiss(key searchKey, snapshots int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.absent) >= maxAbsent {

@@ -132,9 +132,9 @@ func (c *conn) sendWithin(d time.Duration) {
 func slack(d time.Duration) time.Duration { return min(max(d, 0)/8, deadlineSlack) }
 
 // send adds a frame to the write buffer, and writes the buffer when it is full. The frame's payload
-// is first, which must be short, followed by payload. send keeps no reference to payload.
-func (c *conn) send(h header, first, payload []byte) error {
-	if err := c.begin(h, first, payload); err != nil {
+// consists of two slices: a short prefix, and then payload. send keeps no reference to payload.
+func (c *conn) send(h header, prefix, payload []byte) error {
+	if err := c.begin(h, prefix, payload); err != nil {
 		return err
 	}
 	if len(payload) <= writeBufferBytes-c.wlen {
@@ -158,14 +158,14 @@ func (c *conn) lend(h header, payload []byte) error {
 	return c.failed
 }
 
-// begin starts a frame whose payload is first followed by payload. It adds the header and first to
-// the write buffer. The caller sends payload itself.
-func (c *conn) begin(h header, first, payload []byte) error {
-	h.length = uint32(len(first) + len(payload))
+// begin starts a frame whose payload consists of prefix and payload. It adds the header and prefix
+// to the write buffer. The caller sends payload itself.
+func (c *conn) begin(h header, prefix, payload []byte) error {
+	h.length = uint32(len(prefix) + len(payload))
 	if !c.plain && h.length > 0 {
 		h.flags |= flagPayloadCRC
 	}
-	if c.wbuf != nil && c.wlen+headerBytes+len(first) > writeBufferBytes {
+	if c.wbuf != nil && c.wlen+headerBytes+len(prefix) > writeBufferBytes {
 		if err := c.flush(); err != nil {
 			return err
 		}
@@ -177,10 +177,10 @@ func (c *conn) begin(h header, first, payload []byte) error {
 	h.put(b)
 	// put has stored the checksum of the header at offset 12. Extend it over the payload.
 	if h.flags&flagPayloadCRC != 0 {
-		binary.LittleEndian.PutUint32(b[12:], checksum.Update(checksum.Update(h.crc, first), payload))
+		binary.LittleEndian.PutUint32(b[12:], checksum.Update(checksum.Update(h.crc, prefix), payload))
 	}
 	c.wlen += headerBytes
-	c.wlen += copy(c.wbuf[c.wlen:], first)
+	c.wlen += copy(c.wbuf[c.wlen:], prefix)
 	return nil
 }
 
