@@ -135,8 +135,8 @@ func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r 
 
 var errUnreadable = errors.New("the new backup cannot be read back")
 
-// add makes one point in time. last says that there will be no other attempt. In that case, a name
-// server whose slots are in no file is reported in Report.Failed.
+// add makes one point in time. The parameter "last" says that there will be no other attempt. In
+// that case, a name server whose slots are in no file is reported in Report.Failed.
 func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)) (r Report, err error) {
 	before, err := src.Volume()
 	if err != nil {

@@ -96,7 +96,7 @@ func requestOrigin(r *http.Request) *url.URL {
 }
 
 // isDirect reports whether the browser seems to reach the console's listener without a proxy, a
-// tunnel or a mapped port. seen is the origin of the console in the browser.
+// tunnel or a mapped port. The parameter "seen" is the origin of the console in the browser.
 func isDirect(r *http.Request, seen *url.URL) bool {
 	for _, name := range forwarded {
 		if r.Header.Get(name) != "" {

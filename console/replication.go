@@ -18,7 +18,8 @@ type replicationPart struct {
 	Copies *copyCount // only for the operator
 }
 
-// copyCount counts how many of a bucket's first versions have not been replicated.
+// copyCount counts the versions that have not been replicated. It covers only the first page of a
+// search through the bucket.
 type copyCount struct {
 	Searched, Pending, Failed int64
 	More                      bool // the bucket has more versions

@@ -29,7 +29,7 @@ func PingMetadataServer(fsys fsbackend.FS) error {
 }
 
 // TouchHost creates and removes a file in the directory of a host. On CephFS, that waits for each
-// client that has a capability on the directory. by is the calling host.
+// client that has a capability on the directory. The parameter "by" is the calling host.
 func TouchHost(fsys fsbackend.FS, host, by cluster.HostID) error {
 	return fsbackend.Touch(fsys, heartbeatDir(host)+"/"+touchedPrefix+by.String())
 }

@@ -157,8 +157,8 @@ func (h *heldCall) refusal(why string) error {
 	return fault.New(fault.Unavailable, "service %s does not answer, and %s", h.gate.service, why)
 }
 
-// gaveUp returns the error for a call that has stopped waiting. why is the reason. last is the
-// error of the call's last try, or nil if it was never sent.
+// gaveUp returns the error for a call that has stopped waiting. why is the reason. The parameter
+// "last" is the error of the call's last try, or nil if it was never sent.
 func gaveUp(why, last error) error {
 	if last == nil {
 		return notSent{why}

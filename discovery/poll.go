@@ -62,8 +62,8 @@ type poller struct {
 }
 
 // poll reads the mount, and then polls the servers in use. If the mount or a server does not
-// answer, poll wakes the connectivity monitor. last is the time of the previous poll, as in
-// Topology.polls. moving reports that a server may have a new owner.
+// answer, poll wakes the connectivity monitor. The parameter "last" is the time of the previous
+// poll, as in Topology.polls. moving reports that a server may have a new owner.
 func (p *poller) poll(last int64) (moving bool) {
 	t := p.t
 	m := t.connectivity.monitor.Load()
@@ -183,8 +183,8 @@ func (t *Topology) sweepOwners() error {
 	return err
 }
 
-// pollServers polls the servers in use. last is the time of the previous poll, in the units of
-// Topology.polls. pollServers reports whether any server may have a new owner.
+// pollServers polls the servers in use. The parameter "last" is the time of the previous poll, in
+// the units of Topology.polls. pollServers reports whether any server may have a new owner.
 func (t *Topology) pollServers(last int64) (moving bool) {
 	t.mu.Lock()
 	all := maps.Clone(t.followed)

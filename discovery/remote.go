@@ -516,9 +516,9 @@ func (r *remote[S]) changed(g cluster.Generation) {
 // poll connects to the new owner if the service has one. Otherwise it pings the server if that was
 // used recently, so that a killed or frozen server is noticed before the next call.
 //
-// last is the time of the previous poll. pings is how many servers the current poll may still ping.
-// poll reports whether the service is still in use, and whether it may have a new owner that should
-// be found soon.
+// The parameter "last" is the time of the previous poll. pings is how many servers the current poll
+// may still ping. poll reports whether the service is still in use, and whether it may have a new
+// owner that should be found soon.
 func (r *remote[S]) poll(last int64, pings *int) (inUse, moving bool) {
 	// Close the connection to an unused service, unless a call has just begun to use it.
 	if r.unused(last) {
@@ -546,8 +546,8 @@ func (r *remote[S]) poll(last int64, pings *int) (inUse, moving bool) {
 }
 
 // unused reports whether the service has had no call for idleLimit, so that its connection can be
-// closed. last is the time of the previous poll. A service with a running download counts as used,
-// and so does a new one that has not served yet.
+// closed. The parameter "last" is the time of the previous poll. A service with a running download
+// counts as used, and so does a new one that has not served yet.
 func (r *remote[S]) unused(last int64) bool {
 	return !r.isNew.Load() && r.downloads.Load() == 0 && last-r.used.Load() >= idleLimit
 }

@@ -25,8 +25,8 @@ const (
 
 var errUploadLeft = errors.New("the object server is silent, so the upload goes to another one")
 
-// tryUpload sends an object once. again says that the server has not answered, so that the upload
-// should be repeated.
+// tryUpload sends an object once. The result "again" says that the server has not answered, so that
+// the upload should be repeated.
 func (r *remoteObject) tryUpload(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (
 	info cluster.ObjectInfo, again bool, err error,
 ) {

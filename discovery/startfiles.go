@@ -109,8 +109,8 @@ var startFileKinds = []struct {
 	{regexp.MustCompile(`^` + servicesDir + `/` + idPattern + `/gen/(\d+)/` + fsbackend.OwnerName + `$`), hasOwner},
 }
 
-// replacementRule returns the function that reports whether a start file has become obsolete. known
-// is false if name is not a start file.
+// replacementRule returns the function that reports whether a start file has become obsolete. The
+// result "known" is false if name is not a start file.
 func replacementRule(name string) (isReplaced func(fsbackend.FS) (bool, error), known bool) {
 	for _, kind := range startFileKinds {
 		if match := kind.name.FindStringSubmatch(name); match != nil {

@@ -23,7 +23,7 @@ const (
 
 // taker is a name server that answers for a slot, although the descriptor does not say so.
 type taker struct {
-	epoch  cluster.Epoch // the epoch of the descriptor that lacks the move
+	epoch  cluster.Epoch // the epoch of the volume's descriptor, which still gives the slot to another server
 	server uint16        // the server's index in Volume.Names of that descriptor
 	until  time.Time     // when this cached answer expires
 }

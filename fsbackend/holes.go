@@ -28,9 +28,9 @@ func NextHole(file File, off int64) (int64, error) {
 	return max(size, off), err
 }
 
-// seekHole asks the kernel for the first hole at or after off. known is false if the file is not on
-// a local disk, or if the call fails. The call moves the descriptor's offset, which is harmless
-// because no other operation uses that offset.
+// seekHole asks the kernel for the first hole at or after off. The result "known" is false if the
+// file is not on a local disk, or if the call fails. The call moves the descriptor's offset, which
+// is harmless because no other operation uses that offset.
 func (f *osFile) seekHole(off int64) (hole int64, known bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()

@@ -181,7 +181,7 @@ func (r *online) checkLinks(ctx context.Context, t *taskSlice) error {
 }
 
 // compareSizes returns a finding for each link whose object is missing from the object server, or
-// has another size. from is the name server that has the links.
+// has another size. The parameter "from" is the name server that has the links.
 func (r *online) compareSizes(ctx context.Context, from, server cluster.ServiceID, links []cluster.NamedLink) (
 	[]finding, error) {
 	var t taskSlice // only collects the findings

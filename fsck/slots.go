@@ -156,8 +156,8 @@ func misplaced(v *discovery.Volume, id cluster.ServiceID, owned *cluster.SlotSet
 }
 
 // checkUnreached reports slots whose names server id has, although another name server owns them.
-// Gateways ask only that other one. own is the server's report of its slots, and owned has those
-// that it owns.
+// Gateways ask only that other one. The parameter "own" is the server's report of its slots, and
+// owned has those that it owns.
 func (r *run) checkUnreached(id cluster.ServiceID, own *cluster.SlotReport, owned *cluster.SlotSet) {
 	const notRepaired = false
 	slots := own.Has
@@ -171,8 +171,8 @@ func (r *run) checkUnreached(id cluster.ServiceID, own *cluster.SlotReport, owne
 }
 
 // checkLacking reports the slots that a name server owns, but refuses to serve or has only in part.
-// own is the server's report, and slots are those that it owns. With Options.Repair it makes the
-// server serve them again, unless its names come from a backup.
+// The parameter "own" is the server's report, and slots are those that it owns. With Options.Repair
+// it makes the server serve them again, unless its names come from a backup.
 func (r *run) checkLacking(ctx context.Context, id cluster.ServiceID, own *cluster.SlotReport,
 	slots cluster.SlotSet) error {
 	const notRepaired = false

@@ -92,9 +92,9 @@ func (c *call) pathRequest(in *conditions) policy.Request {
 	return policy.Request{User: user, Owner: owner, Resource: in.bucket.Name, Condition: in.values}
 }
 
-// foldersIn is FoldersOf for one bucket. known says that the caller knows the bucket's name
-// already. Otherwise foldersIn finds nothing unless the bucket's policy names the caller, and not
-// only the caller's account.
+// foldersIn is FoldersOf for one bucket. The parameter "known" says that the caller knows the
+// bucket's name already. Otherwise foldersIn finds nothing unless the bucket's policy names the
+// caller, and not only the caller's account.
 func (c *call) foldersIn(bucket, prefix string, known bool) (found []access.Folder, err error) {
 	if s3.CheckExistingBucketName(bucket) != nil {
 		return nil, nil //nolint:nilerr // a policy may have any text as a name

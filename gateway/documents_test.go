@@ -276,9 +276,9 @@ func parseNode(t *testing.T, doc []byte) *node {
 	return n
 }
 
-// walk calls visit with the path to n, and with the path to each element below n. above has the
-// ancestors of n, beginning with the root. Of adjacent elements with the same name, walk visits
-// only the first.
+// walk calls visit with the path to n, and with the path to each element below n. The parameter
+// "above" has the ancestors of n, beginning with the root. Of adjacent elements with the same name,
+// walk visits only the first.
 func (n *node) walk(above []*node, visit func(path []*node)) {
 	path := append(slices.Clip(above), n)
 	visit(path)

@@ -360,8 +360,8 @@ func (p copyProgress) Begin() {
 }
 
 // Add extends the deadline after n copied bytes. It also records the progress, so that the time of
-// a long copy does not count as a wait for a service. again says that a failed attempt has copied
-// these bytes before.
+// a long copy does not count as a wait for a service. The parameter "again" says that a failed
+// attempt has copied these bytes before.
 func (p copyProgress) Add(n int, again bool) {
 	p.c.body.Progress.Add(n)
 	if !again {

@@ -61,7 +61,7 @@ func (c *call) ownBuckets(scope bucketScope) (all []cluster.OwnedBucket, next st
 
 // selectBuckets returns up to r.Limit buckets that the caller may know of, and that match the
 // parameter bucket-region. When it leaves buckets out, it reads further ones to fill the page.
-// after is the name after which the next page begins, or "" if none follows.
+// The result "after" is the name after which the next page begins, or "" if none follows.
 func (c *call) selectBuckets(r cluster.ListBucketsRequest, scope bucketScope) (
 	all []cluster.OwnedBucket, after string, err error) {
 	limit := r.Limit

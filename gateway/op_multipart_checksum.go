@@ -134,9 +134,9 @@ func (c *call) takeChecksum() (s3.Checksum, error) {
 }
 
 // recordedChecksums reads the size and the checksum of the given parts from the name server, in
-// their order. same is their algorithm if all have the same one. It returns fewer results if a part
-// does not exist, and InvalidPart if the client has sent a checksum that differs from the stored
-// one.
+// their order. The result "same" is their algorithm if all have the same one. It returns fewer
+// results if a part does not exist, and InvalidPart if the client has sent a checksum that differs
+// from the stored one.
 func (c *call) recordedChecksums(
 	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart,
 ) (sums []s3.PartChecksum, same s3.ChecksumAlgorithm, err error) {

@@ -146,7 +146,7 @@ func (bc *bucketCache) get(name string, now time.Time) *cluster.Bucket {
 	return e.b
 }
 
-// put caches a record. now is a time before the name server was asked for it.
+// put caches a record. The parameter "now" is a time before the name server was asked for it.
 func (bc *bucketCache) put(b *cluster.Bucket, now time.Time) {
 	e := &cachedBucket{b: b, size: sizeOf(b)}
 	e.until.Store(now.Add(bucketTTL).UnixNano())

@@ -21,8 +21,8 @@ type accessControl struct {
 }
 
 // canned returns the name of the canned ACL with the same grants, or "" for a private ACL. The
-// target has other users than the source, so only grants to groups mean the same there. others
-// reports whether there are grants that the canned ACL lacks.
+// target has other users than the source, so only grants to groups mean the same there. The result
+// "others" reports whether there are grants that the canned ACL lacks.
 func (a *accessControl) canned() (name string, others bool) {
 	for _, g := range a.Grants {
 		// A group is a URI that ends with the group's name.

@@ -63,8 +63,8 @@ type object struct {
 
 func (o *object) String() string { return escape.Sprintf("%s/%s version %s", o.bucket, o.key, o.ID) }
 
-// query returns the query that selects the version in a request. more has further parameters, as
-// pairs of name and value.
+// query returns the query that selects the version in a request. The parameter "more" has further
+// parameters, as pairs of name and value.
 func (o *object) query(more ...string) url.Values {
 	q := url.Values{}
 	// Not all stores know the version id "null", so it is left out if the key has no other version.

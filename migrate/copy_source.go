@@ -229,8 +229,9 @@ func sameVersion(a, b http.Header) bool {
 	return true
 }
 
-// contentRange parses the Content-Range header of a reply. from is the first byte of the range, and
-// total is the size of the object, or -1 if that is unknown. ok is false if the reply has no range.
+// contentRange parses the Content-Range header of a reply. The result "from" is the first byte of
+// the range, and total is the size of the object, or -1 if that is unknown. ok is false if the
+// reply has no range.
 func contentRange(h http.Header) (from, total int64, ok bool) {
 	var last int64
 	total = -1

@@ -177,8 +177,8 @@ func (f *follower) wait(ctx context.Context, p *Pass) {
 	}
 }
 
-// finish makes the last pass. first has the buckets of the first copy, whose configurations are
-// copied already.
+// finish makes the last pass. The parameter "first" has the buckets of the first copy, whose
+// configurations are copied already.
 func (f *follower) finish(ctx context.Context, first []string) error {
 	f.note("comparing all keys a last time")
 	p, err := f.pass(ctx, lastPass)

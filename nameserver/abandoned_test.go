@@ -60,8 +60,8 @@ func (u *uploadSite) endPart(key string, number int32, link cluster.Link) {
 // part uploads a whole part of 100 bytes.
 func (u *uploadSite) part(key string, number int32) { u.endPart(key, number, u.beginPart(key)) }
 
-// wantAfter advances the clock by d, and runs one round of aborting abandoned uploads. want has the
-// keys of the uploads that must be left.
+// wantAfter advances the clock by d, and runs one round of aborting abandoned uploads. The
+// parameter "want" has the keys of the uploads that must be left.
 func (u *uploadSite) wantAfter(d time.Duration, want ...string) {
 	u.t.Helper()
 	u.clock.Advance(d)

@@ -120,8 +120,8 @@ func (c *cut) pause(ctx context.Context, st *store.Store, limit time.Duration) e
 }
 
 // takeCut takes the snapshot of a paused cut, and lets updates continue. It returns errCutLate if
-// the pause had timed out already. since is the position of an earlier cut: the new cut remembers
-// which items have changed after it, if the journal knows that.
+// the pause had timed out already. The parameter "since" is the position of an earlier cut: the new
+// cut remembers which items have changed after it, if the journal knows that.
 func (s *Server) takeCut(c *cut, since cluster.CutPosition) (t *cluster.TakenCut, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -205,8 +205,8 @@ func (j *journal) file(upTo store.Position) {
 }
 
 // between returns the cut position of the log record lsn. It also returns the keys of the items
-// that have changed between the position since and that record. known is false if the journal
-// cannot tell these keys.
+// that have changed between the position since and that record. The result "known" is false if the
+// journal cannot tell these keys.
 func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 	position cluster.CutPosition, keys []string, known bool) {
 	position = cluster.CutPosition{Journal: j.id, LSN: lsn}

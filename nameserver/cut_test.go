@@ -30,8 +30,8 @@ func cutSteps(t *testing.T, s *Server, r cluster.CutRequest, steps ...cluster.Cu
 	return reply.Taken
 }
 
-// newCut takes a cut with the given id, and leaves it open. since is the position of an earlier
-// cut, or zero.
+// newCut takes a cut with the given id, and leaves it open. The parameter "since" is the position
+// of an earlier cut, or zero.
 func newCut(t *testing.T, s *Server, id cluster.CutID, since cluster.CutPosition) *cluster.TakenCut {
 	t.Helper()
 	return cutSteps(t, s, cluster.CutRequest{ID: id, Since: since, Pause: time.Hour}, cluster.CutOpen, cluster.CutPause,

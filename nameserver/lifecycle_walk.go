@@ -329,8 +329,8 @@ func (w *lifecycleWalk) current(e *cluster.Entry, hasOthers bool) (expired bool,
 	return false, higherClass(e, w.rules.Class(&v, w.now, w.day))
 }
 
-// noncurrent applies the rules to a noncurrent version, and has the same results as current. at is
-// the position just before the version.
+// noncurrent applies the rules to a noncurrent version, and has the same results as current. The
+// parameter "at" is the position just before the version.
 func (w *lifecycleWalk) noncurrent(e *cluster.Entry, at *noncurrentCursor) (expired bool, class uint8) {
 	if w.lacksCopy(e) {
 		return false, 0

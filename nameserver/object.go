@@ -446,7 +446,7 @@ func checkDelete(r *cluster.DeleteEntryRequest) error {
 }
 
 // addsDeleteMarker reports whether a deletion hides the object with a delete marker. Otherwise it
-// removes a version. found is the version that the request asks for, or nil.
+// removes a version. The parameter "found" is the version that the request asks for, or nil.
 func addsDeleteMarker(r *cluster.DeleteEntryRequest, found table.RawEntry) bool {
 	if !r.Version.IsZero() || r.Null {
 		return false

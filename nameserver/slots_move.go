@@ -297,8 +297,8 @@ func (s *Server) askTaken(ctx context.Context, m *outgoingMove) (taken bool, err
 }
 
 // ResolveMove finds out whether the receiver of an interrupted move has taken the slots. It is for
-// tools that have opened all name servers. other returns the name server with an id, or nil if that
-// is not open. service is the id of this server.
+// tools that have opened all name servers. The parameter "other" returns the name server with an
+// id, or nil if that is not open. service is the id of this server.
 func (s *Server) ResolveMove(ctx context.Context, service cluster.ServiceID,
 	other func(cluster.ServiceID) cluster.SlotReceiver) error {
 	st := s.slots.state.Load()

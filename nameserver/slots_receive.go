@@ -96,7 +96,7 @@ func (s *Server) fillSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 }
 
 // acceptOffer checks whether this server can take the offered slots, and stores that it is
-// receiving them. last is the previous move from the same source.
+// receiving them. The parameter "last" is the previous move from the same source.
 func (s *Server) acceptOffer(ctx context.Context, m *cluster.SlotMessage, st *slotState, last *incomingMove) error {
 	if last.id == m.Move && last.state == receiving {
 		return nil // the source has repeated its offer

@@ -35,8 +35,9 @@ func (m *MovedSlots) borrowed() (slots cluster.SlotSet) {
 	return slots
 }
 
-// restoredSlots returns the slot state after a restore. old is the value in the backup, or nil. The
-// state describes what the backups had, until the next start computes it again from the slot table.
+// restoredSlots returns the slot state after a restore. The parameter "old" is the value in the
+// backup, or nil. The state describes what the backups had, until the next start computes it again
+// from the slot table.
 func restoredSlots(old []byte, moved *MovedSlots) *slotState {
 	st := &slotState{restored: true}
 	// Begin with what the server's own backup had.

@@ -161,9 +161,9 @@ func (s *Server) sweepTable(ctx context.Context, tag byte, slots *cluster.SlotSe
 	return nil
 }
 
-// sweepStep removes one batch of entries from the table tag, beginning at the store key at. old has
-// the slots whose entries are to go. It returns the store key with which the next step begins, or
-// nil.
+// sweepStep removes one batch of entries from the table tag, beginning at the store key at. The
+// parameter "old" has the slots whose entries are to go. It returns the store key with which the
+// next step begins, or nil.
 func (s *Server) sweepStep(tx *store.Tx, tag byte, at []byte, old *cluster.SlotSet) (next []byte, err error) {
 	st := s.slots.state.Load()
 	// Use only the slots that are still marked for removal. Another removal may have finished

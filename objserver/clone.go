@@ -266,9 +266,9 @@ func (s *Server) rangeCRC(ctx context.Context, loc *location, length int64) (crc
 	return crc, nil
 }
 
-// addClone enters the new clone id into the records of its origin. from is the object from which
-// the clone is made, its source. addClone returns fault.NotFound when the source is gone, or the
-// origin does not have the bytes any more.
+// addClone enters the new clone id into the records of its origin. The parameter "from" is the
+// object from which the clone is made, its source. addClone returns fault.NotFound when the source
+// is gone, or the origin does not have the bytes any more.
 func addClone(tx putter, id, from cluster.ObjectID, o origin) error {
 	sources, err := sourcesOf(tx, from)
 	if err != nil {

@@ -128,9 +128,9 @@ func (s *Server) Collect(ctx context.Context) error {
 	}
 }
 
-// janitorRound frees some space. more says that there may be more to do. idle is the number of
-// rounds after which an empty file is unlinked. Collect passes 1, and then recently used regions
-// are not spared either.
+// janitorRound frees some space. The result "more" says that there may be more to do. idle is the
+// number of rounds after which an empty file is unlinked. Collect passes 1, and then recently used
+// regions are not spared either.
 //
 // A round does nothing if the last rounds found nothing to do, and nothing has changed since then.
 func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err error) {
@@ -329,8 +329,8 @@ func noRegion(tx *store.Tx, f pools.FileID) error {
 }
 
 // moveOldPayloads writes the next batch of payloads that earlier generations have not swept to new
-// blocks. Their own blocks are in files that cannot be written any more. done says that no such
-// payloads are left.
+// blocks. Their own blocks are in files that cannot be written any more. The result "done" says
+// that no such payloads are left.
 func (s *Server) moveOldPayloads(ctx context.Context) (done bool, err error) {
 	var ids []cluster.ObjectID
 	// next is where the next call continues: behind all payloads, unless the batch gets full.

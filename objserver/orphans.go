@@ -313,7 +313,8 @@ func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids
 }
 
 // checkPlausible returns fault.Precondition when there are so many orphans, on this server or in
-// the whole volume, that a name server has probably lost names. here is the count of this server.
+// the whole volume, that a name server has probably lost names. The parameter "here" is the count
+// of this server.
 func (s *Server) checkPlausible(ctx context.Context, here cluster.OrphanCount) error {
 	if s.opts.BelieveOrphans {
 		return nil

@@ -360,7 +360,7 @@ type wantedBlock struct {
 }
 
 // wantedBlocks yields, in order, the blocks that an object with the head h needs, each with those
-// of the found blocks whose headers describe it. found is sorted by part.
+// of the found blocks whose headers describe it. The parameter "found" is sorted by part.
 func wantedBlocks(h head, found []candidate) iter.Seq[wantedBlock] {
 	return func(yield func(wantedBlock) bool) {
 		offset := int64(0)

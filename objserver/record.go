@@ -156,8 +156,8 @@ func (h head) append(b []byte) []byte {
 	return b
 }
 
-// decodeHead decodes the head of an object record. rest is the remainder of b, without the origin
-// of a clone.
+// decodeHead decodes the head of an object record. The result "rest" is the remainder of b, without
+// the origin of a clone.
 func decodeHead(b []byte) (h head, rest []byte, err error) {
 	if len(b) < headBytes || b[headOffVersion] < recordVersion || b[headOffVersion] > hollowVersion {
 		return h, nil, fault.Undecodable("the object record", b, hollowVersion)
@@ -239,8 +239,8 @@ func appendExtent(b []byte, a pools.Addr) []byte {
 	return append(b, byte(a.Pool), 0, 0, 0)
 }
 
-// decodeExtent decodes the extent at the start of b. left is the size of the object without the
-// extents before this one.
+// decodeExtent decodes the extent at the start of b. The parameter "left" is the size of the object
+// without the extents before this one.
 func decodeExtent(b []byte, left int64) (e extent, rest []byte, err error) {
 	// The layout is: generation (8 bytes), file number (4), block (4), pool (1), hollow flag (1),
 	// zeros (2), and a checksum of 4 bytes for each chunk.

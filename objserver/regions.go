@@ -71,8 +71,8 @@ func (b *regionBatch) entry(a pools.Addr) (*regionEntry, uint32, error) {
 	return &b.entries[len(b.entries)-1], bit, nil
 }
 
-// add marks a block as in use, with length bytes of payload. first says that it is the first block
-// of its object. add returns fault.Internal when the block is in use already.
+// add marks a block as in use, with length bytes of payload. The parameter "first" says that it is
+// the first block of its object. add returns fault.Internal when the block is in use already.
 func (b *regionBatch) add(a pools.Addr, length int64, first bool) error {
 	e, bit, err := b.entry(a)
 	if err != nil {
@@ -202,9 +202,10 @@ func (r *regionSums) region(id pools.RegionID) (*regionSum, error) {
 	return r.regions[id], nil
 }
 
-// add adds an extent of an object. first says that the region record counts the object. want is the
-// header that the block should have, or nil if it has none yet. add returns fault.Corrupt when the
-// block does not exist, or when it belongs to another object, too.
+// add adds an extent of an object. The parameter "first" says that the region record counts the
+// object. The parameter "want" is the header that the block should have, or nil if it has none yet.
+// add returns fault.Corrupt when the block does not exist, or when it belongs to another object,
+// too.
 func (r *regionSums) add(id cluster.ObjectID, first bool, e extent, want *pools.Header) error {
 	region, bit, err := r.pools.Region(e.Addr)
 	if err != nil {

@@ -299,7 +299,8 @@ func (r *repairer) scan(ctx context.Context) error {
 }
 
 // objectsIn returns the next batch of objects that have blocks in the given files, beginning after
-// an id. To continue, pass last as after. last is zero when all objects have been searched.
+// an id. To continue, pass last as after. The result "last" is zero when all objects have been
+// searched.
 func (s *Server) objectsIn(ctx context.Context, files []pools.FileID, after cluster.ObjectID) (
 	ids []cluster.ObjectID, last cluster.ObjectID, err error) {
 	isIn := func(b Block) bool {

@@ -57,8 +57,8 @@ type unreadable struct {
 
 func (u *unreadable) Unwrap() error { return u.error }
 
-// unreadable wraps the error of a read in an *unreadable, if it is damage to a block. sent is the
-// offset in the object up to which the client has got its bytes.
+// unreadable wraps the error of a read in an *unreadable, if it is damage to a block. The parameter
+// "sent" is the offset in the object up to which the client has got its bytes.
 func (s *Server) unreadable(loc *location, sent int64, err error) error {
 	// This reader reads nothing. It only serves to find the frame in which the read has stopped.
 	r := s.rangeReader(loc, 0)

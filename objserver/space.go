@@ -93,8 +93,8 @@ func (s *Server) blockSpace(sparse bool) cluster.ObjectSpace {
 	return r
 }
 
-// sizeOfAll adds up the sizes of the objects that exist. more says that ctx has ended before all
-// objects were looked up, so size is too small.
+// sizeOfAll adds up the sizes of the objects that exist. The result "more" says that ctx has ended
+// before all objects were looked up, so size is too small.
 func (s *Server) sizeOfAll(ctx context.Context, ids []cluster.ObjectID) (size int64, more bool, err error) {
 	ids = slices.Compact(slices.SortedFunc(slices.Values(ids), compareIDs))
 	err = s.viewAsCall(func(sn *store.Snapshot) error {

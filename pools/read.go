@@ -37,8 +37,8 @@ func (c Cache) ReadFunc() fsbackend.ReadFunc {
 // Load fills b with the bytes of a block from offset off on, verifies them, and returns them. The
 // block belongs to object o, and the caller keeps it busy.
 //
-// off is a multiple of ChunkBytes. b ends at the end of a chunk or of the payload. crcs has the
-// checksums of the chunks from off on, 4 bytes each, little endian.
+// The parameter "off" is a multiple of ChunkBytes. b ends at the end of a chunk or of the payload.
+// crcs has the checksums of the chunks from off on, 4 bytes each, little endian.
 //
 // Load returns a *fault.Corruption when bytes are missing or do not match their checksum. Then the
 // content of b is undefined.

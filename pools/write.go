@@ -208,7 +208,7 @@ func (w *Writer) WritePayloads(ctx context.Context, items []Payload) error {
 }
 
 // contiguous returns how many of n sorted addresses, from the first one on, are adjacent blocks of
-// one region. at returns the i-th address.
+// one region. The parameter "at" returns the i-th address.
 func (f *file) contiguous(n int, at func(i int) Addr) int {
 	first := at(0)
 	left := int(f.geo.BlocksPerRegion - first.Block%f.geo.BlocksPerRegion)

@@ -81,8 +81,8 @@ func (a *Agent) beginRound() (due []discovery.Heartbeat) {
 	return due
 }
 
-// call exchanges reports with another host, and records whether that host has answered. last is the
-// last heartbeat of that host, and limit is the timeout.
+// call exchanges reports with another host, and records whether that host has answered. The
+// parameter "last" is the last heartbeat of that host, and limit is the timeout.
 func (a *Agent) call(ctx context.Context, last discovery.Heartbeat, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

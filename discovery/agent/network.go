@@ -101,9 +101,9 @@ func (n *network) toCall(hosts []cluster.HostID) []cluster.HostID {
 	return again
 }
 
-// note stores the result of a call to host h. now is when the call began, and heard is when the
-// last heartbeat of h arrived. h counts as unreachable only if it has sent a heartbeat since the
-// first failed call, because otherwise it may be dead.
+// note stores the result of a call to host h. The parameter "now" is when the call began, and heard
+// is when the last heartbeat of h arrived. h counts as unreachable only if it has sent a heartbeat
+// since the first failed call, because otherwise it may be dead.
 func (n *network) note(now, heard time.Duration, h cluster.HostID, answered bool) {
 	p := n.peers[h]
 	if p == nil {

@@ -74,8 +74,8 @@ func (a *Agent) noteTest(other cluster.HostID, shown bool) {
 	}
 }
 
-// showsNewName reports whether a listing shows a file that another host has just created. last is a
-// heartbeat of that host.
+// showsNewName reports whether a listing shows a file that another host has just created. The
+// parameter "last" is a heartbeat of that host.
 func (a *Agent) showsNewName(ctx context.Context, last discovery.Heartbeat) (bool, error) {
 	// The other agent removes its file when it is asked to write 0. Any other number creates the
 	// file.

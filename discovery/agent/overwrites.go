@@ -95,8 +95,8 @@ const (
 	ViewOld                  // no read sees overwrites
 )
 
-// tryOverwrites finds out whether this host sees the overwrites of another host. last is a
-// heartbeat of that host.
+// tryOverwrites finds out whether this host sees the overwrites of another host. The parameter
+// "last" is a heartbeat of that host.
 func (a *Agent) tryOverwrites(ctx context.Context, last discovery.Heartbeat) (View, error) {
 	write := func(n uint64) error { return a.opts.Overwrite(ctx, last, n) }
 	const removeFile = 0 // Asked to write this number, the other host removes the file.

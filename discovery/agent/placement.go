@@ -701,10 +701,10 @@ func (l loads) least(t cluster.ServiceType, hosts []cluster.HostID) cluster.Host
 	return slices.MinFunc(hosts, func(a, b cluster.HostID) int { return l.compare(t, a, b) })
 }
 
-// nextHandover returns the handover that balances the hosts best. from is 0 when no handover helps.
-// The receiver must have at least two services of the type fewer than the giver. A difference of
-// one is enough if the receiver also has at least two services fewer in total. So no handover is
-// ever undone.
+// nextHandover returns the handover that balances the hosts best. The result "from" is 0 when no
+// handover helps. The receiver must have at least two services of the type fewer than the giver. A
+// difference of one is enough if the receiver also has at least two services fewer in total. So no
+// handover is ever undone.
 func (l loads) nextHandover(movable loads, givers, receivers []cluster.HostID) (
 	of cluster.ServiceType, from, to cluster.HostID,
 ) {

@@ -92,7 +92,7 @@ func DecodeChange(b []byte) (*Change, error) {
 }
 
 // Apply returns the state after a change, or an error that says why the change is not possible.
-// before is nil for the first change of a cluster. Apply never modifies before.
+// The parameter "before" is nil for the first change of a cluster. Apply never modifies before.
 func Apply(before *State, c *Change) (*State, error) {
 	first := c.Create != nil || c.Restore != nil
 	switch {

@@ -210,7 +210,7 @@ func (p *page) cut(key []byte) (rest []byte, side int) {
 }
 
 // seek returns the index of the first entry of a leaf at or after key, or p.n when there is none.
-// found reports whether that entry's key equals key.
+// The result "found" reports whether that entry's key equals key.
 func (p *page) seek(key []byte) (i int, found bool) {
 	// A key without the page's common prefix sorts before or after all entries.
 	rest, side := p.cut(key)

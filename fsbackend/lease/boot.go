@@ -30,8 +30,8 @@ const UnknownBoot = math.MaxUint64
 // must exist.
 //
 // The host's directory may have been removed while the host was down. So the caller must remember
-// the result in a host-local directory, and pass it as last next time. last is the zero value if
-// there is no earlier result. [UnknownBoot] gets no file, and must not be remembered.
+// the result in a host-local directory, and pass it as last next time. The parameter "last" is the
+// zero value if there is no earlier result. [UnknownBoot] gets no file, and must not be remembered.
 func RegisterBoot(fsys fsbackend.FS, hostDir string, last Boot) (Boot, error) {
 	id, err := bootID()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {

@@ -8,7 +8,8 @@ import (
 
 // resume prepares the segments of an earlier process that had the same generation, and may have
 // been killed. It returns the newest segment as cur, to be continued, so that a start needs no free
-// segment. cur is nil if that is impossible. rest has the other segments of Options.Existing.
+// segment. cur is nil if that is impossible. The result "rest" has the other segments of
+// Options.Existing.
 //
 // A power cut can leave valid records after the end of the log. Usually the next writer has a
 // higher generation, which keeps these stale records from being read as a continuation of its own.

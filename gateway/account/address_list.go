@@ -27,8 +27,8 @@ type Search struct {
 }
 
 // Search returns a page of users, without secrets. They are sorted by address, ignoring the case of
-// ASCII letters. next is "" after the last page. A page can be short or empty although more pages
-// follow.
+// ASCII letters. The result "next" is "" after the last page. A page can be short or empty although
+// more pages follow.
 //
 // IAM users and roles have addresses that ostor makes up (see innerAddress). Unless s.Inner is set,
 // Search skips such addresses in the index, without reading the user's record. So it also skips a

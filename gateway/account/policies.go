@@ -23,8 +23,8 @@ type StoredPolicy struct {
 }
 
 // Policies reads up to limit records whose names sort after the name after, and returns the
-// policies in them. Many records have no policy, so a page can be empty. next is the value of after
-// for the next call, or "" at the end.
+// policies in them. Many records have no policy, so a page can be empty. The result "next" is the
+// value of after for the next call, or "" at the end.
 func (a *Accounts) Policies(ctx context.Context, after string, limit int) (all []StoredPolicy, next string, _ error) {
 	page, more, err := a.list(ctx, directory, after, limit)
 	if err != nil {

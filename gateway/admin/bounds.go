@@ -35,8 +35,9 @@ const (
 )
 
 // bounded is a middleware that refuses requests that are too large. Only the operation apply may
-// have a body beyond the bounds usualBody, and such requests run one at a time. next gets a copy of
-// the request whose body is a [readBody], and whose context is cancelled once the reply is written.
+// have a body beyond the bounds usualBody, and such requests run one at a time. The parameter
+// "next" gets a copy of the request whose body is a [readBody], and whose context is cancelled once
+// the reply is written.
 func bounded(next http.Handler) http.Handler {
 	large := make(chan struct{}, 1) // a semaphore that admits one large request
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

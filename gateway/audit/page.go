@@ -247,9 +247,10 @@ func (l *backwardReader) close() {
 	}
 }
 
-// begin moves to the first line to read. at has the position of each host from the cursor, and is
-// nil for the first page. That page begins at about the last line before q.To. begin skips the
-// files of months before q.From, because no line is from a later month than its file's name.
+// begin moves to the first line to read. The parameter "at" has the position of each host from the
+// cursor, and is nil for the first page. That page begins at about the last line before q.To. begin
+// skips the files of months before q.From, because no line is from a later month than its file's
+// name.
 func (l *backwardReader) begin(q *Query, at map[string]position) error {
 	start, known := at[l.host]
 	if at != nil && !known {

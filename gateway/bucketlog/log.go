@@ -136,8 +136,8 @@ func (l *Log) finish() {
 	l.warnDropped()
 }
 
-// Add adds a line, which ends with a line feed, to the access log of the bucket source. at is the
-// time of the request.
+// Add adds a line, which ends with a line feed, to the access log of the bucket source. The
+// parameter "at" is the time of the request.
 func (l *Log) Add(source *cluster.Bucket, at time.Time, line []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -240,9 +240,9 @@ func (r *Reader) addLater(n name) {
 	})
 }
 
-// report gives changes of one key to the handler, and tells the name server the outcome. done is
-// how many of them need no retry. more says that the key has further changes that can be taken at
-// once.
+// report gives changes of one key to the handler, and tells the name server the outcome. The result
+// "done" is how many of them need no retry. The result "more" says that the key has further changes
+// that can be taken at once.
 func (r *Reader) report(changes []cluster.Change) (done int, more bool, err error) {
 	r.reporting.Add(1)
 	defer r.reporting.Add(-1)

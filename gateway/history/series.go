@@ -115,7 +115,8 @@ func (s *Series) recordHours(last int64, end size, growth map[int64]size, traffi
 }
 
 // condense merges the points of each day that is older than hourlyFor. Of the points that are older
-// than keptFor, it keeps only the last one. now is the present hour, counted from 1970.
+// than keptFor, it keeps only the last one. The parameter "now" is the present hour, counted from
+// 1970.
 func (s *Series) condense(now int64) {
 	out := s.Points[:0]
 	for _, p := range s.Points {
@@ -142,7 +143,8 @@ type Sample struct {
 }
 
 // Samples returns the usage in each hour or day between two times. step is time.Hour or 24 hours.
-// until is the last recorded hour. There are no samples after it, and none before the first point.
+// The parameter "until" is the last recorded hour. There are no samples after it, and none before
+// the first point.
 func (s *Series) Samples(from, to time.Time, step time.Duration, until int64) (all []Sample) {
 	if len(s.Points) == 0 {
 		return nil

@@ -36,7 +36,7 @@ type cached struct {
 	until time.Time
 }
 
-// NewCache returns a cache for a service. now is the clock.
+// NewCache returns a cache for a service. The parameter "now" is the clock.
 func NewCache(s Service, now func() time.Time) *Cache {
 	return &Cache{service: s, now: now, opened: map[string]cached{}, shared: map[string]cached{}}
 }

@@ -160,7 +160,8 @@ func (o *outlet) admit() (first bool, err error) {
 }
 
 // note counts the result of a message. It pauses the target after a failure, and ends the pauses
-// after an answer. first says that this message was the one to try the target after a pause.
+// after an answer. The parameter "first" says that this message was the one to try the target after
+// a pause.
 func (o *outlet) note(first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -437,8 +437,8 @@ func encodeReplica(s Status, copies Copies) []byte {
 // id of the replica's original.
 const ofOriginal = ""
 
-// ReplicaOf returns the value of cluster.AttrReplica for a replica. of is the value of
-// s3.ReplicaOfHeader, "" if the request has none.
+// ReplicaOf returns the value of cluster.AttrReplica for a replica. The parameter "of" is the value
+// of s3.ReplicaOfHeader, "" if the request has none.
 func ReplicaOf(of string) []byte {
 	if of == "" || len(of) > maxOriginalBytes {
 		return Replica.Encode()

@@ -274,8 +274,9 @@ const (
 	untilHeader     = "X-Amz-Object-Lock-Retain-Until-Date"
 )
 
-// headers returns the headers of the request that creates the copy. given are the version's
-// headers. It returns errNoEncryption if the destination would ignore the headers about encryption.
+// headers returns the headers of the request that creates the copy. The parameter "given" are the
+// version's headers. It returns errNoEncryption if the destination would ignore the headers about
+// encryption.
 func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (http.Header, error) {
 	// Copy the user metadata and the standard headers.
 	h := v.replicaHeader.Clone()

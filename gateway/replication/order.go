@@ -15,7 +15,7 @@ import (
 // headers.
 
 // replicaHeaders returns the headers of all requests that make or change the copy of a version.
-// known is the id by which clients know the version.
+// The parameter "known" is the id by which clients know the version.
 func (d *delivery) replicaHeaders(c *change, known string) http.Header {
 	now := d.r.o.Clock()
 	// An imported version can have a time in the future, which the destination would refuse. Send

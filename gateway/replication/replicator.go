@@ -625,8 +625,8 @@ func (c *Configuration) destination(bucket string) string {
 	return c.Targets[bucket].Endpoint + "/" + bucket
 }
 
-// warn logs an error of a change, and keeps it for [Replicator.Trouble]. to is the destination
-// bucket, or "" for an error of the store itself.
+// warn logs an error of a change, and keeps it for [Replicator.Trouble]. The parameter "to" is the
+// destination bucket, or "" for an error of the store itself.
 func (d *delivery) warn(c *change, to string, err error) {
 	r := d.r
 	r.o.Logger.Warn("cannot replicate a version", "bucket", c.BucketName, "key", c.Key, "version", c.Version.String(),

@@ -278,8 +278,8 @@ func (f *Form) partHeader() (name string, err error) {
 	return name, nil
 }
 
-// value reads the content of a field and the delimiter after it. last reports whether the form ends
-// there.
+// value reads the content of a field and the delimiter after it. The result "last" reports whether
+// the form ends there.
 func (f *Form) value() (v string, last bool, err error) {
 	// Collect bytes until they end with the delimiter.
 	b := make([]byte, 0, 128)

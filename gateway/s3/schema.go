@@ -248,8 +248,8 @@ func (e *element) advice(unknown string) string {
 	return "It takes " + listed(names)
 }
 
-// leave checks an element at its end tag. line is where the element began. seen has its children if
-// it is a group, and value has its text otherwise.
+// leave checks an element at its end tag. line is where the element began. The parameter "seen" has
+// its children if it is a group, and value has its text otherwise.
 func (e *element) leave(line int, seen childSet, value string) error {
 	switch e.content {
 	case contentGroup:

@@ -145,8 +145,8 @@ func TestNoBody(t *testing.T) {
 }
 
 // signByHand signs a request without a query, as if it had the given path. It builds the canonical
-// request as Amazon's documentation says, without the code under test. first has additional header
-// lines as "name:value", which must sort before "host".
+// request as Amazon's documentation says, without the code under test. The parameter "first" has
+// additional header lines as "name:value", which must sort before "host".
 func signByHand(r *http.Request, path string, first ...string) {
 	headers := append(first, "host:"+r.Host, "x-amz-content-sha256:UNSIGNED-PAYLOAD", "x-amz-date:20130524T000000Z")
 	names := make([]string, len(headers))

@@ -155,7 +155,7 @@ func withoutOwners(items []Item) (joined []Item) {
 }
 
 // readItems sets the items of a period from the first of its files that has them, trying the
-// extensions in order. found is false if none of these files exists.
+// extensions in order. The result "found" is false if none of these files exists.
 func (s Periods) readItems(p *Period, extensions ...string) (found bool, err error) {
 	sum := map[Key]Counts{}
 	for _, extension := range extensions {

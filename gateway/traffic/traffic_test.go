@@ -13,8 +13,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// open starts a Log with periods of an hour, which keeps its files for three hours. on says whether
-// it counts.
+// open starts a Log with periods of an hour, which keeps its files for three hours. The parameter
+// "on" says whether it counts.
 func open(fsys fsbackend.FS, on func() bool) *Log {
 	return Open(Options{FS: fsys, Gateway: 0x8000000000000001, Period: time.Hour, On: on,
 		Keep: func() time.Duration { return 3 * time.Hour }, Logger: slog.New(slog.DiscardHandler)})

@@ -156,9 +156,9 @@ const furtherMount = "bench-mount-"
 // mount.
 var mounting sync.Mutex
 
-// viewOf returns the path at which host n sees dir. first is the mount point of host 0, and dir is
-// below it. On a cluster file system, each other host gets a mount of its own. All clusters of the
-// benchmark share these mounts.
+// viewOf returns the path at which host n sees dir. The parameter "first" is the mount point of
+// host 0, and dir is below it. On a cluster file system, each other host gets a mount of its own.
+// All clusters of the benchmark share these mounts.
 func (fs clusterFS) viewOf(n int, first, dir string) (string, error) {
 	if fs == "" || n == 0 {
 		return dir, nil

@@ -32,7 +32,7 @@ type deployment struct {
 	dir     string // the data directory, on the measured file system
 	host    string // the directory for the local files of the host
 	running []*harness.Process
-	stops   []func() // has a function that stops each process in running
+	stops   []func() // one function for each of the processes, which stops it
 }
 
 // deploy runs a server on a new directory until the end of the scope. It stores the server's

@@ -82,7 +82,7 @@ func refuses(t *testing.T, url, reason string) {
 }
 
 // want checks that the delivery has counted one failure, and has logged a message that matches
-// reason. left says for each event whether it must have stayed undelivered.
+// reason. The parameter "left" says for each event whether it must have stayed undelivered.
 func (o outcome) want(t *testing.T, url, reason string, left ...bool) {
 	t.Helper()
 	if !slices.Equal(o.left, left) || o.failed != 1 || !regexp.MustCompile(reason).MatchString(o.log) {

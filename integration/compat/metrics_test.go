@@ -169,8 +169,8 @@ const metricAdvice = "Keep them as they were: package exporter has the old names
 	"any more, or was wrong, add a row with the reason to metricExcuses."
 
 // judge returns an error that lists the changes of metrics which metricExcuses does not list as
-// intended. done has the steps that have run so far. If all changes are intended, judge remembers
-// the matching rows of metricExcuses as used.
+// intended. The parameter "done" has the steps that have run so far. If all changes are intended,
+// judge remembers the matching rows of metricExcuses as used.
 func (c *metricComparison) judge(changes []metricChange, wiring string, done []metricStep) error {
 	var faults []string
 	var used []metricExcuse

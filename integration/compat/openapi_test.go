@@ -91,8 +91,8 @@ func openAPIBreaks(old, now openAPI) []string {
 }
 
 // compareOperations reports the incompatible changes of one operation: in its id, its parameters,
-// its request and its replies. now is nil if the operation is gone. where names the operation in
-// messages.
+// its request and its replies. The parameter "now" is nil if the operation is gone. where names the
+// operation in messages.
 func (c *schemaComparison) compareOperations(where string, old, now *apiOperation) {
 	if now == nil {
 		c.note(where, "is gone")

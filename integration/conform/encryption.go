@@ -80,8 +80,8 @@ func encryptionDoc(rules ...string) string {
 		"</Rule></ServerSideEncryptionConfiguration>"
 }
 
-// byDefault returns the XML that sets a bucket's default encryption. more is XML that follows the
-// algorithm.
+// byDefault returns the XML that sets a bucket's default encryption. The parameter "more" is XML
+// that follows the algorithm.
 func byDefault(algorithm, more string) string {
 	return "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>" + algorithm + "</SSEAlgorithm>" + more +
 		"</ApplyServerSideEncryptionByDefault>"

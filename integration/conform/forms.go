@@ -135,7 +135,7 @@ func usual(more ...string) []string {
 }
 
 // usually returns the names and values of form fields that satisfy the policy conditions which the
-// function usual returns. more has further names and values.
+// function usual returns. The parameter "more" has further names and values.
 func usually(more ...string) []string {
 	return append([]string{"key", "foo.txt", "acl", "private", "Content-Type", "text/plain"}, more...)
 }

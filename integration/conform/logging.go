@@ -2,8 +2,8 @@ package conform
 
 import "strings"
 
-// logTo returns a body of PutBucketLogging that sends the logs to bucket. rest is the XML that
-// follows the name of the bucket.
+// logTo returns a body of PutBucketLogging that sends the logs to bucket. The parameter "rest" is
+// the XML that follows the name of the bucket.
 func logTo(bucket, rest string) string {
 	return `<BucketLoggingStatus xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><LoggingEnabled><TargetBucket>` +
 		bucket + "</TargetBucket>" + rest + "</LoggingEnabled></BucketLoggingStatus>"

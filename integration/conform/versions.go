@@ -219,8 +219,8 @@ func deletion(objects string) string {
 	return `<Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/">` + objects + `</Delete>`
 }
 
-// object returns the XML for one key in the body of DeleteObjects. more has further elements, such
-// as VersionId.
+// object returns the XML for one key in the body of DeleteObjects. The parameter "more" has further
+// elements, such as VersionId.
 func object(key string, more ...string) string {
 	doc := "<Object><Key>" + key + "</Key>"
 	for _, m := range more {

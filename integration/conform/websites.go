@@ -22,8 +22,8 @@ func (s step) redirects(status int, to string) step {
 	return s.gives(status).replyHeader("Location: "+to, "Content-Length: 0")
 }
 
-// website returns a PutBucketWebsite request with the index document index.html. more is further
-// XML for the configuration.
+// website returns a PutBucketWebsite request with the index document index.html. The parameter
+// "more" is further XML for the configuration.
 func website(more string) step {
 	return put("/{b}?website", "<WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix></IndexDocument>"+
 		more+"</WebsiteConfiguration>")

@@ -131,7 +131,7 @@ func (s *scripted) run(step mcStep) string {
 }
 
 // assumeAsAtMinIO gets temporary keys with AssumeRole, using the dummy RoleArn from MinIO's manual.
-// more is appended to the parameters.
+// The parameter "more" is appended to the parameters.
 func assumeAsAtMinIO(t *testing.T, s *remote, user harness.Keys, more string) harness.Keys {
 	t.Helper()
 	r, err := harness.Request{Method: "POST", URL: s.endpoint + "/", Keys: user,

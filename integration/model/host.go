@@ -145,9 +145,9 @@ func (h *Host) considerTakeover(s *Service) {
 	p.claim()
 }
 
-// ownerSeemsGone reports whether the owner of a service seems to be gone. last is the generation of
-// the newest claim, or 0 if there is none. silentSince is the time of that owner's last sign of
-// life, on this host's clock.
+// ownerSeemsGone reports whether the owner of a service seems to be gone. The parameter "last" is
+// the generation of the newest claim, or 0 if there is none. silentSince is the time of that
+// owner's last sign of life, on this host's clock.
 func (h *Host) ownerSeemsGone(s *Service, last int64) (gone bool, silentSince int64) {
 	now := h.clock()
 	if last == 0 {

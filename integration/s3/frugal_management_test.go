@@ -27,7 +27,8 @@ type apiSchema struct {
 }
 
 // templates returns templates for hostileJSON: one for the schema's whole value, and one for each
-// value nested in it. all has the document's named schemas, to which references point.
+// value nested in it. The parameter "all" has the document's named schemas, to which references
+// point.
 func (s *apiSchema) templates(all map[string]*apiSchema) []string {
 	if s.Ref != "" {
 		s = all[filepath.Base(s.Ref)]

@@ -59,7 +59,8 @@ func (h *history) begin(key int, kind opKind) int {
 // each key.
 func (h *history) value(op int) int64 { return int64(op) + 1 }
 
-// done records that an operation has returned. found is the value that it has seen, if it reads.
+// done records that an operation has returned. The parameter "found" is the value that it has seen,
+// if it reads.
 func (h *history) done(op int, found int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

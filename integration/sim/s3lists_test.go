@@ -69,9 +69,10 @@ func (c *s3client) list() {
 	c.w.violation("list %s: more pages than keys", s3buckets[bucket])
 }
 
-// covered checks one page of a listing. after is the last name of the previous page, and call is
-// the history's time at which the request began. For each key that the page covers, covered records
-// in the history what the page shows of it. It returns the last name that the page covers.
+// covered checks one page of a listing. The parameter "after" is the last name of the previous
+// page, and call is the history's time at which the request began. For each key that the page
+// covers, covered records in the history what the page shows of it. It returns the last name that
+// the page covers.
 func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after string, call int64) (last string) {
 	h := &c.w.site.s3
 

@@ -110,7 +110,7 @@ func (k *key) become(s state, from, now tick) {
 }
 
 // settle records that a check has found the key in the state k.possible()[i], and ends the other
-// possible states at now. found is that state with all its ids filled in.
+// possible states at now. The parameter "found" is that state with all its ids filled in.
 func (k *key) settle(i int, found state, now tick) {
 	n := 0 // counts the possible states
 	for j := range k.past {

@@ -72,8 +72,8 @@ const (
 	maxWaiting   = 4 << 20 // the most bytes that the queue of waiting entries may take
 )
 
-// startCopier starts the workers of a copier for the volume v. done is called for each entry once
-// its contents are stored. The caller must call finish.
+// startCopier starts the workers of a copier for the volume v. The parameter "done" is called for
+// each entry once its contents are stored. The caller must call finish.
 func startCopier(ctx context.Context, r *run, v *volume, done func(*repository.Entry, *nameserver.Item) error) *copier {
 	c := &copier{run: r, volume: v, done: done, small: make(chan []task, smallReaders),
 		large: make(chan []task, largeReaders), batches: map[cluster.ServiceID][]task{}}

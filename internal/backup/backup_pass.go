@@ -175,8 +175,8 @@ func (p *pass) saveCut(ctx context.Context, c *cut) error {
 	}
 }
 
-// compare hands an entry to the copier, unless the last snapshot has the same entry. old is the
-// saved entry and now is the store's entry. Either can be nil.
+// compare hands an entry to the copier, unless the last snapshot has the same entry. The parameter
+// "old" is the saved entry and now is the store's entry. Either can be nil.
 func (p *pass) compare(ctx context.Context, contents *copier, old, now *repository.Entry) error {
 	// If the store no longer has the key, save an entry without a value, which marks the removal.
 	if now == nil || len(now.Value) == 0 {

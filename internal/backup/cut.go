@@ -77,9 +77,9 @@ const (
 	renewEvery = 200 * time.Millisecond
 )
 
-// takeCut takes a cut of a volume, and renews it until it is closed. since has the positions of the
-// previous cut. After each renewal, busy is called with the number of client requests that the
-// server has got since the renewal before.
+// takeCut takes a cut of a volume, and renews it until it is closed. The parameter "since" has the
+// positions of the previous cut. After each renewal, busy is called with the number of client
+// requests that the server has got since the renewal before.
 func takeCut(ctx context.Context, v *volume, since cutPositions, busy func(requests uint64)) (c *cut, err error) {
 	limit := firstPause
 	err = v.withRetries(ctx, func() error {
@@ -108,8 +108,8 @@ func takeCut(ctx context.Context, v *volume, since cutPositions, busy func(reque
 	return c, nil
 }
 
-// take makes one attempt to take the cut on all name servers of the volume. since has the positions
-// of the previous cut, and limit is how long the servers may pause their writes.
+// take makes one attempt to take the cut on all name servers of the volume. The parameter "since"
+// has the positions of the previous cut, and limit is how long the servers may pause their writes.
 func (c *cut) take(ctx context.Context, v *volume, since cutPositions, limit time.Duration) (err error) {
 	c.desc, err = v.NewestVolume()
 	if err != nil {

@@ -41,7 +41,8 @@ func newSieve(room int) *sieve {
 	return &sieve{seed: maphash.MakeSeed(), room: room, runs: map[repository.Ref]*sievedRun{}}
 }
 
-// printOf returns the fingerprint of an object of this size. of is its lineage or its content.
+// printOf returns the fingerprint of an object of this size. The parameter "of" is its lineage or
+// its content.
 func printOf[T comparable](v *sieve, of T, size int64) uint32 {
 	return uint32(maphash.Comparable(v.seed, of) + maphash.Comparable(v.seed, size))
 }

@@ -325,8 +325,9 @@ func copyOf(i int, written time.Time) cluster.Sought {
 }
 
 // TestSearchOfManyObjects searches with a filter in memory that holds all saved names, some, or
-// none. Copies must be found although the index does not know them, and repeated searches for new
-// objects must cost no further reads.
+// none. An object that has the content of a saved one under another name and id must be found,
+// although the repository's index of object ids lacks it. Repeated searches for objects that were
+// never saved must cost no further reads.
 func TestSearchOfManyObjects(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "searches for many objects")

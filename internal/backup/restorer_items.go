@@ -168,7 +168,8 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 }
 
 // makeCurrent makes a saved object current again when another version is in front of it. It does
-// that by writing a copy. done is the action that was taken for the saved version itself.
+// that by writing a copy. The parameter "done" is the action that was taken for the saved version
+// itself.
 //
 // If the current object is an exact copy already, it writes no new copy. Otherwise each repetition
 // of a restore would add a version.

@@ -29,7 +29,7 @@ import (
 //     Why: otherwise the saved bytes are other parts, or are encrypted with another key.
 
 // refresh puts back the lost contents, the tags and the ACL of a version that the store still has.
-// now is that version.
+// The parameter "now" is that version.
 func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (Action, error) {
 	// Give a version of a former owner to the current one, as prepare has done for the saved
 	// version, so that the two can be compared.

@@ -110,7 +110,7 @@ func withMount(validate, next func(*cobra.Command, []string) error) func(*cobra.
 }
 
 // OnlyDir accepts at most one argument, DIR. If there are more, its error suggests a similar
-// command that takes two. other is the usage of that command.
+// command that takes two. The parameter "other" is the usage of that command.
 func OnlyDir(other string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) > 1 {

@@ -110,8 +110,8 @@ func Decode(b []byte, k Kind, v any) error {
 	return nil
 }
 
-// otherKind returns the error for an intact file of an unexpected kind or version. found has the
-// kind and the version from the file's header, such as "owner v2".
+// otherKind returns the error for an intact file of an unexpected kind or version. The parameter
+// "found" has the kind and the version from the file's header, such as "owner v2".
 func otherKind(found string, want Kind) error {
 	name, version, _ := strings.Cut(found, " v")
 	if name != want.Name {

@@ -241,8 +241,8 @@ func (r *userReader) oldMapping(b []byte) (any, error) {
 	return map[string]string{"policy": name}, err
 }
 
-// decode parses a JSON object into to. known lists the expected field names, in lower case and
-// separated by spaces. Every other field with a value is recorded as a leftover.
+// decode parses a JSON object into to. The parameter "known" lists the expected field names, in
+// lower case and separated by spaces. Every other field with a value is recorded as a leftover.
 func (r *userReader) decode(b []byte, to any, known string) error {
 	var fields map[string]json.RawMessage
 	if err := errors.Join(json.Unmarshal(b, &fields), json.Unmarshal(b, to)); err != nil {

@@ -175,9 +175,10 @@ func uuid(b []byte) string {
 	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
-// findInline sets inlineAt in each record whose bytes are stored in xl.meta itself. at is the file
-// offset of the map from version ids to this inline data. The map has no checksum. If it is
-// damaged, the versions that it does not lead to fail later, because they have no part files.
+// findInline sets inlineAt in each record whose bytes are stored in xl.meta itself. The parameter
+// "at" is the file offset of the map from version ids to this inline data. The map has no checksum.
+// If it is damaged, the versions that it does not lead to fail later, because they have no part
+// files.
 func findInline(file *prefetched, at int64, records []record) error {
 	const headBytes = 64 // enough for an id and two lengths
 	b, err := file.upTo(at, headBytes)

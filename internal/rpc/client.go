@@ -404,8 +404,8 @@ func (c *Client) hello(cc *clientConn, flags uint8) error {
 	return nil
 }
 
-// prefixOf returns what the server wants to know about a call. left is the time until the deadline,
-// 0 if there is none.
+// prefixOf returns what the server wants to know about a call. The parameter "left" is the time
+// until the deadline, 0 if there is none.
 func (cc *clientConn) prefixOf(ctx context.Context, left time.Duration) prefix {
 	p := prefix{limit: left, user: fair.UserOf(ctx)}
 	if cc.spans {

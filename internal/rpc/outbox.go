@@ -39,8 +39,8 @@ func newOutbox(c *conn, within time.Duration) outbox {
 }
 
 // begin locks the outbox until end, so that the caller can add all frames of a message in a row. It
-// waits while the outbox is full. first reports whether the outbox is empty. The caller must pass
-// that result to end.
+// waits while the outbox is full. The result "first" reports whether the outbox is empty. The
+// caller must pass that result to end.
 func (o *outbox) begin() (first bool) {
 	o.mu.Lock()
 	for len(o.buf) > maxWaitingBytes && o.failed == nil {
@@ -81,10 +81,10 @@ func (o *outbox) addMessage(h header, first, b []byte) {
 	o.add(h, first, b)
 }
 
-// end unlocks the outbox and sends the frames that were added. first is the result of begin. Only
-// the goroutine that found the outbox empty writes, and its write includes the frames that others
-// have added since. The other goroutines return at once. If the write fails, they learn it from the
-// end of the connection.
+// end unlocks the outbox and sends the frames that were added. The parameter "first" is the result
+// of begin. Only the goroutine that found the outbox empty writes, and its write includes the
+// frames that others have added since. The other goroutines return at once. If the write fails,
+// they learn it from the end of the connection.
 func (o *outbox) end(first bool) error {
 	if !first {
 		err := o.failed

@@ -187,8 +187,8 @@ func (p *Pager) listsAs(ctx context.Context, key, text string) (bool, error) {
 	return slices.ContainsFunc(probe.All, func(e listed) bool { return e.Key == text }), nil
 }
 
-// advanceObjects makes Query ask for the page of objects after doc. last is the last key so far. It
-// returns false if the listing would make no progress.
+// advanceObjects makes Query ask for the page of objects after doc. The parameter "last" is the
+// last key so far. It returns false if the listing would make no progress.
 func (p *Pager) advanceObjects(doc *versionsDocument, last string) bool {
 	token := Undisguised(doc.NextContinuationToken)
 	empty := !doc.has("Contents")
@@ -238,8 +238,8 @@ func (f *loopFinder) repeats(at string) bool {
 	return false
 }
 
-// advanceVersions makes Query ask for the page of versions after doc. last is the last key so far.
-// It returns false if the listing would make no progress.
+// advanceVersions makes Query ask for the page of versions after doc. The parameter "last" is the
+// last key so far. It returns false if the listing would make no progress.
 func (p *Pager) advanceVersions(doc *versionsDocument, last string) bool {
 	if token := Undisguised(doc.NextContinuationToken); token != "" {
 		p.Query.Set("continuation-token", token)
@@ -266,9 +266,9 @@ func (p *Pager) advanceVersions(doc *versionsDocument, last string) bool {
 // minioCache begins the suffix that MinIO adds to a marker, to name its cached listing.
 const minioCache = "[minio_cache:"
 
-// reach records that the listing has come to a key. within is the position among that key's
-// versions: a version marker or a continuation token. reach returns false if the listing has
-// already been at that position, or at a later key.
+// reach records that the listing has come to a key. The parameter "within" is the position among
+// that key's versions: a version marker or a continuation token. reach returns false if the listing
+// has already been at that position, or at a later key.
 func (p *Pager) reach(key, within string) bool {
 	repeated := key == p.reached && p.tried[within]
 	if key < p.reached || repeated {

@@ -145,8 +145,8 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 }
 
 // policies returns the converted statements of each policy that a mapping names, omitting policies
-// without statements. It marks the names in attached. of is the user or group that has the mapping,
-// for the report.
+// without statements. It marks the names in attached. The parameter "of" is the user or group that
+// has the mapping, for the report.
 func (p *plan) policies(m mapping, of string, converted map[string][]statement, attached map[string]bool) (
 	all [][]statement) {
 	for _, written := range m.names() {
@@ -319,7 +319,7 @@ func (p *plan) leftovers(e *Export) {
 }
 
 // sessionPolicy converts the inline policy of a service account, or returns nil if it inherits its
-// user's. of names the service account in the report.
+// user's. The parameter "of" names the service account in the report.
 func (p *plan) sessionPolicy(of string, doc json.RawMessage) json.RawMessage {
 	if miniopolicy.IsEmpty(doc) {
 		return nil

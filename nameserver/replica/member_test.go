@@ -942,8 +942,8 @@ func (o *observations) highestSoFar() uint64 {
 	return o.highest
 }
 
-// addChange checks that a change has set the counter to a new value n. before is the highest value
-// that any client had seen when the change began.
+// addChange checks that a change has set the counter to a new value n. The parameter "before" is
+// the highest value that any client had seen when the change began.
 func (o *observations) addChange(n, before uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -958,8 +958,8 @@ func (o *observations) addChange(n, before uint64) {
 	o.changes++
 }
 
-// addRead checks that a read has returned no stale value. before is the highest value that any
-// client had seen when the read began.
+// addRead checks that a read has returned no stale value. The parameter "before" is the highest
+// value that any client had seen when the read began.
 func (o *observations) addRead(n, before uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -142,7 +142,7 @@ const thenRebuild = "before you start a service, recover the bytes of names that
 	"ostor fsck --rebuild"
 
 // restoreAll restores name servers from the name backups in --backup-dir: all of them, or without
-// all the one that --service names. at is the value of --at.
+// all the one that --service names. The parameter "at" is the value of --at.
 func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Config, error), out result, all bool,
 	at string) error {
 	e, err := openEnv(cmd, args, settings)

@@ -74,8 +74,8 @@ func embeddedClaims(policy string) string {
 	return `"sa-policy":"embedded-policy","sessionPolicy":"` + base64.StdEncoding.EncodeToString([]byte(policy)) + `"`
 }
 
-// policyOn returns a policy for the objects of the bucket box. others is the number of further
-// resources, which make the policy larger.
+// policyOn returns a policy for the objects of the bucket box. The parameter "others" is the number
+// of further resources, which make the policy larger.
 func policyOn(effect string, others int) string {
 	resources := []string{`"arn:aws:s3:::box/*"`}
 	for n := range others {

@@ -116,9 +116,9 @@ func (s *site) client() *provision.Client {
 	return &provision.Client{Store: s.Dir, Dir: daemon.ConfigurationDir, Warn: s.Warn}
 }
 
-// change changes the cluster's configuration. done is the kind of error that means "already made",
-// such as fault.Exists. It counts as success, because an earlier attempt may have made the change
-// without publishing it.
+// change changes the cluster's configuration. The parameter "done" is the kind of error that means
+// "already made", such as fault.Exists. It counts as success, because an earlier attempt may have
+// made the change without publishing it.
 func (s *site) change(ctx context.Context, c *configuration.Change, done fault.Kind) error {
 	if _, err := s.client().Change(ctx, c); !errors.Is(err, done) {
 		return err

@@ -22,8 +22,8 @@ type NewClass struct {
 	Attributes string // attributes for the file system, from --vstorage-attr
 }
 
-// AddClass adds a storage class to a volume, and returns the class's object servers. known is that
-// volume as the configuration has it.
+// AddClass adds a storage class to a volume, and returns the class's object servers. The parameter
+// "known" is that volume as the configuration has it.
 func (c *Client) AddClass(ctx context.Context, storage daemon.MountedStorage, known configuration.Volume,
 	n NewClass) ([]cluster.ServiceID, error) {
 	if known.Storage != storage.URI {

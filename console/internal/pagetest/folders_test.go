@@ -13,8 +13,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// statement returns a policy statement about an S3 resource. more is the JSON of further members,
-// each with a comma in front.
+// statement returns a policy statement about an S3 resource. The parameter "more" is the JSON of
+// further members, each with a comma in front.
 func statement(effect, action, resource, more string) string {
 	return fmt.Sprintf(`{"Effect":%q,"Action":%q,"Resource":"arn:aws:s3:::%s"%s}`, effect, action, resource, more)
 }

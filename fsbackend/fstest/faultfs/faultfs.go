@@ -272,8 +272,8 @@ func (r *Rule) passes() bool {
 }
 
 // do runs an operation on a name, and applies the rule that fires for it, if any. The function land
-// performs the real operation, and verb names it in errors. more has further names that a rule can
-// match.
+// performs the real operation, and verb names it in errors. The parameter "more" has further names
+// that a rule can match.
 func (f *FS) do(op Op, verb, name string, land func() error, more ...string) error {
 	return f.hit(op, append(more, name)...).apply(nil, verb, name, land)
 }

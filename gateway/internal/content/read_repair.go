@@ -20,9 +20,9 @@ type repairWaiter struct {
 	done   int64     // how many bytes the read had at that time
 }
 
-// wait pauses and returns true if err is fault.Repairing and the read should be retried. done is
-// how many bytes the read has got so far. If the request can be held, it is held during the pause,
-// so that other requests can run.
+// wait pauses and returns true if err is fault.Repairing and the read should be retried. The
+// parameter "done" is how many bytes the read has got so far. If the request can be held, it is
+// held during the pause, so that other requests can run.
 func (r *repairWaiter) wait(ctx context.Context, server cluster.ServiceID, done int64, err error) bool {
 	if fault.KindOf(err) != fault.Repairing {
 		return false

@@ -24,8 +24,8 @@ type site struct {
 	hungUp, stalled, cutOff atomic.Bool
 }
 
-// run calls test with a new Room, under the fake clock of synctest. most is the room's limit on
-// held requests.
+// run calls test with a new Room, under the fake clock of synctest. The parameter "most" is the
+// room's limit on held requests.
 func run(t *testing.T, most int, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		const memory = 1 << 30

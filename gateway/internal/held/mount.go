@@ -41,8 +41,8 @@ func ForMount(ctx context.Context, d time.Duration) (context.Context, context.Ca
 }
 
 // awaitMount holds the request until ctx ends, its client leaves, this host is cut off, or its time
-// limit is over. The limit is longer once the file system is seen to stall. since is when the
-// request's write to the mount began.
+// limit is over. The limit is longer once the file system is seen to stall. The parameter "since"
+// is when the request's write to the mount began.
 func (r *Request) awaitMount(ctx context.Context, since time.Time) {
 	if !r.Begin(Mount) {
 		return

@@ -185,9 +185,9 @@ func (r *Request) endLocked(service uint64) {
 // Limit implements hold.Request.
 func (r *Request) Limit() time.Duration { return r.room.opts.Limit }
 
-// Waited implements hold.Request. since is when a call began that has failed. Waited returns the
-// time since the request's earliest failed call began, but leaves out the time before bytes last
-// went to the client or came from it.
+// Waited implements hold.Request. The parameter "since" is when a call began that has failed.
+// Waited returns the time since the request's earliest failed call began, but leaves out the time
+// before bytes last went to the client or came from it.
 func (r *Request) Waited(since time.Time) time.Duration {
 	room := r.room
 	room.mu.Lock()

@@ -244,9 +244,9 @@ func (t *Trail) Left(ctx context.Context, store Store) (left []*Item, _ error) {
 	return left, nil
 }
 
-// isLeft reports whether a change of the thief still shows in the store. now is the current
-// fingerprint of the changed thing. A change that somebody has overwritten still counts, unless it
-// was undone or removed (rule 4 in the package comment).
+// isLeft reports whether a change of the thief still shows in the store. The parameter "now" is the
+// current fingerprint of the changed thing. A change that somebody has overwritten still counts,
+// unless it was undone or removed (rule 4 in the package comment).
 func (t *Trail) isLeft(item *Item, now footprint.Print) bool {
 	current := now[item.Spot]
 	isPart := item.Part != ""

@@ -70,7 +70,8 @@ func (s *Seats) Take(ctx context.Context, customer cluster.UserID, operator bool
 	}, nil
 }
 
-// hasSeat reports whether an account may add another watcher. own is how many it has already.
+// hasSeat reports whether an account may add another watcher. The parameter "own" is how many it
+// has already.
 func (s *Seats) hasSeat(own int, operator bool) bool {
 	switch {
 	case own >= maxOfCustomer:

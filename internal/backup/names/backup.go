@@ -91,7 +91,7 @@ func CheckDir(e *daemon.Env, dir string, empty bool) error {
 }
 
 // BackupOne writes the backup of one name server to the new file output. It asks the running
-// server, or reads the files of a stopped one. running reports which it has done.
+// server, or reads the files of a stopped one. The result "running" reports which it has done.
 func BackupOne(ctx context.Context, e *daemon.Env, id cluster.ServiceID, output string) (
 	r nameserver.BackupReport, running bool, err error) {
 	c, running, err := repair.DialRunning(ctx, e.DialName, id)

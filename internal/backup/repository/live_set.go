@@ -57,8 +57,9 @@ func (r *Repository) Walk(ctx context.Context, visit Visit) error {
 	return r.Local.Err()
 }
 
-// walkSnapshot visits the entries of a snapshot. known is the id of a snapshot that the caller has
-// already walked, or "". If that is the parent, only the entries added since then are visited.
+// walkSnapshot visits the entries of a snapshot. The parameter "known" is the id of a snapshot that
+// the caller has already walked, or "". If that is the parent, only the entries added since then
+// are visited.
 func (r *Repository) walkSnapshot(ctx context.Context, snap *Snapshot, known string, visit Visit) error {
 	for volume, tree := range snap.trees {
 		runs := tree.Runs
@@ -122,8 +123,8 @@ func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*E
 }
 
 // markSnapshot adds the blobs of a snapshot to live: the pages and blocks of its runs, and the
-// blobs of its entries. known is the id of a snapshot that is marked already, or "". If that is the
-// parent, only the entries added since then are visited.
+// blobs of its entries. The parameter "known" is the id of a snapshot that is marked already, or
+// "". If that is the parent, only the entries added since then are visited.
 func (r *Repository) markSnapshot(ctx context.Context, snap *Snapshot, known string, live *RefSet,
 	see func(*Entry) error) error {
 	for run := range snap.runs {

@@ -135,8 +135,8 @@ func (r *reading) blob(ref Ref) *[]byte {
 }
 
 // plan returns the spans to read for the blobs that are still missing. Among the packs that cover a
-// blob, it uses the pack with the index choice, where 0 is the newest. more reports whether some
-// blob has a further pack to try.
+// blob, it uses the pack with the index choice, where 0 is the newest. The result "more" reports
+// whether some blob has a further pack to try.
 func (r *reading) plan(ctx context.Context, choice int) (spans []*span, more bool, err error) {
 	for i, ref := range r.refs {
 		packs := r.repo.covering(ref)

@@ -197,8 +197,8 @@ func (w *Writer) repairSmallFiles(ctx context.Context, f *Findings) error {
 }
 
 // restoreCopies makes sure that a file has two intact copies, and then removes its damaged copies.
-// all has the existing copies, and duplicate writes a new one. If no copy is intact, it does
-// nothing.
+// The parameter "all" has the existing copies, and duplicate writes a new one. If no copy is
+// intact, it does nothing.
 func (w *Writer) restoreCopies(ctx context.Context, f *Findings, all []file, duplicate func(intact file) error) error {
 	intact := slices.DeleteFunc(slices.Clone(all), f.isDamaged)
 	if len(intact) == 0 {

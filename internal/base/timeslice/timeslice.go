@@ -47,9 +47,9 @@ type gate struct {
 
 type gateKey struct{}
 
-// Give lets the work with the given key run for d. If there is no such work, it starts fn. done is
-// the total of the units that the work has reported to [Wait]. result is nil until the work has
-// finished. Work that has failed starts anew in its next time slice.
+// Give lets the work with the given key run for d. If there is no such work, it starts fn. The
+// result "done" is the total of the units that the work has reported to [Wait]. result is nil until
+// the work has finished. Work that has failed starts anew in its next time slice.
 func (t *Table[Key, Result]) Give(ctx context.Context, key Key, d time.Duration,
 	fn func(context.Context) (Result, error)) (done int64, result *Result, err error) {
 	w, err := t.find(key, fn)

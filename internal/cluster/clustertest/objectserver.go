@@ -111,8 +111,8 @@ func (s *objectSuite) wantBytes(id cluster.ObjectID, offset int64, want []byte) 
 	}
 }
 
-// clone makes a clone of the range of from that begins at offset. want is the content of that
-// range.
+// clone makes a clone of the range of from that begins at offset. The parameter "want" is the
+// content of that range.
 func (s *objectSuite) clone(from cluster.ObjectID, offset int, want []byte) cluster.ObjectID {
 	s.Helper()
 	id := cluster.NewObjectID()

@@ -96,8 +96,8 @@ func (r *run) full() bool {
 	return r.More
 }
 
-// item names something in the account for the report. of is the user or group that has the key or
-// inline policy, and "" for other kinds.
+// item names something in the account for the report. The parameter "of" is the user or group that
+// has the key or inline policy, and "" for other kinds.
 func (r *run) item(kind, name, of string) Item { return Item{r.Account.Address(), kind, name, of} }
 
 // note adds a change to the report, unless it is an update in which no field differs.

@@ -135,7 +135,8 @@ func addUser(name string) string {
 }
 
 // addKey returns the request that makes a service account. The user "" is the caller, and the key
-// "" gets a random access key. more has further JSON fields, each with a comma before it.
+// "" gets a random access key. The parameter "more" has further JSON fields, each with a comma
+// before it.
 func addKey(user, key, more string) string {
 	return `PUT add-service-account {"targetUser":"` + user + `","accessKey":"` + key + `","secretKey":"` + secret +
 		`"` + more + `}`

@@ -204,9 +204,9 @@ func (b *browser) send(method, path, form string) (status int, h http.Header, pa
 	return reply.StatusCode, reply.Header, html.UnescapeString(string(body))
 }
 
-// begin starts a sign-in for which the identity provider will give the answer a. next is the page
-// to open after the sign-in, or "". begin returns the path to which the provider would send the
-// browser back.
+// begin starts a sign-in for which the identity provider will give the answer a. The parameter
+// "next" is the page to open after the sign-in, or "". begin returns the path to which the provider
+// would send the browser back.
 func (b *browser) begin(a answer, next string) (callback string) {
 	b.t.Helper()
 	_, h, _ := b.send("GET", "/sign-on?next="+url.QueryEscape(next), "")

@@ -48,9 +48,9 @@ func (t Targets) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(targetsOf(members, t.Metrics, r.Host))
 }
 
-// targetsOf returns a target for each host. own is the address on which this host serves metrics,
-// and asked is the address at which Prometheus has reached this host. If there are no hosts, asked
-// is the only target.
+// targetsOf returns a target for each host. The parameter "own" is the address on which this host
+// serves metrics, and asked is the address at which Prometheus has reached this host. If there are
+// no hosts, asked is the only target.
 func targetsOf(members []discovery.Member, own, asked string) []targetGroup {
 	if len(members) == 0 {
 		return []targetGroup{{Targets: []string{asked}}}

@@ -36,9 +36,9 @@ func keysOnMount(m fsbackend.FS) (keys [][]byte, lost, err error) {
 	return keys, lost, nil
 }
 
-// clusterKeyFiles returns the names of the key files on the mount, the oldest first. all has every
-// key file that exists. ready has the keys that are marked as durable, and so may be used. A file
-// in ready can be missing, because somebody has deleted it.
+// clusterKeyFiles returns the names of the key files on the mount, the oldest first. The result
+// "all" has every key file that exists. ready has the keys that are marked as durable, and so may
+// be used. A file in ready can be missing, because somebody has deleted it.
 func clusterKeyFiles(m fsbackend.FS) (ready, all []string, err error) {
 	names, err := m.List(path.Dir(FirstFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -23,8 +23,8 @@ type Loss struct {
 	Fencer cluster.HostID
 }
 
-// Losses returns the hosts that are lost now, beginning with the host that fell silent first. own
-// is the report of this host.
+// Losses returns the hosts that are lost now, beginning with the host that fell silent first. The
+// parameter "own" is the report of this host.
 func (t *Tracker) Losses(now time.Duration, own Report) (all []Loss) {
 	for _, id := range slices.Sorted(maps.Keys(t.peers)) {
 		if loss, isLost := t.judge(now, own, id); isLost {

@@ -115,8 +115,8 @@ func checkAddress(address string) error {
 	return nil
 }
 
-// Fence puts the CephFS client of the target host on the blocklist. own is the client of this host,
-// which must belong to the same Ceph cluster.
+// Fence puts the CephFS client of the target host on the blocklist. The parameter "own" is the
+// client of this host, which must belong to the same Ceph cluster.
 func (c Ceph) Fence(ctx context.Context, own contact.CephClient, t Target) error {
 	if t.Client.Address == "" {
 		return fault.New(fault.Precondition, "the host has not told the address of its client of Ceph")

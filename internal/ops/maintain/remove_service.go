@@ -80,7 +80,8 @@ func (c *Cluster) CancelRemoval(ctx context.Context, id cluster.ServiceID) (volu
 	return volume, errors.Join(removal.Cancel(ctx, c.FS, t, id), t.Close())
 }
 
-// findService returns the volume of a service. left reports that the service was removed from it.
+// findService returns the volume of a service. The result "left" reports that the service was
+// removed from it.
 func (c *Cluster) findService(id cluster.ServiceID) (volume cluster.ServiceID, left bool, err error) {
 	volume, err = discovery.LeftVolume(c.FS, id)
 	if fault.KindOf(err) != fault.NotFound {

@@ -50,9 +50,9 @@ func readError(l cluster.Link, err error) error {
 	return err
 }
 
-// Move copies the object r.Old to r.New, and points the name in r at the copy. want is the result
-// of Stat for r.Old. r.New must have the id that [Successor] returns. After an error, the name
-// still refers to the old object.
+// Move copies the object r.Old to r.New, and points the name in r at the copy. The parameter "want"
+// is the result of Stat for r.Old. r.New must have the id that [Successor] returns. After an error,
+// the name still refers to the old object.
 //
 // It returns the errors of Guard and ReplaceLink. When the bytes are lost, it returns a LossError.
 func Move(ctx context.Context, names cluster.Keys, objects cluster.ObjectServers, r cluster.ReplaceLinkRequest,

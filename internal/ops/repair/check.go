@@ -134,8 +134,8 @@ func CheckService(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (
 	return problems, false, err
 }
 
-// dialChecker connects to a name server or an object server. running is false if the server is
-// stopped.
+// dialChecker connects to a name server or an object server. The result "running" is false if the
+// server is stopped.
 func dialChecker(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (c checker, running bool, err error) {
 	dial := func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialObject(ctx, id) }
 	if id.Type() == cluster.TypeName {

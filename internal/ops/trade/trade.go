@@ -69,9 +69,9 @@ func (p *Planner) Retain(servers []cluster.ServiceID) {
 	})
 }
 
-// Due reports whether the host should ask the other hosts for their sizes, and call Choose. own has
-// the sizes of the servers that this host could give away. A server that has not answered is
-// missing from it.
+// Due reports whether the host should ask the other hosts for their sizes, and call Choose. The
+// parameter "own" has the sizes of the servers that this host could give away. A server that has
+// not answered is missing from it.
 func (p *Planner) Due(own Sizes) (due bool) {
 	for id, bytes := range own {
 		h := p.servers[id]
@@ -89,9 +89,9 @@ func (p *Planner) Due(own Sizes) (due bool) {
 	return due
 }
 
-// Choose returns the trade that evens the servers out best, if one is worth its cost. others has
-// the servers that other hosts could give away. Only servers of the same class are traded, because
-// only they take the same uploads.
+// Choose returns the trade that evens the servers out best, if one is worth its cost. The parameter
+// "others" has the servers that other hosts could give away. Only servers of the same class are
+// traded, because only they take the same uploads.
 func (p *Planner) Choose(own, others Sizes, classes [][]cluster.ServiceID) (best Trade, found bool) {
 	// Record the sizes, and collect the pairs in which this host's server has pulled far enough
 	// ahead.

@@ -51,8 +51,8 @@ const (
 	ticketed
 )
 
-// newCall describes an operation and enters it into the table of operations. again says whether a
-// client may send the call again after an unknown outcome.
+// newCall describes an operation and enters it into the table of operations. The parameter "again"
+// says whether a client may send the call again after an unknown outcome.
 func newCall[S, Q, R any](code uint16, name string, again repetition,
 	request func(*codec, *Q), reply func(*codec, *R), method func(S, context.Context, Q) (R, error),
 ) *call[S, Q, R] {

@@ -175,8 +175,8 @@ func torn(at int64, err error) error {
 	return err
 }
 
-// CutBytes reads a uvarint length and that many bytes from the beginning of b. rest is what
-// follows.
+// CutBytes reads a uvarint length and that many bytes from the beginning of b. The result "rest" is
+// what follows.
 func CutBytes(b []byte) (p, rest []byte, ok bool) {
 	n, w := binary.Uvarint(b)
 	if w <= 0 || n > uint64(len(b)-w) {

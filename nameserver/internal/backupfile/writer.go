@@ -67,8 +67,8 @@ func (w *Writer) added(bytes int) error {
 // Flush ends the frame, unless it is empty.
 func (w *Writer) Flush() error { return w.flush(0) }
 
-// flush writes the frame unless it is empty. last is the flag lastFrame if this frame ends the
-// backup, and otherwise 0.
+// flush writes the frame unless it is empty. The parameter "last" is the flag lastFrame if this
+// frame ends the backup, and otherwise 0.
 func (w *Writer) flush(last uint32) error {
 	n := len(w.frame) - frameHeadBytes
 	if n == 0 {

@@ -293,8 +293,8 @@ func SplitBucketKey(k []byte) (id cluster.BucketID, rest []byte, ok bool) {
 	return cluster.BucketID(binary.BigEndian.Uint64(k[1:])), k[BucketPrefixBytes:], true
 }
 
-// SplitName splits a store key that begins with a bucket id and an object key. rest is the
-// remainder, which shares memory with k.
+// SplitName splits a store key that begins with a bucket id and an object key. The result "rest" is
+// the remainder, which shares memory with k.
 func SplitName(k []byte) (bucket cluster.BucketID, key string, rest []byte, ok bool) {
 	bucket, rest, ok = SplitBucketKey(k)
 	if !ok {
