@@ -56,7 +56,8 @@ func (e *btrfsExtents) Isolate(index, pieceBytes int64, write func() error) erro
 	err := e.call("start writeback", func(fd int) error {
 		return unix.SyncFileRange(fd, index*pieceBytes, pieceBytes, unix.SYNC_FILE_RANGE_WRITE)
 	})
-	// The writeback is optional. Some kernels lack the call, and a seccomp filter may forbid it.
+	// The writeback is optional, so it is no error if the kernel lacks the call or a seccomp filter
+	// forbids it.
 	if errors.Is(err, fault.NotSupported) || errors.Is(err, unix.EPERM) {
 		return nil
 	}

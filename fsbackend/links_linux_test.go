@@ -44,7 +44,7 @@ func TestOwnerPlantsLinks(t *testing.T) {
 		}
 	}()
 
-	// Meanwhile, give the tree to the user again and again.
+	// Meanwhile, call InheritOwner again and again, which makes the user the owner of the tree.
 	for running := true; running; {
 		select {
 		case <-done:

@@ -165,7 +165,7 @@ func (f *osHandle) ReadUncachedAt(p []byte, off int64) (n int, err error) {
 		b := (*buf)[:wholePages]
 		got, err := readAtLeast(d, b, at-int64(skip), skip+want)
 		if errors.Is(err, unix.EINVAL) {
-			// The mount refuses direct reads.
+			// The mount refuses direct reads, so use the cache from here on.
 			f.direct.disabled.Store(true)
 			return f.ReadAt(p, off)
 		}

@@ -114,8 +114,8 @@ func OpenHostFile(path string) (*os.File, error) {
 	if err := MakeHostFile(path); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
-	// Open the file before changing its owner. This fails for a directory, whose contents
-	// InheritOwner would give away too.
+	// Open the file before changing its owner, because the open fails for a directory. InheritOwner
+	// would change the owner of a directory's contents too.
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err

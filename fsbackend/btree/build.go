@@ -13,8 +13,9 @@ import (
 //     of the items never needs a longer page.
 
 const (
-	pageFull  = PageBytes
-	pageSmall = PageBytes / 3 // When a smaller page is rewritten, it is merged with a neighbour.
+	pageFull = PageBytes
+	// A page below this size is merged with a neighbour when it is rewritten.
+	pageSmall = PageBytes / 3
 )
 
 // item is an entry that waits to be written to a page. An entry of a leaf has either its value in

@@ -50,7 +50,7 @@ func (a *applier) commit(root *Root) error {
 func (a *applier) writeSpace(root *Root) error {
 	s := a.t.space
 
-	// The old directory is replaced.
+	// Free the pages of the old directory of files, because a new one replaces it.
 	for _, id := range a.dirPages {
 		s.free(id)
 	}

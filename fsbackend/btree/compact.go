@@ -101,7 +101,8 @@ func (t *Tree) planCompaction(idle bool) error {
 		t.compaction.running = true
 	}
 	if sparse {
-		// Measure future shrinking from the size at which the leaves are packed.
+		// This compaction packs the leaves. So count later deletions from the current number of
+		// entries.
 		t.compaction.peak = t.Root().Entries
 	}
 	return nil
@@ -255,7 +256,7 @@ func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) e
 	c := &s.t.compaction
 	space := s.t.space
 	force = force || space.isLeaving(e.child.id)
-	// The first pass reads only the leaves that it is going to rewrite.
+	// The first pass of a compaction reads only the leaves that it is going to rewrite.
 	if level == 0 && !force && !c.deep {
 		return nil
 	}
@@ -304,7 +305,7 @@ func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) e
 
 // warm reads the leaves that visit will need into the cache, all at the same time.
 func (s *leafSearch) warm(leaves []item) {
-	// The first pass needs only the leaves that are in files to be emptied.
+	// The first pass of a compaction needs only the leaves that are in files to be emptied.
 	leaves = slices.DeleteFunc(slices.Clone(leaves), func(e item) bool {
 		return !s.t.compaction.deep && !s.t.space.isLeaving(e.child.id)
 	})

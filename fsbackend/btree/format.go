@@ -162,7 +162,8 @@ func (r Root) IsZero() bool { return r == Root{} }
 func (r Root) page() ref      { return ref{r.Page, r.pageCRC} }
 func (r Root) directory() ref { return ref{r.Directory, r.dirCRC} }
 
-// Append appends the encoding of r to b. It is RootBytes long, and FORMAT.md has its layout.
+// Append appends the encoding of r to b. The encoding is RootBytes long, and FORMAT.md has its
+// layout.
 func (r Root) Append(b []byte) []byte {
 	start := len(b)
 	b = append(b, make([]byte, RootBytes)...)

@@ -95,7 +95,8 @@ func (c *Cursor) warmBranches(p *page, i, level int) {
 	if g.cached(p.child(i), level) != nil {
 		return
 	}
-	// The number of pages doubles with each miss, and starts again at 1 after a jump.
+	// The number of pages to read ahead doubles with each cache miss. It starts again at 1 when the
+	// cursor has jumped to a distant child or to another branch.
 	if c.warmed != p.id || i > c.warmedTo+mostAhead/4 {
 		c.aheadCount = 0
 	}

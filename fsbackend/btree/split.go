@@ -24,7 +24,8 @@ func (s *Snapshot) Split(lo, hi []byte, n int) (keys [][]byte, err error) {
 			}
 			children = p.items(children, it.key)
 		}
-		// Keep only the children that overlap [lo, hi). Each child ends where the next one begins.
+		// Keep only the children that overlap [lo, hi). The key range of each child ends where that
+		// of the next one begins.
 		first := 0
 		for first+1 < len(children) && bytes.Compare(children[first+1].key, lo) <= 0 {
 			first++

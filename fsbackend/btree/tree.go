@@ -130,7 +130,7 @@ func Open(ctx context.Context, opts Options) (*Tree, error) {
 		ring:     ring,
 		applying: make(chan struct{}, 1),
 		space:    newSpace(opts.Home, opts.FileBytes),
-		cleaned:  opts.Keep, // This prevents the removal of files that the root does not know.
+		cleaned:  opts.Keep, // With Keep, files that the root does not refer to are not removed.
 		pins:     make(map[TxID]int),
 	}
 	if err := t.load(ctx, created); err != nil {

@@ -121,8 +121,9 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 	return l.handOut(ctx)
 }
 
-// FollowsRelease reports whether g is the generation just before this one, and has left a release.
-// A release proves that no more writes to that generation's files can arrive (rule 6 in doc.go).
+// FollowsRelease reports whether g is the generation just before this owner's, and g has left a
+// release. A release proves that no more writes to that generation's files can arrive (rule 6 in
+// doc.go).
 func (l *Lease) FollowsRelease(g uint64) bool { return l.afterRelease && g+1 == l.claim.generation }
 
 // handOut is the last step of Acquire. It returns the lease if that is valid, and enables the
@@ -196,7 +197,8 @@ func (l *Lease) claimNext(ctx context.Context) (generations, time.Duration, erro
 		if !errors.Is(err, fs.ErrExist) {
 			return s, claimed, err
 		}
-		// Another process has claimed this generation first.
+		// Another process has claimed this generation first. Try again, but do not take the service
+		// from that process.
 		takeover = false
 	}
 }
@@ -234,8 +236,8 @@ func (o *Options) checkPermitted(s generations, takeover bool) error {
 
 // wait returns how long former owners may still reply after a new claim is durable. That depends on
 // the largest time unit N of these owners, because each owner computes its deadline with its own N.
-// An unreadable claim counts as having the N of own.Slowest(). The result is never shorter than the
-// wait of the profile in the parameter least.
+// For an unreadable claim, wait assumes the N of own.Slowest(). The result is never shorter than
+// least.Wait().
 func (s generations) wait(least, own Profile) time.Duration {
 	p := least
 	for _, f := range s.old {
@@ -270,8 +272,8 @@ func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 	h, err := writeRecord(o.FS, o.claimName(g), &l.claim)
 	if err != nil {
 		// A full local disk may have left the claim empty, which would keep every later process
-		// from resuming. So remove it. That is as safe as a power cut before the sync, because its
-		// generation has done nothing.
+		// from resuming. So remove the claim. A power cut before the sync could remove it too, and
+		// that is safe, because the generation has done nothing yet.
 		withdrawn := errors.Is(err, errEmptyRecord) && l.local && o.FS.Remove(o.claimName(g)) == nil
 		if errors.Is(err, fs.ErrExist) || withdrawn {
 			// No claim refers to the host-local file, so remove it.
@@ -331,8 +333,9 @@ func (l *Lease) waitForFormerOwners(ctx context.Context, s generations, claimed 
 			if err != nil {
 				return err
 			}
-			// Remember a release of the generation just before this one. The last former owner need
-			// not have that number, because Options.After may have made this claim skip some.
+			// Remember whether the generation just before this one has left a release. The last
+			// former owner may have a lower number, because Options.After may have made this claim
+			// skip some numbers.
 			if p == released && f.generation+1 == l.claim.generation {
 				l.afterRelease = true
 			}

@@ -78,7 +78,8 @@ func registerBoot(fsys fsbackend.FS, hostDir, id string, last Boot) (uint64, err
 		highest = max(highest, number)
 	}
 
-	// Otherwise take a number above all that the mount or the host remembers.
+	// This boot has no file yet. Take a number above all those that the mount or the host
+	// remembers.
 	next := max(highest, last.Number) + 1
 	// If this boot had a file that has been removed since, keep its number.
 	if last.ID == id && last.Number > highest {

@@ -30,7 +30,8 @@ func (l *Lease) listPastCache() ([]string, error) {
 		return nil, err
 	}
 
-	// If the look-up finds the next claim, add it, because the listing may have missed it.
+	// Look up the claim of the next generation by its name. If it exists, add it to the names,
+	// because the listing may have missed it.
 	next := o.claimName(l.claim.generation + 1)
 	_, err = o.FS.Stat(next)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -60,8 +61,9 @@ func (l *Lease) changeDirectory() error {
 	return nil
 }
 
-// checkMountForTakeover checks that the mount shows new names at once, if the next claim would be a
-// takeover (rule 14 in doc.go). It returns fs.ErrExist if it finds a newer generation than s shows.
+// checkMountForTakeover does nothing unless the next claim would be a takeover. Then it checks that
+// the mount shows new names at once (rule 14 in doc.go). It returns fs.ErrExist if it finds a newer
+// generation than s shows.
 func (o *Options) checkMountForTakeover(s generations) error {
 	needed, err := o.needsTakeover(s)
 	if err != nil || !needed {

@@ -122,8 +122,8 @@ func TestLocalErrorProvesNothing(t *testing.T) {
 }
 
 // TestLocalErrors makes each operation in the host-local directory fail, after the former owner on
-// the same host has ended. Acquire must fail exactly if an operation did, and the next Acquire must
-// succeed.
+// the same host has ended. Acquire must fail if and only if one of these operations has failed, and
+// the next Acquire must succeed.
 func TestLocalErrors(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		// fresh starts again with empty file systems, lets one owner run and end, and returns its

@@ -2,8 +2,8 @@ package lease
 
 import "testing"
 
-// TestFollowsRelease checks that only the release of the last claim counts. A proven exit is not
-// enough: writes of that process may still arrive.
+// TestFollowsRelease checks that FollowsRelease is true only if the owner of the previous claim has
+// left a release. A proven exit is not enough: writes of that process may still arrive.
 func TestFollowsRelease(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		// Each step is one generation. follows says that its predecessor has left a release, and

@@ -129,8 +129,8 @@ func (o *Options) readFormerOwner(names []string, g uint64) (formerOwner, error)
 }
 
 // syncManifest reports whether generation g has a manifest, and makes it durable. A manifest shows
-// that its writer has waited for all older owners. So owners before it need no proof, but only if
-// the manifest cannot disappear in a power cut.
+// that its writer has waited for all older owners. So no proof is needed that these older owners
+// have ended, but only if the manifest cannot disappear in a power cut.
 func (o *Options) syncManifest(g uint64) (bool, error) {
 	dir := fsbackend.GenerationDir(o.Dir, g)
 	h, err := o.FS.OpenRead(dir + "/" + fsbackend.ManifestName)

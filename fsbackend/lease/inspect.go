@@ -53,8 +53,8 @@ type Status struct {
 }
 
 // ReadStatus returns the status of the service in dir. It returns fault.NotFound if the directory
-// does not exist. If known is an earlier result and still true, ReadStatus does not read the claim
-// again.
+// does not exist. If the parameter "known" is an earlier result that still applies, ReadStatus does
+// not read the claim again.
 func ReadStatus(fsys fsbackend.FS, dir string, known Status) (Status, error) {
 	if _, err := fsys.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return Status{}, fault.Wrap(fault.NotFound, err, "lease: read the status of %s", dir)

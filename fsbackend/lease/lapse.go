@@ -42,8 +42,8 @@ func (l *Lease) await(ctx context.Context) error {
 func (l *Lease) nextDecision() (<-chan struct{}, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// Read the time before noticeDeadlineLocked does. If now is past the time of the lapse, that
-	// call is then sure to notice it.
+	// Read the time before noticeDeadlineLocked reads it. If this reading is past the time of the
+	// lapse, noticeDeadlineLocked is then sure to notice the lapse.
 	now := l.opts.Clock.Now()
 	l.noticeDeadlineLocked()
 	if l.ended != nil {
@@ -62,7 +62,7 @@ func (l *Lease) nextDecision() (<-chan struct{}, error) {
 }
 
 // Lapsed reports whether the lease has not been renewed for all of Profile.Validity. It does not
-// wait, and permits no reply.
+// wait. Unlike Check, it gives no permission to send a reply.
 func (l *Lease) Lapsed() bool { return l.LapsedWithin(0) }
 
 // LapsedWithin is like Lapsed, and also reports a lapse that has ended less than d ago.
@@ -169,7 +169,8 @@ func (l *Lease) confirmClaim() error {
 		return fault.New(fault.Stale, "lease: the claim of generation %d of %s was replaced by another", g, o.Dir)
 	}
 
-	// A copy has the same content, so the claim must also be the file that this owner has open.
+	// A copy of the claim would have the same content. So also check that the claim is the very
+	// file that this owner has open.
 	h, err := o.FS.OpenRead(o.claimName(g))
 	if err != nil {
 		return err

@@ -127,7 +127,8 @@ func TestStallIsAPause(t *testing.T) {
 			t.Errorf("Check: %v; OnLost was called %d times", err, len(s.lost))
 		}
 
-		// A minute later, a lapse shows only in a window that reaches further back than that.
+		// A minute after the stall, LapsedWithin must report a lapse only if it is asked about more
+		// than the last minute.
 		time.Sleep(time.Minute)
 		if s.LapsedWithin(time.Minute) || s.LapsedWithin(2*time.Minute) != wantLapse {
 			t.Error("LapsedWithin is wrong a minute after the stall")
@@ -157,8 +158,8 @@ func TestSuccessorDuringAStall(t *testing.T) {
 	})
 }
 
-// slowAnswers is an FS that lists a directory at once, but delays the result if the test has sent a
-// duration to delay.
+// slowAnswers is an FS that lists a directory at once, but returns the result late if the test has
+// sent a duration to the channel "delay".
 type slowAnswers struct {
 	fsbackend.FS
 	delay chan time.Duration

@@ -97,9 +97,9 @@ type Options struct {
 	// generation with a valid manifest, or 0 if there is none.
 	Resume func() uint64
 
-	// MayLapse makes a passed deadline a pause instead of the end (rule 9 in doc.go): Check waits
-	// until a renewal decides. That takes as long as the mount hangs, so call [Lease.Hurry] when
-	// the process begins to stop.
+	// MayLapse lets the ownership pause instead of end when the lease's deadline passes (rule 9 in
+	// doc.go). Check then waits until a renewal shows whether this process is still the owner. That
+	// takes as long as the mount hangs, so call [Lease.Hurry] when the process begins to stop.
 	MayLapse bool
 
 	// Short makes the lease a short one (rule 15 in doc.go), so that a successor waits only for
@@ -369,7 +369,8 @@ func (l *Lease) lookForSuccessor(afterPause bool) error {
 		}
 	}
 
-	// A blocklisted client of CephFS would answer the listing from its cache (rule 18 in doc.go).
+	// Confirm the session first, because a blocklisted client of CephFS would answer the listing
+	// from its cache (rule 18 in doc.go).
 	if err := fsbackend.ConfirmSession(l.opts.FS, l.opts.gen()); err != nil {
 		return err
 	}

@@ -317,7 +317,7 @@ func TestDeadline(t *testing.T) {
 		time.Sleep(5 * time.Second) // One renewal happens, at 2N.
 		synctest.Wait()
 
-		// Without further renewals, the lease ends exactly 8N (20 s) after that one.
+		// Without further renewals, the lease ends exactly 8N (20 s) after the renewal at 2N.
 		freeze()
 		time.Sleep(20*time.Second - 1)
 		check(t, l, nil)
@@ -345,7 +345,8 @@ func TestRenewalFails(t *testing.T) {
 		o.FS = f
 		l := w.acquire(o)
 
-		// Five failures end before the deadline, and must not cause a flood of retries.
+		// Five renewals fail in a row, all of them before the deadline. They must not cause a flood
+		// of retries.
 		f.Add(faultfs.Rule{Ops: faultfs.OpList, Count: 5})
 		time.Sleep(time.Minute)
 		check(t, l, nil)
@@ -421,13 +422,14 @@ func TestEndDuringRenewal(t *testing.T) {
 		w.acquire(o)
 		thaw()
 		synctest.Wait()
-		// The reason must still be the error of Fail, and not the higher claim.
+		// Check must still return the error that was passed to Fail, and not an error about the
+		// higher claim.
 		check(t, l, syscall.EIO)
 	})
 }
 
-// TestCloseWhileMountHangs closes a lease while its renewal waits for the mount. Close must return
-// after the time for which the lease could be valid, with an error.
+// TestCloseWhileMountHangs closes a lease while its renewal waits for the mount. Close must give up
+// and return an error once the lease can no longer be valid.
 func TestCloseWhileMountHangs(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		f, freeze, thaw := w.freezable()
@@ -497,7 +499,8 @@ func TestCancelledAcquire(t *testing.T) {
 					t.Errorf("got %v after %v", err, took)
 				}
 
-				// Only a claim leaves a host-local file, and that file must be unlocked.
+				// Acquire must leave a host-local file only if it has made a claim, and that file
+				// must be unlocked.
 				names, err := w.local[2].List(localDir)
 				if (len(names) > 0) != tc.claims || err != nil {
 					t.Errorf("host-local files %q, %v", names, err)

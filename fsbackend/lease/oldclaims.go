@@ -30,7 +30,8 @@ func (l *Lease) tidy(ctx context.Context, s generations) {
 	case <-ctx.Done():
 		return
 	}
-	// On a shared mount, wait until no listing that may miss the removals can still extend a lease.
+	// A slow listing may miss the removals. So on a shared mount, first wait until any such listing
+	// is too old to extend a lease.
 	if !l.local && pause.For(ctx, s.wait(o.Profile.Slowest(), o.Profile)) != nil {
 		return
 	}
@@ -54,7 +55,7 @@ func (l *Lease) canWaitForRelease() bool {
 		return false
 	}
 	names, err := l.opts.FS.List(l.opts.gen())
-	// After an error, postpone too.
+	// If the listing fails, postpone the removal too.
 	return err != nil || len(names) <= maxWaitingNames
 }
 
@@ -116,8 +117,8 @@ func isLeaseFile(suffix string) bool {
 }
 
 // confirmListing checks, on a local file system, that this owner's claim still exists after a
-// listing of gen/. Otherwise the listing may have missed a higher claim that was removed while it
-// ran (rule 12 in doc.go).
+// listing of gen/. If the claim is gone, the listing may have missed a higher claim that was
+// removed while the listing ran (rule 12 in doc.go).
 func (l *Lease) confirmListing() error {
 	if !l.local {
 		return nil

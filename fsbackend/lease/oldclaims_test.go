@@ -59,7 +59,8 @@ func (w *world) wantRecords(n int) {
 // TestOldClaims checks when owners remove the claims and releases of earlier owners.
 func TestOldClaims(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		// On a shared mount, only an owner that outlasts the slowest profile's wait removes them.
+		// On a shared mount, an owner removes old claims only if it runs for longer than the wait
+		// of the slowest profile.
 		for range 10 {
 			w.serve(w.options(1), Safe.Wait()-time.Second)
 		}

@@ -38,8 +38,9 @@ type bootClock struct {
 type anchor struct{ day, monotonic, boot time.Duration }
 
 const (
-	// anchorMaxAge is how long an anchor is used. A suspension stays unnoticed if somebody sets the
-	// time of day back by the length of the suspension, but at most for this long.
+	// anchorMaxAge is how long an anchor is used. It limits how long a suspension of the machine
+	// can stay unnoticed, which happens if somebody sets the time of day back by the length of the
+	// suspension.
 	anchorMaxAge = 50 * time.Millisecond
 
 	// anchorSlack is how much the advances of the time of day and of the monotonic time may differ

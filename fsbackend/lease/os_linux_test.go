@@ -61,8 +61,8 @@ func TestUpperBound(t *testing.T) {
 		}
 	}
 
-	// Expect one read of boot time whenever the last one is too old, and one for each step. Allow a
-	// fifth more.
+	// Expect one read of boot time whenever the last read is too old, and one for each suspension
+	// or change of the time of day (steps). Allow a fifth more.
 	if limit := int(monotonic/anchorMaxAge) + steps + 10; reads > limit+limit/5 {
 		t.Errorf("%d reads of boot time in %v with %d steps", reads, monotonic, steps)
 	}

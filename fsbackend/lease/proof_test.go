@@ -356,7 +356,7 @@ func TestProofCoversEveryGeneration(t *testing.T) {
 			t.Errorf("generation %d after %v, want 3 after %v", l.Generation(), took, wait)
 		}
 
-		// Once generation 3 has a manifest, generations 1 and 2 need no proof.
+		// Once generation 3 has a manifest, no proof is needed that generations 1 and 2 have ended.
 		w.writeManifest(l)
 		_ = l.Close()
 		_, took = w.timeAcquire(o)
@@ -394,7 +394,8 @@ func TestTakeoverFailsOnce(t *testing.T) {
 }
 
 // TestHigherClaimEndsTheWait lets host 3 make a claim while host 2 still waits for the former
-// owner. Host 2 must give up within two renewals, and host 3 must wait in full.
+// owner. Host 2 must give up within two renewals, and host 3 must wait for the whole time of a
+// takeover.
 func TestHigherClaimEndsTheWait(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.writeManifest(w.acquire(w.options(1)))
@@ -440,8 +441,8 @@ func TestVanishedClaimEndsTheOwner(t *testing.T) {
 	})
 }
 
-// TestDirectoryWithoutClaimCountsAsTaken expects that a number counts as used if gen/ contains any
-// name with it.
+// TestDirectoryWithoutClaimCountsAsTaken expects that a generation number counts as used if any
+// name in gen/ has that number, even if there is no claim.
 func TestDirectoryWithoutClaimCountsAsTaken(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		if err := w.fs.MkdirAll(dir + "/gen/0000000004"); err != nil {

@@ -77,7 +77,8 @@ func (l *Lease) resume(ctx context.Context) error {
 		return err
 	}
 	c.boot = o.Boot
-	// The time must grow by at least a second, because Resumed derives its result from it.
+	// The time in the claim must grow by at least a second, because Resumed returns that time in
+	// seconds, and each process must get a higher result.
 	c.wall = slices.MaxFunc([]time.Time{time.Now(), c.wall.Add(time.Second)}, time.Time.Compare)
 	// Pad or truncate the info, so that the file keeps its length.
 	c.info = (o.Info + strings.Repeat(" ", len(c.info)))[:len(c.info)]

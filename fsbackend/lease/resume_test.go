@@ -66,7 +66,7 @@ func TestResumeWithdrawsProofs(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		// Resume the generation in that boot.
+		// Resume generation 1 in the host's second boot.
 		o := w.resuming(1)
 		o.Boot = boot
 		resumed := w.acquire(o)

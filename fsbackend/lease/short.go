@@ -70,9 +70,9 @@ type moment struct {
 	awake time.Time
 }
 
-// awakeClock is a Clock that also provides the time without sleeps, in place of Go's clock. The
-// simulation needs that, because all its hosts share Go's clock, which cannot stop for just one
-// host.
+// awakeClock is a Clock that also provides a time that stands still while the machine sleeps.
+// Normally Go's clock provides that time. The simulation needs a replacement, because all its hosts
+// share Go's clock, which cannot stop for just one host.
 type awakeClock interface{ Awake() time.Time }
 
 // moment returns the current time on two clocks: one that counts sleeps of the machine, and one

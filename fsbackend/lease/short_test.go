@@ -112,7 +112,8 @@ func TestShortLeaseIsRenewedOnDemand(t *testing.T) {
 }
 
 // TestHiccupDelaysRepliesAndWritesNothing stalls the mount for longer than a short lease is valid,
-// but not until a lapse. Check must wait, and the renewal afterwards must only list.
+// but not long enough for a lapse. Check must wait, and the renewal afterwards must only list gen/
+// and write nothing.
 func TestHiccupDelaysRepliesAndWritesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		counted, count := fsbackend.Count(w.fs)
@@ -144,8 +145,9 @@ func TestSlowListingGivesAShortLeaseNoTime(t *testing.T) {
 		slow := &slowAnswers{FS: w.fs, delay: make(chan time.Duration, 1)}
 		s := w.sleeperOn(slow, w.shortOptions(1))
 
-		// When the short lease has expired, Check asks for a renewal. Its listing is read before
-		// the successor's claim, and returns after the successor's wait.
+		// When the short lease has expired, Check asks for a renewal. That renewal lists gen/
+		// before the successor makes its claim, but gets the result only after the successor has
+		// finished its wait.
 		time.Sleep(short.Validity())
 		slow.delay <- 2 * short.Wait()
 		checked := s.beginCheck()

@@ -20,9 +20,11 @@ import (
 const (
 	hurryBytes   = 1 << 20 // A group of this size starts a commit, even if all its records are lazy.
 	keepBufBytes = 8 << 20 // the total size of the buffers that are kept for reuse
-	probeEvery   = 8       // Every 8th commit of many writers waits for twice as many; see gather.plan.
+	// When there are many writers, every 8th commit waits for twice the expected number of them;
+	// see gather.plan.
+	probeEvery = 8
 
-	// minQuiet is the shortest time for which a commit waits for the next one of many writers.
+	// When there are many writers, a commit waits at least minQuiet for the next writer to arrive.
 	minQuiet = 500 * time.Microsecond
 
 	// While the storage is full, the pause between two tries doubles from firstRetry to lastRetry.
@@ -129,7 +131,8 @@ func (l *Log) hurryLocked() {
 	if !l.gather.sleeping {
 		return
 	}
-	// The committer sleeps either because it has nothing to do, or to collect target waiters.
+	// The committer sleeps either because it has nothing to do, or because it waits until the
+	// number of waiting writers reaches l.gather.target.
 	isIdle := l.gather.target == 0
 	if isIdle || l.closing || l.waitersLocked() >= l.gather.target {
 		l.kickLocked()

@@ -40,8 +40,9 @@ type Options struct {
 	// segment wait for the next one. 0 means SegmentBytes.
 	FirstBytes int64
 
-	// Resume says that Existing was written by a process of the same generation, which may have
-	// been killed. None of its writes may still be under way, and the caller has synced the files.
+	// Resume says that the segments in Existing were written by a process of the same generation,
+	// which may have been killed. No write of that process may still be under way, and the caller
+	// must have synced the files.
 	Resume bool
 
 	Mu *sync.Mutex // the log's lock; must be held for Append and the methods named ...Locked

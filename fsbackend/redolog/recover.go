@@ -152,9 +152,9 @@ func newestHeader(f fsbackend.File) (h SegmentHeader, err error) {
 	return h, err
 }
 
-// Relevant takes the result of List, and returns the segments that may have records whose LSN is
-// higher than the parameter after, oldest first. It returns fault.Corrupt when such a segment is
-// missing.
+// Relevant takes the result of List, and returns the segments that may have records with an LSN
+// above the parameter "after". The oldest segment comes first. It returns fault.Corrupt when such a
+// segment is missing.
 func Relevant(segs []Segment, after LSN) ([]Segment, error) {
 	// Drop the unused segments, which come last.
 	for i := range segs {
@@ -327,7 +327,7 @@ func (s *Segment) secondView(fsys fsbackend.FS, b []byte, off int) error {
 	}
 	defer f.Close()
 
-	// Look at the first bytes only. Usually no record begins there.
+	// Look only at the first bytes at off, to see whether a record begins there. Usually none does.
 	var magic [4]byte
 	if _, err := f.ReadAt(magic[:], int64(off)); err != nil && !errors.Is(err, io.EOF) {
 		return fault.Wrap(fault.Unavailable, err, "redolog: read %s", s.Name())
@@ -372,8 +372,8 @@ func (s *Segment) Read(fsys fsbackend.FS, limit int64, obsolete LSN, fn func(*Re
 	}
 	defer free()
 
-	// If the storage shows another header than List found, List may have got it through the cache.
-	// So read the segment that way too.
+	// b was read from the storage itself. If it has another header than List found, List may have
+	// got its header from this host's cache. So read the segment through the cache too.
 	if h, err := DecodeSegmentHeader(b); err != nil || h != s.Header {
 		other, freeOther, err := readAllBy(fsbackend.File.ReadAt, fsys, s.Name(), int64(len(b)))
 		if err != nil {

@@ -17,8 +17,8 @@ type staleFile struct {
 func (f staleFile) ReadUncachedAt(p []byte, _ int64) (int, error) { return copy(p, f.stored), nil }
 func (f staleFile) ReadAt(p []byte, _ int64) (int, error)         { return copy(p, f.cached), nil }
 
-// TestStaleCacheHidesNoNewerSegment lets a newer ostor reuse a segment. If the old header in the
-// cache counted, recovery would skip the segment's records without a word.
+// TestStaleCacheHidesNoNewerSegment lets a newer ostor reuse a segment. If recovery trusted the old
+// header in the cache, it would silently skip the segment's records.
 func TestStaleCacheHidesNoNewerSegment(t *testing.T) {
 	t.Parallel()
 	header := SegmentHeader{Home: 1, Number: 1, Sequence: 1, SizeBytes: MinSegmentBytes, Generation: 1, First: 1}

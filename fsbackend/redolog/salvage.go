@@ -10,8 +10,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// maxGuesses is the largest number of sequence numbers that are tried for a segment with a damaged
-// header.
+// maxGuesses limits how many sequence numbers Salvage tries for a segment with a damaged header.
 const maxGuesses = 1 << 12
 
 // Salvage calls fn for every valid record in the segments of generation home, also after damage.

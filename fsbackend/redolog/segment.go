@@ -20,7 +20,7 @@ type segment struct {
 	sizeBytes int64
 	file      fsbackend.File // nil for a segment of an earlier owner, until it is reused
 	header    SegmentHeader  // header of the current use
-	seed      uint32         // the initial value of the records' checksums in the current use
+	seed      uint32         // initial value of the records' checksums since the segment was last activated
 	last      LSN            // LSN of the segment's newest record; may be outdated in the current segment
 }
 

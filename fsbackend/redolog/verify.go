@@ -10,7 +10,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// written is the durable part of a segment in use.
+// written describes the durable part of a segment that is in use.
 type written struct {
 	header SegmentHeader
 	last   LSN   // the segment's last durable record

@@ -18,7 +18,8 @@ import (
 var rebuilt = map[string]string{"a": "1", "!b": "2"}
 
 // openAnew makes an older store in fsys, and then opens a store for a rebuild (Options.Anew) with
-// the owner own. It fills that store with the content rebuilt, but does not adopt it.
+// the given owner. It fills that store with the entries of the map "rebuilt", but does not call
+// Adopt.
 func openAnew(t *testing.T, fsys fsbackend.FS, own *fake.Owner) *Store {
 	t.Helper()
 	old := mustOpen(t, crashOptions(fsys, &fake.Owner{Gen: 1}))
@@ -120,8 +121,8 @@ func TestAdoptFails(t *testing.T) {
 		if err != nil && own.Failure() == nil {
 			t.Errorf("operation %d failed: %v, and the owner does not know", n, err)
 		}
-		// If no fault was injected, Adopt makes at most n changes, and each of them has failed
-		// once. There must be at least five.
+		// If no fault was injected, Adopt makes at most n changes, and the earlier rounds have made
+		// each of them fail once. Adopt must make at least five changes.
 		if !fired {
 			if err != nil || n < 5 {
 				t.Errorf("after %d operations: %v", n, err)
@@ -140,15 +141,17 @@ func TestRightEnds(t *testing.T) {
 		for n := int64(1); ; n++ {
 			under := newFS(t)
 			own := &fake.Owner{Gen: 2}
-			var checksLeft atomic.Int64 // the owner loses its right at the check that brings this to 0
+			// the owner loses its right to write at the check that brings this to 0
+			var checksLeft atomic.Int64
 			own.OnCheck = func() {
 				if checksLeft.Add(-1) == 0 {
 					own.Lose()
 				}
 			}
 			f := faultfs.New(under, 1)
-			// forbid fails the test if an operation on a file happens after the right was lost. Its
-			// rule only delays the operation by a nanosecond, in order to observe it.
+			// forbid fails the test if an operation on a file happens after the owner has lost its
+			// right to write. Its rule only delays the operation by a nanosecond, in order to
+			// observe it.
 			forbid := func(op faultfs.Op, name string) {
 				f.Add(faultfs.Rule{Ops: op, Name: name, Delay: 1, Then: func() {
 					if own.Lost() {
@@ -160,7 +163,7 @@ func TestRightEnds(t *testing.T) {
 				forbid(faultfs.OpRemove, fsbackend.GenerationDir(testDir, 1)+"/"+name)
 			}
 
-			// Let the owner lose its right at the nth check.
+			// Let the owner lose its right to write at the nth check.
 			var s *Store
 			var err error
 			if anew {

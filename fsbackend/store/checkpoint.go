@@ -370,7 +370,7 @@ func (s *Store) useNewTree(m *memtable) {
 	s.ckpt.done = m.epoch
 	s.ckpt.started = time.Time{}
 
-	// Give readers the state that they have, but with the new tree in place of m.
+	// Publish the same state to readers again, but with the new tree in place of the memtable m.
 	s.pub.Lock()
 	st := s.published
 	s.pub.Unlock()

@@ -14,8 +14,9 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// TestCheckpointIsDue writes until the memtable or the log is large. Then a checkpoint must begin,
-// and not much earlier. Checkpoints are what limits the memory and the time of a recovery.
+// TestCheckpointIsDue writes until the memtable or the log is large. A checkpoint must begin at
+// that point, and not much earlier. Checkpoints are what limits the memory and the time of a
+// recovery.
 func TestCheckpointIsDue(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {

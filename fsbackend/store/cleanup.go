@@ -38,8 +38,8 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 	if err != nil {
 		return fault.Wrap(openKind(err), err, "store: list generations of %s", s.opts.Dir)
 	}
-	// The old files may go only if the newest root is in the home's own ring of roots, where the
-	// next recovery looks for it.
+	// The old files may go only if the newest root is in the ring of roots of the home generation,
+	// where the next recovery looks for it.
 	if root := s.tree.Root(); root.Generation != s.home || root.LSN < upTo {
 		return nil
 	}

@@ -68,7 +68,8 @@ func TestConcurrent(t *testing.T) {
 		}()
 	}
 
-	// Each writer makes its moves, and goes on until there have been three checkpoints.
+	// Each writer moves amounts between accounts. It makes its number of moves, and then goes on
+	// until there have been three checkpoints.
 	for w := range writers {
 		work.Add(1)
 		go func() {

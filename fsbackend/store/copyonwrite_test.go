@@ -262,8 +262,9 @@ func TestReserveIsNotWritten(t *testing.T) {
 	}
 }
 
-// TestShortenedReserveGrowsAgain truncates the reserve of a running store, as LendReserve does, or
-// a failed truncation that takes effect later. The next checkpoint must restore the reserve.
+// TestShortenedReserveGrowsAgain truncates the reserve of a running store. LendReserve does that,
+// and so does a failed truncation that takes effect later. The next checkpoint must restore the
+// reserve.
 func TestShortenedReserveGrowsAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -9,9 +9,9 @@ const (
 	largeTreeSamples = 32
 )
 
-// CountEntries returns how many entries there are, with the changes since the last checkpoint. The
-// result is exact for a small store. Otherwise it is estimated from a sample of the changes, so the
-// cost does not grow with the store.
+// CountEntries returns how many entries there are, including the changes since the last checkpoint.
+// The result is exact for a small store. Otherwise it is estimated from a sample of the changes, so
+// the cost does not grow with the store.
 func (sn *Snapshot) CountEntries() (int64, error) {
 	if sn.tree == nil {
 		return 0, errClosed

@@ -205,8 +205,8 @@ func verifyRecovered(t *testing.T, fsys, earlier *memfs.FS, o *fake.Owner, h *hi
 	}
 	want := h.states[n]
 	addSwept(t, fsys, got, want)
-	// A key that the state does not have must not be in the store. Swept entries may come back from
-	// a log that was not recycled yet, but deleted keys of the tree must not.
+	// The store must have no key that the expected state lacks. Swept entries may come back from a
+	// log that was not recycled yet, but deleted keys of the tree must not.
 	for k := range got {
 		if !hasKey(want, k) {
 			t.Fatalf("%s: update %d: %q is there", what, n, k)
@@ -259,7 +259,8 @@ func TestCrashAtEverySync(t *testing.T) {
 		}
 		states = append(states, fsys.CrashClone(memfs.Everything))
 		for i, k := range keeps {
-			// Read acked before the clone is made, because the clone need not have later updates.
+			// Read the number of the last acknowledged update before the clone is made. The clone
+			// need not contain updates that are acknowledged later.
 			acked := h.acked.Load()
 			crashes = append(crashes, crash{fsys.CrashClone(k), states[r.IntN(len(states))], acked,
 				fmt.Sprintf("point %d (%s %s) keep %d", points, op, path.Base(name), i)})

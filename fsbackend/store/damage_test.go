@@ -18,8 +18,8 @@ import (
 // TestDamagedPage damages each page of a tree in turn. With a damaged leaf, only its keys cannot be
 // read. Every other key can be read and written, and a checkpoint that has to change the leaf does
 // not stop the store. Acknowledged updates survive a kill, and writes are refused, not lost, when
-// the log is full. With another damaged page, the store does not start or some reads fail. It never
-// returns wrong values.
+// the log is full. If the damaged page is not a leaf, the store does not start or some reads fail.
+// The store never returns wrong values.
 func TestDamagedPage(t *testing.T) {
 	t.Parallel()
 	const keys = 3000
@@ -109,7 +109,7 @@ func TestDamagedPage(t *testing.T) {
 		}
 		kinds[fmt.Sprintf("%s, opened, %v", p.page.Kind, lost > 0)]++
 
-		// Go on with writes for the first three damaged leaves.
+		// For the first three damaged leaves only, also test writes to the store.
 		if p.page.Kind != "leaf" || lost == 0 || kinds["leaf, worked on"] >= 3 {
 			s.abandon()
 			continue

@@ -100,7 +100,8 @@ func TestNthIOFails(t *testing.T) {
 				faultfs.Rule{Ops: faultfs.Changes | faultfs.OpRead | faultfs.OpOpen | faultfs.OpList, Skip: n,
 					Count: 1, Land: land})
 			err := faultRun(f, h)
-			// If no fault was injected, the run has at most n operations, and the end is reached.
+			// If no fault was injected, the run has at most n operations. Each of them has failed
+			// in an earlier round, so the loop ends.
 			if f.Fired() == 0 {
 				if err != nil {
 					t.Fatalf("run without a fault: %v", err)

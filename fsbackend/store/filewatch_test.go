@@ -171,8 +171,8 @@ func TestFileWatchWaitsForWrites(t *testing.T) {
 				})
 				time.Sleep(time.Second) // by then the sync hangs
 
-				// Count the opens of these files while a check runs. The rule's tiny delay only
-				// makes it fire.
+				// Count the opens of these files while a check runs. The rule has a tiny delay only
+				// so that it calls Then without making the open fail.
 				var opens atomic.Int64
 				fsys.Add(faultfs.Rule{Ops: faultfs.OpOpen, Name: files, Delay: 1, Then: func() { opens.Add(1) }})
 				work.Go(func() {

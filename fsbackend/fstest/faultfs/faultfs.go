@@ -135,7 +135,8 @@ func Each(ops Op, newFS func() fsbackend.FS, run func(f *FS, n int)) int {
 	}
 }
 
-// CountOps returns how many operations of the given kinds run does on names that match the glob.
+// CountOps calls the function run, and returns how many operations of the given kinds it has done
+// on names that match the glob.
 func CountOps(under fsbackend.FS, ops Op, glob string, run func(fsbackend.FS)) int {
 	// The rule skips the largest possible number of operations, so it only counts.
 	f := New(under, 0, Rule{Ops: ops, Name: glob, Skip: int(^uint(0) >> 1)})
@@ -279,7 +280,7 @@ func (f *FS) do(op Op, verb, name string, land func() error, more ...string) err
 }
 
 // apply runs an operation other than a read or write under the rule r, which is nil if no rule
-// affects it. land performs the real operation. The parameter of is the operation's file, or nil
+// affects it. land performs the real operation. The parameter "of" is the operation's file, or nil
 // for an operation on a name.
 func (r *Rule) apply(of *file, verb, name string, land func() error) error {
 	if r == nil {

@@ -32,11 +32,11 @@ func (f *FS) OpenRead(name string) (fsbackend.File, error) {
 // file, so that the rules apply to it too.
 func (f *FS) open(op Op, verb, name string, open func(string) (fsbackend.File, error)) (fsbackend.File, error) {
 	h, err := query(f.hit(op, name), nil, verb, name, func() (fsbackend.File, error) { return open(name) })
-	// A Lie rule skips the open, but the caller needs a real file.
+	// A rule with Lie has skipped the open. The caller needs a real file, so open it all the same.
 	if err == nil && h == nil {
 		h, err = open(name)
 	}
-	// An open that fails by a rule may still have been performed.
+	// An open that a rule makes fail may still have opened the file, which must then be closed.
 	if err != nil {
 		if h != nil {
 			_ = h.Close()

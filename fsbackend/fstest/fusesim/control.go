@@ -232,8 +232,9 @@ type landed struct {
 	Landed int `json:"landed"` // number of delayed operations that the request has done or dropped
 }
 
-// each calls do for the given host, or for all hosts with AllHosts. do returns how many delayed
-// operations it has done or dropped, and each returns the sum.
+// each calls the function do for the given host, or for all hosts with AllHosts. That function
+// returns how many delayed operations it has performed or dropped. The result is the sum over the
+// hosts.
 func (c *Cluster) each(host int, do func(*simHost) int) (landed, error) {
 	hosts, err := c.pick(host)
 	var n landed

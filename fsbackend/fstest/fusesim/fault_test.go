@@ -474,7 +474,7 @@ func TestStuckLandsAtRelease(t *testing.T) {
 		}
 	}
 
-	// The release does all five.
+	// The request "release" performs all five delayed operations.
 	var n landed
 	must.Succeed(t, w.ctl.Do(Request{Do: "release", Host: 0}, &n))
 	if n.Landed != 5 {

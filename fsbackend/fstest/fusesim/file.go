@@ -136,7 +136,7 @@ func (f *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadRe
 }
 
 // late returns a function that makes a change later, when the caller and the open file may be gone.
-// It takes a reference to the inode for that function, which drops it when it runs.
+// It takes a reference to the inode, and the returned function drops that reference when it runs.
 func (f *file) late(change func(in *inode) syscall.Errno) func() syscall.Errno {
 	fd, ok := f.PassthroughFd()
 	if !ok {

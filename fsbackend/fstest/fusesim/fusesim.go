@@ -96,8 +96,9 @@ type Options struct {
 	// replaced it.
 	StaleRename time.Duration
 
-	// LostAppend makes O_APPEND write at the end of the file that this host knows since it opened
-	// the file. So two hosts overwrite each other's data.
+	// LostAppend makes O_APPEND write where this host believes the file to end. The host does not
+	// know what other hosts have appended since it opened the file. So two hosts overwrite each
+	// other's data.
 	LostAppend bool
 
 	// NoFallocate and NoPunchHole make these calls fail with EOPNOTSUPP.
@@ -280,7 +281,8 @@ func unmount(s *fuse.Server, point string) error {
 	var err error
 	select {
 	case err = <-done:
-	case <-time.After(2 * unmountTimeout): // the call only waits for such a copy, which counts as success
+	// The unmount has worked, and the call only waits for a copy of the mount in another namespace.
+	case <-time.After(2 * unmountTimeout):
 	}
 	if err == nil {
 		return nil

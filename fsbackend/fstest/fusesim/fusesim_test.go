@@ -325,8 +325,9 @@ func TestCreateRaceOfHosts(t *testing.T) {
 func TestIntercept(t *testing.T) {
 	hosts, source := mount(t, 2)
 	f := hosts[0]
-	// The function intercept fails an operation on each file "fail-<kind>". So files are made in
-	// the source directory, past the mounts. made makes one, and opens it on host 0.
+	// The function intercept makes one kind of operation fail on the file "fail-<kind>". To avoid
+	// these failures during the setup, made creates a file directly in the source directory,
+	// without the mounts. It then opens the file on host 0.
 	made := func(name string) fsbackend.File {
 		t.Helper()
 		if err := os.WriteFile(filepath.Join(source, name), []byte("content"), 0o600); err != nil {

@@ -152,9 +152,9 @@ func (h *simHost) enter(
 	return v, fs.OK
 }
 
-// wait blocks an operation until the channel until is closed. If the calling process is killed,
-// wait returns EINTR, and queues the operation (late) to be done later all the same. Other signals
-// are ignored, because a Go program often sends them to itself.
+// wait blocks an operation until the channel "until" is closed. If the calling process is killed,
+// wait returns EINTR, but still queues the operation, in the form that "late" returns, to be done
+// later. Other signals are ignored, because a Go program often sends them to itself.
 func (h *simHost) wait(ctx context.Context, until chan struct{}, late func() func() syscall.Errno) syscall.Errno {
 	h.waiting.Add(1)
 	defer h.waiting.Add(-1)
@@ -266,8 +266,9 @@ func (h *simHost) run(
 	case errno != fs.OK:
 		return errno
 	case v.lie && late != nil:
-		// Only an operation with a delayed form can be skipped. The others, such as open, must
-		// return a real result.
+		// The rule says to report success without doing the operation. That is only possible for an
+		// operation that can be delayed (late is not nil). The others, such as open, must return a
+		// real result.
 		return fs.OK
 	case v.failsWithoutEffect():
 		return v.errno
@@ -283,12 +284,12 @@ func (h *simHost) run(
 	return v.errno // a rule may fail the operation although it was performed
 }
 
-// nothing is the argument late of simHost.run for a sync. A delayed sync does nothing, because its
-// caller has gone.
+// nothing is what a sync passes to simHost.run as the argument "late". A delayed sync does nothing,
+// because its caller has gone.
 func nothing() func() syscall.Errno { return func() syscall.Errno { return fs.OK } }
 
-// later turns do into the argument late of simHost.run, for an operation that needs to copy nothing
-// before it is delayed.
+// later wraps the function do, so that it can be passed to simHost.run as the argument "late". It
+// is for an operation that needs to copy nothing before it is delayed.
 func (s *sim) later(do func() syscall.Errno) func() func() syscall.Errno {
 	return func() func() syscall.Errno { return func() syscall.Errno { return s.land(do) } }
 }

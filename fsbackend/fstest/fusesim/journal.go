@@ -268,7 +268,8 @@ func (in *inode) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (
 			case KeepNothing:
 				kept = false
 			case KeepSome:
-				const gone, inPart = 0, 2 // with the third value, the change survives whole
+				// Two of the three random fates. With the third, the change survives whole.
+				const gone, inPart = 0, 2
 				fate := rnd.IntN(3)
 				kept = fate != gone
 				torn = fate == inPart && e.kind == didWrite

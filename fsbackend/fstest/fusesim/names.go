@@ -21,7 +21,7 @@ import (
 const removedDir = ".ostor-fuse-removed"
 
 // names remembers the changes of names that are not durable yet, and how to undo them. Renames of
-// directories are durable at once, because ostor does not depend on losing them.
+// directories are durable at once, because no test of ostor needs a power cut to undo them.
 type names struct {
 	sim *sim
 	dir string // absolute path of removedDir
@@ -29,7 +29,7 @@ type names struct {
 	mu        sync.Mutex              // protects the fields below, and defines the order of changes
 	ops       []nameOp                // changes that are not durable, oldest first
 	saved     map[inodeKey]*savedFile // the files that have a hard link in removedDir
-	lastSaved uint64                  // the number that is the name of the newest such link
+	lastSaved uint64                  // the name of the newest hard link in removedDir, which is a number
 	renamed   map[string]staleName    // replaced files that other hosts still see, by their paths
 }
 

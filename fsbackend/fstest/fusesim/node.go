@@ -167,7 +167,8 @@ func (n *node) Create(
 		}, full)
 	}
 	errno = n.host.run(ctx, boot, faultfs.OpCreate, create, n.host.sim.later(late), full)
-	// A rule with Lie has skipped the creation, but the caller needs a real file.
+	// A rule with Lie has skipped the creation. The caller needs a real file, so create it all the
+	// same.
 	if errno == fs.OK && fh == nil {
 		errno = create()
 	}

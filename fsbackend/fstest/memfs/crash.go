@@ -89,7 +89,7 @@ func (o fileOp) apply(v *view) {
 
 // applySome applies a random part of the change: nothing, everything, or random sectors of a write.
 func (o fileOp) applySome(v *view, r *rand.Rand) {
-	const lost, whole = 0, 1 // with the third value, a write is torn
+	const lost, whole = 0, 1 // Two of the three random fates. With the third, a write is torn.
 	switch fate := r.IntN(3); {
 	case fate == lost:
 	case fate == whole || o.kind != opWrite:
@@ -149,8 +149,9 @@ func set(names map[string]*node, c nameChange) {
 	}
 }
 
-// makeNamesDurable makes the unsynced changes of names in a directory durable. If the function
-// which is not nil, it selects the names whose changes become durable. The caller holds f.mu.
+// makeNamesDurable makes the unsynced changes of names in a directory durable. The parameter
+// "which" selects the names whose changes become durable, and nil selects all. The caller holds
+// f.mu.
 func (f *FS) makeNamesDurable(dir *node, which func(string) bool) {
 	rest := f.pending[:0]
 	for _, op := range f.pending {

@@ -394,8 +394,7 @@ func (f *FS) SyncDir(dir string) error {
 // no hooks. It simulates mounts on which each client makes only its own changes durable.
 func (f *FS) SyncNames(dir string, which func(name string) bool) error { return f.syncDir(dir, which) }
 
-// syncDir makes the names in dir durable: those that the function which selects, or all if it is
-// nil.
+// syncDir makes names in dir durable. The parameter "which" selects the names, and nil selects all.
 func (f *FS) syncDir(dir string, which func(string) bool) error {
 	f.gate.RLock()
 	defer f.gate.RUnlock()

@@ -35,11 +35,12 @@ type Cache struct {
 	earlier fsbackend.FS // the files as they were when the host read all of them (see Old); may be nil
 }
 
-// Old returns fsys as seen by a host that has cached all files as they are in the file system
-// earlier. Tests use it with the result of a crash. Files are identified by their names.
+// Old returns fsys as seen by a host whose cache holds the content of all files in another file
+// system, the parameter "earlier". Tests use it with the result of a crash. Files are identified by
+// their names.
 //
 // This cache is harsher than a real one. If the host changes a page before it has read that page, a
-// read still returns the content from the file system earlier.
+// read still returns the content that the page has in "earlier".
 func Old(fsys, earlier fsbackend.FS) fsbackend.FS {
 	return &host{FS: fsys, cache: &Cache{earlier: earlier}, byName: true}
 }
