@@ -14,8 +14,8 @@ import (
 )
 
 // TestFirstUserStaysNew lets the first starts of a store fail, or be killed, after they have
-// created the first user. It checks that the user is new for the first start that succeeds, and for
-// no later one.
+// created the first user. It checks that the first successful start still reports the user as new,
+// and that no later start does.
 func TestFirstUserStaysNew(t *testing.T) {
 	const variable = "OSTOR_TEST_KILLED_START"
 	t.Parallel()

@@ -265,9 +265,10 @@ func TestEveryDay(t *testing.T) {
 	t.Logf("%d points in time, bytes by kind: %v", len(d.Points()), sizes)
 }
 
-// TestOldBackups lets each name server fail once before the retention limit. It checks that pruning
-// keeps what a restore to that limit needs: the newest backup of each server, and the newest point
-// that has both.
+// TestOldBackups lets the backup of each of two name servers fail once, in runs that are older than
+// the retention limit. It checks that pruning keeps what a restore to the time of that limit needs:
+// the newest earlier backup of each server, and the newest earlier point in time that has both
+// servers.
 func TestOldBackups(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 2)
@@ -275,7 +276,7 @@ func TestOldBackups(t *testing.T) {
 	other := v.desc.Names[1]
 	var points []Point
 	has := map[int]string{} // the state of the server one at each point
-	// Make the points 0 to 5. Point 2 lacks the server other, and point 3 lacks the server one.
+	// Make the points 0 to 5. Point 2 lacks the second name server, and point 3 lacks the first.
 	for i := range 6 {
 		clear(v.fail)
 		switch i {
@@ -315,7 +316,8 @@ func TestOldBackups(t *testing.T) {
 }
 
 // TestWrongClock makes backups with a clock that is years ahead, and then sets the clock back. It
-// checks that no old backup is removed, and that the later run reports its wrong time.
+// checks that no old backup is removed, and that the first run with the corrected clock reports
+// that the time of its backup is wrong.
 func TestWrongClock(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 1)

@@ -387,8 +387,8 @@ func (d *Dir) needed(limit time.Time) (needed map[string]bool, fallbacks []*File
 				fallbacks = append(fallbacks, f)
 				hasFallback[f.Service] = true
 			}
-			// Keep an unreadable file until a complete fallback is found. The error may be
-			// temporary, and the file may be the last good backup.
+			// Keep an unreadable file, unless a newer complete point was already chosen as the
+			// fallback. The error may be temporary, and the file may be the last good backup.
 			if err != nil && !foundComplete {
 				needed[p.dir] = true
 			}

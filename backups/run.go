@@ -50,7 +50,8 @@ const (
 	// everythingAfter is the age of the last full backup at which a run makes a new one. It is an
 	// hour less than a week, because scheduled runs do not start at exactly the same time.
 	everythingAfter = 7*24*time.Hour - time.Hour
-	// mostMoves is how many attempts a run makes while names keep moving between name servers.
+	// mostMoves is how many attempts a run makes at most while names keep moving between name
+	// servers.
 	mostMoves = 3
 )
 
@@ -120,7 +121,7 @@ func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r 
 			// The damaged files are marked now, so a second attempt does not build on them.
 			r, err = d.add(ctx, src, isLastTry, progress)
 		}
-		// Try again only if a move is what has left the point without a descriptor.
+		// Try again only if the point has no descriptor because slots have moved during the run.
 		if err != nil || r.Point.Volume != nil || len(r.Failed) > 0 {
 			break
 		}
@@ -136,7 +137,8 @@ func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r 
 var errUnreadable = errors.New("the new backup cannot be read back")
 
 // add makes one point in time. The parameter "last" says that there will be no other attempt. In
-// that case, a name server whose slots are in no file is reported in Report.Failed.
+// that case, if no file has the names of some slots, the name server that should have them is
+// reported in Report.Failed.
 func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)) (r Report, err error) {
 	before, err := src.Volume()
 	if err != nil {

@@ -54,10 +54,10 @@ func (d *Dir) slotsOf(f *File) (*cluster.SlotReport, error) {
 	return nil, fault.New(fault.Corrupt, "%s needs an earlier backup", chain[0].Path)
 }
 
-// OneIn is like One, for a restore into a volume. The argument now is the current descriptor of
-// that volume. If slots have moved to the name server since the backup, State.Moved takes their
-// names from the other files of the same point in time. OneIn verifies these files, and counts the
-// slots of damaged files as incomplete.
+// OneIn is like One, for a restore into a volume. The parameter "now" is the current descriptor of
+// that volume. If slots have moved to the name server since the backup, State.Moved takes the names
+// in these slots from the other files of the same point in time. OneIn verifies these files, and
+// counts the slots of damaged files as incomplete.
 func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.ServiceID, at time.Time) (State, error) {
 	s, err := d.One(id, at)
 	if err != nil {
@@ -89,7 +89,7 @@ func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.Servi
 	return s, err
 }
 
-// AllIn is like All, for a restore into a volume. The argument now is the current descriptor of
+// AllIn is like All, for a restore into a volume. The parameter "now" is the current descriptor of
 // that volume. If a name server was removed since the backup, the returned descriptor gives its
 // slots to a name server that still exists. The State.Moved of that server has the names of these
 // slots.
@@ -124,7 +124,8 @@ func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error
 	}
 	point.Volume = &v
 
-	// The heir reads the names of the inherited slots from the files of the removed servers.
+	// The name server that inherits the slots reads their names from the files of the removed
+	// servers.
 	i := slices.IndexFunc(p.Files, func(f File) bool { return f.Service == v.Names[heir] })
 	err = states[i].borrow(v.Names[heir], &v, p, owners, func(f *File) (*State, error) {
 		other, err := d.state(f)

@@ -24,7 +24,7 @@ const (
 	beforeMove = iota
 	copying    // The receiver has a copy of the names, and the source has closed the slots.
 	taken      // The receiver has taken the slots, but the source does not know that yet.
-	ended      // The source has given the slots up, but the move is not published.
+	ended      // The source has given the slots up, but the new descriptor is not published yet.
 	swept      // The move is published, and the source has removed the names.
 	moments    // the number of stages
 )
@@ -108,8 +108,8 @@ func newMove(t *testing.T) *move {
 	return m
 }
 
-// run makes a point in time in which the backups of the source and of the receiver are from the
-// given stages of the move.
+// run makes one backup of the volume. The parameters source and receiver say from which stage of
+// the move the file of each of the two name servers is taken.
 func (m *move) run(source, receiver int) (*Dir, Report) {
 	m.Helper()
 	path := m.TempDir()
@@ -137,7 +137,7 @@ func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (key
 	m.Helper()
 	ctx := m.Context()
 	slots := v.KeySlotsOf(id)
-	var moves *nameserver.Moves // It stays nil during the restore, as in a command.
+	var moves *nameserver.Moves // It stays nil during the restore, as it does in ostor ctl restore.
 	c := testcluster.New(m, testcluster.Options{FakeObjects: clustertest.NewLinks(), Generation: 2,
 		Name: func(o *nameserver.Options) {
 			o.Moves = moves
@@ -204,8 +204,9 @@ func TestBackupDuringMove(t *testing.T) {
 				}
 			}
 
-			// Earlier releases stored the descriptor without correcting it, even for an incomplete
-			// point. A restore of such a point must report the slots that it lacks.
+			// Earlier releases stored the descriptor without adapting its slots to the files, even
+			// for an incomplete point. A restore of such a point must report the slots that it
+			// lacks.
 			must.Succeed(t, os.WriteFile(filepath.Join(r.Point.dir, volumeName), m.before.Append(nil), 0o600))
 			d, err := Open(d.path)
 			must.Succeed(t, err)

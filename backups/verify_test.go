@@ -143,7 +143,8 @@ func TestLastGoodBackupStays(t *testing.T) {
 			}
 		}
 
-		// All three have expired when the disk is full, but the first must stay.
+		// Fill the disk when all three backups have expired. The first must stay, because only it
+		// is intact.
 		v.now = v.now.Add(8 * day)
 		_, err := v.runAfter(day, func() error { return &fs.PathError{Op: "write", Path: "x", Err: syscall.ENOSPC} })
 		if !errors.Is(err, fault.NoSpace) {

@@ -59,7 +59,7 @@ func TestClusterBetweenLayers(t *testing.T) {
 	dir := newStore(t)
 	t.Setenv("OSTOR_CACHE", "7")
 
-	// After all these are set for the cluster, the host's file, variable and flag still win.
+	// Set many values for the whole cluster. The host's own file, variable and flag must still win.
 	expectOutput(t, "set access-log-size=2GiB hold-for=1m region=eu cache=64 memtable=48 metrics=9110 log-size=32",
 		"^metrics is 9110", "when ostor starts again")
 	expectOutput(t, "--log-size=128", "^access-log-size +2048MiB +cluster$", "^hold-for +1m +cluster$",
@@ -70,7 +70,8 @@ func TestClusterBetweenLayers(t *testing.T) {
 	expectOutput(t, "unset "+dir+" hold-for metrics", "^hold-for has its default, 50s", "^metrics is unset")
 	expectOutput(t, "", "^hold-for +3m +/.*"+clusterFile, "^metrics +default$")
 
-	// A setting that only the cluster has can be set by its short name. list shows both kinds.
+	// A setting that only the cluster has can be set by its short name. The subcommand list shows
+	// such settings together with those that hosts have too.
 	expectOutput(t, "set sigv2 off", "^ostor.sigv2.enabled is false", "within seconds")
 	expectOutput(t, "list", "^region +eu +cluster$", "^ostor.sigv2.enabled +false +cluster$")
 	expectOutput(t, "list "+dir+" profile", "^profile +auto +default +how soon")

@@ -213,7 +213,8 @@ func (s source) location() string {
 	return s.Kind
 }
 
-// where names a setting at this source, for messages.
+// where returns the text by which a message refers to a setting in this source, such as "--region"
+// or "region in FILE, line 3".
 func (s source) where(name string) string {
 	switch s.Kind {
 	case fromFlag:

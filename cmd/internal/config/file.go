@@ -61,8 +61,8 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 			return nil, fault.New(fault.Invalid, "%s: settings are not nested; write the value right after the key",
 				e.where(name))
 		case isEmptyText && emptyMeansFalse:
-			// Release 0.1.0 read an empty text as false. Falling back to the default, which is
-			// true, would allow more requests.
+			// Keep the rule of release 0.1.0 that an empty text means false for this setting.
+			// Falling back to the default, which is true, would allow more requests.
 			e.text = "false"
 		case e.isNull && e.readings != nil && !twice:
 			// The parser has found no value, but the line looks as if it had one, as in "key:

@@ -24,8 +24,9 @@ import (
 // The parsers in this file keep each value as the text that was written. Converting it to a type of
 // the file format would change it: for YAML, 012345 is an octal number.
 
-// maxKeys limits the keys in a file to many times the number of settings. Without a limit, parsing
-// could take quadratic time, because the work for one key may grow with the whole text.
+// maxKeys is the most keys that a file may have, which is far more than there are settings. Without
+// a limit, parsing could take quadratic time, because the work for one key may grow with the whole
+// text.
 const maxKeys = 1000
 
 var errManyKeys = fault.New(fault.Invalid, "it has more than %d keys, the limit for settings; is it the right file?",

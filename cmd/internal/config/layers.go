@@ -24,7 +24,8 @@ type layers struct {
 	texts map[string]source
 }
 
-// newLayers returns the layers without any file.
+// newLayers returns layers with the defaults, the variables and the flags, but without any
+// configuration file.
 func newLayers(flags *pflag.FlagSet) (*layers, error) {
 	l := &layers{viper: viper.New(), texts: map[string]source{}}
 	l.viper.AllowEmptyEnv(true) // variableOf, not viper, decides whether a blank variable counts.

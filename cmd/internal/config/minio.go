@@ -107,7 +107,7 @@ func (m *MinIOVariables) readFile(file string) error {
 		}
 	}
 
-	// Copy them into the environment.
+	// Copy the variables into the environment.
 	for name, value := range values {
 		m.fromFile = append(m.fromFile, name)
 		err := os.Setenv(minioPrefix+name, value)
@@ -261,8 +261,8 @@ func (m *MinIOVariables) MayChooseKeys() bool {
 	if hasUnreadEnvFile {
 		return true
 	}
-	// MinIO's image also reads a key from /run/secrets. If Stat fails otherwise, the file may
-	// exist.
+	// MinIO's image also reads a key from /run/secrets. Unless Stat says that this file does not
+	// exist, assume that it does.
 	_, err := os.Stat(filepath.Join(secretsDir, usualFiles["ROOT_USER"]))
 	return !errors.Is(err, fs.ErrNotExist)
 }

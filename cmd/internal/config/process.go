@@ -27,8 +27,8 @@ func Process(cmd *cobra.Command, program settings.Programs,
 			if err != nil {
 				return err
 			}
-			// With this flag, the process only checks its settings for an agent that is still
-			// running.
+			// With this flag, the process only checks whether it could start with its settings in
+			// place of the agent that is still running.
 			if cmd.Flags().Changed(daemon.CheckFlag) {
 				return checkBeside(cmd, c, dir, log)
 			}

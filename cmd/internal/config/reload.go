@@ -97,7 +97,8 @@ func (s Service) newReloader(cmd *cobra.Command) *reloader {
 
 // readStore finds the store from the arguments, and reads the cluster's settings from it. It
 // ignores errors, because the start of the server explains them better. If the settings stay
-// unread, start records that in Sources.Unread, so that the server cannot run without them.
+// unread, the method start records that in Sources.Unread, so that the server cannot run without
+// them.
 func (r *reloader) readStore(args []string) {
 	if r.Store == nil {
 		return
@@ -216,8 +217,8 @@ func outputTerminal() *os.File {
 // isTerminal is false for a terminal that has hung up.
 func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 
-// adopt reloads with new values of the cluster. It does not read the files of the host again,
-// because somebody may be editing them.
+// adopt reloads the settings after the cluster's values have changed. It does not read the files of
+// the host again, because somebody may be editing them.
 func (r *reloader) adopt(values map[string]string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -93,7 +93,8 @@ func cutDir(args []string) (dir, rest []string) {
 	return nil, args
 }
 
-// openStore opens the store that is named by an optional DIR.
+// openStore opens the store that arg names. arg holds the optional argument DIR, and is empty for
+// the default directory.
 func (r *reader) openStore(arg []string) (dir string, fsys fsbackend.FS, err error) {
 	dir, err = DirArg(OrDefaultDir(arg))
 	if err != nil {

@@ -24,8 +24,8 @@ func Command() *cobra.Command { return newCommand(checkStart) }
 // checks nothing.
 type startCheck func(server string, c daemon.Config, dir string, named bool, log *slog.Logger) error
 
-// newCommand returns ostor config with its subcommands. checkStart makes the checks of a server's
-// start.
+// newCommand returns ostor config with its subcommands. checkStart makes the checks that a server
+// makes when it starts.
 func newCommand(checkStart startCheck) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config [DIR]",
@@ -75,8 +75,8 @@ Exit codes: 0 the settings are valid; 1 the output failed; 2 wrong usage, or a m
 	return cmd
 }
 
-// check reads the settings as a server would, warns as that server would, and makes the checks of
-// its start.
+// check reads the settings as a server would, logs the same warnings, and makes the checks that the
+// server makes when it starts.
 func (r *reader) check(server string, args []string, checkStart startCheck) (*loader, error) {
 	// Read the files only once, and reuse them below, because --config may name a pipe.
 	layers, err := r.layers()
@@ -113,7 +113,7 @@ func (r *reader) check(server string, args []string, checkStart startCheck) (*lo
 		return nil, err
 	}
 
-	// Make the checks of the server's start.
+	// Make the same checks as the server does when it starts.
 	log, err := l.config.Logger(r.cmd.ErrOrStderr())
 	if err != nil {
 		return nil, err

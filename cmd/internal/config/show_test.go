@@ -17,7 +17,7 @@ import (
 	"ostor/internal/settings"
 )
 
-// withoutStart returns ostor config without the checks of a start.
+// withoutStart returns ostor config, but skips the checks that a server makes when it starts.
 func withoutStart() *cobra.Command {
 	return newCommand(func(string, daemon.Config, string, bool, *slog.Logger) error { return nil })
 }

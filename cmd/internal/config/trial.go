@@ -59,7 +59,8 @@ func (t trial) checkChange(change discovery.SettingsChange) error {
 
 func (t trial) canStart() bool { return t.start(slog.New(slog.DiscardHandler)) == nil }
 
-// start makes the checks of the server's start, and logs the warnings about the settings.
+// start makes the checks that the server makes when it starts, and logs the warnings about the
+// settings.
 func (t trial) start(log *slog.Logger) error {
 	l, err := t.loadFor(t.server, t.host)
 	if err != nil {

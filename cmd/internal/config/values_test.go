@@ -150,8 +150,8 @@ func TestValues(t *testing.T) {
 				expect(t, f[1], tc.name, at(tc.name+" in "+file), "--config", file)
 			}
 
-			// Try a variable, with a stray carriage return. Expect only the parts of an error that
-			// come before the first quoted one.
+			// Try the text as an environment variable, with a stray carriage return. If an error is
+			// expected, check only those of its parts that come before the first part in quotes.
 			t.Setenv(prefix+settings.Capitals(tc.name), tc.text+"\r")
 			want, _, _ := strings.Cut(at(prefix+settings.Capitals(tc.name)), `!"`)
 			expect(t, "variable", tc.name, want)

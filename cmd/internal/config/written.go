@@ -31,12 +31,14 @@ type written struct {
 func (l *loader) noteWritten(name string, v value) {
 	switch {
 	case name == "backup-passphrase" && v.readings != nil:
-		// Only an attempt to open the repository can show which reading is right.
+		// Keep all readings, because only an attempt to open the repository can show which one is
+		// the right passphrase.
 		l.config.UnclearPassphrase = &daemon.Unclear{Where: v.where(name), Readings: v.readings}
 	case v.uncut == "":
 		// Nothing was cut.
 	case name == "audit-token" && !reference.MatchString(v.uncut):
-		// No receiver accepts a part of a token, so using the whole token cannot break anything.
+		// No receiver of audit entries would accept the cut token, so using the whole token cannot
+		// break a setup that works.
 		l.config.AuditToken = v.uncut
 	default:
 		l.warnings = append(l.warnings, warning{"a value is cut at # or $", v.where(name),
@@ -66,8 +68,8 @@ func writtenVariable(text []byte, key string, variables map[string]string) (w wr
 	line, _, _ := strings.Cut(rest, "\n")
 	line = parse.Trim(line)
 
-	// literal is that text as written, and word is the same without a comment. Both lose their
-	// enclosing quotes. Without quotes, the parser cuts the value at any #.
+	// literal is the value as written, and word is the value without a trailing comment. Enclosing
+	// quotes are removed from both. If the value has no quotes, the parser cuts it at any #.
 	literal := line
 	word := comment.ReplaceAllString(line, "")
 	cut := strings.Contains(word, "#")
@@ -78,8 +80,8 @@ func writtenVariable(text []byte, key string, variables map[string]string) (w wr
 		cut = false
 	}
 
-	// There is no doubt if systemd would read the same value, if the value is just one variable
-	// that was expanded, or if it is empty.
+	// The value is not ambiguous if systemd would read the same value, if it consists of a single
+	// variable that was expanded, or if it is empty.
 	parsed := parse.Trim(variables[key])
 	bySystemd := parse.Trim(asSystemdReads(rest))
 	isResolvedReference := parsed != "" && reference.MatchString(word)

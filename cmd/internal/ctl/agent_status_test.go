@@ -54,8 +54,9 @@ func TestAgentStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The host here runs the name server and a gateway, and reports trouble. The heartbeat of the
-	// host gone is an hour old. The host byHand has no heartbeat.
+	// The three hosts are in the variables here, gone and byHand. The first runs the name server
+	// and a gateway, and reports that it cannot start services. The heartbeat of the second is an
+	// hour old. The third has no heartbeat.
 	now := time.Now()
 	err = errors.Join(fsys.MkdirAll("control/hosts/"+here.String()), fsys.MkdirAll("control/hosts/"+gone.String()),
 		discovery.PublishHeartbeat(fsys, discovery.Heartbeat{Host: here, Boot: 1, Seq: 7, Wall: now,

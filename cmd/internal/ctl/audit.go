@@ -144,7 +144,8 @@ func selectPeople(ctx context.Context, q *auditquery.Query, people *auditNames, 
 	}
 	looksLikeUser := strings.Contains(q.Subject, "@") || isID(q.Subject)
 	if people.subjects[q.Subject] && !looksLikeUser {
-		// The log has entries with exactly this subject, so it names a bucket or the like.
+		// The log has entries with exactly this subject, so the subject names a bucket or the like,
+		// and not a user.
 		return nil
 	}
 	var err error

@@ -21,8 +21,8 @@ import (
 func refusePlainNames(ctx context.Context, c daemon.Config, dir string) error {
 	const lead = "a backup without --contents cannot be encrypted, and would reveal names and keys"
 
-	// Find out which setting, if any, gives a backup key. A passphrase that is ambiguous in the
-	// configuration file counts too. Readings[0] is its literal text.
+	// Find out which setting, if any, gives a backup key. A passphrase that the configuration file
+	// spells ambiguously counts too, unless its literal text, Readings[0], is empty.
 	var keySetting string
 	switch unclear := c.UnclearPassphrase; {
 	case c.BackupKeyFile != "":

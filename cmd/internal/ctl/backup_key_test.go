@@ -74,8 +74,9 @@ func TestNamesAreNotRevealed(t *testing.T) {
 		t.Error("a refused backup has written files")
 	}
 
-	// Without a key, a name backup works. An encrypted snapshot beside it warns of that name
-	// backup. From then on, the directory takes no more name backups.
+	// Without a key, a name backup works. When an encrypted snapshot is then made in the same
+	// directory, the command warns of the unencrypted name backup. From then on, name backups into
+	// that directory are refused.
 	h.must("not encrypted", append(all, "--backup-key-file=")...)
 	h.must("NOT encrypted", append(all, "--contents", key)...)
 	h.refused(fault.Invalid, "has encrypted backups", all...)
@@ -102,8 +103,8 @@ func TestListOfWrongRepository(t *testing.T) {
 	h.must(`{"backups":[]}`, "backup", "--list", "--json", "--backup-dir", to)
 	h.refused(fault.NotFound, "has other files", "backup", "--list", "--json", "--backup-dir", top)
 
-	// Make a full backup, and one with only changes. For a directory near them, the error names the
-	// right one.
+	// Make a full name backup, and one with only changes. If --backup-dir is then a directory above
+	// or below the right one, the error must name the right one.
 	for range 2 {
 		h.must("1 name server", "backup", dir, "--all", "--backup-dir", to)
 	}

@@ -45,7 +45,8 @@ var notRepeated = []string{cli.MountFlag, "backup-dir", "all", "contents", "veri
 // another directory. For that, it turns environment variables into flags, and makes paths absolute.
 // The passphrase has no flag, so it is never in the result.
 func flagsToRepeat(flags *pflag.FlagSet, c daemon.Config) (words []string) {
-	// For these flags c has the value, whether it came from a flag, a variable or a file.
+	// For the flags in this map, take the value from c, whether it came from a flag, a variable or
+	// a file.
 	resolved := map[string]string{"key-file": c.BackupKeyFile, "cluster-key": c.Key, "backup-profile": c.BackupProfile}
 	flags.VisitAll(func(f *pflag.Flag) {
 		// Three flags also have a short name without "backup-". name is the flag as it is printed.

@@ -42,7 +42,8 @@ after that time.
 			return err
 		}
 		say := progressOf(out)
-		// Moving objects does not change the configuration, so maintenance gets no flags for it.
+		// Moving objects does not change the configuration, so pass no cfgFlags to the function
+		// maintenance.
 		p, err := maintenance(e, nil).BalanceObjects(cmd.Context(), v, *class,
 			func(p removal.Progress) { say(movedText(p)) })
 		printDamaged(cmd.ErrOrStderr(), p)

@@ -246,7 +246,8 @@ func TestNewerServiceData(t *testing.T) {
 		name, service string
 		change        newerChange
 	}
-	// The letters name the tables of the engine. In files, byte 8 is usually the version.
+	// The letters are the first bytes of the keys in the engine's tables. In files, byte 8 is
+	// usually the version.
 	rows := []row{
 		{"object record", osID, newerRecord(osID, 'O')},
 		{"region record", osID, newerRecord(osID, 'R')},

@@ -141,8 +141,9 @@ func newRestoreCommand(noNames bool) (*cobra.Command, func() (daemon.Config, err
 const thenRebuild = "before you start a service, recover the bytes of names that were deleted or moved since: " +
 	"ostor fsck --rebuild"
 
-// restoreAll restores name servers from the name backups in --backup-dir: all of them, or without
-// all the one that --service names. The parameter "at" is the value of --at.
+// restoreAll restores name servers from the name backups in --backup-dir. If the parameter "all" is
+// true, it restores every name server, and otherwise the one that --service names. The parameter
+// "at" is the value of --at.
 func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Config, error), out result, all bool,
 	at string) error {
 	e, err := openEnv(cmd, args, settings)

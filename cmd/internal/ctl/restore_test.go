@@ -348,8 +348,8 @@ func TestRestoreFindsMoved(t *testing.T) {
 	}
 }
 
-// transition lets a lifecycle rule move the current versions from a server to class 1, and waits
-// until their old objects are deleted.
+// transition lets a lifecycle rule move the current versions from an object server to storage class
+// 1, and waits until the name server has no link to their old objects.
 func (s *servedStore) transition(from cluster.ServiceID) {
 	s.Helper()
 	s.noError(s.s3.SetBucketLifecycle(s.Context(), servedBucket, &lifecycle.Configuration{Rules: []lifecycle.Rule{{
@@ -441,7 +441,7 @@ func TestRestoreBesideRunning(t *testing.T) {
 		t.Errorf("status does not ask for fsck:\n%s", text)
 	}
 
-	// fsck makes the search once the object server has stopped too.
+	// fsck searches for the moved objects once the object server has stopped too.
 	st.stop(t, objects)
 	h.must(" 0 problems", "fsck", st.dir, "--rebuild")
 	if _, text, _ := statusOf(t, st.dir); strings.Contains(text, waits) {

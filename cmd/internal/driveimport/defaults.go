@@ -31,8 +31,8 @@ func (r *run) adoptDefaults(ctx context.Context) error {
 		r.report.add(migrate.Finding{Bucket: miniodefaults.Subject, What: "abandoned uploads", Reason: plan.Note})
 	}
 	for _, f := range miniodefaults.Others() {
-		// These differences apply to every drive, so they go into the report without a warning in
-		// the log.
+		// These defaults differ from ostor's on every drive, so they go into the report without a
+		// warning in the log.
 		r.report.write(f)
 	}
 	return nil

@@ -148,9 +148,9 @@ func Begin(dir string, o Options) (_ *Import, err error) {
 			_ = i.lock.Close()
 		}
 	}()
-	// Only EWOULDBLOCK from Flock is an error. On a file system without locks, the leases of the
-	// store still keep a second process out. IsPending is checked again, because another process
-	// may have finished the import just before the lock was taken.
+	// Ignore all errors of Flock except EWOULDBLOCK. On a file system without locks, the leases of
+	// the store still keep a second process out. IsPending is checked again, because another
+	// process may have finished the import just before the lock was taken.
 	err = syscall.Flock(int(i.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) || !IsPending(dir) {
 		return nil, fault.New(fault.Exists, "another ostor is importing %s", i.drive.Dir)
@@ -199,7 +199,8 @@ func (i *Import) prepare() (err error) {
 			i.file(notesFile), i.Store)
 	}
 
-	// Make a new store that is marked as unfinished, after removing any half-deleted one.
+	// Remove what an interrupted deletion of an earlier store has left. Then make a new store that
+	// is marked as unfinished.
 	i.isEmpty = true
 	i.notes = notes{Version: notesVersion, LastWrite: last}
 	if err := os.RemoveAll(i.Store + discarded); err != nil {

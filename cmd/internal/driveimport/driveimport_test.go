@@ -161,8 +161,8 @@ func TestImport(t *testing.T) {
 	s.wants(reader, "/audit/a", "100 12 0123456789", "X-Amz-Meta-Room")
 	s.wants(reader, "/history/key", "AccessDenied")
 	s.wants(s3client.Keys{}, "/audit/dir/blocks", "2500000 ")
-	// The bucket history is configured as a public default bucket, but the import has created it
-	// first, and so it stays private.
+	// The bucket "history" is configured as a public default bucket. It stays private, because the
+	// import has created it before the default buckets were made.
 	s.wants(s3client.Keys{}, "/history/key", "AccessDenied")
 	if IsPending(s.dir) {
 		t.Error("the next start would import again")

@@ -94,7 +94,7 @@ func (r *run) finish(ctx context.Context) error {
 	// Copy the configurations and quotas of the buckets, and adopt MinIO's defaults.
 	m := r.migration(maxWorkers)
 	m.Found = func(f migrate.Finding) {
-		// The copy has already reported the objects that were not copied.
+		// Leave out the objects that were not copied, because run.copy has already reported them.
 		if f.What != migrate.NotCopied {
 			r.report.add(f)
 		}

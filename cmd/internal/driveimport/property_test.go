@@ -194,7 +194,7 @@ func (s *site) checkVersion(path string, v *stored, named string) {
 		case "x-amz-object-lock-legal-hold":
 			word = "its legal hold"
 		case "x-amz-storage-class", "x-minio-internal-crc":
-			continue // Only the copy reports these, and not the dry run.
+			continue // Only the copy reports the loss of these headers. The dry run does not.
 		}
 		isBlank := value == "" || value == "aws-chunked" || value == "off"
 		isRetentionWithoutMode := word == "its retention" && v.meta["x-amz-object-lock-mode"] == ""

@@ -18,8 +18,8 @@ const maxLogged = 50
 // appear twice in the report.
 const maxKnown = 10_000
 
-// report writes the file that lists what is different from MinIO. It needs no lock: one migration
-// runs at a time, and it reports one finding at a time.
+// report writes the file that lists where the imported store differs from what MinIO served. It
+// needs no lock: one migration runs at a time, and it reports one finding at a time.
 type report struct {
 	log     *slog.Logger
 	file    *os.File

@@ -167,7 +167,7 @@ func TestRefusedKeys(t *testing.T) {
 		refused += " " + name
 	}
 
-	// Do the same for service accounts, which differ in the claims of their tokens.
+	// Add accepted and refused service accounts too. They differ in the claims of their tokens.
 	onlyPut := strings.Replace(policyOn("Allow", 0), "GetObject", "PutObject", 1)
 	for key, claims := range map[string]string{"plain": "", "exp-0": `"exp":0`, "exp-later": `"exp":4000000000`,
 		"embedded": embeddedClaims(policyOn("Allow", 0)), "embedded-null": embeddedClaims("null"),

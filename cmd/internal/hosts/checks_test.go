@@ -14,8 +14,8 @@ import (
 	"ostor/internal/mounts"
 )
 
-// integration/packages runs the commands under systemd. The tests here cover the cases that its
-// machines cannot provide, such as several networks or wrong clocks.
+// The tests in integration/packages run the commands under systemd. The tests here cover the cases
+// that the machines of those tests cannot provide, such as several networks or wrong clocks.
 
 // TestLikelyNetworks checks which of a host's networks are offered for the cluster, with and
 // without the addresses of peers.

@@ -128,8 +128,8 @@ func (s *Setup) planEndOfCluster(ctx context.Context) error {
 		return err
 	}
 	replicas := client.Addresses
-	// Check whether a replica of that cluster is alive. Any answer counts, even a refusal: a
-	// replica of another cluster may listen at that address.
+	// Check whether a replica of the store's cluster is alive. Any answer counts, even a refusal,
+	// which may mean that a replica of another cluster listens at that address.
 	answers := func(address string) bool {
 		return !errors.Is(cfgd.Ping(ctx, address, client.Security), fault.Unavailable)
 	}
@@ -265,8 +265,8 @@ func (s *Setup) checkStopped(ctx context.Context) error {
 				"That host can join afterwards", h.Name, agentUnit))
 		}
 	}
-	// The plan also stops this host's ostor.service. If that runs, it is the server that the checks
-	// below would find.
+	// Stop checking if this host's ostor.service runs. The checks below would only find that
+	// server, and the plan stops it too.
 	if len(busy) > 0 || serveUnit.runs(ctx) {
 		return errors.Join(busy...)
 	}

@@ -38,8 +38,8 @@ func (s *Setup) checkOtherCluster() error {
 		return refuse("this host belongs to the cluster in %s: run ostor cluster leave first. If that store is lost "+
 			"or was restored here, run ostor cluster leave --lost", s.member.Mount)
 	}
-	// The path is the same. If the store has another cluster or none, the former cluster may still
-	// need this host's replica.
+	// The host's membership names this directory. But if the store there now has another cluster or
+	// none, the host's former cluster may still need this host's replica.
 	if s.wasAdded() || s.replica.Host == 0 {
 		return nil
 	}

@@ -103,7 +103,8 @@ func (s *Setup) checkServes(ctx context.Context) error {
 		return refuse("%s", why)
 	}
 
-	// Check the services. An error from refuse ends the caller's waiting, and any other is retried.
+	// Check the services. An error made by the function refuse ends the caller's waiting. After any
+	// other error, the caller tries again.
 	o, err := agent.ReadOverview(ctx, s.fs, time.Now(), daemon.HeartbeatWait)
 	if err != nil {
 		return err

@@ -111,8 +111,9 @@ func (s *Setup) planJoin(ctx context.Context) error {
 		return err
 	}
 
-	// Give this host a replica of the configuration, unless it keeps its own or the cluster has
-	// enough. isNeeded becomes false if other hosts fill the places while the plan runs.
+	// Give this host a replica of the configuration, unless it already has one that stays, or the
+	// cluster has enough. isNeeded becomes false if other hosts add the missing replicas while the
+	// plan runs.
 	_, expected := s.state.Replica(s.id)
 	isNeeded := true
 	switch {

@@ -22,13 +22,13 @@ type State string
 // The states of a host.
 const (
 	Up          State = "up"
-	Drained     State = "drained"     // it is up, and the operator wants no servers there
-	Failing     State = "failing"     // the host is up, and the operator wants no servers there
-	Unreachable State = "unreachable" // the host sends heartbeats, but cannot run servers
-	Down        State = "down"        // the last heartbeat is recent, but the host does not answer
-	Stopped     State = "stopped"     // the host sends no heartbeats
-	Removed     State = "removed"     // the agent has stopped cleanly, or has never run
-) // the agent runs, although its host was removed
+	Drained     State = "drained"     // the host is up, and the operator wants no servers there
+	Failing     State = "failing"     // the host sends heartbeats, but cannot run servers
+	Unreachable State = "unreachable" // the last heartbeat is recent, but the host does not answer
+	Down        State = "down"        // the host sends no heartbeats
+	Stopped     State = "stopped"     // the agent has stopped cleanly, or has never run
+	Removed     State = "removed"     // the agent runs, although its host was removed
+)
 
 // Host is a line of the list of hosts.
 type Host struct {
@@ -62,8 +62,9 @@ func List(ctx context.Context, o Options) ([]Host, error) {
 	list := []Host{}
 	for _, row := range view.HostRows {
 		h := s.describe(row, &view)
-		// A living host whose version is unknown has not answered. That only shows a fault if we
-		// have a certificate, because no host answers without one.
+		// If the version of a living host is unknown, the host has not answered. It counts as
+		// unreachable only if this command has a TLS certificate, because hosts do not answer a
+		// caller without one.
 		isLiving := h.State == Up || h.State == Drained
 		if isLiving && h.Version == agent.Unknown && s.Settings.TLSCert != "" {
 			h.State = Unreachable

@@ -39,7 +39,7 @@ const (
 // to stop.
 const callLimit = 3 * time.Minute
 
-// MoveOptions are what the operator has chosen for a move.
+// MoveOptions are what the operator has chosen for ostor cluster move.
 type MoveOptions struct {
 	To                string // the new directory
 	Finish            bool   // also stop the cluster, and switch to the new directory
@@ -51,8 +51,8 @@ type MoveOptions struct {
 type Relocation struct {
 	*site
 	MoveOptions
-	Online   move.Copied // copied while clients worked
-	Offline  move.Copied // copied while the cluster was stopped
+	Online   move.Copied // what was copied while the cluster served clients
+	Offline  move.Copied // what was copied while the cluster was stopped
 	Downtime time.Duration
 	Unsealed int64 // roughly how many bytes were left to copy after the last round
 	IsDone   bool  // the store is in the new directory
@@ -162,7 +162,8 @@ func (r *Relocation) checkDestination(ctx context.Context) error {
 	return r.checkAttributes(ctx, there.nearestDir())
 }
 
-// checkAttributes refuses a file system that cannot give the servers their redundancy.
+// checkAttributes refuses a destination whose file system does not accept the attributes that set
+// the redundancy of the servers' files.
 func (r *Relocation) checkAttributes(ctx context.Context, dir string) error {
 	ids, err := discovery.Services(r.fs)
 	if err != nil || r.DefaultRedundancy {
@@ -283,7 +284,8 @@ func (r *Relocation) askAll(ctx context.Context, hosts []discovery.Heartbeat, st
 // copyInRounds copies until little is left, or until clients write about as fast as it copies.
 func (r *Relocation) copyInRounds(ctx context.Context) error {
 	// If an earlier attempt was killed while the cluster was stopped, no server runs, and there is
-	// nothing to copy in rounds. Stop undoes the renames that this attempt may have made.
+	// nothing to copy in rounds. Move.Stop undoes the renames that the earlier attempt may have
+	// made.
 	if r.move.Stage() == move.Stopped {
 		return r.move.Stop()
 	}
@@ -319,7 +321,8 @@ func (r *Relocation) copyInRounds(ctx context.Context) error {
 	}
 }
 
-// seal hands over one server after the other, and waits until each one writes to new files.
+// seal restarts one server after the other by a handover, and waits until each one writes to new
+// files.
 func (r *Relocation) seal(ctx context.Context, servers []move.Server) error {
 	servers = keep(servers, func(s move.Server) bool { return s.Unsealed >= worthSealing })
 	bar := progress.Start(r.Terminal, "handing over servers", progress.Items)

@@ -61,8 +61,8 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 	}
 	mayBind := strings.Contains(agentUnit.property(ctx, "AmbientCapabilities"), "cap_net_bind_service")
 
-	// Try to listen on each address. otherwise is the flag with which the operator can choose
-	// another.
+	// Try to listen on each address. The field "otherwise" names the flag with which the operator
+	// can choose another address.
 	var problems []error
 	for _, p := range []struct {
 		address, otherwise string
@@ -135,8 +135,8 @@ func (s *Setup) checkInbound(ctx context.Context, replicas []string) error {
 	var own []string
 	for _, port := range []string{provision.AgentPort, cfgd.DefaultPort, "0"} {
 		address := net.JoinHostPort(s.Address, port)
-		// Listen there for the duration of the check. If that fails, one of ostor's units already
-		// listens on the port, and can take the connection.
+		// Listen on the address for the duration of the check. If that fails, one of ostor's
+		// systemd units already listens on the port, and can take the connection.
 		if l, err := new(net.ListenConfig).Listen(ctx, "tcp", address); err == nil {
 			defer func() { _ = l.Close() }()
 			address = l.Addr().String()

@@ -38,8 +38,8 @@ func (s *Setup) withAccounts(ctx context.Context, use func(*account.Accounts) er
 		return err
 	}
 	return await(ctx, func() error {
-		// Read one user without its secrets, to see that the name servers answer. Then read it with
-		// them, to see that the cluster key fits.
+		// Read one user without its secrets, to see that the name servers answer. Then read the
+		// user with its secrets, to see that the cluster key decrypts them.
 		const fromStart, limit = 0, 1
 		const withoutSecrets, withSecrets = false, true
 		if _, _, err := accounts.Page(ctx, fromStart, limit, withoutSecrets); err != nil {
@@ -108,7 +108,7 @@ func (s *Setup) operatorIn(ctx context.Context, accounts *account.Accounts) (acc
 	}
 	u, err := accounts.Create(ctx, o)
 	if errors.Is(err, fault.Exists) {
-		// As a refusal, this error is not retried by await.
+		// Turn the error into a refusal, so that await does not retry it.
 		return u, refuse("%v", err)
 	}
 	return u, err

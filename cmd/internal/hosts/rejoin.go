@@ -34,8 +34,8 @@ func (s *site) checkIsSameStore() error {
 	if err != nil {
 		return err
 	}
-	// The file identities of the services show a copy. If the former path is still mounted, a new
-	// file must also appear under both paths.
+	// The file identities of the services reveal whether this store is a copy. If the store's
+	// former path is still mounted, also check that a new file appears under both paths.
 	isCopy := slices.ContainsFunc(ids, (&daemon.Env{Path: s.Dir, FS: s.fs}).IsCopy)
 	if daemon.IsStore(s.member.Mount) == nil {
 		isCopy = isCopy || !s.showsNewFile(s.member.Mount)
@@ -156,8 +156,8 @@ func (s *Setup) stopAsOnlyOwner(ctx context.Context) error {
 	if err != nil || !alive {
 		return err
 	}
-	// This host is a clone. Its agent has published, under the original's id, that the address is
-	// gone. Take that back.
+	// This host is a clone of another one. Its agent has published, under the id of the original
+	// host, that the host has lost its address. Withdraw that report.
 	const isGone = false
 	if err := discovery.PublishAddressGone(s.fs, s.id, isGone); err != nil {
 		return err
@@ -186,7 +186,7 @@ func (s *Setup) isMajorityLost(ctx context.Context) (bool, error) {
 			return false, nil
 		}
 
-		// It is lost if at most half of them answer or may come back.
+		// The majority is lost if at most half of all replicas answer or may come back.
 		living, err := agent.Living(s.fs, time.Now())
 		if err != nil {
 			return false, err
@@ -251,7 +251,8 @@ func (s *Setup) renumberSettings() error {
 	for i := range c.Gateways {
 		check("gateway", &c.Gateways[i])
 	}
-	// A console whose address ostor has chosen follows the host to its new address.
+	// If ostor has chosen the console's address, and not the operator, move the console to the
+	// host's new address.
 	if moved := s.renumbered(c.Console); overrides["console"] == "" && s.Console == "" && moved != c.Console {
 		s.Console = moved
 	}

@@ -121,7 +121,8 @@ func (s *site) isAlive(ctx context.Context, h agent.HostRow) (alive bool, err er
 	return alive, err
 }
 
-// isPlanned reports whether the configuration has a host, or its replica.
+// isPlanned reports whether the configuration lists the host with this id, or a replica on that
+// host.
 func (s *site) isPlanned(id cluster.HostID) bool {
 	if s.state == nil {
 		return false

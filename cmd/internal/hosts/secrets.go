@@ -70,8 +70,9 @@ func (s *Setup) compareWithOthers() error {
 		return nil
 	}
 	var problems []error
-	// lacksSecret reports a missing secret. That is an error only for a new host, and only if the
-	// cluster has set feature, the setting that needs the secret.
+	// lacksSecret reports a missing secret. The parameter "feature" names the setting that needs
+	// the secret. A missing secret is an error only for a new host, and only if the cluster has set
+	// that setting.
 	lacksSecret := func(feature, name, remedy string) {
 		text := escape.Sprintf("the other hosts have the secret %s, and this host lacks it: %s", name, remedy)
 		if _, isNeeded := s.Settings.Sources.Cluster[feature]; isNeeded && !s.isMember() {
@@ -107,16 +108,16 @@ func (s *Setup) compareWithOthers() error {
 	return errors.Join(problems...)
 }
 
-// hasValue reports whether somebody has set a setting for this host, or else whether its default is
-// the wanted value.
+// hasValue reports whether this host has a value for a setting: somebody has set it for the host or
+// the cluster, or its default equals wanted.
 func (s *Setup) hasValue(row *settings.Setting, wanted string) bool {
 	_, isShared := s.Settings.Sources.Cluster[row.Name]
 	isOwn := slices.Contains(s.Settings.Sources.Own, row.Name) || unitHas(row.Variable())
 	return isShared || isOwn || settings.FieldsOf(&s.Settings).Get(row).Text == wanted
 }
 
-// ownOfAll reports whether each of the hosts sets a setting itself. If so, it also returns the
-// first host's value.
+// ownOfAll reports whether every one of the hosts has its own, local value for a setting. If so, it
+// also returns the first host's value.
 func ownOfAll(hosts stored.Hosts, row *settings.Setting) (value string, allHave bool) {
 	for _, r := range hosts {
 		if running := r.Settings[row.Name]; running.Source != settings.FromHost || running.Value == "" {

@@ -168,8 +168,9 @@ func (s *Setup) chooseListen() (err error) {
 	}
 	s.choose("S3", s.Listen, "--listen")
 
-	// The cluster's configuration cannot hold a wildcard address, so that needs the setting
-	// gateway. If the operator has written that setting, it wins, and must not contradict --listen.
+	// The cluster's configuration cannot hold a wildcard address, so such an address goes into the
+	// host's setting "gateway". If the operator has written that setting, it wins, and must not
+	// contradict --listen.
 	usesSetting := len(c.Gateways) > 0 || isWildcard(s.Listen)
 	isOperators := s.overrides["gateway"] != "" && usesSetting
 	switch {
@@ -186,7 +187,7 @@ func (s *Setup) chooseConsole() (err error) {
 	configured := s.Settings.Console
 	old := s.old.Console
 	isOperators := s.overrides["console"] != ""
-	// If the operator has set the console to the empty text, an agent runs no console.
+	// If the operator has set the setting console to an empty text, the agent runs no console.
 	if isOperators && configured == "" {
 		configured = daemon.NoConsole
 	}

@@ -74,7 +74,8 @@ func readSite(o Options) (s *site, err error) {
 	}
 	s.replica, err = cfgd.ReadReplica(daemon.ConfigurationDir)
 	if errors.Is(err, fs.ErrPermission) {
-		return s, nil // The replica belongs to the cluster of another user.
+		// The replica is unreadable, so it is of a cluster that another Unix user runs.
+		return s, nil
 	}
 	return s, unlessMissing(err)
 }
@@ -126,8 +127,9 @@ func (s *site) change(ctx context.Context, c *configuration.Change, done fault.K
 	return nil
 }
 
-// awaitVoters waits until isRight accepts the number of replicas that have a vote in the Raft
-// group, compared with the number of all replicas. Before that, it is not safe to stop a replica.
+// awaitVoters waits until isRight returns true. isRight gets the number of replicas that have a
+// vote in the Raft group, and the number of all replicas. Until then, it is not safe to stop a
+// replica.
 func (s *site) awaitVoters(ctx context.Context, isRight func(voters, replicas int) bool) error {
 	return await(ctx, func() error {
 		client, err := provision.ConnectByStore(s.Dir)

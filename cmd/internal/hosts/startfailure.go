@@ -24,8 +24,8 @@ func (s *Setup) checkAgentSettings() error {
 // startAgent starts the agent, and waits until this host serves. systemd and the agent would go on
 // restarting what cannot start, so startAgent returns at the first such failure, with its message.
 func (s *Setup) startAgent(ctx context.Context) error {
-	// Stop a start that is under way. It may use former settings, and systemctl would report its
-	// result instead of ours.
+	// If the agent is just starting, stop it. That start may use former settings, and systemctl
+	// would report its result instead of the result of the new start.
 	if agentUnit.property(ctx, "ActiveState") != "active" {
 		if err := agentUnit.stop(ctx); err != nil {
 			return err

@@ -10,7 +10,7 @@ import (
 // unit is a service of systemd.
 type unit string
 
-// The units of the packages.
+// The systemd units that ostor's installation packages provide.
 const (
 	agentUnit   unit = "ostor-agentd"
 	replicaUnit unit = "ostor-cfgd"

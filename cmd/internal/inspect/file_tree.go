@@ -16,11 +16,11 @@ func genDir(f *file) string { return fsbackend.GenerationDir(f.dir, f.generation
 // tree inspects a tree file. Inside a service's directory, only the pages that the newest root
 // reaches must be valid. For a file on its own, nothing shows which pages these are.
 func (in *inspector) tree(f *file) error {
-	const offset = 0 // shown in the lines that have no position of their own
+	const offset = 0 // printed as the offset of whatever has no exact position in its file
 	generation := f.generation
 	number := uint32(f.number)
 	var reached pageSet
-	whole := false // whether reached has all pages of the tree
+	whole := false // true if the set "reached" has all pages of the tree
 	// A file on its own shows its generation and number only in the ids of its pages.
 	if f.svc == nil {
 		id, err := firstPage(f.abs)

@@ -120,7 +120,7 @@ func TestFlippedByteIsFound(t *testing.T) {
 		pattern string
 		off     int64 // the offset of the flipped byte
 		at      int64 // the reported offset
-		lone    bool  // check finds the damage in a copy of the file, too
+		lone    bool  // the check also finds the damage in a copy of the file outside of the store
 	}{
 		{"segment header", "services/" + nsID + "/gen/*/log-*", 20, 0, true},
 		{"manifest", "services/" + nsID + "/gen/*/manifest", 30, 0, true},
@@ -152,8 +152,9 @@ func TestFlippedByteIsFound(t *testing.T) {
 			if err := os.WriteFile(lone, b, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			// The copy of a volume descriptor must fail too, but need not name the offset: outside
-			// of its directory, its name does not show its kind.
+			// Check the copy, which is outside of the store. For the copy of a volume descriptor,
+			// the check must fail but need not name the offset, because the file's name alone does
+			// not show its kind.
 			if filepath.Dir(filepath.Dir(name)) != filepath.Join(dir, "volumes") {
 				wantDamage(t, lone, tc.at, lone)
 			} else if _, err := run(t, check, lone); err == nil {

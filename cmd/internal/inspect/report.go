@@ -137,7 +137,8 @@ func (r *report) first(abs string, off int64) bool {
 }
 
 // failed reports an error as damage. A fault.Corruption is reported at the file and offset that it
-// names, relative to the directory base. Any other error goes to refused, with the offset 0.
+// names, relative to the directory base. Any other error is passed to the method refused, with the
+// offset 0.
 func (r *report) failed(base, abs, what string, err error) {
 	var c *fault.Corruption
 	if errors.As(err, &c) {

@@ -46,7 +46,7 @@ func (s *service) note(g uint64, kind string) string {
 
 // begin prints a line about a whole service, and reads its files for a check.
 func (in *inspector) begin(s *service) {
-	const offset = 0 // shown in the lines that have no position of their own
+	const offset = 0 // printed as the offset of whatever has no exact position in its file
 	// Free the memory of the other services, whose files have been checked by now.
 	for _, other := range in.services {
 		if other != s {
@@ -84,8 +84,8 @@ func (in *inspector) begin(s *service) {
 	}
 }
 
-// load reads the log and the tree of a service as a start does, but only once. It reports damage in
-// the files that the user named.
+// load reads the log and the tree of a service, as the service does when it starts. Later calls
+// return the result of the first. It reports damage in the files that the user named.
 func (in *inspector) load(s *service) *store.Inspected {
 	if s.loaded {
 		return &s.found
@@ -148,7 +148,7 @@ func (in *inspector) load(s *service) *store.Inspected {
 // owners checks that each generation with an owner file also has a manifest. A service makes its
 // manifest durable before it writes that file.
 func (in *inspector) owners(s *service) {
-	const offset = 0 // shown in the lines that have no position of their own
+	const offset = 0 // printed as the offset of whatever has no exact position in its file
 	gens, _ := filepath.Glob(filepath.Join(s.abs, fsbackend.GenDir, "*", fsbackend.OwnerName))
 	for _, name := range gens {
 		manifest := filepath.Join(filepath.Dir(name), fsbackend.ManifestName)
@@ -172,8 +172,8 @@ func (in *inspector) payloads(s *service, damage func(error)) {
 		}
 	}
 
-	// Look in the log's changes, and then in the leaves of the tree, where the log has not changed
-	// the key.
+	// Look at the changes from the log first. Then look at those entries in the leaves of the tree
+	// whose keys the log has not changed.
 	for k, v := range s.overlay {
 		if v != nil {
 			note([]byte(k), v)
@@ -277,7 +277,7 @@ func (s *service) take(r objserver.Record) error {
 // regionRecords checks that the records of the regions mark exactly those blocks as used that
 // objects have.
 func (in *inspector) regionRecords(s *service, damage func(error)) {
-	const offset = 0 // shown in the lines that have no position of their own
+	const offset = 0 // printed as the offset of whatever has no exact position in its file
 	used := make(map[pools.RegionID]int)
 	for id, blocks := range s.blocks {
 		name := id.Name(s.dir)

@@ -66,7 +66,7 @@ func join(base, abs, name string) string {
 
 // path inspects the file or directory that a user named.
 func (in *inspector) path(arg string) error {
-	const offset = 0 // shown in the lines that have no position of their own
+	const offset = 0 // printed as the offset of whatever has no exact position in its file
 	abs, err := filepath.Abs(arg)
 	if err != nil {
 		return err
@@ -142,7 +142,7 @@ func generationOf(name string) uint64 {
 
 // file inspects one regular file.
 func (in *inspector) file(p string) error {
-	const offset = 0 // shown in the lines that have no position of their own
+	const offset = 0 // printed as the offset of whatever has no exact position in its file
 	in.Files++
 	if in.opts.Began != nil {
 		in.opts.Began(p)
@@ -185,7 +185,7 @@ func (in *inspector) file(p string) error {
 // dispatch inspects a file according to its kind. The file's directory and name show the kind, or
 // otherwise its first bytes do.
 func (in *inspector) dispatch(f *file) error {
-	const offset = 0 // shown in the lines that have no position of their own
+	const offset = 0 // printed as the offset of whatever has no exact position in its file
 	up := filepath.Dir(f.abs)
 	parent := filepath.Base(up)
 	grandparent := filepath.Base(filepath.Dir(up))
@@ -270,7 +270,7 @@ func (in *inspector) dispatch(f *file) error {
 	case parentIsID && strings.HasPrefix(f.name, agent.OverwrittenPrefix):
 		return nil // Two agents use this file to test the mount.
 	case parentIsID && f.name == discovery.AddressGoneName:
-		return nil // ostor status reports that the host has lost its address.
+		return nil // This marker tells ostor status that the host has lost its address.
 	case move.IsOwnFile(f.name):
 		return nil // ostor cluster move keeps its state in these files.
 	case parent == "served" && idOf(stem) != 0:
@@ -341,7 +341,7 @@ func idOf(name string) cluster.ServiceID {
 
 // byMagic inspects a file whose kind only its first bytes show.
 func (in *inspector) byMagic(f *file) error {
-	const offset = 0 // shown in the lines that have no position of their own
+	const offset = 0 // printed as the offset of whatever has no exact position in its file
 	const magicBytes = 32
 	b, err := readStart(f.abs, magicBytes)
 	if err != nil {

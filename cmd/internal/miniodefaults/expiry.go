@@ -27,8 +27,9 @@ type Expiry struct {
 	Store string        // the store's directory, for the commands in notes; "" if unknown
 }
 
-// ExpiryOf returns the expiry of a MinIO with these values of its variable and of its stored
-// setting. As in MinIO, the variable wins even if it is invalid, and the unit d does not exist.
+// ExpiryOf returns the expiry of uploads that MinIO would use, given the values of its environment
+// variable and of its stored setting. As in MinIO, the variable wins even if it is invalid, and "d"
+// for days is no valid unit.
 func ExpiryOf(variable, stored string) Expiry {
 	text := cmp.Or(variable, stored, "0")
 	d, err := time.ParseDuration(text)

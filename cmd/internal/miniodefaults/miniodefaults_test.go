@@ -87,8 +87,8 @@ func TestOfServer(t *testing.T) {
 	}
 }
 
-// TestOlderOstor checks that the plan for a target without the setting changes nothing, and advises
-// an upgrade.
+// TestOlderOstor checks the plan for a target whose ostor is too old to have the setting for
+// abandoned uploads. The plan must change nothing, and advise an upgrade.
 func TestOlderOstor(t *testing.T) {
 	t.Parallel()
 	older := func(*http.Request) (*http.Response, error) {

@@ -53,8 +53,8 @@ func readAPISettings(ctx context.Context, s *migrate.Store) (string, error) {
 	return string(text), fault.Wrap(fault.Invalid, err, "its settings cannot be decrypted")
 }
 
-// expiryIn finds the expiry in MinIO's listing of its settings. The listing shows variables in
-// comments above the stored values.
+// expiryIn finds the expiry in MinIO's listing of its settings. The listing has the stored values,
+// and above them, as comments, the environment variables that are set.
 func expiryIn(settings string) Expiry {
 	var variable, stored string
 	for word := range strings.FieldsSeq(settings) {

@@ -24,7 +24,8 @@ type Plan struct {
 	Note string        // a remark for the user; may be empty
 }
 
-// ForImport returns the plan for the new store in a drive, which contains only what MinIO had.
+// ForImport returns the plan for the store that an import creates inside a drive of MinIO. That
+// store contains only what MinIO had.
 func ForImport(ctx context.Context, ostor admin.Sender, e Expiry) (Plan, error) {
 	present, err := readSetting(ctx, ostor)
 	if err != nil {
@@ -120,8 +121,8 @@ func (p Plan) BeginCopy(ctx context.Context, ostor admin.Sender) error {
 	return writeSetting(ctx, ostor, max(p.Set, usualExpiry))
 }
 
-// EndCopy lowers the setting from the one day that BeginCopy has set to the planned value, if that
-// is shorter. It does nothing if the operator has changed the setting meanwhile.
+// EndCopy lowers the expiry of uploads to the planned value, if that is shorter than the one day
+// that BeginCopy has set. It does nothing if the operator has changed the setting meanwhile.
 func (p Plan) EndCopy(ctx context.Context, ostor admin.Sender) error {
 	if p.Set == 0 || p.Set >= usualExpiry {
 		return nil

@@ -29,7 +29,7 @@ func TestManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	pages := t.TempDir()
-	// Under the name of a program, the test binary acts as that program.
+	// Run the test binary under the name of each program, which makes it act as that program.
 	for _, file := range mains {
 		program := filepath.Base(filepath.Dir(file))
 		cmd := exec.Command(self, "--write-manual-pages", pages)

@@ -43,7 +43,8 @@ func Select(line []string) (*cobra.Command, []string) {
 			return o.command(), line
 		}
 	}
-	// Otherwise a word may, as in "ostor ctl". That word is removed from the line.
+	// Otherwise an argument may select a command, as in "ostor ctl". That argument is removed from
+	// the line.
 	for _, o := range others {
 		if at := wordAt(line); at > 0 && line[at] == o.word {
 			return shownAs("ostor "+o.word, o.command()), slices.Concat([]string{o.link}, line[1:at], line[at+1:])
@@ -61,8 +62,9 @@ func All() []*cobra.Command {
 	return all
 }
 
-// wordAt returns the index of the argument that can name another command, or 0 if there is none.
-// That is the first argument, or the second after "help" or after the word of a shell's completion.
+// wordAt returns the index of the argument that can name a subcommand from the list others, such as
+// "ctl", or 0 if there is no argument. It is the first argument, or the second one if the first is
+// "help" or cobra's hidden command for shell completion.
 func wordAt(line []string) int {
 	if len(line) < 2 {
 		return 0
@@ -87,7 +89,8 @@ func shownAs(name string, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// ostor returns the command ostor. Its help and its completion also show the other commands.
+// ostor returns the top-level command ostor. Its help and its shell completion also list the
+// commands of the other programs, such as ctl.
 func ostor() *cobra.Command {
 	root := serve.Command()
 	direct := []*cobra.Command{ctl.Status(), s3admin.Trace(), s3admin.Apply(), ctl.Backup(), ctl.Restore()}
@@ -97,8 +100,8 @@ func ostor() *cobra.Command {
 	root.AddCommand(s3admin.Nouns()...)
 	root.AddCommand(config.WarnOfVariables(ctl.Cluster()))
 	for _, o := range others {
-		// Select handles every line that begins with the command's word. So this placeholder only
-		// runs if flags stand before the word.
+		// Select handles every command line whose first argument is this command's name, such as
+		// "ctl". So this placeholder only runs if flags stand before the name.
 		late := cli.Usage(fault.New(fault.Invalid, "%s must be the first argument: put flags at the end", o.word))
 		c := &cobra.Command{Use: o.word, Short: o.short,
 			Annotations: map[string]string{cli.ManualAnnotation: o.link},

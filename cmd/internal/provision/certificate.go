@@ -38,7 +38,8 @@ func MakeCertificate(from string, addresses []string, to string) error {
 		return err
 	}
 
-	// Issue takes the authority from a cluster's configuration, so build one with just that.
+	// Issue takes the certificate authority from a cluster's configuration, so build a
+	// configuration that has only the authority.
 	state := &configuration.State{Authority: configuration.Authority{Certificate: string(issuer)},
 		Secrets: &configuration.Secrets{AuthorityKey: string(issuerKey)}}
 	certificate, err := authority.Issue(state, public, role.Host, addresses[0], addresses, time.Now())

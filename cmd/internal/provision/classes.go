@@ -98,8 +98,8 @@ func (c *Client) ChangeClass(ctx context.Context, storage daemon.MountedStorage,
 		services = append(services, v.Names...)
 	}
 
-	// Merge the change into the present attributes. Data is the number of data parts of an erasure
-	// code.
+	// Merge the change into the present attributes. Their field Data is the number of data parts of
+	// an erasure code.
 	before, err := discovery.AttributesOf(fsys, services[0])
 	if err != nil {
 		return a, 0, err

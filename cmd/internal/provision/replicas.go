@@ -112,10 +112,11 @@ func (c *Client) RemoveReplica(ctx context.Context, host string) (r configuratio
 
 // RebuildOptions are for Rebuild.
 type RebuildOptions struct {
-	Dir        string                // the directory of this host's replica
-	Self       configuration.Replica // only needed if Dir has no replica, or the address changes
-	Storage    string                // a further ostor directory, besides those among the mounts
-	Incomplete bool                  // continue although some storages cannot be read
+	Dir  string                // the directory of this host's replica
+	Self configuration.Replica // only needed if Dir has no replica, or the address changes
+	// an ostor directory to read, in addition to those that are found in the mounts
+	Storage    string
+	Incomplete bool // continue although some storages cannot be read
 	Password   func() (string, error)
 	Warn       func(error)
 }

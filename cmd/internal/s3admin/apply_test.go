@@ -227,7 +227,8 @@ func TestApplyConflicts(t *testing.T) {
 	const acme, secret = "acme@example.com, ", ", secretFile: secrets/web}]"
 	before := d.audit()
 
-	// Each case has a customer's entry after "email: ", and a pattern of the expected error.
+	// Each case has the YAML that follows "email: " in the entry of a customer, and a pattern of
+	// the expected error.
 	for _, tc := range [][2]string{
 		{acme + "buckets: [photos]", "belongs to user"},
 		{"new, buckets: [photos]", "belongs to user"},
@@ -312,7 +313,7 @@ func TestApplyTogether(t *testing.T) {
 	file, err := apply.Read(d.file, nil)
 	must.Succeed(d, err)
 
-	// Lose the first reply after which the audit log has changed.
+	// Drop the reply to the first request that changes something, as the audit log shows.
 	before := d.audit()
 	_, err = file.Apply(t.Context(), func(r *http.Request) (*http.Response, error) {
 		reply, err := d.endpoint.As(d.admin)(r)
@@ -326,7 +327,8 @@ func TestApplyTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// A dry run says what is left. The four runs together must print each change once, with a "+".
+	// A dry run says which changes are left. Four concurrent runs must together print each of these
+	// changes once, with a "+".
 	var plan apply.Report
 	must.Succeed(d, json.Unmarshal([]byte(d.command("apply --json --dry-run -f "+d.file)), &plan))
 	var runs sync.WaitGroup

@@ -81,8 +81,8 @@ of all objects, and unfinished uploads.`,
 	})
 }
 
-// accountRows returns all accounts, sorted by address. It gets their usage by adding up the list of
-// all buckets, which needs far fewer requests than asking for each account.
+// accountRows returns all accounts, sorted by e-mail address. It gets their usage by adding up the
+// list of all buckets, which needs far fewer requests than asking for each account.
 func accountRows(ctx context.Context, c *client) ([]accountRow, error) {
 	defaults, err := call[limits.Defaults](ctx, c, "GET", "/defaults", nil)
 	if err != nil {

@@ -32,7 +32,7 @@ Write BUCKET as NAME, as s3://NAME, as its ARN, or as its id.`,
 const bucketARN = "arn:aws:s3:::"
 
 // bucketName returns the bucket's name from s3://NAME, NAME/ or an ARN. It never cuts a key off, so
-// the address of a folder or an object is not taken for its bucket.
+// the URL of a folder or an object is not taken for its bucket.
 func bucketName(text string) string {
 	rest := strings.TrimPrefix(strings.TrimPrefix(text, "s3://"), bucketARN)
 	return cmp.Or(strings.TrimSuffix(rest, "/"), text)
@@ -84,7 +84,7 @@ type ownedBucket struct {
 	SlowListings *slowListings `json:"slowListings,omitempty"` // set only by bucket show
 }
 
-// withOwners adds to each bucket the address of its account, and the limits in effect.
+// withOwners adds to each bucket the e-mail address of its account, and the limits in effect.
 func withOwners(ctx context.Context, c *client, buckets ...admin.Bucket) ([]ownedBucket, error) {
 	defaults, err := call[limits.Defaults](ctx, c, "GET", "/defaults", nil)
 	if err != nil {

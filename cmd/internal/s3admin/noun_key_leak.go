@@ -108,8 +108,8 @@ so that the setting root-user or ostor apply does not bring it back.`,
 		if err != nil {
 			return err
 		}
-		// Without --expires, the new key keeps the old expiry. A value that gives no time makes it
-		// permanent.
+		// Without --expires, the new key keeps the old expiry. A value such as "never" makes the
+		// key permanent.
 		r := admin.KeyReissue{Expires: n.Expires, Permanent: *expires != "" && n.Expires == nil}
 		k, err := call[admin.Key](ctx, c, "POST", keyPath(w, old)+"/reissue", r)
 		if err != nil {

@@ -142,7 +142,7 @@ func (l *leftover) sentence(key string) string {
 // their variables, such as NAME and ID.
 type commands struct{ show, remove string }
 
-// showAudit is the command that shows a leftover which has no better one.
+// showAudit is the command that shows a leftover if there is no more specific command for its kind.
 const showAudit = "ostor audit --access-key=SIGNER"
 
 // commandsByPart has the commands that show and remove each kind of leftover. The key is "KIND", or

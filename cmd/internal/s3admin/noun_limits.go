@@ -156,7 +156,8 @@ The command changes only the values that you give, and then prints all values th
 			return err
 		}
 
-		// Begin with a handle for nobody's limits, and fill in whose limits are meant.
+		// Begin with a handle that names no account and no bucket, and then fill in whose limits
+		// are meant.
 		l := v.limitsOf("", "")
 		if *isDefault {
 			// The management API calls an account a user.

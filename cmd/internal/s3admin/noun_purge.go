@@ -161,7 +161,7 @@ func (p *purge) checkSystem(ctx context.Context, root *admin.User) error {
 }
 
 // confirm shows what the purge would delete. It returns nil if yes is true, or if the operator
-// types the account's address.
+// types the account's e-mail address.
 func (p *purge) confirm(has *holdings, yes bool) error {
 	if !*p.asJSON {
 		if err := p.report(has, "unchanged"); err != nil {

@@ -126,7 +126,7 @@ func readPeople(ctx context.Context, c *client, account admin.Who, secrets bool)
 }
 
 // whoFields returns the lines that begin the output about an account, a user or a role: the
-// account's address, and the name of the user or role.
+// account's e-mail address, and the name of the user or role.
 func whoFields(w admin.Who) table {
 	t := table{{"account", w.Account}}
 	if w.User != "" {
@@ -226,7 +226,7 @@ set-policy.`,
 			return err
 		}
 
-		// Give the new user a key. The API knows the user by the address NAME@ACCOUNT-ID.
+		// Give the new user a key. The API knows the user by the e-mail address NAME@ACCOUNT-ID.
 		u, err := userByEmail(ctx, c, want.Name+"@"+account.ID)
 		if err != nil {
 			return err
@@ -265,7 +265,7 @@ func createIn(ctx context.Context, c *client, owner string, what declared.Accoun
 		return w, err
 	}
 	// Send no e-mail address for the first account. The API then chooses that account itself, and
-	// refuses the request if a customer has taken the address of the first account.
+	// refuses the request if a customer has taken the e-mail address of the first account.
 	isFirst := root.System && strings.EqualFold(w.Account, ostor.FirstUser)
 	if owner != "" && !isFirst {
 		what.Email = w.Account

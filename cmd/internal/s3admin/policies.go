@@ -36,7 +36,7 @@ does.`,
 			for i := 0; i < len(page.Policies) && err == nil; i++ {
 				switch p := &page.Policies[i]; {
 				case *onlyWarnings && p.Warnings == nil:
-					// --warnings leaves out the policies that have none.
+					// --warnings leaves out the policies that have no warnings.
 				case *s.asJSON:
 					all = append(all, *p)
 				default:

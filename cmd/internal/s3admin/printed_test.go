@@ -78,7 +78,8 @@ func TestPrintedLimits(t *testing.T) {
 func TestAdviceIsAccepted(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	// examples matches the values in the advice: dates, numbers with or without a unit, and none.
+	// examples matches the values in the advice: dates, numbers with or without a unit, and the
+	// word "none".
 	examples := regexp.MustCompile(`\d{4}-\d\d-\d\d[\dTZ:+]*|\d[\d.]*[A-Za-z]*|none`)
 	for command, mistakes := range map[string][]string{
 		"account quota admin@ostor.local --size":      {"much", "100", "-1GB", "0.1B", "1,5GB", "9EB"},
@@ -142,7 +143,7 @@ func TestPrintedNames(t *testing.T) {
 		}
 	}
 
-	// A bucket can be named by its address, its ARN or its id.
+	// A bucket can be named by its s3:// URL, its ARN or its id.
 	logs := printed[admin.Bucket](t, s, "bucket show logs")
 	for _, name := range []string{"s3://logs", "s3://logs/", "logs/", "arn:aws:s3:::logs", logs.ID} {
 		if got := printed[admin.Bucket](t, s, "bucket show", name); got.ID != logs.ID {

@@ -253,7 +253,7 @@ func writeBucketsXML(w io.Writer, each func(func([]admin.Bucket) error) error) e
 }
 
 // writeBuckets prints rows of list-all-buckets: name, owner, creation date, versioning, size, and
-// the address of the owner.
+// the e-mail address of the owner.
 func writeBuckets(w io.Writer, buckets []admin.Bucket, names admin.Names) error {
 	width := 0
 	for i := range buckets {

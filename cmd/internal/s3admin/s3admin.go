@@ -134,7 +134,7 @@ type subcommand struct {
 	config func() (daemon.Config, error)
 	target target
 	asJSON *bool
-	slow   bool // true if the command is exempt from timeout
+	slow   bool // true if the constant timeout does not limit the command
 
 	email, id *string // the values of -e and -i; see addUser
 	who       bool    // true if id holds the text of --who, which need not be an id

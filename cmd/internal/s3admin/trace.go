@@ -136,9 +136,9 @@ func usage(format string, args ...any) error {
 	return cli.Usage(fault.New(fault.Invalid, format, args...))
 }
 
-// tracedUser turns the text of --user into the value of the filter. A name or an address becomes
-// the user's id. An access key stays as it is, because it selects fewer requests than its user. The
-// text also stays if the caller has no right to look it up.
+// tracedUser turns the text of --user into the value of the filter. A name or an e-mail address
+// becomes the user's id. An access key stays as it is, because it selects fewer requests than its
+// user. The text also stays if the caller has no right to look it up.
 //
 // For a name that does not exist, tracedUser returns the text and an error, so that the user does
 // not mistake a typo for a lack of requests.

@@ -40,7 +40,8 @@ func (s *start) beginImport() (*driveimport.Import, error) {
 	if !driveimport.IsPending(s.dir) {
 		return nil, nil
 	}
-	// Only a command line for MinIO begins an import, but any command line continues one.
+	// Only a start with MinIO's command line begins an import, but any start continues an
+	// unfinished one.
 	hasBegun := driveimport.DriveOf(s.dir) != s.dir
 	if !s.asMinIO && !hasBegun {
 		return nil, nil
@@ -66,10 +67,11 @@ func (s *start) beginImport() (*driveimport.Import, error) {
 		return nil, errors.Join(err, i.Close())
 	}
 	s.dir = i.Store
-	// Allow a new store here. The drive proves that its file system is mounted.
+	// Allow a new store here. The drive of MinIO in the directory proves that the file system is
+	// mounted.
 	c.New = true
-	// Complete the settings again, because in the image the host-local directory moves into the
-	// store.
+	// Complete the settings again, because in the container image the host-local directory moves
+	// into the store.
 	const usesLocalDir = true
 	if err := c.Complete(usesLocalDir); err != nil {
 		return nil, errors.Join(err, i.Close())
@@ -90,7 +92,7 @@ func (s *start) checkUploadExpiry() {
 }
 
 // storedUploadExpiry returns the store's expiry of abandoned uploads. It returns 0 if the settings
-// cannot be read, which the start reports later.
+// cannot be read, because the start of the server reports that error later.
 func storedUploadExpiry(store string) time.Duration {
 	fsys, err := fsbackend.NewOS(store)
 	if err != nil {
@@ -124,7 +126,7 @@ func (o *migrateOptions) openDrive(dir string) (*migrate.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A dry run only counts, so MinIO may still be running.
+	// A dry run only counts the objects, so it allows MinIO to be running.
 	if !o.dryRun {
 		if err := o.drive.CheckStopped(); err != nil {
 			return nil, err
@@ -134,10 +136,10 @@ func (o *migrateOptions) openDrive(dir string) (*migrate.Store, error) {
 		SecretKey: options.SecretKey}), nil
 }
 
-// driveOptions finds MinIO's keys for a drive. A dry run without a target previews an import, so it
-// finds them as ostor server does. A copy to another ostor uses only the keys that MinIO's
-// variables name: ostor's own settings then belong to the target, and default keys may never have
-// been in use.
+// driveOptions finds MinIO's keys for a drive. A dry run without a target previews an import, so in
+// that case driveOptions finds the keys as ostor server does. A copy to another ostor uses only the
+// keys that MinIO's variables name: ostor's own settings then belong to the target, and default
+// keys may never have been in use.
 func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, err error) {
 	access := parse.Line(os.Getenv("SOURCE_ACCESS_KEY_ID"))
 	secret := parse.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY"))

@@ -16,8 +16,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// healthTimeout is the timeout of the request. It is longer than a gateway needs for its own
-// readiness check.
+// healthTimeout is the timeout of the request that ostor health sends. It is longer than a gateway
+// needs for its own readiness check.
 const healthTimeout = 5 * time.Second
 
 func healthCommand() *cobra.Command {

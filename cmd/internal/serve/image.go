@@ -47,8 +47,8 @@ func (s *start) followBitnami(onVolume func(dir string) bool) {
 		return
 	}
 
-	// Apply the variables with keys to copies of the settings, and keep the result only if the keys
-	// are valid.
+	// Take the root keys from the variables into a copy of the settings, and keep that copy only if
+	// the keys are valid.
 	keyed := *c
 	variables := s.minio
 	variables.TakeOlderKeys(&keyed)

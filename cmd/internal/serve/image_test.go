@@ -39,8 +39,9 @@ func TestBitnamiLeavesOtherStoresAlone(t *testing.T) {
 	}
 	plain := t.TempDir()
 	bitnami := t.TempDir()
-	// The store plain begins before the variables are set, and never follows them. The store
-	// bitnami begins with them, and follows them at its second start too.
+	// The store in the directory plain is created before Bitnami's variables are set, and always
+	// ignores them. The store in the directory bitnami is created with the variables, and obeys
+	// them at its second start too.
 	run(plain, imageListen, "@"+imageListen)
 	t.Setenv("MINIO_ACCESS_KEY", "app")
 	t.Setenv("MINIO_SECRET_KEY", "the-secret")
@@ -75,8 +76,8 @@ func TestBitnamiStoreLiesOnVolume(t *testing.T) {
 	}
 }
 
-// TestVolumesVariable checks that MINIO_VOLUMES wins over the argument only if its directory
-// exists, and if that hides no data in the argument's directory.
+// TestVolumesVariable checks that MINIO_VOLUMES wins over the argument only if the variable's
+// directory exists, and if serving that directory would not hide data in the argument's directory.
 func TestVolumesVariable(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir() + "/"

@@ -180,8 +180,8 @@ func (f *minioFlags) apply(c *daemon.Config) error {
 		c.Log = "warn"
 	}
 
-	// Serve HTTPS if MinIO's directory of certificates has one, unless ostor's settings name
-	// another.
+	// Serve HTTPS if MinIO's directory for certificates has a certificate, unless ostor's settings
+	// name another one.
 	dirs := []string{f.certs}
 	if f.certs == "" {
 		dirs = inHomes("certs")

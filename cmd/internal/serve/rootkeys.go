@@ -86,7 +86,7 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 	case err == nil, !isImport:
 	case s.defaultKeys, o.AccessKey == "" && d.Format == miniodrive.FS:
 		return fmt.Errorf("without MINIO_ROOT_USER, look for the root keys in %w", err)
-	case !miniodrive.IsUnreadable(err): // An unreadable file only gets a line in the import's report.
+	case !miniodrive.IsUnreadable(err): // Damaged content only gets a line in the import's report.
 		return err
 	}
 	access, secret := stored.RootKeys()
@@ -106,8 +106,9 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 	}
 	o.NoRootAccess = s.refusesRoot(stored.RootAccess())
 	if o.NoRootAccess && !s.ownKeys {
-		// MinIO's root keys must not become valid in ostor, which a complete pair would. Pass them
-		// as the old keys, which the import uses only to decrypt.
+		// MinIO's root keys must not become valid in ostor, and they would if o had both an access
+		// key and a secret key. So pass them as the old keys, which the import uses only to
+		// decrypt.
 		o.OldAccessKey = o.AccessKey
 		o.OldSecretKey = o.SecretKey
 		o.SecretKey = ""
@@ -133,7 +134,8 @@ func (s *start) obeyRootAccess(log *slog.Logger) {
 	if s.ownKeys {
 		return
 	}
-	// A plain ostor serve only obeys if the store is the import of a MinIO without root access.
+	// Without MinIO's command line, obey root_access only if the store was imported from a MinIO
+	// whose root access was off.
 	applies := s.asMinIO || stored != ""
 	if !applies || !s.refusesRoot(stored) {
 		return

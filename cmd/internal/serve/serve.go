@@ -74,8 +74,8 @@ acknowledged write is lost.
 	}
 	asJSON := cmd.Flags().Bool("json", false,
 		`print {"endpoint": ..., "console": ..., "accessKey": ..., "secretKey": ...}`)
-	// The container image without a command runs serve without arguments and flags. It then stands
-	// in for Bitnami's image of MinIO.
+	// If the container image is started without a command, it runs serve without arguments and
+	// flags. serve then behaves like Bitnami's image of MinIO.
 	isImageDefault := func(args []string) bool { return inImage() && len(args) == 0 && cmd.Flags().NFlag() == 0 }
 	store := func(args []string) (string, error) {
 		dir, err := dirToServe(args)

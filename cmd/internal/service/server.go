@@ -40,7 +40,7 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	}
 	defer func() { err = errors.Join(err, topology.Close()) }()
 	if p.Config.DryRun {
-		return nil // All steps that need no ownership of the service have worked.
+		return nil // A dry run ends here, because the next steps need to own the service.
 	}
 
 	// Start the server, and serve until ctx is cancelled or the service is removed from its volume.

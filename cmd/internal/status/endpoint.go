@@ -25,8 +25,8 @@ func Ask(ctx context.Context, send admin.Sender) (*Report, error) {
 			return nil, fmt.Errorf("the health in the gateway's reply: %w", err)
 		}
 	}
-	// Take the problems and notes from the reply's own lists, replacing any that came with the
-	// health.
+	// Take the problems and notes from the reply's own lists. They replace any that were decoded
+	// from its field Health.
 	r.Problems = []health.Problem{}
 	for _, p := range c.Problems {
 		r.Problems = append(r.Problems, health.Problem{ID: health.ID(p.ID), Cause: p.Cause, Host: p.Host, What: p.What,

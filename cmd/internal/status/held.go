@@ -68,8 +68,9 @@ func HeldIn(hosts []daemon.HostMetrics) Held {
 	return all
 }
 
-// awaited returns what the held requests in one series of the metric wait for, as in Wait.For. If
-// its label names no service, the gateway itself is writing to the mount.
+// awaited returns what the held requests of one series of the metric wait for, in the form of
+// Wait.For. If the label waits_for names no service, they wait for the gateway's own write to the
+// mount.
 func awaited(m *dto.Metric) string {
 	what := label(m, "waits_for")
 	if id, err := cluster.ParseID(what); err != nil || id == 0 {

@@ -55,7 +55,7 @@ type Space struct {
 // Options say which cluster Read examines, and how.
 type Options struct {
 	FS  fsbackend.FS // the ostor directory
-	Dir string       // its path
+	Dir string       // the path of the ostor directory
 	// Config lets Read ask the servers whether lost objects are still lost, and ask all processes
 	// for their state. If Config is nil, Read uses only the files on the mount.
 	Config *daemon.Config

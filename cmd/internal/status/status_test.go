@@ -19,8 +19,8 @@ func TestStatusOfFreeSpace(t *testing.T) {
 	}
 }
 
-// TestStatusOfUnusualStorages checks that a storage that does not report its size is well, and that
-// a very large one is degraded if only a small share is free.
+// TestStatusOfUnusualStorages checks that the status is "well" for a storage that does not report
+// its size, and "degraded" for a very large storage of which only a small share is free.
 func TestStatusOfUnusualStorages(t *testing.T) {
 	t.Parallel()
 	s := Report{}

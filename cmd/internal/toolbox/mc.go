@@ -28,8 +28,8 @@ type mcRun struct {
 	region, attr, tags, class          string
 }
 
-// mcCommands are the commands of mc that start scripts use. The first words of a command line
-// select one.
+// mcCommands are the commands of mc that the start scripts of containers use. The first words of a
+// command line select one.
 var mcCommands = []struct {
 	words, arguments string
 	least, most      int
