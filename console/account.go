@@ -87,7 +87,8 @@ func (req *request) inAccount(f func(*iam.Tx) error) error {
 		return req.noPage()
 	}
 	err := req.transact(g, f)
-	// An error without a kind is either worded already, or internal.
+	// An error without a fault kind needs no new wording: it is either a message for people
+	// already, or an internal error.
 	if err == nil || fault.KindOf(err) == fault.Other {
 		return err
 	}
@@ -224,7 +225,7 @@ type picker struct {
 
 type pickerOption struct{ Value, Text string }
 
-// maxOptions bounds the names that a field offers.
+// maxOptions is the most names that a form field offers for selection.
 const maxOptions = 200
 
 // accountBuckets returns the buckets that a form offers for selection: those of the account that
@@ -236,8 +237,8 @@ func (req *request) accountBuckets() picker {
 	var page admin.BucketPage
 	err := req.manage("GET", withParams("/buckets", "owner", req.account.ID, "limit", strconv.Itoa(maxOptions)),
 		nil, &page)
-	// The user can type a name if the list has failed, or has more buckets than the form has
-	// buttons.
+	// The user can type a name if listing the buckets has failed, or if there are more buckets than
+	// the form has buttons.
 	p := picker{Partial: err != nil || len(page.Buckets) > bucketButtons}
 	for i := range page.Buckets {
 		p.Options = append(p.Options, pickerOption{page.Buckets[i].Name, page.Buckets[i].Name})
@@ -380,7 +381,8 @@ const newTrustPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`
 	`"Principal":{"AWS":"arn:aws:iam::ACCOUNT:root"},"Action":"sts:AssumeRole"}]}`
 
 // listEntities shows the list of an account's users, groups, roles or policies, with the form that
-// creates one. To an open page it sends only further rows.
+// creates one. If the browser already shows the page and asks for more rows, it sends only these
+// rows.
 func (req *request) listEntities(k entityKind) error {
 	q := req.r.URL.Query()
 	p := &entitiesPage{entityKind: k, Find: strings.TrimSpace(q.Get("find"))}

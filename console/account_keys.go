@@ -35,7 +35,7 @@ type keysPage struct {
 // keysPart is the list of a user's access keys on a page.
 type keysPart struct {
 	listPart[keyRow]
-	Spent    int64 // how many expired keys the button for that would remove
+	Spent    int64 // how many keys the button "Remove expired keys" would remove
 	Personal bool  // the user may make a key that is no application key
 }
 
@@ -61,7 +61,8 @@ func (req *request) showOwnKeys() error {
 
 // readKeys returns the keys of a user, the newest first.
 func (req *request) readKeys(r *reader, user string) (p keysPart) {
-	// Get fails if the action is not allowed, so these calls of it also test the user's rights.
+	// Get fails if the IAM action is not allowed, so the calls of Get in this function also test
+	// the user's rights.
 	_, err := r.Get("CreateAccessKey", entity.User.Named(user))
 	p.Personal = err == nil
 	e, err := r.Keys(user)

@@ -25,8 +25,8 @@ func (req *request) readAnonymous(p *anonymousPart, doc string) error {
 	}
 	p.Rules = policy.rules()
 	p.Others = policy.hasOthers()
-	// Block Public Access may also be set for the whole account, which only the gateway knows. A
-	// bucket that has rules and is private all the same must be blocked.
+	// Block Public Access may also be set for the whole account, which only the gateway knows. If a
+	// bucket has rules for anonymous access and is still private, such a block must be the reason.
 	if !p.Blocked && len(p.Rules) > 0 {
 		p.Blocked = req.accessOf(req.r.Context(), req.bucket()).Text == "private"
 	}

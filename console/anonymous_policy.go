@@ -40,9 +40,9 @@ const (
 	getLocation = "s3:GetBucketLocation"
 
 	prefixKey = "s3:prefix"
-	// The console writes conditions with the operator exactPrefix, because mc removes only those
-	// together with their rule. Newer versions of mc write likePrefix, but with that operator
-	// everybody could still list the names after mc anonymous set none.
+	// The console writes conditions with the operator exactPrefix, because when mc removes a rule,
+	// it removes only conditions with that operator. Newer versions of mc write likePrefix. But
+	// such a condition survives "mc anonymous set none", so everybody could still list the names.
 	exactPrefix, likePrefix = "StringEquals", "StringLike"
 
 	// variablesVersion is the version of the policy language in which ${*} stands for a literal
@@ -82,7 +82,8 @@ func parseBucketPolicy(bucket, doc string) (*bucketPolicy, error) {
 	return p, nil
 }
 
-// plainStatement has all the fields that the statement of a rule can have.
+// plainStatement is a policy statement with only those fields that a rule for anonymous access can
+// use.
 type plainStatement struct {
 	Sid              string `json:",omitempty"`
 	Effect           string

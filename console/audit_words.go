@@ -45,7 +45,7 @@ func kindInEntry(e *admin.AuditEntry) string {
 	if json.Unmarshal(e.After, &u) != nil && json.Unmarshal(e.Before, &u) != nil {
 		return "account or user" // a change that has failed may have no values
 	}
-	const noAddress = "" // only the kind matters, and not the account's address
+	const noAddress = "" // only the kind matters, and not the account's e-mail address
 	switch w := u.Who(noAddress); {
 	case w.Role:
 		return "role"

@@ -28,8 +28,8 @@ func withParams(path string, params ...string) string {
 type folderView struct {
 	Bucket string
 
-	// Prefix is "" or ends with a slash. It ends inside a name only if the user's policy allows
-	// nothing but such a prefix, as "logs*" does.
+	// Prefix is normally "" or ends with a slash. It ends in the middle of a name only if the
+	// user's policy allows nothing but such a prefix, as "logs*" does.
 	Prefix string
 
 	Find    string // the search text, which the shown names contain

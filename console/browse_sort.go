@@ -38,7 +38,8 @@ func (req *request) sortedRows(p *folderPage, s *scan, q url.Values) ([]entry, e
 	if !s.done {
 		p.NextBatch = p.url(s.position()...)
 	}
-	// The query of the first rows names no last row, so these values are zero then.
+	// The query describes the last row that the page already has. A request for the first rows has
+	// no such row, so the fields of last stay zero.
 	last := entry{Key: q.Get("last"), Folder: isFolder(q.Get("last"))}
 	last.Size, _ = strconv.ParseInt(q.Get("last-size"), 10, 64)
 	last.Modified, _ = time.Parse(time.RFC3339Nano, q.Get("last-time"))

@@ -30,7 +30,7 @@ type bucketsPage struct {
 	// The operator sees the buckets of other accounts after their own.
 	Others     []admin.Bucket
 	Everybody  bool      // the user may see the buckets of other accounts
-	MoreOthers bool      // Others continues the rows of an earlier request
+	MoreOthers bool      // an earlier request has already sent the first buckets of other accounts
 	Names      fullNames // the names of the owners of Others
 }
 

@@ -84,7 +84,8 @@ type auditPage struct {
 	Names      fullNames
 }
 
-// listAudit shows a page of the audit log. To an open page it sends only further rows.
+// listAudit shows a page of the audit log. If the browser already shows the page and asks for more
+// rows, it sends only these rows.
 func (req *request) listAudit() error {
 	q := req.r.URL.Query()
 	p := &auditPage{Text: q.Get("text"), Names: fullNames{}}

@@ -52,7 +52,7 @@ func (req *request) deleteObjects() error {
 		if !more {
 			d.Keys = d.Keys[1:]
 		} else if len(keys) > 0 {
-			break // the next request deletes the rest of this folder
+			break // the browser's next request deletes the rest of this folder
 		}
 	}
 

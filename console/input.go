@@ -25,7 +25,8 @@ var (
 // for fewer distinct values than this.
 const maxPolicyValues = 4000
 
-// maxManagedPath bounds a URL of the management API, as the HTTP server does for other clients.
+// maxManagedPath limits the length of a URL that the console sends to the management API. For other
+// clients, the HTTP server limits that length.
 const maxManagedPath = 32 << 10
 
 var errTooMuch = invalid("The request is too large", "Select or enter less, and try again.")

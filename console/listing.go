@@ -121,7 +121,8 @@ func (l *listing) take(page *listReply) (all []entry) {
 	l.after = cmp.Or(page.NextContinuationToken, decoded(page.NextKeyMarker))
 	l.afterVersion = page.NextVersionMarker
 	if l.after == chosen {
-		// The page ends within a key whose version is chosen, so skip its older versions.
+		// The page ends among the versions of a key for which a version has been chosen already.
+		// Skip the older versions of that key.
 		l.afterVersion = ""
 	}
 	return all

@@ -70,7 +70,9 @@ func (m *mover) moveObject(ctx context.Context, key, to string) error {
 		if err := m.checkUnchanged(ctx, from); err != nil {
 			return err
 		}
-		if !from.onlyKeepsFolder() { // a folder merges with an existing one
+		// An object that only stands for a folder may meet the same folder at the destination. The
+		// two folders merge then.
+		if !from.onlyKeepsFolder() {
 			return errTaken
 		}
 	case s3client.HasCode(err, "NoSuchKey", "NotFound"):
@@ -202,12 +204,12 @@ func (m *mover) copyWhole(ctx context.Context, o *original, to string) error {
 func (m *mover) headersOfCopy(o *original) http.Header {
 	h := o.Storage()
 	h.Set("If-None-Match", "*")
-	// An S3 Bucket Key is a setting of encryption with a KMS key.
+	// The header for an S3 Bucket Key applies only to objects that are encrypted with a KMS key.
 	if o.KMSKey == "" {
 		h.Del(s3api.BucketKeyHeader)
 	} else if o.BucketKey == "" {
-		// The original has none. Say so explicitly, or the default of the destination bucket would
-		// apply.
+		// The original has no S3 Bucket Key. Say so explicitly, or the default of the destination
+		// bucket would apply.
 		h.Set(s3api.BucketKeyHeader, "false")
 	}
 	if o.Redirect != "" {
@@ -228,8 +230,8 @@ type partCopy struct {
 	Even bool
 }
 
-// copyParts copies a large object with a multipart upload. It returns errPaused if the next request
-// has to go on with it.
+// copyParts copies a large object with a multipart upload. It returns errPaused if the copy is
+// unfinished, and the browser's next request must continue it.
 func (m *mover) copyParts(ctx context.Context, o *original, to string) error {
 	if m.Large == nil {
 		if err := m.beginParts(ctx, o, to); err != nil {

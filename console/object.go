@@ -35,7 +35,7 @@ type objectPage struct {
 	Headers    []field // headers that describe the content
 
 	Public   string   // the URL at which anybody can read the object; "" = it is not public
-	Endpoint endpoint // the S3 endpoint in that URL
+	Endpoint endpoint // the S3 endpoint to which the URL in Public leads
 
 	Preview  string // image, video, audio, pdf, text or ""
 	URL      string // where the browser fetches the preview

@@ -15,8 +15,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// The management API has older words than these pages. Its "user" is the root user of an account,
-// or with an owner a user or role in that account. Its "account" is a key set.
+// The management API has older words than these pages. Its "user" is the root user of an account
+// or, if it has an owner, an IAM user or a role in that account. Its "account" is a key set.
 
 const (
 	accountsSection, accountsURL = "Accounts", "./admin/accounts"
@@ -39,7 +39,8 @@ type accountRow struct {
 	Size, Quota string // set if the row is an account; "" = not known
 }
 
-// listAccounts shows the operator's list of accounts. To an open page it sends only further rows.
+// listAccounts shows the operator's list of accounts. If the browser already shows the page and
+// asks for more rows, it sends only these rows.
 func (req *request) listAccounts() error {
 	q := req.r.URL.Query()
 	p := &accountsPage{Find: strings.TrimSpace(q.Get("find")), First: q.Get("after") == ""}
@@ -356,7 +357,8 @@ func (req *request) readOwnPolicy() (json.RawMessage, error) {
 	if err == nil {
 		_, err = parse.ParseJSON(doc)
 	}
-	// Leave a longer policy to the API, because it may fit once its spaces are removed.
+	// Do not check the statements of a policy above the size limit. Leave it to the management API,
+	// because it may fit once its spaces are removed.
 	if err == nil && len(doc) <= policy.MaxBytes {
 		_, err = policy.ParseIdentity(doc)
 	}

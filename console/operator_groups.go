@@ -60,7 +60,7 @@ const newGroupPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`
 	`"Action":["s3:GetObject","s3:ListBucket","s3:ListAllMyBuckets"],"Resource":"*"}]}`
 
 // operatorGroupURL returns the page of an operator group. Browsers remove the segments "." and ".."
-// from a path, so these names are in the query.
+// from a path, so a group with one of these two names is named in the query instead.
 func operatorGroupURL(name string) string {
 	if isDots(name) {
 		return withParams(operatorGroupsURL+"/-", "name", name)
@@ -101,8 +101,8 @@ func (req *request) showOperatorGroup() error {
 	return req.show("operator-group", operatorGroupsSection, p.Name, p)
 }
 
-// changeOperatorGroup saves the policy of an operator group, which creates a new group. Other forms
-// delete the group, or only check the typed policy.
+// changeOperatorGroup saves the policy of an operator group, and creates the group if it does not
+// exist yet. Other forms delete the group, or only check the typed policy.
 func (req *request) changeOperatorGroup() error {
 	if err := req.readForm(); err != nil {
 		return err

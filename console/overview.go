@@ -52,8 +52,8 @@ func (req *request) showFirstPage() error {
 // showOverview shows the overview. While the page is open, the browser asks again every few
 // seconds, and then gets only the content.
 func (req *request) showOverview() error {
-	// For a user who may see no part, ask for the cluster anyway. They then get the gateway's
-	// refusal, which names the missing action.
+	// If the user may see no part of the overview, ask the gateway for the cluster anyway. The user
+	// then gets the gateway's refusal, which names the missing action.
 	seesCluster := req.may(adminpolicy.GetCluster) || !req.hasOverview()
 	p := &overviewPage{SeesUsage: req.may(adminpolicy.GetUsage),
 		SeesBackup: seesCluster || req.may(adminpolicy.ListBackups)}
@@ -85,8 +85,9 @@ func (req *request) showOverview() error {
 	return req.show("overview", "overview", "Overview", p)
 }
 
-// addCluster fills in the parts of the overview that describe the cluster. Problems get the few
-// lines first, and notes get what is left.
+// addCluster fills in the parts of the overview that describe the cluster. The overview has room
+// for only shownFindings problems and notes. Problems come first, and notes get the room that is
+// left.
 func (p *overviewPage) addCluster(c *admin.Cluster, load *admin.ClusterLoad) {
 	p.Cluster = c
 	p.Load = load

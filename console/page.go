@@ -31,7 +31,7 @@ type frame struct {
 	Nav    []navItem
 	Tabs   []navItem // the pages of the account that the operator has opened
 	Within string    // the name of the account that the operator has opened
-	Who    string    // the user's address or name; "" before the login
+	Who    string    // the user's e-mail address or name; "" before the login
 	ID     string    // the user's id
 	Notice string    // the result of the last change
 	Root   string    // the URL of the first page, relative to this page
@@ -149,7 +149,7 @@ func (req *request) frame(section, title string, data any) *frame {
 	return f
 }
 
-// email returns the address of the user, or the name that they have in their account.
+// email returns the e-mail address of the user, or the name that they have in their account.
 func (req *request) email() string {
 	if req.who.Profile != nil {
 		return req.who.Profile.Name
@@ -270,7 +270,8 @@ func staysOpen(r *http.Request) bool {
 	if r.Header.Get("HX-Request") == "" {
 		return false // the browser itself navigates
 	}
-	wantsPage := accept == "text/html" // as the forms do that post themselves back
+	// Forms that post themselves back to continue their work ask for text/html.
+	wantsPage := accept == "text/html"
 	followsLink := r.Method == http.MethodGet && r.Header.Get("HX-Boosted") != ""
 	restoresHistory := r.Header.Get("HX-History-Restore-Request") != ""
 	return !wantsPage && !followsLink && !restoresHistory
@@ -284,7 +285,8 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 		return
 	}
 
-	// The error is a bare page before the login, and has the navigation after it.
+	// Before the login, the error is shown on a bare page. After the login, its page has the
+	// navigation too.
 	page := "problem"
 	name := "bare"
 	data := any(&frame{Name: "problem", Title: p.Title, Page: p})
@@ -304,8 +306,8 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 	}
 	status := p.Status
 	if r.Header.Get("HX-History-Restore-Request") != "" {
-		// With an error status, browsers would log an error when the user goes back to the page of
-		// a deleted object.
+		// Answer 200 when the user goes back in the history, for example to the page of a deleted
+		// object. With an error status, the browser would log an error.
 		status = http.StatusOK
 	}
 	if err := render(w, r, status, templates()[page], name, data); err != nil {

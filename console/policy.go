@@ -146,8 +146,9 @@ func whom(s *statement) (text string, everybody bool) {
 		prefix = "Everybody except "
 	}
 
-	// The principal is either "*", or a map from kinds such as "AWS" to names. Under NotPrincipal,
-	// which sets prefix, a "*" does not apply to everybody.
+	// The principal is either "*", or a map from kinds such as "AWS" to names. If it comes from
+	// NotPrincipal, prefix is not empty, and a "*" does not mean that the statement applies to
+	// everybody.
 	var star string
 	if json.Unmarshal(raw, &star) == nil {
 		return "Everybody", prefix == ""

@@ -22,7 +22,7 @@ type replicationPart struct {
 // search through the bucket.
 type copyCount struct {
 	Searched, Pending, Failed int64
-	More                      bool // the bucket has more versions
+	More                      bool // the bucket has more versions than were searched
 }
 
 // readReplication fills in the bucket's replication rules. An operator also gets the number of
@@ -152,7 +152,8 @@ func (req *request) addReplication(string) (string, error) {
 	}
 	conf.Rules = append(conf.Rules, r)
 
-	// These headers tell the gateway the other server, and the key for it.
+	// These headers give the gateway the endpoint of the destination server, and the key for that
+	// server.
 	server := http.Header{}
 	if withKey {
 		server.Set("X-Amz-Geo-Endpoint", endpoint)

@@ -88,8 +88,8 @@ func (req *request) showRequests() error {
 
 	p := &requestsPage{Form: form, Live: form.View == "" && form.ID == "", Paused: q.Has("paused")}
 	query := requests.Query{Filter: filter, Limit: shownRequests}
-	// A live page watches the requests. With Keep, each update also gets those of the previous one
-	// again. A paused page fetches no updates.
+	// A live page watches the requests. With Keep, each update also gets the requests of the
+	// previous update again. A paused page fetches no updates.
 	if p.Live {
 		query.Watch = req.watchName(form)
 		query.Keep = true

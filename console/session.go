@@ -51,7 +51,7 @@ type cookie struct {
 	// removed.
 	path string
 
-	lax bool // the browser sends the cookie even when it comes from another site
+	lax bool // the browser sends the cookie even when the user arrives from another site
 }
 
 var (

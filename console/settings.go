@@ -98,7 +98,8 @@ func (req *request) showSettings() error {
 		return err
 	}
 
-	// An operator also gets the owner and the quota, and only those if they may read no setting.
+	// An operator also sees the bucket's owner and quota. If the operator may read none of the
+	// settings, the page shows only these two.
 	if req.mayHere(adminpolicy.GetBucket) {
 		if len(p.Denied) == len(settingReaders) {
 			return req.showClosedBucket()
@@ -107,8 +108,8 @@ func (req *request) showSettings() error {
 			return err
 		}
 	}
-	// List the user's buckets that begin with this name, to learn its size. Ignore an error. The
-	// form that deletes the bucket then does not say how much it would delete.
+	// To learn the bucket's size, list the user's buckets whose names begin with its name. Ignore
+	// an error: the form that deletes the bucket then just does not say how much it would delete.
 	const firstPage = ""
 	if own, err := req.ownBuckets(p.Bucket, firstPage); err == nil &&
 		len(own.Buckets) > 0 && own.Buckets[0].Name == p.Bucket {
@@ -123,7 +124,7 @@ func (req *request) readAdmin(p *settingsPage) error {
 	if err := req.manage("GET", "/buckets/"+p.Bucket, nil, p.Admin); err != nil {
 		return err
 	}
-	// Show the owner's id, unless the user may look up the address.
+	// Show the owner's e-mail address if the user may look it up, and otherwise the owner's id.
 	owner := admin.User{Email: p.Admin.Owner}
 	if req.mayHere(adminpolicy.GetAccount) {
 		if err := req.manage("GET", userPath(p.Admin.Owner), nil, &owner); err != nil {
@@ -196,7 +197,8 @@ func (req *request) readBlock(p *settingsPage) error {
 		return err
 	}
 	p.Blocked = out.RestrictPublicBuckets && out.IgnorePublicACLs
-	// readPolicy may have found a block of the whole account already.
+	// Blocked may be set already, if readPolicy has found that public access is blocked for the
+	// whole account.
 	p.Anonymous.Blocked = p.Anonymous.Blocked || out.RestrictPublicBuckets
 	return nil
 }
@@ -414,8 +416,8 @@ var settingChanges = map[string]func(req *request, bucket string) (string, error
 			return "", err
 		}
 		change := admin.BucketChange{Limits: quota}
-		// The field "owner" has an address. If it is empty, look up "-", which fails. An empty
-		// address would match all accounts.
+		// The field "owner" has an e-mail address. An empty one would match all accounts, so look
+		// up "-" in its place, which fails.
 		owner, err := req.userOf(cmp.Or(strings.TrimSpace(req.r.PostForm.Get("owner")), "-"))
 		if err != nil {
 			return "", err

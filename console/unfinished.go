@@ -25,8 +25,8 @@ type unfinished struct {
 // unfinishedRows is small, because each row takes a request for its parts.
 const unfinishedRows = 50
 
-// listUnfinished shows the unfinished multipart uploads of a bucket, with their sizes. To an open
-// page it sends only further rows.
+// listUnfinished shows the unfinished multipart uploads of a bucket, with their sizes. If the
+// browser already shows the page and asks for more rows, it sends only these rows.
 func (req *request) listUnfinished() error {
 	q := req.r.URL.Query()
 	out, err := req.listUploads(q.Get("after"), q.Get("after-id"), unfinishedRows)

@@ -101,7 +101,7 @@ type zipNames map[string]bool
 
 // add returns the name for an object in the ZIP file, and marks it as taken. The name cannot lead
 // out of the folder where somebody unpacks the file, because segments such as ".." are replaced.
-// Several keys can so ask for the same name, and the later ones get a number.
+// Several keys can therefore map to the same name. The later ones then get a number in their name.
 func (taken zipNames) add(key string, size int64) string {
 	segments := strings.Split(key, "/")
 	for i, s := range segments {

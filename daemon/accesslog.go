@@ -69,7 +69,7 @@ func (c *Config) checkAccessLog(log *slog.Logger, dir string) error {
 // logFile describes the access log of this process. The Name of the result is a hash of the host's
 // id and the path, so it identifies the file within the cluster.
 func (e *Env) logFile() requests.LogFile {
-	// Abs fails only if the process has no working directory.
+	// Ignore the error of Abs, which fails only if the process has no working directory.
 	path, _ := filepath.Abs(e.Config.accessLogPath(e.Path))
 	name := fnv.New32a()
 	fmt.Fprint(name, e.Host.ID, path)

@@ -205,8 +205,8 @@ func (e *Env) Probe(ctx context.Context) error {
 			return wrongSettings(fault.Wrap(fault.NotSupported, feature.Err, "the mount lacks %s: %s",
 				feature.What, feature.Without))
 		case feature.Required:
-			// The test has failed for another reason, and may pass at the next start. So the error
-			// is not marked as a wrong setting.
+			// The test has failed, but the mount has not said that it does not support the feature.
+			// The test may pass at the next start, so the error is not marked as a wrong setting.
 			return fault.Wrap(fault.NotSupported, feature.Err, "the mount lacks %s: %s", feature.What, feature.Without)
 		default:
 			e.Log.Warn("the mount lacks a feature", "feature", feature.What, "consequence", feature.Without,
@@ -336,8 +336,9 @@ func (c *Config) agentClient(host cluster.HostID, address string) (*rpc.Client, 
 		Address: address, Service: uint64(host), Generation: agentGeneration, TLS: security}), nil
 }
 
-// gatewayID returns the id of the n-th gateway of a host, counted from 0. Below the type of the
-// service, the id has the upper 48 bits of the host's id, and then n in the lowest byte.
+// gatewayID returns the id of the n-th gateway of a host, counted from 0. From the highest bit
+// down, the id consists of the type of the service, the upper 48 bits of the host's id, and one
+// byte with n.
 func gatewayID(h cluster.HostID, n int) cluster.ServiceID {
 	hostBits := (uint64(h) >> 8) &^ 0xff
 	return cluster.NewServiceID(cluster.TypeGateway, hostBits|uint64(n))

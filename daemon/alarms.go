@@ -47,9 +47,9 @@ func (a *alarms) publish(context.Context) error {
 }
 
 // toEnd returns the alarms that the next update replaces, which are those that this gateway has
-// raised. The first call returns leftovers of earlier processes instead: all alarms of this host,
-// and the expired alarms of other hosts. If that includes an alarm of another running gateway of
-// this host, that gateway raises it again.
+// raised. The first call returns the alarms that earlier processes have left behind instead: all
+// alarms of this host, and the expired alarms of other hosts. If that includes an alarm of another
+// running gateway of this host, that gateway raises it again.
 func (a *alarms) toEnd() []discovery.Alarm {
 	if a.begun {
 		return a.raised

@@ -65,8 +65,8 @@ func missingMount(local, dir string, t mountTables) (string, error) {
 		return "", nil
 	}
 
-	// If it has remembered none, look for a mount point above dir that fstab or a unit of systemd
-	// configures, and that is not mounted.
+	// If this host has remembered no mount point, look for one above dir that fstab or a unit of
+	// systemd configures, and that is not mounted.
 	for _, m := range t.expected() {
 		if missing == "" && within(dir, m.point) && !slices.Contains(mounted, m.point) {
 			missing = m.point

@@ -141,7 +141,8 @@ func (c *Config) CheckContent(dir string, bucketDirs bool) error {
 	if foreign == "" {
 		return nil
 	}
-	// If the foreign entry is one of several drives of MinIO, return the error for that case.
+	// The entry that does not belong to ostor may be a drive of MinIO, if dir holds several drives.
+	// Return the more specific error then.
 	if err := RefuseMinIO(filepath.Join(dir, foreign)); err != nil {
 		return err
 	}
@@ -260,7 +261,8 @@ func canMakeDir(path string) error {
 // canWrite returns nil if this user can write or create the file at path. made lists directories
 // that a start will create. canWrite treats them and their parents as if they existed.
 func canWrite(path string, made ...string) error {
-	// isMade reports whether dir is one of those directories, or a parent of one.
+	// isMade reports whether dir is one of the directories that the start will create, or a parent
+	// of one.
 	isMade := func(dir string) bool {
 		return slices.ContainsFunc(made, func(m string) bool {
 			_, below := NameBelow(dir, m)

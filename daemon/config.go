@@ -79,7 +79,7 @@ type Config struct {
 	Reads    int64         `mapstructure:"scrub-reads"`   // reads per second that the scrub may make
 	Trash    time.Duration `mapstructure:"trash-for"`     // how long orphans stay in the trash
 
-	// Settings for backups, which the packages backups and internal/backup make.
+	// Settings for backups. The packages backups and internal/backup make the backups.
 	BackupDir  string `mapstructure:"backup-dir"`  // directory of the backups, or s3://bucket/prefix
 	BackupKeep string `mapstructure:"backup-keep"` // how long backups are kept; "" = for ever
 

@@ -36,7 +36,8 @@ func (g *Gateway) ServeConsole(c *Config, shared bool) (string, error) {
 		return "", nil
 	}
 	loading := g.files.signOn
-	// Reuse the gateway's read of the sign-on file, unless there was none, or c names another file.
+	// Reuse the sign-on configuration that the gateway has read or is still reading. Read the file
+	// anew if the gateway has read none, or if c names another file.
 	if loading == nil || c.SignOn != g.files.signOnFile {
 		var err error
 		loading, err = c.loadSignOn(g.log)

@@ -70,8 +70,8 @@ func TestCopiedFiles(t *testing.T) {
 		return env(dir)
 	}
 
-	// The original is no copy, however its last owner has ended. A copy after a release is
-	// complete.
+	// The original files must not be taken for a copy, no matter how their last owner has ended. A
+	// copy that was made after a release is complete, and is not suspected either.
 	for _, stop := range []bool{released, killed, released} {
 		if own(e, stop) {
 			t.Errorf("the original is taken for a copy:\n%s", log.String())
@@ -86,8 +86,8 @@ func TestCopiedFiles(t *testing.T) {
 		t.Error(log.String())
 	}
 
-	// If the loss record cannot be written, the next start must still know of the copy. A file in
-	// place of the records' directory makes the write fail.
+	// If the loss record cannot be written, the next start must still know that the files were
+	// copied. A file in place of the records' directory makes the write fail.
 	e = copied("unmarked")
 	blocker := filepath.Join(e.Path, discovery.VolumeDir(v.ID), "lost")
 	if err := os.WriteFile(blocker, nil, 0o600); err != nil {

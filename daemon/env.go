@@ -144,7 +144,7 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 		return nil, err
 	}
 
-	// Correct the modes of secret files while the boot is being registered.
+	// Correct the permissions of secret files in parallel with registerBoot.
 	var secrets sync.WaitGroup
 	secrets.Go(e.protectSecrets)
 	defer secrets.Wait()
@@ -288,8 +288,8 @@ func (e *Env) claim(ctx context.Context, id cluster.ServiceID, past discovery.Se
 	return e.acquireBy(ctx, id, past, nil)
 }
 
-// acquireBy acquires a lease. With a nil resume it claims a new generation, and otherwise it
-// resumes the last one (lease.Options.Resume).
+// acquireBy acquires a lease. If the argument resume is nil, it claims a new generation. Otherwise
+// it resumes the last generation (lease.Options.Resume).
 func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discovery.ServiceHistory,
 	resume func() uint64) (*lease.Lease, error) {
 	profile, err := e.Config.LeaseProfile()

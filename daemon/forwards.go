@@ -76,9 +76,9 @@ func (e *Env) UsedBytes(ctx context.Context, id cluster.ServiceID) (int64, error
 	return e.maintenance().UsedBytes(ctx, id)
 }
 
-// MoveSlots moves slots to another name server, and returns when the descriptor of the volume shows
-// the move. If ctx ends, the move goes on without the caller. It calls progress with one line for
-// each step.
+// MoveSlots moves slots to another name server, and returns when the volume's stored description
+// (discovery.Volume) shows the move. If ctx ends, the move goes on without the caller. It calls
+// progress with one line for each step.
 func (e *Env) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discovery.SlotMove, progress func(string)) (
 	cluster.SlotStatus, error) {
 	return e.maintenance().MoveSlots(ctx, volume, m, progress)
@@ -106,9 +106,9 @@ func (e *Env) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only [
 }
 
 // RemoveName removes a name server from a volume while clients work. It marks the server as
-// leaving, moves all its slots to others, waits until the server is empty, and changes the
-// descriptor. The server keeps the link index of moved names for 20 minutes, so the removal takes
-// at least that long. It calls progress with one line for each step.
+// leaving, moves all its slots to others, waits until the server is empty, and drops it from the
+// volume's list of servers. The server remembers the links of moved names for 20 minutes, so the
+// removal takes at least that long. It calls progress with one line for each step.
 //
 // After an interruption, the next call continues. [discovery.KeepName] cancels a removal, even a
 // running one. RemoveName then returns fault.Precondition.

@@ -73,8 +73,8 @@ func TestHostProxy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// client returns the address that the gateway takes for the client of a request from this
-		// host, which names other clients in two headers.
+		// client makes a request from this host, with two proxy headers that name different
+		// clients. It returns the address that the gateway takes for the client's.
 		client := func() string {
 			r := httptest.NewRequest("GET", "/", nil)
 			r.RemoteAddr = "127.0.0.1:1"

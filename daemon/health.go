@@ -45,8 +45,8 @@ func (e *Env) Inquiry(wait time.Duration, seen func([]HostMetrics)) agent.Inquir
 func (e *Env) askReplicas(ctx context.Context, s *configuration.State) []error {
 	security, err := MemberTLS(e.Config.Local)
 	if err != nil || security == nil {
-		// Report nothing here. Without certificates this host cannot ask the agents either, and the
-		// inquiry reports that.
+		// Report nothing here. Without certificates this host cannot ask the agents either, and
+		// [Env.Inquiry] reports that.
 		return nil
 	}
 	return report.AskReplicas(ctx, security, s)

@@ -60,8 +60,8 @@ func RemoveHostID(local string) error { return os.RemoveAll(filepath.Join(local,
 // hostID reads the id in a file, or creates it with a random id. Several processes may start at
 // once: one of them creates the file, and the others read it.
 func hostID(name string) (cluster.HostID, error) {
-	// A file that was just created is read in the next attempt, because another process may have
-	// been quicker.
+	// After an attempt has tried to create the file, the next attempt reads it. Another process may
+	// have been quicker, and its id counts then.
 	const attempts = 3
 	for range attempts {
 		if id, err := readHostID(name); !errors.Is(err, fs.ErrNotExist) {
@@ -117,7 +117,8 @@ func MakeDir(path string) error {
 	// sync.
 	err = fsbackend.SyncHostDir(parent)
 	if errors.Is(err, fs.ErrPermission) {
-		// This user cannot sync a parent that belongs to another user, who has made the directory.
+		// The parent belongs to another user, who has also made the directory. This user may not
+		// sync that parent, so do without the sync.
 		return nil
 	}
 	return err

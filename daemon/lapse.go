@@ -31,7 +31,7 @@ func (e *Env) WatchLapse(ctx context.Context, s *Service) error {
 // checks in a row, while the mount answers.
 func lapseJob(l *lease.Lease, fsys fsbackend.FS, p lease.Profile) worker.Job {
 	mount := &discovery.MountProbe{FS: fsys}
-	stuck := 0 // the number of such checks so far
+	stuck := 0 // the number of checks in a row that have found the lease lapsed on a working mount
 	return worker.Job{Name: "lease-watch", First: p.Renewal(), Run: func(ctx context.Context) (time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, p.Renewal())
 		defer cancel()

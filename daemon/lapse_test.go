@@ -20,7 +20,7 @@ func TestLapseWatch(t *testing.T) {
 	t.Parallel()
 	const dir = "services/0800000000000000"
 	const hang = 10 * time.Minute
-	// The keys say whose listings hang. "" matches all directories.
+	// Each key of the map selects the directories whose listings hang. "" selects all directories.
 	for names, wantLost := range map[string]bool{"": false, dir + "/gen": true} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := faultfs.New(memfs.New(), 1)

@@ -31,8 +31,9 @@ func volumeInMemory(t *testing.T) (*Env, discovery.Volume) {
 	return e, v
 }
 
-// TestOrphansWaitForSearch checks that orphans are not counted after a name server was restored,
-// because an object without a name may then have the bytes of a restored name.
+// TestOrphansWaitForSearch checks that orphans are not counted after a name server was restored. A
+// restored name may refer to an object that has moved since the backup, and the moved object then
+// looks like an orphan.
 func TestOrphansWaitForSearch(t *testing.T) {
 	t.Parallel()
 	e, v := volumeInMemory(t)

@@ -160,7 +160,8 @@ func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
 		all[match[1]] = documented{help: help, labels: strings.Fields(strings.ReplaceAll(match[3], ",", " "))}
 	}
 
-	// Add what the series show. The manual does not list the labels for the service and the volume.
+	// Add the help, the type and the labels that the gathered series show. The manual does not list
+	// the labels for the service and the volume.
 	families, err := report.WithoutFacts(jobs.WithoutDetails(reg)).Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -184,7 +185,8 @@ func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
 // metricName matches the full name of a metric where the source defines it.
 var metricName = regexp.MustCompile(`(?:[Nn]ame: +|NewDesc\(|counter\()"(ostor_\w+[a-z])"`)
 
-// metricsInSource returns the metrics that the product's source defines by their whole names.
+// metricsInSource returns the names of the metrics that ostor's source spells out in full, in one
+// string literal.
 func metricsInSource(t *testing.T) (names []string) {
 	t.Helper()
 	source := os.DirFS("..")

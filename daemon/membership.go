@@ -145,8 +145,8 @@ func (e *Env) checkMembership() error {
 		return fault.New(fault.Unavailable, "the store belongs to a new cluster: run ostor cluster join %s",
 			cli.Quote(e.Path))
 	}
-	// Without a cluster's configuration and without its storage, the directory belongs to no
-	// cluster at all.
+	// If the directory has no configuration of a cluster, and is not marked as a cluster's storage
+	// either, it belongs to no cluster at all.
 	if _, storageErr := OpenStorage(e.Path); errors.Is(err, fault.NotFound) && errors.Is(storageErr, fault.NotFound) {
 		return fault.New(fault.Unavailable, "%s belongs to no cluster: mount its file system, or after a restore, "+
 			"run ostor cluster create %[1]s", cli.Quote(e.Path))

@@ -15,8 +15,8 @@ func TestDefaultMemory(t *testing.T) {
 	if c := (&Config{}); c.readCacheBytes() != 256<<20 || c.spoolBytes() != 160<<20 {
 		t.Errorf("%d bytes for the read cache, and %d for uploads", c.readCacheBytes(), c.spoolBytes())
 	}
-	// The setting is in MiB. The cache gets a quarter of it, and 0 leaves the uploads to the
-	// gateway.
+	// The setting memory is in MiB, and the read cache gets a quarter of it. spoolBytes returns 0,
+	// which lets the gateway choose the memory for uploads.
 	if c := (&Config{Memory: 16 << 10}); c.readCacheBytes() != 4<<30 || c.spoolBytes() != 0 {
 		t.Errorf("--memory 16G: %d bytes for the read cache, and %d for uploads", c.readCacheBytes(), c.spoolBytes())
 	}

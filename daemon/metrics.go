@@ -78,8 +78,9 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	public := report.WithoutFacts(jobs.WithoutDetails(e.metrics))
 	handler := promhttp.HandlerFor(prometheus.Gatherers{public, status}, limits)
 	mux := http.NewServeMux()
-	// On a unix socket, the agent of this host can also get the complete or the brief metrics. The
-	// socket needs no token, because only the user of this process can open it.
+	// On a unix socket, the agent of this host can also get all metrics unfiltered, or only those
+	// that ostor status needs. The socket needs no token, because only the user of this process can
+	// open it.
 	if strings.HasPrefix(addr, "unix:") {
 		brief := promhttp.HandlerFor(e.facts.Brief(e.metrics), promhttp.HandlerOpts{Timeout: limits.Timeout})
 		handler = metrics.ForAgent(promhttp.HandlerFor(e.metrics, limits), brief, handler)

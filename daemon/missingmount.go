@@ -86,7 +86,8 @@ func checkMount(c Config, dir string, t mountTables) error {
 		return nil
 	}
 
-	// Otherwise, each file system that is configured above dir must be mounted.
+	// If this host has never served a store in dir, each file system that is configured above dir
+	// must be mounted.
 	for _, m := range t.expected() {
 		if within(dir, m.point) && !slices.Contains(mounted, m.point) {
 			return fault.New(fault.Unavailable, "%s expects a file system on %s, which is not mounted: mount it; "+
@@ -223,7 +224,7 @@ func rememberStore(local, dir string, t mountTables) error {
 	if err != nil {
 		return err
 	}
-	// dir is on the file system with the longest mount point above it.
+	// Of all mount points that contain dir, the longest is that of dir's file system.
 	point := "/"
 	for _, m := range mounted {
 		if within(dir, m.Point) && len(m.Point) > len(point) && !isSelfBind(m, mounted) {

@@ -121,7 +121,8 @@ func (e *Env) protectSecrets() {
 	c := &e.Config
 	files := []string{filepath.Join(c.Local, memberIdentity), c.Key, c.MetricsToken, c.HTTPSKey, c.TLSKey,
 		c.KMS, c.KMSToken, c.OIDCToken, c.RootPasswordFile}
-	keys, _ := c.keyStore(e.FS).NamesOnMount() // The later read of the keys reports an error.
+	// Ignore an error, because the later read of the keys reports it.
+	keys, _ := c.keyStore(e.FS).NamesOnMount()
 	for _, name := range keys {
 		files = append(files, filepath.Join(e.Path, path.Dir(KeyFile), name))
 	}

@@ -98,7 +98,7 @@ func (p *Process) checkDestination(record move.Record) error {
 			return errors.New("it has other files there")
 		}
 
-		// Its mount must have the features that safety needs.
+		// The mount of the new directory must have the features that safety needs.
 		scratch := "._probe-" + p.Host.ID.String() // A store ignores names that begin with "._".
 		if err := dir.MkdirAll(scratch); err != nil {
 			return err
@@ -164,7 +164,8 @@ func nextDirectory(dir string) (string, error) {
 		return "", CheckNotMoved(dir)
 	}
 
-	// The store has left dir. Its new directory must be mounted here, and show the same move.
+	// The store has left dir. Its new directory must be mounted on this host, and have the record
+	// of the same move.
 	err := withDir(record.To, func(next fsbackend.FS) error {
 		if arrival, err := move.Arrival(next); err != nil || arrival != record {
 			return errors.Join(err, errors.New("it has not this store"))

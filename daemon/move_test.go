@@ -36,8 +36,8 @@ const movedObjectBytes = 256 << 10
 func newMovingStore(t *testing.T) *movingStore {
 	s := newStoppedService(t, cluster.TypeObject)
 	m := &movingStore{stoppedService: s, source: s.fsys, target: memfs.New()}
-	// A real store has a file identity. Files in memory have no inodes, so the server cannot write
-	// it, and the test does.
+	// A real store has a file identity. The server cannot write one here, because files in memory
+	// have no inodes. So the test writes it.
 	const host = 1
 	must.Succeed(t, discovery.PublishFileIdentity(m.source, m.id, host, discovery.FileIdentity{Inode: 1, Changed: 1}))
 	return m
@@ -160,7 +160,8 @@ func TestMoveKeepsTheRedundancy(t *testing.T) {
 	t.Parallel()
 	const two, three = "replicas=2", "replicas=3"
 	const ofFileSystem = "" // The copy gets no attributes, so the file system's default applies.
-	// Each pair has the attributes that the operator wants in the first pass and in the last step.
+	// Each pair has the directory attributes that the operator wants for the copy: during the first
+	// pass of the move, and during its last step.
 	for _, wishes := range [][2]string{{two, two}, {two, three}, {ofFileSystem, two}, {two, ofFileSystem}} {
 		m := newMovingStore(t)
 		m.run(m.source, 3)

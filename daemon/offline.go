@@ -227,7 +227,8 @@ func (e *Env) openAndClose(ctx context.Context, id cluster.ServiceID, l *lease.L
 	if err != nil {
 		return err
 	}
-	// The remaining names can be older than a move of their objects, just as after a restore.
+	// The names that have survived the loss may be outdated, and refer to objects that have moved
+	// since. That is the same as after a restore, so record it as one.
 	if lost && hasLinks(ctx, s) {
 		err = e.MarkRestored(id)
 	}

@@ -82,7 +82,8 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	p := &Process{Env: env, Registry: prometheus.NewRegistry()}
 	p.Metrics, err = ServeMetrics(env, p.Registry)
 	if err != nil {
-		// If this host has lost its address, that is the likely cause, so put it first.
+		// If this host has lost its IP address, that is the likely cause of the failure, so report
+		// it first.
 		return errors.Join(env.checkAddress(), err)
 	}
 	defer func() { err = errors.Join(err, p.Metrics.Close()) }()

@@ -23,10 +23,11 @@ func (e *Env) publishServed(s *Service) error {
 		return e.withRoom(discovery.ServiceDir(s.ID), publish)
 	}
 
-	// The generation was resumed.
+	// This process has resumed an existing generation instead of claiming a new one.
 	prior, _ := s.lease.Inherits()
 	if prior != uint64(generation) {
-		// This generation has no manifest of its own, but a record would promise one.
+		// The resumed generation has no manifest of its own. Do not record that it has served,
+		// because such a record promises a manifest.
 		return nil
 	}
 	if s.past.Generation == generation {

@@ -21,7 +21,7 @@ import (
 // reclaim changes the directory.
 const reclaimPause = 250 * time.Millisecond
 
-// notifyingListener wakes a channel after each new connection.
+// notifyingListener signals on the channel accepted after each new connection.
 type notifyingListener struct {
 	net.Listener
 	accepted chan struct{} // capacity 1

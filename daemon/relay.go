@@ -35,7 +35,8 @@ func (e *Env) relayJob(failures *atomic.Int64) worker.Job {
 			if err != nil {
 				return nil //nolint:nilerr // a replica or an administrator replaces damaged files
 			}
-			// The host's id spreads the rare rounds of different hosts over time.
+			// Every relaySeldom rounds, ask even if needsRelay is false. The host's id chooses that
+			// round, so that the hosts do not all ask at once.
 			isRareRound := round%relaySeldom == int(e.Host.ID%relaySeldom)
 			if !needsRelay(s, e.Host.ID) && !isRareRound {
 				return nil

@@ -134,7 +134,8 @@ func (m mountPoint) awaitState(ctx context.Context, opened fsbackend.FS, every t
 	for {
 		answer := make(chan mountState, 1)
 		go func() { answer <- m.state(opened) }()
-		// Wait for the answer as long as the mounts stay the same.
+		// Wait for the result of m.state, but start another call if the mount table changes for
+		// this path.
 		for before := *mounts; *mounts == before; *mounts = m.mounts() {
 			select {
 			case state := <-answer:

@@ -168,7 +168,8 @@ func TestRestoreEndsSurvivors(t *testing.T) {
 		}
 	})
 
-	// No process may start there, even when the restore has brought the volumes back.
+	// No process may start in that directory while the restore is unfinished, even if the directory
+	// volumes is back already.
 	if err := os.Mkdir(volumes, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -255,7 +256,7 @@ func TestHungMountReplaced(t *testing.T) {
 			t.Fatal("ended while nothing is mounted")
 		}
 
-		// It is mounted again, and hangs again.
+		// The file system is mounted again, and hangs again.
 		if err := os.Symlink("m t", path); err != nil {
 			t.Fatal(err)
 		}

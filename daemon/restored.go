@@ -59,11 +59,13 @@ func MakeRestoreDir(dir string) error {
 	st, err := os.Lstat(dir)
 	if err == nil && userOf(st) == 0 && st.Mode()&fs.ModeSymlink != 0 {
 		// Follow a symbolic link only if it belongs to root, so that other users cannot choose
-		// which directory is given away. The trailing slash makes Lstat and Lchown follow the link.
+		// which directory gets the new owner. The trailing slash makes Lstat and Lchown follow the
+		// link.
 		dir += "/"
 		st, err = os.Lstat(dir)
 	}
-	// Give away only a directory of root, and none that all users share, such as /tmp.
+	// Change the owner only if the directory belongs to root, and is not shared by all users as
+	// /tmp is.
 	if err == nil && userOf(st) == 0 && st.Mode()&fs.ModeSticky == 0 {
 		const sameGroup = -1
 		// Ignore an error: a file system without owners refuses the call, and does not need it.

@@ -10,7 +10,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// fullDisk says that it is a local file system without room.
+// fullDisk is a file system that claims to be a local disk without free space.
 type fullDisk struct{ fsbackend.FS }
 
 func (fullDisk) Space() (fsbackend.Space, bool) { return fsbackend.Space{Local: true}, true }

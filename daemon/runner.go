@@ -114,7 +114,8 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	// Start the process. The two connections to the agent are closed when it has ended.
 	out, err := c.cmd.StdoutPipe()
 	if err == nil {
-		// A backup in this agent may hang in a file, which the child must not inherit.
+		// A backup in this agent may be stuck in a call on an open file. The child must not inherit
+		// that file.
 		stall.BeforeExec()
 		err = startChild(c.cmd)
 	}
@@ -290,7 +291,7 @@ func (c *child) Ping(ctx context.Context) error {
 		return resp.Body.Close()
 	}
 
-	// A server is asked over RPC. The first ping only guesses its generation.
+	// A server is asked over RPC. The first ping only guesses the server's generation.
 	c.mu.Lock()
 	client := c.client
 	c.mu.Unlock()
@@ -302,7 +303,8 @@ func (c *child) Ping(ctx context.Context) error {
 		}
 	}
 	err := client.Ping(ctx)
-	// A server that refuses the call, for too many connections or for the generation, is alive.
+	// A server is alive even if it refuses the call because it has too many connections, or because
+	// the call names the wrong generation.
 	if errors.Is(err, rpc.ErrFull) {
 		return nil
 	}

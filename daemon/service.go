@@ -62,7 +62,7 @@ type Service struct {
 	jobs       worker.Group // the jobs that this package adds to the server's own jobs
 
 	fileChecks []func(context.Context) error // check files that the next start needs (watchService)
-	watch      *fileWatch                    // runs these checks; nil if the files are not watched
+	watch      *fileWatch                    // runs fileChecks; nil if the files are not watched
 }
 
 // Jobs describes the background jobs of the service.
@@ -85,7 +85,8 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		}
 		partners := nameserver.PartnersOf(t, id)
 		if partners != nil {
-			// Only some mounts show at once the files that other hosts create.
+			// FreshNames needs a mount that shows the new files of other hosts at once, which not
+			// all mounts do.
 			partners.FreshNames = e.inCluster && !e.verdict.MayCacheListings()
 		}
 		srv, err := nameserver.Open(ctx, nameserver.Options{

@@ -44,8 +44,8 @@ func TestAwaitSpace(t *testing.T) {
 				if err := fsys.MkdirAll("s"); err != nil {
 					t.Fatal(err)
 				}
-				// A capacity of 1 byte leaves no room, and 0 means no limit. The room comes just
-				// before a poll.
+				// A capacity of 1 byte leaves no room, and 0 means no limit. The limit is lifted
+				// just before awaitSpace checks the space again.
 				fsys.SetCapacity(1)
 				time.AfterFunc(full-1, func() { fsys.SetCapacity(0) })
 				var log bytes.Buffer
@@ -80,8 +80,8 @@ func TestStartOnFullStorage(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := v.Objects()[0]
-	// The first two writes find the storage full: one fails the start of a tool, and one makes a
-	// server wait.
+	// The first two writes find the storage full. The first one makes the start by a tool fail, and
+	// the second one makes the start of a server wait.
 	mount := faultfs.New(e.FS, 1, faultfs.Rule{Ops: faultfs.OpWrite, Count: 2, Err: fault.NoSpace})
 	e.FS = mount
 	if _, err := StartObject(t.Context(), e, id); !errors.Is(err, fault.NoSpace) {

@@ -25,7 +25,8 @@ import (
 // have the last good copy. So each process checks these files periodically while it runs:
 //
 //   - A service checks its identity, its claim, its manifest and its engine's files.
-//   - The first name server of a volume also checks the descriptor and the cluster's settings.
+//   - The first name server of a volume also checks the file that describes the volume, and the
+//     cluster's settings.
 //   - A gateway checks the cluster keys (startfiles_keys.go).
 //   - Gateways and agents check the files of their host (startfiles_host.go).
 //
@@ -106,8 +107,8 @@ func (w *fileWatch) status() []worker.Status {
 // stop stops the watch. It waits for a running check, so it blocks while the mount hangs.
 func (w *fileWatch) stop() { w.jobs.Stop() }
 
-// mountFiles saves rescue copies of damaged files on the mount that the next start needs, and whose
-// right content this process knows.
+// mountFiles protects files on the mount that the next start needs, and whose right content this
+// process knows. If such a file is damaged, it saves a rescue copy.
 type mountFiles struct {
 	env    *Env
 	logged map[string]bool // files whose damage is in the log

@@ -71,7 +71,7 @@ func (e *Env) startFilesOfHost() []*hostFiles {
 	return all
 }
 
-// hasHostID returns an error unless the file name has the host id want.
+// hasHostID returns an error unless the named file contains the wanted host id.
 func hasHostID(name string, want cluster.HostID) error {
 	id, err := readHostID(name)
 	if err == nil && id != want {
@@ -158,8 +158,8 @@ func (h *hostFiles) check() error {
 	switch {
 	case errors.Is(err, stall.ErrNoAnswer):
 		return err
-	// The files have never been good: they are not regular files, or the process has started
-	// without them.
+	// Report nothing if this process has never seen valid contents. That happens if the files are
+	// not regular files, or if the process has started without them.
 	case err != nil && h.known == nil:
 		return nil
 	case err != nil:

@@ -94,7 +94,8 @@ func (w *keyWatch) prove(ctx context.Context) error {
 	if len(w.unproven) == 0 {
 		return nil
 	}
-	// Try all keys together, without the empty marker files.
+	// Try the proven and the unproven keys together. Leave out the contents of the .ready files,
+	// which are empty.
 	keys := slices.Concat(slices.Collect(maps.Values(w.proven)), slices.Collect(maps.Values(w.unproven)))
 	keys = slices.DeleteFunc(keys, func(key []byte) bool { return len(key) != account.KeyBytes })
 	err := openSomeSecret(ctx, w.topology, keys)

@@ -54,7 +54,7 @@ func newWatchedStore(t *testing.T, localKey bool) *watchedStore {
 	e := s.host()
 	v, err := InitVolume(e.FS, e.Config)
 	must.Succeed(s, err)
-	// A change that changes nothing still gives the descriptor its second epoch.
+	// Store the volume's description again without changing it, so that it gets a second epoch.
 	_, err = discovery.ChangeVolume(e.FS, v.ID, func(*discovery.Volume) error { return nil })
 	must.Succeed(s, err)
 	_, err = discovery.PutSettings(e.FS, discovery.Setting{Key: discovery.SettingBlockPublic, Value: "1"})
@@ -182,8 +182,9 @@ func (s *watchedStore) wantRestart() {
 	s.wantNoReport()
 }
 
-// followAdvice restores the rescued copies, and runs the mv command that trouble recommends, if
-// any. It reports whether there was anything to restore.
+// followAdvice restores the rescued copies. The argument trouble has the errors of the watches. If
+// they recommend an mv command, followAdvice runs it. It reports whether there was anything to
+// restore.
 func (s *watchedStore) followAdvice(rescued []discovery.Rescued, trouble string) bool {
 	for _, r := range rescued {
 		_, err := r.Restore(s.env.FS)
@@ -203,7 +204,7 @@ func (s *watchedStore) files() (patterns []string) {
 	must.Succeed(s, fs.WalkDir(os.DirFS(s.root), ".", func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			name = strings.ReplaceAll(name, s.env.Host.ID.String(), "*")
-			// The files in these directories have names that differ too.
+			// In these directories, even the file names differ between two stores.
 			if dir := filepath.Dir(name); filepath.Dir(dir) == "local" || dir == "store/control/changes" {
 				name = dir + "/*"
 			}
@@ -344,8 +345,8 @@ func TestRescuedKeyOutlastsItsProcess(t *testing.T) {
 	s.wantRestart()
 }
 
-// TestMissingDescriptorGetsNoNewVolume checks that InitVolume refuses a store whose descriptor is
-// missing but has a rescued copy.
+// TestMissingDescriptorGetsNoNewVolume checks that InitVolume refuses a store in which the file
+// that describes the volume is missing, but has a rescued copy.
 func TestMissingDescriptorGetsNoNewVolume(t *testing.T) {
 	t.Parallel()
 	const localKey = false
@@ -359,8 +360,9 @@ func TestMissingDescriptorGetsNoNewVolume(t *testing.T) {
 	s.wantRestart()
 }
 
-// TestLocalKeyStaysOffTheMount damages a cluster key that is a file of the host. It checks that the
-// copy is saved on the host and not on the mount, and that the advice brings the key back.
+// TestLocalKeyStaysOffTheMount damages a cluster key that is stored in a host-local file. It checks
+// that the rescue copy is saved on the host and not on the mount, and that the advice brings the
+// key back.
 func TestLocalKeyStaysOffTheMount(t *testing.T) {
 	t.Parallel()
 	const localKey = true

@@ -84,7 +84,8 @@ func (s stoppedService) wantQuickRestart(fsys *memfs.FS, host cluster.HostID, wh
 	if status, err := lease.ReadStatus(fsys, discovery.ServiceDir(s.id), lease.Status{}); !status.Released {
 		s.Fatalf("%s, generation %d has no release (%v)", when, status.Generation, err)
 	}
-	// The receiver is a copy, and other is a second one, because serve remembers the newest object.
+	// serve remembers the newest object in its receiver. So s is passed by value, and the start
+	// after the first power cut uses a further copy of s.
 	const otherHost = 9
 	other := s
 	other.serve(s.on(otherHost, fsys.CrashClone(memfs.Nothing)))

@@ -118,7 +118,8 @@ func TestHandOver(t *testing.T) {
 	must(err)
 	defer c.Close()
 	content := bytes.Repeat([]byte("large"), 1<<20)
-	// create uploads the first size bytes of content. The upload finishes when the reader end does.
+	// create uploads the first size bytes of content. The upload does not finish until the reader
+	// in the argument "end" returns EOF.
 	create := func(object cluster.ObjectID, size int, end io.Reader) error {
 		_, err := c.CreateObject(ctx, object, int64(size), io.MultiReader(bytes.NewReader(content[:size]), end))
 		return err

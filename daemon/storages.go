@@ -182,8 +182,10 @@ func PublishConfiguration(ctx context.Context, s *configuration.State) (newest *
 	// An old copy of a storage can still be mounted, with the same URI, and belong to a former
 	// cluster. It refuses the configuration with fault.Exists. Report that only if no other
 	// directory with this URI was found.
-	taken := map[string]bool{}   // the URIs with a directory that is no such copy
-	copies := map[string]error{} // the refusals of the copies, by URI
+	// the URIs that have a directory besides old copies from a former cluster
+	taken := map[string]bool{}
+	// the error of each old copy that has refused the configuration, by URI
+	copies := map[string]error{}
 	for _, m := range mounted {
 		if !slices.ContainsFunc(s.Storages, func(t configuration.Storage) bool { return t.URI == m.URI }) {
 			continue

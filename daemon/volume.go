@@ -43,8 +43,8 @@ func InitVolumeWith(fs fsbackend.FS, c Config, spec discovery.VolumeSpec) (disco
 	if err := makeDirs(fs, "control", "volumes", "services"); err != nil {
 		return discovery.Volume{}, err
 	}
-	// Refuse if the descriptor of a volume is damaged but was rescued. Such a volume looks like no
-	// volume, and a new one would hide it.
+	// Refuse if the file that describes a volume is damaged, and has a rescued copy. The store then
+	// seems to have no volume, and a new volume would hide the old one.
 	if err := refuseIfRescued(fs, "volumes/"); err != nil {
 		return discovery.Volume{}, err
 	}
@@ -141,8 +141,8 @@ func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, e
 		DialObject: func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (cluster.ObjectServer, error) {
 			c, err := dialCheapest(ctx, e, o, options(o, id), objrpc.Dial)
 			// Choose how to read from the server: directly from its pool files where that is
-			// possible, or else over RPC through the read cache. A relaxed topology calls servers
-			// on other hosts without that cache.
+			// possible, or else over RPC through the read cache. With relaxed, which ServerTopology
+			// sets, the topology calls servers on other hosts without that cache.
 			switch {
 			case err != nil || e.Host == nil:
 				return c, err

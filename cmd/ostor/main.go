@@ -16,8 +16,8 @@ import (
 func init() { runtime.LockOSThread() }
 
 func main() {
-	// The same binary also serves as the tools of the container image, and as the guard of the
-	// systemd units.
+	// The same binary also serves as the tools of the container image, and as the check of the
+	// passphrase that the systemd units run (package unitguard).
 	if code, ok := toolbox.Run(os.Args); ok {
 		os.Exit(code)
 	}

@@ -133,7 +133,8 @@ type Agent struct {
 
 	gatewaysLast bool // at shutdown, the servers stop before the gateways (StopGatewaysLast)
 
-	// overwritten has the open files with which other hosts test their mounts (overwrites.go).
+	// overwritten has the open test files that this host overwrites, so that other hosts can check
+	// whether their mounts show the new bytes (overwrites.go).
 	overwritten struct {
 		sync.Mutex                                   // never held together with Agent.mu
 		files      map[cluster.HostID]fsbackend.File // keyed by the host that reads the file
@@ -385,7 +386,7 @@ func (a *Agent) step() {
 		d := a.placement.decide(now, a.polledAt, a.services, a.conditionOfLocked)
 		for _, h := range d.suspected {
 			a.log.Warn("host suspected: no heartbeat", logkey.Host, h.String())
-			// Poll again, because the last poll may have skipped the claims of that host's
+			// Poll again, because the last poll may have skipped the claims of the suspected host's
 			// services.
 			pause.Wake(a.pollNow)
 		}
@@ -396,7 +397,8 @@ func (a *Agent) step() {
 			a.logCutOff(h)
 		}
 		for _, s := range d.take {
-			// A poll that began before our last process of the service ended has a stale claim.
+			// Skip the service if the last poll began before this host's last process of the
+			// service ended. That poll may have read an outdated claim.
 			if a.ended[s.id] >= a.polledAt {
 				continue
 			}

@@ -133,7 +133,8 @@ func (a *Agent) changeFencing(change func(*fencing)) {
 	change(&a.fencing)
 }
 
-// leaveFencesToOthers makes this host report for some rounds of calls that it cannot fence.
+// leaveFencesToOthers makes this host tell the others that it cannot fence, for the given number of
+// rounds of package contact.
 func (a *Agent) leaveFencesToOthers(rounds time.Duration) {
 	a.changeFencing(func(f *fencing) { f.unableTill = a.now() + a.rounds(rounds) })
 }
@@ -168,8 +169,9 @@ func (a *Agent) askMount(ctx context.Context, loss contact.Loss) mountVerdict {
 		return err
 	})
 
-	// A hang confirms the loss only if this host's mount still answers. Without a hang, the host is
-	// spared if it has published a proof of life, and always on CephFS.
+	// If the test hangs, that confirms the loss, but only if this host's mount still answers. If
+	// nothing hangs, the lost host is not fenced if it has published a proof of life, or if the
+	// mount is CephFS.
 	switch {
 	case err != nil, !a.mountAnswers(ctx):
 		return mountUnsure

@@ -139,7 +139,8 @@ func (p *placement) successor(now time.Duration, id cluster.ServiceID, services 
 		}
 	}
 
-	// Prefer the host to which the service is bound, or else the partner of a trade.
+	// Prefer the host to which the service is bound, or else the host to which a trade has promised
+	// it.
 	to := cmp.Or(p.boundTo(id), promised)
 	if !slices.Contains(hosts, to) {
 		movesForBalance := p.isFit(p.self)

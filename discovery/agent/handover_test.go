@@ -113,7 +113,7 @@ func TestRollingRestart(t *testing.T) {
 			const noDowntime = 0
 			s.wantGaps(moving, noDowntime)
 			h.up()
-			// The moment until the next restart grows from round to round.
+			// The pause before the next restart grows from round to round.
 			time.Sleep(unit * time.Duration(n+1) / 20)
 		}
 	})

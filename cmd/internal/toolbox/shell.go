@@ -86,7 +86,8 @@ type children struct {
 
 // run runs one program of the script, with the script's exported variables.
 func (c *children) run(ctx context.Context, args []string) error {
-	// The lock is refused once the shell has begun to wait for its children, and no more may start.
+	// The read lock is refused once the shell has begun to wait for its children. No further child
+	// may start then.
 	if !c.running.TryRLock() {
 		return ctx.Err()
 	}

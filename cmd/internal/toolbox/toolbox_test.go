@@ -20,7 +20,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// script returns the command of a shell that finds only the tools.
+// script returns a command that runs text in the toolbox's shell. That shell finds no programs but
+// the tools of this package.
 func script(t *testing.T, text string) *exec.Cmd {
 	t.Helper()
 	self, err := os.Executable()

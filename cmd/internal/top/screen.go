@@ -149,7 +149,7 @@ func (v *view) draw(width, height int, now time.Time) string {
 		}
 	}
 
-	// Cut or pad them to the height of the screen, whose last line lists the keys.
+	// Cut or pad the lines to the height of the screen. The screen's last line lists the keys.
 	if len(lines) > height-1 {
 		lines = lines[:max(height-1, 0)]
 	}

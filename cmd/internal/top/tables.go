@@ -24,7 +24,8 @@ var tables = []struct {
 	{'u', "users", func(c *Report) []Load { return c.Senders }},
 }
 
-// columns are the columns with numbers. Each has a key that sorts by it.
+// columns are the columns with numbers. Each has a key that the user presses to sort by that
+// column.
 var columns = []struct {
 	key    byte
 	name   string // for --sort

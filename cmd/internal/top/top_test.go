@@ -103,7 +103,8 @@ func TestTopScreen(t *testing.T) {
 	keys := make(chan byte, 1)
 	out := &bytes.Buffer{}
 	ended := make(chan error, 1)
-	// run asks for the size before each drawing. Use that to press q as soon as there is a load.
+	// view.run asks for the terminal's size before each drawing. Use that call to press q as soon
+	// as the view has a load to show.
 	size := func() (int, int) {
 		if v.load != nil {
 			select {

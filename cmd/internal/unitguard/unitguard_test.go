@@ -51,9 +51,10 @@ func TestGuard(t *testing.T) {
 				}
 			}
 
-			// An ignored passphrase stops a backup unit. A server's unit, which names a fallback,
-			// starts with an empty passphrase in that file. In all other cases the old fallback is
-			// removed.
+			// If systemd ignores the passphrase, the guard stops a backup unit. A server's unit
+			// names a fallback file, so it starts, and the guard writes an empty passphrase to that
+			// file. If systemd does not ignore the passphrase, the guard removes the old fallback
+			// file.
 			backupCode := 0
 			want := ""
 			if tc.warning == ignores {

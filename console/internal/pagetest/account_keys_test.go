@@ -74,8 +74,8 @@ func TestKeyStaysInItsFolder(t *testing.T) {
 func TestKeyChangesNoSettings(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "levels", "levels", "levels-too")
-	// The key is for all buckets (""), or for one. elsewhere is the status that it gets in the
-	// second bucket.
+	// The key is for all buckets (""), or only for "levels". The map's value is the status of a PUT
+	// with that key to the second bucket.
 	for bucket, elsewhere := range map[string]int{"": 200, "levels": 403} {
 		access, secret := owner.makeKey(keysURL, keyForm("bucket", bucket, "access", "write")...)
 		wantStatus(t, access, secret, 200, "PUT", "levels/a", "")
@@ -217,7 +217,8 @@ func TestUserMakesOwnKeys(t *testing.T) {
 	bob.hides(keysURL, first, "New personal key")
 	bob.refuses(403, "iam:CreateAccessKey", keysURL, "do", "personal-key")
 
-	// The form without its checkbox turns the switch off. Then only the owner manages bob's keys.
+	// Saving the form with its checkbox cleared turns bob's switch "own keys" off. Then only the
+	// owner manages bob's keys.
 	owner.must(access, bobURL, "do", "own-keys")
 	bob.shows(keysURL, "iam:ListAccessKeys")
 	bob.refuses(403, "iam:CreateAccessKey", keysURL, keyForm()...)

@@ -137,7 +137,8 @@ func TestUsersAndGroups(t *testing.T) {
 		bob.shows("/", step.sees)
 	}
 
-	// An inline policy's name is taken in any case. Links must work for the group named "..".
+	// A second inline policy cannot have the same name, even in upper case. Links must work for the
+	// group named "..".
 	owner.refuses(409, "already an inline policy", bobURL, "do", "create", "name", "OWN", "policy", allowing("*"))
 	owner.shows(bobURL+"&inline=own", "may download objects in all buckets")
 	if seen := owner.crawl(); !seen[owner.home+group] || !seen[owner.home+"/account/user?inline=own&name=bob"] {
@@ -161,7 +162,8 @@ func TestManagedPolicies(t *testing.T) {
 	const name = "AdministratorAccess" // also the name of a built-in policy
 	const own, builtIn = "/account/policy?name=" + name, "/account/policy?name=aws:" + name
 
-	// A draft has the chosen folder, and errors name their line.
+	// The draft of a policy names the chosen folder. An error in a policy is reported with its line
+	// number.
 	owner.must("of-managed/in/*", policiesURL, "do", "draft", "bucket", "of-managed", "folder", "in", "access", "read")
 	owner.must("Line 3", "/account/check-policy", "policy", "\n\n"+allowing("s3:GetObjekt"))
 	owner.refuses(400, "line 3", policiesURL, "name", name, "policy", "\n\n"+allowing("s3:GetObjekt"))
@@ -180,8 +182,8 @@ func TestManagedPolicies(t *testing.T) {
 	}
 	bob.shows("/", "of-managed")
 	owner.refuses(400, "A limit is reached", own, "do", "save", "policy", allowing("*"))
-	// This policy is invalid, so the request must not delete version 1, which the next request
-	// uses.
+	// Saving an invalid policy must not delete version 1, although the form names that version to
+	// make room. The request after this one needs version 1.
 	owner.refuses(400, "not valid", own, "do", "save", "version", "1", "policy", "{")
 	owner.must("Delete version 2 to save", own, "do", "use-version", "version", "1")
 	bob.hides("/", "of-managed")
@@ -301,8 +303,8 @@ func TestUserSeesWhatPoliciesAllow(t *testing.T) {
 		"GetPolicyVersion": {policy, "RestoreObject"}, "ListPolicyVersions": {policy, "Version 2"},
 		"ListEntitiesForPolicy": {policy, "user?name=eve"},
 	}
-	// give replaces bob's inline policy. He sees a fact with only its action, and not with all
-	// other actions.
+	// give replaces bob's inline policy. Bob must see each fact if he is allowed only its action,
+	// and must not see it if he is allowed all actions except that one.
 	give := func(doc string) { owner.must("saved", bobURL, "do", "save", "name", "rights", "policy", doc) }
 	for action, fact := range facts {
 		give(allowing("iam:" + action))
@@ -325,8 +327,8 @@ func TestUserSeesWhatPoliciesAllow(t *testing.T) {
 	bob.refusesAll(404, "cannot be found", "delegating@customers.example", ownKey)
 }
 
-// TestThousandUsers checks that long lists of users are complete and in order across pages. The
-// long run fills the account up to its limit.
+// TestThousandUsers checks that long lists of users are complete and in order across pages. When
+// long tests are on, it fills the account up to its limit.
 func TestThousandUsers(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "thousand")
@@ -364,7 +366,8 @@ func TestThousandUsers(t *testing.T) {
 		usersURL + "?find=SER-177": {1770, 1780}, group + "&find=SER-177": {1770, 1780},
 	} {
 		next := want[0]
-		// link[1] is the URL of the next rows, as in a match of more. A page has at most 100 rows.
+		// link is a match of the pattern "more", so link[1] is the URL of the next rows. The loop
+		// begins with a made-up match. A page has at most 100 rows.
 		for link := []string{"", first}; link != nil; {
 			_, _, page := owner.send("GET", html.UnescapeString(link[1]), "", "", "HX-Request", "true")
 			for i, m := range row.FindAllStringSubmatch(page, -1) {

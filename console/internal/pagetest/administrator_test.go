@@ -100,8 +100,8 @@ func TestPagesOfRoles(t *testing.T) {
 			t.Errorf("%s has the buttons %q, want %q", role, got, want)
 		}
 
-		// The page of the administrator's own account, whose id begins their access key, offers no
-		// change.
+		// The administrator's access key begins with the id of their own account. The page of that
+		// account must offer no change.
 		_, page := b.get("/admin/accounts/" + access[:16])
 		withoutDialogs := regexp.MustCompile(`(?s)<dialog.*`).ReplaceAllString(page, "")
 		if !strings.Contains(page, "administrator: "+role) || buttonInPage.MatchString(withoutDialogs) {

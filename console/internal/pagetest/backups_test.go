@@ -16,8 +16,8 @@ func TestBackupsAfterAReplacedRepository(t *testing.T) {
 	dir := t.TempDir()
 	_, operator := startStore(t, dir)
 
-	// Record the backups of one repository, with a snapshot that has no size of the store. Also
-	// record damage in another repository.
+	// Record the backups of one repository, with a snapshot that does not record the size of the
+	// store. Also record damage in another repository.
 	c := discovery.Catalog{Repository: "00000000000000cd", Location: "/mnt/backup", Time: time.Now(), Count: 1,
 		Snapshots: []discovery.CatalogSnapshot{{Time: time.Now(), Written: 1_000_000}}}
 	damage := discovery.DamagedBackupFile("00000000000000ab")

@@ -259,16 +259,16 @@ func TestMoveKeepsProperties(t *testing.T) {
 	}
 	b.lists("/buckets/"+from, "part")
 
-	// Each part begins with "<" and ends with ">". Read across the first border between parts, and
-	// across the last two.
+	// Each part begins with "<" and ends with ">". Read across the first border between two parts,
+	// and across the last two borders.
 	for _, end := range []int64{partBytes, 208 * partBytes, 209 * partBytes} {
 		if got := get(t, to+"/large", "", "Range", fmt.Sprintf("bytes=%d-%d", end-2, end+1)); got != "x><x" {
 			t.Errorf("the copy has %q at %d", got, end)
 		}
 	}
 
-	// If the destination is taken during a copy in parts, the move must keep both objects and abort
-	// its upload.
+	// If somebody writes to the destination key during a copy in parts, the move must keep both
+	// objects and abort its upload.
 	state := found(moveState, b.must("Moving", "/buckets/"+to+"/move", "key", "large", "name", "taken"))[0]
 	put(t, to, "taken", "meanwhile")
 	b.moves("already has", to, "state="+state)

@@ -62,7 +62,8 @@ func TestAccountsAreSortedAcrossPages(t *testing.T) {
 	var got []string
 	pages := 0
 
-	// Load all rows of a search. link[1] is the URL of the next rows, as in a match of more.
+	// Load all rows of a search. link is a match of the pattern "more", so link[1] is the URL of
+	// the next rows. The loop begins with a made-up match.
 	for link := []string{"", "/admin/accounts?find=orTED-"}; link != nil; pages++ {
 		_, _, page := operator.send("GET", html.UnescapeString(link[1]), "", "", "HX-Request", "true")
 		for _, m := range row.FindAllStringSubmatch(page, -1) {
@@ -74,7 +75,7 @@ func TestAccountsAreSortedAcrossPages(t *testing.T) {
 		t.Errorf("%d pages have %q", pages, got)
 	}
 	operator.shows("/admin/accounts?find=sorted-none", "No name matches")
-	// The name of this account looks like the internal address of a user.
+	// The name of this account looks like the e-mail address that ostor makes up for an IAM user.
 	const odd = "odd@0123456789abcdef"
 	newAccount(t, operator, "email", odd)
 	operator.shows(operator.accountURL(odd), odd)
@@ -138,7 +139,8 @@ func TestOperatorInAnAccount(t *testing.T) {
 	operator.shows("/admin/accounts?find="+id, in+`"`)
 	operator.hides("/admin/accounts?find="+id, "app@visited")
 
-	// The user has no page within another account, and their id does not pass for an account's.
+	// The IAM user's page does not exist below another account, and the user's id is not accepted
+	// as the id of an account.
 	other := operator.accountURL("admin@ostor.local")
 	for _, page := range []string{strings.Replace(settings, in, other, 1),
 		"/admin/accounts/" + settings[len(settings)-16:]} {
@@ -147,7 +149,7 @@ func TestOperatorInAnAccount(t *testing.T) {
 		}
 	}
 
-	// Each change has the expected text, followed by the form's fields.
+	// Each row has the text that the resulting page must show, followed by the fields of the form.
 	for _, change := range [][]string{
 		{`value="1.5"`, "do", "limits", "quotaBytes", "1.5", "get", "100"},
 		{"s3:GetObject", "do", "policy", "policy", allowing("s3:GetObject")},

@@ -40,7 +40,8 @@ func TestFirstPage(t *testing.T) {
 	}
 	access, secret := newAccount(t, asAdmin(t), "email", "first-customer@example.com")
 
-	// sign is a text that shows that the page has a part. "harts" matches "Charts" and "charts".
+	// Each part has a sign: a text that the page contains only if it has that part. "harts" matches
+	// "Charts" and "charts".
 	parts := []struct{ name, sign string }{{"buckets", "<h1>Buckets"}, {"health", "health-title"},
 		{"hosts", "list hosts"}, {"backup", "Last backup"}, {"charts", "harts"}}
 	for _, test := range []struct {

@@ -15,8 +15,8 @@ func TestDeniedSettings(t *testing.T) {
 	root.must("dir", "/buckets/unread/folder", "name", "dir")
 	root.hides(settings, "You may not see this")
 
-	// For each action, a user gets all other actions. The page must then lack the forms that are
-	// listed with it.
+	// For each action in the map, create a user who may do everything except that action. The page
+	// must then lack the forms in the map's value.
 	for action, forms := range map[string]string{
 		"GetBucketVersioning": "versions", "GetBucketPublicAccessBlock": "block", "GetBucketTagging": "tags",
 		"GetEncryptionConfiguration": "encryption", "GetBucketObjectLockConfiguration": "lock",
@@ -71,7 +71,8 @@ func TestLifecycleOfFolderWithoutSlash(t *testing.T) {
 	b.must("run1", bucket+"/folder", "name", "run1")
 	b.must("Rule added", page, "do", "add-lifecycle", "prefix", "run1", "days", "4")
 
-	// Once run10/ exists, only the prefix with a slash needs none.
+	// Once the folder run10/ exists, the prefix run1 needs a confirmation, but run1/ still does
+	// not.
 	b.must("run10", bucket+"/folder", "name", "run10")
 	b.must("Rule added", page, "do", "add-lifecycle", "prefix", "run1/", "days", "4")
 	rule := []string{"do", "add-lifecycle", "prefix", "run1", "days", "5"}
