@@ -29,7 +29,8 @@ func (a *accessControl) canned() (name string, others bool) {
 		group := g.Group[strings.LastIndexByte(g.Group, '/')+1:]
 		switch {
 		case g.Group == "" && g.ID == a.Owner: // the owner's own grant needs no copy
-		case g.Group == "" && a.Owner == "" && len(a.Grants) == 1: // the same at Garage, which names no owner
+		// the owner's own grant at Garage, which names no owner
+		case g.Group == "" && a.Owner == "" && len(a.Grants) == 1:
 		case group == "AllUsers" && g.Permission == "READ":
 			name = "public-read"
 		case group == "AuthenticatedUsers" && g.Permission == "READ":

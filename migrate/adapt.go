@@ -76,8 +76,8 @@ func removeUnset(rule *element) {
 	}
 	filter.Children = slices.DeleteFunc(filter.Children, isUnset)
 
-	// The rule may have a Prefix beside its Filter. Drop an empty Prefix, and move any other into a
-	// Filter that has no condition.
+	// The rule may have a Prefix beside its Filter. Drop that Prefix if it is empty. Otherwise move
+	// it into the Filter, if the Filter has no condition.
 	inner := filter.child("Prefix")
 	hasOnlyEmptyPrefix := len(filter.Children) == 1 && inner != nil && inner.Text == ""
 	switch {

@@ -23,7 +23,8 @@ type publicAccessBlock struct {
 
 // readBlock parses the document of a public access block.
 func readBlock(doc []byte) (b publicAccessBlock) {
-	_ = xml.Unmarshal(doc, &b) // the target has accepted each document that is passed here
+	// cannot fail, because callers pass only documents that the target has accepted
+	_ = xml.Unmarshal(doc, &b)
 	return b
 }
 

@@ -23,7 +23,8 @@ func (m *Migration) BucketNames(ctx context.Context) ([]string, error) {
 		return m.driveBuckets()
 	}
 	listed, err := m.From.buckets(ctx)
-	// If the user has named the buckets, the source may refuse to list them.
+	// If the user has named the buckets, it is no error that the source refuses to list its
+	// buckets.
 	refused := codeOf(err) != ""
 	switch {
 	case s3client.IsForbidden(err) && len(m.Buckets) == 0:
@@ -111,8 +112,8 @@ func (s *Store) buckets(ctx context.Context) ([]string, error) {
 		}
 		all = append(all, page.Names...)
 
-		// Find the way to the next page. A page that says that it is not truncated may still have a
-		// new token, which is then followed.
+		// Find the token or marker for the next page. A new token is followed even if the page says
+		// that it is not truncated.
 		token := cmp.Or(page.NextContinuationToken, page.ContinuationToken)
 		next := cmp.Or(token, page.NextMarker)
 		isLast := token == ""

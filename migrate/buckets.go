@@ -208,7 +208,8 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 
 	// Find out what the bucket needs.
 	lock, err := m.From.get(ctx, bucket, "object-lock")
-	if err != nil && !s3client.IsForbidden(err) { // examine reports what is forbidden
+	// examine reports configurations that may not be read
+	if err != nil && !s3client.IsForbidden(err) {
 		return err
 	}
 	want, err := m.versioningFor(ctx, bucket)
@@ -262,7 +263,8 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 		if err == nil && !bytes.Contains(present, []byte("<Rule>")) {
 			err = m.To.put(ctx, bucket, "object-lock", lock)
 			if s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) {
-				// The copy can go on without the default, because each version brings its own lock.
+				// The migration can go on without the bucket's default retention, because each
+				// version is copied with its own lock.
 				m.findOnce(Finding{Bucket: bucket, What: "object-lock",
 					Reason: "the default for new objects is left out: " + err.Error()})
 				err = nil
@@ -283,8 +285,8 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 	return err
 }
 
-// checkImports returns an error unless the store accepts imports: other stores ignore their
-// headers, and would give all versions new ids and times.
+// checkImports returns an error unless the store accepts imports. Other stores ignore the headers
+// of an import, and would give all versions new ids and times.
 func (s *Store) checkImports(ctx context.Context, bucket string) error {
 	// Probe with the deletion of a key that does not exist. Only ostor confirms it as an import.
 	o := object{bucket: bucket, key: "ostor-migrate-" + strconv.FormatInt(time.Now().UnixNano(), 36),

@@ -122,7 +122,8 @@ func TestBucketOfAnotherOwner(t *testing.T) {
 		}
 	}))
 
-	// The map leads from the buckets that the user names to a part of the printed result.
+	// Each key of the map lists the buckets that the user names. Its value must be a part of the
+	// printed result.
 	for buckets, want := range map[string]string{"b b": "[b] <nil>", "": "needs --bucket", "b closed": "403",
 		"missing": "has no bucket missing", "b/k": "has no bucket b/k"} {
 		m := Migration{From: from, Buckets: strings.Fields(buckets)}

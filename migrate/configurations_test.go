@@ -19,8 +19,8 @@ func TestMigrationDecidesOnEveryConfiguration(t *testing.T) {
 	ignored := []string{"accelerate", "analytics", "intelligent-tiering", "metrics"}
 	decided := slices.Concat(configurations, copiedSeparately, onlyReported, ignored)
 
-	// The pattern leaves out the operations that the gateway does not have. Their rows name no
-	// action.
+	// The pattern matches only rows that name an IAM action. That leaves out the operations that
+	// the gateway does not implement.
 	putOperation := regexp.MustCompile(`request: "PUT /bucket\?([\w-]+)".*\n.*needs:`)
 	source := must.Get(os.ReadFile("../gateway/operations.go"))
 	matches := putOperation.FindAllStringSubmatch(string(source), -1)

@@ -56,8 +56,9 @@ type object struct {
 	shown    string // the ETag in the reply of the last try; see keptETag
 	kmsKey   string // the key for SSE-KMS that the last try has asked for; "" = none
 
-	// refused is nil until the target answers BadDigest. From then on copyWhole hashes what it
-	// sends, so after a second BadDigest refused is the MD5 of the source's bytes.
+	// refused is the MD5 of the bytes that the target has refused with BadDigest. It is nil until
+	// the first BadDigest. copyWhole hashes what it sends only from then on, so refused has the MD5
+	// of the source's bytes only after a second BadDigest.
 	refused []byte
 }
 
@@ -95,7 +96,8 @@ func (o *object) identity() http.Header {
 // different ETags, the copy keeps the ETag of the reply, which is what clients have seen.
 func (o *object) keptETag() string { return cmp.Or(o.shown, o.ETag) }
 
-// strongETag returns the ETag of a reply, or "". A weak ETag comes from a proxy.
+// strongETag returns the ETag of a reply. It returns "" if there is none, or if it is a weak ETag,
+// which comes from a proxy.
 func strongETag(h http.Header) string {
 	if strings.HasPrefix(h.Get("ETag"), "W/") {
 		return ""
@@ -154,8 +156,8 @@ func (c *copier) adjust(o *object, err error) bool {
 	case code == s3.ErrBadDigest.Code && !o.noMD5 && c.mayBeNoMD5(o):
 		o.noMD5 = true
 	case code == s3.ErrBadDigest.Code && o.stored != nil && !o.noSum:
-		// The ETag was not the cause, so blame the checksum that the drive has stored, and trust
-		// the ETag again.
+		// Ignoring the ETag has not helped, or is not allowed. So assume that the checksum on the
+		// drive is wrong, and trust the ETag in the next try.
 		c.noteFew(o.finding("checksum", "it does not fit the bytes, so the copy gets a new one"), fewFindings)
 		o.noSum = true
 		o.noMD5 = false
@@ -279,8 +281,8 @@ func (c *copier) copySmall(ctx context.Context, from *original, h http.Header, p
 		return c.copyParts(ctx, from, h, plan, sum)
 	}
 
-	// The ETag is random and proves nothing. Without a checksum, confirm has to vouch for the
-	// bytes.
+	// The ETag is random and proves nothing. If the object has no checksum either, let c.confirm
+	// verify the bytes with a second read.
 	if sum.text == "" {
 		if err := c.confirm(ctx, from, plan, digest[:]); err != nil {
 			return err
@@ -298,8 +300,9 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 	// Choose the digests that the target verifies.
 	digest := from.md5()
 	if o.noMD5 {
-		// The ETag is of no use, so expect the MD5 of the bytes that the target refused in the last
-		// try. Damage in transit would not give the same bytes twice.
+		// The ETag is no MD5, so tell the target to expect the MD5 of the bytes that it refused in
+		// the last try. That still detects damage in transit, which would not give the same bytes
+		// twice.
 		digest = o.refused
 	}
 	locked := h.Get("X-Amz-Object-Lock-Mode")+h.Get("X-Amz-Object-Lock-Legal-Hold") != ""
@@ -312,7 +315,8 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 		h.Set(sum.algorithm.Header(), sum.text)
 		o.hasSum = true
 	} else if locked && h.Get("Content-MD5") == "" {
-		// The PUT of a locked object needs a digest, but a multipart upload does not.
+		// The PUT of a locked object needs a digest, and there is none. So use a multipart upload,
+		// which needs no digest.
 		return c.copyParts(ctx, from, h, plan, sum)
 	}
 
@@ -333,7 +337,7 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 	if codeOf(err) == s3.ErrBadDigest.Code {
 		o.refused = sent.sum()
 		if random && !o.noMD5 && c.mayBeNoMD5(o) {
-			return triedError{err} // the next try does not take the ETag for an MD5
+			return triedError{err} // the next try does not treat the ETag as the MD5 of the bytes
 		}
 	}
 	if err != nil {

@@ -77,9 +77,10 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	return out, nil
 }
 
-// encryption sets the request headers in to that keep an object encrypted, if the source's reply
-// headers in from say that it is. It returns the name of the KMS key if it asks for SSE-KMS. If the
-// target is known to lack that key, it asks for SSE-S3 and returns "".
+// encryption sets the request headers that keep an object encrypted, if the source's reply says
+// that the object is encrypted. "from" has the headers of that reply, and "to" gets the request
+// headers. If these ask for SSE-KMS, encryption returns the name of the KMS key. If the target is
+// known to lack that key, it asks for SSE-S3 instead and returns "".
 func (c *copier) encryption(to, from http.Header) (kmsKey string) {
 	const method, keyID = "X-Amz-Server-Side-Encryption", "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"
 	if from.Get(method) == "" {
@@ -138,10 +139,10 @@ func (s checksum) isOfOnePut() bool {
 	return s.kind == s3.ChecksumFullObject && !s.algorithm.FullObject()
 }
 
-// forUpload adds to the headers of the requests that begin and complete a multipart upload, so that
-// the target computes the same checksum, and verifies it if it can. parts is the number of parts in
-// the source's ETag. forUpload returns whether the target verifies all bytes, and whether the copy
-// keeps the checksum.
+// forUpload adds checksum headers to the requests that begin and complete a multipart upload. They
+// make the target compute the same checksum as the source, and verify it if it can. parts is the
+// number of parts in the source's ETag. forUpload returns whether the target verifies all bytes,
+// and whether the copy keeps the checksum.
 func (s checksum) forUpload(begin, complete http.Header, plan layout, parts int) (verified, kept bool) {
 	if s.text == "" {
 		return false, true

@@ -102,8 +102,8 @@ func (f *original) checkListed(ctx context.Context, reply *http.Response) error 
 			return errGone
 		}
 
-		// The listed version still exists, so another ETag can mean that a proxy has changed the
-		// path.
+		// The listed version still exists. So if the reply has a different ETag, a proxy may have
+		// changed the path of the request.
 		path := "/" + f.key + "/"
 		hasDotSegment := strings.Contains(path, "/./") || strings.Contains(path, "/../")
 		if otherETag && hasDotSegment {
@@ -151,7 +151,8 @@ func (f *original) hasRanges(ctx context.Context) bool {
 		return len(f.stored.Parts) > 1
 	}
 
-	// Ask for the second byte alone. A store that ignores ranges starts at the first.
+	// Ask for only the second byte of the object. A store that ignores ranges sends the object from
+	// its first byte.
 	reply, body, err := f.get(ctx, f.rangeHeader(1, 1)) //nolint:bodyclose // body closes it
 	if err != nil {
 		return false

@@ -182,6 +182,7 @@ func storedParts(v *miniodrive.Version, n int) (parts []piece) {
 	return parts
 }
 
-// isVerified reports whether the target need not verify the bytes of a version. That is so if a
-// drive checks them, they never leave this process, and the ETag for the copy is known.
+// isVerified reports whether the target need not verify the bytes of a version. That needs three
+// things: the source is a drive, which checks the bytes itself, the target runs in this process,
+// and the ETag for the copy is known.
 func (c *copier) isVerified(o *object) bool { return o.stored != nil && c.to.local && o.ETag != "" }

@@ -86,9 +86,9 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 	return s, nil
 }
 
-// checkStored reports the versions of a key that cannot be copied. Every other version can be
-// copied: the copy reads it in the same way, and a gateway accepts its headers. checkStored returns
-// the bytes that the key adds to Survey.Kept.
+// checkStored reports the versions of a key that cannot be copied. A version that passes the check
+// can be copied, because the real copy reads it in the same way, and a gateway accepts its headers.
+// checkStored returns the bytes that the key adds to Survey.Kept.
 func (m *Migration) checkStored(ctx context.Context, bucket string, k *listedKey, verify bool) (kept int64, _ error) {
 	if !m.checkName(bucket, k) {
 		return 0, nil

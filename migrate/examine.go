@@ -23,8 +23,8 @@ var manual = []struct{ name, element, reason string }{
 
 const expireOldVersions = ", so it is left out: add a rule with NoncurrentVersionExpiration, or old versions stay"
 
-// needs lists texts in configurations that work only if the target has something more, such as a
-// user or a KMS.
+// needs lists texts to search for in bucket configurations. A configuration with such a text works
+// only if the target has something more, such as a user or a KMS.
 var needs = []struct{ name, text, reason string }{
 	{"notification", "<Event>", "create its targets first, with the same ARNs: docs/events.md"},
 	{"policy", `"arn:aws:iam:`, "it names users: they must exist at the target with the same names"},
@@ -92,8 +92,8 @@ func (m *Migration) rehearse(ctx context.Context, bucket string, docs map[string
 	}
 	checked := []string{"policy", "object-lock", "notification"}
 
-	// Convert these configurations as the real run would, and ask m.Check whether ostor accepts
-	// them.
+	// Convert the configurations in the list "checked" as the real run would, and ask m.Check
+	// whether ostor accepts them.
 	if m.From.drive == nil && bytes.Contains(docs["lifecycle"], []byte("Transition>")) {
 		// m.Check knows no storage classes, but a running target may have them. So the lifecycle is
 		// not checked.

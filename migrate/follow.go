@@ -20,8 +20,8 @@ import (
 // Following has the options and callbacks of Follow. The callbacks never run concurrently.
 type Following struct {
 	// Every is the interval between the starts of two passes, if the source does not report its
-	// changes. A source that reports them is listed far less often (see fullListings), and Every is
-	// the interval between the calls of Behind.
+	// changes. A source that does report them is listed far less often (see fullListings). For such
+	// a source, Every is the interval between the calls of Behind.
 	Every time.Duration
 	// Note is called with messages that say how the source is followed, and why it must be listed
 	// again.
@@ -42,8 +42,8 @@ type Behind struct {
 
 // Pass is a comparison of all keys, which has copied the differences.
 type Pass struct {
-	// Since is when the pass began: the target has everything that was written before, unless keys
-	// have failed.
+	// Since is when the pass began. The target has everything that was written before that time,
+	// except for keys whose copy has failed.
 	Since time.Time     `json:"since"`
 	Took  time.Duration `json:"took"` // in nanoseconds
 	Last  bool          `json:"last"` // this is the final pass, after which Follow returns
@@ -152,7 +152,7 @@ func (f *follower) wait(ctx context.Context, p *Pass) {
 		switch {
 		case !f.reports, f.connected && f.missed: // only a pass finds the changes, so do not delay it
 		case f.connected:
-			// Events bring the changes, so passes can be rare.
+			// The source reports its changes as events, so passes over all keys can be rare.
 			due = p.Since.Add(p.Took + f.o.fullListings(p.Took))
 		default: // give the broken connection time to come back
 			due = f.since.Add(maxUnconnected)
@@ -517,7 +517,8 @@ func ignoreGone(err error) error {
 
 // copyDetails copies the tags and locks of a version that the target has.
 func (m *Migration) copyDetails(ctx context.Context, o *object) error {
-	// Each detail is a subresource. none is the document that stands for an absent one.
+	// Each detail is a subresource. The field "none" has the document that says that the detail is
+	// not set.
 	for _, d := range []struct{ name, none string }{
 		{"tagging", "<Tagging><TagSet></TagSet></Tagging>"},
 		{"retention", "<Retention></Retention>"},

@@ -312,7 +312,8 @@ type bufferedBody interface {
 }
 
 // reportDelivery tells the body how many of the sent bytes the server has not read yet, so that the
-// body can reuse the buffers with the other bytes. It does nothing if the socket got only copies.
+// body can reuse the buffers that the server has read. It does nothing if no buffer of the body was
+// lent to the socket.
 func (x *exchange) reportDelivery() {
 	if x.lender == nil {
 		return

@@ -105,9 +105,9 @@ const (
 )
 
 // A client keeps at most this many connections for slow calls. Uploads get more, because a download
-// that loses its connection can resume with another call, but an upload fails. A server gives half
-// of its connections to one IP address at most. Both limits and the default of MaxConns together
-// stay below that half.
+// that loses its connection can resume with another call, but an upload fails. A server gives at
+// most half of its connections to one IP address. The sum of these two limits and the default of
+// ClientOptions.MaxConns stays below that half.
 const (
 	maxSlowDownloads = 128
 	maxSlowUploads   = 1536
@@ -342,8 +342,9 @@ func (c *Client) connect(ctx context.Context, flags uint8) (*clientConn, error) 
 		return nil, fault.Wrap(fault.Unavailable, err, "rpc: connect to %s", c.opts.Address)
 	}
 	if local, ok := nc.(*net.UnixConn); ok {
-		// The default send buffer is smaller than one message, so both processes would wake up for
-		// each message. A system with a lower limit grants what it can.
+		// Enlarge the send buffer. The default is smaller than one message, so both processes would
+		// wake up for each message. If the system allows less than the requested size, it grants
+		// its maximum.
 		_ = local.SetWriteBuffer(2 * dataBytes)
 	}
 	cc := &clientConn{conn: newConn(nc), abort: func() { _ = nc.Close() }}

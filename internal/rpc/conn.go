@@ -202,7 +202,8 @@ func (c *conn) writeOut(payload []byte) (err error) {
 	case len(payload) == 0:
 		_, err = c.rw.Write(c.wbuf[:c.wlen])
 	case c.tls:
-		// TLS makes several writes of this. Tell the socket below how many bytes are coming.
+		// TLS splits the buffer and the payload into several writes. Tell the underlying socket how
+		// many bytes are coming.
 		if c.below != nil {
 			c.below.Expect(c.wlen + len(payload))
 		}

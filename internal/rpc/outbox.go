@@ -53,7 +53,8 @@ func (o *outbox) begin() (first bool) {
 	return len(o.buf) == 0
 }
 
-// add adds a frame whose payload is first followed by payload. It copies both.
+// add adds a frame to the outbox. The frame's payload consists of the bytes of "first", and then
+// those of "payload". add copies both.
 func (o *outbox) add(h header, first, payload []byte) {
 	h.length = uint32(len(first) + len(payload))
 	if !o.plain && h.length > 0 {
@@ -112,7 +113,7 @@ func (o *outbox) end(first bool) error {
 	o.mu.Unlock()
 
 	if err == nil {
-		// Move the deadline only if it is too near, to save setting it for every write.
+		// To avoid setting the deadline for every write, move it only if it is too near.
 		if now := time.Now(); o.by.Before(now.Add(o.within)) {
 			o.by = now.Add(o.within + slack(o.within))
 			_ = o.nc.SetWriteDeadline(o.by)

@@ -230,8 +230,8 @@ func (c *serverConn) hello() error {
 	return c.flush()
 }
 
-// staleError returns the error of a call for generation wanted of the service id, whose server runs
-// generation here.
+// staleError returns the error for a call to the service id that names the wrong generation.
+// "wanted" is the generation of the call, and "here" is the generation that the server runs.
 func staleError(id, wanted, here uint64) error {
 	return fault.New(fault.Stale, "rpc: the call is for generation %d of service %016x, but the server runs %d", wanted,
 		id, here)
@@ -523,7 +523,8 @@ func (b *body) next() error {
 		b.h = h
 		b.sum = sum
 		b.left = int(h.length)
-		// Read verifies the checksum with the last byte of a message, which an empty one lacks.
+		// Read verifies the checksum when it reads the last byte of a message. An empty message has
+		// no such byte, so verify its checksum here.
 		if h.length == 0 && h.flags&flagPayloadCRC != 0 && sum != h.crc {
 			return frameError("wrong checksum")
 		}

@@ -292,9 +292,9 @@ func (s *Server) add(c *serverConn, from string) bool {
 		return false
 	}
 
-	// One address can have half of the connections, so its own connections count twice. If the
-	// address is closer to its limit than the whole server is, only its own slow uploads may make
-	// room.
+	// One IP address may have only half of MaxConns, so its connections are counted twice for the
+	// comparison with that limit. If the address is closer to its limit than the whole server is,
+	// only a slow upload from this address may be closed to make room.
 	load := len(s.conns)
 	evictFrom := "" // all addresses
 	if own := 2 * s.from[from]; from != "" && own > load {

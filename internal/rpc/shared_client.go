@@ -306,8 +306,8 @@ func (sc *sharedConn) forget(s *sharedCall) bool {
 		_ = sc.nc.Close()
 	}
 	sc.mu.Unlock()
-	// The reader has removed the call already, and will signal s.done. Wait until it has stored the
-	// answer.
+	// If the call was not in sc.calls, the goroutine that reads answers has removed it, and will
+	// signal s.done. Wait until that goroutine has stored the answer.
 	if !waiting {
 		<-s.done
 	}

@@ -29,7 +29,7 @@ type sharedServer struct {
 // new stack.
 const maxIdle = 64
 
-// servedCall is a call of a shared connection at the server.
+// servedCall is the server's state for one call on a shared connection.
 type servedCall struct {
 	call   Call
 	h      header

@@ -61,8 +61,9 @@ func TestSharedCalls(t *testing.T) {
 			t.Errorf("%d connections, want 1", st.Conns)
 		}
 
-		// opInfo replies with the request id of the call and of its context, whether there is a
-		// deadline, and the user of the call and of its context. The context never has a user.
+		// opInfo replies with five values: the request id in the Call, the request id in the
+		// handler's context, whether there is a deadline, the user in the Call, and the user in the
+		// context. The handler's context never has a user.
 		ctx, cancel := context.WithTimeout(fair.WithUser(logkey.WithRequestID(t.Context(), 0xabc), 7), time.Minute)
 		defer cancel()
 		if got, err := c.Call(ctx, opInfo, nil, nil); err != nil || string(got) != "abc abc true 7 0" {
@@ -189,7 +190,8 @@ func TestSharedErrors(t *testing.T) {
 	if err := <-f.ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("the handler's context ended with %v", err)
 	}
-	// The server counts a call until shortly after its handler has ended.
+	// The server counts a call towards its limit until shortly after the handler has ended. So
+	// retry until there is room.
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		_, err := c.Call(t.Context(), opEcho, nil, nil)
 		if err == nil {

@@ -37,7 +37,8 @@ func TestTrace(t *testing.T) {
 		here.Close()
 		there.Close()
 
-		// Each span of the server must have a span of the client with the same name as its parent.
+		// The parent of each span of the server must be a span of the client, and have the same
+		// name.
 		calls := map[string]string{} // the ids of the client's spans, and their names
 		served := 0
 		for _, s := range collector.Spans() {

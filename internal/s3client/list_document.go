@@ -21,8 +21,10 @@ type Entry struct {
 	ETag     string // without quotes
 	Size     int64
 	Class    string
-	Current  bool // from a listing of objects, so requests for the entry name no version
-	Latest   bool // a listing of versions says that this is the current version
+	// Current says that the entry comes from a listing of objects, so requests for it name no
+	// version.
+	Current bool
+	Latest  bool // a listing of versions says that this is the current version
 }
 
 // Archived reports whether the storage class cannot be read without a restore.
@@ -104,8 +106,8 @@ func (d *versionsDocument) keyMarkers() []string {
 	case raw == "":
 		return nil
 	case err != nil, strings.Contains(raw, minioCache):
-		// The marker is not encoded. Otherwise it could be decoded, and would not have MinIO's
-		// suffix in clear text.
+		// The marker is not URL-encoded: an encoded marker would decode without an error, and would
+		// not have MinIO's suffix in clear text.
 		return []string{raw}
 	case strings.Contains(decoded, minioCache):
 		return []string{decoded}

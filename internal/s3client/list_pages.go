@@ -23,8 +23,10 @@ type Pager struct {
 	server string // the name of the server in errors
 	get    Getter
 
-	reached string          // the key up to which the bucket is listed
-	tried   map[string]bool // the version markers and continuation tokens sent for the key in reached
+	reached string // the key up to which the bucket is listed
+	// tried has the version markers and continuation tokens that were sent for the key in the field
+	// "reached".
+	tried map[string]bool
 
 	// ends detects that a listing of objects runs in a circle, from the positions at which its
 	// pages end. Checking that keys ascend would not do, because some stores do not sort their
@@ -139,9 +141,9 @@ func (p *Pager) request(ctx context.Context, query url.Values) (*versionsDocumen
 var listingRoot = regexp.MustCompile(`^List(Bucket|Objects?)?(Versions|V2)?(Result|Response|Output)$`)
 
 // hasRawKeys reports whether the store has left the keys unencoded, in a page that has no
-// EncodingType. Often the page shows that, or decoding would change no key. Otherwise hasRawKeys
-// takes a key with "%" or "+", and requests a listing with that very text as the prefix. Only a
-// store that does not encode finds the key again.
+// EncodingType. Often the page itself gives the answer, or the answer does not matter because
+// decoding would change no key. Otherwise hasRawKeys takes a key with "%" or "+", and requests a
+// listing with that very text as the prefix. Only a store that does not encode finds the key again.
 func (p *Pager) hasRawKeys(ctx context.Context, doc *versionsDocument) (bool, error) {
 	i := slices.IndexFunc(doc.All, func(e listed) bool { return strings.ContainsAny(e.Key, "%+") })
 	if i < 0 || !p.Query.Has("encoding-type") {
@@ -171,8 +173,8 @@ func (p *Pager) keepsPlus(ctx context.Context, doc *versionsDocument) (bool, err
 	return p.plusStays, err
 }
 
-// listsAs requests the first key that has the prefix key, and reports whether the reply spells it
-// as text.
+// listsAs requests a listing of one entry, with key as its prefix. It reports whether the key in
+// the reply, before any decoding, is equal to the parameter "text".
 func (p *Pager) listsAs(ctx context.Context, key, text string) (bool, error) {
 	q := url.Values{"prefix": {key}, "max-keys": {"1"}}
 	for _, name := range []string{"versions", "list-type", "encoding-type"} {
@@ -205,7 +207,7 @@ func (p *Pager) advanceObjects(doc *versionsDocument, last string) bool {
 		p.Query.Del("continuation-token")
 		p.Query.Set("start-after", last)
 	default:
-		// This is the first version of ListObjects. Stores that ignore list-type answer with it
+		// The reply is that of ListObjects (V1). Stores that ignore list-type answer in this form
 		// too.
 		p.Query.Set("marker", last)
 	}
@@ -249,7 +251,8 @@ func (p *Pager) advanceVersions(doc *versionsDocument, last string) bool {
 	for _, marker := range doc.keyMarkers() {
 		// MinIO adds the name of its cached listing to the key.
 		key, _, _ := strings.Cut(marker, minioCache)
-		// Skip a reading that lies before the last key, unless the marker has MinIO's suffix.
+		// Skip this meaning of the marker if it sorts before the last key, unless the marker has
+		// MinIO's suffix.
 		plausible := key >= last || key != marker
 		if plausible && p.reach(key, doc.NextVersionIDMarker) {
 			p.Query.Set("key-marker", marker)

@@ -13,7 +13,8 @@ import (
 // and their markers skip other keys.
 const replacement = string(utf8.RuneError)
 
-// replaced has the characters that a replacement can stand for.
+// replaced has the characters for which the store may have written the Unicode replacement
+// character.
 const replaced = replacement + "\x00\x01\x02\x03\x04\x05\x06\x07\x08\x0b\x0c\x0e\x0f\x10\x11\x12\x13\x14\x15\x16" +
 	"\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f\uFFFE\uFFFF"
 
@@ -28,7 +29,8 @@ func (p *Pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 		if !strings.Contains(text, replacement) {
 			continue
 		}
-		// The key begins with the prefix of the query for certain. Only the rest must be searched.
+		// The real key is sure to begin with the prefix of the query, so only the rest of the key
+		// has to be searched for.
 		known := p.Query.Get("prefix")
 		runes := []rune(text)
 		rest := string(runes[min(utf8.RuneCountInString(known), len(runes)):])
@@ -50,15 +52,16 @@ func (p *Pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 	return nil
 }
 
-// findKey returns the real key of an entry, or "" if it finds none. The key begins with known, and
-// the listing shows the remainder as rest. For each replacement in rest, findKey tries all
-// characters that it can stand for, and lists the store with the resulting prefix.
+// findKey returns the real key of an entry, or "" if it finds none. The parameter "known" is the
+// certain beginning of the key, and "rest" is the remainder as the listing shows it. For each
+// Unicode replacement character in that remainder, findKey tries all characters that it can stand
+// for, and lists the store with the resulting prefix.
 func (p *Pager) findKey(ctx context.Context, e *listed, known, rest string) (string, error) {
 	plain, rest, more := strings.Cut(rest, replacement)
 	known += plain
 
-	// While replacements remain, it is enough to see whether any key has the prefix. The last
-	// listing must be long enough to include e.
+	// While rest has more replacement characters, it is enough to see whether any key has the
+	// prefix. When it has none left, the listing must be long enough to include e.
 	q := url.Values{"prefix": {known}, "max-keys": {"2"}}
 	if !more {
 		q.Set("max-keys", "1000")

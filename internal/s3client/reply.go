@@ -52,7 +52,8 @@ func ReadDocument(q *Request, reply *http.Response, doc any) error {
 		// document in such a reply as a 500.
 		var e struct{ Code, Message string }
 		_ = Unmarshal(text, &e)
-		// A caller who expects no document gets an error only if the reply has an error code.
+		// If the caller expects no document, treat the reply as an error only if it has an error
+		// code.
 		if e.Code != "" || doc != nil {
 			return &Refusal{Method: q.Method, Path: q.Path(), Status: http.StatusInternalServerError, Code: e.Code,
 				Message: Undisguised(e.Message)}

@@ -47,8 +47,8 @@ func Disguised(doc []byte) []byte {
 			inTag = false
 		}
 
-		// The next n bytes are a character or a reference to one. meant has the bytes of that
-		// character.
+		// The next n bytes are a character, or a reference to a character. The variable "meant" has
+		// the bytes of that character.
 		meant := doc[:n]
 		if ref, length := characterReference(doc); length > 0 {
 			r = ref

@@ -111,7 +111,8 @@ func (s *Setting) checkText(text string) error {
 			"host: write it into a file in /etc/ostor/conf.d there")
 	}
 
-	// A path must be absolute. A few values of such settings are not paths at all.
+	// The value of a path setting must be absolute, unless it is one of the few values that are no
+	// paths at all.
 	isPathSetting := s.Type == Path || s.Type == SidePath
 	if !isPathSetting || line == "" || filepath.IsAbs(line) {
 		return nil

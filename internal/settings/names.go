@@ -6,8 +6,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Spelled converts a key of a file, or a variable's name without its prefix, to the spelling of a
-// host's settings: lower case, with hyphens.
+// Spelled converts a key of a configuration file, or the name of an environment variable without
+// its prefix, to the spelling of a host's settings: lower case, with hyphens.
 func Spelled(key string) string { return strings.ReplaceAll(strings.ToLower(key), "_", "-") }
 
 // ClusterSettingFor returns the setting with the scope [Cluster] that a name stands for, or nil.

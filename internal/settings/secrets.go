@@ -60,7 +60,8 @@ func exists(path string) bool {
 // withoutCredentials hides the user and the query of a URL. With hidePath, it hides the path too.
 // It does not use package url, which would mistake a password with a slash for a port and a path.
 func withoutCredentials(url string, hidePath bool) string {
-	// Move the scheme and the hidden user from url to shown.
+	// Cut the scheme and the user off url, and collect them in the variable "shown", with the user
+	// hidden.
 	shown := ""
 	if at := strings.Index(url, "://"); at >= 0 && !strings.ContainsAny(url[:at], ":/?#@") {
 		schemeEnd := at + len("://")

@@ -96,8 +96,8 @@ func TestStored(t *testing.T) {
 		{"metrics", "99999", "!no port"},
 		{"metrics", "443", "!from 1024 on"},
 
-		// Paths must be absolute. Secrets, which are "hush" here, and the settings of single hosts
-		// are refused.
+		// Paths must be absolute. Secrets are refused ("hush" stands for a secret), and so are
+		// settings that each host must set itself.
 		{"backup-dir", "/backup/ostor", "/backup/ostor"},
 		{"backup-dir", "s3://backups/ostor", "s3://backups/ostor"},
 		{"backup-dir", "backups", "!whole path"},

@@ -45,7 +45,7 @@ var (
 	// SidePath is the path of a file that a server can run without, so a start goes on if its file
 	// system hangs. The value can also be a URL.
 	SidePath = textType("path", sidePath)
-	// Address is where a server listens. A port alone stands for the address of the host.
+	// Address is where a server listens. A port alone means that port at the host's address.
 	Address = textType("address", address)
 	Webhook = textType("url", webhook)
 	// Age is how long something is kept, such as 30d.

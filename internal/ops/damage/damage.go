@@ -180,7 +180,8 @@ func isLasting(r *objserver.Repair) bool {
 	return r.Failure != nil && fault.KindOf(r.Failure) != fault.Stale && len(r.Names) > 0
 }
 
-// nameOf returns the first name of an object or its clones, or "".
+// nameOf returns the first of the names that refer to the object of a repair or to its clones. It
+// returns "" if there is none.
 func nameOf(r *objserver.Repair) string {
 	if len(r.Names) == 0 {
 		return ""

@@ -58,7 +58,7 @@ func Open(o Options) (kms.Service, error) {
 		return nil, fault.New(fault.Invalid, "--kms %s needs --kms-token", name)
 	}
 
-	// The service is Vault. A hang while its token is checked is only logged.
+	// The service is Vault. If the check of its token file hangs, only log a warning.
 	err := stall.Optional(o.Log, "kms-token", stall.Do(token, func() error { return checkToken(token) }))
 	return kms.Vault{URL: name, TokenFile: token}, fault.Wrap(fault.Invalid, err, "--kms-token")
 }

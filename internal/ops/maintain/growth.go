@@ -59,9 +59,9 @@ func (c *Cluster) AddServices(ctx context.Context, volume cluster.ServiceID, g d
 	return added, nil
 }
 
-// interrupted returns the servers that an interrupted add-services has created, or nil. It assumes
-// an interruption if the volume has exactly as many servers that the configuration does not know as
-// g would add.
+// interrupted returns the servers that an interrupted add-services has created, or nil. It counts
+// the servers of the volume that the configuration does not know, and assumes an interruption if g
+// would add exactly that many.
 func interrupted(v *discovery.Volume, known []cluster.ServiceID, g discovery.Growth) []cluster.ServiceID {
 	isKnown := func(id cluster.ServiceID) bool { return slices.Contains(known, id) }
 	names := slices.DeleteFunc(slices.Clone(v.Names), isKnown)

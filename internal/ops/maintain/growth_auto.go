@@ -63,7 +63,8 @@ func (g *Grower) grow(ctx context.Context) (added []cluster.ServiceID, err error
 		return nil, nil
 	}
 
-	// Add up the sizes of all servers of the class, unless this one is still below the limit.
+	// Add up the sizes of all servers of the class. Skip that while the size of Self is within the
+	// limit.
 	limit := int64(settings.Number(discovery.SettingMaxSize)) * 1e9 // The setting is in GB.
 	total, err := g.Size(ctx, g.Self)
 	if err != nil || total <= limit {
@@ -72,7 +73,8 @@ func (g *Grower) grow(ctx context.Context) (added []cluster.ServiceID, err error
 	for _, id := range servers[1:] {
 		n, err := g.Size(ctx, id)
 		if fault.KindOf(err) == fault.Unavailable {
-			// A server that does not answer may have just been added, so add no more yet.
+			// A server that does not answer may have just been added, so do not add further servers
+			// yet.
 			return nil, nil
 		}
 		if err != nil {

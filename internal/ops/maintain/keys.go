@@ -37,7 +37,8 @@ func (k Keys) Rotate(ctx context.Context, with WithAccounts, endSessions bool, p
 	if err != nil {
 		return err
 	}
-	defer func() { end(nil, nil, err) }() // The audit entry has no state before or after.
+	// The audit entry records no state from before or after the change.
+	defer func() { end(nil, nil, err) }()
 
 	if err := k.Store.Add(); err != nil {
 		return err
@@ -55,8 +56,8 @@ func (k Keys) Rotate(ctx context.Context, with WithAccounts, endSessions bool, p
 			return fmt.Errorf("volume %s: %w", id, err)
 		}
 	}
-	// With local keys, Add has created nothing. If no user has changed either, the administrator
-	// has not provided a new key.
+	// With local keys, Add creates no key. If no user's secret had to be encrypted again either,
+	// the administrator has not provided a new key.
 	if changed == 0 && k.Store.Local != "" {
 		return fault.New(fault.Invalid, "the newest key is in use already: first copy a new one, 32 random bytes, to "+
 			"%s-N on all hosts, with the next free number N", k.Store.Local)

@@ -20,7 +20,8 @@ import (
 // running one. RemoveName then returns fault.Precondition.
 func (c *Cluster) RemoveName(ctx context.Context, volume, id cluster.ServiceID, progress func(string)) error {
 	err := discovery.MarkName(c.FS, volume, id)
-	// If the descriptor lacks the server, an earlier call may have got as far as dropping it.
+	// If the volume's descriptor lacks the server, an earlier call of RemoveName may already have
+	// dropped it from there.
 	if fault.KindOf(err) == fault.NotFound {
 		return c.confirmNameLeft(ctx, volume, id)
 	}

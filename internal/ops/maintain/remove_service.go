@@ -61,7 +61,8 @@ func (c *Cluster) RemoveService(ctx context.Context, r Removal) (p removal.Progr
 	return p, nil
 }
 
-// CancelRemoval keeps a server whose removal has not finished. It returns the server's volume.
+// CancelRemoval cancels the unfinished removal of a server, so that the server stays in its volume.
+// It returns that volume.
 func (c *Cluster) CancelRemoval(ctx context.Context, id cluster.ServiceID) (volume cluster.ServiceID, err error) {
 	volume, left, err := c.findService(id)
 	switch {
@@ -106,7 +107,8 @@ func (c *Cluster) findService(id cluster.ServiceID) (volume cluster.ServiceID, l
 		}
 	}
 
-	// No descriptor has the service, but its own directory may still name its volume.
+	// No volume's descriptor lists the service, but the service's own directory may still name its
+	// volume.
 	volume, err = discovery.VolumeOf(c.FS, id)
 	if err == nil {
 		return volume, false, nil

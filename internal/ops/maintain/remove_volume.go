@@ -59,7 +59,8 @@ func (c *Cluster) CheckUnused(ctx context.Context, id cluster.ServiceID) error {
 	}
 	known, err := discovery.LoadConfiguration(c.FS)
 	if errors.Is(err, fault.NotFound) {
-		// Without a configuration, nobody knows the gateways. So demand that no name server runs.
+		// Without a cluster configuration there is no list of gateways to check. So demand instead
+		// that no name server runs.
 		for _, s := range v.Names {
 			if c.answers(ctx, s) {
 				return fault.New(fault.Precondition, "name server %s of volume %s runs: stop ostor first", s, id)

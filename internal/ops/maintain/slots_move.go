@@ -110,8 +110,8 @@ func (c *Cluster) BalanceSlots(ctx context.Context, volume cluster.ServiceID, on
 	})
 }
 
-// moveAll moves slots until the plan that balances a volume's name servers has no move left for
-// which wanted returns true.
+// moveAll makes the moves of slots that balance a volume's name servers, but only those for which
+// wanted returns true. It ends when the plan has no such move left.
 func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progress func(string),
 	wanted func(discovery.SlotMove) bool) (r BalanceReport, err error) {
 	began := time.Now() // The timeout counts from here, and later from the last progress.

@@ -54,7 +54,8 @@ func PlanMove(v *discovery.Volume, from, to cluster.ServiceID, count int) (m dis
 	if count < 1 || count > owned.Len() {
 		return m, fault.New(fault.Invalid, "name server %s has %d slots: --count must be 1 to %[2]d", from, owned.Len())
 	}
-	// Take the last slots in one piece, because most buckets have their slots next to each other.
+	// Take the server's highest slots as one block, because most buckets have their slots next to
+	// each other.
 	var moved cluster.SlotSet
 	skip := owned.Len() - count
 	for slot := range owned.All() {

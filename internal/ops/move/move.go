@@ -47,8 +47,8 @@ type Options struct {
 	Source, Target fsbackend.FS // the directories at these paths
 
 	// SetAttributes gives a directory of Target the redundancy that its original has. If it is nil,
-	// the copy gets the default redundancy, and the files that would record a different redundancy
-	// are not copied.
+	// the copy gets the default redundancy, and the files that record the redundancy of the
+	// originals are not copied.
 	SetAttributes func(dir, attributes string) error
 }
 
@@ -59,7 +59,7 @@ type Move struct {
 	lock  fsbackend.File
 }
 
-// Open begins a move, or continues one. The caller closes it.
+// Open begins a move, or continues one. The caller must close the returned Move.
 func Open(o Options) (_ *Move, err error) {
 	m := &Move{Options: o}
 	m.lock, err = lock(o.Source)
@@ -122,7 +122,8 @@ func Check(o Options) error {
 		}
 	}
 
-	// Any other target is acceptable only for an unfinished move, and only if it is empty.
+	// A target without the record of this move is acceptable only if the move is not done yet, and
+	// the target is empty.
 	if stage == Done {
 		return fault.New(fault.Precondition, "%s lacks the store that has moved there: mount its file system", o.To)
 	}
@@ -255,8 +256,8 @@ func (m *Move) Finish(ctx context.Context, progress func(bytes int64)) (Copied, 
 		return copied, err
 	}
 
-	// Retire the old store, and only then check that no server has started meanwhile (rule 4 in
-	// doc.go).
+	// Take the old store out of use by renaming the entries in retiredNames. Only then check that
+	// no server has started meanwhile (rule 4 in doc.go).
 	for _, name := range retiredNames {
 		if err := renameIfExists(m.Source, name, name+retiredSuffix); err != nil {
 			return copied, err
@@ -270,7 +271,8 @@ func (m *Move) Finish(ctx context.Context, progress func(bytes int64)) (Copied, 
 		return copied, fault.New(fault.Busy, "a server has run while its files were copied")
 	}
 
-	// Set the stage first, because a creation that reports an error can still happen later.
+	// Set the stage first, because doneFile can still appear later, even if its creation reports an
+	// error.
 	m.stage = Done
 	return copied, createEmptyFile(m.Source, doneFile)
 }
@@ -280,8 +282,9 @@ func (m *Move) Complete() error {
 	if m.stage != Done {
 		return fault.New(fault.Precondition, "the copy is not finished")
 	}
-	// Refuse if the old store can serve. A creation of doneFile that reported an error can still
-	// happen after the old store has resumed, and the copy is outdated then.
+	// Refuse if the old store can serve, because the copy is then outdated. This state is possible
+	// because a call to create doneFile can report an error, and still take effect after the old
+	// store has resumed.
 	if serves, err := fsbackend.Exists(m.Source, volumesDir); serves || err != nil {
 		return errors.Join(err, fault.New(fault.Precondition, "%s may be newer than its copy: remove its file %s, "+
 			"and repeat the command", m.From, doneFile))
@@ -317,7 +320,8 @@ func (m *Move) renameOpenFiles(dir string) error {
 	for _, base := range names {
 		name := path.Join(dir, base)
 		original, isOpen := strings.CutSuffix(name, openSuffix)
-		// Only a file that can be sealed gets the suffix. Any other name may be a directory.
+		// Only a file that can be sealed may have openSuffix. Any other name may be a directory, so
+		// search below it.
 		switch {
 		case !canBeSealed(strings.TrimPrefix(original, copyDir+"/")):
 			err = m.renameBelow(name)

@@ -152,7 +152,7 @@ func (p *pass) checkUnchanged(ctx context.Context) error {
 	})
 }
 
-// listSource returns the names in a directory of the old store that the copy needs.
+// listSource lists a directory of the old store, without the names that the copy leaves out.
 func (p *pass) listSource(dir string) ([]string, error) {
 	names, err := p.Source.List(dir)
 	return slices.DeleteFunc(names, func(base string) bool { return p.leavesOut(path.Join(dir, base)) }), err
@@ -208,7 +208,7 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 		}
 	}
 
-	// Remove all other copies.
+	// Remove everything from the copy of this directory that is not a valid copy any more.
 	for _, base := range copies {
 		if kept[base] {
 			continue
@@ -251,8 +251,9 @@ func (p *pass) visitSealed(name string, hasCopy bool) (keep bool, err error) {
 	return false, nil
 }
 
-// visit handles a directory, or a file that is not sealed. It walks the directory, and plans to
-// copy the file if this is the last pass. keep is true for a directory, whose copy stays.
+// visit handles a directory, or a file that is not sealed. If name is a directory, visit walks it,
+// and keep is true because its copy stays. If name is a file, visit plans to copy it, but only in
+// the last pass.
 func (p *pass) visit(ctx context.Context, name string, home uint64) (keep bool, err error) {
 	info, err := p.Source.Stat(name)
 	if err != nil {
@@ -303,8 +304,8 @@ func (p *pass) enterServer(ctx context.Context, id cluster.ServiceID) (home uint
 		return 0, err
 	}
 
-	// A file in the new directory records for which original, and with which attributes, the
-	// existing copy was made.
+	// A file in the target directory records the file identity of the original from which the
+	// existing copy was made, and the attributes of that copy.
 	identity := append(fileID.Append(nil), attributes...)
 	identityFile := path.Join(identitiesDir, id.String())
 	recorded, err := fsbackend.ReadFile(p.Target, identityFile, control.MaxBytes)

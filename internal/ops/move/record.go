@@ -101,7 +101,8 @@ func IsUnfinishedCopy(dir fsbackend.FS) bool {
 	// Errors count as false, because the caller's next use of the directory will report them.
 	begun, _ := fsbackend.Exists(dir, arrivalFile)
 	isStore, err := fsbackend.Exists(dir, volumesDir)
-	// A store that came here by a move and has moved on lacks its volumes too, but is no copy.
+	// If a store was moved into dir, and later moved away again, dir also lacks the directory of
+	// volumes. But then it is no unfinished copy.
 	isRetired, _ := fsbackend.Exists(dir, recordFile)
 	return begun && err == nil && !isStore && !isRetired
 }

@@ -108,9 +108,9 @@ func copyObject(ctx context.Context, objects cluster.ObjectServers, want cluster
 		return fault.Wrap(fault.Unavailable, err, "copy object %s to %s", from.Object, to.Server)
 	}
 	if got != want {
-		// Delete the wrong copy at once, and do not leave it to the garbage queue. Its id marks it
-		// as a true copy of the original (see Lineage), so a name from a backup could be pointed at
-		// it.
+		// Delete the wrong copy at once, and do not leave it to the garbage queue. Its id has the
+		// lineage of the original, so a repair could take it for a true copy, and point a name from
+		// a backup at it.
 		_ = target.DeleteObjects(ctx, []cluster.ObjectID{to.Object})
 		return &LossError{
 			fault.New(fault.Corrupt, "the copy of object %s on %s has %d bytes with checksum %08x, want "+

@@ -56,15 +56,16 @@ func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progre
 		if left := s.Problems - s.Repaired; left > 0 {
 			return fault.New(fault.Corrupt, "%d problems remain", left)
 		}
-		// No problem remains, so clear the warnings about files that were copied.
+		// No problem remains, so clear the warnings that the volume's files were copied while their
+		// services may have run.
 		return counted.TrustCopies(o.Volume)
 	})
 	return summary, err
 }
 
-// FindMoved points restored names at the objects that have moved since the backup. Call it after
-// restoring the name server id, or all name servers of its volume. All services of the volume must
-// be stopped.
+// FindMoved updates the links of restored names whose objects have moved since the backup. Call it
+// after restoring the name server with the given id, or all name servers of its volume. All
+// services of the volume must be stopped.
 func FindMoved(ctx context.Context, e *daemon.Env, id cluster.ServiceID, step func(string)) (
 	found fsck.Found, err error) {
 	volume, err := discovery.VolumeOf(e.FS, id)

@@ -34,8 +34,8 @@ func IsRunning(ctx context.Context, e *daemon.Env, v discovery.Volume) (bool, er
 	ids := append(v.Objects(), v.Names...)
 	allAtOnce := len(ids)
 	err := together.Each(len(ids), allAtOnce, func(i int) error {
-		// Skip a server whose files are a fresh copy, because the address in them leads to the
-		// original server.
+		// Skip a server whose files are a copy that has not served yet, because the address in them
+		// leads to the original server.
 		if e.IsUnservedCopy(ids[i]) {
 			return nil
 		}
@@ -88,7 +88,8 @@ func CheckRunning(ctx context.Context, e *daemon.Env, o fsck.OnlineOptions, rest
 		note(err.Error())
 	}
 
-	// Add the damage in the files that a start needs, which the servers do not check themselves.
+	// Also report damage in the files that services need to start. The servers do not check these
+	// files themselves.
 	for _, err := range e.CheckStartFiles(ctx, o.Volume) {
 		s.Problems++
 		found(fsck.Problem{Service: o.Volume, Err: err})

@@ -265,7 +265,9 @@ func (r *Rollout) checkHealth(found map[cluster.HostID]answer, next cluster.Host
 // problems returns what is wrong with the cluster. mayPass says that all of it may go away by
 // itself.
 func (r *Rollout) problems(found map[cluster.HostID]answer) (problems []string, mayPass bool) {
-	unserved := 0 // the most servers that any agent finds running on no host
+	// unserved is the number of servers that run on no host. If the agents disagree, it is the
+	// highest number that one of them reports.
+	unserved := 0
 	mayPass = true
 	for _, m := range r.members {
 		a := found[m.ID]

@@ -48,7 +48,7 @@ type fakeHost struct {
 
 func (h *fakeHost) name() string { return fmt.Sprint("host", uint64(h.id)) }
 
-// beat publishes a heartbeat of the host with the number seq.
+// beat publishes a heartbeat of the host. seq is the heartbeat's sequence number.
 func (h *fakeHost) beat(seq uint64) {
 	beat := discovery.Heartbeat{Host: h.id, Boot: 1, Seq: seq, Hostname: h.name(), Addresses: []string{"unix:agent"}}
 	if err := discovery.PublishHeartbeat(h.c.fs, beat); err != nil {
@@ -211,7 +211,8 @@ func TestTwoOperators(t *testing.T) {
 			}
 		})
 
-		// Seven quarters of restartTime lead into the restart of the second host.
+		// Try a second rollout after each quarter of restartTime. After seven quarters, the first
+		// rollout is restarting the second host.
 		for range 7 {
 			time.Sleep(restartTime/4 + time.Millisecond)
 			_, err := c.rollout("bob@host2").Run(t.Context())

@@ -29,8 +29,8 @@ const (
 	mostLead  = 64 << 30
 )
 
-// checksPerLead is how often a host asks the other hosts for their sizes while one of its servers
-// grows by as many bytes as a trade needs (see leadOf).
+// checksPerLead is how many times a host asks the other hosts for their sizes, while one of its
+// servers grows by the lead that a trade needs (see leadOf).
 const checksPerLead = 4
 
 // leadOf returns how many bytes a server of this size must gain over another server before the two
@@ -143,8 +143,9 @@ func pairs(class []cluster.ServiceID, own, others Sizes) (all []Trade) {
 	return all
 }
 
-// hasGainedLead compares the server of this history with the server other, whose size is bytes. It
-// reports whether the former is clearly fuller, and has become so on this host.
+// hasGainedLead compares the server of this history with another server, whose id and size are the
+// arguments. It reports whether this server is clearly fuller than the other, and has become so
+// while it ran on this host.
 func (h *history) hasGainedLead(other cluster.ServiceID, bytes int64) bool {
 	lead := h.bytes - bytes
 	least, known := h.leastLead[other]

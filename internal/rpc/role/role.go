@@ -28,7 +28,7 @@ const Authority = "ostor cluster"
 
 const scheme = "ostor"
 
-// URI returns the alternative name for the certificates with this role.
+// URI returns the subject alternative name that gives a certificate this role.
 func (r Role) URI() *url.URL { return &url.URL{Scheme: scheme, Opaque: string(r)} }
 
 // Of returns the role of a valid certificate, or "" if it has none.

@@ -44,8 +44,8 @@ func NewAuthority(t testing.TB) *Authority {
 	return a
 }
 
-// Config returns the TLS configuration of a service on 127.0.0.1 and of its clients. This authority
-// signs its certificate, and is the only authority that it trusts.
+// Config returns the TLS configuration of a service on 127.0.0.1 and of its clients. The
+// configuration has a certificate that this authority has signed, and trusts no other authority.
 func (a *Authority) Config(t testing.TB) *tls.Config {
 	t.Helper()
 	return a.ConfigFor(t, role.Host.URI())

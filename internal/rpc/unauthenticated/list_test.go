@@ -20,7 +20,8 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// TestCrowd fills the list from one address. The connection of another address must stay.
+// TestCrowd fills the list with connections from one IP address. A connection from another address
+// must stay open.
 func TestCrowd(t *testing.T) {
 	t.Parallel()
 	const capacity = 3
@@ -33,14 +34,16 @@ func TestCrowd(t *testing.T) {
 		l.Enter(c)
 		crowd = append(crowd, c)
 	}
-	// Beside the member, the list has room for the two newest connections of the crowd.
+	// Beside the connection from the other address, the list has room for only the two newest
+	// connections of the crowd.
 	for i, c := range crowd {
 		if oldest := i < 3; c.closed != oldest {
 			t.Errorf("connection %d of the crowd: closed %v, want %v", i, c.closed, oldest)
 		}
 	}
 
-	// After the member has authenticated, only these two are left to close.
+	// The connection from the other address authenticates. Then only the two remaining connections
+	// of the crowd are left to close.
 	leave()
 	for range 2 {
 		if !l.CloseOne() {

@@ -28,7 +28,8 @@ var readObjects = newCall(82, "READ_OBJECTS", idempotent,
 		n := int64(0) // how many bytes of room are filled
 		begun := time.Now()
 		for _, o := range objects {
-			// Stop without an error. The caller sees from the length which objects it has got.
+			// Stop without an error if the object does not fit, the time is up, or the read fails.
+			// The length of the data tells the caller which objects it has got.
 			fits := o.Size >= 1 && o.Size <= cluster.MaxBatchBytes-n
 			if !fits || time.Since(begun) > batchTime {
 				break

@@ -33,18 +33,18 @@ type call[S, Q, R any] struct {
 type repetition uint8
 
 const (
-	// atMostOnce means that the client returns the error. For example, a repeated conditional write
-	// could fail because of its own first effect.
+	// atMostOnce means that the client does not send the call again, but returns the error. For
+	// example, a repeated conditional write could fail because of its own first effect.
 	atMostOnce repetition = iota
 	// idempotent means that the client sends the call again. The call changes nothing, or doing it
 	// twice has the effect of doing it once.
 	idempotent
-	// repeatable means that only a held S3 request sends the call again. Doing the call twice is
-	// harmless. It does not count as idempotent, because it is a write that has fault.Stale among
-	// its regular answers.
+	// repeatable means that the call is sent again after an unknown outcome only if it belongs to a
+	// held S3 request. Doing the call twice is harmless. It does not count as idempotent, because
+	// it is a write that has fault.Stale among its regular answers.
 	repeatable
-	// losable means that a held S3 request goes on as if the call was executed. If it was not, a
-	// later call of the request fails.
+	// losable means that if the outcome of the call is unknown, a held S3 request goes on as if the
+	// call was executed. If the call was not executed, a later call of the same request fails.
 	losable
 	// ticketed means that a held S3 request sends the call with a ticket. If the reply is lost, it
 	// asks for the ticket's receipt.
@@ -194,8 +194,8 @@ func CanWait(op uint16) bool { return op != takeRates.code }
 // ServeName answers a request with srv and appends the reply to reply.
 func ServeName(ctx context.Context, srv cluster.NameServer, op uint16, request, reply []byte) ([]byte, error) {
 	reply, err := serveName(ctx, srv, op, request, reply)
-	// If the server has lost its service, fault.Stale does not say whether a change was made.
-	// fault.Unavailable tells the caller that the outcome is unknown.
+	// If the server has lost the lease of its service, fault.Stale does not say whether the change
+	// was made. So return fault.Unavailable, which tells the caller that the outcome is unknown.
 	if fault.KindOf(err) == fault.Stale && !Idempotent(op, request) {
 		if s, ok := srv.(cluster.Settler); ok && s.Lost() {
 			err = fault.Wrap(fault.Unavailable, err, "")

@@ -30,8 +30,8 @@ var createBucket = newChange(11, "CREATE_BUCKET", bucket,
 	},
 	func(srv cluster.Records, ctx context.Context, b cluster.Bucket) (bucketCreated, error) {
 		b, err := srv.CreateBucket(ctx, b)
-		// CreateBucket returns the existing bucket with this error, but an error frame cannot carry
-		// a bucket.
+		// srv.CreateBucket returns the existing bucket together with fault.Exists. An error frame
+		// cannot carry a bucket, so send both in a regular reply.
 		if errors.Is(err, fault.Exists) {
 			return bucketCreated{Exists: true, Text: err.Error(), Bucket: b}, nil
 		}

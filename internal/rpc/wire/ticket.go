@@ -51,7 +51,8 @@ func RefusesTicket(op uint16, err error) bool {
 		// about the records of its partner.
 		return true
 	case fault.NoSpace:
-		// A change that only removes records needs no space, but its receipt does.
+		// The ticket can be the cause: a change that only removes records needs no space, but its
+		// receipt does.
 		return op == applyRecords.code || op == deleteBucket.code
 	}
 	return false
@@ -160,7 +161,8 @@ var settleRecords = newCall(92, "SETTLE_RECORDS", idempotent, ticket, receipt,
 
 // Settle returns the receipt of a ticket that was sent with operation op.
 func Settle(ctx context.Context, to Caller, op uint16, t cluster.Ticket) (cluster.Receipt, error) {
-	// Changes of records and changes of keys keep their receipts apart.
+	// A name server keeps the receipts for changes of records apart from those for changes of keys,
+	// so each kind has its own call.
 	if _, ok := operations[op].server.(server[cluster.Records]); ok {
 		return settleRecords.send(ctx, to, t)
 	}

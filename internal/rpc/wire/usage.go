@@ -90,8 +90,9 @@ func (s NameServer) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluste
 		return all, err
 	}
 
-	// The server is older. Take its current figures for those at the end of the hour r.EndOf. If it
-	// still knows the peak of that hour, the estimate must not exceed it.
+	// The server is of an older release. Use its current figures as an estimate for the end of the
+	// hour r.EndOf. If the server still knows the peak of that hour, the estimate must not exceed
+	// that peak.
 	all, err = readUsage.send(ctx, s.To, r)
 	for i := range all {
 		u := &all[i]

@@ -25,8 +25,8 @@ func (p *Profile) Bundle() Bundle { return p.files.bundle }
 // BundleOfEnvironment returns the bundle in AWS_CA_BUNDLE, for a server that has no profile.
 func BundleOfEnvironment() (Bundle, error) { return readBundle("") }
 
-// readBundle reads the file that AWS_CA_BUNDLE names, or else the file ofProfile, which is a
-// profile's ca_bundle. It returns nil if both are empty.
+// readBundle reads the file that AWS_CA_BUNDLE names. If that variable is empty, it reads the file
+// at the path ofProfile, which is a profile's ca_bundle. It returns nil if both are empty.
 func readBundle(ofProfile string) (Bundle, error) {
 	setting := "AWS_CA_BUNDLE"
 	text := os.Getenv("AWS_CA_BUNDLE")

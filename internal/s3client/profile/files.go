@@ -27,7 +27,9 @@ import (
 type files struct {
 	profile string
 	names   []string // the paths of the configuration file and of the credentials file
-	forSDK  []string // the paths from which the SDK reads them; a path may be a pipe or os.DevNull
+	// forSDK has the paths from which the SDK reads the two files. A path may be a pipe or
+	// os.DevNull.
+	forSDK []string
 
 	endpoint string // FILE:LINE of an endpoint in the profile, or ""
 	comment  string // FILE:LINE of a comment after the profile's secret key, or ""
@@ -41,9 +43,10 @@ type files struct {
 	writers sync.WaitGroup
 }
 
-// readFiles reads the configuration file and the credentials file for the profile named, or for the
-// profile in AWS_PROFILE or the default one if named is "". optional says that the caller can do
-// without the files, so a file that cannot be opened is skipped.
+// readFiles reads the configuration file and the credentials file for a profile. The parameter
+// "named" is the profile's name. If it is "", readFiles takes the profile in AWS_PROFILE, or else
+// the default one. "optional" says that the caller can do without the files, so a file that cannot
+// be opened is skipped.
 func readFiles(named string, optional bool) (*files, error) {
 	f := &files{profile: cmp.Or(named, os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")}
 	err := f.read(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename(), optional)
@@ -61,9 +64,9 @@ func readFiles(named string, optional bool) (*files, error) {
 // The SDK copies the whole value for each such line, so its time grows quadratically.
 const maxContinuations = 1000
 
-// read reads and examines one file, and adds it to names and forSDK. chosen is the path from an
-// environment variable, if any, and usual is the default path. optional says that a file which
-// cannot be read is skipped.
+// read reads and examines one file, and adds it to f.names and f.forSDK. The parameter "chosen" is
+// the path from an environment variable, if any, and "usual" is the default path. "optional" says
+// that a file which cannot be read is skipped.
 func (f *files) read(chosen, usual string, optional bool) error {
 	name, err := parse.Path(cmp.Or(chosen, usual))
 	if err != nil {
@@ -73,7 +76,7 @@ func (f *files) read(chosen, usual string, optional bool) error {
 	info, statErr := os.Stat(name)
 	raw, err := parse.ReadFile(name, parse.ProfilesLimit)
 	if err != nil {
-		// Unless the error is returned, the SDK gets an empty file in place of this one.
+		// If read skips the file and returns no error, the SDK gets an empty file in its place.
 		f.forSDK = append(f.forSDK, os.DevNull)
 		isConfig := len(f.names) == 1
 		switch {
@@ -104,8 +107,8 @@ func (f *files) read(chosen, usual string, optional bool) error {
 		}
 	}
 
-	// Otherwise pass the text through a pipe. The SDK only takes names of files, and a temporary
-	// file would put secrets on a disk.
+	// The SDK cannot read the file itself, so pass the text through a pipe. The SDK only takes
+	// names of files, and a temporary file would put secrets on a disk.
 	r, w, err := os.Pipe()
 	if err != nil {
 		return err
@@ -171,9 +174,9 @@ var (
 	comment      = regexp.MustCompile(`\s[#;]`)
 )
 
-// examine scans the text of the file name. It records the profile's ca_bundle, and the lines with
-// an endpoint or with a comment after the secret key, which later errors point to. It returns the
-// text for the SDK, without the characters that the SDK would misread.
+// examine scans the text of the named file, and records the profile's ca_bundle. So that later
+// errors can point to them, it also records the lines that have an endpoint, or a comment after the
+// secret key. It returns the text for the SDK, without the characters that the SDK would misread.
 func (f *files) examine(name, text string) string {
 	// Remove the characters that editors do not show. Concatenated files have a byte order mark in
 	// the middle, and text from web pages has no-break spaces.

@@ -152,8 +152,8 @@ func TestUnreadableFile(t *testing.T) {
 	}
 }
 
-// TestCutSecretIsExplained checks that a wrong signature gets a hint if the secret key is followed
-// by a comment. The hint names the line, but not the secret.
+// TestCutSecretIsExplained checks that the error for a wrong signature has a hint if a comment
+// follows the secret key in the profile's file. The hint names the line, but not the secret.
 func TestCutSecretIsExplained(t *testing.T) {
 	setUp(t, strings.Replace(usual, "hush", "hush #hush", 1), "")
 	p, err := Load(t.Context(), "vault")

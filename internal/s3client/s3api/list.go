@@ -39,8 +39,10 @@ func (c *Client) ListBuckets(ctx context.Context, prefix, token string, limit in
 
 // KeyRange selects a page of keys.
 type KeyRange struct {
-	Prefix       string
-	After, Token string // the page begins after the key After; if Token is set, it counts instead
+	Prefix string
+	// The page begins after the key After. If Token is set, the page begins at that continuation
+	// token instead.
+	After, Token string
 	Limit        int
 }
 
@@ -78,7 +80,8 @@ type Version struct {
 	IsLatest bool
 }
 
-// ListObjectVersions lists the first versions below a prefix. A limit of 0 is the server's default.
+// ListObjectVersions returns the first page of the versions below a prefix. A limit of 0 means the
+// server's default.
 func (c *Client) ListObjectVersions(ctx context.Context, bucket, prefix string, limit int) (VersionPage, error) {
 	var page VersionPage
 	query := Params("encoding-type", "url", "prefix", prefix)

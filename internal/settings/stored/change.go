@@ -163,8 +163,8 @@ func (s *State) checkNeeds(row *settings.Setting) error {
 	return nil
 }
 
-// checkPort returns an error if another part of ostor listens on the port that the cluster has set
-// for the address setting row.
+// checkPort checks the cluster's value of row, which is a setting for an address. It returns an
+// error if another part of ostor listens on the same port.
 func (s *State) checkPort(row *settings.Setting) error {
 	text, _ := s.Value(row)
 	port := settings.PortOf(text)

@@ -208,7 +208,7 @@ type Difference struct {
 	Groups  []Group // the largest first
 }
 
-// Group has the hosts with the same value.
+// Group has the hosts that have the same value for one setting.
 type Group struct {
 	Value string // the value without its secret parts; "" if the setting is unset or off
 	Hosts Hosts

@@ -162,7 +162,8 @@ func TestCheck(t *testing.T) {
 }
 
 // TestKeyIsNotEnough checks that the management API, for which an access key is enough, cannot
-// change the settings with which a host would send its files away, or lose its backups and logs.
+// change dangerous settings. Those are the settings that could make a host send its files
+// elsewhere, or lose its backups and logs.
 func TestKeyIsNotEnough(t *testing.T) {
 	t.Parallel()
 	store := newStore(t, nil)
@@ -178,9 +179,9 @@ func TestKeyIsNotEnough(t *testing.T) {
 	}
 }
 
-// TestLongValue checks that a value that the cluster sets for its hosts can be longer than earlier
-// releases allow for one entry of the settings file. It also checks that such values do not appear
-// among the settings with the scope Cluster.
+// TestLongValue checks that the cluster can set a long value for its hosts: longer than earlier
+// releases allow for one entry of the settings file. It also checks that the values for hosts do
+// not appear among the settings with the scope Cluster.
 func TestLongValue(t *testing.T) {
 	t.Parallel()
 	long := "/" + strings.Repeat("ü", 400)

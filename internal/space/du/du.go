@@ -78,7 +78,7 @@ func (m *Meter) Read(ctx context.Context) (Reading, error) {
 	w := m.running
 	m.mu.Unlock()
 
-	// Wait for it only if the directory is small, or was never measured.
+	// Wait for the measurement only if the directory is small, or was never measured.
 	if small {
 		select {
 		case <-w.done:
@@ -87,7 +87,8 @@ func (m *Meter) Read(ctx context.Context) (Reading, error) {
 		}
 	}
 
-	// Otherwise answer from the last measurement, corrected by the expected change since then.
+	// There is no new measurement, so answer from the last one, corrected by the expected change
+	// since then.
 	if last == nil {
 		return Reading{}, fault.New(fault.Busy, "the server is still measuring its files: try again later")
 	}

@@ -45,8 +45,8 @@ func (store Store) Ask(ctx context.Context) admin.Space {
 		return admin.Space{Notes: []string{err.Error()}}
 	}
 
-	// The name servers share the limit on the garbage that they list. Only the first one measures
-	// the files that belong to no server.
+	// Divide the limit on the listed garbage among the name servers. Ask only the first name server
+	// to measure the files that belong to no server.
 	names, nameErr := askServers(ctx, "name server", nameIDs,
 		func(ctx context.Context, id cluster.ServiceID) (cluster.NameSpace, error) {
 			c, err := store.DialName(ctx, id)
@@ -129,7 +129,8 @@ func askServers[T any](ctx context.Context, kind string, ids []cluster.ServiceID
 // explains.
 func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s admin.Space) {
 	var named cluster.ClassUsage // the sum of the contents that the name servers know
-	var all cluster.ObjectSpace  // the sum of the object servers' figures, with the files of all servers
+	// the sum of the object servers' figures; Files and MoreGarbage include the name servers
+	var all cluster.ObjectSpace
 	addServer := func(f cluster.Files, moreGarbage bool) {
 		all.Files = cluster.Files{Bytes: all.Files.Bytes + f.Bytes, Age: max(all.Files.Age, f.Age)}
 		all.MoreGarbage = all.MoreGarbage || moreGarbage
@@ -149,8 +150,8 @@ func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s adm
 		all.Holes += o.Holes
 	}
 
-	// Set the figures that need only one type of server. The sum of shared bytes can be negative,
-	// because a short copy can keep a whole block of its deleted source.
+	// Set the figures that need the answers of only one type of server. The sum of shared bytes can
+	// be negative, because a short clone can keep a whole block of its deleted origin.
 	shared := max(0, all.Shared)
 	if names != nil {
 		s.Current = &named.Bytes
@@ -165,7 +166,7 @@ func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s adm
 		return s
 	}
 
-	// The other figures need both types.
+	// The remaining figures need the answers of both the name servers and the object servers.
 	s.MoreWaiting = all.MoreGarbage
 	if s.MoreWaiting {
 		// There is more garbage than the servers could list, so estimate a lower bound for it.

@@ -36,7 +36,9 @@ type Mount struct {
 	lost     bool
 	evicted  bool
 	listings map[string][]string // the last listing of each directory
-	changing map[string]int      // per directory, how many of our changes wait; they block our look-ups
+	// changing counts, for each directory, this client's changes that wait. They block this
+	// client's look-ups in that directory.
+	changing map[string]int
 }
 
 // Mount returns a new client.

@@ -62,7 +62,8 @@ func Full[T any]() *T {
 }
 
 // fill sets v, and everything in it, to a value that is not zero. outer lists the types that
-// enclose v. It ends the recursion, so that a type that contains itself is nested only once.
+// enclose v. With that list, fill ends the recursion in a type that contains itself: such a type is
+// nested only once.
 func fill(v reflect.Value, outer []reflect.Type) {
 	// Leave a pointer, slice or map nil if its type encloses it already.
 	if slices.Contains(outer, v.Type()) && v.Kind() != reflect.Struct {

@@ -19,7 +19,7 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// Service is a service with a record of what it has acknowledged.
+// Service is the service under test. It keeps track of what it has acknowledged.
 type Service interface {
 	// Start starts a process. It inherits the files of the previous process if that one has stopped
 	// cleanly.
@@ -64,8 +64,9 @@ const (
 	roundsPerProcess = 3
 )
 
-// delays are the numbers of steps after which a failed call takes effect. A step is a start, a
-// round or a stop. The last delay is beyond the end of the work.
+// delays are the numbers of steps after which a failed call takes effect. A step is the start of a
+// process, a round of work, or the stop of a process. The last delay has more steps than a whole
+// case.
 var delays = []int{0, 1, 2, 3, 5, 8, 100}
 
 // Run runs the cases. A quick run samples a third of the combinations of a kind of call and a kind
@@ -202,10 +203,11 @@ func (r *run) play() {
 	r.stop()
 }
 
-// excuse accepts an error of the process whose call has failed. For any other process, it fails the
-// test.
+// excuse ignores an error if it comes from the process whose file system call was made to fail. An
+// error from any other process fails the test.
 func (r *run) excuse(step string, err error) {
-	// The call has failed either in an earlier process, or not at all.
+	// The error has no excuse if the file system call has failed in an earlier process, or has not
+	// failed yet.
 	if r.failedEarly || r.mount.Fired() == 0 {
 		r.t.Fatalf("%s, in a process without a failed call: %v", step, err)
 	}
@@ -248,8 +250,9 @@ func (r *run) landIfDue() {
 	r.verify()
 }
 
-// verify checks that the service has all that it has acknowledged. If the process with the failed
-// call returns an error, verify restarts the service and checks again. It leaves a process running.
+// verify checks that the service still has all data that it has acknowledged. The check may fail in
+// the process whose file system call has failed. Then verify restarts the service and checks again.
+// It leaves a process running.
 func (r *run) verify() {
 	for {
 		r.start()

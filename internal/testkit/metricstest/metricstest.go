@@ -19,7 +19,7 @@ func Values(t *testing.T, c prometheus.Collector) map[string]float64 {
 	all := map[string]float64{}
 	for _, f := range families {
 		first := f.GetMetric()[0]
-		// A metric is only one of the two, and the other reads as 0.
+		// A metric is either a gauge or a counter, and the value of the other kind reads as 0.
 		all[f.GetName()] = first.GetGauge().GetValue() + first.GetCounter().GetValue()
 	}
 	return all

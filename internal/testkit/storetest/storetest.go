@@ -24,8 +24,8 @@ import (
 // power cut.
 var fixture string
 
-// fixtureLocal is the local directory of the host that ran the services. A command that has a copy
-// of it sees that the services have ended, and need not wait for them.
+// fixtureLocal is the local directory of the host that ran the services. A command that runs with a
+// copy of this directory sees that the services have ended, and need not wait for them.
 var fixtureLocal string
 
 // CopyLocal copies the local directory of the host that ran the services to dir.
@@ -110,7 +110,8 @@ func build(tmp string) error {
 		if err := fill(ctx, names, objects, round); err != nil {
 			return err
 		}
-		// A copy of running services looks like a store after a power cut.
+		// Copy the store while its services run, so that the copy looks like a store after a power
+		// cut.
 		if round == 1 {
 			if err := copyRunning(fixture, live); err != nil {
 				return err
@@ -182,7 +183,8 @@ func fill(ctx context.Context, names, objects *daemon.Service, round int) error 
 	return objects.Bytes.DeleteObjects(ctx, []cluster.ObjectID{deleted})
 }
 
-// Copy returns a copy of the store: one name server and one object server that were killed.
+// Copy returns the directory of a copy of the test store. The store has the files of one name
+// server and one object server, both of which were killed.
 func Copy(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "ostor")

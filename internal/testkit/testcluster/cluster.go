@@ -117,7 +117,7 @@ func (c *Cluster) Recover(t testing.TB, crashed fsbackend.FS) *Cluster {
 	o.FS = crashed
 	o.Existing = true
 	next := New(t, o)
-	// Record the old owners as not released, so that their successors inherit nothing.
+	// Record each old owner without a release, so that its successor does not inherit its files.
 	for id, owner := range c.owners {
 		next.owners[id] = &fake.Owner{Gen: owner.Generation()}
 	}

@@ -11,6 +11,7 @@ func Shortened(text string, maxBytes int) string {
 	}
 	half := max(maxBytes-len(gap), 0) / 2
 
-	// The cuts may split characters, whose remains are dropped.
+	// The text is cut at byte offsets, which may split a character. Drop the remains of such
+	// characters.
 	return strings.ToValidUTF8(text[:half]+gap+text[len(text)-half:], "")
 }

@@ -64,7 +64,7 @@ func IsBelow(dir, parent string) bool {
 
 // SamePath reports whether two paths lead to the same file, or would if it existed.
 func SamePath(a, b string) bool {
-	// Equal absolute paths need not exist.
+	// Two paths whose absolute forms are equal are the same, even if the file does not exist.
 	absA, errA := filepath.Abs(a)
 	absB, errB := filepath.Abs(b)
 	if a != "" && b != "" && errA == nil && errB == nil && absA == absB {

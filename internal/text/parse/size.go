@@ -110,8 +110,9 @@ func size(text string, bare Unit) (bytes *big.Rat, isBare bool, err error) {
 	return n.Mul(n, big.NewRat(int64(unit), 1)), isBare, nil
 }
 
-// unitOf returns the unit for a symbol such as MB or GiB, in any letter case. A single letter such
-// as G is binary if the default unit bare is binary, and otherwise decimal.
+// unitOf returns the unit for a symbol such as MB or GiB, in any letter case. The parameter "bare"
+// is the default unit. A single letter such as G is binary if that unit is binary, and otherwise
+// decimal.
 func unitOf(symbol string, bare Unit) (Unit, bool) {
 	symbol = strings.ToLower(symbol)
 	if symbol == "b" || symbol == "byte" || symbol == "bytes" {

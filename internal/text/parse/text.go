@@ -30,7 +30,7 @@ func Text(b []byte) []byte {
 		}
 	}
 
-	// The text is not wide, so only the marks of UTF-8 must go.
+	// The text is neither UTF-16 nor UTF-32, so only remove the byte order marks of UTF-8.
 	for bytes.HasPrefix(b, []byte(string(byteOrderMark))) {
 		b = b[utf8.RuneLen(byteOrderMark):]
 	}
@@ -70,8 +70,8 @@ func fromWide(b []byte, width int, order binary.ByteOrder) (text []byte, ok bool
 			}
 		}
 
-		// Without a byte order mark, other bytes could pass for wide text by chance, so only
-		// Latin-1 is accepted then.
+		// Refuse zero and invalid characters. Without a byte order mark, also refuse all characters
+		// outside of Latin-1, because other data could pass for UTF-16 or UTF-32 by chance.
 		if r == 0 || !utf8.ValidRune(r) {
 			return nil, false
 		}

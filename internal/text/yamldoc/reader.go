@@ -76,7 +76,7 @@ func (f Fields) String() string { return strings.Join(slices.Sorted(maps.Keys(f)
 func List[T any](r *Reader, to *[]T, item func(*yaml.Node) T) func(*yaml.Node) {
 	return func(n *yaml.Node) {
 		*to = nil
-		if IsNull(n) { // this happens at the end of a file that was cut off
+		if IsNull(n) { // the list is null if the file was cut off behind its key
 			r.Fail(n.Line, "the list is missing; write [] for an empty one")
 			return
 		}
@@ -100,8 +100,8 @@ func Value[T any](r *Reader, to *T, read func(string) (T, error)) func(*yaml.Nod
 	}
 }
 
-// text returns the trimmed text of a node, after r.Text has seen it. It fails unless the node is a
-// single value without a tag.
+// text returns the trimmed text of a node. If r.Text is set, the text is first passed through it.
+// text fails unless the node is a single value without a tag.
 func (r *Reader) text(n *yaml.Node) (string, error) {
 	switch text := parse.Trim(n.Value); {
 	case n.Kind != yaml.ScalarNode:

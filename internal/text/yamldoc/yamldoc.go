@@ -25,7 +25,7 @@ import (
 const (
 	maxValues     = 2_000_000 // limits memory: the parser needs some hundred bytes for each value
 	maxAliasBytes = 64 << 20  // the limit on the total size of what aliases repeat
-	nodeBytes     = 32        // what each node adds to that size, besides its text
+	nodeBytes     = 32        // what each node counts towards maxAliasBytes, besides its text
 )
 
 // Parse returns the only document in a text of YAML or JSON, or nil if there is none. Empty
@@ -68,17 +68,17 @@ func Parse(text []byte) (root *yaml.Node, err error) {
 	}
 }
 
-// countSigns counts the characters that can begin a key, an item or a comment. The count limits the
-// parser's memory in advance: the parser builds no node without such a character, but it builds a
-// whole document before the caller can check its size.
+// countSigns counts the characters that can begin a key, an item or a comment. The parser builds no
+// node without such a character, so the count bounds the parser's memory in advance. A later check
+// would not do, because the parser builds a whole document before it returns.
 func countSigns(text []byte) (signs int) {
 	for i, b := range text {
 		switch b {
 		case ',', '[', '{', '#':
 			signs++
 		case '-', '?', ':':
-			// These count only before white space. Any byte outside of ASCII may begin a line end
-			// of Unicode, so it counts as white space.
+			// These three characters count only if white space follows them. A following byte
+			// outside of ASCII is taken for white space, because it may begin a Unicode line end.
 			if i+1 == len(text) || text[i+1] <= ' ' || text[i+1] >= utf8.RuneSelf {
 				signs++
 			}

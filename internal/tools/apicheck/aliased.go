@@ -18,8 +18,8 @@ import (
 type aliases map[string]*types.TypeName
 
 // findAliases returns the types that a release defines and that are aliases today. It covers only
-// the types that other modules can reach: those in importable packages, and the internal ones in
-// exposed.
+// the types that other modules can reach: those in importable packages, and the internal types that
+// the parameter "exposed" lists.
 func findAliases(old, today module, exposed map[string]typeNames) aliases {
 	found := aliases{}
 	for path, p := range old {

@@ -2,8 +2,8 @@ package main
 
 const exceptionsFile = "internal/tools/apicheck/exceptions.go"
 
-// exceptions are the intended differences from the releases. The values of packages and changes
-// give the reasons.
+// exceptions are the intended differences from the releases. In the maps "packages" and "changes",
+// each value gives the reason for its exception.
 type exceptions struct {
 	packages map[string]string // new packages that are meant for other people, by their paths
 	changes  map[string]string // reports of apidiff that break no program, as "PACKAGE: MESSAGE"

@@ -38,7 +38,8 @@ func compile(t *testing.T, source string) module {
 	t.Helper()
 	m := module{}
 	files := token.NewFileSet()
-	// The file's own package clause gets only the last element of the path.
+	// Compile each package as one file. For the parser, shorten its package clause to the last
+	// element of the path.
 	for _, text := range strings.Split(source, "\npackage ")[1:] {
 		path, _, _ := strings.Cut(text, "\n")
 		f, err := parser.ParseFile(files, path, "package "+text[strings.LastIndex(path, "/")+1:], 0)

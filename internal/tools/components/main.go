@@ -69,8 +69,9 @@ func write(program, version, sbom, licences string) error {
 		Type: cyclonedx.ComponentTypeApplication, Licenses: named("Apache-2.0")}}
 	var list []cyclonedx.Component
 
-	// Add each module to both documents. Many modules have the same licence text, which is written
-	// only once: first maps a text to the first module that has it.
+	// Add each module to the bill of materials and to the file of licences. Many modules have the
+	// same licence text, which is written only once. The map "first" gives, for each text, the
+	// first module that has it.
 	first := map[string]string{}
 	for _, c := range all {
 		fmt.Fprintf(text, "\n\n==== %s %s (%s)\n\n", c.Path, c.Version, strings.Join(c.licences, ", "))

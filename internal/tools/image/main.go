@@ -155,8 +155,8 @@ func (i *image) config(layer string) []byte {
 	if i.minio {
 		config["User"] = "0"
 		config["WorkingDir"] = "/"
-		// MinIO's image has no health check. With one, Swarm would kill the container during a long
-		// import.
+		// Like MinIO's own image, this variant has no health check. With one, Swarm would kill the
+		// container during a long import.
 		delete(config, "Healthcheck")
 	}
 	return encode(object{"created": i.created, "os": "linux", "architecture": i.arch, "config": config,

@@ -44,9 +44,10 @@ func main() {
 	}
 }
 
-// build writes the site into the directory to. source is the directory of ostor's source. search is
-// that of the search library, and text the one for copies of the Markdown files; each may be "".
-// build reads all pages before it renders any, because a page shows the titles of others.
+// build writes the site into the directory to. The other parameters are directories too: "source"
+// has ostor's source code, "search" has the search library, and "text" gets copies of the Markdown
+// files. The last two may be "". build reads all pages before it renders any, because a page shows
+// the titles of others.
 func build(source, search, to, text string) error {
 	s := &site{dir: os.DirFS(source), pages: map[string]*page{}, files: map[string]bool{},
 		hasSearch: search != ""}

@@ -175,7 +175,8 @@ func (s *site) readNavigation(start *page) error {
 				s.readRow(start, row)
 			}
 		}
-		// If this table had groups, it is the table of documents. Mark its place for the cards.
+		// If this table had groups, it is the table of documents. Replace it with a placeholder for
+		// the cards of the documents.
 		if len(s.groups) > 0 {
 			here := ast.NewParagraph()
 			here.AppendChild(here, ast.NewString([]byte(cards)))
@@ -186,8 +187,9 @@ func (s *site) readNavigation(start *page) error {
 	return errors.New("README.md has no table of documents with groups in bold")
 }
 
-// readRow adds the pages that a row of the table of documents links to, to the last group. A page
-// in the first column gets the row's last cell as its description.
+// readRow reads one row of the table of documents, and adds the pages that the row names to the
+// last group of the navigation. A page in the first column gets the row's last cell as its
+// description.
 func (s *site) readRow(start *page, row ast.Node) {
 	g := &s.groups[len(s.groups)-1]
 	_ = ast.Walk(row, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
@@ -205,9 +207,9 @@ func (s *site) readRow(start *page, row ast.Node) {
 	})
 }
 
-// chain connects each page with the previous and the next one: in the navigation, or among the
-// pages that the README.md of its directory links to. It adds an error to s.problems for a page of
-// docs that is in neither.
+// chain links each page to its previous and its next page. The order is that of the navigation, or
+// else that of the links in the README.md of the page's directory. For a page of docs that is in
+// neither, chain adds an error to s.problems.
 func (s *site) chain() {
 	// orders has the sequences of pages, by the README.md that lists them. The key nil has the
 	// navigation.
