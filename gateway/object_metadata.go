@@ -362,8 +362,8 @@ func (c *call) encryptionHeaders(key *objectkey.Key) {
 }
 
 // writtenVersionHeaders sets x-amz-version-id and x-amz-expiration in the reply to a write, and for
-// a replica the header that says whether it is current. S3 leaves out the id of a null version,
-// also while versioning is suspended.
+// a replica the header that says whether the replica has become the current version. S3 leaves out
+// the id of a null version, also while versioning is suspended.
 func (c *call) writtenVersionHeaders(e *cluster.Entry) {
 	c.replicaHeader(e)
 	if attr(c.bkt.Attrs, cluster.AttrLifecycle) != nil {

@@ -184,9 +184,9 @@ func (c *call) readReplica() (r fromReplica, err error) {
 	return r, nil
 }
 
-// replicationFor returns the action that may allow the request of a replica if the action a is not
-// allowed, such as s3:ReplicateObject for s3:PutObject. The usual policy of a destination at Amazon
-// allows only these actions of replication.
+// replicationFor returns the action of replication that can stand in for a, such as
+// s3:ReplicateObject for s3:PutObject. The request of a replica may be allowed by either action.
+// The usual policy of a destination at Amazon allows only these actions of replication.
 //
 // It returns false in three cases. Versioning is not enabled, so that a write could destroy a
 // version. The request changes the tags of a version that is no replica, which can make that

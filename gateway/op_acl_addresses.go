@@ -15,7 +15,7 @@ import (
 // address, and shows the address to that account only.
 
 // maxAddressees bounds how many grants by e-mail address one ACL remembers. It is enough for two
-// accounts that each name every grantee by address.
+// accounts that each name every grantee by e-mail address.
 const maxAddressees = 2 * acl.MaxGrants
 
 // addressees returns the value of cluster.AttrAddressees for a new ACL. An addressee is a grantee

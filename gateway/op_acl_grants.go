@@ -139,7 +139,7 @@ func (c *call) headerACL(canned func(name string) (acl.ACL, error)) (acl.ACL, er
 }
 
 // grantee finds the account or group that a request names by id, e-mail address or URI. It records
-// an account that is named by address in c.write.addressed.
+// an account that is named by its e-mail address in c.write.addressed.
 func (c *call) grantee(n acl.Named) (acl.Grantee, error) {
 	g := c.g
 	ctx := c.r.Context()
@@ -175,7 +175,7 @@ func (c *call) grantee(n acl.Named) (acl.Grantee, error) {
 			c.write.addressed = append(c.write.addressed, a)
 		}
 		return acl.Grantee{Kind: acl.User, User: uint64(id)}, nil
-	case n.ID == "": // strangers must not learn that an IAM user has this address
+	case n.ID == "": // strangers must not learn that an IAM user has this e-mail address
 		return acl.Grantee{}, s3.ErrUnresolvableGrantByEmailAddress
 	}
 	return acl.Grantee{}, invalidArgument("ACLs cannot name a member. Use a bucket policy.") // Amazon refuses it too

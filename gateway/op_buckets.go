@@ -55,9 +55,9 @@ func (g *Gateway) createBucket(c *call) error {
 		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrTags, tags)
 	}
 
-	// Store the record. Programs create buckets by the thousand, so the audit log gets only those
-	// that still matter after the access key is revoked: others can use the bucket, or its objects
-	// cannot be deleted.
+	// Store the record. Programs create buckets by the thousand, so the audit log gets only the
+	// creations that still matter after the access key is revoked: those of buckets that others can
+	// use, or whose objects can be locked against deletion.
 	if c.sharesBucket() || c.asksLockedBucket() {
 		err = g.auditedChange(c, func() ([]footprint.Effect, error) {
 			return footprint.Effects(nil, footprint.OfBucket(&b)), g.storeNewBucket(c, b)

@@ -137,10 +137,11 @@ func findLegacy(a address, q query, raw string) (*operation, error) {
 	return op, nil
 }
 
-// AsCustomer runs f as a transaction for a user of the console, who has proved to have the
-// credential who. The transaction is a request like any other: it waits for its turn, counts
-// towards limits, and policies see the address of incoming, the request of the user's browser.
-// AsCustomer returns the errors of package iam, or an *s3.Error.
+// AsCustomer runs f as a transaction for a user of the console. The parameter "who" is the
+// credential that this user has proved to have, and "incoming" is the request of the user's
+// browser. The transaction is a request like any other: it waits for its turn, counts towards
+// limits, and policies see the browser's IP address. AsCustomer returns the errors of package iam,
+// or an *s3.Error.
 func (g *Gateway) AsCustomer(incoming *http.Request, who s3.Credential, f func(*iam.Tx) error) error {
 	return g.asConsoleUser(incoming, who, func(_ *Gateway, c *call) error {
 		s, err := g.plane.Session(c.planeRequest(), "console")

@@ -92,7 +92,7 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 	to := c.contentTarget(ns, m.class, m.encryption)
 	ctx := c.r.Context()
 	var e cluster.Entry     // the new version
-	var plan plannedVersion // its reserved id, and whether the reply may begin early
+	var plan plannedVersion // the id reserved for e, and whether the reply may begin early
 	var done content.Copied
 	err = g.withSource(ctx, c, src, func(from *cluster.Entry) error {
 		if err := c.admitCopy(src, from, retag); err != nil {
@@ -156,7 +156,8 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 }
 
 // admitCopy makes the checks of CopyObject that need the source: its size, the quotas, the memory,
-// and the right to copy its tags. retag says that the copy gets the tags of the request instead.
+// and the right to copy its tags. retag says that the copy gets the tags of the request, and not
+// those of the source.
 func (c *call) admitCopy(src *copySource, from *cluster.Entry, retag bool) error {
 	// CopyObject accepts a range only if it covers the whole source.
 	if h := c.header("X-Amz-Copy-Source-Range"); h != "" {
@@ -395,7 +396,8 @@ func (g *Gateway) copyToPart(c *call) error {
 	var done content.Copied
 	var p cluster.Part
 
-	// copyPart copies the bytes from the source e, and fills done and p.
+	// copyPart copies the bytes from the source e, and stores its results in the variables "done"
+	// and "p".
 	copyPart := func(e *cluster.Entry) error {
 		rng := s3.Range{Length: e.Size}
 		if h := c.header("X-Amz-Copy-Source-Range"); h != "" {

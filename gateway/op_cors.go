@@ -36,9 +36,9 @@ var defaultCORS = &s3.CORSConfiguration{Rules: []s3.CORSRule{{
 	},
 }}}
 
-// noBucket stands for the bucket of a request that has none, or names one that does not exist. The
-// default CORS configuration applies to it, so that a web page can list buckets, create one, and
-// get temporary keys.
+// noBucket stands for the bucket of a request that names no bucket, or one that does not exist. The
+// default CORS configuration applies to noBucket, so that a web page can list buckets, create one,
+// and get temporary keys.
 var noBucket = new(cluster.Bucket)
 
 // corsOf returns the CORS configuration of a bucket, nil when there is none.
@@ -120,9 +120,9 @@ func (c *call) bucketOfPreflight(method string, headers []string) (*cluster.Buck
 	if b != noBucket {
 		return b, err
 	}
-	// The bucket does not exist. The default rules answer, so that a web page can create it. But a
-	// browser sends no preflight request for a plain read, so such a request comes from another
-	// client, which gets the error as at Amazon.
+	// The bucket does not exist. Answer with the default CORS rules, so that a web page can create
+	// it. The exception is a preflight request for a plain read: no browser sends one, and other
+	// clients get the error, as at Amazon.
 	reads := method == http.MethodGet || method == http.MethodHead
 	plainRead := reads && len(headers) == 0
 	if plainRead || !c.g.settings.defaultCORS() {

@@ -54,9 +54,9 @@ func (g *Gateway) deleteObjects(c *call) error {
 		c.record.deleted = g.deleteAll(c, doc.Objects)
 		return c.limits.bucketErr
 	})
-	// If the rate limit of the bucket has refused all keys, fail the whole request, unless the
-	// status 200 has been sent. Clients retry a failed request, but not single keys. After the
-	// status 200 most of them look only at the errors of the keys, so the result is sent then.
+	// If the rate limit of the bucket has refused all keys, fail the whole request, because clients
+	// retry a failed request, but not single keys. But if the status 200 has been sent, send the
+	// result, because most clients then look only at the errors of the keys.
 	if err != nil && !c.w.begun() {
 		return err
 	}
@@ -91,8 +91,8 @@ const (
 	shortKeyBytes = 128
 )
 
-// withoutKey returns the S3 error for err. If that is a refusal whose message repeats the key, it
-// returns the plain error instead.
+// withoutKey returns the S3 error for err. If that is a refusal whose message contains the key, it
+// returns the same kind of error with its standard message instead.
 func withoutKey(err error, key string) *s3.Error {
 	switch e := errorFor(err); {
 	case e.Status != http.StatusForbidden || !strings.Contains(e.Message, key):

@@ -66,7 +66,7 @@ func (c *call) selectBuckets(r cluster.ListBucketsRequest, scope bucketScope) (
 	all []cluster.OwnedBucket, after string, err error) {
 	limit := r.Limit
 	region := c.query.get("bucket-region")
-	// A caller who may know of no bucket at all gets AccessDenied in place of an empty first page.
+	// A caller who may not see any bucket gets AccessDenied in place of an empty first page.
 	seesNone := scope == usableBuckets && r.After == ""
 	budget := c.listingBudget()
 	for {

@@ -248,7 +248,7 @@ func (w *watcher) recheck(ctx context.Context) error {
 		return err
 	}
 
-	// Authorise the request again. For a watcher of a whole account, that is all.
+	// Authorise the request again. A watcher of a whole account needs no further check.
 	watched := w.bkt
 	if err := w.enterBucket(ctx); err != nil || watched == nil {
 		return err
@@ -382,7 +382,8 @@ func (w *watcher) sendChanges(ctx context.Context, end watch.Cursor, buckets buc
 		if t == nil {
 			return err
 		}
-		if t.gone && w.who.identity != nil { // the deleted bucket's policy may have hidden the key
+		// The bucket was deleted. Its policy may have denied the caller access to this key.
+		if t.gone && w.who.identity != nil {
 			return nil
 		}
 		o, err := w.objectOf(ctx, t.target, change)

@@ -398,7 +398,7 @@ func (g *Gateway) listParts(c *call) error {
 	result.Algorithm = algorithmName(u.Template.Checksum.Algorithm)
 	result.ChecksumType = checksumType(u.Template.Checksum)
 
-	// Add one page of its parts.
+	// Add one page of the upload's parts to the result.
 	if result.MaxParts > 0 {
 		if err := c.keepPage(result.MaxParts); err != nil {
 			return err

@@ -37,8 +37,8 @@ func (c *call) completeChecksum(
 		return cluster.Checksum{}, 0, invalidRequest("Checksum Type mismatch occurred, expected checksum Type: null, " +
 			"actual checksum Type: " + strings.ToLower(given.Algorithm.String()))
 	}
-	// The completion of a replica or an import need not repeat the checksums of its parts. The
-	// command ostor migrate sends the checksum of the whole object instead.
+	// A request that completes the upload of a replica or an import need not repeat the checksums
+	// of the parts. The command ostor migrate sends the checksum of the whole object instead.
 	if composite && !c.hasOriginal() {
 		if err := requirePartChecksums(algorithm, parts); err != nil {
 			return cluster.Checksum{}, 0, err

@@ -18,7 +18,7 @@ import (
 const maxNotificationXML = 1 << 20
 
 // putBucketNotification answers PutBucketNotificationConfiguration. A document without rules
-// removes them.
+// removes the bucket's notification configuration.
 func (g *Gateway) putBucketNotification(c *call) error {
 	var doc bucketconf.Notification
 	if err := c.readDocument(maxNotificationXML, &doc); err != nil {

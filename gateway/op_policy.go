@@ -119,7 +119,8 @@ func (g *Gateway) namedPrincipals(c *call, p *policy.Policy, doc []byte) ([]byte
 	}
 	ids, err := g.plane.IAM().Principals(c.r.Context(), p, c.settings.Policy)
 	if err == nil {
-		// Refuse the 12-digit number of the account as a principal, where it would match nobody.
+		// Refuse a policy that names the account by its 12-digit number in a principal, because
+		// that number would match nobody there.
 		err = iam.CheckNumber(c.bkt.Owner, string(doc))
 	}
 	if errors.Is(err, iam.ErrPrincipal) {

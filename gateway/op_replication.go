@@ -87,8 +87,8 @@ func (g *Gateway) putBucketReplication(c *call) error {
 		return errReplicaSource
 	}
 
-	// Check each destination. It is on the server in the headers, on the server that the old
-	// configuration has for it, or else in this cluster.
+	// Check each destination bucket. It is on the server that the request's headers name, on the
+	// server that the old configuration has for it, or else in this cluster.
 	given, secret, err := c.geoTarget()
 	if err != nil {
 		return err

@@ -156,7 +156,8 @@ func (g *Gateway) versionMarker(c *call, key, marker string) (cluster.VersionID,
 		return cluster.VersionID{}, badArgument("version-id-marker", marker, "A version-id marker cannot be empty.")
 	}
 
-	// An id of ostor is a position itself, even if its version is gone.
+	// An ordinary version id of ostor is itself a position in the listing, even if its version is
+	// gone.
 	id, err := cluster.ParseVersionID(marker)
 	if err == nil && !id.IsZero() && id.Generation <= cluster.MaxVersionGeneration {
 		return id, nil

@@ -49,8 +49,8 @@ type Options struct {
 	// SpoolMemory bounds the copies of uploads in memory, in bytes. 0 means a quarter of
 	// Limits.Memory.
 	SpoolMemory int64
-	// SpoolUses is called whenever the memory for copies of uploads grows or shrinks, with the
-	// difference in bytes. So a cache can make room for them. It may be nil.
+	// SpoolUses is called whenever the memory for spooled uploads grows or shrinks, with the
+	// difference in bytes, so that a cache can make room for them. It may be nil.
 	SpoolUses func(change int64)
 
 	// HoldFor is how long the request of a client waits for a service that moves or pauses, before
@@ -92,8 +92,8 @@ type Options struct {
 	LocalTargets func() bool
 	KMS          kms.Service // has the keys of SSE-KMS; nil = there is no SSE-KMS
 	// PrivateIssuer describes an identity provider that the gateway can reach only with a token,
-	// with its own certificate authority, or at another address. The zero value means that there is
-	// none.
+	// with its own certificate authority, or at an address other than its public one. The zero
+	// value means that there is none.
 	PrivateIssuer webidentity.Private
 	// Events gets the changes of objects in buckets that have a notification configuration. If it
 	// is nil, package notify sends them to their targets.

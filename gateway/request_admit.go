@@ -154,8 +154,8 @@ func (c *call) admitWatcher() (context.Context, error) {
 	return ctx, nil
 }
 
-// isWatcher reports whether the request streams events or traces other requests. Such a request
-// does not count as slow, and ostor trace does not show it.
+// isWatcher reports whether the request is a stream of events, or a trace of other requests. Such a
+// request does not count as slow, and ostor trace does not show it.
 func (c *call) isWatcher() bool {
 	if c.admission.leaveSeat != nil {
 		return true

@@ -13,8 +13,8 @@ func TestNoSigV2(t *testing.T) {
 		"\r\n--b\r\nContent-Disposition: form-data; name=\"policy\"\r\n\r\ne30=\r\n--b\r\nContent-Disposition: " +
 		"form-data; name=\"signature\"\r\n\r\nAAAA\r\n" +
 		"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\nbody\r\n--b--\r\n"
-		// These requests have made-up signatures of version 2. The key nobody keeps s.do from
-		// adding one of version 4.
+		// These requests have made-up signatures of version 2. "key: nobody" keeps s.do from adding
+		// a signature of version 4.
 	asks := []ask{
 		{
 			method: "GET", target: "/box/key", key: nobody,

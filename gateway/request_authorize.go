@@ -387,7 +387,7 @@ func (c *call) authorize() error {
 		return c.refuse(&t, c.op.needs, c.rights.decision)
 	}
 
-	// Authorise what the headers add to the operation.
+	// Authorise the additional actions that the request's headers ask for.
 	if c.r.Method != http.MethodGet && c.r.Header[s3.ReplicaHeader] != nil {
 		if err := c.authorizeReplica(&t); err != nil {
 			return err

@@ -88,8 +88,8 @@ var headerKeys = map[string]string{
 func (f *conditions) values(key string) []string {
 	c := f.c
 
-	// An action has only certain keys. But policies from MinIO see the others too, and ask for them
-	// with the prefix policy.Unlisted.
+	// Each action has only certain condition keys. But policies from MinIO also see keys that the
+	// action does not have, and ask for them with the prefix policy.Unlisted.
 	key, unlisted := strings.CutPrefix(key, policy.Unlisted)
 	if !unlisted && !policy.ActionHasKey(f.action, key) {
 		return nil
@@ -98,8 +98,8 @@ func (f *conditions) values(key string) []string {
 		key = "s3:prefix"
 	}
 
-	// These keys come from headers, tags or documents, or have values that replace those of the
-	// request.
+	// First look for an assumed value, which replaces that of the request. Then try the keys that
+	// come from headers, tags or documents.
 	if v, ok := f.assumed[key]; ok {
 		return v
 	}

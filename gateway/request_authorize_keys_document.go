@@ -64,8 +64,8 @@ func (f *conditions) askedLock() *objectLock {
 	case "PutObjectRetention":
 		var doc s3.ObjectRetention
 		f.peek(&doc)
-		// If the retention of its original has expired, a replica sends it in a header: see
-		// expiredRetention.
+		// If the retention of the original has expired, the request of a replica has that retention
+		// in a header, and not in the document: see expiredRetention.
 		if doc == (s3.ObjectRetention{}) && c.r.Header[s3.ReplicaHeader] != nil {
 			doc.Mode, doc.Until, _ = strings.Cut(c.header(s3.ReplicaRetainedHeader), " ")
 		}

@@ -198,7 +198,8 @@ func askFor(op *operation, input string) ask {
 	given := strings.NewReplacer("X-Amz-Copy-Source", keyInputs["s3:x-amz-copy-source"], "list-type", "list-type=2",
 		eventsParam, eventsParam+"=wrong").Replace(op.given)
 
-	// Add the selector and the input to the request, but only once if they are equal.
+	// Add the header or parameter that selects the operation, and the input, to the request. If the
+	// two are equal, add only one.
 	for _, more := range slices.Compact([]string{given, input}) {
 		switch {
 		case more == "":

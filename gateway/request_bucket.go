@@ -299,7 +299,8 @@ func (c *call) renewBucket(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// If the refused id is that of a fresh record, a stale cache was not the cause.
+	// A stale cache has not caused the failure if the bucket still has the same id, or if the
+	// request has already used a fresh record.
 	if b.ID == c.bkt.ID || c.fresh {
 		return fault.New(fault.Unavailable, "bucket %s is being deleted", c.bucket)
 	}

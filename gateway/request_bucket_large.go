@@ -45,8 +45,8 @@ func rulesOf[T any](ctx context.Context, g *Gateway, b *cluster.Bucket, id uint1
 	return decodeOnce(g, b, field, func(b *cluster.Bucket) (*T, error) { return decode(attr(b.Attrs, id)) })
 }
 
-// isDeferred reports whether an attribute is too large for the record, which has only a reference
-// to it.
+// isDeferred reports whether an attribute is too large for the bucket's record, so that the record
+// has only a reference to it.
 func isDeferred(b *cluster.Bucket, id uint16) bool {
 	_, ok := overflow.RefOf(b, id)
 	return ok

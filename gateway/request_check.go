@@ -114,8 +114,8 @@ var writeHeaders = map[string]headerRule{
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key-Md5":   single,
 	"X-Amz-Copy-Source-Range":                                     copyRule, // admitCopy refuses a partial range
 
-	// These headers are extensions of MinIO. A forced DeleteBucket is harmless here: a bucket with
-	// objects stays, and the reply says so.
+	// These headers are extensions of MinIO. DeleteBucket may ignore forceHeader: a bucket with
+	// objects is then not deleted, and the reply says so.
 	"X-Minio-Fanout-List":         {in: nowhere},               // stores a form's file under several keys
 	"X-Minio-Source-Deletemarker": {in: notIn("DeleteObject")}, // creates the version as a delete marker
 	forceHeader:                   {in: notIn("DeleteObject")},
@@ -248,7 +248,8 @@ func (c *call) isHarmless(name string, values []string) bool {
 	case !strings.HasPrefix(name, "X-") && strings.Join(values, "") == "":
 		return true // proxies and libraries send empty headers for ranges and conditions that nobody has set
 	case name == "If-Match":
-		// "*" asks only that the resource exists. All operations but these two demand that anyway.
+		// "*" asks only that the resource exists. All operations except CreateBucket and
+		// DeleteObjects demand that anyway.
 		return slices.Equal(values, []string{"*"}) && c.op.name != "CreateBucket" && c.op.name != "DeleteObjects"
 	case name == "If-None-Match":
 		return c.op.name == "CreateBucket" // CreateBucket never changes a bucket that exists
@@ -258,8 +259,8 @@ func (c *call) isHarmless(name string, values []string) bool {
 		return true // in a replica or an import, the header is only metadata of the original
 	case name == forceHeader && c.op.name == "DeleteObject" && c.bkt.Versioning == cluster.Unversioned &&
 		!strings.HasSuffix(c.key, "/"):
-		// Applications also set this header when they delete a single object. It changes nothing
-		// then, unless there are keys below that of the object.
+		// Applications also set this header when they delete a single object. The header then makes
+		// no difference, unless the object's key is also a folder with other keys in it.
 		return !c.mayBeFolder()
 	}
 

@@ -115,8 +115,8 @@ func TestOperationsOfTheSDK(t *testing.T) {
 // SDK can send with an operation. No header may be ignored silently.
 func TestHeadersOfTheSDK(t *testing.T) {
 	t.Parallel()
-	// ofReads has the headers that the operations which only read support. ofContent has those that
-	// describe the body of a write.
+	// ofReads has the headers that are supported in read-only operations. ofContent has the headers
+	// that describe the body of a write.
 	ofReads := set("If-Match", "If-Modified-Since", "If-None-Match", "If-Unmodified-Since", "Range",
 		"X-Amz-Checksum-Mode", "X-Amz-Expected-Bucket-Owner", "X-Amz-Max-Parts", "X-Amz-Object-Attributes",
 		"X-Amz-Optional-Object-Attributes", "X-Amz-Part-Number-Marker", "X-Amz-Request-Payer",

@@ -118,7 +118,9 @@ func (c *call) seemsSubresource(p param) bool {
 	case strings.Contains(lower, ";"): // ?tagging;versionId=1 is one parameter
 		return true
 	case p.value != "", lower[0] < 'a' || lower[0] > 'z', strings.HasPrefix(lower, "response-"):
-		return false // it has a value, is no word, or overrides a header of the reply
+		// The parameter has a value, does not begin with a letter, or overrides a header of the
+		// reply.
+		return false
 	case routes.resemblesSubresource(p.name):
 		return true
 	case strings.ContainsAny(lower, "0123456789_"):
@@ -149,7 +151,7 @@ func (c *call) checkHeaderInQuery(p param) error {
 	name := textproto.CanonicalMIMEHeaderKey(p.name)
 	_, known := writeHeaders[name]
 	switch {
-	// The cases without a statement accept the parameter.
+	// A case with an empty body accepts the parameter.
 	case !known && !slices.Contains(refusedHeaders, name), signatureParams[name]:
 		// The parameter is no header that matters, or belongs to a signature.
 	case c.header(name) == strings.TrimSpace(p.value):

@@ -29,11 +29,12 @@ var (
 		putTagging: http.StatusNoContent, deleteReplication: http.StatusNoContent,
 	}
 	minioDialect = dialect{
-		lifecycle:         lifecycle.GiveFilters,    // minio-go sends no Filter for a whole bucket
-		policy:            miniopolicy.WithinBucket, // Terraform's "public-read" names all buckets
-		putTagging:        http.StatusOK,            // minio-js takes 204 for an error
-		deleteReplication: http.StatusOK,            // minio-go takes 204 for an error
-		copyETag:          true,                     // minio-js does not read the ETag in the document
+		lifecycle: lifecycle.GiveFilters, // minio-go sends no Filter for a whole bucket
+		// the resource of Terraform's "public-read" is all buckets
+		policy:            miniopolicy.WithinBucket,
+		putTagging:        http.StatusOK, // minio-js takes 204 for an error
+		deleteReplication: http.StatusOK, // minio-go takes 204 for an error
+		copyETag:          true,          // minio-js does not read the ETag in the document
 	}
 )
 

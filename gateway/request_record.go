@@ -223,8 +223,8 @@ type usageTable[K comparable] struct {
 	other counters
 }
 
-// counters has the counts of one bucket or user. They grow under the read lock of their table, and
-// are moved to usageTable.other under its write lock.
+// counters has the counts of one bucket or user. They are incremented under the read lock of their
+// table. When the table evicts them, it adds them to usageTable.other under its write lock.
 type counters struct {
 	requests [classCount]atomic.Uint64
 	bytes    [2]atomic.Uint64

@@ -150,8 +150,8 @@ func TestUsageIsBounded(t *testing.T) {
 		if want := float64(many + many/100); requests != want || bytesOut != 2*want {
 			t.Errorf("%s: %v requests and %v bytes, want %v and %v", name, requests, bytesOut, want, 2*want)
 		}
-		// Only one of the two terms exists: the first among the buckets, the second among the
-		// users.
+		// Each metric has only one of these two series: the metric by bucket has the first, and the
+		// metric by user the second.
 		busy := got["busy,get"] + got["get,0000000000000001"]
 		if busy != many/100 {
 			t.Errorf("%s: the busy one has %v requests, want %d", name, busy, many/100)

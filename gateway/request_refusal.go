@@ -197,7 +197,8 @@ func (r *refusal) aclNote() string {
 		return ""
 	}
 	publicACL := d.publicACL
-	if d.owner == 0 { // no object's ACL was asked, so the bucket's ACL counts
+	// The decision has not looked at the ACL of an object, so the bucket's ACL counts.
+	if d.owner == 0 {
 		publicACL = publicACL || r.settings.ACL.Public()
 	}
 	switch {

@@ -93,8 +93,8 @@ func (c *call) refuseKey(err error) error {
 	return &keyRefusal{err, sender}
 }
 
-// isAboutRequest reports whether authentication has failed for another reason than the lookup of
-// the key.
+// isAboutRequest reports whether authentication has failed because of the request itself, and not
+// in the lookup of its access key.
 func isAboutRequest(err error) bool {
 	e := errorFor(err)
 	return e.Status < http.StatusInternalServerError && !e.Is(s3.ErrInvalidAccessKeyID) && !e.Is(s3.ErrInvalidToken) &&

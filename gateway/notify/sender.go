@@ -217,8 +217,8 @@ func (s *Sender) Validate(ctx context.Context, b *cluster.Bucket, rules []Rule, 
 		case !o.allows(b.Owner):
 			errs[i] = fault.New(fault.Denied, "user %s may not use the event target %q", b.Owner, name)
 		case rules[i].Kind != Function && !rules[i].IsOfMinIO():
-			// Only the other rules are tested. Functions, and receivers that were written for
-			// MinIO, expect no test event.
+			// Send no test event to functions, or to receivers that were written for MinIO, because
+			// they expect none.
 			tests[o] = append(tests[o], i)
 		}
 	}

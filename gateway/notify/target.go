@@ -37,7 +37,7 @@ type message struct {
 // standard one.
 const idField = "message-id"
 
-// tooLarge says that a message is above a limit of the broker. The event waits until the
+// tooLarge says that a message is above a limit of the broker. The event waits until the broker's
 // administrator raises the limit, and the events of other keys go on.
 type tooLarge struct{ cause error }
 

@@ -119,8 +119,8 @@ func ActionHasKey(action, key string) bool {
 	if actions, onlyForSome := actionsOfKey[keyFamily(key)]; onlyForSome {
 		return slices.Contains(actions, action)
 	}
-	// The key is not tied to certain actions. Only an action of another service with a key of S3
-	// fails.
+	// The key is not tied to certain actions, so every action has it. The exception is that the
+	// actions of other services have no keys of S3.
 	return strings.HasPrefix(action, "s3:") || !strings.HasPrefix(key, "s3:")
 }
 

@@ -17,8 +17,8 @@ type condition struct {
 	op       *operator
 	set      setOperator
 	ifExists bool
-	// isNull says that the operator is Null. The operand true then demands that the key is missing,
-	// and false that it is present.
+	// isNull says that the operator is Null. With the operand "true" the key must then be missing,
+	// and with "false" it must be present.
 	isNull   bool
 	operands []operand
 }
@@ -384,8 +384,8 @@ func inPrefix(value string, o *operand, _ *Request) bool {
 // matches colons only in the last field.
 const arnFields = 6
 
-// parseARN parses the operand of an Arn operator, which must be an ARN or "*". The operand keeps
-// the text in its field bytes, and in its field yes whether the text may have variables.
+// parseARN parses the operand of an Arn operator, which must be an ARN or "*". It stores the text
+// in operand.bytes, and sets operand.yes if the text may have variables.
 func parseARN(s string, variables bool) (operand, bool) {
 	isARN := strings.HasPrefix(s, "arn:") && strings.Count(s, ":") >= arnFields-1
 	return operand{bytes: s, yes: variables}, isARN || s == "*"

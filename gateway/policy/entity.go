@@ -85,8 +85,9 @@ func (id *Identity) CustomerDenies(r *Request) bool {
 	})
 }
 
-// view returns the request as the policies of the layer see it. If the layer has a Username, that
-// is a copy of r in which aws:username has this value, and the aws:PrincipalTag keys have none.
+// view returns the request as the policies of the layer see it. If the layer has a Username, the
+// result is a copy of r in which aws:username is that name, and the aws:PrincipalTag keys have no
+// value.
 func (l *Layer) view(r *Request) *Request {
 	if l.Username == "" {
 		return r

@@ -96,8 +96,8 @@ func (l *Layer) decide(r *Request) (Decision, *Named) {
 	var by *Named
 	for i := range l.Policies {
 		p := &l.Policies[i]
-		// For a request of IAM or STS, a policy that the operator has given to an IAM user allows
-		// only in statements that name the service.
+		// If the operator has given this policy to an IAM user, it can allow a request of IAM or
+		// STS only in statements that name the service, as "iam:*" does and "*" does not.
 		r.forS3 = r.Entity != nil && l.Member && !p.Policy.customer
 		d := p.Policy.Decide(r)
 		r.forS3 = false

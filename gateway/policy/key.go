@@ -95,7 +95,7 @@ func (p *parser) knowsKey(lower string) bool {
 	case !p.identity || name == "" || !isOtherService(service):
 		// Only a user's policy may have the keys of other services.
 		return false
-	case service == "aws": // keyKnown has all global keys, so this one does not exist
+	case service == "aws": // keyKnown would have found a valid global key
 		return false
 	case misspells(service, "aws") && keyKnown("aws:"+name): // a global key with a typing mistake in "aws"
 		return false

@@ -111,7 +111,8 @@ func (s *statement) matchesAsAtMinIO(r *Request, action string) bool {
 		return true
 	}
 
-	// Rule 2 of MinIOID: try the action on the bucket that governs this action.
+	// Rule 2 of MinIOID: if another action on the bucket governs this action at MinIO, try that
+	// other action.
 	for standIn, actions := range minioStandIns {
 		if !actions[action] {
 			continue
@@ -137,8 +138,8 @@ func (s *statement) matchesWithEitherTags(r *Request, action string) bool {
 		return matches
 	}
 
-	// Evaluate again in MinIO's reading. In a read, a key for the request's tags then looks up the
-	// tags of the object. In a write, it is the other way round.
+	// Evaluate the statement again as MinIO would. In a read, s3:RequestObjectTag then stands for
+	// the tags of the object. In a write, s3:ExistingObjectTag stands for the tags of the request.
 	from, to := requestTag, existingTag
 	if writesTags := ActionHasKey(r.Action, requestTag); writesTags {
 		from, to = to, from

@@ -386,8 +386,9 @@ func notName(not bool, name string) string {
 	return name
 }
 
-// either returns the member of the statement n with the given name, such as Action, or with Not in
-// front of it. The result not says which of them it is. Exactly one of the two must exist.
+// either returns the member of the statement n that has the given name, such as Action, or its
+// negated form, such as NotAction. Exactly one of the two must exist. The boolean result is true
+// for the negated form.
 func (p *parser) either(n *node, path, name string) (v *node, not bool, err error) {
 	plain := n.member(name)
 	negated := n.member("Not" + name)
@@ -540,8 +541,8 @@ func isID(s string) bool {
 	return len(s) == 16 && strings.Trim(s, "0123456789abcdefABCDEF") == ""
 }
 
-// isService reports whether s has the form of the name of an AWS service. A service that does not
-// exist here sends no requests, so its statements match nothing.
+// isService reports whether s has the form of the name of an AWS service. ostor need not have that
+// service: it then sends no requests, so a statement that names it matches nothing.
 func isService(s string) bool {
 	name, ok := strings.CutSuffix(strings.TrimSuffix(s, ".cn"), ".amazonaws.com")
 	return ok && name != "" && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-.") == ""

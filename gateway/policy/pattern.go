@@ -133,8 +133,8 @@ func (p pattern) expand(r *Request, n int) (pattern, bool) {
 		return p, true
 	}
 	out := pattern{parts: make([]part, 0, len(p.parts))}
-	// Adjacent texts and values are collected here and joined into one part, as matchParts needs
-	// it.
+	// Adjacent literal texts and values of variables are collected here and joined into one part,
+	// as matchParts requires.
 	var texts []string
 	flush := func() {
 		if text := strings.Join(texts, ""); text != "" {

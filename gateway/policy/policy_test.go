@@ -550,7 +550,7 @@ func TestParse(t *testing.T) {
 		"on both, turned": deny(both + `["arn:aws:s3:::box/*","arn:aws:s3:::box"]`),
 		"not the action":  deny(`"NotAction":"s3:GetObject","Resource":"arn:aws:s3:::box"`),
 		"not there":       deny(`"Action":"s3:ListBucket","NotResource":"arn:aws:s3:::box/*"`),
-		// Without the version 2012-10-17, variables are text.
+		// In a policy without "Version":"2012-10-17", ${...} is plain text and not a variable.
 		"a text like a variable": `{` + allow + `"Condition":{"StringEquals":{"s3:prefix":"${aws:nobody}"}},
 			"Action":"s3:GetObject","Resource":"arn:aws:s3:::box/${aws:nobody}"}`,
 		"a question mark":         `{` + allow + `"Action":"s3:GetObject","Resource":"arn:aws:s3:::b?x/a"}`,

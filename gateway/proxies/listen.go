@@ -29,7 +29,7 @@ func (t *Trusted) Listen(l net.Listener) net.Listener {
 	return listener{&proxyproto.Listener{Listener: l, ConnPolicy: policy, ReadHeaderTimeout: headerTimeout}}
 }
 
-// listener wraps the connections of the PROXY protocol in conn.
+// listener is a listener for the PROXY protocol that wraps each such connection in a [conn].
 type listener struct{ *proxyproto.Listener }
 
 func (l listener) Accept() (net.Conn, error) {

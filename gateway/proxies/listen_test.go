@@ -9,7 +9,8 @@ import (
 )
 
 // TestListen sends headers of the PROXY protocol from 127.0.0.1, and checks which client address
-// the server sees. The server trusts the address in list.
+// the server sees. The field "list" of each case is the address of the proxy that the server
+// trusts.
 func TestListen(t *testing.T) {
 	t.Parallel()
 	const v2 = "\r\n\r\n\x00\r\nQUIT\n" // the signature that begins a header of version 2

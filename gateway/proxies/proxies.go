@@ -125,7 +125,8 @@ func (t *Trusted) Restore(r *http.Request) {
 		return
 	}
 
-	// Follow the addresses from the last proxy back to the first one that is not trusted.
+	// Go through the forwarded addresses from right to left, and stop at the first address that is
+	// not that of a trusted proxy.
 	client := Unknown
 	hops := 0
 	var scheme string

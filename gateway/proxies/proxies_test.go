@@ -183,7 +183,8 @@ func TestNginx(t *testing.T) {
 	}
 }
 
-// TestAllocations: a request through nginx costs little more than a direct one.
+// TestAllocations checks that restoring a request that has come through nginx takes at most one
+// allocation.
 func TestAllocations(t *testing.T) {
 	trusted, err := Parse([]string{ThisHost}, "")
 	if err != nil {

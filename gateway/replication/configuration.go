@@ -144,7 +144,7 @@ func (c *Configuration) Check() error {
 	}
 	ids := map[string]bool{}
 	priorities := map[int]bool{}
-	withoutFilter := 0 // how many rules are of version 1
+	withoutFilter := 0 // how many rules have the old format, version 1, which has no Filter
 	destinations := map[string]bool{}
 	for i := range c.Rules {
 		r := &c.Rules[i]

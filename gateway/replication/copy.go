@@ -129,12 +129,13 @@ func (v *version) create(ctx context.Context, rule *Rule, c *change) (id string,
 		return id, err
 	}
 
-	// On a retry, a destination that runs ostor may have answered with a copy from an earlier
-	// attempt, whose tags and locks are stale. Only such a destination reports an arrival.
+	// On a retry, a destination that runs ostor may have kept the copy from an earlier attempt,
+	// whose tags and locks are stale. Only such a destination reports whether the copy has become
+	// its current version.
 	if c.Retry && v.arrival != arrivedUnordered {
 		if err := v.sendChanges(ctx, id); err != nil {
-			// Return no id, so that the next attempt starts over. The destination recognises its
-			// copy.
+			// Return no id, so that the next attempt starts over. That makes no second copy,
+			// because the destination recognises the copy that it already has.
 			return "", err
 		}
 	}
@@ -449,8 +450,9 @@ func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id str
 		v.abortUpload(ctx, u.query)
 		return "", err
 	}
-	// Only a destination that runs ostor reports an arrival. It has applied all headers of the
-	// upload, and sending them again could overwrite newer tags of its copy.
+	// Only a destination that runs ostor reports whether the copy has become its current version.
+	// Such a destination has applied all headers of the upload, and sending them again could
+	// overwrite newer tags of its copy.
 	if v.arrival != arrivedUnordered {
 		return id, nil
 	}

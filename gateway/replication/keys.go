@@ -23,8 +23,9 @@ var (
 // unusual key unchanged.
 const keepsKeysFor = time.Hour
 
-// checkKey returns errKeyChanged if another server would change a key. The check is an upload that
-// is aborted: its reply names the key as the server has understood it.
+// checkKey returns errKeyChanged if a destination outside this cluster would change the version's
+// key. The check is an upload that is aborted: its reply names the key as the server has understood
+// it.
 func (v *version) checkKey(ctx context.Context) error {
 	// Check only keys that look like unclean paths, and each kind of them only once in a while.
 	kind := oddities(v.key)
@@ -42,7 +43,8 @@ func (v *version) checkKey(ctx context.Context) error {
 		if err == nil {
 			return errKeyChanged
 		}
-		// A refusal shows that the key was not resolved. After other errors, try again later.
+		// If the server has refused the HEAD, it has not resolved the "..". After other errors, try
+		// again later.
 		status := statusOf(err)
 		refused := status/100 == 4 || retryPeriod(err) == final
 		if !refused || status == http.StatusTooManyRequests {
@@ -91,8 +93,8 @@ func oddities(key string) (kinds string) {
 	return kinds
 }
 
-// punctuation returns only the slashes, backslashes and dots of a key. Keys are compared by these,
-// because the XML of a reply cannot carry all other characters.
+// punctuation returns only the slashes, backslashes and dots of a key. checkKey compares keys by
+// these characters, because the XML of a reply cannot carry some of the others.
 func punctuation(key string) string {
 	return strings.Map(func(r rune) rune {
 		if strings.ContainsRune(`/\.`, r) {

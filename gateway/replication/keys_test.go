@@ -33,7 +33,8 @@ func TestKeysAsPaths(t *testing.T) {
 			w.WriteHeader(http.StatusNotFound)
 		case r.Method == http.MethodHead: // a cleaning server finds an empty folder
 			w.Header().Set("Content-Length", "0")
-		case r.URL.RawQuery == "": // writes a copy; a folder gets no version id
+		// This request writes a copy. A server that cleans keys gives no version id to a folder.
+		case r.URL.RawQuery == "":
 			writes.Add(1)
 			if !cleans.Load() || !strings.HasSuffix(key, "/") {
 				w.Header().Set("X-Amz-Version-Id", "1")

@@ -100,9 +100,9 @@ func (v *version) updateHeaders(subresource string) http.Header {
 	return h
 }
 
-// sendChanges sends each replicated attribute that has changed since the version was written. A
-// retry needs that, because the destination may have answered with a copy from an earlier attempt
-// whose reply was lost.
+// sendChanges sends each replicated attribute that has changed since the version was written. This
+// is needed after a retry: the destination may have made no new copy, but kept the one from an
+// earlier attempt whose reply was lost.
 func (v *version) sendChanges(ctx context.Context, copied string) error {
 	for _, r := range replicated {
 		if r.id == cluster.AttrACL && !v.keepsACL {

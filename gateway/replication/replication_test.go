@@ -222,7 +222,7 @@ func TestOneAway(t *testing.T) {
 }
 
 // TestRefused checks that a version becomes FAILED if a destination refuses it for good, and that a
-// version which is deleted before its copy is skipped.
+// version is skipped if it is deleted before it is copied.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -273,7 +273,8 @@ func TestHistory(t *testing.T) {
 		return c
 	}
 
-	// Version 2 comes after version 3, so it gets no copy and no status.
+	// The change of version 2 is delivered after that of version 3, so version 2 gets no copy and
+	// no status.
 	list := []cluster.Change{old(1), w.add(3, isMarker), old(2)}
 	w.latest = 3
 	if n := w.deliver(r, list); n != 0 || w.status(1) != Completed || w.status(2) != 0 {

@@ -30,7 +30,8 @@ import (
 
 // Options configure a [Replicator]. All fields are required, except Versions and Configuration.
 type Options struct {
-	// Local returns a transport that carries out requests in this cluster, as the account owner.
+	// Local returns a transport that carries out requests in this cluster, on behalf of the account
+	// with the id "owner".
 	Local func(ctx context.Context, owner cluster.UserID) (http.RoundTripper, error)
 	// Secret decrypts the secret of a target.
 	Secret func(ctx context.Context, t *Target) (string, error)
@@ -67,7 +68,8 @@ type Replicator struct {
 	pausedDestinations expiringSet // destinations that get no requests for a while after a failure
 	pausedKeys         expiringSet // keys that are not sent to a destination for a while after a failure
 	encrypting         expiringSet // destinations that have passed checkEncryption
-	keepingKeys        expiringSet // pairs of a destination and a kind of key that have passed checkKey
+	// pairs of a destination and a kind of unusual key that it stores unchanged: see checkKey
+	keepingKeys expiringSet
 
 	// localFailure is the last failure of a copy to a bucket of this store. failure is the last
 	// failure of any other kind. [Replicator.Trouble] reports them.
@@ -451,7 +453,8 @@ func (d *delivery) end(ctx context.Context, c *change) bool {
 	done := false
 	switch {
 	case len(c.Hides) > 0:
-		// The change must stay in the queue until no copy hides a newer version.
+		// The version's copy may hide a newer version at a destination. The change must stay in the
+		// queue until that is corrected.
 	case c.gone: // the version was deleted, or needs no copy
 		done = true
 	case c.sent:
@@ -474,7 +477,7 @@ func (d *delivery) storeResult(ctx context.Context, c *change) bool {
 		if !c.Failed || c.status() == Replica {
 			return true
 		}
-		// If an earlier change is still copying the version, it will store the status.
+		// If an earlier change is still copying the version, let that change store the status.
 		if first := d.unfinished(c); first != nil {
 			first.Failed = true
 			return true
@@ -506,8 +509,8 @@ func (d *delivery) isOvertaken(ctx context.Context, c *change) (bool, error) {
 		return true, nil
 	}
 
-	// Check whether the key's current version has any copies. A change without a version stands for
-	// the current one.
+	// Check whether the key's current version has any copies. For a Change that names no version,
+	// Entry returns the current version.
 	newest, err := d.r.o.Entry(ctx, &cluster.Change{Bucket: c.Bucket, Key: c.Key})
 	if fault.KindOf(err) == fault.NotFound {
 		return false, nil
@@ -574,9 +577,9 @@ func (d *delivery) publishEvents(ctx context.Context, c *change) bool {
 	return true
 }
 
-// copyOf returns the version id of the change's version at the destination of a rule, or "" if it
-// has no copy there. For a replica, the original counts as its copy, if the rule replicates
-// modifications back to the original's bucket.
+// copyOf returns the id of the copy that the change's version has at the destination of a rule, or
+// "" if it has no copy there. If the version is a replica, and the rule replicates modifications
+// back to the bucket of its original, that original counts as the copy.
 func (d *delivery) copyOf(c *change, rule *Rule) string {
 	if c.status() != Replica {
 		return c.copies[d.conf.destination(rule.To.BucketName())]

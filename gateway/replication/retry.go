@@ -39,8 +39,9 @@ func Lacking(value []byte) (destinations []string) {
 // update of one of them may be the reason for that status.
 //
 // If all destinations have a copy, an update must be the reason, and it may have been a removal.
-// Only then does refresh also send what the version does not have. Otherwise it leaves that out,
-// because the destination's access key may lack the rights for it.
+// Only then does refresh also send attributes that the version does not have, such as an empty set
+// of tags. Otherwise it leaves them out, because the destination's access key may lack the rights
+// to set them.
 func (v *version) refresh(ctx context.Context, c *change, copied string) error {
 	has := func(id uint16) bool { return cluster.GetAttribute(c.entry.Attrs, id) != nil }
 	updateFailed := len(Lacking(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica))) == 0
@@ -80,21 +81,22 @@ func (d *delivery) uncover(ctx context.Context) {
 				d.backOff(ctx, rule, late.Key, err)
 				continue
 			}
-			// Mark the late version as FAILED for this destination, so that its next retry sends
-			// both versions again.
+			// Mark the version that has arrived late as FAILED for this destination. Its next retry
+			// then sends both this version and the newest one again.
 			late.Failed = true
 			late.Done[destination] = ""
 			d.r.o.Failed()
 		}
 
-		// This destination is dealt with, for all changes.
+		// Nothing more is to be sent to this destination, so remove it from the Hides of all
+		// changes.
 		for j := range d.list {
 			d.list[j].Hides = slices.DeleteFunc(d.list[j].Hides, func(s string) bool { return s == destination })
 		}
 	}
 
-	// Keep only the destinations that must wait. Any other that is left is in no rule any more, so
-	// nothing can be sent to it.
+	// In Hides, keep only the destinations that must wait. Any other destination that is still
+	// listed there is in no rule any more, so nothing can be sent to it.
 	for i := range d.list {
 		d.list[i].Hides = slices.DeleteFunc(d.list[i].Hides, func(name string) bool { return !d.waits[name] })
 	}

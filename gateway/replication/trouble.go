@@ -169,8 +169,9 @@ func reasonOf(err error) string {
 // pauseTime is how long a key or a destination gets no requests after a failure.
 const pauseTime = 30 * time.Second
 
-// backOff pauses after a copy has failed. Usually only this key waits. The whole destination waits
-// if it does not answer a simple request either, or if another server has sent Retry-After.
+// backOff delays further requests to a rule's destination after a copy has failed. Usually only
+// those for this key wait. All requests to the destination wait if it does not answer a simple
+// request either, or if it is outside this cluster and has sent Retry-After.
 func (d *delivery) backOff(ctx context.Context, rule *Rule, key string, err error) {
 	destination := d.conf.destination(rule.To.BucketName())
 	d.waits[destination] = true

@@ -52,7 +52,7 @@ func TestRetryPeriod(t *testing.T) {
 		code   string
 		want   time.Duration
 	}{
-		// The destination fails.
+		// In these cases, the error comes from the destination.
 		{"one", 403, "AccessDenied", final},
 		{"one", 404, "NoSuchBucket", final},
 		{"one", 501, "NotImplemented", final},
@@ -153,8 +153,8 @@ func TestDamagedOriginal(t *testing.T) {
 				Body: io.NopCloser(iotest.ErrReader(fault.New(fault.Corrupt, "wrong checksum")))}
 		})
 
-		// The first delivery leaves the change in the queue. After the retry period, the next one
-		// gives up.
+		// The first delivery leaves the change in the queue. The second delivery, after the retry
+		// period, gives up.
 		const isMarker = false
 		list := []cluster.Change{w.add(1, isMarker)}
 		leftAtFirst := w.deliver(r, list)
@@ -403,8 +403,8 @@ func TestRetryOrder(t *testing.T) {
 			t.Errorf("%q lack the version", got)
 		}
 
-		// Retry both versions. Requests fail after the two copies, so the newest version is not
-		// sent yet.
+		// Retry both refused versions. All requests after their two copies fail, so the newest
+		// version cannot be sent again yet.
 		w.requests = nil
 		w.intercept(r, func(*http.Request) *http.Response {
 			if len(w.requests) == 2 {
