@@ -39,7 +39,9 @@ func (c *call) parseWriteCondition() (cluster.Condition, error) {
 	if cond.IfMatch != "" { // If-Match takes precedence over If-Unmodified-Since
 		return cond, nil
 	}
-	listsETags := strings.ContainsAny(cond.IfNoneMatch, `",`) // only a list has quotes or commas left
+	// TrimETag has removed the quotes around a single ETag, so only a list of ETags still has
+	// quotes or commas.
+	listsETags := strings.ContainsAny(cond.IfNoneMatch, `",`)
 	if !listsETags && !c.hasDateCondition() {
 		return cond, nil
 	}

@@ -88,8 +88,8 @@ func (c *call) deleteOrReplicate(ctx context.Context, r cluster.DeleteEntryReque
 	marker.Attrs, _ = from.annotate(c, marker)
 	e, err := ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: r.Bucket, Versioning: r.Versioning, Entry: marker,
 		Notes: r.Notes})
-	// A name server of a release before 0.6.0 refuses such a marker. Fall back to an ordinary
-	// deletion.
+	// A name server of a release before 0.6.0 refuses a delete marker in CreateEntry. Fall back to
+	// an ordinary deletion.
 	if fault.KindOf(err) == fault.Invalid {
 		return c.g.deleteEntry(ctx, r)
 	}
@@ -124,7 +124,7 @@ var (
 // authorizeReplica returns AccessDenied unless the caller may write replicas. Otherwise it reads
 // the headers that describe the original, and marks the request as the write of a replica.
 func (c *call) authorizeReplica(t *target) error {
-	if c.sig == nil || c.sig.Version == 2 { // signature version 2 does not cover the header
+	if c.sig == nil || c.sig.Version == 2 { // signature version 2 does not cover s3.ReplicaHeader
 		return denied("A replica needs signature version 4.")
 	}
 	a := replicateObject

@@ -33,8 +33,8 @@ func (g *Gateway) putBucketACL(c *call) error {
 	if err != nil {
 		return err
 	}
-	// Policies from MinIO allow only private ACLs, so authorise again with the grants. nil stands
-	// for the bucket.
+	// Policies from MinIO allow only private ACLs, so authorise again with the grants. The argument
+	// nil says that the ACL is that of the bucket, and not of an object.
 	if err := c.authorizeGrants(grants, nil); err != nil {
 		return err
 	}

@@ -35,9 +35,9 @@ func (c *call) addressees(grants acl.ACL, former []cluster.Attribute) []byte {
 	return bucketconf.EncodeAddressees(kept)
 }
 
-// withAddresseesOf adds to attrs, the attributes of a copy, which grantees the caller's account has
-// named by e-mail address in the ACL of the source. s3cmd copies the ACL afterwards by ids, which
-// would lose the addresses.
+// withAddresseesOf passes the e-mail addresses of grantees on from the ACL of the source to attrs,
+// the attributes of a copy. It takes only the grantees whom the caller's account has named by
+// e-mail address. s3cmd copies the ACL afterwards by ids, which would lose the addresses.
 func (c *call) withAddresseesOf(source *cluster.Entry, attrs []cluster.Attribute) []cluster.Attribute {
 	// If the value is damaged, ignore the error and copy nothing.
 	all, _ := bucketconf.DecodeAddressees(attr(source.Attrs, cluster.AttrAddressees))

@@ -79,7 +79,7 @@ func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) err
 	}
 
 	// Lock the bucket. Lend releases the lock whenever the request has to wait for a service, so
-	// the function lock may be called more than once.
+	// the closure "lock" may be called more than once.
 	unlock := func() {}
 	defer func() { unlock() }()
 	lock := func() error {

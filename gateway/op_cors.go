@@ -25,8 +25,9 @@ const maxRequestHeaders = 128
 
 // defaultCORS is the CORS configuration of buckets that have none, unless Options.DefaultCORS
 // switches it off. It allows web pages of all origins, without the credentials of the browser.
-// Without a signature, a page gets only what everybody gets: see sentByPage. It has no MaxAge,
-// because a browser would then keep the answer after a bucket has got stricter rules.
+// Without a signature, a page gets only what everybody gets: see sentByPage. The configuration has
+// no MaxAge, because with one a browser would keep the answer after a bucket has got stricter
+// rules.
 var defaultCORS = &s3.CORSConfiguration{Rules: []s3.CORSRule{{
 	Origins: []string{"*"}, Methods: []string{"GET", "PUT", "HEAD", "POST", "DELETE"}, Headers: []string{"*"},
 	Expose: []string{
@@ -148,7 +149,7 @@ func (c *call) lookupForPage(ctx context.Context) (*cluster.Bucket, error) {
 type corsResult uint8
 
 const (
-	corsPending corsResult = iota // the step has not seen the rules of a bucket yet
+	corsPending corsResult = iota // no CORS rules of a bucket have been applied yet
 	corsSettled                   // the reply has the headers of a rule, or needs none
 	corsVaries                    // the reply has no CORS headers, but would have them for some origins
 )

@@ -111,7 +111,8 @@ func (g *Gateway) sendObject(ctx context.Context, c *call, e *cluster.Entry, dat
 	if err != nil {
 		if errorFor(err).Status == http.StatusRequestedRangeNotSatisfiable {
 			c.errorHeader("Accept-Ranges", "bytes")
-			// From the size, a client that resumes a download learns that it has all bytes.
+			// Send the size of the object, from which a client that resumes a download learns that
+			// it already has all bytes.
 			c.errorHeader("Content-Range", "bytes */"+strconv.FormatInt(e.Size, 10))
 		}
 		return err
@@ -199,8 +200,9 @@ func (c *call) showsChecksum(e *cluster.Entry) bool {
 	return e.Checksum.Algorithm != cluster.ChecksumNone && strings.EqualFold(c.header("X-Amz-Checksum-Mode"), "ENABLED")
 }
 
-// boundUnsentIfBusy limits how many unsent bytes of the reply the kernel buffers, if many requests
-// are running, because some of their clients may be slow. With few requests it lifts the limit.
+// boundUnsentIfBusy limits how many unsent bytes of the reply the kernel buffers. It does so only
+// while many requests are running, because some of their clients may be slow. With few requests it
+// lifts the limit.
 func (c *call) boundUnsentIfBusy() {
 	a := &c.g.admission
 	running := a.inFlight.Load() - a.held.Asleep() // held requests do not count

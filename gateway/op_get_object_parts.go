@@ -22,8 +22,8 @@ func (g *Gateway) partRange(ctx context.Context, c *call, e *cluster.Entry, n in
 	return wantedRange{Offset: p.Offset, Length: p.Size, partial: p.Size > 0, part: &p}, nil
 }
 
-// partOfRange returns the part that has exactly the bytes of a range, or nil. Clients that download
-// an object in ranges of its part size verify each range with the checksum of that part.
+// partOfRange returns the part that has exactly the bytes of a range, or nil. Some clients download
+// an object in ranges that match its parts, and verify each range with the checksum of its part.
 func (c *call) partOfRange(ctx context.Context, e *cluster.Entry, r s3.Range) (*cluster.Part, error) {
 	// Only the last part can be smaller than MinPartBytes. So a small range elsewhere matches no
 	// part, and the name server need not be asked.

@@ -69,8 +69,8 @@ func (c *call) detailsOfPage(entries []*cluster.Entry) (listedDetails, error) {
 		if err := c.reserveMemory(all[from:to].bytes()); err != nil {
 			return nil, err
 		}
-		// Let other requests run between two batches. The limit on evaluating policies only
-		// protects those requests, so its count starts again.
+		// Let other requests run between two batches. The limit on the work of evaluating policies
+		// exists only so that other requests are not delayed, so reset its count here.
 		c.admission.permit.Pause()
 		c.admission.permit.Resume()
 		c.rights.policyWork.Store(0)

@@ -21,7 +21,8 @@ func (g *Gateway) listObjects(c *call) error {
 	}
 	q := c.query
 
-	// Refuse MinIO's own reads of a bucket, whose clients would misread a listing.
+	// Refuse the sub-resources of a bucket that only MinIO has. Their clients would otherwise get a
+	// listing, and misread it.
 	if i := slices.IndexFunc(foreignReads, q.has); i >= 0 {
 		return notImplemented("MinIO's sub-resource " + foreignReads[i])
 	}

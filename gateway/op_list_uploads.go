@@ -85,7 +85,8 @@ func (c *call) uploadMarker(key, marker string) (cluster.UploadID, error) {
 	if err != nil {
 		return id, invalid
 	}
-	// The id itself hints at its key, so most markers are accepted without a call.
+	// The upload id has a hint of the key that it belongs to, so most markers are accepted without
+	// a call to the name server.
 	if !id.SeemsOfOtherKey(key) {
 		return id, nil
 	}

@@ -233,10 +233,10 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	return c.replyXML(result.Write)
 }
 
-// explainBadPart adds the number and the ETag of the wrong part to the error refused, if that is
-// InvalidPart or EntityTooSmall. Name servers do not say which part it is, so explainBadPart
-// compares the parts that the client has asked for with the uploaded ones. It returns any other
-// error unchanged, and also refused if the parts cannot be read.
+// explainBadPart adds the number and the ETag of the wrong part to the error in the parameter
+// "refused", if that is InvalidPart or EntityTooSmall. Name servers do not say which part is wrong,
+// so explainBadPart compares the parts that the client has asked for with the uploaded ones. It
+// returns the error unchanged if that has another code, or if the parts cannot be read.
 func (c *call) explainBadPart(
 	ctx context.Context, ns cluster.Keys, id cluster.UploadID, asked []cluster.CompletePart, refused error,
 ) error {

@@ -13,9 +13,9 @@ import (
 )
 
 // completeChecksum computes the checksum and the size of a multipart object from what is stored
-// with its parts. It compares them with the checksum, type and size that the client sent; given is
-// that checksum. If a part does not exist, it returns no checksum and no error, and leaves the
-// refusal to the name server.
+// with its parts. It compares them with the checksum, type and size that the client sent. The
+// parameter "given" is the client's checksum. If a part does not exist, it returns no checksum and
+// no error, and leaves the refusal to the name server.
 func (c *call) completeChecksum(
 	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart, given s3.Checksum,
 ) (_ cluster.Checksum, size int64, _ error) {

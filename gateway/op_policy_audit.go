@@ -40,8 +40,9 @@ const (
 	policyRate        = 1    // changes per second that a user can make after the burst
 	maxAllowances     = 100_000
 
-	// settingCost is what the change of a bucket's setting takes from the allowance, where a policy
-	// takes 1. It is low, because the entry in the audit log has no document.
+	// settingCost is what a change of a bucket's setting takes from the account's allowance of
+	// audited changes. A change of a policy takes 1. A setting costs less, because its entry in the
+	// audit log has no document.
 	settingCost = 0.1
 
 	// policyWait and settingWait are how long a change waits for the semaphore. Settings wait

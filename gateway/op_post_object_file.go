@@ -17,8 +17,8 @@ import (
 func (c *call) openFile() error {
 	form := c.form
 
-	// Account for the memory that reading the file needs. A form with a length has no Size only if
-	// its file is small.
+	// Account for the memory that reading the file needs. If the request has a Content-Length,
+	// form.Size is unknown (negative) only for a small file.
 	smallLimit := int64(content.SmallBytes)
 	var err error
 	if knownSmall := form.Size < 0 && c.r.ContentLength >= 0; knownSmall {
@@ -84,7 +84,7 @@ func (c *call) storeFile(to content.Target, body *s3.Body) (content.Stored, erro
 		return c.storeBody(to, body)
 	}
 	to.ETag.Prepare(body)
-	// The body has a size only if an earlier attempt has read a part of the file. Those bytes
+	// body.Size() is above 0 only if an earlier attempt has read a part of the file. Those bytes
 	// cannot be read again.
 	if body.Size() > 0 {
 		return content.Stored{}, s3.ErrServiceUnavailable

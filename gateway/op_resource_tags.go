@@ -122,7 +122,8 @@ func (c *call) admitControl(equivalent access.Action) error {
 		}
 	}
 
-	// Then ask only the bucket's policy, because the caller's own need not allow the action.
+	// Then look for an explicit Deny in the bucket's policy. Leave out the caller's own policies,
+	// because they need not allow the action.
 	r.Caller.Identity = nil
 	if d := cond.decide(&r); d.Rule == access.PolicyDenies && cond.err == nil {
 		return c.refuseAs(c.notAuthorized(equivalent.Name), &t, equivalent, d)

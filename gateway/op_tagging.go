@@ -24,7 +24,8 @@ func (c *call) headerTags() ([]byte, error) {
 }
 
 // parseTagging parses x-amz-tagging, with the looser rules of an import if the request claims to be
-// one. It goes by the header, because policies ask for the tags before authorizeImport has run.
+// one. It recognises an import by s3.ImportHeader alone, because policies ask for the tags before
+// authorizeImport has run.
 func (c *call) parseTagging(v string) ([]s3.Tag, error) {
 	if c.r.Header[s3.ImportHeader] != nil {
 		return importedTags(v)

@@ -144,8 +144,8 @@ func (t *minioTrace) end(err error) error {
 		err = errTooManyTraces.With(errorFor(err).Message)
 	}
 
-	// If the reply has not begun, send an ordinary error. But mc needs a line to show that too many
-	// traces run.
+	// If the reply has not begun, send an ordinary error. But MinIO's client mc shows that too many
+	// traces are running only if it gets that message as a line of the trace.
 	refusesMC := errors.Is(err, errTooManyTraces) && minioapi.IsMC(t.r)
 	if !t.w.begun() && !refusesMC {
 		return err

@@ -84,8 +84,8 @@ func (c *call) computePartChecksum(body *s3.Body, upload cluster.Checksum) error
 	if upload.Algorithm == cluster.ChecksumNone {
 		return c.computeChecksum(body)
 	}
-	// Apply the algorithm in the header first, so that one that differs from the upload's is
-	// refused.
+	// Apply the algorithm in the header first, so that it is refused if it differs from the
+	// upload's algorithm.
 	if c.header("X-Amz-Checksum-Algorithm") != "" {
 		if err := c.computeChecksum(body); err != nil {
 			return err

@@ -120,7 +120,7 @@ func (g *Gateway) getPage(c *call, index string) error {
 		return folderErr
 	}
 
-	// There is no such folder either, so the first error counts.
+	// There is no such folder either, so return the error for the object that the client asked for.
 	c.key = asked
 	return err
 }
@@ -141,7 +141,9 @@ func (g *Gateway) getErrorDocument(c *call, key string, e *s3.Error, err error) 
 
 // page says what a website does with an object that it has found. The zero value sends the object.
 type page struct {
-	folder string    // if set, redirect to this folder, whose index document the object is
+	// If folder is set, the object is the index document of this folder, and the client is
+	// redirected to the folder.
+	folder string
 	failed *s3.Error // if set, send the object as the error document for this error
 }
 

@@ -29,7 +29,7 @@ type Options struct {
 	Accounts  Accounts              // required
 	Domains   []string              // names under which buckets are virtual hosts (bucket.domain)
 	Websites  []string              // names under which buckets are websites
-	Proxies   proxies.Trusted       // proxies whose word about the client's address counts
+	Proxies   proxies.Trusted       // proxies that are trusted to report the client's address
 	Region    string                // the region of all signatures and buckets; "" = any is accepted
 	Clock     func() time.Time      // nil = time.Now
 	Limits    Limits                // zero values mean the defaults

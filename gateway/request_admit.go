@@ -59,8 +59,8 @@ func (c *call) enter() error {
 // enterAsUser waits in the fair queue again after authentication, under the user who has sent the
 // request.
 func (c *call) enterAsUser() error {
-	// Writes mostly wait for the disk, so the queue runs more of them at once. DeleteObjects has no
-	// key in its URL, and counts as a read, because it needs the processor.
+	// Writes mostly wait for the disk, so the queue runs more of them at once. DeleteObjects counts
+	// as a read, because it is heavy on the CPU. It is the deletion without a key in its URL.
 	kind := fair.Reads
 	deletesOne := c.op.class == classDelete && c.key != ""
 	if c.op.class == classPut || deletesOne {

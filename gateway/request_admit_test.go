@@ -99,7 +99,8 @@ func TestSender(t *testing.T) {
 		{principal{user: 2}, nil, "192.0.2.1:80", fair.Sender{User: 2, Client: addr("192.0.2.1")}},
 		{principal{user: 2, iamUser: 5}, box, "192.0.2.1:80",
 			fair.Sender{User: 2, IAMUser: 5, Bucket: 7, Client: addr("192.0.2.1")}},
-		// Public is the bucket's owner. An IPv6 client counts as its /64 network.
+		// The field Public is the id of the bucket's owner. An IPv6 client counts as its /64
+		// network.
 		{principal{anonymous: true}, box, "[2001:db8:1:2:3:4:5:6]:80",
 			fair.Sender{Public: 1, Bucket: 7, Client: addr("2001:db8:1:2::")}},
 		{principal{anonymous: true}, nil, "", fair.Sender{}},

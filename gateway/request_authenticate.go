@@ -139,7 +139,8 @@ func (c *call) verifySignature() error {
 // knowsSender reports whether the request is known to come from a user or from a service.
 func (s *senderState) knowsSender() bool { return s.sig != nil || s.who.service != nil }
 
-// authenticateSTS finds out who has signed a form for STS or IAM, and for which of the two it is.
+// authenticateSTS finds out who has signed a form for STS or IAM, and which of these two services
+// the form is for.
 func (c *call) authenticateSTS() (err error) {
 	if err := c.sts.Parse(c.query.all, c.header("Authorization")); err != nil {
 		return err

@@ -155,8 +155,8 @@ func needsNullVersionCheck(t *target) bool {
 }
 
 // decideAsNullVersion decides about a deletion again, as if it named the null version. It returns
-// allowed, the first decision, unless the bucket's policy explicitly denies that deletion. No
-// policy has to allow it.
+// the first decision, which is the parameter "allowed", unless the bucket's policy explicitly
+// denies deleting the null version. No policy has to allow that.
 func (c *call) decideAsNullVersion(t target, allowed decision) (decision, error) {
 	t.version = s3.NullVersion
 	t.versioned = true
@@ -290,8 +290,8 @@ func (f *conditions) askAccount(a access.Action) (policy.Decision, policy.Reason
 }
 
 // authorizeBucketList authorizes ListBuckets. It refuses the request only if a statement denies it.
-// If no policy of the caller allows it either, the request goes on with the decision ImplicitDeny,
-// and lists only the buckets that the caller may use: see bucketScope.
+// If it is neither denied nor allowed by a policy of the caller, the request goes on with the
+// decision ImplicitDeny, and lists only the buckets that the caller may use: see bucketScope.
 func (c *call) authorizeBucketList() error {
 	if c.who.identity == nil {
 		return nil

@@ -28,7 +28,7 @@ type conditions struct {
 	action  string              // decides which condition keys exist: see policy.ActionHasKey
 	assumed map[string][]string // values that replace those of the request
 
-	entryLoaded bool          // the method lookup has filled entry
+	entryLoaded bool          // conditions.lookup has filled the field entry
 	entry       cluster.Entry // the object of the target; zero when there is none
 	err         error         // a fact could not be found out, so the decision does not count
 
@@ -197,7 +197,8 @@ func valueIf(v string, ok bool) []string {
 // operations that need s3:ListBucket, such as HeadBucket, because their query has no effect on what
 // they show.
 func (f *conditions) listingParameter(name string) []string {
-	// If the question is whether a listing may show a certain key, that key is the prefix.
+	// In a decision on whether a listing may show a certain key, that key is the value of the
+	// prefix.
 	if f.listed != "" && name == "prefix" {
 		return []string{f.listed}
 	}

@@ -125,7 +125,8 @@ func (f *conditions) peek(doc s3.Document) {
 // resourceTag returns the values of aws:TagKeys or aws:RequestTag/..., which are about the tags
 // that the request gives to a bucket or takes from it.
 func (f *conditions) resourceTag(key string) []string {
-	if f.err != nil { // reading the body may have failed, and it cannot be read again
+	// An earlier error may have come from reading the body, which cannot be read again.
+	if f.err != nil {
 		return nil
 	}
 	var tags []s3.Tag

@@ -224,7 +224,8 @@ func askFor(op *operation, input string) ask {
 // asForm turns a request from askFor into a POST form that alice has signed with signature
 // version 2. All headers become fields of the form, except the first, which is X-Amz-Account-Id.
 func asForm(a ask) ask {
-	// Each field also needs a condition in the form's policy, which rules collects.
+	// Each field also needs a condition in the form's policy. The variable "rules" collects these
+	// conditions.
 	fields := formField("key", "key")
 	rules := `{"bucket":"box"},{"key":"key"}`
 	for _, h := range a.header[1:] {

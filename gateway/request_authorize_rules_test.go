@@ -77,9 +77,9 @@ func TestAuthorize(t *testing.T) {
 	s.cluster.sealed[bucketID] = true
 	g := s.gateway
 
-	// statement returns a statement that allows the actions to everybody. condition is "" or the
-	// JSON of a condition, with a leading comma. allow makes a bucket policy of such a statement,
-	// and identity makes a user's policy of it.
+	// statement returns a statement that allows the actions to everybody. Its parameter "condition"
+	// is "" or the JSON of a condition, with a leading comma. The helper "allow" makes a bucket
+	// policy from such a statement, and "identity" makes a user's policy.
 	const everybody = `"Principal":"*",`
 	statement := func(action, condition string) string {
 		return `{"Effect":"Allow",` + everybody + `"Action":[` + action +

@@ -19,8 +19,8 @@ import (
 )
 
 // TestEveryOperationIsGuarded checks that every implemented operation needs an action that policies
-// can name, unless it belongs to STS or is open to all. In turn, some operation must need each of
-// these actions.
+// can name, unless it belongs to STS or is open to all. Conversely, each action that policies can
+// name must be needed by some operation.
 func TestEveryOperationIsGuarded(t *testing.T) {
 	t.Parallel()
 	needed := map[string]bool{
@@ -111,8 +111,10 @@ func TestConditionKeys(t *testing.T) {
 	nothing := func(*call) {}
 	for _, tc := range []struct {
 		key, operator, value string
-		yes, no              build // yes makes a request meet the condition; no, unless nil, makes it fail
-		always               bool  // every request has this key
+		// The function "yes" makes a request meet the condition. The function "no", unless it is
+		// nil, makes a request fail the condition.
+		yes, no build
+		always  bool // every request has this key
 	}{
 		{
 			"s3:x-amz-storage-class", "StringEquals", "STANDARD", header("X-Amz-Storage-Class", "STANDARD"),

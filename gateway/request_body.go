@@ -48,8 +48,8 @@ func (c *call) openBody(maxBytes int64) (*s3.Body, error) {
 		return nil, err
 	}
 
-	// Reserve memory. Only the content of objects and parts has the largest limit, so any other
-	// body is a document.
+	// Reserve memory. Only the content of objects and parts may have up to cluster.MaxPutBytes, so
+	// a body with a lower limit is a document.
 	if isDocument := maxBytes < cluster.MaxPutBytes; isDocument {
 		err = c.admitDocument(body.Size())
 	} else if body.Size() > content.SmallBytes {

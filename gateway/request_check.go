@@ -53,9 +53,10 @@ const forceHeader = "X-Minio-Force-Delete"
 
 // headerRule says in which writing operations a header may be sent, and with which values.
 type headerRule struct {
-	in     operationSet // the operations that carry the header out, or in which it is harmless
-	once   bool         // the header may not have different values, because handlers read only one
-	values []string     // the valid values, ignoring case; nil = the handler checks the value
+	in operationSet // the operations that carry the header out, or in which it is harmless
+	// a repeated header must have the same value each time, because handlers read only one
+	once   bool
+	values []string // the valid values, ignoring case; nil = the handler checks the value
 }
 
 // operationSet reports whether an operation, given by its name, is in the set.
@@ -104,12 +105,13 @@ var writeHeaders = map[string]headerRule{
 	"X-Amz-If-Match-Size":               {in: onlyIn("DeleteObject"), once: true},
 
 	// If these headers were ignored, a copy would store an empty object.
-	"X-Amz-Copy-Source":                                           copyRule,
-	"X-Amz-Copy-Source-If-Match":                                  {in: copyRule.in},
-	"X-Amz-Copy-Source-If-None-Match":                             {in: copyRule.in},
-	"X-Amz-Copy-Source-If-Modified-Since":                         copyRule,
-	"X-Amz-Copy-Source-If-Unmodified-Since":                       copyRule,
-	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Algorithm": single, // MinIO's clients send them with parts
+	"X-Amz-Copy-Source":                     copyRule,
+	"X-Amz-Copy-Source-If-Match":            {in: copyRule.in},
+	"X-Amz-Copy-Source-If-None-Match":       {in: copyRule.in},
+	"X-Amz-Copy-Source-If-Modified-Since":   copyRule,
+	"X-Amz-Copy-Source-If-Unmodified-Since": copyRule,
+	// MinIO's clients also send these three SSE-C headers with the parts of an upload.
+	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Algorithm": single,
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key":       single,
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key-Md5":   single,
 	"X-Amz-Copy-Source-Range":                                     copyRule, // admitCopy refuses a partial range
@@ -213,7 +215,7 @@ func (c *call) writes() bool {
 // checkHeader refuses a header that the operation would ignore, or whose values break its rule in
 // writeHeaders. writes says whether the request may change something.
 func (c *call) checkHeader(name string, values []string, writes bool) error {
-	// Find out whether the operation lacks what the header asks for.
+	// Find out whether the header asks for something that the operation does not support.
 	refused := slices.Contains(refusedHeaders, name)
 	rule := headerRule{}
 	if writes && !refused {
@@ -295,8 +297,8 @@ func isOff(value string) bool {
 var byteRange = regexp.MustCompile(`^bytes[ =](\d{1,18})-(\d{0,18})(?:/(\d{1,18}|\*))?$`)
 
 // coversBody reports whether value, the Range or Content-Range of a write, can be ignored. That is
-// so if it covers the whole object, or is as long as the part. Uploaders for browsers send a range
-// with every request.
+// so if the range covers the whole object or, in an UploadPart, is as long as the part. Uploaders
+// for browsers send a range with every request.
 func (c *call) coversBody(value string) bool {
 	m := byteRange.FindStringSubmatch(value)
 	if m == nil {
@@ -315,7 +317,7 @@ func (c *call) coversBody(value string) bool {
 		return length == bodyLength
 	case "PutObject":
 		return first == 0 && length == total && length == bodyLength
-	case "PostObject": // the body is the whole form, so its length says nothing
+	case "PostObject": // the body is the whole form, so its length is not that of the object
 		return first == 0 && length == total
 	}
 	return false
@@ -332,8 +334,9 @@ func (c *call) checkBody() error {
 	case c.r.Method != http.MethodDelete && c.op.name != "CopyObject" && c.op.name != "UploadPartCopy":
 		return nil // the operation takes a document or a form
 	}
-	// A DELETE or a copy takes no body. Refuse one, because it may say which part of the resource
-	// the sender means. But accept an empty JSON value, which some HTTP libraries send.
+	// A DELETE or a copy takes no body. Refuse one, because the sender may have meant it to
+	// restrict the request to a part of the resource. But accept an empty JSON value, which some
+	// HTTP libraries send.
 	const maxBytes = 100
 	body, err := c.wholeBody(maxBytes)
 	text := strings.Join(strings.Fields(string(body)), "")

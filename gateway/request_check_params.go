@@ -89,7 +89,8 @@ func (c *call) mayHaveMeant(name string) bool {
 		// Uploads and parts have no meaning for DeleteObjects.
 		return false
 	case c.query.has("uploadId"):
-		// The request already names its upload. Only an abort may be meant for just one part.
+		// The request already names its upload. The only parameter that it may lack is partNumber,
+		// in an abort that was meant for just one part.
 		return c.op.name == "AbortMultipartUpload" && name == "partNumber"
 	}
 	// A write of a whole object may have parameters of the application with such names.
@@ -146,7 +147,7 @@ func (c *call) checkNamedOperation(name string) error {
 }
 
 // checkHeaderInQuery refuses an x-amz-* header that is sent as a query parameter, unless the URL is
-// presigned. The header would have no effect there.
+// presigned. In the query of any other URL, the header would have no effect.
 func (c *call) checkHeaderInQuery(p param) error {
 	name := textproto.CanonicalMIMEHeaderKey(p.name)
 	_, known := writeHeaders[name]

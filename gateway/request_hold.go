@@ -49,13 +49,15 @@ func (c *call) chooseWaits() {
 	}
 }
 
-// needsFreshKey reports whether the operation refuses an access key that may have been revoked
-// (controlplane.RequireFresh). For the forms of STS and IAM, authenticateSTS decides that.
+// needsFreshKey reports whether the operation must not rely on a stale cached access key, which may
+// have been revoked meanwhile (controlplane.RequireFresh). For the forms of STS and IAM,
+// authenticateSTS decides that.
 func (c *call) needsFreshKey() bool {
 	switch {
 	case c.op.manages(), c.op == minioAdmin, c.op.name == "PutObjectAcl":
 		return true
-	// Other requests for objects, forms and deletions also work with a cached key.
+	// All other requests for objects also work with a cached access key, and so do forms and
+	// deletions.
 	case c.key != "", c.op.auth == signedForm, c.op.auth == signedSTS, c.op.class == classDelete,
 		c.op.name == "DeleteBucket":
 		return false

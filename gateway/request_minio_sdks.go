@@ -47,6 +47,6 @@ func (c *call) dialect() *dialect {
 }
 
 // needsETagHeader reports whether the client is minio-js, which reads the ETag of a copy from a
-// header. The reply to its copy therefore cannot begin before the copy is done. That does no harm,
-// because this SDK waits without a timeout.
+// header. The reply to a copy request of this client therefore cannot begin before the copy is
+// done. That does no harm, because this SDK waits without a timeout.
 func (c *call) needsETagHeader() bool { return strings.Contains(c.r.UserAgent(), " minio-js/") }

@@ -169,8 +169,8 @@ func (c *call) describeFailure(r *requests.Request) {
 		x.reason += fmt.Sprintf(" In all, %d keys were refused.", x.keys)
 	}
 	r.Why = &requests.Why{Action: x.action, Resource: x.resource, Reason: x.reason, Private: x.private}
-	// The policies of an IAM user are named after an address that ostor has made up, USER@ACCOUNT.
-	// Show only the user's name.
+	// The policies of an IAM user are named after an e-mail address that ostor has made up,
+	// USER@ACCOUNT. Show only the user's name.
 	if r.User != "" {
 		r.Why.Reason = strings.ReplaceAll(x.reason, r.User+"@"+cluster.UserID(r.AccountID).String(), r.User)
 	}

@@ -46,8 +46,8 @@ func (c *call) isInsider(b *cluster.Bucket) bool {
 }
 
 // mayLearnWhy reports whether the reply may say why the request was refused. The caller's account
-// must own the buckets of the request, and b unless that is nil. The caller must not use a
-// presigned URL or a form.
+// must own the buckets of the request. If b is not nil, it must own that bucket too. The caller
+// must not use a presigned URL or a form.
 func (c *call) mayLearnWhy(b *cluster.Bucket) bool {
 	presigned := c.sig != nil && c.sig.Presigned
 	return c.isInsider(b) && c.form == nil && !presigned

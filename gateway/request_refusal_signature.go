@@ -73,7 +73,7 @@ func (c *call) refuseKey(err error) error {
 	if e, ok := errors.AsType[*account.KeyError](lookupErr); ok {
 		parent = e.Parent
 		cred, lookupErr = c.g.accounts.Identity(ctx, e.User)
-		if lookupErr != nil { // the user is disabled too, so use what the error knows
+		if lookupErr != nil { // the user is disabled too, so take the ids and the name from e
 			cred = s3.Credential{UserID: uint64(e.Account), Email: e.Name}
 			lookupErr = nil
 			if e.User != e.Account { // the owner is an IAM user
@@ -112,7 +112,9 @@ func (c *call) namedKey() string {
 	case sigv4.InHeader(c.r):
 		_, v4, _ = strings.Cut(header, "Credential=")
 		v4, _, _ = strings.Cut(v4, "/aws4_request")
-		v4 += "/" // the loop below expects a terminator, so leave an empty one
+		// The loop below cuts off the terminator "aws4_request" too, so leave an empty field in its
+		// place.
+		v4 += "/"
 	case sigv2.InHeader(c.r):
 		// The header has the form "AWS KEY:SIGNATURE".
 		v2 = strings.TrimPrefix(header[:max(strings.LastIndexByte(header, ':'), 0)], "AWS ")

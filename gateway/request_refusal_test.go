@@ -205,8 +205,8 @@ func TestRefusalTellsStrangersNothing(t *testing.T) {
 		{ask{method: "PUT", target: "/box/n", key: bob, header: []string{"X-Amz-Tagging: a=b"}}, "s3:PutObject",
 			"s3:PutObjectTagging is refused"},
 		{ask{method: "PUT", target: "/box/n", header: copyOf}, "s3:PutObject", "s3:GetObject on arn:aws:s3:::bobs/k"},
-		// The policy of bob's own bucket denies him the source. Telling him so would reveal that
-		// alice's policy lets him write into her bucket.
+		// The policy of bob's own bucket denies him access to the source of the copy. Telling him
+		// so would reveal that alice's policy lets him write into her bucket.
 		{ask{method: "PUT", target: "/box/n", key: bob, header: copyOf}, "s3:PutObject", "(NoReads)"},
 		{ask{method: "GET", target: "/box/k", key: bob, header: []string{"X-Amz-Expected-Bucket-Owner: 1"}},
 			"s3:GetObject", "does not name the owner"},

@@ -316,7 +316,8 @@ func (g *Gateway) logFailure(c *call, e *s3.Error, err error) {
 	level := slog.LevelWarn
 	switch kind := fault.KindOf(err); {
 	case kind == fault.NoSpace, kind == fault.Busy, errors.Is(e, s3.ErrSlowDown):
-		// Many requests fail like this at once, so warn only now and then.
+		// When storage is full or a server is busy, many requests fail at once, so warn only now
+		// and then.
 		if !g.mayWarnFull() {
 			level = slog.LevelDebug
 		}

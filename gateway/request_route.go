@@ -35,7 +35,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	front.Restore(r)
 	bucket, website := front.hostedBucket(r.Host)
 
-	// A bucket or a website in the host name decides, because then every path can be a key.
+	// If the host name names a bucket or a website, ignore the gateway's own paths, because every
+	// path can then be a key.
 	if website {
 		g.serveWebsite(w, r, bucket)
 		return
@@ -80,7 +81,7 @@ func (f *Front) hostedBucket(host string) (bucket string, website bool) {
 	}
 	// Any other host name may be a customer's own domain for a website. But exclude
 	// LABEL.IP-ADDRESS, because clients of S3 Control put the account id in front of the endpoint,
-	// even if that is an address.
+	// even if that is an IP address.
 	_, parent, hasParent := strings.Cut(host, ".")
 	if f.customerDomains && hasParent && !isAddress(host) && !isAddress(parent) {
 		return host, true // the bucket has the name of the customer's domain

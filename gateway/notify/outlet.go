@@ -199,7 +199,7 @@ func (o *outlet) noteAnswer(err error) {
 		o.metrics.refused.Inc()
 		o.log.Error("an event target refuses an event, which is dropped", "target", o.target.Name, logkey.Error, err)
 	default:
-		// The message is too large. Warn about that at most once in lastPause.
+		// The message is too large. Warn about that at most once per interval of lastPause.
 		o.metrics.failed.Inc()
 		o.oversize.add(o.now())
 		if o.now().Sub(o.warned) >= lastPause {
@@ -251,7 +251,8 @@ func (o *outlet) connect(ctx context.Context) (*opened, error) {
 	c.users++
 	o.mu.Unlock()
 
-	// The first user opens the connection, outside of the lock. The others wait for it.
+	// The first caller that needs the connection opens it, outside of the lock. The other callers
+	// wait for it.
 	if isNew {
 		c.conn, c.err = o.open(ctx, &o.target)
 		close(c.ready)

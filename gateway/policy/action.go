@@ -11,7 +11,7 @@ type level uint8
 const (
 	onBucket level = iota + 1
 	onObject
-	elsewhere // the account, an access point, a job and the like
+	elsewhere // an action on the account, an access point, a job or the like
 )
 
 // actions has the level of each action that a policy may name. The names are in lower case.
@@ -100,7 +100,8 @@ func actionHint(a string) string {
 	return hint(a, slices.Concat(ObjectActions, BucketActions))
 }
 
-// actionOfOperation maps the names of operations that are no actions to the action that they need.
+// actionOfOperation maps the name of an operation to the action that it needs, where the two names
+// differ.
 var actionOfOperation = map[string]string{
 	"s3:completemultipartupload": "s3:PutObject", "s3:copyobject": "s3:PutObject",
 	"s3:createmultipartupload": "s3:PutObject", "s3:headbucket": "s3:ListBucket", "s3:headobject": "s3:GetObject",

@@ -230,7 +230,8 @@ func (c *condition) needsAllValues(n int, deny bool) bool {
 		// The values are spellings of a single ARN, so a set operator does not apply.
 		return c.op.negated
 	case c.set == noSet:
-		// One matching value is enough, but with a negated operator all values must differ.
+		// Without a set operator, one matching value is enough. But a negated operator, such as
+		// StringNotEquals, must hold for all values.
 		return c.op.negated
 	}
 	return c.set == forAllValues

@@ -13,12 +13,12 @@ type Layer struct {
 	Of       string // names the source in messages, such as "user bob@example.com"
 	Kind     Kind
 	Policies []Named
-	// Member says that these are the policies of an IAM user. In the buckets of their account, a
-	// bucket policy that names them can allow a request in place of these policies.
+	// Member says that these are the policies of an IAM user. In the buckets of the user's account,
+	// a bucket policy that names the user can allow a request even if these policies do not.
 	Member bool
 	// Boundary says that this layer is the permissions boundary of a user. A bucket policy can
-	// allow a request in place of this layer. A role's trust policy cannot, because the user would
-	// escape the boundary by assuming the role.
+	// allow a request even if this layer does not. A role's trust policy cannot, because the user
+	// would escape the boundary by assuming the role.
 	Boundary bool
 	// Username, if set, replaces the value of aws:username for these policies. They then see no
 	// aws:PrincipalTag keys.

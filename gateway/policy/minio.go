@@ -117,7 +117,7 @@ func (s *statement) matchesAsAtMinIO(r *Request, action string) bool {
 		if !actions[action] {
 			continue
 		}
-		// A stand-in never allows an ACL that grants something to others.
+		// An action that stands in for another never allows an ACL that grants something to others.
 		if !s.deny && r.values(GrantsKey) != nil {
 			continue
 		}

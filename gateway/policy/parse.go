@@ -235,8 +235,8 @@ func (p *parser) statementActions(n *node, path string, s *statement) ([]*node, 
 		return nil, err
 	}
 
-	// An Allow in a user's policy may have unknown actions of S3, which grant nothing, because many
-	// manuals recommend such names, for example s3:HeadObject. But at least one action of the
+	// An Allow in a user's policy may have unknown actions of S3, because many manuals recommend
+	// such names, for example s3:HeadObject. They grant nothing. But at least one action of the
 	// statement must be plausible: a statement with nothing but invented names is a mistake.
 	lenient := p.identity && !s.deny && !s.notAction && slices.ContainsFunc(actions, isPlausibleAction)
 	for _, a := range actions {

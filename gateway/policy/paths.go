@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Paths returns the folders that a policy names for the caller of r to list or to upload to, each
-// as BUCKET/PREFIX with its variables replaced. They come from resources and, for the bucket
+// Paths returns the folders that the policy may let the caller of r list or upload to. Each has the
+// form BUCKET/PREFIX, with its variables replaced. They come from resources and, for the bucket
 // r.Resource, from conditions on s3:prefix. A Deny contributes only the folders that it exempts.
 //
 // The paths are candidates: [Policy.Decide] says what the caller may do there.

@@ -12,7 +12,7 @@ type pattern struct {
 	parts         []part
 	literal       string // the whole text, if plain is set
 	plain         bool   // the pattern is one piece of text, without wildcards and variables
-	variables     bool   // a part is a variable
+	variables     bool   // at least one of the parts is a variable
 	questionMarks int    // number of question marks; each can cost another pass over the text
 }
 

@@ -16,7 +16,7 @@ func TestBind(t *testing.T) {
 		t.Fatal(p, err)
 	}
 
-	// Bind ann to the id alice. The original policy must not change.
+	// Bind the name ann to alice's id. The original policy must not change.
 	bound := p.Bind(map[string]string{ann: alice})
 	if !bound.Grants(alice, bob, "sts:AssumeRole") || p.Grants(alice, bob, "sts:AssumeRole") {
 		t.Error("only the bound policy must allow it")

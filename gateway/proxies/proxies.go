@@ -22,7 +22,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Header is how trusted proxies name their client.
+// Header names the header in which trusted proxies report the address of their client.
 type Header string
 
 // The kinds of headers.
@@ -80,7 +80,8 @@ func Parse(list []string, header string) (t Trusted, err error) {
 
 // trustsPeer reports whether the other end of a connection is a trusted proxy. local is the address
 // of this host that the connection was made to. A program on this host connects from that address
-// or from a loopback address. The kernel drops packets of other hosts with such addresses.
+// or from a loopback address. The kernel drops packets from other hosts that claim to come from
+// such an address.
 func (t *Trusted) trustsPeer(peer, local netip.Addr) bool {
 	if t.ThisHost && onThisHost(peer, local) {
 		return true
@@ -93,8 +94,9 @@ func onThisHost(peer, local netip.Addr) bool {
 	return peer.IsLoopback() || (peer.IsValid() && peer == local)
 }
 
-// trusts reports whether an address in a header belongs to a trusted proxy. ThisHost does not
-// count: the proxy of this host is trusted, but not the programs that use it.
+// trusts reports whether an address in a header belongs to a trusted proxy. It ignores ThisHost: in
+// a header, an address of this host belongs to a local client of the proxy, and that client is not
+// trusted.
 func (t *Trusted) trusts(a netip.Addr) bool {
 	return slices.ContainsFunc(t.networks, func(n netip.Prefix) bool { return n.Contains(a) })
 }
@@ -172,7 +174,7 @@ func (t *Trusted) Restore(r *http.Request) {
 	}
 }
 
-// encrypted has a state of TLS for each version, by the names that nginx has for them.
+// encrypted maps nginx's name for each version of TLS to a connection state with that version.
 var encrypted = map[string]*tls.ConnectionState{
 	"":        {},
 	"TLSv1":   {Version: tls.VersionTLS10},
@@ -198,7 +200,8 @@ func schemeAt(lines []string, hop int) (scheme string) {
 
 // fromRight returns the elements of a list in header lines, the last one first. It splits at every
 // comma and ignores quotes, because trusted proxies write no commas in quotes. So nothing that a
-// client wrote before their elements, such as an unclosed quote, can change them.
+// client wrote earlier in the list, such as an unclosed quote, can change the elements that these
+// proxies have added.
 func fromRight(lines []string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, line := range slices.Backward(lines) {

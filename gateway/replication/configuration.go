@@ -106,8 +106,8 @@ const (
 	arnPrefix = "arn:aws:s3:::"
 	maxRules  = 1000
 	maxID     = 255
-	// maxDestinations keeps the ids of all copies of a version within its entry. Amazon allows as
-	// many destinations as it has regions.
+	// maxDestinations limits the destinations of a bucket, so that the ids of all copies of a
+	// version fit into its entry. Amazon allows as many destinations as it has regions.
 	maxDestinations = 200
 	// slaMinutes is the only value that Amazon accepts for ReplicationTime and Metrics.
 	slaMinutes = 15

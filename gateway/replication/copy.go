@@ -275,9 +275,9 @@ const (
 	untilHeader     = "X-Amz-Object-Lock-Retain-Until-Date"
 )
 
-// headers returns the headers of the request that creates the copy. The parameter "given" are the
-// version's headers. It returns errNoEncryption if the destination would ignore the headers about
-// encryption.
+// headers returns the headers of the request that creates the copy. The parameter "given" has the
+// headers of the original version. It returns errNoEncryption if the destination would ignore the
+// headers about encryption.
 func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (http.Header, error) {
 	// Copy the user metadata and the standard headers.
 	h := v.replicaHeader.Clone()
@@ -314,8 +314,8 @@ func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (h
 }
 
 // metadataValue returns the value of an x-amz-meta- header in the form that the destination needs.
-// It decodes the encoded words of RFC 2047, except for Amazon. Most other servers would store these
-// words as they are, which could exceed their limit for metadata.
+// It decodes the encoded words of RFC 2047, unless the destination is Amazon S3. Most other servers
+// would store these words as they are, which could exceed their limit for metadata.
 func (v *version) metadataValue(given string) string {
 	if text := encodedword.Decode(given); encodedword.IsLiteral(text) && !isAmazon(v.to.client.Endpoint.Hostname()) {
 		return text

@@ -32,9 +32,9 @@ var errNoEncryption = errors.New("the destination ignores " + sseHeader + " and 
 // encryptsFor is how long a successful check of a destination's encryption is cached.
 const encryptsFor = time.Hour
 
-// checkEncryption returns errNoEncryption if another server accepts the encryption that the headers
-// of a new copy ask for, but does not carry it out. Ceph 16 does that with SSE-S3. The check is an
-// upload that is aborted, so it leaves no version behind, and sends no byte of the original.
+// checkEncryption returns errNoEncryption if a destination outside this cluster would accept the
+// encryption headers of a new copy, but not encrypt it. Ceph 16 does that with SSE-S3. The check is
+// an upload that is aborted, so it leaves no version behind, and sends no byte of the original.
 func (v *version) checkEncryption(ctx context.Context, copied http.Header) error {
 	method := copied.Get(sseHeader)
 	cacheKey := v.to.String() + " " + method
@@ -49,8 +49,8 @@ func (v *version) checkEncryption(ctx context.Context, copied http.Header) error
 	}
 	u, err := v.beginUpload(ctx, h)
 	if errors.Is(err, errNoUpload) || statusOf(err) == http.StatusNotImplemented {
-		// The server supports no multipart uploads, so this check is impossible. Or it supports no
-		// encryption, and then it refuses the copy too.
+		// There are two cases. A server without multipart uploads cannot be checked. A server that
+		// refuses the encryption here will refuse the copy too.
 		return nil
 	}
 	if err != nil {

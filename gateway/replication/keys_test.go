@@ -31,7 +31,7 @@ func TestKeysAsPaths(t *testing.T) {
 			fmt.Fprintf(w, "<R><Key>%s</Key><UploadId>1</UploadId></R>", strings.ReplaceAll(key, "\x01", "&#x1;"))
 		case r.Method == http.MethodHead && !cleans.Load():
 			w.WriteHeader(http.StatusNotFound)
-		case r.Method == http.MethodHead: // a cleaning server finds an empty folder
+		case r.Method == http.MethodHead: // a server that cleans keys finds an empty folder
 			w.Header().Set("Content-Length", "0")
 		// This request writes a copy. A server that cleans keys gives no version id to a folder.
 		case r.URL.RawQuery == "":

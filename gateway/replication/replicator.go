@@ -115,7 +115,8 @@ type Note struct {
 	// Hides has the destinations where this version's copy has arrived late, and so may hide a
 	// newer version.
 	Hides []string `json:"hides,omitempty"`
-	// Made has the copies that exist, but may lack the tags or locks of their upload.
+	// Made has the copies that exist, but may lack tags or locks because the destination has
+	// ignored them in the upload.
 	Made Copies `json:"made,omitempty"`
 	// Doubted is when the attempts began to fail with errors that may be permanent. The retry
 	// period counts from this time.
@@ -175,9 +176,9 @@ type delivery struct {
 	sent   map[string]cluster.VersionID // the last new version that each destination has got in this delivery
 	waits  map[string]bool              // the destinations that get no more changes in this delivery
 
-	// newest has, for each destination, the index in list of the last new version that the
-	// destination has already. After a crash, the changes before that version come again. They must
-	// not be sent again, because an old delete marker would hide that version.
+	// newest maps each destination to an index in d.list: that of the last change whose new version
+	// the destination already has. After a crash, the changes before that index are delivered
+	// again. They must not be sent again, because an old delete marker would hide that version.
 	newest map[string]int
 
 	last cluster.VersionID // the newest version among the changes that were handled so far
@@ -296,8 +297,8 @@ func (d *delivery) read(ctx context.Context, c *change) (err error) {
 		return err // the change waits for a gateway that can read it
 	}
 	maps.Copy(c.copies, copiesOf(status))
-	// The version's attribute lists its copies only when all are made. Until then, the change that
-	// makes them knows them.
+	// The version's attribute lists its copies only once all of them are made. Until then, take
+	// them from the earlier change that is still making them.
 	if first := d.unfinished(c); first != nil {
 		maps.Copy(c.copies, first.Done)
 	}
@@ -324,8 +325,8 @@ func (d *delivery) unfinished(c *change) *change {
 	return nil
 }
 
-// deliver sends change i to the destinations that do not have it. It reports whether all have it
-// now.
+// deliver sends c, the change with index i in d.list, to the destinations that do not have it. It
+// reports whether all destinations have it afterwards.
 func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 	// An earlier change may already have copied a version that is older than its rule, or may have
 	// cleared the status of a version that is to be retried.
@@ -380,8 +381,9 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 		}
 	}
 
-	// An update waits until its version has all copies. A destination may have its copy from an
-	// attempt whose reply was lost, and would ignore the new tags and locks in the repeat.
+	// An update of tags or locks stays in the queue until its version has been copied to all
+	// destinations. A destination may already have a copy from an attempt whose reply was lost. It
+	// would ignore the new tags and locks when that copy is sent again.
 	if first := d.unfinished(c); first != nil && !first.sent {
 		return false
 	}
@@ -523,9 +525,9 @@ func (c *change) status() Status {
 	return StatusOf(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica))
 }
 
-// store stores the status of a version, and reports whether that has succeeded. If not, it
-// postpones the later versions. After a crash, their stored status would otherwise suggest that
-// this version needs no copy any more.
+// store stores the status of a version, and reports whether that has succeeded. After a failure it
+// postpones the later versions of the key. Otherwise, after a crash, their stored status would
+// suggest that this version needs no copy any more.
 func (d *delivery) store(ctx context.Context, c *change, s Status, copies Copies) bool {
 	err := d.r.o.SetReplica(ctx, c.Change, encodeReplica(s, copies))
 	if err != nil && fault.KindOf(err) != fault.NotFound {
@@ -635,7 +637,8 @@ func (d *delivery) warn(c *change, to string, err error) {
 	r.o.Logger.Warn("cannot replicate a version", "bucket", c.BucketName, "key", c.Key, "version", c.Version.String(),
 		"destination", to, logkey.Error, err)
 
-	// Choose where the failure is kept, and whom the status is to blame for it.
+	// Choose the field in which the failure is kept, and the cause that ostor status will give for
+	// it.
 	last := &r.failure
 	what := "copy from bucket "
 	switch {

@@ -136,7 +136,8 @@ func (e refusal) isTransient() bool {
 			return true
 		}
 	}
-	// Besides temporary failures, a full destination, a reached cap and a wrong clock can end too.
+	// Besides temporary failures, three causes count as transient, because they can go away: a full
+	// destination, a cap that is reached, and a wrong clock.
 	cause := e.Cause()
 	return cause.Passes() || cause == s3client.Full || cause == s3client.Capped || cause == s3client.WrongClock
 }
@@ -180,11 +181,12 @@ func (d *delivery) backOff(ctx context.Context, rule *Rule, key string, err erro
 	if asksForPause && d.conf.isOutside(rule) {
 		d.r.pausedDestinations.add(destination, d.r.o.Clock(), min(e.RetryAfter, s3client.MaxWait))
 		if e.RetryAfter >= pauseTime {
-			return // that pause covers the usual one
+			return // the pause of Retry-After is at least as long as the usual one
 		}
 	}
 
-	// Pause only the key if the original was at fault, or if the destination answers otherwise.
+	// Pause only the key if the error was in reading the original, or if the destination still
+	// answers a simple request.
 	if isUnreadable(err) || d.answers(ctx, rule) {
 		d.r.pausedKeys.add(destination+"/"+key, d.r.o.Clock(), pauseTime)
 	} else {

@@ -418,7 +418,8 @@ func TestRetryOrder(t *testing.T) {
 		}
 		w.expect("the old versions", "PUT one 1", "PUT one 2")
 
-		// Requests succeed again, because expect has cleared the recorded ones.
+		// Requests succeed again: the interceptor fails them only while two are recorded, and
+		// w.expect has cleared that record.
 		w.now = w.now.Add(time.Minute)
 		if n := w.deliver(r, list[:2]); n != 0 || w.status(1) != Completed || w.status(2) != Completed {
 			t.Errorf("%d changes must come again; the statuses are %v and %v", n, w.status(1), w.status(2))
