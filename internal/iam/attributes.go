@@ -68,7 +68,8 @@ func (a *Attributes) values(role *entity.Entity, other func(string) []string) fu
 		case "sts:transitivetagkeys":
 			return a.Transitive
 		case "sts:sourceidentity":
-			// Fields gives no value for "", and else exactly one: a source identity has no spaces.
+			// strings.Fields returns no value for "". Otherwise it returns exactly one, because a
+			// source identity has no spaces.
 			return strings.Fields(a.SourceIdentity)
 		}
 		return (&question{tags: a.Tags}).values(key, role, other)

@@ -147,7 +147,8 @@ func (t *Tx) authorize(q question, e *entity.Entity) error {
 		return nil
 	}
 
-	// An administrator needs the matching action of management for a change.
+	// To change something, an administrator needs the management action that matches the IAM
+	// action.
 	if err := t.permit(adminActionOf(q.action), e.ID); err != nil {
 		return err
 	}

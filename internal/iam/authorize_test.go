@@ -113,7 +113,8 @@ func TestDisabling(t *testing.T) {
 	s.ok("operator", disable(ann, false))
 	s.reads("app", true)
 
-	// The root user cannot act on themselves by an empty name, and a policy cannot be disabled.
+	// An empty user name must not let the root user change themselves. And a policy cannot be
+	// disabled.
 	self := entity.User.Named("")
 	s.fails(fault.NotFound, "root", join(self, staff))
 	s.fails(fault.Invalid, "root", disable(self, true), purge(self), give(self, "Allow", "*"), disable(rule, true))
@@ -264,7 +265,7 @@ func TestKeyOfRoleIsNoUsersKey(t *testing.T) {
 	must.Succeed(s.t, only(s.Accounts.AddKey(t.Context(), role.ID, account.NewKey{AccessKey: "roles"})))
 	s.fails(fault.NotFound, "root", func(t *Tx) error { return only(t.KeyOwner("DeleteAccessKey", "roles")) })
 
-	// Apart from that, an invalid document cannot replace the text of a policy.
+	// A separate check: an invalid document cannot replace the text of a policy.
 	s.ok("root", create(rule))
 	s.fails(fault.Invalid, "root", putRule("Deny", "s3:Typo"))
 }

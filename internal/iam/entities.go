@@ -289,7 +289,8 @@ func (t *Tx) remove(r entity.Ref, firstStep func(*entity.Entity) string) error {
 	return fault.New(fault.NotEmpty, "cannot delete %s %s: %s first", e.Kind, e.Name, first)
 }
 
-// leftover says what the user must do before IAM deletes an entity, or returns "" if nothing.
+// leftover says what the caller must remove before IAM allows an entity to be deleted. It returns
+// "" if nothing stands in the way.
 func leftover(e *entity.Entity) string {
 	switch {
 	case len(e.Keys) > 0:

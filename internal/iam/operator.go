@@ -44,8 +44,8 @@ func adminActionOf(action string) adminpolicy.Action {
 }
 
 // isOperator reports whether the caller has the operator's rights in the account. A system account
-// has them too if it may manage its own identities through the management API. Refusing it here
-// would protect nothing, because it could use that API instead.
+// has these rights too if it may manage its own identities through the management API. Refusing
+// such an account here would protect nothing, because it could use that API instead.
 func (s *Session) isOperator() bool {
 	c := s.caller.Credential
 	if c == nil {

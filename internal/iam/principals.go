@@ -71,9 +71,8 @@ func (s *Service) Principals(ctx context.Context, p, replaced *policy.Policy) (m
 			ids[text] = e.ID.String()
 		case replaced.MeansAccount(text):
 			// The replaced policy used this name for the whole account, and the name keeps that
-			// meaning.
-			// A name that nobody has is refused, except for a user in an account that IAM has never
-			// changed.
+			// meaning. The next case refuses any other name that nobody has, except the name of a
+			// user in an account that IAM has never changed.
 		case store == nil || store.WasUsed() || arn.Kind != entity.User:
 			return nil, errPrincipal(text)
 		}
@@ -88,7 +87,7 @@ func (s *Service) Shown(ctx context.Context, p *policy.Policy, doc []byte) ([]by
 	// text is a principal as it was written, and id is what it was bound to when the policy was
 	// set.
 	return p.Respell(doc, func(text, id string) (string, error) {
-		if id == text { // a name that is bound to itself means nobody
+		if id == text { // a name that is bound to itself stands for no user or role
 			return text, nil
 		}
 		meant, err := cluster.ParseID(id)

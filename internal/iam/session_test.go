@@ -36,8 +36,8 @@ func TestTwoGateways(t *testing.T) {
 		s.Settings = func() Settings { return Settings{Users: 2, Policies: 1} }
 		s.ok("root", create(ann), create(rule))
 
-		// The other gateway commits after the step mine has run, but before that step is committed.
-		// The transaction must begin again, and then fail.
+		// The other gateway commits after the step c.mine has run, but before that step is
+		// committed. The transaction must begin again, and then fail.
 		err := s.do("root", c.mine, func(*Tx) error {
 			s.gateway().ok("root", c.meanwhile)
 			return nil
@@ -59,7 +59,8 @@ func TestOtherGatewaysFollow(t *testing.T) {
 		other.reads("ann", true) // the other gateway caches ann's key and the policy
 		s.ok("root", putRule("Deny", "s3:*"))
 
-		// A second later it caches ben's key, with the old policy from its cache.
+		// A second later the other gateway caches ben's key, together with the old policy that it
+		// still has in its cache.
 		time.Sleep(time.Second)
 		other.reads("ben", true)
 
@@ -115,7 +116,8 @@ func TestNothingStaysOfACustomer(t *testing.T) {
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	long := entity.Document{Text: `{"Id":"` + strings.Repeat("x", 3000) + `",` + doc("Allow", "*").Text[1:]}
-	// Each function adds one thing with the given name. Its key in the map is how often that works.
+	// Each function adds one thing with the given name. The function's key in the map is the number
+	// of calls that must succeed.
 	for limit, add := range map[int]func(*Tx, string) error{
 		MaxGroups: func(t *Tx, n string) error { return create(entity.Group.Named(n))(t) },
 		MaxGroupsOfUser: func(t *Tx, n string) error {
@@ -179,8 +181,8 @@ func TestFullUser(t *testing.T) {
 func TestFullUserSwitchesAllKeysOff(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	// Fill the record with ever smaller batches of keys. all collects the steps that switch the
-	// stored keys off.
+	// Fill the record with ever smaller batches of keys. The slice "all" collects the steps that
+	// switch the stored keys off.
 	var all []step
 	for _, n := range []int{128, 64, 32, 16, 8, 4, 2, 1} {
 		var add, off []step

@@ -49,7 +49,8 @@ func (d *Drive) decryptConfig(name string, b []byte) ([]byte, error) {
 		end = headBytes + int(min(binary.LittleEndian.Uint32(b[1:]), uint32(len(b)-headBytes)))
 	}
 	if end == 0 || json.Unmarshal(b[headBytes:end], &head) != nil {
-		// There is no such header, so try the root keys, and then those from before a rotation.
+		// The file has no header for the KMS. So try the current root keys, and then the root keys
+		// from before a rotation.
 		plain, err := envelope.Open(d.options.AccessKey+":"+d.options.SecretKey, b)
 		if err != nil && d.options.OldSecretKey != "" {
 			plain, err = envelope.Open(d.options.OldAccessKey+":"+d.options.OldSecretKey, b)
@@ -190,7 +191,8 @@ func (d *Drive) configLeftovers() ([]Leftover, error) {
 			all = append(all, Leftover{path.Join(SystemDir, name), classify(err).Error()})
 		case name == configFile, name == "config/iam", name == "config/history": // history has only former settings
 		case e.IsDir() && !exists(filepath.Join(d.Dir, SystemDir, name, metaFile)):
-			// This is a real directory, and no file in the format XL, so descend into it.
+			// This is an ordinary directory, and not one that stores a file in the format XL. So
+			// descend into it.
 			return nil
 		default:
 			all = append(all, Leftover{path.Join(SystemDir, name),
@@ -229,7 +231,8 @@ var emptyValues = []string{"", "off", "false", "0", "0s", "[]"}
 // is the path of c, such as "logger:http", or "" for the top. leftovers omits the values, which may
 // be secret, and ignores a section that is turned off.
 func (c Config) leftovers(section string) (all []Leftover) {
-	// The name and the value of the switch depend on the release.
+	// Ignore a section that is turned off. The name and the value of that switch depend on MinIO's
+	// release.
 	if on := c.text("enable") + c.text("enabled") + c.text("state"); on == "off" || on == "false" {
 		return nil
 	}

@@ -82,7 +82,7 @@ func TestSettingsThatDiffer(t *testing.T) {
 	wantConfigLeftovers(t, driveWithConfig(t, Options{NoRootAccess: true}, config),
 		append([]string{"root user | are not imported"}, others...)...)
 
-	// These are the layout from before 2019, and a file that is no configuration.
+	// The first file has the layout from before 2019. The second file is no configuration at all.
 	wantConfigLeftovers(t, driveWithConfig(t, Options{}, `{"version":"33","credential":{"secretKey":"hidden"},
 		"region":"hidden","worm":"off","browser":"on","cache":{"drives":[],"expiry":90},
 		"notify":{"amqp":{"1":{"enable":false,"url":"hidden"}},"redis":{"1":{"enable":true,"password":"hidden"}}},

@@ -144,8 +144,8 @@ func TestWithoutTheKey(t *testing.T) {
 	}
 }
 
-// TestDamage flips bits in each file of the objects, or truncates it. A reader may then return all
-// bytes of a version only if they are right.
+// TestDamage damages each file of the objects, by flipping a bit or by truncating the file. A
+// reader may then return all bytes of a version only if they are right.
 func TestDamage(t *testing.T) {
 	t.Parallel()
 	d := open(t, unpack(t, "2025"), Options{KMSKey: testKey})
@@ -160,8 +160,8 @@ func TestDamage(t *testing.T) {
 			good, err := os.ReadFile(file)
 			must.Succeed(t, err)
 			for try := range 8 {
-				// The first two tries hit the last byte. Even tries truncate, and odd ones flip a
-				// bit.
+				// The first two tries damage the last byte, and the others a random one. Tries with
+				// an even number truncate the file there, and those with an odd number flip a bit.
 				bad := slices.Clone(good)
 				at := random.IntN(len(good))
 				if try < 2 {
@@ -226,7 +226,7 @@ func TestOpen(t *testing.T) {
 		`{"version`: "is damaged", "": "has no format.json",
 	} {
 		dir := t.TempDir()
-		// Without a format, the path ends with a slash, and only SystemDir is created.
+		// If format is "", the path ends with a slash, so only the directory SystemDir is created.
 		write(t, dir, map[string]string{SystemDir + "/" + map[bool]string{true: "format.json"}[format != ""]: format})
 		if _, err := Open(dir, Options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", format, err, want)
@@ -311,7 +311,8 @@ func TestFolder(t *testing.T) {
 		t.Errorf("%v, %v", top, err)
 	}
 
-	// Each key has a part of the text "size, content type, whether it is linked, error".
+	// The test describes each key as "size, content type, whether it is linked, error". want has a
+	// substring of each description.
 	want := map[string]string{".hidden": "0 application/octet-stream false", "a.png": "1 image/png false",
 		"d/e": "1", "d/up": "directory above it", "empty/": "0", "link": "1 application/octet-stream true",
 		"nowhere": "no such file", "pipe": "not a regular file"}

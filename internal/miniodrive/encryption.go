@@ -96,7 +96,8 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 	}
 	v.objectKey = objectKey
 
-	// MinIO stores the ETag encrypted. With SSE-KMS, clients see the end of the ciphertext.
+	// MinIO stores the ETag encrypted. With SSE-KMS, clients get the last 32 digits of the
+	// encrypted ETag.
 	const md5Digits = 32
 	switch {
 	case len(v.ETag) <= md5Digits, strings.Contains(v.ETag, "-"): // a plain MD5 or a multipart ETag needs no decryption
@@ -184,8 +185,8 @@ func parseKMSKeys(text string) (*kmsKeys, error) {
 	return k, nil
 }
 
-// open decrypts a data key that was encrypted with the master key name, and bound to context. k is
-// nil if the user has given no master keys.
+// open decrypts a data key that is bound to context. name is the name of the master key that has
+// encrypted it. k is nil if no master keys were given.
 func (k *kmsKeys) open(name string, sealed []byte, context map[string]string) ([]byte, error) {
 	const oldBytes = 64 // the size of a data key in the old format, which is one DARE package
 	variable := "MINIO_KMS_SECRET_KEY"

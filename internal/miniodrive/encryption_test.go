@@ -50,7 +50,8 @@ func TestGenerationsOfKeys(t *testing.T) {
 	sealingKeys := map[string][]byte{"DARE-SHA256": oldSealing[:],
 		"DAREv2-HMAC-SHA256": mac(dataKey, slices.Concat(iv, []byte("SSE-S3DAREv2-HMAC-SHA256box/a&\fb")))}
 
-	// The data key is in the old format with either spelling, or in the new format.
+	// The first two data keys are in the old format, with the raw and with the escaped encryption
+	// context. The third is in the new format.
 	for _, c := range []struct {
 		variable string
 		sealed   []byte
@@ -59,7 +60,8 @@ func TestGenerationsOfKeys(t *testing.T) {
 		{"MINIO_KMS_MASTER_KEY", seal(mac(secret, []byte("name"+escaped)), dataKey)},
 		{"MINIO_KMS_SECRET_KEY", slices.Concat(aead.Seal(nil, iv[:12], dataKey, []byte(escaped)), iv[:16], iv[:12])},
 	} {
-		// The map leads from the user's master keys to a part of the error, or to "" for success.
+		// Each key of the map is a value of Options.KMSKey. Its value is a part of the expected
+		// error, or "" for success.
 		for keys, want := range map[string]string{"": "set " + c.variable, testKey: c.variable + " is another one",
 			"name:" + hex.EncodeToString(secret): "", testKey + "\nrenamed:" + encode(secret): ""} {
 			for sealing, sealingKey := range sealingKeys {

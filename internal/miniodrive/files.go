@@ -45,7 +45,8 @@ func (w *walk) loadFile(f folder, name string) (n node, err error) {
 		return n, err
 	case !st.Mode().IsRegular():
 		return n, unsupported("%s is not a regular file", file)
-	case name == metaFile && w.Format == Folder && isXLMeta(file): // cp -r DRIVE/* leaves out SystemDir
+	// A copy of a drive that was made with cp -r DRIVE/* lacks SystemDir, and looks like a Folder.
+	case name == metaFile && w.Format == Folder && isXLMeta(file):
 		return n, fault.New(fault.Invalid, "%s is a file of MinIO, but %s has no %s: copy that from the drive too",
 			file, w.Dir, SystemDir)
 	}
@@ -145,8 +146,8 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 	var m fsMeta
 	switch err := json.Unmarshal(b, &m); {
 	case err != nil && bytes.Contains(bytes.ToLower(b), []byte(internal)):
-		// MinIO's internal entries show that the file is compressed or encrypted, and so is useless
-		// without them.
+		// The damaged fs.json has internal entries of MinIO. They show that the object's file is
+		// compressed or encrypted, so the file is useless without its metadata.
 		return damaged("its fs.json: %v", err)
 	case err != nil: // MinIO then serves the file without metadata
 		v.lost = append(v.lost, "its fs.json, which is damaged")

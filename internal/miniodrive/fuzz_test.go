@@ -52,8 +52,9 @@ func FuzzXLMeta(f *testing.F) {
 	d := seeds(f, func(d *Drive, name string) ([]byte, error) { return os.ReadFile(d.Dir + "/" + name + "/xl.meta") },
 		"audit/a", "audit/dir/parts.txt", "audit/sse-kms", "audit/sse-s3.txt", "history/key")
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// The records begin at start, after their length of 4 bytes. Correct the 5 bytes with their
-		// checksum, so that the input reaches the decoder.
+		// The records begin at the offset "start", after 4 bytes with their length. They are
+		// followed by 5 bytes with their checksum. Correct that checksum, so that the input reaches
+		// the decoder.
 		const start = 13
 		b = bytes.Clone(b)
 		if len(b) > start {
@@ -81,7 +82,8 @@ func FuzzFSMeta(f *testing.F) {
 	f.Fuzz(func(t *testing.T, meta, content []byte) {
 		must.Succeed(t, os.WriteFile(file, content, 0o600))
 		v := &Version{meta: metadata{}, Parts: []Part{{Number: 1, file: file, stored: int64(len(content))}}}
-		younger := len(content)%2 == 0 // lets the fuzzer choose
+		// Derive this flag from the input, so that the fuzzer tries both values.
+		younger := len(content)%2 == 0
 		v.Err = v.applyFSMeta(meta, younger)
 		if v.Err == nil {
 			v.Err = new(Drive).decode(v, "box", "key")
@@ -102,8 +104,9 @@ func FuzzSystemFiles(f *testing.F) {
 		}
 		_, _ = (&userReader{}).serviceAccount(b)
 		_, _ = (&userReader{}).policy(b)
-		// Skip input that looks encrypted with the root keys, with 0 or 1 as the algorithm behind
-		// the salt. Deriving the key takes 64 MiB each time.
+		// Skip input that looks as if it were encrypted with the root keys, because each derivation
+		// of its key would take 64 MiB. In such input, the byte after the 32-byte salt is 0 or 1,
+		// which names the algorithm.
 		if len(b) > 32 && b[32] < 2 {
 			return
 		}

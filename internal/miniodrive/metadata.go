@@ -47,7 +47,7 @@ func (m metadata) add(name, value string) (lost []string) {
 // spentEntries lists the metadata entries that are neither copied nor reported as lost. They are
 // needed only to read the version, or mean something only inside MinIO. A * stands for any ending.
 var spentEntries = []string{
-	// This package uses these entries to read the version.
+	// These entries are needed to read the version.
 	"etag", "md5sum", metaTags, metaCompressed, metaSize, metaChecksum, metaInParts, sse + "*",
 	internal + "inline-data", internal + "transition*", internal + "purgestatus", "x-amz-restore*",
 	// MinIO computes these entries, or hides them from clients.
@@ -86,7 +86,8 @@ func (v *Version) Losses() []string {
 	return lost
 }
 
-// IsWhole reports whether a copy of the key has all that the drive knows of it.
+// IsWhole reports whether a migration can copy all versions of the key without losing anything that
+// the drive has about them.
 func (k *Key) IsWhole() bool {
 	return !slices.ContainsFunc(k.Versions, func(v *Version) bool { return v.Err != nil || v.Losses() != nil })
 }
@@ -162,7 +163,7 @@ func fitLocks(h http.Header, lockable bool) (lost []string) {
 		why = "needs a bucket with object lock"
 	}
 
-	// Put back what is valid.
+	// Put the valid retention and legal hold back into h.
 	t, isTime := s3.ParseISOTime(until)
 	hasValidDate := isTime && t.UTC().Year() <= 9999
 	hasValidMode := mode == s3.Governance || mode == s3.Compliance

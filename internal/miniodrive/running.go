@@ -36,7 +36,7 @@ func (d *Drive) CheckStopped() error {
 		return d.inUse("it has locked the drive")
 	}
 
-	// Otherwise look for a MinIO among the processes.
+	// The drive is not locked, so look for a MinIO among the processes.
 	drive, err := os.Stat(d.Dir)
 	if err != nil {
 		return err

@@ -162,7 +162,8 @@ func (d *Drive) readBucket(name string) (b Bucket, err error) {
 		if content != nil || d.Format == XL || doc.file == "" {
 			continue
 		}
-		// A directory with the document's name has the metadata of an object or a folder.
+		// If the document's name is a directory, it has the metadata of an object or folder with
+		// that name, and is not the document.
 		if exists(filepath.Join(d.Dir, SystemDir, dir, doc.file) + "/") {
 			continue
 		}

@@ -23,10 +23,11 @@ import (
 // The entry AboutDrive has the fields of a UsersOfDrive.
 type Users map[string]map[string]json.RawMessage
 
-// AboutDrive is the entry of Users that no export has.
+// AboutDrive is the name of the entry in Users that has a [UsersOfDrive]. An export of MinIO has no
+// file with this name.
 const AboutDrive = "drive"
 
-// UsersOfDrive is what only a drive says about its users.
+// UsersOfDrive has the information about users that is on a drive, but not in an export of MinIO.
 type UsersOfDrive struct {
 	Root      string // the access key of MinIO's root user; "" = unknown
 	Leftovers []Leftover

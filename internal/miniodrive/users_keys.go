@@ -15,8 +15,8 @@ import (
 	"ostor/internal/iam/miniopolicy"
 )
 
-// This file finds the reasons for which MinIO refuses a key, as far as only a drive shows them.
-// Package migrate/iam finds the reasons that an export shows too.
+// This file finds those reasons for MinIO to refuse a key that are visible only on a drive. The
+// reasons that are also visible in an export are found by package migrate/iam.
 
 // signOn is what MinIO's settings say about the validity of all its access keys.
 type signOn struct {
@@ -86,7 +86,7 @@ type identity struct {
 	Status        string          `json:"status"`
 	Name          string          `json:"name"`
 	Description   string          `json:"description"`
-	Comment       string          `json:"comment"` // the description, until 2023
+	Comment       string          `json:"comment"` // the field that had the description until 2023
 	Expiration    time.Time       `json:"expiration"`
 	Groups        []string        `json:"groups"`
 	SessionToken  string          `json:"sessionToken"`
@@ -147,7 +147,8 @@ func isStatus(s string) bool {
 	return slices.Contains([]string{"", "on", "off", "enabled", "disabled"}, s)
 }
 
-// user converts the identity.json of a user, with the reason if MinIO may refuse the user.
+// user converts the identity.json of a user. If MinIO may refuse the user, the result also says
+// why.
 func (r *userReader) user(b []byte) (any, error) {
 	k, err := r.identity(b)
 	if err != nil {
@@ -163,8 +164,8 @@ func (r *userReader) user(b []byte) (any, error) {
 	return k, nil
 }
 
-// serviceAccount converts the identity.json of a service account, with the reason if MinIO may
-// refuse it.
+// serviceAccount converts the identity.json of a service account. If MinIO may refuse the service
+// account, the result also says why.
 func (r *userReader) serviceAccount(b []byte) (any, error) {
 	k, err := r.identity(b)
 	if err != nil {
@@ -189,8 +190,9 @@ func (r *userReader) serviceAccount(b []byte) (any, error) {
 		k.doubt("MinIO refuses it, because another root password than this one has signed its token")
 	}
 
-	// A fork of MinIO puts the time of the parent's last deletion into the token. The service
-	// account was created after that time, so record it as a grant just after it.
+	// A fork of MinIO puts into the token the time at which the parent user was last deleted. The
+	// service account was created after that deletion, so record it as a grant made a nanosecond
+	// later.
 	claim, _ := k.Claims["siloParentRevocation"].(string)
 	deletion, _ := time.Parse(time.RFC3339Nano, claim) // zero without the claim
 	r.grant("users/"+k.Parent, deletion.Add(time.Nanosecond))

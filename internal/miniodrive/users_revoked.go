@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// A fork of MinIO records when a user or a group was deleted. If it is created again, the rights
-// and service accounts from before the deletion do not count, although their files may stay.
+// A fork of MinIO records when a user or a group was deleted. If such a user or group is created
+// again, the rights and service accounts from before the deletion do not count, although their
+// files may stay.
 
 // revocations collects when users and groups were granted something, such as a policy, a membership
 // or a service account, and when they were deleted. The files with the grants sort before "users/",
@@ -34,15 +35,16 @@ func (r *revocations) grant(identity string, at time.Time) {
 	}
 }
 
-// isStale reports whether an identity has a grant from before its deletion at the time revoked. A
-// zero time means that it was never deleted.
+// isStale reports whether a user or group has a grant from before it was deleted. revoked is the
+// time of that deletion, or zero if the user or group was never deleted.
 func (r *revocations) isStale(identity string, revoked time.Time) bool {
 	oldest, ok := r.oldest[identity]
 	return ok && !revoked.IsZero() && !oldest.After(revoked)
 }
 
-// hasStale reports whether a user, or one of their groups, has a grant from before its deletion.
-// revoked is when the user was deleted, or zero.
+// hasStale reports whether a user has a grant from before the user was deleted, or is in a group
+// that has a grant from before the group was deleted. revoked is when the user was deleted, or
+// zero.
 func (r *revocations) hasStale(user string, revoked time.Time) bool {
 	return r.isStale("users/"+user, revoked) || slices.ContainsFunc(r.groups, func(g revokedGroup) bool {
 		return slices.Contains(g.members, user) && r.isStale("groups/"+g.name, g.at)

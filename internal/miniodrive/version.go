@@ -21,7 +21,7 @@ import (
 type Key struct {
 	Name     string
 	Versions []*Version // from new to old; at least one
-	Linked   bool       // a symbolic link leads to the key, so another may share its files
+	Linked   bool       // a symbolic link leads to the key, so another key may share its files
 
 	entry    string   // the file or directory without which the key does not exist
 	rest     []string // the files of the key's parts
@@ -34,15 +34,18 @@ type Version struct {
 	Marker   bool // it is a delete marker
 	Modified time.Time
 	ETag     string // without quotes; "" = the drive has none
-	OldETag  string // the ETag in the metadata, if the file is newer and may have been changed
-	Size     int64
-	Parts    []Part // an object that was written at once has one
+	// OldETag is the ETag in the metadata, if it is not trusted because the object's file is newer
+	// than the metadata and may have been changed.
+	OldETag string
+	Size    int64
+	Parts   []Part // an object that is not from a multipart upload has one part
 	// Err says why the version cannot be read. A key whose metadata is unreadable has a single
 	// version with this error.
 	Err error
 
-	meta       metadata
-	blockBytes int64    // the size of the blocks that have a bitrot hash; 0 if none has
+	meta metadata
+	// blockBytes is the size of the blocks that bitrot hashes protect, or 0 without such hashes.
+	blockBytes int64
 	compressed bool     // with S2 or Snappy
 	objectKey  []byte   // nil = not encrypted
 	wantMD5    bool     // nothing but the ETag protects the bytes
@@ -128,7 +131,7 @@ const maxObjectBytes = 1 << 50
 
 // A stored checksum begins with a varint, which has these flags.
 const (
-	checksumInvalid = 1 << 5 // an encrypted checksum begins with this byte too
+	checksumInvalid = 1 << 5 // the first byte of an encrypted checksum has this value too
 	checksumOfParts = 1 << 6
 	checksumOfWhole = 1 << 9
 )

@@ -62,7 +62,7 @@ type walk struct {
 	bucket, after string
 	window        int // how many names are sorted at once; maxNames, except in tests
 	yield         func(*Key, error) bool
-	stray         func(name string) // may be nil
+	stray         func(name string) // is called for each file that belongs to no key; may be nil
 	lockable      bool              // the bucket has object lock
 }
 

@@ -28,7 +28,8 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 
 	// Open the name as a directory. The first try refuses symbolic links, and so detects them.
 	dir, err := openRaw(unix.AT_FDCWD, path, path, unix.O_DIRECTORY|unix.O_NOFOLLOW)
-	isLink := errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) // a plain file then fails again
+	// A plain file gives such an error too, but then the second try fails as well.
+	isLink := errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)
 	if isLink {
 		dir, err = openRaw(unix.AT_FDCWD, path, path, unix.O_DIRECTORY)
 	}
@@ -52,7 +53,7 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 		}
 	}
 
-	// It is also a folder, unless it has only the files of that key.
+	// The directory is also a folder, unless it is a key and has only that key's files.
 	owned := f.owned
 	if n.key != nil {
 		n.key.Linked = f.linked || isLink
@@ -101,7 +102,7 @@ func (p partFiles) hasOthers(k *Key, dir rawFile) (bool, error) {
 			return name == metaFile
 		}
 
-		// A directory with parts is the key's own only if it has nothing else.
+		// A directory with parts belongs to the key only if it contains nothing else.
 		parts, err := openRaw(dir.fd, name, path, unix.O_DIRECTORY|unix.O_NOFOLLOW)
 		if err != nil { // count the name as unknown, so that the walk examines it
 			k.Linked = k.Linked || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)

@@ -45,7 +45,7 @@ func TestFactsArriveAsTheyAre(t *testing.T) {
 }
 
 // TestHostInAnUpgrade decodes the reply of a host with mixed versions. Its agent and its gateway
-// are of 0.5.0, and its name server has started since the package was replaced.
+// run release 0.5.0, while its name server was started after the upgrade, and runs a newer release.
 func TestHostInAnUpgrade(t *testing.T) {
 	t.Parallel()
 	text := ""

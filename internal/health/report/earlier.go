@@ -29,9 +29,8 @@ var earlierMetrics = []string{"ostor_build_info", "ostor_ns_guards", "ostor_os_o
 	"ostor_ns_store_damaged", "ostor_os_store_damaged", "ostor_ns_store_failed", "ostor_os_store_failed",
 	"ostor_ns_store_full", "ostor_os_store_full", jobs.Details}
 
-// earlierProcesses describes the processes of a host that are of a release up to 0.5.0, and so send
-// only metrics. described has the services whose processes have sent their facts, which are left
-// out.
+// earlierProcesses describes those processes of a host that run release 0.5.0 or older, and so send
+// only metrics. It leaves out the services in "described", whose processes have sent their facts.
 func earlierProcesses(reply live.Host, described map[cluster.ServiceID]bool) (all []health.Process) {
 	processes := map[cluster.ServiceID]*health.Process{}
 	processOf := func(id cluster.ServiceID) *health.Process {

@@ -71,8 +71,8 @@ func holdsRequests(g *health.Gateway) bool {
 	return g.CutOff || g.AwaitsMount || len(g.Awaited) > 0
 }
 
-// IsSurvey reports whether a request for metrics comes from [Ask], which names the metric with the
-// facts first.
+// IsSurvey reports whether a request for metrics comes from [Ask]. In such a request, the first
+// name is that of the metric that carries the facts.
 func IsSurvey(request string) bool { return strings.HasPrefix(request, envelope+" ") }
 
 // describe calls all sources, and returns the description of the process that they have filled.

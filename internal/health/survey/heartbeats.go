@@ -13,7 +13,7 @@ import (
 
 const (
 	// SilentFor is how old the newest heartbeat of a host must be for the host to count as silent.
-	// That age compares the clocks of two hosts, so only the status may depend on it.
+	// Computing that age compares the clocks of two hosts, so only the status may depend on it.
 	SilentFor = 20 * time.Second
 	// GoneAfter is how long a silent host still counts as a part of the cluster.
 	GoneAfter = 7 * 24 * time.Hour
@@ -130,7 +130,7 @@ func ConfirmSilence(ctx context.Context, fsys fsbackend.FS, hosts []*Host, now t
 			}
 			h.Silent = false
 			// The time in the new heartbeat shows how far the clocks differ. If the file is still
-			// being written, that is left to the next inquiry.
+			// being written, the next inquiry measures that difference instead.
 			if b, err := discovery.ReadHeartbeat(fsys, h.Host, last); err == nil {
 				h.skew = b.Wall.Sub(now.Add(time.Since(begin))).Abs()
 			}

@@ -148,7 +148,8 @@ func (s *survey) askReplicas(ctx context.Context) {
 func (s *survey) keepReplicasThatAnswered(earlier *survey) {
 	for i := range s.facts.Replicas {
 		r := &s.facts.Replicas[i]
-		// An entry that equals this one, which has no error, shows that the replica has answered.
+		// The replica has answered the earlier survey if that survey has an entry for it without an
+		// error.
 		if slices.Contains(earlier.facts.Replicas, health.Replica{Host: r.Host, Address: r.Address}) {
 			r.NoAnswer = nil
 		}

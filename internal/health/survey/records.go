@@ -49,8 +49,8 @@ func (s *survey) readAlarms() {
 	}
 }
 
-// readStartFiles adds to the facts the damaged files that the next start needs, and whose content
-// ostor has saved.
+// readStartFiles adds damaged start files to the facts. These are files that the next start needs,
+// and whose content ostor has saved.
 func (s *survey) readStartFiles() {
 	damaged, err := discovery.RescuedFiles(s.fs)
 	s.note(err)

@@ -45,7 +45,7 @@ func (s *survey) listed() map[cluster.ServiceID]*health.Service {
 			case r.Condition == discovery.Active:
 				*service = health.Service{ID: r.Service, Condition: health.Serving, Host: h.Host}
 			case r.Condition == discovery.Failed:
-				// A gateway counts as failed only if it has refused its settings.
+				// A gateway has the condition Failed only if it has refused its settings.
 				service.Crashed = true
 				service.Refused = r.Service.Type() == cluster.TypeGateway
 			case r.Restarts > 0:
@@ -255,7 +255,8 @@ func (s *survey) findHandover(server *health.Service, now time.Time) {
 		// The whole agent is stopping. Its last heartbeat gives the approximate time.
 		server.Released = owner.LastHeartbeat
 	case owner.Agent == health.Running && owner.NoAnswer == nil:
-		// The owner may be the successor, so the previous generation may have a release.
+		// The present owner may already be the successor in a handover. In that case the previous
+		// generation has a release.
 		server.Released = lease.ReleasedAt(s.fs, dir, status.Generation-1)
 	}
 }

@@ -12,8 +12,9 @@ import (
 	"ostor/internal/ops/loss"
 )
 
-// TestAdviceFitsTheEnvironment has a store with lost contents, first with nothing that runs, and
-// then with a silent host. The advice must name the tools of its environment, and no others.
+// TestAdviceFitsTheEnvironment checks the advice for a store that has lost contents, first while
+// nothing runs, and then with a silent host. The advice must name the tools of its environment, and
+// no others.
 func TestAdviceFitsTheEnvironment(t *testing.T) {
 	t.Parallel()
 	for s, tc := range map[health.Supervisor]struct{ want, not []string }{

@@ -55,7 +55,8 @@ const (
 	ManageAdministrators Action = "admin:ManageAdministrators"
 	// ManageEventTargets lets the caller send the events of all customers to their own server.
 	ManageEventTargets Action = "admin:ManageEventTargets"
-	// ManageIdentities lets the caller change a customer's role so that they can assume it.
+	// ManageIdentities lets the caller change a customer's role, and so become able to assume that
+	// role.
 	ManageIdentities Action = "admin:ManageIdentities"
 	// ManageOperatorGroups lets the caller change the policy of an operator group, and so the
 	// rights of its users and administrators.

@@ -46,8 +46,9 @@ func (c Caller) Check(a Action, t Target) error {
 	if reason := c.refuses(a, t); reason != "" {
 		return refuse(a, reason)
 	}
-	// Only a change that concerns an administrator also needs ManageAdministrators. An import is
-	// exempt, because it needs S3's rights too, and these already decide about the bucket.
+	// Only a change that concerns an administrator also needs ManageAdministrators. ImportObjects
+	// is exempt, because an import also needs the S3 rights for the bucket, and these rights
+	// already decide about it.
 	if !a.Changes() || a == ImportObjects || !c.concernsAdministrator(t) {
 		return nil
 	}
@@ -75,8 +76,8 @@ func (c Caller) CheckOne(actions []Action, t Target) error {
 const maxNamed = 5
 
 // concernsAdministrator reports whether the target is an administrator, or is in the caller's own
-// account. An administrator from single sign-on is a user in that account, and could otherwise lift
-// the account's policy that limits them.
+// account. The caller's account counts because an administrator from single sign-on is a user in
+// it, and could otherwise lift the policy of the account that limits them.
 func (c Caller) concernsAdministrator(t Target) bool {
 	return t.Administrator || t.Account == entity.ID(c.Credential.UserID)
 }

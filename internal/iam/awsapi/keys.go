@@ -28,7 +28,7 @@ func createKey(c *call) error {
 }
 
 func updateKey(c *call) error {
-	c.required("Status") // choice alone would accept a missing Status
+	c.required("Status") // c.choice alone would accept a missing Status
 	off := c.choice("Status", active, inactive) == inactive
 	return c.UpdateKey(c.refOrCaller().Name, c.required("AccessKeyId"), func(k *entity.Key) {
 		k.Inactive = off

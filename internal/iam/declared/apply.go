@@ -43,7 +43,7 @@ const Batch = 50
 // dry run finds all conflicts before the first change. A conflict is fault.Exists, and a missing
 // first user is fault.NotFound.
 func Apply(ctx context.Context, service *iam.Service, p Operator, q *Request) (Report, error) {
-	// OnlyNew is set by commands, whose description comes from no file.
+	// Only commands set OnlyNew, and their description of the account comes from no file.
 	if mistakes := (&checker{noFile: q.OnlyNew}).check(q.Account); mistakes != nil {
 		return Report{}, mistakes[0]
 	}

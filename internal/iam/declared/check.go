@@ -33,7 +33,7 @@ type checker struct {
 	mistakes []error
 
 	// noFile says that the description comes from a command, not from a file. A command names an
-	// existing account, which may have any address, also that of the first user.
+	// existing account, which may have any e-mail address, even that of the first user.
 	noFile bool
 }
 

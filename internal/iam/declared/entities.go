@@ -15,9 +15,10 @@ import (
 // made.
 const managedDescription = "Managed by ostor-s3-admin apply."
 
-// checkManaged returns a conflict unless the entry may change or delete the existing entity or key
-// that has this description. What apply has not made may be changed only with Adopt. It is never
-// deleted, not even after an adoption, because Adopt leaves the description as it is.
+// checkManaged returns a conflict unless the entry may change or delete an existing entity or key,
+// whose description is the argument. An entity or key that the command apply has not made may be
+// changed only with Adopt. It is never deleted, not even after an adoption, because Adopt leaves
+// the description as it is.
 func (e *Entry) checkManaged(description string) error {
 	switch {
 	case description == managedDescription:
@@ -213,7 +214,8 @@ func (p *pass) create(s *step) (err error) {
 	p.placeholder = p.tx == nil || isUserInDryRun
 	if !p.placeholder {
 		n := iam.New{Kind: s.kind, Name: s.Name, Document: entity.Document{Text: string(s.policy)}}
-		// What a command makes with OnlyNew is in no file, so it is not marked as managed.
+		// Requests with OnlyNew come from commands, and what they make is described in no file. So
+		// it is not marked as managed.
 		if !p.OnlyNew {
 			n.Description = managedDescription
 		}
@@ -377,7 +379,7 @@ func (p *pass) setLinks(d *diff, l links) (err error) {
 		}
 	}
 
-	// Add the rest, and report a change if anything was added or removed.
+	// Add the missing groups or policies, and report a change if anything was added or removed.
 	for _, r := range missing {
 		if err := p.inStore(func() error { return l.add(r) }); err != nil {
 			return err

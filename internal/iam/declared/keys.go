@@ -12,8 +12,8 @@ import (
 )
 
 // applyKeys applies the keys of a user, or of the root user if user is "". New keys are application
-// keys by default. Only these can carry managedDescription, and the server's setting root-user does
-// not replace them.
+// keys by default. That is because only application keys can carry managedDescription, and because
+// the server's setting root-user does not replace them.
 func (p *pass) applyKeys(user string, keys []Key) error {
 	identity, err := p.find(entity.User.Named(user))
 	if err != nil {

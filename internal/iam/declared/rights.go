@@ -17,8 +17,8 @@ import (
 // are stored, so the prefix must not change.
 const inlinePrefix = "declared-"
 
-// inline returns the three inline policies that stand for the rights. A policy that is not wanted
-// has an empty text.
+// inline returns the rights as three inline policies, one for each of the fields Read, ReadWrite
+// and Policy. A policy that is not wanted has an empty text.
 func (r *Rights) inline() ([]entity.Inline, error) {
 	own, err := document(r.Policy)
 	return []entity.Inline{

@@ -35,7 +35,7 @@ func (e *Entity) ARNs() (all []string) {
 	return all
 }
 
-// Resources returns the spellings of the last field of the ARN.
+// Resources returns all spellings of the last field of the entity's ARN, such as "user/ann".
 func (e *Entity) Resources() []string {
 	named := string(e.Kind) + e.Path + e.Name
 	switch {
@@ -85,7 +85,8 @@ func ParseARN(text string, own ID) (a ARN, ok bool) {
 		a.Name = name[at:]
 	}
 
-	// The account is an id of full length, or another spelling of the writer's own account.
+	// The ARN names its account either by an id of full length, or by another spelling of the
+	// account "own".
 	if id, err := cluster.ParseID(account); err == nil && len(account) == len(own.String()) {
 		a.Owner = ID(id)
 	} else if slices.Contains(Accounts(own), account) {

@@ -58,7 +58,7 @@ func TestRolesOfAdministrators(t *testing.T) {
 	monitor.want(set, 403, "admin:SetLimits")
 	support.run(set)
 	monitor.want(get, 200, `"size":10`)
-	// Only somebody who may see the cluster gets a number behind "ostor".
+	// Only a caller who may see the cluster gets the version number after the word "ostor".
 	monitor.want("GET info", 200, `"version":"ostor `)
 	if reply := support.run("GET info"); !strings.Contains(reply, `"version":"ostor"`) {
 		t.Errorf("the role customers sees the cluster: %s", reply)

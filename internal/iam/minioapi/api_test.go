@@ -159,7 +159,8 @@ func TestWithIAM(t *testing.T) {
 	c.run(detach(name, "ann-user"))
 	user.want("GET groups", 403, "")
 
-	// Neither policy lets the user rename or create users through the IAM API. consoleAdmin does.
+	// Neither of these two policies lets the user rename or create users through the IAM API. The
+	// built-in policy consoleAdmin does.
 	for _, rights := range [][]string{{"Allow admin:EnableUser"}, {"Allow admin:*", "Deny admin:CreateUser"}} {
 		c.run(putPolicy("ann-policy", rights...))
 		user.iam("UpdateUser&UserName=ann-user&NewUserName=other", 403)

@@ -99,7 +99,7 @@ func detach(t *iam.Tx, from *entity.Entity, name string) (changed bool, err erro
 		}
 	}
 
-	// It may be that of a managed policy.
+	// The name may be that of a managed policy.
 	attached, err := t.Resolve(from.Attached...)
 	for _, p := range attached {
 		if p.Name == name && err == nil {
@@ -112,15 +112,16 @@ func detach(t *iam.Tx, from *entity.Entity, name string) (changed bool, err erro
 		return changed, err
 	}
 
-	// It may also be that of an operator group.
+	// The name may also be that of an operator group.
 	left, err := t.LeaveOperatorGroup(from.Name, strings.TrimPrefix(name, operatorGroup))
-	// If the user has nothing with this name, return an error, because mc reports "no change" as a
-	// success. An import may have renamed the policy, and then the user would keep its rights.
+	// If the user has no policy or operator group with this name, return an error, because mc would
+	// report "no change" as a success. An import may have renamed the policy, and then the user
+	// would keep the policy's rights unnoticed.
 	if err == nil && !left && !changed {
 		err = fault.New(fault.Invalid, "%.200q cannot be detached from user %s, who has rights from the operator: "+
 			"see mc admin user info", name, from.Name)
 	}
-	return true, err // without an error, one of the two kinds was removed
+	return true, err // if err is nil, a managed policy or an operator group was removed
 }
 
 // setPolicies replaces all policies of a user or group, for `mc admin policy set` of an older mc.
@@ -247,7 +248,7 @@ func mapPolicies(t *iam.Tx, wanted []string) (all []policyMapping, err error) {
 		}
 	}
 
-	// An operator group is also wanted if it is named without its prefix.
+	// The list "wanted" may name an operator group with or without its prefix.
 	for _, name := range slices.Sorted(maps.Keys(identities)) {
 		if len(wanted) == 0 || slices.Contains(wanted, name) ||
 			slices.Contains(wanted, strings.TrimPrefix(name, operatorGroup)) {

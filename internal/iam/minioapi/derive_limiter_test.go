@@ -33,8 +33,8 @@ func TestDeriveLimiter(t *testing.T) {
 		begun := make(chan entity.ID, 2*laneCapacity)
 		ctx, cancel := context.WithCancel(t.Context())
 
-		// Each request reports its account on begun when it runs, and ends when it receives from
-		// next.
+		// When a request runs, it sends its account to the channel "begun". It ends when it
+		// receives from the channel "next".
 		for _, account := range append(slices.Repeat([]entity.ID{1}, laneCapacity), 2) {
 			go func() {
 				_ = limiter.run(ctx, account, func() error {

@@ -168,7 +168,8 @@ func TestReplies(t *testing.T) {
 		c.as("ann-own").want("GET list-service-accounts?user="+name, 200, `"parentUser":"ann"`)
 	}
 
-	// From another key, the name of an application key means no user.
+	// Only the key ann-own itself can name its user in this way. A request with another key finds
+	// no user with the name ann-own.
 	c.want(addKey("ann-own", "", ""), 404, "NoSuchUser")
 	c.want(`PUT add-user?accessKey=new {"secretKey":"the-secret","policy":"p"}`, 501, "not supported")
 	c.as("ann-key").want("GET list-service-accounts", 200, `[{"accessKey":"ann-key"`)
@@ -187,7 +188,8 @@ func TestRefusalsAreReported(t *testing.T) {
 	// A customer cannot remove the rights that alice has from the import.
 	c.want("PUT set-user-or-group-policy?userOrGroup=alice&policyName=", 400, "ask them to remove it")
 
-	// A user who may only list cannot detach a policy, and a refused part fails a whole listing.
+	// A user who may only list cannot detach a policy. And a listing fails as a whole if the user
+	// may not see one of its parts.
 	c.putInline("User", "member", "p", "Allow iam:List*", "Deny iam:ListGroupPolicies")
 	member.want(detach("readonly", "alice"), 403, "DetachUserPolicy")
 	c.run(members("member", ""))

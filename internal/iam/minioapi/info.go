@@ -36,8 +36,8 @@ type usageInfo struct {
 // MinIO's action for the call, because mc would show a refusal as a size of 0 B.
 func dataUsage(r *request) (any, error) { return r.usage() }
 
-// usage returns what the buckets that the caller may list store, each and together. It fails if a
-// policy denies the call's action.
+// usage returns how much is stored in each bucket that the caller may list, and the total of these
+// buckets. It fails if a policy denies the call's action.
 func (r *request) usage() (usageInfo, error) {
 	if err := r.Session.CheckNotDenied(r.call.actions); err != nil {
 		return usageInfo{}, err

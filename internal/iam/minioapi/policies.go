@@ -29,7 +29,7 @@ func putPolicy(t *iam.Tx, r *request) error {
 	if err != nil {
 		return err
 	}
-	// The work is done unless the name has belonged to a built-in policy so far.
+	// Store the policy. More is needed only if the name has meant a built-in policy so far.
 	if err := t.PutPolicy(name, doc); err != nil || !old.BuiltIn {
 		return explainCase(err)
 	}
@@ -169,7 +169,7 @@ func inlineName(of *entity.Entity, p entity.Inline) string {
 	return inline + string(of.Kind) + "/" + p.Name + "/" + of.Name
 }
 
-// describePolicy returns the policy with a name from [policiesOf].
+// describePolicy describes a policy. name is one of the names that [policiesOf] returns.
 func describePolicy(t *iam.Tx, name string) (info policyInfo, err error) {
 	info.PolicyName = name
 	if strings.Contains(name, ":") {
@@ -192,8 +192,8 @@ func describePolicy(t *iam.Tx, name string) (info policyInfo, err error) {
 	return info, nil
 }
 
-// unmanagedPolicy returns the inline policy, or the operator's policy, for a name with a colon from
-// [policiesOf].
+// unmanagedPolicy returns an inline policy or a policy from the operator. name is one of the names
+// with a colon that [policiesOf] returns.
 func unmanagedPolicy(t *iam.Tx, name string) (json.RawMessage, error) {
 	missing := fault.New(fault.NotFound, "the policy with name %.256s cannot be found", name)
 	if group, ok := strings.CutPrefix(name, operatorGroup); ok {

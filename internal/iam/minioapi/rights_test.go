@@ -14,8 +14,10 @@ import (
 // attempt is a request about the users, groups, policies or keys of an account. In the request, $
 // stands for the account's name.
 type attempt struct {
-	action   string // MinIO's action that allows the request; "" if everybody may send it
-	stranger int    // the status that another account gets; with 200, it has reached only its own things
+	action string // MinIO's action that allows the request; "" if everybody may send it
+	// The status that a caller from another account gets. With 200, the request has affected only
+	// that caller's own account.
+	stranger int
 	request  string
 }
 
@@ -125,7 +127,8 @@ func TestAccountsReachNothingOfEachOther(t *testing.T) {
 		}
 	}
 
-	// Only the system account learns the version. ann's usage is that of her own 5 bytes.
+	// Only the system account learns the version. The usage that ann sees counts only her own 5
+	// bytes.
 	root.want("GET info", 200, version.Number)
 	root.as("ann").want("GET info", 200, `"version":"ostor"}],"usage":{"size":5}`)
 }
@@ -142,7 +145,8 @@ func TestEachCallNeedsItsAction(t *testing.T) {
 		if a.action == "" {
 			continue
 		}
-		// No call has the action admin:DisableUser, so it must allow none of them.
+		// The first policy denies just the call's action. The second allows only admin:DisableUser,
+		// which is the action of no call. Both must lead to a refusal.
 		for _, rights := range [][]string{{"Allow admin:*", "Deny admin:" + a.action}, {"Allow admin:DisableUser"}} {
 			rootUser.run(putPolicy("rights", rights...))
 			member.want(a.on("ann"), 403, "AccessDenied")
@@ -151,11 +155,12 @@ func TestEachCallNeedsItsAction(t *testing.T) {
 		member.run(a.on("ann"))
 	}
 
-	// The keys of all users need admin:ListUsers too. mc depends on the exact text of this refusal.
+	// Listing the keys of all users needs admin:ListUsers too. mc depends on the exact text of this
+	// refusal.
 	rootUser.run(putPolicy("rights", "Allow admin:ListServiceAccounts"))
 	member.want("GET list-access-keys-bulk?listType=all&all=true", 403, `"Access Denied."`)
 
-	// The conditions of an admin action count.
+	// The Condition of a statement with an admin action is enforced.
 	for network, status := range map[string]int{"127.0.0.0/8": 200, "10.0.0.0/8": 403} {
 		rootUser.run(`PUT add-canned-policy?name=rights {"Statement":{"Effect":"Allow","Action":"admin:ListGroups",` +
 			`"Condition":{"IpAddress":{"aws:SourceIp":"` + network + `"}}}}`)
@@ -227,8 +232,8 @@ func TestUsageFollowsBucketPolicies(t *testing.T) {
 	c := fill(startStore(t), "ann")
 	user := c.as("ann-user")
 	_, id, _ := strings.Cut(c.iam("GetUser&UserName=ann-user", 200), "<UserId>")
-	// set gives the bucket a policy about the user's right to list it. id begins with the user's 16
-	// hex digits.
+	// The function "set" gives the bucket a policy that allows or denies the user to list it. The
+	// user's id is the first 16 hex digits of the variable id.
 	set := func(effect, more string) {
 		c.s3().run(`PUT /ann-box?policy {"Statement":{"Effect":"` + effect + `","Principal":{"AWS":"` + id[:16] +
 			`"},"Action":"s3:ListBucket","Resource":"arn:aws:s3:::ann-box"` + more + `}}`)

@@ -90,8 +90,8 @@ func TestNothingGetsPublic(t *testing.T) {
 }
 
 // TestLimitOnLifetime checks that a Deny with the condition key svc:DurationSeconds limits new
-// service accounts to one day. A key that never expires lacks that condition key, so only the
-// operator with IfExists refuses it.
+// service accounts to one day. A key that never expires lacks that condition key, so the Deny
+// refuses it only if its condition operator ends in IfExists.
 func TestLimitOnLifetime(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)

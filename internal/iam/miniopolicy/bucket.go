@@ -120,8 +120,9 @@ func resourceWithin(resource, bucket string) texts {
 	}
 }
 
-// isPlain reports whether a statement needs no translation. Such a statement only allows everybody
-// some actions that both stores check alike, as the policies of `mc anonymous set` do.
+// isPlain reports whether a statement needs no translation. That is so if it is an Allow for
+// everybody, and has only actions that MinIO and ostor check alike. The policies of `mc anonymous
+// set` are like that.
 func (b *bucketStatement) isPlain() bool {
 	if b.Denies() || !b.isForEverybody() {
 		return false

@@ -125,8 +125,8 @@ func (c condition) translate(deny bool) ([]condition, bool) {
 		return []condition{c, {"StringEquals", "s3:authType", texts{"REST-QUERY-STRING"}}}, true
 	}
 
-	// Where the two differ, choose an operator that gives MinIO's result for a missing key. With
-	// IfExists a condition holds for a missing key, and with ForAnyValue it fails.
+	// Where MinIO and ostor differ about a missing key, choose an operator that gives MinIO's
+	// result. With IfExists a condition holds for a missing key, and with ForAnyValue it fails.
 	bareOperator := strings.TrimSuffix(c.operator[strings.Index(c.operator, ":")+1:], "IfExists")
 	switch {
 	case lower == "s3:signatureage" && deny && holdsInOstor:
@@ -164,7 +164,7 @@ func operatorAtMinIO(operator string) string {
 	case !hasSet:
 		return operator
 	case !strings.HasPrefix(name, "String") && name != "BinaryEquals":
-		return name // MinIO has sets only of texts
+		return name // MinIO applies ForAllValues and ForAnyValue only to texts
 	case !strings.HasPrefix(name, "StringNot"):
 		return operator
 		// MinIO negates the result for the whole set, and not for each value. So "not for all

@@ -21,8 +21,8 @@ import (
 //  4. Version is always 2012-10-17: variables work without it.
 //
 // Convert writes these differences out, so that ostor decides as MinIO did. conditions.go handles
-// the differences in conditions. Those that would take too much text are applied by package policy,
-// to each policy with the id policy.MinIOID.
+// the differences in conditions. Some differences would take too much text to write out. Package
+// policy applies these itself, to each policy with the id policy.MinIOID.
 
 // Statement is a statement of a policy. It has only the elements that MinIO knows.
 type Statement struct {
@@ -97,8 +97,8 @@ type converter struct {
 // newConverter returns a converter for the statements of a policy.
 func newConverter(list []Statement) *converter {
 	const setTarget = "admin:SetBucketTarget"
-	// Only a user who may set replication targets at MinIO, without any condition, chooses
-	// destinations.
+	// The policy lets its user choose destinations of replication only if, at MinIO, it allows
+	// setting replication targets without any condition.
 	allows := func(s Statement) bool { return !s.Denies() && s.Condition == nil && s.concerns(setTarget) }
 	denies := func(s Statement) bool { return s.Denies() && s.concerns(setTarget) }
 	return &converter{replicates: slices.ContainsFunc(list, allows) && !slices.ContainsFunc(list, denies)}
@@ -114,7 +114,8 @@ func Convert(doc json.RawMessage) ([]Statement, []string) {
 }
 
 // convert translates a policy for [Convert], and returns the converter with its statements and
-// notes. What it cannot understand allows nothing in an Allow, and denies everything otherwise.
+// notes. An Allow that convert cannot understand allows nothing. Any other statement, or a whole
+// policy, that it cannot understand denies everything.
 func convert(doc json.RawMessage) *converter {
 	list, elements, err := parse(doc)
 	if err != nil {
@@ -135,7 +136,8 @@ func convert(doc json.RawMessage) *converter {
 				c.information(s)
 				c.statement(s)
 			}
-			// Take back what was just added for an Allow of S3 actions without a Resource.
+			// An Allow of S3 actions without a Resource allows nothing, so remove the statements
+			// that were just added for it.
 			if len(c.out) > before && list[i].Effect == allow && list[i].lacksResource() {
 				c.out = c.out[:before]
 				c.note("a statement has no Resource, so it allows nothing")
@@ -202,9 +204,9 @@ func (c *converter) noteUnenforced(what string) {
 	c.unenforced = append(c.unenforced, text)
 }
 
-// cannot records for people that ostor cannot enforce a part of the statement s, which what
-// describes. Unless the whole policy is refused for it, the sentence also says what becomes of the
-// statement.
+// cannot adds a note for people that ostor cannot enforce a part of the statement s. The parameter
+// "what" describes that part. The note also says what becomes of the statement, unless the caller
+// refuses the whole policy anyway.
 func (c *converter) cannot(what string, s *Statement) {
 	switch {
 	case c.refuses:
@@ -362,15 +364,16 @@ func (c *converter) dropUnknownActions(s *Statement) bool {
 	for _, list := range [...]*texts{&s.Action, &s.NotAction} {
 		isAction := list == &s.Action
 		restricts := s.Denies() == isAction // true for the Action of a Deny, and the NotAction of an Allow
-		// left collects the actions that stay. It starts with ostor's names for MinIO's actions on
-		// CORS.
+		// The list "left" collects the actions that stay. It starts with ostor's names for MinIO's
+		// actions on CORS.
 		left := corsActions(*list, restricts)
 		for _, a := range *list {
 			switch {
 			case isKnown(a):
 				left = append(left, a)
 			case matchesCORS(a):
-				// left already has ostor's name for this action, if it needs one.
+				// corsActions has already put ostor's name for this action into the list "left", if
+				// the statement needs it.
 			case s.Denies() && isAction && strings.HasPrefix(a, "sts:"):
 				c.noteUnenforced("a Deny of " + a + ": everybody may get temporary keys of their own")
 			case s.Denies() || !isAction || a == "s3:HeadBucket":
@@ -396,10 +399,10 @@ func (c *converter) dropUnknownActions(s *Statement) bool {
 // matchesCORS reports whether a pattern matches an action on CORS only in MinIO's spelling.
 func matchesCORS(pattern string) bool { return len(corsActions(texts{pattern}, true)) > 0 }
 
-// corsActions returns ostor's names for the actions on CORS that the patterns match only in MinIO's
-// spelling, which is Cors. restricts says that the patterns take rights away. In that case MinIO's
-// action for deleting the CORS rules gives writeCORS too, because ostor checks writeCORS for a
-// deletion.
+// corsActions returns ostor's names for those actions on CORS that the patterns match only in
+// MinIO's spelling, "Cors". The parameter "restricts" says that the patterns take rights away. In
+// that case, the result also has writeCORS if the patterns match MinIO's action for deleting the
+// CORS rules, because ostor checks writeCORS for a deletion.
 func corsActions(patterns texts, restricts bool) (all texts) {
 	if matchesAny(patterns, "s3:GetBucketCors") && !matchesAny(patterns, "s3:GetBucketCORS") {
 		all = append(all, "s3:GetBucketCORS")
@@ -447,14 +450,16 @@ func (c *converter) actionsMeant(s *Statement) (all texts) {
 		var isMeant bool
 		switch {
 		case a == replicate && isAllow:
-			// This action chooses a destination, for which MinIO demands an admin action too.
+			// This action lets the user choose a destination of replication, for which MinIO
+			// demands an admin action too.
 			isMeant = c.replicates && has(a)
 		case !policy.MinIOHas(a) && isAllow:
 			isMeant = slices.Contains(s.Action, a) // a wildcard does not allow an action that MinIO lacks
 		case a == getObject, a == getObjectVersion && isAllow:
 			isMeant = aboutReading
 		case isVersion && isAllow:
-			// MinIO never checks an action on a version, but the action on the object instead.
+			// MinIO never checks an action on a version. It checks the matching action on the
+			// object instead.
 			isMeant = has(checkedInstead)
 		case isVersion:
 			isMeant = has(a) || has(checkedInstead)
@@ -502,7 +507,7 @@ func (c *converter) resources(s *Statement) bool {
 			if r == "*" {
 				r = arn + "*"
 			}
-			// A resource with a claim is left to the check below, which drops it.
+			// A resource whose variable is a claim is not handled here. The check below drops it.
 			if v := otherVariable(r); v != "" && !isClaim(v[len("${"):]) {
 				c.noteUnenforced("the variable " + v + " in the resource " + r)
 				// Choose the safe side. If a match takes rights away, let the variable match
@@ -567,7 +572,7 @@ func canShareStatement(objects, both, buckets texts) bool {
 				return false
 			}
 		}
-		// A pattern for objects without a slash would also match buckets.
+		// A resource for objects that has no slash would also match buckets.
 		if !slices.Contains(buckets, r) && !strings.Contains(name, "/") {
 			return false
 		}

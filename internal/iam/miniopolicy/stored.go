@@ -78,9 +78,9 @@ func isWrittenByHand(s Statement) bool {
 		return true
 	}
 
-	// An import names actions that MinIO lacks only when it replaces a wildcard by a list of
-	// actions. The shortest such list is the one for s3:Put* on objects, so a shorter one is
-	// written by hand.
+	// An import writes actions that MinIO lacks only when it replaces a wildcard by a list of
+	// actions. The shortest such list is the one for s3:Put* on objects. So a shorter list with
+	// such an action was written by hand.
 	const shortestList = 7
 	isLacking := func(a string) bool { return isOnlyInOstor(a) && a != replicate }
 	return len(s.Action) < shortestList && slices.ContainsFunc(s.Action, isLacking)

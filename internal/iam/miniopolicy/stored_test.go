@@ -7,9 +7,10 @@ import (
 	"ostor/gateway/policy"
 )
 
-// allows reports whether a policy allows a request, written as "ACTION RESOURCE KEY=VALUE...", with
-// ACTION lacking the prefix "s3:". As in the gateway, the policy sees only those condition keys
-// that the action can have, unless it asks with the prefix policy.Unlisted.
+// allows reports whether a policy allows a request. The request is written as "ACTION RESOURCE
+// KEY=VALUE...", where ACTION lacks the prefix "s3:". As in the gateway, the policy sees only those
+// condition keys that the action can have, unless the policy names the key with the prefix
+// policy.Unlisted.
 func allows(t *testing.T, doc []byte, request string) bool {
 	t.Helper()
 	p, err := policy.ParseCustomer(doc)

@@ -117,7 +117,7 @@ func (c *converter) storage(s Statement) {
 	s.Action = c.actionsOfS3(s.Action, s.Denies())
 	const denied = false // a NotAction denies none of the actions that it lists
 	s.NotAction = c.actionsOfS3(s.NotAction, denied)
-	// A NotAction that excepts no action of S3 means all of them.
+	// If a NotAction lists no action of S3, the statement applies to all actions of S3.
 	if excepts && len(s.NotAction) == 0 {
 		s.Action = texts{allS3}
 	}

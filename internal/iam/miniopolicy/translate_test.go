@@ -28,8 +28,9 @@ func translated(t *testing.T, doc []byte) *policy.Policy {
 	return p
 }
 
-// manages returns what a policy decides when alice wants to change the user bob. call has MinIO's
-// actions if the request is a call of its admin API. Without them, it is a request of the IAM API.
+// manages returns what a policy decides when alice wants to change the user bob. For a call of
+// MinIO's admin API, the parameter "call" has MinIO's actions for that call. If it is empty, the
+// request is one of the IAM API.
 func manages(p *policy.Policy, call ...string) policy.Decision {
 	return p.Decide(&policy.Request{Action: "iam:UpdateUser",
 		Entity: &policy.Entity{Accounts: []string{""}, Resources: []string{"user/bob"}},

@@ -43,7 +43,8 @@ func TestRoleOfGroup(t *testing.T) {
 	b.gets("POST", "/admin/accounts", "email=new@example.com", http.StatusOK)
 	b.gets("POST", "/admin/accounts", "email=more@example.com&system=1", http.StatusForbidden)
 
-	// Others in the account can make keys for the person, so a key never has the role.
+	// A key never has the administrator's role, because others in the account can make keys for the
+	// person.
 	b.makeKey().gets("GET", "/admin/accounts", "", http.StatusForbidden)
 
 	// The account HOME is a system account. Even so, a policy that allows everything in it makes

@@ -35,7 +35,8 @@ type Grant struct {
 }
 
 // matches reports whether a person's claims can match the rule. If the answer depends on a claim
-// that the identity provider has withheld, can is true and unknown names that claim.
+// that the identity provider has withheld, the result "can" is true, and the result "unknown" names
+// that claim.
 func (r *Rule) matches(p person, withheld []string) (can bool, unknown string) {
 	for claim, patterns := range r.When {
 		fits := func(v string) bool {
@@ -57,8 +58,8 @@ func (r *Rule) matches(p person, withheld []string) (can bool, unknown string) {
 
 // decide returns the account of the first rule that matches, and the combined grants of all
 // matching rules for that account. It returns a [Refusal] if no rule matches. It also refuses if it
-// cannot tell whether a rule matches, because the identity provider has withheld a claim. That rule
-// may deny something.
+// cannot tell whether a rule matches, because the identity provider has withheld a claim. Skipping
+// such a rule would be unsafe, because its policies may deny something.
 func (c *Config) decide(p person) (account string, sum Grant, _ error) {
 	withheld := claims.Withheld(p)
 	for i := range c.Rules {

@@ -67,7 +67,7 @@ func New(o Options) *Service {
 // Name returns what people call the identity provider.
 func (s *Service) Name() string { return s.config.Name }
 
-// ConsoleURL returns the address of the console that the identity provider knows.
+// ConsoleURL returns the console's URL, as it is registered at the identity provider.
 func (s *Service) ConsoleURL() string { return s.config.ConsoleURL }
 
 // Attempt has the secrets of one sign-in. Only the browser that began the sign-in may present them.

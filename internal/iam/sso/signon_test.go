@@ -38,8 +38,8 @@ func with(c, more claims) claims {
 	return c
 }
 
-// TestRules signs one person in again and again, while their claims change. Each time, their users
-// must have exactly what the rules give.
+// TestRules signs one person in again and again, while their claims change. Each time, the person's
+// user in each account must have exactly what the rules give.
 func TestRules(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules)

@@ -115,8 +115,8 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 	return user.ID, nil
 }
 
-// errOccupied says that a user is still linked to another person. It rolls back the transaction,
-// which has only tried the new rights.
+// errOccupied says that a user is still linked to another person. Returning it rolls back the
+// transaction, which has set the new rights only to check that they are valid.
 var errOccupied = errors.New("the user is another person")
 
 // change runs a transaction as the operator, who has written the rules. The person's own policies

@@ -95,7 +95,8 @@ func TestUserPassesToAnotherPerson(t *testing.T) {
 	})
 	w.signOn(claims{"sub": "1"}, welcome).makeKey()
 
-	// These rules are wrong: they name a missing policy, the root user, and a missing account.
+	// The rules for these three subjects are wrong. The first names a missing policy, the second
+	// the root user, and the third a missing account.
 	for _, sub := range []string{"2", "4", "5"} {
 		w.signOn(claims{"sub": sub}, "could not be set up")
 	}

@@ -28,11 +28,13 @@ type withdrawal struct {
 // backlog has the withdrawals that have failed and wait for a retry. This process refuses the
 // people whom they are about.
 type backlog struct {
-	dir       string // has a file for each withdrawal; "" if they are kept only in memory
-	mu        sync.Mutex
-	pending   map[account.Person]*withdrawal // each failure stores a new pointer, so a retry can notice it
-	wake      chan struct{}                  // wakes the background job that retries
-	retryLock chan struct{}                  // a lock that is held while a retry runs: a send takes it
+	dir string // has a file for each withdrawal; "" if they are kept only in memory
+	mu  sync.Mutex
+	// Each failed withdrawal is stored as a new pointer, so a running retry can notice that another
+	// withdrawal has failed meanwhile.
+	pending   map[account.Person]*withdrawal
+	wake      chan struct{} // wakes the background job that retries
+	retryLock chan struct{} // a lock that is held while a retry runs: a send takes it
 	jobs      worker.Group
 }
 
@@ -84,8 +86,8 @@ func (s *Service) postpone(w *withdrawal) {
 			"account", w.Account, "person", w.Link)
 		return
 	case earlier != nil && !reflect.DeepEqual(earlier.unless, w.unless):
-		// The two withdrawals spare different users, and no user has two different grants. So one
-		// of them always applies.
+		// The two withdrawals spare the user only for different grants, and the user cannot match
+		// both. So at least one withdrawal always applies, and the combined one is unconditional.
 		w.unless = nil
 	}
 	s.savePending(w)
@@ -146,8 +148,8 @@ func (s *Service) retry(ctx context.Context, p account.Person) error {
 	case b.pending[p] != w:
 		// Another withdrawal has failed meanwhile. It stays in the backlog, and has woken the job.
 	case err != nil && again.unless != w.unless:
-		// lockOut has cleared the field unless, so the withdrawal must be completed whatever rights
-		// the user has by then. Save that for the next retry.
+		// lockOut has cleared again.unless, so the withdrawal must be completed whatever rights the
+		// user has at the next retry. Save the changed withdrawal for that retry.
 		s.savePending(&again)
 	case err == nil:
 		s.removePending(p)
@@ -164,7 +166,7 @@ func (s *Service) retry(ctx context.Context, p account.Person) error {
 func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 	accountID, err := s.accounts.FindEmailID(ctx, w.Account)
 	if errors.Is(err, fault.Invalid) && !errors.Is(err, account.ErrAmbiguousEmail) {
-		return nil // nobody has such an address
+		return nil // no account has this e-mail address
 	}
 	if err != nil {
 		return unlessMissing(err)
@@ -185,8 +187,8 @@ func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 		return unlessMissing(err)
 	}
 
-	// From here on the withdrawal is unconditional. After only some of the steps the user might
-	// match the grant, and a retry would then skip the rest.
+	// From here on the withdrawal is unconditional. Otherwise, after only some of the steps, the
+	// user might match the grant in w.unless, and a retry would skip the remaining steps.
 	w.unless = nil
 	// End the sessions, and then take the rights and keys, even if the first step fails. Each step
 	// takes effect on all gateways, and is useful without the other.

@@ -24,7 +24,8 @@ import (
 func TestFailedSignInEndsOtherRights(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules+"  - {when: {groups: lost}, account: nobody@example.com}")
-	// left leaves the groups out of a token and points to another source, as Microsoft Entra does.
+	// The function "left" leaves the groups out of a token, and points to another source for them,
+	// as Microsoft Entra does.
 	left := func(c claims) claims {
 		return with(c, claims{"groups": nil, "_claim_names": claims{"groups": "src1"},
 			"_claim_sources": claims{"src1": claims{"endpoint": w.idp.URL}}})
@@ -46,7 +47,8 @@ func TestFailedSignInEndsOtherRights(t *testing.T) {
 		}
 	}
 
-	// The userinfo can supply the groups that the token leaves out, and can itself leave them out.
+	// If the token leaves the groups out, the userinfo can supply them. If the userinfo says that
+	// it has left them out, the sign-in is refused.
 	b := w.browser()
 	b.expect(b.begin(answer{token: left(alice()), info: alice("writers")}, ""), welcome)
 	b = w.browser()
@@ -54,7 +56,8 @@ func TestFailedSignInEndsOtherRights(t *testing.T) {
 }
 
 // TestWithheldClaimThatDecidesNothing checks that a person whose groups are withheld still signs in
-// if no rule depends on them. The first rule fails on tid, and the third is for another account.
+// if the outcome does not depend on the groups. Two rules name groups. But the first rule fails
+// anyway because of the claim tid, and the third is for another account.
 func TestWithheldClaimThatDecidesNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, `create-users: true
@@ -150,8 +153,8 @@ func TestWithdrawalIsRepeated(t *testing.T) {
 			t.Parallel()
 			g := newWorld(t, rules).gateway()
 			g.create(entity.Group, "team")
-			// In each round, the store fails from one call later on. The rounds end when the
-			// sign-in succeeds, or makes too few calls to reach the failure.
+			// In each round, the store begins to fail one call later than in the round before. The
+			// rounds end when the sign-in succeeds, or makes too few calls to reach the failure.
 			for call, reached := int64(1), true; reached; call++ {
 				use := g.enter(alice("writers"))
 				g.store.from.Store(g.store.calls.Load() + call)

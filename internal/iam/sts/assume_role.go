@@ -97,7 +97,7 @@ func (c *call) assumeRoleWithWebIdentity() error {
 		return errToken.With(iam.Sentence(err))
 	}
 
-	// RoleArn has the id of a user. Try each of that user's trusts for the token's issuer.
+	// RoleArn has the id of a user. Try each trust of that user that names the token's issuer.
 	refused := errNoRole
 	u, err := c.Accounts.Describe(ctx, role)
 	if err != nil && fault.KindOf(err) != fault.NotFound {

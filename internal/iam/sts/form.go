@@ -64,7 +64,8 @@ func (c *call) checkParameters() error {
 		case unsupported[list] != "":
 			return invalid(list + " is not supported. " + unsupported[list])
 		case !slices.Contains(known, general) || strings.Contains(name, ".member.N"):
-			// The second test refuses a name with a literal N, which would match the table too.
+			// The check for ".member.N" refuses a name with a literal N, which would match the
+			// table of parameters too.
 			return invalid(fmt.Sprintf("%s has no parameter %.64q.", c.action, name))
 		case value == "" && !slices.Contains(mayBeEmpty, general):
 			return invalid(name + " is empty. Give it a value, or leave it out.")

@@ -53,9 +53,10 @@ type watcher struct {
 	Options
 	dir string // the watched directory: the store, or the drive that contains it
 
-	recent  map[string]time.Time // when each directory that waits for its removal got its bucket
-	kept    []string             // directories that have got their bucket, and will not be removed
-	scanned time.Time            // the modification time of dir at the last complete scan
+	// recent has the directories that wait for their removal, and when each one's bucket was made.
+	recent  map[string]time.Time
+	kept    []string  // directories for which a bucket was made, and that will not be removed
+	scanned time.Time // the modification time of dir at the last complete scan
 }
 
 // Watch makes buckets of the empty directories in a store, or in the MinIO drive that contains the
@@ -118,8 +119,8 @@ func (w *watcher) poll(ctx context.Context) error {
 	return err
 }
 
-// scan makes a bucket of each new empty directory. The first scan of a drive keeps the directories,
-// and lists them in driveDirsFile.
+// scan makes a bucket for each new empty directory. The directories that the first scan of a drive
+// finds are never removed, and scan lists them in driveDirsFile.
 func (w *watcher) scan(ctx context.Context) error {
 	// If the store is in a drive, read which directories the drive had. Without that list, this is
 	// the first scan.
@@ -185,7 +186,8 @@ func List(dir string) (names []string) {
 }
 
 // forEmptyDirs calls use for dir and the directories in it, the deepest first. It returns false at
-// the first file or error. It gives up on a large directory, which is not the work of a script.
+// the first file or error. It also gives up on a large directory, because a start script would not
+// have made one.
 func forEmptyDirs(dir string, use func(dir string) error) bool {
 	const large = 100
 	f, err := os.Open(dir)

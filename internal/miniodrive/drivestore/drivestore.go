@@ -32,9 +32,9 @@ func CheckImported(store string) error {
 		filepath.Dir(store))
 }
 
-// LocalDir returns the real path for local, the host-local directory. The container image names
-// DIR/local. If DIR is a drive of MinIO, DIR/local may be a bucket, so the directory is inside the
-// store in that drive instead.
+// LocalDir returns the path to use for the host-local directory, whose configured path is local.
+// The container image configures DIR/local. If DIR is a drive of MinIO, DIR/local may be a bucket,
+// so LocalDir returns a directory inside the drive's store instead.
 func LocalDir(local string) string {
 	if filepath.Base(local) != "local" {
 		return local

@@ -26,6 +26,6 @@
 //
 //     Why: an empty answer must not be taken for proof that a key has done nothing.
 //
-// The package has no goroutines. Its calls block while the file system hangs, so package daemon
-// puts a queue between the requests and a [File].
+// The calls of a [File] block while the file system hangs. So [Start] puts a queue between the
+// requests and the File, and opens and writes the File on other goroutines.
 package accesslog

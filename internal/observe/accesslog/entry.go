@@ -12,7 +12,8 @@ import (
 // account's email address, the explanation of a failure, and the breakdown of the duration.
 type Entry struct {
 	requests.Request
-	Signer  string // the id of the user, "anonymous", or a service; "" if the signature was not valid
+	// Signer is the user's id, "anonymous", or a service's name. It is "" for an invalid signature.
+	Signer  string
 	TraceID string // the id of the OpenTelemetry trace
 	Lists   bool   // the request is a listing, and Key is its prefix
 	Refused int    // the number of keys of a DeleteObjects that were refused

@@ -115,8 +115,9 @@ func (l *File) writeUnbounded(lines []byte) (int, error) {
 	return n, err
 }
 
-// writeLocked takes the file lock, and appends the lines that fit into the open file. It rotates
-// the log if none does. It writes nothing if another process has rotated the log meanwhile.
+// writeLocked takes the file lock, and appends the lines that fit into the open file. If not even
+// one line fits, it rotates the log. It writes nothing if another process has rotated the log
+// meanwhile.
 func (l *File) writeLocked(lines []byte) (int, error) {
 	// On a file system without locks, the log is still written. Only its bound is less exact.
 	_ = syscall.Flock(int(l.f.Fd()), syscall.LOCK_EX)

@@ -15,7 +15,7 @@ import (
 // Stderr is the path that stands for standard error.
 const Stderr = "-"
 
-// Job is the name under which ostor jobs shows the trouble of the access log.
+// Job is the name under which ostor jobs shows that the access log cannot be written.
 const Job = "access-log"
 
 // Options say where a gateway logs its requests.
@@ -44,8 +44,8 @@ func Start(o Options) (Log, error) {
 		return Log{Lines: NewWriter(os.Stderr, o.JSON, o.Volume)}, nil
 	}
 
-	// Only a log without a size limit can fail here, and not because its file system hangs or is
-	// full.
+	// Start returns an error only for a log without a size limit, and even then not if the file
+	// system hangs or is full.
 	opening := stall.Begin(o.Path, func() (*File, error) { return Open(o.Path, o.Size) })
 	_, err := opening.Wait()
 	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
@@ -84,7 +84,7 @@ func (l Log) Flush() error {
 	return l.queue.flush()
 }
 
-// Trouble returns why lines are not written, or nil.
+// Trouble returns an error that says why lines cannot be written at the moment, or nil if they can.
 func (l Log) Trouble() error {
 	if l.queue == nil {
 		return nil

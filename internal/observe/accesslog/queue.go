@@ -46,7 +46,8 @@ const (
 	queueBytes  = 4 << 20 // the capacity of the queue
 	batchBytes  = 1 << 20 // once this many bytes are queued, they are written without delay
 	fullTimeout = time.Second
-	hangsAfter  = 5 * time.Second // a write that takes this long is reported as trouble
+	// After a write has taken this long, the queue reports that the file hangs.
+	hangsAfter = 5 * time.Second
 )
 
 // The writer delays each write to collect more lines. A gateway that is killed loses the lines of
@@ -131,7 +132,7 @@ func (q *queue) flush() error {
 	return q.failure
 }
 
-// trouble returns why lines are not written, or nil.
+// trouble returns an error that says why lines cannot be written at the moment, or nil if they can.
 func (q *queue) trouble() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -198,8 +199,8 @@ func (q *queue) writeRound(file io.Writer, spare []byte) []byte {
 	return lines
 }
 
-// write writes lines to the file, and then reports the given number of earlier lost lines. It
-// returns how many lost lines remain to be reported.
+// write writes lines to the file. If earlier lines were lost, it then writes a line that reports
+// their number, "lost". It returns how many lost lines remain to be reported.
 func (q *queue) write(file io.Writer, lines []byte, lost int64) (int64, error) {
 	n, err := file.Write(lines)
 	if err == nil && lost > 0 && q.lostLine != nil {

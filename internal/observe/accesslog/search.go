@@ -88,11 +88,12 @@ func newSearch(log requests.LogFile, q *requests.Question) *search {
 	}
 	s.left.found /= max(q.Hosts, 1)
 
-	// Collect the words by which lines can be ruled out without parsing them.
+	// Collect the words that a matching line must contain, so that other lines can be skipped
+	// without parsing them.
 	for _, list := range s.Words() {
 		if slices.ContainsFunc(list, func(word string) bool { return demandsOf(word)&needsEscape != 0 }) {
-			// The log has such a word with escapes, so a plain search would miss it. Ignore its
-			// list.
+			// The log stores such a word with escapes, so a plain search would miss it. Do not
+			// filter by the list that has this word.
 			continue
 		}
 		var words [][]byte
@@ -173,8 +174,8 @@ func (s *search) readBlock(p part, end int64) (int64, error) {
 	for len(lines) > 0 && !s.isFull() && !s.isDone {
 		at := bytes.LastIndexByte(lines[:len(lines)-1], '\n') + 1
 		text := lines[at : len(lines)-1]
-		// Lines that report lost lines or have no access key are needed even without the words,
-		// because they tell how complete the log is.
+		// Lines that report lost lines or have no access key are needed even if they lack the words
+		// of the query, because they tell how complete the log is.
 		if s.hasWords(text) || (!isUsual && isUnusual(text)) {
 			s.take(text)
 		}

@@ -272,7 +272,8 @@ func TestPageOfCustomerIsCheap(t *testing.T) {
 	s.add(1, func(_ int, e *Entry) { e.AccountID = 0xb0b })
 	s.add(2*customerBudget.read/MaxName, func(_ int, e *Entry) { e.Key = long })
 
-	// The first page must be cheap whether no line, every line, or only the account matches.
+	// The first page must be cheap in three cases: no recent line is of the account, every such
+	// line matches, or these lines are of the account but lack the prefix.
 	for _, tc := range []struct {
 		account requests.ID
 		prefix  string

@@ -19,7 +19,8 @@ type oldMetric struct {
 
 	today []string // the current metrics whose sum gives the value
 
-	// help and get are set instead of today if no current metric has the value.
+	// If no current metric has the value, the field "today" is empty, and the fields "help" and
+	// "get" are set instead.
 	help string
 	get  func(internals) float64
 }

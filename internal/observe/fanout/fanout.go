@@ -287,7 +287,7 @@ func (h Host) searchLogs(ctx context.Context, q *requests.Question, gateways *re
 	a := askEach(files, func(file requests.LogFile) requests.Answer {
 		page, err := stall.Call(file.Path, func() (requests.Answer, error) { return accesslog.Search(ctx, file, q) })
 
-		// A missing file is no gap if no running gateway writes to it.
+		// A missing file is not reported as a gap if no running gateway writes to it.
 		neverHadGateway := errors.Is(err, fs.ErrNotExist) && !slices.Contains(gateways.Files, file)
 		if err != nil && !neverHadGateway {
 			page.Unlogged = []string{file.Host + ": its access log can't be searched: " + err.Error()}

@@ -24,8 +24,9 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Failing returns the status of a failing job with the given name, or nil if trouble is nil. With
-// it, work that is not a worker.Job appears among the jobs while it has trouble.
+// Failing returns the status of a failing job with the given name and the error "trouble", or nil
+// if that error is nil. It lets work that is not a worker.Job appear among the jobs while that work
+// fails.
 func Failing(name string, trouble error) []worker.Status {
 	if trouble == nil {
 		return nil

@@ -117,8 +117,8 @@ func OwnersWithoutAgent(fsys fsbackend.FS, living []discovery.Heartbeat) (owners
 			if managed[s] {
 				continue
 			}
-			// Skip a service without an owner, which does not run. Also skip an owner on a host
-			// with an agent, which has just started that service.
+			// Skip a service without an owner, because it does not run. Also skip an owner on a
+			// host with an agent, because the agent has just started that service.
 			o, err := discovery.ReadOwner(fsys, discovery.ServiceDir(s))
 			if err == nil && !hosts[o.Host] {
 				owners = append(owners, o)
@@ -151,7 +151,8 @@ func (c Cluster) askOwners(ctx context.Context, owners []discovery.Owner, names 
 	}
 	wg.Wait()
 
-	// Then ask them one by one. A process may run several services, and is asked only once.
+	// Ask the reachable owners one by one. A process may run several services, and is asked only
+	// once.
 	for i, o := range owners {
 		if !reachable[i] || slices.ContainsFunc(all, func(m Host) bool { return m.has(o.Service) }) {
 			continue

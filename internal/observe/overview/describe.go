@@ -62,7 +62,7 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 		d.ask(ctx, o.Services)
 	}
 
-	// Translate it into the types of the management API.
+	// Translate the state of the cluster into the types of the management API.
 	c = admin.Cluster{Time: now.UTC().Truncate(time.Millisecond), State: o.State(), Problems: []admin.Problem{},
 		Hosts: []admin.Host{}, Services: []admin.Service{}, Work: d.work, Version: cli.Version()}
 	c.Problems = append(c.Problems, admin.ProblemsOf(o.Problems)...)
@@ -103,8 +103,8 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	d.addManualHosts(&c)
 
 	space.Wait()
-	// A cached count has no total if a server did not answer then. If the cluster is healthy again,
-	// count anew.
+	// The cached count of the space has no total if a server did not answer while it was counted.
+	// If the cluster is healthy again, count anew.
 	isHealthy := len(c.Problems) == 0 && len(c.Notes) == 0
 	if !spaceIsDue && d.space.Total == nil && isHealthy {
 		d.renewSpace(ctx)
@@ -242,7 +242,8 @@ func (d *Describer) askNames(ctx context.Context, id cluster.ServiceID) func() {
 	if err != nil {
 		return func() {}
 	}
-	serverWork, _ := d.o.Topology.NameWork(ctx, id) // an error means that it has just stopped working
+	// Ignore an error, which means that the server has just stopped working.
+	serverWork, _ := d.o.Topology.NameWork(ctx, id)
 	names, countErr := d.o.Topology.CountNames(ctx, id)
 	return func() {
 		if countErr == nil {
@@ -290,7 +291,8 @@ func (d *Describer) askObjects(ctx context.Context, id cluster.ServiceID) func()
 	if err != nil {
 		return func() {}
 	}
-	serverWork, _ := server.ObjectWork(ctx) // an error means that it has just stopped working
+	// Ignore an error, which means that the server has just stopped working.
+	serverWork, _ := server.ObjectWork(ctx)
 	return func() {
 		d.sizes[id] = size
 		d.work.Scrubs += serverWork.Scrubs

@@ -106,7 +106,7 @@ func Between(before, after []live.Host) Report {
 }
 
 // process identifies one process among the samples. A host without an agent has a sample for each
-// of its processes, and number counts them.
+// of its processes, and the field "number" tells these samples apart.
 type process struct {
 	host   cluster.HostID
 	number int

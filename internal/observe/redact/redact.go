@@ -84,8 +84,8 @@ func URI(uri string) string {
 		return path
 	}
 	params := strings.Split(query, "&")
-	// A parameter's name may itself be percent-encoded. Text then finds secrets inside other
-	// values.
+	// Replace the values of secret parameters, whose names may be percent-encoded. The function
+	// Text then removes secrets that are inside other values.
 	for i, p := range params {
 		name, _, hasValue := strings.Cut(p, "=")
 		if plain, err := url.QueryUnescape(name); err == nil && hasValue && isSecretName(plain) {

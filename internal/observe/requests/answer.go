@@ -126,7 +126,8 @@ func withoutRepeats(list []Request) []Request {
 		case !isRepeat:
 			indexes[r.ID] = len(kept)
 			kept = append(kept, *r)
-		case r.Spent != (Spent{}): // this copy comes from memory
+		// Prefer a duplicate from a gateway's memory, which has more details.
+		case r.Spent != (Spent{}):
 			kept[index] = *r
 		}
 	}

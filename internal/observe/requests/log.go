@@ -61,7 +61,8 @@ func (l *Log) Add(r *Request) {
 		}
 	}
 
-	// Besides the watches, the log keeps only failed and slow requests.
+	// Every request was offered to the watches above. The log itself keeps only failed and slow
+	// requests.
 	if !r.Failed() && !r.IsSlow() {
 		return
 	}
@@ -83,7 +84,8 @@ func (l *Log) Add(r *Request) {
 func (l *Log) shrink() {
 	const goal = keptBytes - keptBytes/8
 
-	// Find the common size. Small groups stay whole, and the others divide the rest of the room.
+	// Find the common size to which the large groups of records are cut. Small groups stay whole,
+	// and the large ones divide the remaining room equally.
 	sizes := make([]int, 0, len(l.shares))
 	for _, share := range l.shares {
 		sizes = append(sizes, len(share.records))
@@ -95,7 +97,7 @@ func (l *Log) shrink() {
 		sizes = sizes[1:]
 	}
 
-	// Cut the groups to that size.
+	// Cut each group of records that is larger than the common size.
 	l.kept = 0
 	for _, share := range l.shares {
 		share.cut(room / len(sizes))
@@ -105,7 +107,7 @@ func (l *Log) shrink() {
 		return
 	}
 
-	// Delete whole groups, beginning with the one whose first record is the oldest.
+	// Delete whole groups of records, beginning with the group that has the oldest record.
 	keys := slices.SortedFunc(maps.Keys(l.shares), func(a, b shareKey) int {
 		return cmp.Compare(recordTime(l.shares[a].records), recordTime(l.shares[b].records))
 	})

@@ -165,8 +165,8 @@ func (s *Selector) Select(r *Request, host string) bool {
 const logPrecision = time.Millisecond
 
 // IsAskedFor reports whether the query asks for r by a request id or an access key, rather than by
-// a general filter. It assumes that r is checked against the filter too. The field User counts only
-// if it is r's access key.
+// a general filter. It does not check that r matches the filter, so the caller must do that. The
+// query's field User counts only if it has r's access key.
 func (s *Selector) IsAskedFor(r *Request) bool {
 	if s.ID != "" || s.AccessKey != "" {
 		return true

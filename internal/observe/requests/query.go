@@ -90,7 +90,7 @@ type Scope struct {
 	// watch.
 	Account   ID
 	User      ID     // if not 0, limits the account's requests to this user's
-	AccessKey string // if not empty, limits them further to the requests with this key
+	AccessKey string // if not empty, limits the account's requests to those with this access key
 }
 
 // isAccount reports whether the scope covers a whole account, and not just one user or key.
@@ -116,10 +116,12 @@ type Question struct {
 	Scope  Scope
 	Volume uint64 // the asker's volume; a store can have several, each with its own gateways and operators
 
-	// Fingerprints are the fingerprints of the access key in Query.Key. They find the requests that
-	// named the key after it was deleted, which have only a shortened key.
+	// Fingerprints are the fingerprints of the access key in Query.Key. They are needed to find
+	// requests that used the key after its deletion, because the records of such requests have only
+	// a shortened key.
 	Fingerprints []string `json:",omitempty"`
-	// Named is the account that Query.User may name. Access logs have only the id of an account.
+	// Named is the account that Query.User names, if it names one. It is needed because access logs
+	// have only the id of an account.
 	Named Sender `json:",omitzero"`
 	// Hosts is the number of hosts among which the size of a page is divided.
 	Hosts int `json:",omitempty"`
@@ -178,7 +180,8 @@ func (m *matcher) isSender(s *Sender) bool {
 		strings.EqualFold(m.User, s.String()) || strings.EqualFold(m.User, s.User+"@"+s.Account)
 }
 
-// hasKey reports whether a request has named an access key, or a temporary key that stems from it.
+// hasKey reports whether the sender s has used the given access key, or a temporary key that stems
+// from that key.
 func (m *matcher) hasKey(s *Sender, key string) bool {
 	if key == s.AccessKey || key == s.ParentKey {
 		return true

@@ -106,7 +106,7 @@ type Why struct {
 	Action   string `json:"action,omitempty" doc:"As policies name it, such as s3:GetObject."`
 	Resource string `json:"resource,omitempty"`
 	Reason   string `json:"reason,omitempty"`
-	Private  bool   `json:"-"` // Reason is only for operators
+	Private  bool   `json:"-"` // only operators may see Reason
 }
 
 // Spent says where the time of a request went. Parts can overlap, as when a body arrives while its

@@ -103,8 +103,8 @@ func TestSelection(t *testing.T) {
 	}
 }
 
-// TestWatchOfLastingRequests checks that a watch with the filter Lasting gets such a request, and
-// that the request still has the field.
+// TestWatchOfLastingRequests checks that a watch with the filter Lasting gets only the requests
+// whose field Lasting is set, and that this field is still set in the answer.
 func TestWatchOfLastingRequests(t *testing.T) {
 	t.Parallel()
 	l := NewLog("host", 0)
@@ -287,7 +287,8 @@ func TestWatchersLeaveRoomForOthers(t *testing.T) {
 	t.Parallel()
 	l := NewLog("host", 0)
 
-	// The single users of an account must leave room for the account itself.
+	// Watchers who see only their own requests must leave room for a watcher of their whole
+	// account.
 	for i := range 100 {
 		takeWatches(l, Scope{Account: 1, AccessKey: fmt.Sprint(i)}, 10)
 	}

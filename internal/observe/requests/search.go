@@ -35,9 +35,10 @@ type Search struct {
 
 	// These fields collect what the pages have reported so far.
 	Gateways []Gateway // the gateways that have answered from their memory
-	Omitted  int64     // the number of matching requests in their memory that were beyond the limit
-	Silent   []string  // who has not answered
-	Unlogged []string  // whose log was not searched
+	// Omitted counts the matching requests in the gateways' memory that were beyond the limit.
+	Omitted  int64
+	Silent   []string // the hosts and gateways that have not answered, with the reason
+	Unlogged []string // the hosts whose access log was not searched, with the reason
 
 	ask        Ask
 	since      time.Time // Query.Since at the start of the search
@@ -106,10 +107,12 @@ func (s *Search) Gaps() []string {
 	return s.notes(withReach)
 }
 
-// notes returns sentences about logs that are too short, have lost lines, or are missing. With
-// withReach, it also says how far back the logs go if that is far enough.
+// notes returns sentences about logs that are too short, have lost lines, or are missing. If
+// withReach is set, it also says how far back the logs reach when they are long enough for the
+// query.
 func (s *Search) notes(withReach bool) (notes []string) {
-	// The log that reaches back least comes first, so all logs reach at least as far as it does.
+	// Sort the logs by how far back they reach, the shortest reach first. So all other logs reach
+	// back at least as far as the first one.
 	logs := slices.SortedFunc(maps.Values(s.logs), func(a, b LogReach) int {
 		return cmp.Or(b.Since.Compare(a.Since), strings.Compare(a.Host, b.Host))
 	})
@@ -150,7 +153,8 @@ func (s *Search) notes(withReach bool) (notes []string) {
 func WithOlderEndpoints(ask Ask) Ask {
 	isOlder := false
 	return func(ctx context.Context, q *Query) (Answer, error) {
-		// A cursor can only have come from a newer endpoint.
+		// Pass the query on unchanged if it uses no new field. Do the same if it has a cursor,
+		// because only a newer endpoint can have returned one.
 		hasNewFields := q.Log || q.AccessKey != ""
 		if q.Cursor != "" || !hasNewFields {
 			return ask(ctx, q)

@@ -53,7 +53,8 @@ func TestSearchOfSeveralHosts(t *testing.T) {
 			return a, q.Check()
 		}, Query{Limit: 1})
 
-		// Requests a and c must appear only once, in their copies from memory, which have a star.
+		// Requests a and c must appear only once, and must come from a gateway's memory. collect
+		// marks such requests with a star.
 		got := collect(t, s)
 		caveats := strings.Join(s.Caveats(), " ")
 		if got != "a*c*db" || len(s.Silent) != 1 || !strings.Contains(caveats, "may be missing") {

@@ -28,9 +28,9 @@ const (
 const (
 	watchesPerParty = 8 // the limit for one party, such as the watchers of one account
 
-	// Once a gateway has as many watches as the first number of a pair, only a party that has no
-	// watch yet gets one. The second number is the absolute limit. So parties with many watches
-	// cannot lock out the others.
+	// Each pair has two limits for the watches of operators or of customers. Once the first limit
+	// is reached, only a party that has no watch yet gets one. The second limit is absolute. So
+	// parties with many watches cannot lock out the others.
 	sharedByOperators, ofAllOperators = 16, 48
 	sharedByCustomers, ofAllCustomers = 64, 256
 )
@@ -120,7 +120,7 @@ func (l *Log) poll(q *Question, a *Answer) ([]byte, time.Time) {
 		w.missed = 0
 	}
 
-	// The next interval begins, with the filter of this query.
+	// Begin the next interval of the watch, with the filter of this query.
 	w.matcher = newMatcher(q)
 	w.asked = now
 	w.tally = tally{senders: map[Sender]int64{}, durations: map[int]int64{}}
@@ -146,10 +146,9 @@ func (l *Log) findWatch(q *Question, now time.Time) *watch {
 // another's watch by its name.
 func (q *Question) isFor(w *watch) bool { return w.name == q.Query.Watch && w.scope == q.Scope }
 
-// hasRoomFor reports whether a group of watchers, such as those of one account, may start another
-// watch.
+// hasRoomFor reports whether a party, such as the watchers of one account, may start another watch.
 func (l *Log) hasRoomFor(p party) bool {
-	// Count the group's own watches, and all watches of its class: operators or customers.
+	// Count the party's own watches, and all watches of its class: operators or customers.
 	own := 0
 	all := 0
 	for _, w := range l.watches {
@@ -167,7 +166,8 @@ func (l *Log) hasRoomFor(p party) bool {
 		most = ofAllOperators
 	}
 
-	// A group's first watch has a higher limit than its further ones.
+	// A party that has no watch yet gets one up to a higher limit than a party that has one
+	// already.
 	if own == 0 {
 		return all < most
 	}

@@ -179,7 +179,8 @@ func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpan
 		return nil
 	}
 
-	// Count the lost spans. If they are the only ones so far, this is the first failure.
+	// Count the lost spans. If no others were lost since the collector last worked, this is the
+	// first failure of a series.
 	n := int64(0)
 	for _, r := range spans {
 		for _, s := range r.ScopeSpans {

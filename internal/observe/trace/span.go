@@ -84,7 +84,8 @@ func (s *Span) start(ctx context.Context, name string, kind otel.SpanKind) (cont
 		return ctx, nil
 	}
 	child := s.child(name, otel.WithSpanKind(kind))
-	// If child is nil, it hides the span in ctx, so no step below it is recorded either.
+	// Store child in the context even if it is nil. That hides the span in ctx, so that no step
+	// below the dropped one is recorded either.
 	return spanContext{ctx, child}, child
 }
 

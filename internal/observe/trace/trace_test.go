@@ -61,7 +61,9 @@ func TestSampling(t *testing.T) {
 	const requests = 2000
 	for _, tc := range []struct {
 		sampler, arg, parent string
-		least, most, joined  int // bounds on the traced requests, and the most that may join
+		// least and most bound the number of traced requests. joined is the most that may continue
+		// the client's trace.
+		least, most, joined int
 	}{
 		{"", "", "", requests, requests, 0},
 		{"always_off", "", client(1), 0, 0, 0},

@@ -136,8 +136,8 @@ func (t *Tracer) Request(ctx context.Context, header http.Header) (context.Conte
 	parent := context.Background()
 	var links []otel.Link
 
-	// If the client records a trace, continue it. Beyond the limit for such requests, only link to
-	// it.
+	// If the client records a trace, continue that trace. If too many requests have done so in this
+	// second, only add a link to the client's trace.
 	hasClientTrace := len(header["Traceparent"]) > 0
 	if hasClientTrace && (traced || t.joins) {
 		c := otel.SpanContextFromContext(propagation.TraceContext{}.Extract(parent, propagation.HeaderCarrier(header)))

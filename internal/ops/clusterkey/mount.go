@@ -21,7 +21,8 @@ func keysOnMount(m fsbackend.FS) (keys [][]byte, lost, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	// Each file overwrites lost, so that in the end it has the result for the newest key.
+	// The result "lost" is overwritten for each file, so that in the end it describes the newest
+	// key.
 	lost = fmt.Errorf("%s: %w", FirstFile, fs.ErrNotExist)
 	for _, name := range files {
 		var key []byte

@@ -20,8 +20,10 @@ const (
 	// very busy host would do nothing but handshakes that finish too late.
 	ConnectLimit = 8
 
-	namedAfter    = 1   // a host that is silent for this long appears in this host's reports
-	proofAfter    = 2   // after this silence of another host, this host publishes extra heartbeats (rule 7 in doc.go)
+	namedAfter = 1 // a host that is silent for this long appears in this host's reports
+	// When another host has been silent for proofAfter, this host publishes extra heartbeats
+	// (rule 7 in doc.go).
+	proofAfter    = 2
 	freshFor      = 3   // the report of another host counts for this long
 	minorityAfter = 4   // a host that is silent for this long is not part of this host's majority (rule 6 in doc.go)
 	voteAfter     = 4   // a reported silence of this length is a vote for the loss (rule 2 in doc.go)

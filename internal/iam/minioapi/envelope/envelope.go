@@ -26,8 +26,8 @@ const (
 )
 
 // A suite is a key derivation together with a cipher. The first three constants are the suites'
-// numbers in the header. The others fix the costs of the derivations, so that a caller cannot raise
-// them.
+// numbers in the header. The other constants are the costs of the derivations. They are fixed, so
+// that a client cannot raise them.
 const (
 	argonAES    = 0
 	argonChaCha = 1
