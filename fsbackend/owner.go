@@ -108,8 +108,8 @@ func MakeHostFile(path string) error {
 }
 
 // OpenHostFile opens a file outside the mount for reading and writing. It creates a missing file
-// with MakeHostFile. Under root, it also gives an existing file the owner of its directory, because
-// the file's creator may have been killed before it did that.
+// with MakeHostFile. If this process runs as root, it also gives an existing file the owner of its
+// directory, because the file's creator may have been killed before it did that.
 func OpenHostFile(path string) (*os.File, error) {
 	if err := MakeHostFile(path); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
@@ -127,8 +127,8 @@ func OpenHostFile(path string) (*os.File, error) {
 	return f, nil
 }
 
-// makeOnHost creates path by calling makeAt. Under root, the new name gets the owner of its parent.
-// op names the operation in errors.
+// makeOnHost creates path by calling makeAt. If this process runs as root, the new name gets the
+// owner of its parent. op names the operation in errors.
 func makeOnHost(op, path string, makeAt func(dir int, name string) error) error {
 	path = filepath.Clean(path)
 	create := func(dir int, name string) error {
@@ -142,7 +142,8 @@ func makeOnHost(op, path string, makeAt func(dir int, name string) error) error 
 		// No change of owner is needed.
 		return create(unix.AT_FDCWD, path)
 	}
-	// Open the parent as root, because the new owner may not be allowed to reach it by its path.
+	// Open the parent directory while still acting as the user root, because the new owner may not
+	// be allowed to reach it by its path.
 	parent, err := unix.Open(filepath.Dir(path), openDirFlags|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return &fs.PathError{Op: op, Path: path, Err: err}
@@ -186,7 +187,8 @@ func giveEmptyDir(dir int, name string, user, group int) error {
 		return unix.Openat(dir, name, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	})
 	if err != nil {
-		// Either the name is a link, which must be left alone, or the caller's next step fails too.
+		// Ignore the error. Either the name is a symbolic link, which must be left alone, or the
+		// caller's next step fails too.
 		return nil //nolint:nilerr // a link, or the caller's next step meets the error
 	}
 	f := os.NewFile(uintptr(fd), name)

@@ -52,7 +52,7 @@ func (o *osFS) Space() (Space, bool) {
 	}
 	s := Space{FreeBytes: uint64(disk.Free), FreeFiles: disk.FreeFiles}
 	// On 9p, statfs shows the type of the server's file system, which would be mistaken for a local
-	// one.
+	// one. So set neither Local nor CopyOnWrite.
 	if o.kind == "9p" {
 		return s, true
 	}

@@ -89,7 +89,8 @@ func (t *Tree) checkMemory() error {
 		if !countsMatch || hasUncommitted {
 			return fault.New(fault.Internal, "btree: check: counts of %s differ from its bits", f.key.name(t.opts.Dir))
 		}
-		// Compare the bitsets word by word. A word covers the same 64 pages as one bit of holes.
+		// Compare the bitsets word by word. A word covers the same 64 pages as one bit of the
+		// bitset f.holes.
 		b := awaiting[f.key]
 		for w := range f.busy {
 			want := f.live[w]

@@ -37,7 +37,7 @@ func (a *applier) commit(root *Root) error {
 		return fmt.Errorf("write root: %w", err)
 	}
 	if err := t.ring.Datasync(); err != nil {
-		// A full disk is not final, because the next attempt writes the same slot again.
+		// A full disk is not a fatal error, because the next attempt writes the same slot again.
 		a.fatal = !errors.Is(err, fault.NoSpace)
 		return fmt.Errorf("sync root: %w", err)
 	}
@@ -206,7 +206,7 @@ func (t *Tree) finish(root Root, dirPages []PageID, written int) {
 // calls Options.Check first, but only if there is something to free. The caller must hold
 // t.applying, and no transaction may be running.
 func (t *Tree) reclaim() error {
-	// Find what the oldest root in use does not need.
+	// Find the freed pages and the dead files that even the oldest root in use does not need.
 	oldest := t.oldestPin()
 	releasable := 0 // the number of leading elements of t.pending that can be released
 	for releasable < len(t.pending) && t.pending[releasable].tx <= oldest {

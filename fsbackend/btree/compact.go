@@ -189,7 +189,7 @@ func (t *Tree) hasSparseLeaves() (bool, error) {
 	if percentFull < 45 {
 		return true, nil // Splits alone would leave the leaves about half full.
 	}
-	// Fuller leaves are only worth packing if many entries have been deleted.
+	// Leaves that are at least 45 % full are only worth packing if many entries have been deleted.
 	hasShrunkByATenth := root.Entries < t.compaction.peak/10*9
 	return percentFull < 90 && hasShrunkByATenth, nil
 }

@@ -260,7 +260,7 @@ func TestEveryOperationFails(t *testing.T) {
 			s.Release()
 			mustBe(t, mem.CrashClone(memfs.Everything), after, i, i+1)
 			mustBe(t, mem.CrashClone(memfs.Some(uint64(n))), after, i, i+1)
-			// A failed sync is final.
+			// After a failed sync, the tree accepts no further batch.
 			if *op == "datasync" || *op == "syncdir" {
 				if err := tr.Apply(t.Context(), uint64(i)+1, sorted(batches[i])); !errors.Is(err, fault.Unavailable) {
 					t.Fatalf("n=%d: apply after a failed %s: %v, want unavailable", n, *op, err)

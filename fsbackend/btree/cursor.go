@@ -85,8 +85,8 @@ func (c *Cursor) levelCovering(key []byte) int {
 	top := c.s.root.Height - 1
 	for l := 1; l < top; l++ {
 		if p := c.path[l].p; p != nil {
-			// The first and the last child also get the keys outside the branch's range, so only a
-			// child in between proves that the branch covers key.
+			// p.route also returns the first or the last child for keys outside the branch's range.
+			// So only a child in between proves that the branch covers key.
 			if i := p.route(key); i > 0 && i < p.n-1 {
 				return l
 			}
@@ -142,8 +142,10 @@ func (c *Cursor) page(r ref, level int, key []byte) (*page, error) {
 }
 
 const (
-	slowRead  = 500 * time.Microsecond // A read from a local disk or from the page cache is faster.
-	mostAhead = readsAtOnce            // the largest number of pages that a cursor reads at a time
+	// A read counts as slow if it takes longer than this. Reads from a local disk or from the page
+	// cache do not.
+	slowRead  = 500 * time.Microsecond
+	mostAhead = readsAtOnce // the largest number of pages that a cursor reads at a time
 )
 
 // readAhead reads child i of p and its next siblings concurrently. Otherwise a scan on a slow mount

@@ -48,8 +48,8 @@ func InspectFiles(fsys fsbackend.FS, dir string, root Root) error {
 	return err
 }
 
-// inspectFiles verifies that each file in the root's directory exists, and is long enough for its
-// live pages.
+// inspectFiles verifies that each file in the root's directory of files exists, and is long enough
+// for its live pages.
 func (g *pager) inspectFiles(root Root) error {
 	entries, _, err := g.directory(root.directory())
 	if err != nil {

@@ -98,8 +98,8 @@ func (o *output) newFile() error {
 	return nil
 }
 
-// sync makes all written pages durable. Its errors are final, unless the disk is full: then the
-// next attempt writes all its pages again.
+// sync makes all written pages durable. Its errors are fatal for the tree, unless the disk is full:
+// then the next attempt writes all its pages again.
 func (o *output) sync() error {
 	if err := o.flush(); err != nil {
 		return err

@@ -24,8 +24,8 @@ func (t *Tree) Snapshot() *Snapshot {
 	return &Snapshot{t: t, g: t.pager, root: t.root}
 }
 
-// Traced returns a view of the snapshot that counts its reads from files in reads. The view must
-// not be released, and is valid as long as the snapshot.
+// Traced returns a view of the snapshot that records its reads from files in the given trace.IO.
+// The view must not be released, and is valid as long as the snapshot.
 func (s *Snapshot) Traced(reads *trace.IO) *Snapshot {
 	return &Snapshot{g: s.g, root: s.root, reads: reads}
 }

@@ -73,7 +73,8 @@ type fileSpace struct {
 	punched bitset // free pages for which Shrink has punched holes
 	unused  bitset // in a file of an older generation, the pages that were released since Open
 
-	// abort restores liveCount and mapPage from these copies, which begin makes.
+	// These are copies of liveCount and mapPage. space.begin makes them, and space.abort restores
+	// the fields from them.
 	undoCount   int
 	undoMapPage ref
 }

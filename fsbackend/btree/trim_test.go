@@ -193,7 +193,7 @@ func TestCrashAfterTrim(t *testing.T) {
 			t.Fatal(err)
 		}
 		acked = i + 1
-		idle := i != 3 // One Trim spares pages for the next Apply.
+		idle := i != 3 // The fourth Trim is not idle, so it spares pages for the next Apply.
 		tr.Trim(idle)
 		crash("", "") // The hook ignores its arguments.
 	}

@@ -21,7 +21,7 @@ type Boot struct {
 
 // UnknownBoot is the number of a boot whose kernel shows no id, as in gVisor. Only a higher boot
 // number proves that a process has ended (rule 4 in doc.go). No number is higher than this one, so
-// such a boot's processes never get that proof.
+// a later boot never proves that a process of such a boot has ended.
 const UnknownBoot = math.MaxUint64
 
 // RegisterBoot returns this boot of a host. All processes of a boot get the same number, and later
@@ -60,7 +60,7 @@ func registerBoot(fsys fsbackend.FS, hostDir, id string, last Boot) (uint64, err
 		return 0, fault.New(fault.Invalid, "the kernel returned the unusable boot id %q", id)
 	}
 
-	// If the boot has a file already, its number counts.
+	// If the boot has a file already, return the number in that file's name.
 	names, err := fsys.List(hostDir)
 	if err != nil {
 		return 0, err
@@ -72,7 +72,8 @@ func registerBoot(fsys fsbackend.FS, hostDir, id string, last Boot) (uint64, err
 			continue
 		}
 		if listedID == id {
-			// The process that created the name may not have synced it yet.
+			// Sync the directory, because the process that created the boot's file may not have
+			// done that yet.
 			return number, fsys.SyncDir(hostDir)
 		}
 		highest = max(highest, number)

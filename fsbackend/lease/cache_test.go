@@ -164,7 +164,8 @@ func TestNoTakeoverPermitsProvenEnd(t *testing.T) {
 		if err := start(1).Close(); err != nil { // Close without a release is like a kill.
 			t.Fatal(err)
 		}
-		// Host 1 has a proof of that exit. Its release is then a proof for host 2.
+		// The next owner on host 1 has a proof of that exit. The release of this owner is then a
+		// proof for host 2.
 		if err := start(1).Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}

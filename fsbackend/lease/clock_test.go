@@ -69,8 +69,9 @@ func TestSlowClock(t *testing.T) {
 		defer thaw()
 		l, lost := w.acquireWith(&oddClock{slow: true}, f)
 
-		// Without renewals, the deadline comes after twice the validity in timer time. Look a
-		// second before it and a second after it.
+		// The clock runs at half speed, so without renewals the deadline comes when the timers have
+		// counted twice the validity. Check the lease a second before and a second after that
+		// moment.
 		freeze()
 		time.Sleep(2*Default.Validity() - time.Second)
 		check(t, l, nil)

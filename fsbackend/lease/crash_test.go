@@ -188,7 +188,8 @@ func hasRelease(f *memfs.FS) bool {
 }
 
 // TestNeverTwoOwners lets hosts claim, freeze, wake up, exit and come back at random. Most leases
-// may lapse. There must never be two valid owners, and in the end a single claim must succeed.
+// have Options.MayLapse. There must never be two valid owners, and in the end a single claim must
+// succeed.
 func TestNeverTwoOwners(t *testing.T) {
 	t.Parallel()
 	base := testseed.New(t)

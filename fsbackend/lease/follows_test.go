@@ -6,8 +6,8 @@ import "testing"
 // left a release. A proven exit is not enough: writes of that process may still arrive.
 func TestFollowsRelease(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		// Each step is one generation. follows says that its predecessor has left a release, and
-		// releases that it leaves one itself.
+		// Each step is one generation. The field "follows" says that its predecessor has left a
+		// release. The field "releases" says that the generation leaves a release itself.
 		steps := []struct{ follows, releases bool }{
 			{follows: false, releases: true},
 			{follows: true, releases: false},

@@ -20,7 +20,8 @@ import (
 const (
 	claimSuffix   = ".claim"
 	releaseSuffix = ".release"
-	awakeSuffix   = ".awake" // for a temporary file that gets a listing past the mount's cache
+	// for a temporary file in gen/ whose creation makes the mount drop its cached listing
+	awakeSuffix = ".awake"
 
 	maxRemovedLocks = 64 // the number of claims that one call of removeOldLocks examines at most
 )
@@ -53,7 +54,8 @@ type generations struct {
 	manifest uint64 // newest generation with a manifest, 0 if there is none
 
 	// old has the former owners in ascending order, even those without a claim. It begins with the
-	// generation in the field manifest, or with 1 if that is 0, and ends with highest.
+	// newest generation that has a manifest, or with generation 1 if none has. It ends with the
+	// generation in the field "highest".
 	old []formerOwner
 }
 

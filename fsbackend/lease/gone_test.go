@@ -9,8 +9,8 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 )
 
-// TestManifestDisappears lets a later owner remove a generation whose manifest a contender has just
-// opened. The contender must see no manifest, and no error.
+// TestManifestDisappears lets a later owner remove a generation whose manifest another process has
+// just opened in Acquire. That process must see no manifest, and no error.
 func TestManifestDisappears(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.writeManifest(w.acquire(w.options(1)))

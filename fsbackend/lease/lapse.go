@@ -29,7 +29,8 @@ func (l *Lease) await(ctx context.Context) error {
 		}
 		select {
 		case <-decided:
-			// Check the clock again, because this goroutine may have been paused since the renewal.
+			// Go round the loop and check the clock again, because this goroutine may have been
+			// paused since the renewal.
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -111,8 +112,8 @@ func (l *Lease) noticeDeadlineLocked() {
 	l.opts.Logger.Warn("lease lapsed, requests wait for its renewal", logkey.Generation, l.claim.generation)
 }
 
-// limitLapseLocked makes the current lapse end the ownership if it lasts for another renewal
-// interval.
+// limitLapseLocked sets a time limit for the current lapse: if the lapse lasts for another renewal
+// interval, the ownership ends.
 func (l *Lease) limitLapseLocked() {
 	l.lapse.giveUpAt = l.opts.Clock.Now() + l.opts.Profile.Renewal()
 	l.watchdog.Reset(l.opts.Profile.Renewal())
@@ -135,7 +136,7 @@ func (l *Lease) watchDeadline() {
 	now := l.opts.Clock.Now()
 	switch {
 	case l.ended != nil:
-		// There is nothing left to watch.
+		// The ownership has ended, so there is nothing left to watch.
 	case l.lapse == nil:
 		// The lease has not lapsed. Fire again when it would.
 		l.watchdog.Reset(max(l.lapseAt-now, time.Millisecond))

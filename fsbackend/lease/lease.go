@@ -336,8 +336,8 @@ func (l *Lease) renew() error {
 	}
 	now := l.opts.Clock.Now()
 	if now >= t0.total+l.opts.Profile.Validity() {
-		// The listing took so long that its deadline has passed already. The next renewal is due at
-		// once.
+		// The listing took so long that the deadline which it would give has passed already. So do
+		// not extend the lease. The next renewal is due at once.
 		return nil
 	}
 
@@ -478,8 +478,8 @@ func (l *Lease) Release(ctx context.Context) error {
 	l.mu.Unlock()
 
 	if l.resumedFrom != 0 && l.resumedFrom != l.claim.generation {
-		// The resumed generation has no valid manifest of its own, so the next owner could inherit
-		// nothing from it.
+		// Write no release. The resumed generation has no valid manifest of its own, so the next
+		// owner could inherit nothing from it.
 		return nil
 	}
 
@@ -551,14 +551,14 @@ func (l *Lease) Close() error {
 		select {
 		case <-l.tidied:
 		case <-limit:
-			// That is no error, because tidy only removes files that nobody needs.
+			// Giving up here is no error, because tidy only removes files that nobody needs.
 		}
 	}
 	return errors.Join(err, closeFiles(files))
 }
 
 // closeFiles closes files in reverse order. The first file is the host-local lock. It must be the
-// last one to be closed, because that proves that this owner has ended.
+// last one to be closed, because the free lock proves to other processes that this owner has ended.
 func closeFiles(files []fsbackend.File) error {
 	var err error
 	for _, h := range slices.Backward(files) {

@@ -68,7 +68,7 @@ func TestOldClaims(t *testing.T) {
 		w.serve(w.options(1), Safe.Wait()+time.Second)
 		w.wantRecords(4) // Only the files of the last two owners remain.
 
-		// On a local file system, each owner removes them at once.
+		// On a local file system, each owner removes the old claims at once.
 		local := w.options(1)
 		local.FS = localFS{FS: w.fs}
 		for range 10 {

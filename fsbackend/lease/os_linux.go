@@ -69,15 +69,16 @@ func bootTime() time.Duration {
 // Now implements [Clock]. It is exact.
 func (c *bootClock) Now() time.Duration { return c.boot() }
 
-// UpperBound returns a time that is not before now. It is later than now by at most anchorSlack and
-// the duration of one read.
+// UpperBound returns a time that is not before the current time. It is later by at most anchorSlack
+// plus the duration of one read of the clocks.
 func (c *bootClock) UpperBound() time.Duration {
 	day, monotonic := c.read()
 	// Extrapolate from the anchor, the last reading of all clocks, if that is recent and nothing
 	// suggests a suspension since.
 	if a := c.anchor.Load(); a != nil {
 		passed := monotonic - a.monotonic
-		step := day - a.day - passed // how much further the time of day advanced
+		// how much more the time of day has advanced than the monotonic time
+		step := day - a.day - passed
 		isRecent := passed >= 0 && passed < anchorMaxAge
 		clocksAgree := step > -anchorSlack && step < anchorSlack
 		if isRecent && clocksAgree {

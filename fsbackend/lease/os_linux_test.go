@@ -11,7 +11,8 @@ import (
 )
 
 // TestUpperBound runs simulated clocks through suspensions, drifts, and changes of the time of day
-// in both directions. UpperBound must never return less than boot time, and must read it rarely.
+// in both directions. UpperBound must never return less than the clock CLOCK_BOOTTIME shows, and
+// must read that clock rarely.
 func TestUpperBound(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)

@@ -92,7 +92,7 @@ func TestInheritNeedsTheManifest(t *testing.T) {
 }
 
 // TestOtherHostWithoutProof checks that a host without a proof of the owner's end is refused,
-// unless it sets Takeover. Then it must wait in full.
+// unless it sets Takeover. With Takeover, it must wait for the whole time of a takeover.
 func TestOtherHostWithoutProof(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
@@ -297,7 +297,8 @@ func TestLaterBootIsProof(t *testing.T) {
 		w.writeManifest(l)
 		_ = l.Close()
 
-		// The boot that the claim itself names proves nothing.
+		// The host's newest boot is still the one in the claim, so it does not prove that the owner
+		// has ended.
 		if _, err := Acquire(t.Context(), w.options(2)); !errors.Is(err, fault.Unavailable) {
 			t.Errorf("got %v, want fault.Unavailable", err)
 		}
@@ -350,7 +351,7 @@ func TestProofCoversEveryGeneration(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		// There is a proof for generation 2, but not for 1, so generation 3 must wait.
+		// Generation 2 is proven to have ended, but generation 1 is not. So generation 3 must wait.
 		l, took := w.timeAcquire(o)
 		if took != wait || l.Generation() != 3 {
 			t.Errorf("generation %d after %v, want 3 after %v", l.Generation(), took, wait)
@@ -379,7 +380,7 @@ func TestTakeoverFailsOnce(t *testing.T) {
 		o.Takeover = true
 		_ = w.acquire(o).Close()
 
-		// Its second try needs no permission, but waits for host 1 again.
+		// The second try of host 2 does not need Takeover, but waits for host 1 again.
 		o.Takeover = false
 		l, took := w.timeAcquire(o)
 		if took != wait || l.Generation() != 3 {

@@ -56,7 +56,8 @@ func (l *Lease) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// from is the newest generation with a valid manifest, whose files this process will continue.
+	// The variable "from" is the newest generation with a valid manifest. This process will
+	// continue its files.
 	from := o.Resume()
 	if from == 0 || from > s.highest || !o.claimedHere(from, s.manifest) {
 		return ErrCannotResume

@@ -55,7 +55,8 @@ func (l *Lease) askForRenewal(now time.Duration) {
 }
 
 // Waits reports whether Check would wait now. Unlike [Lease.Lapsed], it is also true for a short
-// lease that only needs its next renewal. It does not wait itself, and permits no reply.
+// lease that only needs its next renewal. It does not wait itself. Unlike Check, it gives no
+// permission to send a reply.
 func (l *Lease) Waits() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -95,7 +95,7 @@ func TestShortLeaseIsRenewedOnDemand(t *testing.T) {
 			t.Errorf("an idle owner has listed %d times, want 10 as with a long lease", n)
 		}
 
-		// Call Check 100 times in each validity of the short lease, for 10 validities.
+		// Call Check 100 times in each validity period of the short lease, for 10 such periods.
 		busy := listingsIn(func() {
 			for range 1000 {
 				time.Sleep(short.Validity() / 100)
@@ -120,7 +120,8 @@ func TestHiccupDelaysRepliesAndWritesNothing(t *testing.T) {
 		s := w.sleeperOn(counted, w.shortOptions(1))
 		opens := count.Opens.Load()
 
-		// Call Check when the short lease has expired, and look at it again before the lapse.
+		// Call Check when the short lease has expired. Shortly before the lease would lapse, that
+		// call must still be waiting.
 		end := s.stall()
 		time.Sleep(short.Validity())
 		checked := s.beginCheck()

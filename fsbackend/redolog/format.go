@@ -49,7 +49,7 @@ type SegmentHeader struct {
 	Number     uint64 // number in the file's name
 	Sequence   uint64 // numbers the uses of all segments of the home generation; never repeats
 	SizeBytes  uint64 // length of the file
-	Generation uint64 // generation that began this use
+	Generation uint64 // the generation that activated the segment and wrote this header
 	First      LSN    // LSN of the first record
 }
 

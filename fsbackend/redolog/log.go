@@ -456,8 +456,8 @@ func (l *Log) fail(err error) {
 }
 
 // Close writes all appended records, also lazy ones, and ends the log's goroutines. Later appends
-// return fault.Unavailable. When ctx ends first, the log fails with its error. Close returns the
-// log's error, also from an earlier failure.
+// return fault.Unavailable. When ctx ends first, the log fails with the error of ctx. Close returns
+// the log's error, also from an earlier failure.
 func (l *Log) Close(ctx context.Context) error {
 	l.mu.Lock()
 	l.closing = true

@@ -72,8 +72,8 @@ func (l *Log) add(p []byte, lazy bool) (LSN, error) {
 // payload returns the content of record n in these tests. Its length varies with n.
 func payload(n LSN) []byte { return fmt.Appendf(nil, "record %d %0*d", n, int(n*7%300), 0) }
 
-// readAllRecords reads and verifies the records with an LSN above after, as a new owner does. It
-// returns the LSN of the last one.
+// readAllRecords reads and verifies the records with an LSN above the parameter "after", as a new
+// owner does. It returns the LSN of the last one.
 func readAllRecords(t testing.TB, fsys fsbackend.FS, after LSN) (last LSN, err error) {
 	t.Helper()
 	const home = 1

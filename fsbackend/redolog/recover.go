@@ -104,8 +104,8 @@ func (s *Segment) readHeader(fsys fsbackend.FS, home uint64) error {
 		return fault.Wrap(fault.NotSupported, err, "redolog: %s", s.Name())
 	}
 	if errors.Is(err, fault.Corrupt) {
-		// The segment is unused, or its header is incomplete. CheckUnused finds out whether the
-		// header is damaged instead.
+		// The segment is unused, or the write of its header was interrupted. The header could also
+		// be damaged, which CheckUnused finds out later.
 		return nil
 	}
 	if err != nil {
@@ -168,8 +168,8 @@ func Relevant(segs []Segment, after LSN) ([]Segment, error) {
 		segs = segs[1:]
 	}
 
-	// The first segment must reach back to the first wanted record, and none may be missing after
-	// it.
+	// The first segment must reach back to the first wanted record, and no later segment may be
+	// missing.
 	for i := range segs {
 		switch s := &segs[i]; {
 		case i == 0 && s.Header.First > after+1:
@@ -192,9 +192,10 @@ func Relevant(segs []Segment, after LSN) ([]Segment, error) {
 }
 
 // CheckUnused checks that the segments without a valid header are really unused. segs is the result
-// of List, home is their generation, and last is the newest record that was found in the log. If
-// such a segment has a valid record that was written when records after last were already durable,
-// its header is damaged and not just incomplete. Then CheckUnused returns fault.Corrupt.
+// of List, home is their generation, and last is the newest record that was found in the log. A
+// segment without a valid header may have a valid record which shows that the log was durable
+// beyond that newest record. Then its header is damaged and not just incomplete, and CheckUnused
+// returns fault.Corrupt.
 func CheckUnused(fsys fsbackend.FS, segs []Segment, home uint64, last LSN) error {
 	return CheckUnusedDuring(fsys, segs, home, func() (LSN, error) { return last, nil })
 }
@@ -222,7 +223,8 @@ func CheckUnusedDuring(fsys fsbackend.FS, segs []Segment, home uint64, readLog f
 		if logErr != nil {
 			return logErr
 		}
-		// If the segment was in use, it had the next sequence number.
+		// If the segment was in use, its sequence number was one above the highest of the valid
+		// headers.
 		h := SegmentHeader{Home: home, Number: s.Number, Sequence: newest + 1}
 		if off, r, found := findDurable(b, HeaderBytes, h.seed(), last+1); found {
 			return &fault.Corruption{File: s.Name(), What: "segment header", Want: "a valid header",
@@ -237,8 +239,9 @@ func CheckUnusedDuring(fsys fsbackend.FS, segs []Segment, home uint64, readLog f
 	}, func() error { return together.Each(len(segs), wholeAtOnce, check) })
 }
 
-// findDurable looks in b[from:] for a valid record that was written when the record with the LSN
-// expect was durable already. seed is the initial value of the checksums in the segment.
+// findDurable looks in b[from:] for a valid record which proves that the log was durable up to the
+// LSN in the parameter "expect", because it was written after that. seed is the initial value of
+// the checksums in the segment.
 func findDurable(b []byte, from int, seed uint32, expect LSN) (off int, r Record, found bool) {
 	for off = from; off+RecordHeaderBytes <= len(b); off += recordAlign {
 		if binary.LittleEndian.Uint32(b[off:]) != recordMagic {
@@ -359,8 +362,8 @@ var ErrChanged = fault.New(fault.Unavailable, "redolog: the files changed while 
 //
 // Read returns fault.Corrupt when the records end too early, because a durable record is damaged.
 // It detects that from a valid record further on, since each record says how far the log was
-// durable. Damage to records up to the LSN obsolete is no error, because a reuse of the segment may
-// have begun to overwrite them.
+// durable. Damage to records up to the LSN in the parameter "obsolete" is no error, because a reuse
+// of the segment may have begun to overwrite them.
 func (s *Segment) Read(fsys fsbackend.FS, limit int64, obsolete LSN, fn func(*Record) error) error {
 	size := s.SizeBytes
 	if limit > 0 {
@@ -406,8 +409,8 @@ func (s *Segment) read(fsys fsbackend.FS, b []byte, obsolete LSN, fn func(*Recor
 		return nil
 	}
 
-	// Read records up to the first one that is invalid or out of order. There, try once whether a
-	// read through the cache shows more.
+	// Read records up to the first one that is invalid or out of order. At that point, try once
+	// whether a read through this host's cache shows more records.
 	seed := s.Header.seed()
 	off := HeaderBytes
 	generation := s.Header.Generation
@@ -491,7 +494,7 @@ func (s *Segment) ReadSealed(fsys fsbackend.FS, fn func(*Record) error) error {
 	return nil
 }
 
-// Sync makes the writes of another owner to the file durable, as far as they have arrived.
+// Sync makes durable those writes of another owner that have reached the segment's file.
 func (s *Segment) Sync(fsys fsbackend.FS) error {
 	f, err := fsys.OpenRead(s.Name())
 	if err != nil {

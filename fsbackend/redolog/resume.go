@@ -29,7 +29,8 @@ func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 	}
 
 	// The killed process may have begun to reuse a free segment, with a write that was torn. Erase
-	// such records, because they carry the sequence number that this process will use next.
+	// any records of such a write, because they carry the sequence number that this process will
+	// use next.
 	for i := range rest {
 		e := &rest[i]
 		isNeeded := e.Valid && e.Last > o.Obsolete
@@ -59,7 +60,7 @@ func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 		return rest, nil, l.eraseRecords(&e, HeaderBytes, next.seed())
 	}
 
-	// Erase any stale records after that end, and continue there.
+	// Erase any stale records after the end of the log, and continue the segment there.
 	if err := l.eraseRecords(&e, e.End, e.Header.seed()); err != nil {
 		return nil, nil, err
 	}
@@ -74,8 +75,8 @@ func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 	return slices.Delete(rest, newest, newest+1), cur, nil
 }
 
-// eraseRecords overwrites a segment with zeroes from the offset from to its end, but only if that
-// part has a record that is valid with this seed.
+// eraseRecords overwrites a segment with zeroes, from the given offset to its end. It does so only
+// if that part has a record that is valid with this seed.
 func (l *Log) eraseRecords(e *Segment, from int64, seed uint32) error {
 	b, free, err := readAll(l.opts.FS, e.Name(), e.SizeBytes)
 	if err != nil {

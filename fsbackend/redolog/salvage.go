@@ -53,7 +53,8 @@ func Salvage(fsys fsbackend.FS, dir string, home uint64, fn func(*Record) error)
 		}
 	}
 
-	// Segments with damaged headers may be newer than all the others.
+	// Segments with damaged headers may be newer than all the others. So raise the highest sequence
+	// number to try by the number of segments.
 	newest += uint64(len(segs))
 	for i := range segs {
 		n, err := segs[i].salvage(fsys, home, newest, used, fn)
@@ -66,8 +67,8 @@ func Salvage(fsys fsbackend.FS, dir string, home uint64, fn func(*Record) error)
 }
 
 // salvage calls fn for every valid record of one segment. newest is the highest sequence number
-// that the segment can have, and used has the numbers of other segments. lost is 1 if the segment
-// is lost, and otherwise 0.
+// that the segment can have, and the map "used" has the sequence numbers of the other segments. The
+// result "lost" is 1 if the segment is lost, and otherwise 0.
 func (s *Segment) salvage(
 	fsys fsbackend.FS, home, newest uint64, used map[uint64]bool, fn func(*Record) error,
 ) (lost int, err error) {
@@ -110,9 +111,9 @@ func (s *Segment) salvage(
 }
 
 // guessHeader reconstructs a damaged header in s.Header. b is the segment's content. A record's
-// checksum depends on the sequence number, so guessHeader tries these numbers from newest
-// downwards, until one of the segment's first records is valid. It does not accept a number that
-// another segment has. It reports whether it has found a number.
+// checksum depends on the sequence number, so guessHeader tries sequence numbers downwards from the
+// parameter "newest", until one of the segment's first records is valid. It does not accept a
+// number that another segment has. It reports whether it has found a number.
 func (s *Segment) guessHeader(b []byte, home, newest uint64, used map[uint64]bool) bool {
 	// Find the first few offsets that look like records.
 	const maxCandidates = 4

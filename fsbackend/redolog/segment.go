@@ -19,7 +19,7 @@ type segment struct {
 	number    uint64
 	sizeBytes int64
 	file      fsbackend.File // nil for a segment of an earlier owner, until it is reused
-	header    SegmentHeader  // header of the current use
+	header    SegmentHeader  // the header that the segment got when it was last activated
 	seed      uint32         // initial value of the records' checksums since the segment was last activated
 	last      LSN            // LSN of the segment's newest record; may be outdated in the current segment
 }
@@ -128,7 +128,7 @@ func (l *Log) adopt() (err error) {
 // freeSegment makes an unneeded segment available for reuse. If its size is not SegmentBytes, it
 // removes the file instead.
 func (l *Log) freeSegment(s *segment) error {
-	// The caller's Check may forbid destroying the segment's records.
+	// Options.Check may forbid destroying the segment's records.
 	if l.opts.Check != nil {
 		if err := l.opts.Check(); err != nil {
 			return err

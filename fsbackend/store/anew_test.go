@@ -81,7 +81,8 @@ func TestAdopt(t *testing.T) {
 	}
 	mustClose(t, s)
 
-	// The store must be in use after some of the power cuts, but not after all of them.
+	// The rebuilt store must count as adopted after some of the power cuts, but not after all of
+	// them.
 	mu.Lock()
 	defer mu.Unlock()
 	adopted := 0
@@ -103,7 +104,8 @@ func TestAdopt(t *testing.T) {
 }
 
 // TestAdoptFails makes each of Adopt's changes to the file system fail in turn. If Adopt returns
-// nil, the store must be in use after a power cut. Otherwise the owner must know of the error.
+// nil, a recovery after a power cut must use the rebuilt store. Otherwise the owner must know of
+// the error.
 func TestAdoptFails(t *testing.T) {
 	t.Parallel()
 	for n := 0; ; n++ {
@@ -200,7 +202,8 @@ func TestRightEnds(t *testing.T) {
 				}
 				next.abandon()
 			}
-			// If the right was not lost, there are fewer than n checks, and all have been tried.
+			// If the owner has not lost its right to write, the run has fewer than n checks. The
+			// earlier rounds have tried all of them.
 			if !lost {
 				break
 			}

@@ -93,7 +93,8 @@ func appendOps(ops []entry, b []byte) ([]entry, error) {
 		e := entry{deleted: b[0] == opDelete}
 		b = b[1:]
 		e.key, _ = field(MaxKeyBytes)
-		// The key is also empty if field has refused it as too long or incomplete.
+		// If the function "field" has refused the key as too long or incomplete, the key is empty
+		// too.
 		if len(e.key) == 0 {
 			return unchanged, bad("impossible key length")
 		}

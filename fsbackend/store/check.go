@@ -132,7 +132,8 @@ func (s *Store) checkMemory() error {
 		}
 	}
 
-	// Readers must see exactly the durable records, and the tree must have no others.
+	// Readers must see exactly the durable records, and the tree must contain no record that is not
+	// durable.
 	s.pub.Lock()
 	lsn := s.published.lsn
 	s.pub.Unlock()

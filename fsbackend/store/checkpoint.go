@@ -30,7 +30,7 @@ import (
 type checkpointer struct {
 	kick   chan struct{}      // wakes the checkpoint goroutine; capacity 1
 	stop   context.Context    // ends when the store is closed or fails
-	cancel context.CancelFunc // ends the context stop
+	cancel context.CancelFunc // cancels the context in the field "stop"
 	wg     sync.WaitGroup     // waits for checkpointLoop and highWaterLoop
 
 	// These fields are used by the checkpoint goroutine only.
@@ -211,7 +211,7 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	if !due || s.redo.Full() != nil {
 		return nil //nolint:nilerr // a full log is no error of the checkpoint
 	}
-	// Room returns nil if the reserve could be created.
+	// Create the reserve again. If that works, s.Room returns nil, and there is nothing more to do.
 	if err := s.restoreReserve(); err != nil || s.Room() == nil {
 		return err
 	}
@@ -324,9 +324,9 @@ func (s *Store) planNext(m *memtable, written int64) {
 	if m.bytes < size/2 || !scattered {
 		return
 	}
-	// Writers are slowed down once half a memtable has arrived during a checkpoint. The active
-	// memtable has what arrived during this checkpoint. So the next checkpoint may take factor
-	// times as long.
+	// Writers are slowed down once they have filled half a memtable during a checkpoint. The active
+	// memtable holds what they wrote during this checkpoint. The variable "factor" says how many
+	// times as long the next checkpoint may take before writers are slowed down.
 	factor := float64(m.bytes) / float64(2*s.active.bytes+1)
 	growth := min(max(factor-1, 0), 1)
 	s.ckpt.extra = int64(float64(size) * growth)

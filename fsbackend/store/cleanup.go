@@ -175,7 +175,7 @@ func (s *Store) removePostponed() error {
 func (s *Store) removeDirectory(g uint64) error {
 	err := s.opts.FS.Remove(fsbackend.GenerationDir(s.opts.Dir, g))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		// Another package has created a file in it meanwhile.
+		// Only log the error. Another package may have created a file in the directory meanwhile.
 		s.log.Debug("cannot remove the directory of an old generation", logkey.Generation, g, logkey.Error, err)
 		return nil
 	}

@@ -20,9 +20,9 @@ import (
 )
 
 // cleanUp lets generation 1 write logs, and kills it. Then generation 2 makes a checkpoint, which
-// cleans up, while the given faults apply. The function before can change the options of
-// generation 2. cleanUp returns the open store of generation 2, and the files that each generation
-// has in the end.
+// cleans up, while the given faults apply. The function in the parameter "before" can change the
+// options of generation 2. cleanUp returns the open store of generation 2, and the files that each
+// generation has in the end.
 func cleanUp(t *testing.T, fsys *memfs.FS, before func(o *Options), faults ...faultfs.Rule) (
 	s *Store, files map[uint64][]string) {
 	t.Helper()
@@ -118,7 +118,8 @@ func TestCleanup(t *testing.T) {
 }
 
 // TestCleanupFails makes one operation of the cleanup fail. The state of the mount is unknown then,
-// so the store must fail. If the file system is full, the next checkpoint cleans up.
+// so the store must fail. The exception is a failure for lack of space: then the next checkpoint
+// cleans up.
 func TestCleanupFails(t *testing.T) {
 	t.Parallel()
 	for _, rule := range []faultfs.Rule{

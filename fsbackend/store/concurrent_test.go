@@ -75,7 +75,7 @@ func TestConcurrent(t *testing.T) {
 		go func() {
 			defer work.Done()
 			for i := 0; i < moves || s.Stats().Checkpoints < 3; i++ {
-				// The factors only vary the pairs of accounts.
+				// The factors 7 and 3 have no purpose but to vary the pairs of accounts.
 				from, to := (w+i)%accounts, (w*7+i*3+1)%accounts
 				err := s.Update(context.Background(), func(tx *Tx) error {
 					a, _, err := tx.Get(key(from))

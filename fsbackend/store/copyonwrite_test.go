@@ -21,8 +21,8 @@ import (
 // firstReserveName is the path of the reserve of generation 1.
 var firstReserveName = fsbackend.GenerationDir(testDir, 1) + "/" + reserveName
 
-// onCopyingDisks runs a test on simulations of btrfs and ZFS, which copy on write. It runs it again
-// on each behind a mount that hides the type of the file system.
+// onCopyingDisks runs a test on simulations of btrfs and ZFS, which copy on write. It then repeats
+// the test on each of them with a mount that hides the type of the file system.
 func onCopyingDisks(t *testing.T, test func(*testing.T, *cowfs.FS)) {
 	t.Parallel()
 	for name, opts := range map[string]cowfs.Options{

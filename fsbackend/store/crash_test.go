@@ -125,9 +125,9 @@ func sweeper(fsys fsbackend.FS, generation uint64) func(context.Context, uint64,
 	}
 }
 
-// addSwept completes got, the content of a store, with the volatile entries that the function
-// sweeper has moved from the store to files. It adds only entries that got lacks and that want has
-// with the same value.
+// addSwept adds volatile entries to the map "got", which has the content of a store. It takes them
+// from the files to which the function sweeper has moved them. It adds an entry only if "got" lacks
+// it and "want" has it with the same value.
 func addSwept(t *testing.T, fsys fsbackend.FS, got, want map[string]string) {
 	t.Helper()
 	names, err := fsys.List("")
@@ -180,8 +180,9 @@ func crashOptions(fsys fsbackend.FS, o Owner) Options {
 
 // verifyRecovered opens the store after a crash and compares it with the history: the content must
 // be a complete state, at or after the update with the number acked. The host that opens the store
-// has a stale cache, which shows the files as they are in the file system earlier. what names the
-// case in failures. verifyRecovered returns the store and the number of the recovered update.
+// has a stale cache, which shows the files of the file system in the parameter "earlier". The
+// parameter "what" names the case in failures. verifyRecovered returns the store and the number of
+// the recovered update.
 func verifyRecovered(t *testing.T, fsys, earlier *memfs.FS, o *fake.Owner, h *history, acked int64,
 	what string) (s *Store, state int) {
 	t.Helper()
@@ -237,7 +238,7 @@ func TestCrashAtEverySync(t *testing.T) {
 	}
 	type crash struct {
 		fsys    *memfs.FS
-		earlier *memfs.FS // the cache of the host that recovers
+		earlier *memfs.FS // the old files that the recovering host has in its cache
 		acked   int64
 		what    string
 	}

@@ -152,8 +152,9 @@ func (w *FileWatch) checkLog(ctx context.Context, now time.Time) error {
 	})
 }
 
-// read calls verify, which reads the given number of bytes, if watchRate allows that many bytes
-// since the last read. Otherwise it returns the damage that the last read has found.
+// read calls verify, which reads the given number of bytes, if enough time has passed since the
+// last read for watchRate to allow that many bytes. Otherwise it returns the damage that the last
+// read has found.
 func (p *pacedRead) read(now time.Time, bytes int64, verify func() error) error {
 	if now.Sub(p.last) < time.Duration(bytes/watchRate)*time.Second {
 		return p.damage
@@ -166,8 +167,9 @@ func (p *pacedRead) read(now time.Time, bytes int64, verify func() error) error 
 	return err
 }
 
-// replaceRoot writes a new root if the error damage says that the newest root is corrupt. It always
-// returns damage, together with any error of the repair, so that the damage is reported.
+// replaceRoot writes a new root if the error in the parameter "damage" says that the newest root is
+// corrupt. It always returns that error, together with any error of the repair, so that the damage
+// is reported.
 func (w *FileWatch) replaceRoot(ctx context.Context, damage error) error {
 	if !errors.Is(damage, fault.Corrupt) {
 		return damage

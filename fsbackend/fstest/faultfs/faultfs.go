@@ -108,7 +108,7 @@ var (
 	_ fsbackend.File = (*file)(nil)
 )
 
-// New wraps the file system under. Without rules, all operations work as usual. seed determines the
+// New wraps the given file system. Without rules, all operations work as usual. seed determines the
 // random choices of the rules.
 func New(under fsbackend.FS, seed uint64, rules ...Rule) *FS {
 	const stream = 0x6661756c74 // an arbitrary second half of the seed
@@ -117,7 +117,7 @@ func New(under fsbackend.FS, seed uint64, rules ...Rule) *FS {
 	return f
 }
 
-// FailNth wraps the file system under, so that the n-th operation of the given kinds, counted from
+// FailNth wraps the given file system, so that the n-th operation of the given kinds, counted from
 // 1, fails with EIO and does nothing. Later ones work.
 func FailNth(under fsbackend.FS, ops Op, n int) *FS {
 	return New(under, uint64(n), Rule{Ops: ops, Skip: n - 1, Count: 1})

@@ -58,7 +58,8 @@ var dots = strings.Repeat(".", 4096)
 // Count select.
 func TestNthOfKindAndName(t *testing.T) {
 	t.Parallel()
-	// The rule selects the second write to "file". The function below reads the real content.
+	// The rule selects the second write to "file". setup returns a function, named "below", that
+	// reads the real content.
 	f, h, below := setup(t, faultfs.Rule{Ops: faultfs.OpWrite, Name: "fi*", Skip: 1, Count: 1})
 	other, err := f.Create("other")
 	if err != nil {

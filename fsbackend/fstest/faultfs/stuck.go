@@ -23,8 +23,8 @@ type delayedOp struct {
 }
 
 // delay keeps an operation, which the function land performs, until Release or Drop. With Hang it
-// waits and returns the operation's result. Otherwise it returns failure at once. The parameter of
-// is the operation's file, which stays open meanwhile, or nil for an operation on a name.
+// waits and returns the operation's result. Otherwise it returns failure at once. The parameter
+// "of" is the operation's file, which stays open meanwhile, or nil for an operation on a name.
 func (s *Stuck) delay(of *file, failure error, land func() error) error {
 	op := &delayedOp{land: land, end: func() {}, done: make(chan error, 1)}
 	if of != nil && !s.Hang {

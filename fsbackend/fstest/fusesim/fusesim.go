@@ -78,9 +78,9 @@ type Options struct {
 	// simulated power cuts, but not for real ones.
 	FastSync bool
 
-	// DirectIO bypasses the kernel's cache for the content of files. PowerCuts, StaleOverwrite and
-	// Stores always do this. Without DirectIO, a host may rarely see an old version of a page if
-	// two of its threads write parts of it at the same time.
+	// DirectIO bypasses the kernel's cache for the content of files. With PowerCuts, StaleOverwrite
+	// or Stores, the cache is always bypassed. Without DirectIO, a host may rarely see an old
+	// version of a page if two of its threads write parts of it at the same time.
 	DirectIO bool
 
 	// LocalLocks makes file locks work only between processes of the same host, as on some mounts.

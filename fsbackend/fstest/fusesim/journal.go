@@ -233,8 +233,8 @@ const (
 )
 
 // revert simulates a power cut. It undoes the unsynced changes of the failed hosts, except for
-// those that keep selects. It returns how many changes were lost, completely or in part. The caller
-// holds sim.gate exclusively.
+// those that the parameter "keep" selects. It returns how many changes were lost, completely or in
+// part. The caller holds sim.gate exclusively.
 func (in *inode) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (lost int, err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

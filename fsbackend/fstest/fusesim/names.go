@@ -248,8 +248,8 @@ func (n *names) oldFile(host int, name string) (at string, stale bool) {
 }
 
 // revert simulates a power cut. It undoes the changes of names that the failed hosts have made,
-// except for those that keep selects. It returns how many operations were lost. The caller holds
-// sim.gate exclusively.
+// except for those that the parameter "keep" selects. It returns how many operations were lost. The
+// caller holds sim.gate exclusively.
 func (n *names) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (lost int, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

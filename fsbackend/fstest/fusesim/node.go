@@ -71,9 +71,10 @@ func (n *node) runNow(ctx context.Context, op faultfs.Op, do func() syscall.Errn
 	return n.host.run(ctx, n.host.boot.Load(), op, do, nil, name)
 }
 
-// change applies the faults to an operation that changes names, and calls do to perform it. If the
-// operation is delayed, late performs it instead, after the request has ended. So late must use
-// absolute names. Its error comes from package syscall.
+// change applies the faults to an operation that changes names, and calls the function do to
+// perform it. If the operation is delayed, the function "late" performs it instead, after the
+// request has ended. So that function must use absolute names. It must return its errors as package
+// syscall does.
 func (n *node) change(
 	ctx context.Context, op faultfs.Op, do func() syscall.Errno, late func() error, names ...string,
 ) syscall.Errno {
@@ -148,8 +149,8 @@ func (n *node) Create(
 		openFlags &^= syscall.O_TRUNC // wrap truncates the file, so that a power cut can undo that
 	}
 
-	// create does the operation at once. late does it if a fault has delayed it, and keeps no file
-	// open.
+	// The function "create" does the operation at once. The function "late" does it if a fault has
+	// delayed it, and keeps no file open.
 	create := func() syscall.Errno {
 		return n.host.sim.changeNames(n.host.number, func() (errno syscall.Errno) {
 			inode, fh, _, errno = n.LoopbackNode.Create(ctx, name, openFlags, mode, out)
@@ -287,7 +288,8 @@ func (n *node) Symlink(
 	ctx context.Context, to, name string, out *fuse.EntryOut,
 ) (inode *fs.Inode, errno syscall.Errno) {
 	full := n.name(name)
-	to = strings.Clone(to) // the string may be used after the request
+	// Copy the string, because a delayed operation uses it after the request has ended.
+	to = strings.Clone(to)
 	errno = n.change(ctx, faultfs.OpCreate, func() (errno syscall.Errno) {
 		inode, errno = n.LoopbackNode.Symlink(ctx, to, name, out)
 		return errno
@@ -409,7 +411,7 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 func (n *node) inode(fh fs.FileHandle) (*inode, syscall.Errno) {
 	if f, ok := fh.(*file); ok && f.in != nil {
 		n.host.sim.mu.Lock()
-		f.in.refs++ // the open file has a reference, so the inode exists
+		f.in.refs++ // The open file holds a reference, so the inode cannot have been closed.
 		n.host.sim.mu.Unlock()
 		return f.in, fs.OK
 	}

@@ -21,10 +21,10 @@ type Lost struct {
 }
 
 // Power cuts the power of one or all hosts. Their unsynced changes are lost, except for those that
-// keep selects. Their locks are released. All their operations fail with ENOTCONN until Boot, and
-// files that were open before return ESTALE for ever. Operations that are delayed by a freeze or by
-// Rule.Stuck count as already sent, so they are still done when released. The same seed and history
-// give the same result.
+// the parameter "keep" selects. Their locks are released. All their operations fail with ENOTCONN
+// until Boot, and files that were open before return ESTALE for ever. Operations that are delayed
+// by a freeze or by Rule.Stuck count as already sent, so they are still done when released. The
+// same seed and history give the same result.
 func (c *Cluster) Power(host int, keep Keep, seed uint64) (Lost, error) {
 	s := c.sim
 	switch {

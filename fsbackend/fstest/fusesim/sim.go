@@ -141,7 +141,8 @@ func (s *sim) inode(fd int) (*inode, error) {
 	if in.c == nil {
 		in.c, err = s.open(fd, key)
 		if err != nil {
-			// drop takes in.mu itself. Lock it again afterwards, for the deferred Unlock.
+			// The method drop takes in.mu itself, so unlock it for the call. Lock it again
+			// afterwards, for the deferred Unlock.
 			in.mu.Unlock()
 			in.drop()
 			in.mu.Lock()

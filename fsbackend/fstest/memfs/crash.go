@@ -122,7 +122,8 @@ func (n *node) foldOldest() {
 	n.since = slices.Delete(n.since, 0, i)
 }
 
-// nameChange makes a name in a directory refer to the node to, or removes the name if to is nil.
+// nameChange makes a name in a directory refer to the node in the field "to", or removes the name
+// if that field is nil.
 type nameChange struct {
 	dir  *node
 	name string
@@ -232,7 +233,7 @@ func (c *crash) namesOf(dir *node) map[string]*node {
 
 // clone returns what survives of a file or directory.
 func (c *crash) clone(n *node) *node {
-	// A node that was cloned before has just got a second name.
+	// If the node was cloned before, this is a second name of it. Return the same clone.
 	if g := c.done[n]; g != nil {
 		g.links++
 		return g

@@ -65,7 +65,8 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	write := fileOp{kind: opWrite, off: off, end: off + int64(len(p))}
-	// Keep no copy of zeroes, because each server fills megabytes of log with them.
+	// Keep no copy of a write that has only zeroes, because each server fills megabytes of its log
+	// with zeroes.
 	if !isZero(p) {
 		write.data = bytes.Clone(p)
 	}
@@ -158,8 +159,8 @@ func (f *file) makeDurable() {
 	defer f.fs.gate.RUnlock()
 	f.n.mu.Lock()
 	defer f.n.mu.Unlock()
-	// Apply the changes to the durable content, too. That is cheaper than a snapshot of the current
-	// content, after which each small write to a log would copy a page and its table of pages.
+	// Apply the changes to the durable content, too. Taking a snapshot of the current content would
+	// cost more, because each small write to a log would then copy a page and its table of pages.
 	for _, o := range f.n.since {
 		o.apply(f.n.durable)
 	}

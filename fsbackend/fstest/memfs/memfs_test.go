@@ -71,7 +71,7 @@ func outcomes(t *testing.T, f *FS, name string) map[string]int {
 }
 
 // wantOutcomes fails the test unless the crashes have resulted in exactly the contents in want. It
-// changes got.
+// changes the map "got".
 func wantOutcomes(t *testing.T, got map[string]int, want ...string) {
 	t.Helper()
 	for _, w := range want {

@@ -6,7 +6,7 @@ import (
 	"ostor/fsbackend"
 )
 
-// New returns the file system under, as a host with the given cache sees it. The cache identifies
+// New returns the given file system as a host with the given cache sees it. The cache identifies
 // files by their method Identity() any if they have it, and otherwise by their names.
 func New(under fsbackend.FS, cache *Cache) fsbackend.FS { return &host{FS: under, cache: cache} }
 
