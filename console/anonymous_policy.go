@@ -165,8 +165,8 @@ func (p *bucketPolicy) listGrantsOf(s *plainStatement) (all []grant) {
 // add appends statements for those grants that the policy lacks. Grants on the same resource share
 // a statement. Each grant to list objects gets its own, because it may have a condition.
 func (p *bucketPolicy) add(grants ...grant) {
-	// Group the new grants into statements. The key of a group is a grant with the fields that its
-	// members share.
+	// Group the new grants into statements. The map's key is a grant that has only those fields set
+	// that all grants of the statement share.
 	statements := map[grant]*plainStatement{}
 	var order []grant
 	for _, g := range grants {
@@ -308,7 +308,8 @@ func (p *bucketPolicy) text() (string, error) {
 	return strings.TrimSpace(b.String()), err
 }
 
-// hasOthers reports whether the policy has a statement about everybody that is not part of a rule.
+// hasOthers reports whether the policy has a statement that applies to everybody, but is not part
+// of a rule for anonymous access.
 func (p *bucketPolicy) hasOthers() bool {
 	return slices.ContainsFunc(p.statements, func(s policyStatement) bool {
 		var parsed statement

@@ -67,9 +67,10 @@ var errNoPast = invalid("This bucket keeps no earlier versions",
 // dropEmptyFolders removes the rows of folders that held no object at the time that the page shows.
 // S3 lists a folder if it has a version of any age.
 //
-// To find out, it lists each folder until an object of that time turns up. The first listing is
-// short. Further ones grow, and all folders together may read maxRead entries in them. A folder
-// that is still undecided then keeps its row, with MaybeEmpty set.
+// dropEmptyFolders lists each folder until an object of that time turns up. The first listing of a
+// folder is short, and further listings grow. These further listings may read maxRead entries in
+// total, for all folders together. A folder that is still undecided then keeps its row, with
+// MaybeEmpty set.
 func (req *request) dropEmptyFolders(p *folderPage) error {
 	const firstLimit = 10
 	kept := p.Rows[:0]

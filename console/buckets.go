@@ -39,8 +39,8 @@ const (
 	bucketRows = 200
 )
 
-// listBuckets shows the user's buckets. An operator then gets those of other accounts. To an open
-// page it sends only further rows.
+// listBuckets shows the user's buckets. For an operator, the buckets of other accounts follow. If
+// the browser already shows the page and asks for more rows, it sends only these rows.
 func (req *request) listBuckets() error {
 	q := req.r.URL.Query()
 	// The parameter "after" continues the user's own buckets, and "others" those of other accounts.

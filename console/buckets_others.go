@@ -23,7 +23,8 @@ func (req *request) readOthers(p *bucketsPage, after string) error {
 		}
 		after = page.Next
 		for _, b := range page.Buckets {
-			// If the rows are full, the next request continues behind the last row.
+			// If the page has enough rows, the browser's next request continues behind the last
+			// row.
 			if len(p.Others) == otherRows {
 				after = p.Others[otherRows-1].Name
 				break

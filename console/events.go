@@ -48,7 +48,7 @@ func (req *request) changeTargets() error {
 	switch form.Get("do") {
 	case "add":
 		n := admin.NewTarget{URL: strings.TrimSpace(form.Get("url")), Secret: form.Get("secret")}
-		// The field "users" has the addresses of the accounts that may use the target.
+		// The field "users" has the e-mail addresses of the accounts that may use the target.
 		for email := range strings.FieldsFuncSeq(form.Get("users"), func(r rune) bool { return r == ',' || r == ' ' }) {
 			id, err := req.userOf(email)
 			if err != nil {

@@ -52,8 +52,9 @@ func (req *request) showOwnFolders(listed *folderPage, refusal error) error {
 	}
 	p := &foldersPage{folderPage: listed, Folders: found}
 	if len(found) > 0 && found[0].Prefix == listed.Prefix {
-		// If the user may list this very folder, the refusal is about its versions, or about the
-		// subfolders that a search reads. Otherwise they may only upload to it.
+		// If the user may list this very folder, the gateway has refused something else: the
+		// listing of its versions, or of the subfolders that a search reads. If the user may not
+		// list the folder, they may only upload to it.
 		if found[0].Lists {
 			return refusal
 		}
@@ -61,7 +62,8 @@ func (req *request) showOwnFolders(listed *folderPage, refusal error) error {
 		p.Folders = found[1:]
 	}
 
-	// An operator without any folder still gets what the management API knows of the bucket.
+	// An operator who may work in no folder of the bucket still sees what the management API knows
+	// of the bucket.
 	switch {
 	case len(found) == 0 && req.mayHere(adminpolicy.GetBucket):
 		return req.showClosedBucket()

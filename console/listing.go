@@ -21,7 +21,7 @@ const (
 // listing reads the names below a prefix in the request's bucket, page by page.
 type listing struct {
 	prefix  string
-	deep    bool   // lists the objects in subfolders instead of the subfolders
+	deep    bool   // lists the objects within subfolders, and not the subfolders themselves
 	deleted bool   // also lists objects whose newest version is a delete marker
 	at      moment // if set, lists the versions that were current at that time
 
@@ -42,7 +42,7 @@ type entry struct {
 }
 
 // listReply is a reply to ListObjectsV2 or ListObjectVersions. It keeps versions and delete markers
-// in one list, because their times do not tell their order.
+// in one list, because their order could not be restored from their timestamps.
 type listReply struct {
 	IsTruncated           bool
 	NextContinuationToken string
@@ -109,7 +109,8 @@ func (l *listing) take(page *listReply) (all []entry) {
 		if !l.at.IsSet() {
 			e.Version = ""
 		}
-		// The listed folder may have an empty object of its own name. Show that as a folder.
+		// The listing may include the empty object that stands for the listed folder itself. Return
+		// that object as a folder.
 		if !l.deep && isFolder(e.Key) {
 			e = entry{Key: e.Key, Folder: true, Deleted: e.Deleted}
 		}

@@ -160,7 +160,8 @@ func (m *move) check(renames bool) error {
 		return err
 	case len(m.Keys) == 0:
 		return errNoSelection
-	case len(keys) > selectionInput.bytes/2: // the state must fit into the next request
+	// The browser posts the selected keys back with each step, so they must fit into a request.
+	case len(keys) > selectionInput.bytes/2:
 		return invalid("Too much is selected", "Select fewer objects, or move their folder.")
 	case renames && len(m.Keys) > 1:
 		return invalid("Several objects cannot get one name", "Select one object or folder to rename it.")

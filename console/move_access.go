@@ -46,7 +46,8 @@ func (m *mover) grantsOf(ctx context.Context, key string) (grants, error) {
 	case isPrivate(acl.Grants, own):
 		return nil, nil
 	case m.ToBucket != m.Bucket:
-		// One of the two buckets may ignore public ACLs, while the other obeys them.
+		// Refuse to take the ACL to another bucket. One of the two buckets may ignore public ACLs
+		// while the other obeys them, so the same ACL could have another effect there.
 		return nil, errBoundACL
 	}
 

@@ -13,7 +13,7 @@ import (
 // newKeyPage shows keys that were just made. It is the only page with a secret key.
 type newKeyPage struct {
 	Identity string
-	Back     string // URL
+	Back     string // the URL of the page to go back to
 	Keys     []entity.Key
 	Endpoint endpoint
 

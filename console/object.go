@@ -23,8 +23,9 @@ type objectPage struct {
 	Bucket, Key, Name string
 	Version           string // "" = the current version
 	Folder            string // URL of the object's folder
-	At                moment // the time at which the user has viewed that folder
-	Crumbs            []crumb
+	// the past time at which the folder was shown when the user opened the object
+	At     moment
+	Crumbs []crumb
 
 	Head       *s3api.Head // nil when the object is deleted
 	Modified   time.Time

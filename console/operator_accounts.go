@@ -120,9 +120,9 @@ func (req *request) showKeys(u *admin.User, keys []admin.Key) error {
 	return req.showNewKeys(accountsSection, p)
 }
 
-// linkOf converts a user or role of the management API into a link to its IAM entity. The API's
-// address is NAME@ACCOUNT-ID for a user, and NAME@roles.ACCOUNT-ID for a role. A user whom the
-// operator has created can have any other address, which is then the name.
+// linkOf converts a user or role of the management API into a link to its IAM entity. In the API,
+// the e-mail address is NAME@ACCOUNT-ID for a user, and NAME@roles.ACCOUNT-ID for a role. A user
+// whom the operator has created can have any other e-mail address, which is then the user's name.
 func linkOf(u *admin.User) entityLink {
 	if name, ok := strings.CutSuffix(u.Email, "@roles."+u.Owner); ok {
 		return entityLink{entity.Role.Named(name), accountID(u.Owner)}
@@ -212,7 +212,8 @@ func (req *request) showAccount() error {
 		return err
 	}
 
-	// Offer all operator groups, or only the present ones to somebody who may not list them.
+	// Offer all operator groups. If the signed-in user may not list them, offer only the groups to
+	// which the shown account, user or role belongs already.
 	p.AllGroups = p.Groups
 	if req.may(adminpolicy.ListPolicies) {
 		all, err := req.operatorGroups()

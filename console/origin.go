@@ -18,8 +18,8 @@ func (c *Console) isOwnRequest(r *http.Request) bool {
 		return true
 	}
 	origin := r.Header.Get("Origin")
-	// If the browser has sent Sec-Fetch-Site, the refusal above stands. Any page can make the
-	// browser send "Origin: null", so that value proves nothing.
+	// If the browser has sent Sec-Fetch-Site, the refusal by c.protect is final. Any page can make
+	// the browser send "Origin: null", so that value proves nothing.
 	if r.Header.Get("Sec-Fetch-Site") != "" || origin == "null" {
 		return false
 	}

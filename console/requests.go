@@ -108,7 +108,8 @@ func (req *request) showRequests() error {
 		return err
 	}
 
-	// The page is complete only since the last of the gateways began to watch.
+	// The page has all requests only from the time at which the last of the gateways began to
+	// watch.
 	for _, g := range p.Gateways {
 		if g.Since.After(p.Since) {
 			p.Since = g.Since

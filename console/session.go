@@ -184,7 +184,7 @@ func (c *Console) open(ctx context.Context, kind, sealed string, value any) bool
 	}
 	copy(id[:], b)
 
-	// The cookie may be older than the newest cluster key.
+	// The cookie may have been encrypted with an older cluster key. Look that key up by its id.
 	newest, key := c.Accounts.ObjectKey()
 	if id != newest {
 		key, err = c.Accounts.ObjectKeyOf(ctx, id)

@@ -27,8 +27,8 @@ func (req *request) checkPrefix(prefix string, r rule, days []field) error {
 	const named = 5
 	q := &widePrefix{Bucket: req.bucket(), Prefix: prefix, Rule: r, Days: days}
 	l := listing{prefix: prefix}
-	// List two more than the page names, for the folder and the object that are named exactly like
-	// the prefix.
+	// The page shows at most "named" other names. List two more, because the listing may include
+	// the folder and the object whose name is exactly the prefix.
 	found, err := l.next(req, named+2)
 	if err != nil && problemOf(err).Status != http.StatusForbidden {
 		return err

@@ -57,7 +57,8 @@ func (c *Config) checkAccessLog(log *slog.Logger, dir string) error {
 	}
 	// The log may be in a directory that does not exist yet, if the start will create it.
 	madeAtStart := []string{dir, c.Local, c.Run}
-	// Without dir, the settings are for a systemd unit that has not started yet.
+	// If dir is not known, the settings are for a systemd unit that has not started yet. systemd
+	// will create the unit's log directory.
 	if dir == "" {
 		madeAtStart = append(madeAtStart, serviceLogs)
 	}

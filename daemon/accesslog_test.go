@@ -58,7 +58,7 @@ func TestImpossibleAccessLog(t *testing.T) {
 		t.Error("the lost line is not reported")
 	}
 
-	// Once the file can be created, it says how many lines were lost.
+	// Once the log file can be created, it gets a line that says how many lines were lost.
 	must.Succeed(t, os.Remove(obstacle))
 	l.Lines.Add(new(accesslog.Entry))
 	must.Succeed(t, l.Close())

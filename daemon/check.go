@@ -128,7 +128,7 @@ func (c *Config) CheckContent(dir string, bucketDirs bool) error {
 		}
 	}
 
-	// Look for an entry with any other name.
+	// Look for an entry of dir whose name neither belongs to ostor nor is allowed.
 	foreign := ""
 	for _, e := range entries {
 		switch name := e.Name(); {

@@ -63,7 +63,8 @@ func (l *contactConns) call(ctx context.Context, last discovery.Heartbeat, own c
 		return contact.Report{}, nil
 	}
 	if err != nil {
-		// Drop the connection, so that the next call reads the certificates again. They may be new.
+		// Drop the connection, so that the next call to this peer reads the certificate files
+		// again. They may have been replaced.
 		l.closeWhere(func(p contactPeer, _ *contactConn) bool { return p == peer })
 		return contact.Report{}, err
 	}

@@ -329,7 +329,7 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 
 // hasShortLeases reports whether this process takes short leases. They only speed up a takeover, so
 // a process outside of a cluster has no use for them. On a mount that may cache listings they are
-// too costly, because each of their many renewals would write.
+// too costly, because each of their many renewals would have to write to the mount.
 func (e *Env) hasShortLeases() bool {
 	return e.inCluster && e.Config.Profile == autoProfile && !e.verdict.MayCacheListings()
 }

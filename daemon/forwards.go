@@ -96,9 +96,9 @@ type BalanceReport struct {
 }
 
 // BalanceSlots moves slots until all name servers of a volume have about the same number, and
-// servers that are leaving have none. If the list only is not empty, just the servers in it get
-// their share. It makes one move after the other, while clients work. After an interruption, the
-// next call continues.
+// servers that are leaving have none. If the argument "only" lists any servers, just these servers
+// get their share. It makes one move after the other, while clients work. After an interruption,
+// the next call continues.
 func (e *Env) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only []cluster.ServiceID,
 	progress func(string)) (BalanceReport, error) {
 	r, err := e.maintenance().BalanceSlots(ctx, volume, only, progress)

@@ -20,7 +20,8 @@ import (
 // address of this host in the cluster. Outside of a cluster, the metrics and the console get the
 // address on which the host serves S3, and the settings for S3 itself stay as they are.
 func (c *Config) completePorts() {
-	// complete also records the setting's name in Sources, to show that it had only a port.
+	// complete adds the host to an address that is only a port. It also records the setting's name
+	// in Sources, to show that the setting had only a port.
 	complete := func(name, host string, address *string) {
 		if settings.IsPort(*address) {
 			c.Sources.Ports = append(c.Sources.Ports, name)

@@ -65,7 +65,9 @@ func TestManualMetrics(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m := all[name]
 		if strings.HasPrefix(name, "ostor_os_store_") {
-			continue // It shares a row with the name server's metric of the same name.
+			// This metric of an object server shares its row with the name server's metric of the
+			// same name.
+			continue
 		}
 		name = strings.Replace(name, "ostor_ns_store_", "ostor_*_store_", 1)
 		if len(m.labels) > 0 {

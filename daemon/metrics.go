@@ -236,8 +236,8 @@ func (e *Env) withMetrics(h rpc.Handler) rpc.Handler {
 		if c.Op != wire.OpMetrics || e.metrics == nil {
 			return h(ctx, c)
 		}
-		// The request selects the metrics. Questions for the jobs and surveys of ostor status are
-		// answered from smaller sets, which are cheaper to gather.
+		// The request says which metrics it wants. A request for the background jobs, and a survey
+		// by ostor status, are answered from smaller sets of metrics, which are cheaper to gather.
 		if string(c.Request) == jobs.Details {
 			return live.Write(c, e.jobMetrics, jobs.Details)
 		}

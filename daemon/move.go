@@ -54,7 +54,7 @@ var errStoppedForMove = lostError{errors.New("the agent has stopped for the last
 // withMove adds the steps of a move to the calls that an agent answers.
 func (p *Process) withMove(a *agent.Agent, next rpc.Handler) rpc.Handler {
 	return func(ctx context.Context, c *rpc.Call) error {
-		const idBytes = 8 // Each step has a service id as its request.
+		const idBytes = 8 // The request of each step is a service id.
 		step := MoveStep(c.Op)
 		if step < CheckMove || step > StopAgent || len(c.Request) != idBytes {
 			return next(ctx, c)

@@ -166,8 +166,8 @@ func TestMoveKeepsTheRedundancy(t *testing.T) {
 		m := newMovingStore(t)
 		m.run(m.source, 3)
 		given := "" // the attributes that were last set on the copy's directory
-		// open opens the move with these attributes on record for the server. They must be set on
-		// the copy's directory while it is still empty.
+		// open records the wished attributes for the server, and opens the move. The move must set
+		// the attributes on the copy's directory while that directory is still empty.
 		open := func(wish string) *move.Move {
 			must.Succeed(t, discovery.RecordAttributes(m.source, m.id, 1, cmp.Or(wish, two)))
 			o := move.Options{From: "/old", To: "/new", Source: m.source, Target: m.target}
@@ -232,8 +232,8 @@ func TestMoveSurvivesPowerCuts(t *testing.T) {
 		first.copySealed()
 		first.run(first.source, 2)
 		for n := 1; ; n += step {
-			// Run the last step on clones of both sides. On one side, the n-th change and all later
-			// ones fail.
+			// Run the last step on clones of the source and the target. On the failing one of the
+			// two, the n-th change and all later ones fail.
 			m := *first
 			m.source = first.source.CrashClone(memfs.Everything)
 			m.target = first.target.CrashClone(memfs.Everything)

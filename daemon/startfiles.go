@@ -196,13 +196,13 @@ func engineCheck(id cluster.ServiceID, check func(context.Context) error) func(c
 	}
 }
 
-// volumeCheck returns a check of the volume's descriptor and of the cluster's settings. The check
-// also removes rescued copies that are not needed any more. It does nothing unless s is the first
-// name server of the volume.
+// volumeCheck returns a check of the files that hold the volume's description and the cluster's
+// settings. The check also removes rescued copies that are not needed any more. It does nothing
+// unless s is the first name server of the volume.
 func (e *Env) volumeCheck(s *Service, t *discovery.Topology) func(context.Context) error {
 	mount := e.newMountFiles()
-	// Remember the newest descriptor and settings, because a topology may fall back to an older
-	// epoch when the newest file is damaged.
+	// Remember the newest description of the volume and the newest settings, because a topology may
+	// fall back to an older epoch when the newest file is damaged.
 	volume := t.Volume()
 	settings := t.Settings()
 	return func(context.Context) error {

@@ -43,7 +43,7 @@ type watchedStore struct {
 }
 
 // newWatchedStore returns a store that has been restarted once, with a user, a setting, and two
-// epochs of its descriptor. With localKey, the cluster key is a file of the host.
+// epochs of the volume's description. With localKey, the cluster key is in a host-local file.
 func newWatchedStore(t *testing.T, localKey bool) *watchedStore {
 	s := &watchedStore{T: t, root: shortdir.New(t)}
 	must.Succeed(s, os.Mkdir(s.path("store"), 0o700))
@@ -285,15 +285,15 @@ func TestDamageOfEachFile(t *testing.T) {
 	for _, pattern := range newWatchedStore(t, localKey).files() {
 		for how := range damages {
 			if strings.HasSuffix(pattern, ".claim") && how == "removed" {
-				continue // Without its claim, the lease ends the service.
+				continue // Skip this case, because a service ends when its claim is removed.
 			}
 			t.Run(strings.ReplaceAll(pattern, "*", "X")+" "+how, func(t *testing.T) {
 				t.Parallel()
 				s := newWatchedStore(t, localKey)
 				s.damage(pattern, how)
 				rescued, trouble := s.check()
-				// If damage is reported without a copy, the report must name the file and advise a
-				// backup.
+				// If damage is reported and there is no rescue copy, the report must name the file
+				// and advise a backup.
 				if !s.followAdvice(rescued, trouble) && trouble != "" {
 					if !strings.Contains(trouble, filepath.Base(pattern)) || !strings.Contains(trouble, "backup") {
 						t.Errorf("the report lacks the file or the advice: %s", trouble)
@@ -391,7 +391,9 @@ func TestChangesAreNoDamage(t *testing.T) {
 	c := e.Config
 	c.Log = "error"
 	must.Succeed(s, RotateClusterKey(t.Context(), c, e.Path, endSessions, func(string) {}))
-	for range 12 { // Make more epochs than are kept, so that old files are removed.
+	// Write more epochs of the volume's description and of the settings than are kept, so that old
+	// files are removed.
+	for range 12 {
 		_, err := discovery.ChangeVolume(e.FS, volume, func(*discovery.Volume) error { return nil })
 		must.Succeed(s, err)
 		_, err = discovery.PutSettings(e.FS, discovery.Setting{Key: discovery.SettingBlockPublic, Value: "1"})

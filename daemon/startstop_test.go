@@ -62,7 +62,7 @@ func (s *stoppedService) start(ctx context.Context, e *Env) (*Service, error) {
 }
 
 // serve starts the service, uses it, and stops it. It permits no takeover, so it fails unless every
-// owner since the last manifest has left a release.
+// owner since the last manifest was written has released the service.
 func (s *stoppedService) serve(e *Env) {
 	s.Helper()
 	service, err := s.start(s.Context(), e)

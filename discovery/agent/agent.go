@@ -128,7 +128,7 @@ type Agent struct {
 
 	contacts  *contact.Tracker
 	begun     uint64 // the number of the newest heartbeat whose writing has begun
-	proofUpTo uint64 // up to this number, heartbeats are written without a pause, as a proof of life
+	proofUpTo uint64 // heartbeats up to this number are written without a pause, as a proof of life
 	fencing   fencing
 
 	gatewaysLast bool // at shutdown, the servers stop before the gateways (StopGatewaysLast)

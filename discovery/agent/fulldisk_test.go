@@ -51,8 +51,8 @@ func TestNoHandoverOnFullStorage(t *testing.T) {
 		}
 		b.setActive(os0, os0+1)
 
-		// The last heartbeat fails at the time lastRefusal, in N. The first handover must come
-		// exactly roomFor later.
+		// lastRefusal is the time of the last heartbeat that fails, in units of N. The first
+		// handover must come exactly roomFor later.
 		const lastRefusal = 2 * balanceAfter
 		for n := range lastRefusal + roomFor {
 			var err error

@@ -16,7 +16,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// hostMetrics returns the metrics in text as a sample of a host, taken at the Unix time second.
+// hostMetrics parses metrics in the text format of Prometheus, and returns them as a sample of a
+// host. The argument "second" is the Unix time of the sample.
 func hostMetrics(t *testing.T, host cluster.HostID, second int64, text string) daemon.HostMetrics {
 	t.Helper()
 	p := expfmt.NewTextParser(model.UTF8Validation)

@@ -117,8 +117,8 @@ func (t *tracer) explainMemory(s *requests.Search, found int, omitted int64) {
 	if found == 0 && started.After(t.Query.Since) {
 		t.remark("A gateway started at %s, and knows no older requests.", started.Local().Format(time.DateTime))
 	}
-	// The caveats say which requests the gateways do not remember. Leave them out if the search has
-	// found requests, and its filter asks only for failed or slow ones, which gateways do remember.
+	// The caveats say why requests may be missing. Leave them out if the search has found requests,
+	// and its filter asks only for failed or slow ones, which gateways remember.
 	f := &t.Query.Filter
 	isInMemory := f.Failed || f.AtLeast >= requests.Slow
 	if found == 0 || !isInMemory {

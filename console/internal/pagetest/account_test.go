@@ -313,8 +313,8 @@ func TestUserSeesWhatPoliciesAllow(t *testing.T) {
 		bob.hides(fact.page, fact.text)
 	}
 
-	// Rights to read allow no change, and creating a user allows neither a policy nor a key for
-	// them.
+	// Rights to read allow no change. The right to create a user does not allow giving the new user
+	// a policy or a key.
 	give(allowing("iam:Get*", "iam:List*"))
 	bob.refusesAll(403, "iam:", "eve", key)
 	give(allowing("iam:CreateUser"))

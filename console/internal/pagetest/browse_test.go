@@ -148,8 +148,8 @@ func TestHugeFolder(t *testing.T) {
 		t.Errorf("the last batch has %q", names)
 	}
 
-	// In a view of the time before the objects, 10,000 versions are not enough to prove the folder
-	// empty.
+	// View the bucket at a time before its objects were written. A request lists at most 10,000
+	// versions, which is not enough to prove that the folder was empty then.
 	b.shows("/buckets/huge?at="+before, "may have been empty")
 	b.shows(folder+"&at="+before, "Search the rest")
 }
@@ -211,8 +211,8 @@ func TestAccessLabels(t *testing.T) {
 		b.must(">private<", "/buckets", "name", fmt.Sprintf("label-%02d", i))
 	}
 
-	// Make five buckets public, by policy or by ACL, and block public access to two of them. One
-	// more bucket hides its status.
+	// Make five buckets public, by policy or by ACL, and block public access to two of them. For
+	// one more bucket, the user may not find out whether it is public.
 	for _, bucket := range []string{"label-00", "label-01", "label-21"} {
 		b.setPolicy(bucket, "Allow", "s3:GetObject")
 	}

@@ -107,8 +107,8 @@ func newBrowser(t *testing.T) *browser {
 func signedIn(t *testing.T, access, secret string) *browser {
 	t.Helper()
 	b := newBrowser(t)
-	// The operator's first page is expensive, because it covers the whole shared store. So their
-	// login leads to a cheaper one.
+	// The operator's first page is expensive, because it covers the whole shared store. So let the
+	// operator's login lead to a cheaper page.
 	form := url.Values{"access-key": {access}, "secret-key": {secret}}
 	if access == server.AccessKey {
 		form.Set("next", "/admin/events")

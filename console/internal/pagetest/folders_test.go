@@ -61,8 +61,9 @@ func TestOwnFolders(t *testing.T) {
 	t.Parallel()
 	owner, access, secret := newCustomer(t, "led", "led", "led-shared", "led-hidden")
 
-	// list allows listing the bucket led, and like allows that for certain prefixes. byName is a
-	// statement of a bucket policy that gives one user a folder in led-shared.
+	// These three functions return policy statements. "list" allows listing the bucket "led", and
+	// "like" allows that only for certain prefixes. "byName" is for a bucket policy, and lets one
+	// user list a folder in the bucket "led-shared".
 	list := func(more string) string { return statement("Allow", "s3:ListBucket", "led", more) }
 	like := func(all ...string) string { return list(prefixes("StringLike", all...)) }
 	byName := func(user, folder string) string {
@@ -120,8 +121,8 @@ func TestOwnFolders(t *testing.T) {
 		t.Errorf("the folder a/ leads to %q", got)
 	}
 
-	// A user whose policy has only a wildcard is led to no bucket. Statements about other users
-	// reveal no folder to them.
+	// A user whose policy names no bucket, but only the resource "*", is led to no bucket.
+	// Statements about other users must reveal no folder to this user.
 	anywhere := owner.userWith("anywhere", statement("Allow", "s3:PutObject", "*", ""))
 	anywhere.hides("/", "buckets/led")
 	anywhere.shows("/buckets/led-shared", "You may upload to it")

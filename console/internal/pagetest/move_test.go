@@ -173,7 +173,8 @@ func TestMoveWhileOthersWrite(t *testing.T) {
 	t.Parallel()
 	for i, test := range []struct {
 		before string // the method of the console's request that the write precedes
-		writes string // the key that is written; "" = the tags of the key a
+		// the key that the other client writes; "" = it changes the tags of the key "a"
+		writes string
 		says   string
 		want   objects
 	}{

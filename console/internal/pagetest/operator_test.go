@@ -121,7 +121,8 @@ func TestOperatorInAnAccount(t *testing.T) {
 	operator.shows("/admin/audit?text=visited@customers.example", "Create account")
 	operator.hides("/admin/audit?text=visited@customers.example", "create-user")
 
-	// No page may show the internal address of a user or role, which contains the account's id.
+	// No page may show the e-mail address that ostor makes up for a user or role, which contains
+	// the account's id.
 	operator.must("saved", "/admin/operator-groups/visitors", "policy", allowing("s3:ListAllMyBuckets"))
 	settings := operator.settingsURL(user)
 	for _, page := range []string{settings, operator.settingsURL(in + "/role?name=deploy")} {

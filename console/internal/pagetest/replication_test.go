@@ -87,8 +87,8 @@ func TestReplicationToAnotherServer(t *testing.T) {
 
 	// Create a local bucket with the name of the remote one. No new rule may confuse the two.
 	here.must("created", "/buckets", "name", "far", "versions", "1")
-	// add returns the form of a rule with the destination far. on adds a store's endpoint and key
-	// to that form.
+	// The function "add" returns the form of a rule whose destination is the bucket "far". The
+	// function "on" returns that form together with a store's endpoint and key.
 	add := func(fields ...string) []string { return append(fields, "do", "add-replication", "destination", "far") }
 	on := func(s *ostor.Server) []string {
 		return add("endpoint", s.Endpoint+"/", "access-key", s.AccessKey, "secret-key", s.SecretKey)

@@ -43,7 +43,8 @@ func TestSameFigures(t *testing.T) {
 	customer.shows("/", objects, "8.0 kB", unfinished)
 	admin.shows("/admin/usage", objects, "8.0 kB", unfinished, "<dt>Old versions</dt>")
 
-	// So do the pages of the bucket, and the page of the account to which they link.
+	// The pages of the bucket show the same figures, and so does the page of the account to which
+	// they link.
 	for _, path := range []string{"/buckets/figures", "/buckets/figures/settings"} {
 		page := admin.shows(path, "This bucket belongs to", "figures@example.com", "<dt>Objects</dt><dd>1</dd>",
 			"<dt>Old versions</dt><dd>2 ", "<dt>Unfinished uploads</dt><dd>1 ")
