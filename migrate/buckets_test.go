@@ -85,8 +85,9 @@ func TestPolicyAndBlock(t *testing.T) {
 			"<RestrictPublicBuckets>true</RestrictPublicBuckets></PublicAccessBlockConfiguration>", policies)
 	}
 
-	// source and target are the blocks that the two buckets have, or the refusals that stand for
-	// them. want has the documents that are written to the target, in their order.
+	// In each case, "source" and "target" are the public access blocks of the two buckets, or the
+	// refusals that the stores send instead. "want" has the documents that are written to the
+	// target, in their order.
 	for name, tc := range map[string]struct {
 		source, target string
 		want           []string

@@ -127,7 +127,8 @@ func (c *copier) copy(ctx context.Context, o *object) error {
 		err = c.copyAsIs(ctx, o)
 	}
 
-	// Explain an ETag that does not match the bytes, as an error or as a finding.
+	// If the ETag does not match the bytes, tell the user: with an error if the copy has failed for
+	// that reason, and with a finding if it has succeeded anyway.
 	if codeOf(err) == s3.ErrBadDigest.Code && !c.mayBeNoMD5(o) {
 		return fault.Wrap(fault.Corrupt, err, damagedReason)
 	}

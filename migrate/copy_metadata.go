@@ -126,9 +126,9 @@ func checksumOf(h http.Header) checksum {
 	return checksum{}
 }
 
-// isOfOnePut reports whether the copy must be a single PUT to be sure of the same checksum. That is
-// so if the checksum's type is unknown, or if a multipart upload cannot compute a checksum of the
-// full object with this algorithm.
+// isOfOnePut reports whether only a single PUT is sure to give the copy the same checksum as the
+// source. That is so if the checksum's type is unknown, or if a multipart upload cannot compute a
+// checksum of the full object with this algorithm.
 func (s checksum) isOfOnePut() bool {
 	if s.text == "" {
 		return false
@@ -157,7 +157,7 @@ func (s checksum) forUpload(begin, complete http.Header, plan layout, parts int)
 		begin.Set("X-Amz-Checksum-Algorithm", s.algorithm.String())
 		return false, plan.isOriginal()
 	}
-	// A multipart upload cannot compute a checksum of the full object with every algorithm.
+	// With some algorithms, a multipart upload cannot compute a checksum of the full object.
 	if kind == s3.ChecksumFullObject && !s.algorithm.FullObject() {
 		return false, false
 	}

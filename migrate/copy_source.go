@@ -68,8 +68,8 @@ func (o *object) accept() http.Header {
 
 // checkListed returns an error unless the first reply has the version that was listed.
 func (f *original) checkListed(ctx context.Context, reply *http.Response) error {
-	// A reply with another version id is normal only if the request named no version: the object
-	// has been replaced.
+	// If the request named no version, another version id in the reply means that the object has
+	// been replaced. If it did name one, another id is an error of the source.
 	id := reply.Header.Get("X-Amz-Version-Id")
 	if f.ID != nullID && id != "" && id != f.ID {
 		if f.Current {

@@ -94,7 +94,8 @@ type driveListing struct {
 	leftBehind func(key, version, what string) // reports what the copy leaves behind; may be nil
 }
 
-// listDrive starts to list the keys of a bucket on a drive, beginning behind the key after.
+// listDrive starts to list the keys of a bucket on a drive. The listing begins behind the key in
+// the parameter "after".
 func (m *Migration) listDrive(ctx context.Context, bucket, after string) *driveListing {
 	l := &driveListing{}
 	var stray func(string) // is called for each file that belongs to no object

@@ -78,8 +78,8 @@ func (m *Migration) Configure(ctx context.Context) error {
 	return m.configureAll(ctx, buckets)
 }
 
-// Progress returns how many versions and bytes the running copy or survey has passed. Any goroutine
-// may call it.
+// Progress returns how many versions and bytes the running copy or survey has dealt with so far.
+// Any goroutine may call it.
 func (m *Migration) Progress() Amount {
 	return Amount{m.counts.versions.Load(), m.counts.passed.Load()}
 }

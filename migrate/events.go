@@ -51,11 +51,11 @@ type event struct {
 	}
 }
 
-// listen calls each for every change in a bucket, or in all buckets if bucket is "", until the
-// connection ends. It first calls begun, and the store reports all changes from then on. The
-// argument late says that events can take up to maxDelay to arrive. MinIO sends them as lines of
-// JSON (ListenNotification). Other stores answer with a listing, and listen then returns
-// errNoEvents.
+// listen subscribes to the changes in a bucket, or in all buckets if bucket is "". It calls the
+// function "each" for every change, until the connection ends. Before that it calls the function
+// "begun", and the store reports all changes from then on. The argument of "begun" says that events
+// can take up to maxDelay to arrive. MinIO sends the events as lines of JSON (ListenNotification).
+// Other stores answer with a listing, and listen then returns errNoEvents.
 //
 // MinIO drops events that it cannot send at once, and events of its other servers while they cannot
 // reach this one. Nothing in the stream shows that.

@@ -293,7 +293,9 @@ func (f *follower) start(ctx context.Context) {
 	defer late.Stop()
 	select {
 	case <-answered:
-	case <-late.C: // go on with passes until the source answers, and with one more after that
+	case <-late.C:
+		// The source is slow to answer. Until it does, passes find the changes, and one more pass
+		// follows after its answer.
 	case <-ctx.Done():
 	}
 }
@@ -349,8 +351,8 @@ func (f *follower) listen(ctx context.Context, answered func()) {
 			return
 		}
 
-		// Otherwise connect again. The backoff starts anew after a connection that has lasted a
-		// while.
+		// The connection has failed or ended, so connect again. The backoff starts anew after a
+		// connection that has lasted a while.
 		if wasConnected {
 			f.note("the connection that reports changes has ended (%v): all keys are listed when it is back", err)
 		}

@@ -92,8 +92,8 @@ func inUse(err error, addr string) error {
 }
 
 // unixBufferBytes is the send buffer that a client requests for a unix socket. The kernel doubles
-// it, if the system's limit allows. So an upload can send several messages before it has to wait,
-// but less than one 1 MiB buffer of package frames.
+// it, if the system's limit allows. So an upload can send several messages before it has to wait.
+// The doubled size is still less than one of the 1 MiB buffers of package frames.
 const unixBufferBytes = 448 << 10
 
 // dial connects to a service. TCP needs TLS, because any process could listen on the port of a

@@ -30,8 +30,10 @@ const (
 
 // conn reads and writes the frames of one connection. One goroutine uses it at a time.
 type conn struct {
-	nc     net.Conn
-	rw     net.Conn // nc, wrapped by package socket if it is a unix socket; for reads and plain writes
+	nc net.Conn
+	// rw is the connection for reads and plain writes. It is nc, which package socket wraps if it
+	// is a unix socket.
+	rw     net.Conn
 	tls    bool
 	below  *socket.Conn    // the connection below TLS; nil without TLS, or if it has another type
 	unix   *net.UnixConn   // nc with its concrete type; nil unless it is a unix socket

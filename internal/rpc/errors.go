@@ -70,7 +70,8 @@ func appendError(b []byte, err error) []byte {
 	}
 	b = append(b, formCorruption)
 	b = binary.LittleEndian.AppendUint64(b, uint64(c.Offset))
-	// The receiver wraps the corruption again, so we send only the text before it.
+	// The receiver rebuilds the text of the corruption from its fields. So send only the part of
+	// the error's text that precedes the corruption.
 	before := strings.TrimSuffix(strings.TrimSuffix(text, c.Error()), ": ")
 	for _, s := range [...]string{c.File, c.What, c.Want, c.Got} {
 		b = appendText(b, clip(s, maxLocationBytes))

@@ -214,8 +214,9 @@ func TestCall(t *testing.T) {
 			t.Errorf("%d connections for calls one after the other, want 1", st.Conns)
 		}
 
-		// opInfo replies with the request id of the call and of its context, whether there is a
-		// deadline, and the user of the call and of its context. The context never has a user.
+		// opInfo replies with five values: the request id in the Call, the request id in the
+		// handler's context, whether there is a deadline, the user in the Call, and the user in the
+		// context. The handler's context never has a user.
 		ctx, cancel := context.WithTimeout(fair.WithUser(logkey.WithRequestID(t.Context(), 0xabc), 7), time.Minute)
 		defer cancel()
 		if got, err := c.Call(ctx, opInfo, nil, nil); err != nil || string(got) != "abc abc true 7 0" {

@@ -97,7 +97,8 @@ func (c *Client) shares(size int64) bool {
 		c.loneSharedCalls.Store(maxLoneSharedCalls)
 		return true
 	}
-	// This call runs alone. It shares only if it is among the first after a concurrent call.
+	// This call runs alone. It uses the shared connection only if it is among the first
+	// maxLoneSharedCalls calls after a concurrent call.
 	return c.loneSharedCalls.Add(-1) >= 0
 }
 
@@ -155,7 +156,8 @@ func (c *Client) exchangeShared(ctx context.Context, s *sharedCall, op uint16, r
 		err = fmt.Errorf("rpc: %w", context.Cause(ctx))
 	}
 	s.timer.Stop()
-	// An answer that has arrived at the last moment counts. Otherwise give up the call.
+	// After a timeout or the end of ctx, give up the call, unless its answer has arrived at the
+	// last moment.
 	if err != nil && sc.forget(s) {
 		sc.cancel(s)
 		return err

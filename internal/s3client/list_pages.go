@@ -247,7 +247,8 @@ func (p *Pager) advanceVersions(doc *versionsDocument, last string) bool {
 		p.Query.Set("continuation-token", token)
 		return p.reach(last, token)
 	}
-	// The marker may or may not be URL-encoded. Take the first reading that leads further.
+	// The marker may or may not be URL-encoded. Take the first of its possible meanings with which
+	// the listing makes progress.
 	for _, marker := range doc.keyMarkers() {
 		// MinIO adds the name of its cached listing to the key.
 		key, _, _ := strings.Cut(marker, minioCache)

@@ -76,8 +76,8 @@ func (p *Pager) findKey(ctx context.Context, e *listed, known, rest string) (str
 	if err != nil {
 		return "", err
 	}
-	// While replacements remain, any key with the prefix is worth following. At the end, the
-	// listing must have e itself.
+	// While the key has more replacement characters, any listed key with the prefix is a reason to
+	// search on. When it has none left, the listing must have e itself.
 	isLead := func(f listed) bool {
 		isAnyKey := more && f.Key != ""
 		return f == *e || isAnyKey

@@ -299,8 +299,8 @@ func (d *Log) updateLosses(repairs []*objserver.Repair) error {
 		}
 	}
 
-	// Drop the intact objects from the findings of a running scrub too, or its end would record
-	// them again.
+	// Drop the intact objects from the findings of a running scrub too, or ScrubEnded would record
+	// them as damaged again.
 	d.found = slices.DeleteFunc(d.found, func(r loss.Record) bool { return intact[r] })
 	return d.lossDir.Replace(func(r loss.Record) bool { return intact[r] }, damaged)
 }

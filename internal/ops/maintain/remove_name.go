@@ -13,8 +13,9 @@ import (
 
 // RemoveName removes a name server from a volume while clients work. It marks the server as
 // leaving, moves all its slots to others, waits until the server is empty, and drops it from the
-// volume's descriptor. The server keeps the index of the links of moved names for 20 minutes, so
-// the removal takes longer than that. RemoveName calls progress with one line for each step.
+// volume's descriptor. After a name has moved away, its entry stays in the server's link index for
+// 20 minutes, so the removal takes longer than that. RemoveName calls progress with one line for
+// each step.
 //
 // After an interruption, the next call continues. [discovery.KeepName] cancels a removal, even a
 // running one. RemoveName then returns fault.Precondition.
@@ -35,8 +36,9 @@ func (c *Cluster) RemoveName(ctx context.Context, volume, id cluster.ServiceID, 
 		if err != nil {
 			return err
 		}
-		// Read the descriptor before asking the server. DropName then fails if the descriptor has
-		// changed since, because the server may have got slots again.
+		// Read the volume's descriptor before asking the server whether it is empty. DropName then
+		// fails if the descriptor has changed since this read. That is needed because such a change
+		// may have given the server slots again.
 		v, err := discovery.LoadVolume(c.FS, volume)
 		if err != nil {
 			return err

@@ -16,10 +16,12 @@ import (
 
 // Removal says which server RemoveService removes, and what may be lost with it.
 type Removal struct {
-	Service       cluster.ServiceID // a name server or an object server
-	MaxLoss       int64             // the most objects that may be lost; with -1 none, and the server must answer
-	DeleteOrphans bool              // also delete objects without a name
-	Profile       lease.Profile     // the profile of the server's lease
+	Service cluster.ServiceID // a name server or an object server
+	// MaxLoss is the most objects that may be lost. With -1, no object may be lost, and the server
+	// must answer.
+	MaxLoss       int64
+	DeleteOrphans bool          // also delete objects without a name
+	Profile       lease.Profile // the profile of the server's lease
 
 	Progress func(string)
 	Moving   func(removal.Progress) // called while the objects of an object server move

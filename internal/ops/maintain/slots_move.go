@@ -100,8 +100,8 @@ type BalanceReport struct {
 }
 
 // BalanceSlots moves slots until all name servers of a volume have about the same number, and
-// servers that are being removed have none. If only is not empty, only the name servers in it
-// receive slots. BalanceSlots makes one move after the other, while clients work. After an
+// servers that are being removed have none. If the list "only" is not empty, no name server outside
+// of it receives slots. BalanceSlots makes one move after the other, while clients work. After an
 // interruption, the next call continues.
 func (c *Cluster) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only []cluster.ServiceID,
 	progress func(string)) (BalanceReport, error) {

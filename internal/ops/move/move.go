@@ -88,15 +88,16 @@ func Open(o Options) (_ *Move, err error) {
 	}
 	m.stage = max(stage, Copying)
 
-	// The same record in the new directory marks that directory as the target of this move.
+	// Write the record to the new directory too, which marks that directory as the target of this
+	// move.
 	if _, err := Arrival(o.Target); errors.Is(err, fs.ErrNotExist) {
 		return m, writeFile(o.Target, arrivalFile, record.Append(nil))
 	}
 	return m, nil
 }
 
-// Check returns the error with which Open would refuse a move, and changes nothing. Target is nil
-// if the directory does not exist yet.
+// Check returns the error with which Open would refuse a move, and changes nothing. o.Target may be
+// nil, if the new directory does not exist yet.
 func Check(o Options) error {
 	record, stage, err := Read(o.Source)
 	if err != nil {

@@ -220,7 +220,7 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 	return nil
 }
 
-// leavesOut reports whether the copy does without a file of the old store.
+// leavesOut reports whether a file of the old store is not to be copied.
 func (p *pass) leavesOut(name string) bool {
 	if matches(name, attributeFiles) {
 		return p.SetAttributes == nil
@@ -242,7 +242,8 @@ func (p *pass) visitSealed(name string, hasCopy bool) (keep bool, err error) {
 	}
 	to := path.Join(copyDir, name)
 	if hasCopy {
-		// A server cuts free blocks off a sealed file, so the copy may be the longer one.
+		// A copy that is longer than its original is complete too, because a server can cut free
+		// blocks off the end of a sealed file.
 		if copied, err := p.Target.Stat(to); err != nil || copied.Size >= original.Size {
 			return true, err
 		}

@@ -18,10 +18,11 @@ const timeBytes = len(cluster.ObjectID{}) - len(Lineage{})
 // LineageOf returns the lineage of an object.
 func LineageOf(id cluster.ObjectID) Lineage { return Lineage(id[timeBytes:]) }
 
-// Successor returns the id for a copy that replaces the object id. The new id keeps the random
-// part. It gets the present time, because the search for orphans examines only ids that are newer
-// than those of its last run. The new time is later than the old one even if the clock was set
-// back, so a copy never gets an earlier id of the object, which may be queued as garbage.
+// Successor returns the id for a copy that replaces the object with the given id. The new id keeps
+// the random part. It gets the present time, because the search for orphans examines only ids that
+// are newer than those of its last run. The new time is later than the old one even if the clock
+// was set back. So a copy never gets an id that the object has had before, which may be in the
+// garbage queue.
 func Successor(id cluster.ObjectID) cluster.ObjectID {
 	ms := max(time.Now().UnixMilli(), id.Made().UnixMilli()+1)
 	// The id begins with the time in big-endian order.

@@ -98,7 +98,8 @@ func copyObject(ctx context.Context, objects cluster.ObjectServers, want cluster
 	got, err := target.CreateObject(ctx, to.Object, want.Size, r)
 	_ = r.CloseWithError(io.ErrClosedPipe) // This ends ReadObject if the target has failed.
 
-	// An error of the source comes first, unless the source has only found the pipe closed.
+	// Report an error of the source rather than one of the target, unless the source has failed
+	// only because the pipe was closed.
 	if rerr := <-read; rerr != nil && !errors.Is(rerr, io.ErrClosedPipe) {
 		return readError(from, rerr)
 	}

@@ -160,7 +160,7 @@ func (r *Rollout) choose(members []discovery.Member) ([]discovery.Member, error)
 		names = append(names, m.Name)
 	}
 	var chosen []discovery.Member
-	// A word can match several hosts, and a host can be named twice.
+	// An entry of r.Hosts can match several hosts, and several entries can match the same host.
 	for _, word := range r.Hosts {
 		isNamed := func(m discovery.Member) bool {
 			return word != "" && slices.Contains([]string{m.Name, m.Address, m.ID.String()}, word)

@@ -57,8 +57,9 @@ type Planner struct {
 
 // history is what a host has learnt about one of its servers since the server came to this host.
 type history struct {
-	bytes     int64 // the size at the last Choose, or a smaller size since then
-	leastLead Sizes // for each other server, the least by which this one has been fuller
+	bytes int64 // the size at the last Choose, or a smaller size since then
+	// leastLead has, for each other server, the smallest lead that this server has had over it.
+	leastLead Sizes
 }
 
 // Retain forgets all servers except the given ones, which this host could still give away. If a

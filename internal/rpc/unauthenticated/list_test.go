@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// conn is a fake connection from the address 10.0.0.from. It records whether it was closed.
+// conn is a fake connection from an IP address in 10.0.0.0/24, whose last byte is the field "from".
+// It records whether it was closed.
 type conn struct {
 	net.Conn
 	from   byte

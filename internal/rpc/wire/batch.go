@@ -25,7 +25,7 @@ var readObjects = newCall(82, "READ_OBJECTS", idempotent,
 		// Read the objects into one buffer, and send it as the data of the call.
 		room := batches.Get().(*[cluster.MaxBatchBytes]byte)
 		defer batches.Put(room)
-		n := int64(0) // how many bytes of room are filled
+		n := int64(0) // how many bytes of the buffer are filled
 		begun := time.Now()
 		for _, o := range objects {
 			// Stop without an error if the object does not fit, the time is up, or the read fails.

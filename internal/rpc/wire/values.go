@@ -117,7 +117,8 @@ func conditionWith(c *codec, v *cluster.Condition, requestNotes *[]cluster.Note,
 	c.string(&v.IfNoneMatch)
 	optional(c, &v.IfModified, (*codec).time)
 
-	// One byte says which of three optional fields follow. A decoder overwrites the three flags.
+	// One byte says which of three optional fields follow. When decoding, c.bits overwrites the
+	// three flags that are computed here.
 	hasSize := v.IfSize != nil
 	hasNotes := len(*requestNotes) > 0
 	hasReserved := !reserved.IsZero()

@@ -78,7 +78,8 @@ var messages = sync.OnceValue(func() (all []message) {
 func leavesZero(field string, full bool, message string) bool {
 	switch field {
 	case "Encrypted", "Notes", "Imported", "Reserved":
-		// The full messages are in the golden file, which is older than these fields.
+		// The golden file has the messages that fill makes with "full" set. That file is older than
+		// these fields, so they must stay zero in such messages.
 		return full
 	case "Pieces":
 		return full && !hasMore(message)

@@ -98,8 +98,8 @@ func (f *files) read(chosen, usual string, optional bool) error {
 			maxContinuations)
 	}
 
-	// The SDK can open the file itself if the text needs no change, and a second read gives the
-	// same text.
+	// Let the SDK open the file itself if two things hold: the text needs no change, and a second
+	// read of the file would give the same text.
 	if text == string(raw) && statErr == nil {
 		if rereadable := info.Mode().IsRegular() || text == ""; rereadable {
 			f.forSDK = append(f.forSDK, name)

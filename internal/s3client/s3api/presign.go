@@ -13,8 +13,8 @@ import (
 	"ostor/gateway/s3"
 )
 
-// PresignGetObject returns a URL that downloads an object. Unless disposition is empty, it replaces
-// the object's own Content-Disposition.
+// PresignGetObject returns a URL that downloads an object. If disposition is not empty, the
+// download has it as its Content-Disposition, in place of the object's own.
 func (c *Client) PresignGetObject(ctx context.Context, o Object, disposition string,
 	lasts time.Duration) (string, error) {
 	q := o.request("GetObject", http.MethodGet, nil)

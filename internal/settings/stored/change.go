@@ -125,8 +125,8 @@ func Find(name string) (*settings.Setting, error) {
 		return ofCluster, nil
 	}
 	if row != nil {
-		// The setting exists, but only for single hosts. Stored refuses any value for it, with an
-		// error that says where to set it.
+		// The setting exists, but only for single hosts. row.Stored refuses any value for it, with
+		// an error that says where to set it.
 		_, err := row.Stored("")
 		return nil, err
 	}
@@ -146,8 +146,8 @@ func (s *State) checkNeeds(row *settings.Setting) error {
 		return nil
 	}
 
-	// The cluster lacks the needed setting. So neither the cluster, nor a host that gets the needed
-	// setting from the cluster, may use this one.
+	// The cluster has no value for the setting row.Needs. So the cluster must not set row. Nor may
+	// a host set row if it gets row.Needs from the cluster.
 	preset := row.DefaultValue().Text
 	if text, _ := s.Value(row); text != preset {
 		return fault.New(fault.Invalid, "%s needs %s: the cluster must have both, or neither", row.Name, row.Needs)

@@ -63,7 +63,8 @@ func TestMeter(t *testing.T) {
 	dir.files = 2*fewFiles + 1
 	want("they have become many", 20*fewFiles, fresh)
 
-	// While listings hang, the answer is the last measurement plus the change of Expected.
+	// While listings of the directory hang, Read answers with the last measurement, plus the amount
+	// by which Meter.Expected has changed since.
 	dir.hang.Lock()
 	defer dir.hang.Unlock()
 	expected += 7

@@ -44,9 +44,9 @@ func Of(dir string) (free, size uint64, err error) {
 }
 
 // withinCephQuotas returns the room and the size of the tightest quota on dir or above it. If no
-// quota leaves less room than free, it returns free and size. These quotas must be read from
-// attributes, because statfs shows only a quota on the root of the mount. attribute is
-// numberAttribute, except in tests.
+// quota leaves less room than the argument "free", it returns its arguments "free" and "size"
+// unchanged. The quotas must be read from extended attributes, because statfs shows only a quota on
+// the root of the mount. The function "attribute" is numberAttribute, except in tests.
 func withinCephQuotas(dir string, free, size uint64, attribute func(dir, name string) uint64) (uint64, uint64) {
 	// Walk up to the root, which is its own parent.
 	for below := ""; dir != below; below, dir = dir, filepath.Dir(dir) {

@@ -18,8 +18,8 @@ const (
 	someAbandoned = 10 << 20
 )
 
-// isMuchSpace reports whether so many bytes of abandoned uploads are worth a notice in a store with
-// so many bytes of contents.
+// isMuchSpace reports whether abandoned uploads take enough space to be worth a notice. Its
+// arguments are the bytes of these uploads, and the bytes of all contents of the store.
 func isMuchSpace(abandoned, contents int64) bool {
 	if abandoned >= muchAbandoned {
 		return true

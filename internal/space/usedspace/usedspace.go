@@ -170,8 +170,9 @@ func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s adm
 	s.MoreWaiting = all.MoreGarbage
 	if s.MoreWaiting {
 		// There is more garbage than the servers could list, so estimate a lower bound for it.
-		// Whatever the object servers have beyond what the names could need must be garbage. The
-		// names need most if all contents are encrypted, and none is embedded in a name server.
+		// Compute the most space that the named objects could take on the object servers, by
+		// assuming that all contents are encrypted, and that none is embedded in a name server.
+		// Whatever the object servers have beyond that must be garbage.
 		needed := cluster.StoredBytes(named.TotalBytes()) + (named.Objects+named.OldVersions)*cluster.EncryptionBytes
 		stored := all.Live + all.Shared - all.Trash
 		all.Garbage = max(all.Garbage, stored-needed)

@@ -201,7 +201,7 @@ type file struct {
 	in *inode
 }
 
-// pagesUpTo returns how many pages the bytes before the offset end touch.
+// pagesUpTo returns how many pages are needed for all bytes before the given offset.
 func pagesUpTo(end int64) int64 { return (end + pageBytes - 1) / pageBytes }
 
 func (f *file) WriteAt(p []byte, off int64) (int, error) {

@@ -133,8 +133,9 @@ func (o *Options) countCalls(t *testing.T, seed uint64) (found []class) {
 	counts := make([]atomic.Int64, len(all))
 	o.Wrap(t, func(t *testing.T) {
 		s, mount := o.New(t, seed)
-		// Count each combination in its own layer of faultfs, because only one rule of a layer
-		// applies to a call. The rule does no harm, because Flip damages only reads.
+		// Count each combination of a kind of call and a kind of file in its own layer of faultfs,
+		// because only one rule of a layer applies to a call. The counting rule has the fault Flip,
+		// which does no harm because it damages only reads.
 		for i, c := range all {
 			counting := faultfs.Rule{Ops: c.op, Name: c.files, Flip: 1, Then: func() { counts[i].Add(1) }}
 			mount = faultfs.New(mount, seed, counting)
@@ -151,8 +152,8 @@ func (o *Options) countCalls(t *testing.T, seed uint64) (found []class) {
 	return found
 }
 
-// play runs one case: the call that the rule failing selects fails, and takes effect after delay
-// steps.
+// play runs one case. The parameter "failing" is a rule that selects one file system call. That
+// call fails, and still takes effect after delay steps.
 func (o *Options) play(t *testing.T, seed uint64, delay int, failing faultfs.Rule) {
 	o.Wrap(t, func(t *testing.T) {
 		s, mount := o.New(t, seed)

@@ -20,8 +20,8 @@ import (
 // several tables.
 var pages sync.Mutex
 
-// Table checks or rewrites the table called name in the Markdown file page. The first row is the
-// header.
+// Table checks or rewrites a table of the manual. The parameter "page" is the path of the Markdown
+// file, and "name" is the table's name in it. The first row is the header.
 func Table(t testing.TB, page, name string, rows [][]string) {
 	t.Helper()
 	pages.Lock()

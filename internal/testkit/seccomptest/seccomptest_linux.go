@@ -38,7 +38,8 @@ func Run(t *testing.T, tests ...string) {
 			cmd.Stdout = &out
 			cmd.Stderr = &out
 			done := make(chan error)
-			// A seccomp filter belongs to one thread, and cannot be removed.
+			// Run the command from a locked thread of its own, because a seccomp filter belongs to
+			// one thread, and cannot be removed.
 			go func() {
 				runtime.LockOSThread()
 				done <- runFiltered(cmd, answer)
@@ -75,7 +76,8 @@ func filterThread(answer unix.Errno) error {
 	program := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // load the number of the system call
 		// Always refuse clone3 with ENOSYS, because glibc can start no threads after any other
-		// error. That hides no fault of a release, which does not use glibc.
+		// error. That exception cannot hide a bug in ostor's released programs, because they do not
+		// use glibc.
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_CLONE3, Jf: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.ENOSYS)},
 		{Code: unix.BPF_JMP | unix.BPF_JGE | unix.BPF_K, K: firstRefused, Jf: 1}, refuse,

@@ -139,8 +139,8 @@ func copyRunning(to, from string) (err error) {
 	return err
 }
 
-// fill writes small objects and a large one, under keys that begin with round. In round 0 it first
-// creates their bucket.
+// fill writes small objects and a large one, under keys that begin with the number of the round. In
+// round 0 it first creates their bucket.
 func fill(ctx context.Context, names, objects *daemon.Service, round int) error {
 	b := cluster.Bucket{Name: "photos", ID: 7, Owner: 9, Created: time.UnixMilli(1)}
 	if round == 0 {

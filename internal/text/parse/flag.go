@@ -54,7 +54,7 @@ var spellings = map[string]func(string) (string, error){
 	"uint32": via(Whole[uint32]), "uint64": via(Whole[uint64]),
 }
 
-// via turns a parser into a function for spellings.
+// via adapts a parser, so that it can be an entry of the map "spellings".
 func via[T any](read func(string) (T, error)) func(string) (string, error) {
 	return func(text string) (string, error) {
 		v, err := read(text)

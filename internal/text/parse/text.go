@@ -158,8 +158,8 @@ func (l *Lines) next() (string, error) {
 		line = append(line, b[0])
 	}
 
-	// Give each UTF-16 line a byte order mark. Text needs one to decode more than Latin-1, and the
-	// input has one only on its first line.
+	// Give each UTF-16 line a byte order mark. The function Text needs the mark to decode more than
+	// Latin-1, and the input has a mark only on its first line.
 	if len(l.newline) == 2 {
 		bom := []byte{0xfe, 0xff} // big endian
 		if l.newline[0] == '\n' {

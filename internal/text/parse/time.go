@@ -54,8 +54,8 @@ func Time(text string) (time.Time, error) {
 // text.
 var namedMonth = regexp.MustCompile(`^(\d\d? [A-Z]{3,9} \d{4}),?`)
 
-// inDigits prepares a text for the pattern moment. It converts the text to capitals, and rewrites a
-// date such as 31 Dec 2026 as 2026-12-31.
+// inDigits prepares a text for the regular expression in the variable "moment". It converts the
+// text to capitals, and rewrites a date such as 31 Dec 2026 as 2026-12-31.
 func inDigits(text string) string {
 	text = strings.ToUpper(Trim(text))
 	m := namedMonth.FindStringSubmatch(text)

@@ -180,8 +180,8 @@ func (c *checker) check(n *yaml.Node) (size int, err error) {
 // flatten checks the keys of a mapping, and replaces the merge key << by the keys that it brings
 // in. The mapping's own keys win over merged ones, and earlier merged keys win over later ones.
 func (c *checker) flatten(n *yaml.Node) error {
-	// Collect the mapping's own pairs, and the mappings that << names. lines has the line of each
-	// key.
+	// Collect the mapping's own pairs, and the mappings that its merge key << names. The map
+	// "lines" has the line number of each key.
 	var content, merged []*yaml.Node
 	lines := map[string]int{}
 	for pair := range slices.Chunk(n.Content, 2) {

@@ -70,8 +70,8 @@ func (a aliases) changes(old, today *types.Package, moved map[string]string) (ch
 		if types.Comparable(was.Type()) && !types.Comparable(is) {
 			changes = append(changes, was.Name()+": old is comparable, new is not")
 		}
-		// Describe each field and method as changed, and drop the message if both types are the
-		// same.
+		// For each field and method, build the message that would report a change of its type. Drop
+		// the message if onlyMoves finds the old and the new type the same.
 		members := membersOf(is)
 		for name, form := range membersOf(was.Type()) {
 			now, exists := members[name]

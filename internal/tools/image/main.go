@@ -75,8 +75,8 @@ var commands = []string{"ostor-agentd", "ostor-cfgd", "ostor-configure-nginx", "
 var minioPrograms = []string{"minio", "docker-entrypoint.sh", "bash", "cat", "curl", "mc", "mkdir", "sh", "sleep",
 	"tail", "timeout"}
 
-// minioDirs are the directories where compose files for MinIO often mount a volume. They exist in
-// the image because a new volume gets the owner of its directory.
+// minioDirs are the directories where compose files for MinIO often mount a volume. The image has
+// them because a new volume gets the same owner as the image's directory on which it is mounted.
 var minioDirs = []string{"bitnami/", "bitnami/minio/", "bitnami/minio/data/", "export/", "minio_data/", "mnt/",
 	"mnt/data/", "storage/"}
 

@@ -112,7 +112,8 @@ func (s *site) add(source string) error {
 		switch {
 		case target == "" || s.files[target]:
 		case path.Ext(target) == ".go":
-			// A copy of a Go file below dist or bin would be a broken package of the module.
+			// Refuse a link to a Go file. The site would get a copy of that file, and below dist or
+			// bin the go tool would take the copy for a broken package of the module.
 			s.problems = append(s.problems, fmt.Errorf("%s links to Go source: name %s in the text", source, target))
 		case path.Ext(target) == ".md":
 			if err := s.add(target); errors.Is(err, fs.ErrNotExist) {
