@@ -122,8 +122,8 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 		return nil, err
 	}
 
-	// Refuse to restore no object at all, unless that brings back a whole, empty bucket. entries
-	// returns a cursor, and the second call reads its first entry.
+	// Refuse a restore that has no objects at all, unless it brings back a whole, empty bucket. In
+	// entries()(), the first call returns a cursor, and the second reads the cursor's first entry.
 	mayBeEmpty := p.From.Prefix == "" && p.isNew
 	if first, err := entries()(); err == nil && first == nil && !mayBeEmpty {
 		return nil, fault.New(fault.NotFound, "the backup of %s has no objects in %q: check the name, or choose a "+
@@ -233,7 +233,8 @@ func (p *partRestore) findTarget(ctx context.Context) error {
 	to = *p.from
 	to.Name = name
 	to.ID = cluster.BucketID(cluster.RandomID())
-	// Under another name, it is a new bucket, and does not get all settings.
+	// A bucket that is restored under another name counts as a new bucket, and does not get all
+	// settings.
 	if name != p.From.Bucket {
 		to.Created = time.Now()
 		to.Attrs = slices.DeleteFunc(slices.Clone(to.Attrs), func(a cluster.Attribute) bool {
@@ -284,7 +285,8 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 		one.result.Buckets = 1
 	}
 
-	// Load the target's lifecycle rules, so that the restore makes them delete no newer version.
+	// Load the target's lifecycle rules, so that the restore can avoid changes that would make
+	// these rules delete a newer version.
 	to, err := overflow.Whole(ctx, p.volume, p.to, cluster.AttrLifecycle)
 	if err != nil {
 		return err
@@ -314,7 +316,7 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 // in the envelope where the object came from. Otherwise the restored object could never be read.
 func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, error) {
 	// Leave out the changes that wait for event targets or replication. Do not bring uploads back
-	// into the same bucket either. If one is gone from there, it was completed or aborted.
+	// into the same bucket either. An upload that this bucket lacks was completed or aborted.
 	isEndedUpload := it.Kind == nameserver.ItemUpload && p.to.ID == p.from.ID
 	if it.Kind == nameserver.ItemChange || isEndedUpload {
 		return false, nil

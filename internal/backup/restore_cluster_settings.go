@@ -9,8 +9,8 @@ import (
 	"ostor/internal/settings"
 )
 
-// reviewSettings adjusts the cluster-wide settings of a restored store, and tells the user which of
-// them name files that its hosts need.
+// reviewSettings adjusts the cluster-wide settings of a restored store, and tells the operator
+// which of these settings name files that the hosts need.
 //
 // It turns the scheduled backups off. The store may be a trial beside the real one, or go back to
 // an old snapshot on purpose. Its backups would then remove snapshots that somebody still needs.
@@ -29,7 +29,8 @@ func (to *NewStore) reviewSettings(fsys fsbackend.FS) error {
 			cli.Quote(to.Dir), schedule, cli.Quote(every))
 	}
 
-	// Tell the user about the settings that may name files of the hosts, which no snapshot has.
+	// Tell the operator about the settings that may name files on the hosts. No snapshot contains
+	// these files.
 	var names []string
 	for _, row := range settings.All() {
 		if _, isSet := values[row.Name]; isSet && row.Scope == settings.SharedByCommand {

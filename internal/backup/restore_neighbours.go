@@ -30,7 +30,7 @@ func (r *Restore) checkNeighbours(ctx context.Context, p *partRestore, tree repo
 	}
 	n := Neighbours{Changes: !p.DryRun && !p.isNew}
 
-	// Go from one name to the next that begins with the prefix, with one lookup for each folder.
+	// Walk through the names that begin with the prefix. Each folder takes only one lookup.
 	for from := prefix; !n.More; {
 		key, err := r.firstKey(ctx, p, tree, from)
 		if err != nil {

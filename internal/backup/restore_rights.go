@@ -17,7 +17,7 @@ import (
 //  1. A bucket that was given to another account returns to that account, and so does a copy of it
 //     (followOwner).
 //
-//     Why: the former owner would get all objects back.
+//     Why: otherwise the former owner would get all objects back.
 //
 //  2. Objects go into a bucket of another account only if the operator names it with --as
 //     (checkTarget).
@@ -73,7 +73,8 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *repos
 		return nil
 	}
 
-	// The owner has changed. Take over the new owner, and the settings that changed with it.
+	// The bucket has changed its owner after the backup. Copy the new owner to p.from, together
+	// with the settings that changed with the owner.
 	current, err := overflow.Whole(ctx, p.volume, last, ofTheOwner...)
 	if err != nil {
 		return err
@@ -115,11 +116,13 @@ func (p *partRestore) givesObjects() bool {
 // bucket allows.
 func (p *partRestore) restoresACLs() bool {
 	sameBucket := p.to.ID == p.from.ID
-	// The bucket was given to another account, and the objects go into a copy of it.
+	// Drop the ACLs if the bucket was given to another account, and the objects go into a copy of
+	// it.
 	if p.given && !sameBucket {
 		return false
 	}
-	// The objects get another owner, or the target has other rules for public access or ownership.
+	// Drop the ACLs if the objects get another owner, or if the target has other rules for public
+	// access or ownership.
 	if p.givesObjects() || !p.same(cluster.AttrPublic) || !p.same(cluster.AttrOwnership) {
 		return false
 	}
@@ -128,7 +131,8 @@ func (p *partRestore) restoresACLs() bool {
 		return true
 	}
 
-	// The policy may have denied a grant, so it must apply to the restored keys in the same way.
+	// The policy may have denied what an ACL grants. So restore the ACLs only if the policy applies
+	// to the restored keys in the same way, which needs an unchanged prefix.
 	if cmp.Or(p.As.Prefix, p.From.Prefix) != p.From.Prefix {
 		return false
 	}

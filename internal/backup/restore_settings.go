@@ -70,7 +70,8 @@ func (r *restorer) restoreBucket(ctx context.Context, saved *cluster.Bucket) err
 	if !hasPieces(saved) {
 		return unlessExists(r.volume.createBucket(ctx, saved))
 	}
-	// Restore only one such bucket at a time, to bound the memory for its settings.
+	// Restore only one bucket with large settings at a time, to bound the memory for these
+	// settings.
 	r.largeBucket.Lock()
 	defer r.largeBucket.Unlock()
 	b, err := r.withSettings(ctx, r.tree, saved)

@@ -25,7 +25,7 @@ type NewStore struct {
 	Dir    string
 	Config daemon.Config
 	Log    *slog.Logger
-	Say    func(string) // gets notes for the user; may be nil
+	Say    func(string) // is called with messages for the operator; may be nil
 
 	// Names is the number of name servers, and Objects the number of object servers in each storage
 	// class. Zero means as many as the saved store had.
@@ -113,8 +113,8 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 		// objects, and need not read them.
 		all.newID = relocate.Successor
 		all.empty = !dir.continues
-		// Leave out the keys of deleted buckets, which name servers keep for a while. In is zero
-		// for the items that are no keys: buckets and records.
+		// Leave out the keys of deleted buckets, which name servers keep for a while. The field
+		// it.In is zero for the items that are not keys: buckets and records.
 		all.adapt = func(it *nameserver.Item) (bool, error) {
 			return it.In == 0 || all.namer.buckets[it.In] != "", nil
 		}
@@ -125,8 +125,9 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 			return err
 		}
 		// The kill of an earlier restore may have lost guards, because guards are not synced. So
-		// delete the objects without a name here. The search for orphans would keep them for ever,
-		// because it spares objects that were written on the name servers' first day.
+		// this restore deletes the objects that have no name. The search for orphans would keep
+		// them for ever, because it spares objects that were written on the name servers' first
+		// day.
 		if dir.continues {
 			if err := repair.DeleteUnnamed(ctx, e, desc); err != nil {
 				return fmt.Errorf("delete what the interrupted restore has left: %w", err)
@@ -164,13 +165,13 @@ func (r *Restore) layOut(ctx context.Context, e *daemon.Env, to *NewStore, snap 
 // makeVolume creates an empty volume with the saved id. A new volume always gets the lowest free
 // id, so makeVolume passes all lower ids as taken.
 func makeVolume(e *daemon.Env, to *NewStore, saved *repository.Volume) error {
-	// The limit on the length guards against an absurd id in the snapshot.
+	// Collect at most 65,536 ids, in case the snapshot has an absurdly high volume id.
 	var lower []cluster.ServiceID
 	for id := cluster.NewServiceID(cluster.TypeVolume, 1); id < saved.ID && len(lower) < 1<<16; id++ {
 		lower = append(lower, id)
 	}
 
-	// Use the numbers of servers that the user has asked for, or else those of the saved volume.
+	// Make as many servers as the operator has asked for, or else as many as the saved volume had.
 	// The snapshot has one cut position for each name server.
 	c := e.Config
 	c.Names = cmp.Or(to.Names, len(saved.Positions))

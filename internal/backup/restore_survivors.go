@@ -21,8 +21,8 @@ import (
 // every N (the unit of leases) whether its directory has the marker of a restore and no volumes,
 // and exits if so.
 
-// A restore waits survivorPolls times N. In that time, each surviving process of a lost store has
-// checked for the restore's marker file, and has exited.
+// A restore waits for survivorPolls times N, the unit of time of leases. In that time, each
+// surviving process of a lost store has checked for the restore's marker file, and has exited.
 const survivorPolls = 3
 
 // formerLogs is the directory to which a restore moves the logs that the processes of a lost store
@@ -58,7 +58,7 @@ func (t *target) awaitSurvivors(ctx context.Context, to *NewStore) error {
 	if err != nil {
 		return err
 	}
-	profile = profile.Slowest() // the former store may have had any profile
+	profile = profile.Slowest() // the former store may have used any lease profile
 	to.say("waiting %v, so that any processes of a former store in %s end", survivorPolls*profile.N, t.dir)
 	if err := pause.For(ctx, survivorPolls*profile.N); err != nil {
 		return err

@@ -35,8 +35,8 @@ type target struct {
 }
 
 var (
-	// Every store has all of mainDirs. One of them is no proof of a store: Docker has a directory
-	// "volumes" too.
+	// Every store has all directories in mainDirs. A single one of them does not prove that there
+	// is a store: Docker has a directory "volumes" too.
 	mainDirs  = []string{"volumes", "services", "control"}
 	storeDirs = slices.Concat(mainDirs, logDirs)
 )
@@ -50,7 +50,7 @@ func CheckTarget(dir string, c daemon.Config) error {
 		return err
 	}
 
-	// Collect the names that the directory may have.
+	// Collect the names of the files that are allowed in the directory.
 	allowed := []string{formerLogs}
 	if wasEmptied(dir, c) {
 		allowed = append(allowed, storeDirs...)
@@ -58,7 +58,8 @@ func CheckTarget(dir string, c daemon.Config) error {
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == discovery.UnfinishedRestore }) {
 		allowed = slices.Concat(allowed, []string{discovery.UnfinishedRestore}, storeDirs)
 	}
-	// This host's local directories may be inside it, unless they are in a folder of the store.
+	// The directory may contain this host's local directories, unless they are inside one of the
+	// store's own folders.
 	for _, path := range [...]string{c.Local, c.Run} {
 		name, below := daemon.NameBelow(dir, path)
 		if first, _, _ := strings.Cut(name, "/"); below && !slices.Contains(storeDirs, first) {
@@ -100,8 +101,9 @@ func checkOutside(dir, repo string) error {
 	return nil
 }
 
-// claimTarget creates and locks the marker in the target directory. The marker is durable before
-// anything else is written, so that a power cut never leaves a part of a store without it.
+// claimTarget creates and locks the marker file of an unfinished restore in the target directory.
+// The marker is durable before anything else is written, so that a power cut never leaves a partly
+// restored store without its marker.
 func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err error) {
 	dir := to.Dir
 	c := to.Config
@@ -175,9 +177,9 @@ func mayHaveSurvivors(dir string, c daemon.Config, hadPlan bool) bool {
 	return !hadPlan && daemon.SchemeOf(dir) != "file"
 }
 
-// checkAlone refuses a restore that could disturb another restore. locking is the result of locking
-// the marker. If the file system has no locks, only the operator knows whether the restore that
-// made the marker has ended.
+// checkAlone refuses a restore that could disturb another restore. The parameter "locking" is the
+// error from the attempt to lock the marker file. If the file system has no locks, only the
+// operator knows whether the restore that made the marker has ended.
 func checkAlone(dir string, locking error, otherMayRun bool) error {
 	switch {
 	case errors.Is(locking, syscall.EWOULDBLOCK):

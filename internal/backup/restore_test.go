@@ -51,7 +51,8 @@ func TestTakenIDs(t *testing.T) {
 	saved := m.readState()["one"].keys["a"]
 	m.backup()
 
-	// Make the bucket again, with a new null version and with two versions that have saved ids.
+	// Create the bucket again. Give the key a new null version, and two new versions that take the
+	// ids of saved versions.
 	m.deleteBucket("one")
 	alice.do("PUT one", "")
 	alice.do("PUT one/a", m.newBody(101))
@@ -75,8 +76,8 @@ func TestTakenIDs(t *testing.T) {
 		}
 	}
 
-	// The key must have a copy of the saved current version, the three newer versions, and then the
-	// four saved ones.
+	// From new to old, the key must have: a copy of the saved current version, the three versions
+	// that were written after the backup, and the four saved versions.
 	has := m.readState()["one"].keys["a"]
 	if len(has) != 8 || has[0].etag != saved[0].etag || has[0].modified <= newer[0].modified ||
 		!slices.Equal(has[1:4], newer) {
@@ -90,7 +91,7 @@ func TestTakenIDs(t *testing.T) {
 			t.Errorf("%v is not %v, or cannot be read", v, saved[i])
 		}
 	}
-	// A client must be able to use such a new id.
+	// A client must be able to use the new id that a restored version has got.
 	alice.do("DELETE one/a?versionId="+has[4].id, "")
 }
 

@@ -31,8 +31,9 @@ type Restore struct {
 	// concurrent.
 	Changed func(Action, Object)
 
-	// Neighbours is called if a prefix selects more than its name suggests, before anything is
-	// changed. If it returns an error, the restore stops. It may be nil.
+	// Neighbours is called if the prefix to restore also selects folders or objects with longer
+	// names, as run1 selects run10/. The call comes before anything is changed. If it returns an
+	// error, the restore stops. It may be nil.
 	Neighbours func(Neighbours) error
 
 	opened func(*volume) // lets tests see each volume that is opened
@@ -47,11 +48,12 @@ const (
 	Added     Action = "add"     // a missing version or upload is added
 	Replaced  Action = "replace" // a newer object is overwritten, and is gone
 	Covered   Action = "revert"  // a newer version or delete marker becomes noncurrent
-	Hidden    Action = "hide"    // a delete marker that was removed since is put back, and hides an older version
-	Refilled  Action = "repair"  // content that the store has lost is put back
-	Retagged  Action = "update"  // only the tags or the ACL are put back
-	Kept      Action = "keep"    // the store has a newer object, which is left alone
-	Damaged   Action = "damaged" // the object is skipped, because the backup lacks its content
+	// a delete marker that was removed after the backup is put back, and hides an older version
+	Hidden   Action = "hide"
+	Refilled Action = "repair"  // content that the store has lost is put back
+	Retagged Action = "update"  // only the tags or the ACL are put back
+	Kept     Action = "keep"    // the store has a newer object, which is left alone
+	Damaged  Action = "damaged" // the object is skipped, because the backup lacks its content
 )
 
 // Result says what a restore has done.
@@ -84,7 +86,7 @@ func (r *Restore) snapshots(ctx context.Context) ([]repository.SnapshotName, err
 	return all, nil
 }
 
-// mode says how far a restorer goes.
+// mode says whether a restorer only plans, also reads the contents, or writes.
 type mode uint8
 
 const (
@@ -149,14 +151,15 @@ type work struct {
 	objects []object
 
 	// small reads the blobs of all small objects in this item's batch, once for the whole batch.
-	// This item's blob has the index at in the result. small is nil unless the item is one small
-	// object.
+	// The field "at" is the index of this item's blob in the result. small is nil unless the item
+	// is one small object.
 	small func() ([][]byte, error)
 	at    int
 
 	owners *access.Settings // nil unless the target bucket has former owners
 	newID  func(old cluster.ObjectID) cluster.ObjectID
-	wrong  func() ([]repository.Ref, error) // finds the entry's doubtful blobs that are wrong; nil if all have sums
+	// finds the entry's doubtful blobs that are wrong; nil if all blobs have checksums
+	wrong func() ([]repository.Ref, error)
 
 	// history is shared by all versions of the key. Noncurrent versions wait until the current
 	// version is restored, so that clients never see one of them as current.
@@ -204,12 +207,14 @@ func (r *restorer) run(ctx context.Context, next repository.Cursor) error {
 	return context.Cause(ctx)
 }
 
-// feed queues the items in batches, whose small contents are read together.
+// feed queues the items in batches. The small objects of a batch are read from the repository
+// together.
 func (r *restorer) feed(ctx context.Context, next repository.Cursor, queue chan<- *work) error {
 	var batch []*work
 	var last *history // the state that the versions of the latest key share
 	size := int64(0)
-	// send queues the batch. The first worker that needs a small object reads those of all items.
+	// send queues the batch. The first worker that needs one of the batch's small objects reads all
+	// of them.
 	send := func() {
 		var blobs []repository.Blob
 		read := sync.OnceValues(func() ([][]byte, error) { return r.Repository.Read(ctx, blobs, nil) })
@@ -255,7 +260,8 @@ func (r *restorer) prepare(ctx context.Context, e *repository.Entry) (w *work, e
 	if err != nil {
 		return nil, err
 	}
-	// Only a blob without a checksum can be doubtful. Check it later, and only if that is needed.
+	// Only a blob without a checksum can be doubtful. For an entry with such a blob, prepare a
+	// check for wrong blobs, which runs only when its result is first needed.
 	if slices.ContainsFunc(e.Blobs, hasNoSum) {
 		w.wrong = sync.OnceValues(func() ([]repository.Ref, error) { return judge(ctx, r.Repository, e) })
 	}
@@ -268,8 +274,8 @@ func (r *restorer) prepare(ctx context.Context, e *repository.Entry) (w *work, e
 		}
 	}
 	w.owners = r.owners[w.In]
-	// Give a version of a former owner to the bucket's current owner. An upload does not need that,
-	// because a restore keeps its time, from which gateways work out the owner.
+	// If a version belongs to a former owner of the bucket, give it to the current owner. An upload
+	// does not need that, because a restore keeps its time, from which gateways work out the owner.
 	if w.Upload == nil {
 		if err := w.settleOwner(&w.Entry); err != nil {
 			return nil, err
@@ -283,8 +289,9 @@ func (r *restorer) prepare(ctx context.Context, e *repository.Entry) (w *work, e
 
 func hasNoSum(b repository.Blob) bool { return b.Sum == 0 }
 
-// learnOwners records in r.owners the former owners of the target bucket to, if it has any. saved
-// is the id of the saved bucket whose objects go there.
+// learnOwners records in r.owners the former owners of the target bucket, if it has any. The
+// parameter "to" is the target bucket, and "saved" is the id of the saved bucket whose objects go
+// there.
 func (r *restorer) learnOwners(saved cluster.BucketID, to *cluster.Bucket) (err error) {
 	if former := cluster.GetAttribute(to.Attrs, cluster.AttrOwners); former != nil {
 		r.owners[saved], err = access.ParseSettings(&cluster.Bucket{Name: to.Name, Owner: to.Owner,

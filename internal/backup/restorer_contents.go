@@ -104,8 +104,8 @@ func (r *restorer) putBytes(ctx context.Context, keys cluster.Keys, w *work, o *
 		})
 	}
 
-	// create gives the object a new link on the server id, guards that link, and lets fill write
-	// the bytes. It then compares the server's checksum with the saved one.
+	// create gives the object a new link on the server with the given id, guards that link, and
+	// calls fill to write the bytes. It then compares the server's checksum with the saved one.
 	type filler func(cluster.ObjectServer, cluster.ObjectID) (cluster.ObjectInfo, error)
 	create := func(id cluster.ServiceID, fill filler) error {
 		*o.link = cluster.Link{Server: id, Object: w.newID(o.link.Object)}
@@ -128,8 +128,8 @@ func (r *restorer) putBytes(ctx context.Context, keys cluster.Keys, w *work, o *
 		return nil
 	}
 
-	// Clone an earlier object with the same bytes, if there is one. Later objects may in turn wait
-	// for this one, and stored tells them the result.
+	// Clone an earlier object with the same bytes, if there is one. Later objects with these bytes
+	// may be waiting to clone this one. The deferred call of stored() tells them the result.
 	first, stored := r.copies.find(o, w.Entry.StorageClass)
 	defer func() { stored(original{*o.link, doubtful}, err) }()
 	if !first.link.IsZero() {
@@ -247,8 +247,8 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// sharedCopies lets restored objects with the same bytes share their space, as copies do. It
-// remembers the first maxOriginals large objects.
+// sharedCopies lets restored objects with the same bytes share their space, as copies made by
+// CopyObject do. It remembers the first maxOriginals large objects.
 //
 // Without it, a store with many copies might not fit on a disk of the size that it had.
 type sharedCopies struct {
@@ -262,7 +262,8 @@ type original struct {
 	doubtful bool
 }
 
-// awaited is an original that may still be being stored. It is valid once storing is done.
+// awaited is an original that another worker may still be storing. The embedded original is valid
+// once storing.Wait has returned.
 type awaited struct {
 	original
 	storing sync.WaitGroup
@@ -270,9 +271,10 @@ type awaited struct {
 
 const maxOriginals = 400_000
 
-// find returns an earlier object with the same blobs and storage class, and waits until that is
-// stored. If there is none, it returns a zero link. The caller must call stored with its own
-// result, because later objects may wait for it.
+// find returns an earlier object with the same blobs and storage class, after waiting until that
+// object is stored. If there is none, it returns a zero link. The caller must call the returned
+// function "stored" with the result of storing its own object, because later objects may be waiting
+// for it.
 func (c *sharedCopies) find(o *object, class uint8) (_ original, stored func(original, error)) {
 	stored = func(original, error) {}
 	if o.size <= smallBytes {

@@ -71,7 +71,7 @@ func (r *restorer) goesBehind(ctx context.Context, w *work, keyExists bool) (beh
 // meetsUnsaved reports whether the store has a version that the backup lacks, and whose id is not
 // higher than the id of the newest saved version.
 func (r *restorer) meetsUnsaved(ctx context.Context, w *work) (bool, error) {
-	// Decode the entry again, because w has the bucket and key of the target.
+	// Decode the entry again to get the saved bucket and key, because w has those of the target.
 	original, _, err := decode(w.entry)
 	if err != nil {
 		return false, err
@@ -114,7 +114,8 @@ func (r *restorer) checkNewer(ctx context.Context, w *work) error {
 	if r.rules == nil || r.rules.MaxNewer() == 0 {
 		return nil
 	}
-	var newest []cluster.Entry // the current version, and those that a rule may keep by their number
+	// the current version, and the noncurrent ones that NewerNoncurrentVersions may keep
+	var newest []cluster.Entry
 	all := cluster.VersionID{Generation: math.MaxUint64}
 	err := r.volume.eachVersion(ctx, w.In, w.Entry.Key, all, func(e *cluster.Entry) {
 		if len(newest) <= r.rules.MaxNewer() {
@@ -165,7 +166,8 @@ func fingerprintOf(e *cluster.Entry) fingerprint {
 	return fingerprint{e.Modified.UnixMilli(), e.Size, e.ETag, e.DeleteMarker}
 }
 
-// eachOfKey calls fn for each item in a tree that has the same bucket and key as the item of.
+// eachOfKey calls fn for each item in a tree that has the same bucket and key as the parameter
+// "of".
 func eachOfKey(ctx context.Context, repo *repository.Repository, t repository.Tree, of *nameserver.Item,
 	fn func(*nameserver.Item, []object)) error {
 	next := repo.Below(ctx, t, nameserver.ItemsBelow(of.In, of.Entry.Key))
@@ -230,8 +232,8 @@ func byID(w *work, id string) cluster.LookupRequest {
 
 // behindAll turns a version into an imported version with the given id, so that it sorts behind all
 // others. Imported versions are ordered by a sequence number that is made from their time. Here the
-// time is shifted left by 16 bits, and in a real import by 20, so the result sorts behind those
-// too.
+// time is shifted left by 16 bits, and in a real import by 20, so the result also sorts behind the
+// versions that were really imported.
 func behindAll(e cluster.Entry, id string) cluster.Entry {
 	ms := uint64(max(e.Modified.UnixMilli(), 1))
 	// The lowest 16 bits keep the order of versions from the same millisecond.

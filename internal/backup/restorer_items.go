@@ -125,8 +125,8 @@ func (r *restorer) add(ctx context.Context, w *work, change func(*cluster.Entry)
 // addBeside is like add, but for a key that may have other versions. id is the version id that
 // clients will see. inFront reports that the caller need not make the version current.
 //
-// A saved delete marker would hide an object of the store. It may do that only if it was the
-// current version in the snapshot, and never with keepNewer.
+// Adding a saved delete marker can hide an object of the store. That is allowed only if the marker
+// was the current version in the snapshot, and never with keepNewer.
 func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Action, inFront bool, err error) {
 	now, err := r.volume.lookup(ctx, cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key})
 	if err != nil {
@@ -158,8 +158,8 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 			*e = behindAll(*e, id)
 		}
 	})
-	// Another version has appeared in its place. Return a temporary error, so that the retry looks
-	// at the store again.
+	// Another version has meanwhile taken the place of the saved one. Return a temporary error, so
+	// that the retry looks at the store again.
 	if fault.KindOf(err) == fault.Exists {
 		return "", false, fault.New(fault.Unavailable, "another version is in its place: %v", err)
 	}
@@ -270,7 +270,7 @@ func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, e
 	}
 
 	// Add each missing part, and repair each part that is still the saved one. A part that a client
-	// has replaced stays. The next n objects belong to the part.
+	// has replaced stays. In each round, the first n of the remaining objects belong to the part.
 	objects := w.objects
 	for i := range w.Parts {
 		p := &w.Parts[i]

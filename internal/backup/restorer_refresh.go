@@ -17,7 +17,8 @@ import (
 // A name in the store does not prove that its object can be read, and a damaged disk is a common
 // reason for a restore. So a restore also checks the versions that the store still has.
 //
-//  1. It reads their objects, and compares them with the sums of their servers.
+//  1. It reads their objects, and compares the bytes with the checksums that the object servers
+//     have.
 //
 //     Why: a flipped bit shows only in a read. Without one, the restore would report the object as
 //     unchanged.
@@ -31,8 +32,8 @@ import (
 // refresh puts back the lost contents, the tags and the ACL of a version that the store still has.
 // The parameter "now" is that version.
 func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (Action, error) {
-	// Give a version of a former owner to the current one, as prepare has done for the saved
-	// version, so that the two can be compared.
+	// If the store's version belongs to a former owner of the bucket, give it to the present owner.
+	// The method prepare has done the same for the saved version, so the two can be compared.
 	if err := w.settleOwner(&now.Entry); err != nil {
 		return "", err
 	}
@@ -44,8 +45,8 @@ func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (
 	if len(set) == 0 || r.keepNewer {
 		return cmp.Or(action, Unchanged), nil
 	}
-	// Without objects, withContents only makes sure that nothing is written in a dry run or a
-	// check.
+	// No objects are passed, so the only purpose of withContents here is to skip the update in a
+	// dry run or a check.
 	return cmp.Or(action, Retagged), r.withContents(ctx, w, nil, func(keys cluster.Keys) error {
 		_, err := keys.UpdateEntry(ctx, cluster.UpdateEntryRequest{Set: set,
 			LookupRequest: cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key, Version: now.Entry.Version}})
@@ -53,8 +54,8 @@ func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (
 	})
 }
 
-// changes returns the saved tags and the saved ACL, each only if it differs from that of now, the
-// store's version. With keepACLs, it leaves out the ACL.
+// changes returns the saved tags and the saved ACL, each only if the store's version has a
+// different value. The parameter "now" is that version. With keepACLs, the ACL is left out.
 func (r *restorer) changes(w *work, now *nameserver.Item) (set []cluster.Attribute) {
 	for _, id := range [...]uint16{cluster.AttrACL, cluster.AttrTags} {
 		if id == cluster.AttrACL && r.keepACLs {
@@ -67,13 +68,16 @@ func (r *restorer) changes(w *work, now *nameserver.Item) (set []cluster.Attribu
 	return set
 }
 
-// refill repairs now, which is a version or an upload in the store. It replaces each object that
-// the store cannot read by its saved copy in w. It returns an empty action if all can be read.
+// refill repairs a version or an upload in the store, which is the parameter "now". It replaces
+// each object that the store cannot read by its saved copy in w. It returns an empty action if all
+// can be read.
 func (r *restorer) refill(ctx context.Context, w *work, now *nameserver.Item) (action Action, err error) {
 	// The saved objects fit only if they have the same sizes and the same encryption key.
 	fits := slices.Equal(layoutOf(w.Item), layoutOf(now)) &&
 		sameAttribute(w.Entry.Attrs, now.Entry.Attrs, cluster.AttrSSE)
-		// Write the objects for the store's item, because it may have another storage class by now.
+
+	// Write the objects for the store's item and not for the saved one, because the item may have
+	// moved to another storage class after the backup.
 	target := &work{Item: now, newID: withSameTime, wrong: w.wrong}
 	i := -1
 	for link, size := range now.Objects {
@@ -111,8 +115,8 @@ func (r *restorer) refill(ctx context.Context, w *work, now *nameserver.Item) (a
 	return action, nil
 }
 
-// withSameTime returns a new object id that has the same time as old. That time can decide who owns
-// the object.
+// withSameTime returns a new object id that has the same time as old. The time must be kept,
+// because gateways work out from it who owns the object if the bucket has changed its owner.
 func withSameTime(old cluster.ObjectID) cluster.ObjectID {
 	lineage := relocate.LineageOf(cluster.NewObjectID())
 	copy(old[len(old)-len(lineage):], lineage[:])
@@ -136,8 +140,8 @@ func (r *restorer) isLost(ctx context.Context, o *object) (bool, error) {
 	return true, nil
 }
 
-// linkPair returns a pair that identifies a link. To fit into 128 bits, it mixes the server into
-// the random half of the object's id.
+// linkPair returns a pair that identifies a link. To fit the link into the pair's 128 bits, it XORs
+// the server's id into the random half of the object's id.
 func linkPair(l cluster.Link) spill.Pair {
 	id := l.Object[:]
 	return spill.Pair{Key: binary.BigEndian.Uint64(id), Value: binary.BigEndian.Uint64(id[8:]) ^ uint64(l.Server)}

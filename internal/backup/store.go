@@ -84,7 +84,7 @@ func anyRunning(ctx context.Context, e *daemon.Env, names []cluster.ServiceID) (
 // share a small budget of memory.
 func (v *volume) start(ctx context.Context, e daemon.Env, desc discovery.Volume) error {
 	const budget = 96    // MiB for the caches of all servers, and as much again for their memtables
-	const leastShare = 4 // MiB
+	const leastShare = 4 // MiB that each server gets at least
 	share := max(budget/int64(len(desc.Names)+len(desc.Objects())), leastShare)
 	e.Config.Cache = min(e.Config.Cache, share)
 	e.Config.Memtable = min(e.Config.Memtable, share)

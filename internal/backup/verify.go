@@ -20,8 +20,8 @@ type Verification struct {
 	// the object.
 	Affected func(o Object, since repository.SnapshotName)
 
-	// Lacking is called in the same way for each object whose content the store had lost before it
-	// could be saved.
+	// Lacking is called for each object whose content the store had lost before it could be saved.
+	// Its arguments are like those of Affected.
 	Lacking func(o Object, since repository.SnapshotName)
 }
 

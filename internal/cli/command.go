@@ -82,8 +82,8 @@ func MainOf(root *cobra.Command, family func() []*cobra.Command) {
 	defer stop()
 	context.AfterFunc(ctx, parse.StopWaiting)
 	// Run the command on another goroutine, and keep the main thread idle. The kernel delivers a
-	// signal to the main thread, even if that thread waits for a file system that hangs. The signal
-	// would then never arrive.
+	// signal to the main thread, even if that thread waits for a file system that hangs. If the
+	// command hung on that thread, the signal would never be handled.
 	runtime.LockOSThread()
 	result := make(chan int)
 	go func() { result <- execute(ctx, root, family) }()
@@ -122,8 +122,9 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 	})
 	noteUnknownTopic(root, &unknown)
 
-	// Run the command. An unknown command shows in one of three ways: the help function or the
-	// command help has stored it, or cobra's error names it.
+	// Run the command. An unknown command is noticed in one of three ways. The help function or the
+	// subcommand "help" stores its name in the variable unknown, or cobra returns an error that
+	// names it.
 	cmd, err := root.ExecuteContextC(ctx)
 	if unknown != "" && cmd.Name() == "help" {
 		cmd = root

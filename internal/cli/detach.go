@@ -43,8 +43,9 @@ const (
 )
 
 // Detach makes a command end even while one of its threads hangs in the kernel. If the command has
-// no result within limit, it exits with code. The output of the command appears only at its end,
-// and the command never sees a terminal. Detach has an effect only under [Main] and [MainOf].
+// no result within limit, it exits with the given exit code. The output of the command appears only
+// at its end, and the command never sees a terminal. Detach has an effect only under [Main] and
+// [MainOf].
 func Detach(cmd *cobra.Command, limit time.Duration, code int) {
 	if cmd.Annotations == nil {
 		cmd.Annotations = map[string]string{}
@@ -160,7 +161,7 @@ func startChild() (*child, error) {
 }
 
 // collect returns the write end of a new pipe for the child's output. passOutputOn later copies
-// what has arrived in that pipe to the file to.
+// what has arrived in that pipe to the given file.
 func (c *child) collect(to *os.File) (*os.File, error) {
 	reader, writer, err := os.Pipe()
 	if err != nil {

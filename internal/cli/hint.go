@@ -49,7 +49,7 @@ var hintedOrForeign = regexp.MustCompile(`(?:^|[\s(=])(?:` +
 
 // Hint returns a text with its ostor commands spelt so that a shell on this host finds them. It
 // changes nothing that is quoted, and no path. Text from users could look like a command, so
-// callers must quote it, or add it only to the result.
+// callers must quote it, or append it after calling Hint.
 func Hint(text string) string { return self.hint(text) }
 
 // hint is [Hint], for a program that was started as p describes.
@@ -118,8 +118,8 @@ func (p process) canStart() bool {
 	return err == nil
 }
 
-// startedAs returns what to type in a shell for the link or file through which this process was
-// started.
+// startedAs returns what to type in a shell to run the same symbolic link or file through which
+// this process was started.
 func (p process) startedAs() string {
 	if name := filepath.Base(p.started); name != p.started {
 		return shortest(name, p.started)

@@ -40,7 +40,7 @@ func WriteManual(cmd *cobra.Command, dir string) error {
 // the ones that cobra adds.
 func documented(cmd *cobra.Command) (list []*cobra.Command) {
 	for _, c := range cmd.Commands() {
-		// A command of Fold is hidden in the help too, but keeps its page.
+		// A command that was passed to [Fold] is hidden in the help too, but keeps its manual page.
 		isSecret := c.Hidden && c.Annotations[foldedAnnotation] == ""
 		if !isSecret && c.Name() != "help" && c.Name() != "completion" {
 			list = append(list, c)

@@ -75,8 +75,8 @@ func TakeMount(cmd *cobra.Command) *cobra.Command {
 const EmptyMountAnnotation = "empty-mount"
 
 // withMount returns a function that calls next with the value of --mount as the first argument.
-// validate is the command's own check of its arguments. It helps to tell whether they name a store
-// too.
+// validate is the command's own check of its arguments. withMount uses it to find out whether the
+// arguments name a store too.
 func withMount(validate, next func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		flag := cmd.Flag(MountFlag)
@@ -97,7 +97,8 @@ func withMount(validate, next func(*cobra.Command, []string) error) func(*cobra.
 		}
 
 		// If the arguments are complete without --mount, the first one may name a second store.
-		// Assume so if the command takes no further argument, or if that path exists.
+		// Assume that it does if the command would refuse one more argument, or if the first
+		// argument is a path that exists.
 		all := slices.Insert(slices.Clone(args), 0, mount)
 		isComplete := len(args) > 0 && validate(cmd, args) == nil
 		namesStore := isComplete && (validate(cmd, all) != nil || exists(args[0]))

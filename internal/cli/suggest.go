@@ -10,8 +10,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// unknownCommand returns the error about a word that is no command of parent. It names the commands
-// that the user may have meant, of parent and of the programs in family.
+// unknownCommand returns the error about a word that is no command of parent. The error suggests
+// the commands that the user may have meant. It takes them from parent and from the programs in
+// family.
 func unknownCommand(parent *cobra.Command, word string, family []*cobra.Command) error {
 	meant := ""
 	for _, c := range suggest(parent, strings.ToLower(word), family) {

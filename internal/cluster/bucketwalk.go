@@ -25,7 +25,7 @@ type bucketSource struct {
 	more   bool
 }
 
-// AllBuckets is the argument limit of WalkBuckets for a caller that reads all buckets.
+// AllBuckets is the value that a caller who reads all buckets passes to WalkBuckets as its limit.
 const AllBuckets = 1000
 
 // WalkBuckets begins a walk over the buckets of a volume after r.After. limit says about how many
@@ -41,8 +41,8 @@ func WalkBuckets(t Topology, r ListBucketsRequest, limit int) (*BucketWalk, erro
 // WalkBucketsOf is WalkBuckets for the buckets of some servers.
 func WalkBucketsOf[S BucketLister](servers []S, r ListBucketsRequest, limit int) *BucketWalk {
 	w := &BucketWalk{request: r}
-	// A page has twice the server's even share of limit, so that most walks need one page from each
-	// server.
+	// Divide limit evenly among the servers, and make a page twice that large. So most walks need
+	// only one page from each server.
 	const minPage, maxPage = 16, 1000
 	w.request.Limit = min(max(minPage, 2*limit/max(len(servers), 1)), maxPage)
 	for _, s := range servers {

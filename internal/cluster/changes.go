@@ -39,9 +39,10 @@ type Changes interface {
 
 // Limits of the list of changes.
 const (
-	TakenFor        = time.Minute      // how long a key belongs to the caller of TakeChanges
-	ReclaimFor      = 20 * time.Second // how long older changes are withheld after a restart or a move
-	MaxTakenChanges = 1000             // the most changes that one call of TakeChanges returns
+	TakenFor = time.Minute // how long a key belongs to the caller of TakeChanges
+	// how long a server withholds the changes from before a restart or a move of slots
+	ReclaimFor      = 20 * time.Second
+	MaxTakenChanges = 1000 // the most changes that one call of TakeChanges returns
 	MaxNoteBytes    = 4096
 )
 
@@ -51,7 +52,7 @@ type Queue uint8
 // The queues. The numbers are stored and sent: only append new ones.
 const (
 	QueueEvents      Queue = 1 // event notifications of buckets
-	QueueReplication Queue = 2 // copies in other buckets
+	QueueReplication Queue = 2 // replication to other buckets
 )
 
 // Note is a part of a request that changes a name. It asks the name server to keep that change in a

@@ -60,7 +60,7 @@ type CheckStatus struct {
 // CheckedPart selects what CheckPart checks. Each part is checked on one snapshot of the engine.
 type CheckedPart uint8
 
-// The parts. The numbers are sent: only append new ones.
+// The values of CheckedPart. The numbers are sent to other processes: only append new ones.
 const (
 	CheckFiles  CheckedPart = 1 // the manifest, the log, and each page of the tree
 	CheckTables CheckedPart = 2 // the invariants of the tables

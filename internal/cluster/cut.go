@@ -41,7 +41,7 @@ type CutID uint64
 // CutStep is the kind of a CutRequest.
 type CutStep uint8
 
-// The steps. The numbers are sent: only append new ones.
+// The steps of a cut. The numbers are sent to other processes: only append new ones.
 const (
 	CutOpen  CutStep = 1
 	CutPause CutStep = 2 // let no change begin until CutTake

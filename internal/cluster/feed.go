@@ -69,7 +69,7 @@ type FeedChange struct {
 // FeedKind is the kind of a FeedChange.
 type FeedKind uint8
 
-// The kinds. The numbers are sent: only append new ones.
+// The kinds of changes in a feed. The numbers are sent to other processes: only append new ones.
 const (
 	FeedCreated   FeedKind = 1
 	FeedRemoved   FeedKind = 2 // a version or a delete marker was removed for good

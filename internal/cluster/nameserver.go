@@ -61,9 +61,10 @@ type NameServer interface {
 	// this name server does not refer to: by a version, a part, a guard or the garbage queue. The
 	// result is sorted and has no duplicates. ids has at most MaxUnknownLinks elements.
 	//
-	// For UnknownFor, or until the next call for the same object server, the name server refuses
-	// guards for the returned objects with fault.GuardGone. So when all name servers of the volume
-	// have returned an object within that time, it is an orphan for ever and may be deleted.
+	// For the duration UnknownFor, or until the next call for the same object server, the name
+	// server refuses guards for the returned objects with fault.GuardGone. So when all name servers
+	// of the volume have returned an object within that time, it is an orphan for ever and may be
+	// deleted.
 	//
 	// After a restore from a backup, names may be missing. Therefore the result leaves out objects
 	// that are older than the names of this server, and the call returns fault.Precondition until
@@ -241,7 +242,8 @@ type GuardOrder uint8
 const (
 	GuardsAllowed GuardOrder = 0
 	GuardsRefused GuardOrder = 1 // new guards are refused, but running writes may finish
-	GuardsEnded   GuardOrder = 2 // running writes fail too, and their objects become garbage
+	// like GuardsRefused, but running writes fail too, and their objects become garbage
+	GuardsEnded GuardOrder = 2
 )
 
 // ServerUse says what refers to an object server. It is a sum of the values below.
@@ -259,7 +261,7 @@ type Guard struct {
 	Bucket  BucketID
 	Key     string
 	Content Link
-	Timeout time.Duration // when the guard expires, by the server's clock; at most 7 days
+	Timeout time.Duration // after how long the guard expires, by the server's clock; at most 7 days
 }
 
 // CreateEntryRequest is the request of CreateEntry. Entry.Version, Null and Latest are ignored.
@@ -339,7 +341,7 @@ type ListVersionsRequest struct {
 	Prefix        string
 	Delimiter     string
 	KeyMarker     string
-	VersionMarker VersionID // for a null version too, this is its real id
+	VersionMarker VersionID // the real id of the version, even if it is a null version
 	Limit         int
 	Slots         *SlotSet // the slots that the caller expects on this server; see Share
 }

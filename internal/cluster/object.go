@@ -75,10 +75,10 @@ const (
 	formatBegun = 1
 	begunBytes  = 1 + 8 // AttrBegun has the format and the milliseconds since 1970
 
-	// LongUpload is the duration from which it matters when an upload began. After a bucket has got
-	// a new owner, writes of the former owner still count as the new owner's for a short margin of
-	// time. An upload that began under the former owner and is shorter than LongUpload ends within
-	// that margin.
+	// LongUpload is the shortest duration of an upload whose start time must be remembered. After a
+	// bucket has got a new owner, writes of the former owner still count as the new owner's for a
+	// short margin of time. An upload that began under the former owner and is shorter than
+	// LongUpload ends within that margin.
 	LongUpload = time.Second
 )
 
@@ -105,7 +105,7 @@ type Bucket struct {
 	ID         BucketID
 	Owner      UserID
 	Created    time.Time // in UTC, with milliseconds
-	Epoch      Epoch     // each update adds one
+	Epoch      Epoch     // each update of the record adds one
 	Versioning Versioning
 	Location   string
 	Attrs      []Attribute // sorted by id
@@ -259,7 +259,7 @@ type Checksum struct {
 // ChecksumAlgorithm is the algorithm of a Checksum.
 type ChecksumAlgorithm uint8
 
-// The algorithms. The numbers are stored: only append new ones.
+// The algorithms of checksums. The numbers are stored: only append new ones.
 const (
 	ChecksumNone ChecksumAlgorithm = iota
 	ChecksumCRC32

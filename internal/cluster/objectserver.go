@@ -51,11 +51,11 @@ type Remote interface{ IsRemote() }
 // BufferedBody is a body for CreateObject that keeps a copy of the bytes that are read from it. A
 // reader that reads directly into the body's buffer saves that copying.
 type BufferedBody interface {
-	// AvailableBuffer returns the room for the next bytes, or nil if the reader needs its own. The
-	// reader fills it in order with calls of Read, and may use the bytes until it calls
-	// AvailableBuffer again.
+	// AvailableBuffer returns a buffer for the next bytes, or nil if the reader must use a buffer
+	// of its own. The reader fills the buffer in order with calls of Read, and may use the bytes
+	// until it calls AvailableBuffer again.
 	//
-	// If the room lies in a buffer of package frames, the reader may pass its pages to a socket
+	// If the buffer lies in a frame of package frames, the reader may pass its pages to a socket
 	// without copying them (frames.Lend).
 	AvailableBuffer() []byte
 	// Delivered tells the body that the peer of the socket has read all bytes whose pages it was
@@ -81,8 +81,8 @@ type Locator interface {
 // Pinner is an object server that says where a range of an object is, as a [Locator] does, and
 // keeps these bytes for as long as the caller asks. The range and the object can have any size.
 type Pinner interface {
-	// Pin is like Locate, but its result has another format of package objserver. The caller
-	// chooses pin at random.
+	// Pin is like Locate, but its result has a different format, which package objserver also
+	// defines. The caller chooses the id of the pin at random.
 	Pin(ctx context.Context, pin PinID, id ObjectID, offset, length int64) (location []byte, err error)
 	// RenewPin keeps the pinned bytes for some more seconds. It returns fault.NotFound if the pin
 	// has expired.

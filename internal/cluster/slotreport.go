@@ -2,8 +2,9 @@ package cluster
 
 import "context"
 
-// SlotReport says which slots a name server has, or had at the time of a backup, as far as it knows
-// that by itself. For all other slots the slot table of the volume is right.
+// SlotReport says which slots a name server has, or had at the time of a backup. It covers only the
+// slots about which the server has knowledge of its own. For all other slots, the slot table of the
+// volume is right.
 type SlotReport struct {
 	Has         SlotSet // the server has all names of these slots
 	Unpublished SlotSet // the slots of Has that the server has received, and will enter in the slot table
@@ -18,7 +19,7 @@ type SlotReport struct {
 
 // SlotTaker is a name server that can tell gateways about slots before the slot table does.
 type SlotTaker interface {
-	// TakenSlots returns the slots for which the name server answers, and which it could not enter
-	// in the slot table yet.
+	// TakenSlots returns the slots that the name server serves already, but has not been able to
+	// enter in the slot table yet.
 	TakenSlots(ctx context.Context) (SlotSet, error)
 }

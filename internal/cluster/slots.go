@@ -125,9 +125,9 @@ type SlotMover interface {
 	// slots that the server does not have.
 	MoveSlots(ctx context.Context, slots SlotSet, to ServiceID) error
 	SlotStatus(ctx context.Context) (SlotStatus, error)
-	// Leftovers returns what a name server that is being removed still has. When it has nothing, it
-	// never gets anything again, unless the removal is cancelled. It returns fault.Precondition for
-	// a name server that stays.
+	// Leftovers returns what is still left on a name server that is being removed. Once that server
+	// is empty, it stays empty, unless the removal is cancelled. Leftovers returns
+	// fault.Precondition for a name server that is not being removed.
 	Leftovers(ctx context.Context) (Leftovers, error)
 	// OthersAdded reports whether name servers were added to the volume after it was made.
 	OthersAdded() bool

@@ -33,8 +33,8 @@ const ReceiptsLast = 2 * time.Hour
 // Settler is a name server that stores a receipt together with each change of [Keys] whose context
 // has a ticket.
 type Settler interface {
-	// Settle returns the receipt of a ticket, which must be the newest one with its Ticket.Book.
-	// The call may be repeated.
+	// Settle returns the receipt of a ticket, which must be the newest ticket of its series
+	// (Ticket.Book). The call may be repeated.
 	Settle(ctx context.Context, t Ticket) (Receipt, error)
 	// Lost reports whether the server has lost the ownership of its service. Then fault.Stale does
 	// not mean that a change was refused: its outcome is unknown.

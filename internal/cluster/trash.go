@@ -25,7 +25,8 @@ func (c OrphanCount) Add(d OrphanCount) OrphanCount {
 // TrashState says why an object is in the trash.
 type TrashState uint8
 
-// The states. The numbers are stored and sent: only append new ones.
+// The values of TrashState. The numbers are stored, and sent to other processes: only append new
+// ones.
 const (
 	TrashFound    TrashState = 1 // a search found that no name server refers to the object
 	TrashBelieved TrashState = 2 // an administrator declared all orphans to be garbage
@@ -57,8 +58,8 @@ type Trash interface {
 	// somebody deletes them. It returns the number of objects.
 	RestoreTrash(ctx context.Context, ids []ObjectID) (int64, error)
 	// EmptyTrash lets the next search for orphans delete objects before their time in the trash is
-	// over. A running server starts this search immediately. Empty ids stand for all objects that
-	// were not restored. It returns the number of objects.
+	// over. A running server starts this search immediately. If ids is empty, the call applies to
+	// all objects that were not restored. It returns the number of objects.
 	EmptyTrash(ctx context.Context, ids []ObjectID) (int64, error)
 }
 

@@ -47,7 +47,7 @@ type Usage struct {
 // Closing says what a bucket had at the end of an hour.
 type Closing struct {
 	Bytes, Objects int64 // counted like ClassUsage.TotalBytes and ClassUsage.Objects
-	Changed        int64 // the hour, counted from 1970 UTC, since whose end the figures are valid
+	Changed        int64 // the figures are valid since the end of this hour, counted from 1970 UTC
 }
 
 // AtMost estimates the figures at the end of an hour from the later figures in c. peak is the
@@ -93,8 +93,9 @@ type UsageRequest struct {
 	// Counted asks a server that is still counting its names to answer with what it has counted so
 	// far.
 	Counted bool
-	// EndOf asks for Usage.Closing of this hour, counted from 1970 UTC. A server knows the ends of
-	// the last two hours. For earlier hours it answers with what the buckets have now.
+	// EndOf is an hour, counted from 1970 UTC. It asks for the usage at the end of that hour, in
+	// Usage.Closing. A server knows the ends of the last two hours. For earlier hours it answers
+	// with what the buckets have now.
 	EndOf int64
 }
 
@@ -192,7 +193,8 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, lowerBound bo
 				err = fault.New(fault.Unavailable, "a name server sent the usage of %d buckets, want %d", len(found),
 					len(q.at))
 			}
-			// fault.Elsewhere is never skipped: slots have moved, and the caller will ask again.
+			// For a lower bound, skip a server that fails. But never skip fault.Elsewhere: slots
+			// have moved, and the caller will ask again.
 			if err != nil && lowerBound && fault.KindOf(err) != fault.Elsewhere {
 				return nil
 			}
@@ -228,7 +230,7 @@ func readUserUsage(ctx context.Context, t Topology, user UserID, lowerBound bool
 		return total, 0, err
 	}
 
-	// ids collects buckets until add reads their usage into total.
+	// The variable ids collects buckets, until add() reads their usage and adds it to total.
 	var ids []BucketID
 	add := func() error {
 		used, err := readUsage(ctx, t, UsageRequest{Buckets: ids, Counted: lowerBound})

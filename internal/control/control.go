@@ -117,8 +117,8 @@ func otherKind(found string, want Kind) error {
 	if name != want.Name {
 		return fmt.Errorf("it is %s, want %s v%d: %w", found, want.Name, want.Version, ErrKind)
 	}
-	// The header differs from the expected one, so the wanted version can only be misspelled, as in
-	// "v01".
+	// The header differs from the expected one. So if its number equals the wanted version, that
+	// number is spelled wrongly, as in "v01".
 	if n, err := strconv.Atoi(version); err != nil || n < 1 || n == want.Version {
 		return fmt.Errorf("it is %s: %w", found, ErrContent)
 	}

@@ -50,7 +50,7 @@ const ServerSchedule = "backup-every"
 // BackupTask is something that is done with a repository.
 type BackupTask string
 
-// The tasks.
+// The values of BackupTask.
 const (
 	TaskBackup     BackupTask = "backup"
 	TaskNameBackup BackupTask = "name-backup"
@@ -61,7 +61,7 @@ const (
 // BackupCause is why a task has failed. Each cause has its own advice.
 type BackupCause string
 
-// The causes.
+// The causes of a BackupFailure.
 const (
 	CauseGone        BackupCause = "gone" // the repository was emptied, deleted, unmounted or replaced
 	CausePassphrase  BackupCause = "passphrase"
@@ -119,9 +119,9 @@ func (b *Backups) failing() (failures []BackupFailure) {
 			if f.Task != task || f.Cause == CauseOnlyNames || hasLocation(failures, f.Location) {
 				continue
 			}
-			// Ignore the result of a check if the operator has forgotten its repository meanwhile.
-			// Nobody checks that repository again, so the failure would stay in the status for
-			// ever.
+			// Ignore a failed check if the operator has told the store to forget the repository
+			// meanwhile. Nobody checks that repository again, so the failure would stay in the
+			// status for ever.
 			isKnown := slices.ContainsFunc(b.Repositories, func(r Repository) bool { return r.Location == f.Location })
 			if task != TaskCheck || isKnown {
 				failures = append(failures, f)

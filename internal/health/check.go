@@ -16,7 +16,7 @@ type Row[C any] struct {
 	Report func(f *Facts, cause C) Finding
 }
 
-// Info is the part of a row that does not depend on the type of its causes.
+// Info is the part of a [Row] that does not depend on the row's type parameter.
 type Info struct {
 	ID      ID
 	State   string // Degraded, Down, Unknown or Noted
@@ -42,8 +42,8 @@ const (
 	// Impaired means that the hosts do not count as working. No later check blames them again.
 	Impaired
 	// Out means that the hosts do not count as working, and that the finding also covers their
-	// services and their replicas of the configuration. The finding is Down if clients miss one of
-	// these services.
+	// services and their replicas of the configuration. The finding is Down if clients need one of
+	// these services and cannot use it.
 	Out
 )
 

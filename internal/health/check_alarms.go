@@ -16,7 +16,7 @@ type Alarm struct {
 // KMSCause is what is wrong with the keys for SSE-KMS.
 type KMSCause string
 
-// The causes. Their values are part of file names on the mount, so they must never change.
+// The values of KMSCause. They are part of file names on the mount, so they must never change.
 const (
 	VaultTokenEnds    KMSCause = "token-ends"
 	VaultTokenRefused KMSCause = "token-refused"

@@ -29,7 +29,8 @@ var backupOnlyNames = Row[BackupFailure]{
 	Find: func(f *Facts) []BackupFailure { return f.Backups.onlyNames() },
 	Report: func(f *Facts, names BackupFailure) Finding {
 		advice := "run " + f.Env.recorded(names.Runner.Again)
-		// A schedule that ends in ".service" is a unit of systemd, which reads that file.
+		// A schedule that ends in ".service" is a unit of systemd, which takes its settings from
+		// /etc/ostor/ostor.yaml.
 		if strings.HasSuffix(names.Runner.Schedule, ".service") {
 			advice = "set backup-contents: true in /etc/ostor/ostor.yaml. Then " + advice
 		}
@@ -40,8 +41,8 @@ var backupOnlyNames = Row[BackupFailure]{
 	},
 }
 
-// backupOverdue reports a backup that is too old. Its cause is a Repository, and a Repository
-// without a location stands for the whole store.
+// backupOverdue reports a backup that is too old. The row's type of cause is Repository. A
+// Repository without a location stands for the whole store.
 var backupOverdue = Row[Repository]{
 	Info: Info{ID: "backup-overdue", State: Degraded, Meaning: "The last good backup is too old."},
 	Find: func(f *Facts) []Repository {
@@ -49,7 +50,8 @@ var backupOverdue = Row[Repository]{
 		if !isOverdue(b.Last, b.MaxAge, f.Now) {
 			return b.overdueRepositories(f.Now)
 		}
-		// The advice is for the runner of the most recent backup.
+		// The backup of the whole store is overdue. Address the advice to the runner of the most
+		// recent backup.
 		whole := Repository{MaxAge: b.MaxAge}
 		if len(b.Repositories) > 0 {
 			whole.Runner = b.Repositories[0].Runner

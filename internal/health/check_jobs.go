@@ -84,7 +84,8 @@ func (f *Facts) checkOfJob(h *Host, j *worker.Status) ID {
 	case "backup", "backup-verify", "backup-prune":
 		return unless(f.hasFound(backupChecks...), "job-fails")
 	case "garbage", "orphans":
-		// A recorded loss can forbid freeing space, and then explains a failure of these jobs.
+		// While a loss is recorded, servers may be forbidden to free space. That explains a failure
+		// of these two jobs.
 		if f.keepsGarbage() {
 			return ""
 		}
@@ -99,7 +100,7 @@ func (f *Facts) checkOfJob(h *Host, j *worker.Status) ID {
 
 // checkOfDelivery returns the id of the check that reports a failing job which delivers changes
 // from the name servers to a destination. Such a job runs even on a store without destinations. So
-// the result is the id ofDestination only if the destination itself has failed.
+// the parameter ofDestination is returned only if the destination itself has failed.
 func checkOfDelivery(j *worker.Status, ofDestination ID) ID {
 	switch j.Cause {
 	case worker.CauseDestination:
@@ -126,9 +127,9 @@ type failingJob struct {
 	hosts     []cluster.HostID
 }
 
-// jobRow returns the check for the failing jobs that checkOfJob assigns to id. meaning is its
-// sentence for the manual. what describes the problem. If it is "", the problem names the job
-// instead.
+// jobRow returns the check for the failing jobs that checkOfJob assigns to id. The parameter
+// "meaning" is the check's sentence for the manual, and "what" is the text of the problem. If
+// "what" is empty, the text names the failing job instead.
 func jobRow(id ID, meaning, what string, advice func(Environment) string) Row[failingJob] {
 	return Row[failingJob]{
 		Info: Info{ID: id, State: Degraded, Meaning: meaning, Fleeting: true, Symptom: true},

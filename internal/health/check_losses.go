@@ -87,8 +87,8 @@ func lossesThat(holds func(Losses) bool) func(*Facts) []Losses {
 	return func(f *Facts) []Losses { return where(f.Losses, holds) }
 }
 
-// keepsGarbage reports whether a recorded loss stops ostor from freeing space. A volume that is
-// only known to be a copy does not stop it.
+// keepsGarbage reports whether a recorded loss stops ostor from freeing space. The record that a
+// volume's files are a copy (Losses.Copied) does not have this effect.
 func (f *Facts) keepsGarbage() bool {
 	return slices.ContainsFunc(f.Losses, func(l Losses) bool {
 		return l.Missing+l.Damaged+len(l.Incomplete)+len(l.Restored)+len(l.Unconfirmed) > 0

@@ -9,7 +9,8 @@ import (
 var hostMaintenance = Row[*Host]{
 	Info: Info{ID: "host-maintenance", State: Noted, Meaning: "An operator has announced maintenance of a host."},
 	Find: func(f *Facts) []*Host {
-		// Skip a host whose maintenance a note about one of its problems mentions already.
+		// Skip a host if its maintenance has turned one of its problems into a note. That note
+		// mentions the maintenance already.
 		return where(f.Hosts, func(h *Host) bool { return f.inMaintenance(h.ID) && !f.found.muted[h.ID] })
 	},
 	Report: func(f *Facts, h *Host) Finding {

@@ -18,8 +18,8 @@ var mountUnsafe = Row[shared[string]]{
 			Hosts: id.hosts}
 		host := f.onlyName(id.hosts)
 		hazard, known := mounts.HazardByID(id.cause)
-		// If this version does not know the hazard, the host runs a newer one, and its log explains
-		// it.
+		// If this version of ostor does not know the hazard, the host runs a newer version. The
+		// host's log then explains the hazard.
 		if !known {
 			finding.Advice = "for the cause, see " + f.Env.Supervisor.Log(host)
 			return finding

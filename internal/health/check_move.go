@@ -37,7 +37,7 @@ var hostAddressGone = Row[*Host]{
 	Info: Info{ID: "host-address-gone", State: Degraded, MayBeDown: true, Blame: Out,
 		Meaning: "A host does not have the IP address with which it has joined."},
 	Find: hostsThat(func(h *Host) bool {
-		// A clone of a host has the same id and another address, so it sets AddressGone too. Ignore
+		// A cloned machine has the same id and another address, so it sets AddressGone too. Ignore
 		// that while the original host works.
 		works := h.Agent == Running && h.NoAnswer == nil && !h.Apart
 		return h.AddressGone && !works

@@ -76,8 +76,8 @@ var linkBroken = Row[link]{
 				"wait or fail, so send clients to the other hosts",
 			Hosts: []cluster.HostID{l.from, l.to}}
 		if inMaintenance := where(finding.Hosts, f.inMaintenance); len(inMaintenance) > 0 {
-			// Maintenance of one end explains the broken link, so name only that end. The finding
-			// then becomes a note.
+			// If one of the two hosts is in maintenance, that explains the broken link. So name
+			// only that host, which turns the finding into a note.
 			finding.Hosts = inMaintenance
 		}
 		return finding

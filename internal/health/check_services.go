@@ -141,7 +141,8 @@ func (f *Facts) isUnexplainedMute(s *Service) bool {
 	case h == nil:
 		return true
 	case h.Agent == Stopping:
-		// A stopping agent explains only the silence of its gateways.
+		// That the agent is stopping explains why a gateway does not answer, but not why a server
+		// does not.
 		return !s.isGateway()
 	}
 	// If the whole host has not answered, the check of the host reports that.

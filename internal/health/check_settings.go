@@ -18,7 +18,8 @@ type Settings struct {
 	Changed []string
 }
 
-// Difference is a setting that should be equal on all hosts, and that no restart will make equal.
+// Difference is a setting that should be equal on all hosts but is not, and that a restart would
+// not make equal.
 type Difference struct {
 	Setting *settings.Setting
 	Groups  []SameValue // the hosts, grouped by their value; the largest group first
@@ -110,9 +111,9 @@ var settingsWait = Row[Settings]{
 	},
 }
 
-// clusterCommand returns a command line that acts on the whole cluster. Only hosts that have joined
-// a configuration know their store. So without a configuration, the command gets the directory of
-// the store as an argument.
+// clusterCommand returns a command line that acts on the whole cluster. A host knows its store by
+// itself only if it has joined a configuration service. So in a cluster without that service, the
+// command gets the directory of the store as an argument.
 func (f *Facts) clusterCommand(name string, args ...string) string {
 	if f.Configured.IsZero() {
 		return f.Env.OnStore(name, args...)

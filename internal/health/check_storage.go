@@ -44,7 +44,8 @@ var storageFull = Row[[]cluster.HostID]{
 		Meaning: "Less than 1 GiB and less than 1 % of the storage is free, or a server waits for space."},
 	Find: func(f *Facts) [][]cluster.HostID {
 		if f.Space.isFull() {
-			// Return one cause without hosts, because the storage is full for all of them.
+			// Return a single cause with an empty list of hosts, because the storage is full for
+			// every host.
 			return [][]cluster.HostID{nil}
 		}
 		return allOf(f.hostsWhere(func(_ *Host, p *Process) bool {

@@ -4,29 +4,29 @@ package health
 // reports that host, and symptoms must follow their possible causes. `make docs` copies the table
 // to docs/reference/status.md.
 var Checks = []Check{
-	// The store can't be surveyed.
+	// Checks that report why the facts about the store can't be gathered.
 	mountMissing, mountHangs, storeUnreadable, statusLate, endpointFails,
 
-	// The storage and its files.
+	// Checks of the storage and its files.
 	storageFull, storageLow, newerVersion, configurationUnreadable, restoreUnfinished, filesLost,
 
-	// Hosts.
+	// Checks of hosts.
 	moveUnfinished, hostAddressGone, hostRestarts, hostStopped, hostSilent, hostUnable, hostCutOff, hostApart,
 	hostLocalOnly, hostNeverReached, linkBroken, hostNoAnswer, clockWrong,
 
-	// Services.
+	// Checks of services.
 	serversMove, serversNew, serversUnavailable, gatewayStarts, gatewayMissing, gatewayUnavailable, serviceNoAnswer,
 	replicaNoAnswer, quorumLost,
 
-	// What the mount records.
+	// Checks of what is recorded on the mount.
 	kmsFails, kmsTokenEnds, eventTargetFails, startFileDamaged, recordUnreadable,
 	contentsLost, contentsDamaged, volumeCopied, namesRestored, namesUnconfirmed,
 	backupFails, backupOnlyNames, backupOverdue, backupDamaged, settingsDiffer, settingsWait,
 
-	// What processes report.
+	// Checks of what the processes report about themselves.
 	storeDamaged, storeFailed, certificateEnds, clusterKeyMissing, mountUnsafe, mountLateNames, mountHidesOverwrites,
 
-	// Symptoms.
+	// Checks for symptoms, which an earlier check may have explained.
 	gatewayCutOff, requestsHeld, replicationFails, eventsFail, accessLogFails, auditWebhookFails, downloadsUnprotected,
 	startFileUnusable, jobFails,
 

@@ -13,8 +13,8 @@ type Environment struct {
 	Dir        string // the directory of the store; if it is empty, commands show the word DIR
 
 	// Spell returns how one of ostor's own commands, such as "ostor ctl fsck", must be written in a
-	// shell of this host. It gets only the name of the command, never an argument. If Spell is nil,
-	// commands are written as in the manual.
+	// shell of this host. Spell is given only the name of the command, never one of its arguments.
+	// If Spell is nil, commands are written as in the manual.
 	Spell func(command string) string
 }
 
@@ -56,8 +56,8 @@ type Supervisor int
 // The supervisors.
 const (
 	Shell        Supervisor = iota // a person, or a tool that ostor does not know
-	SystemdServe                   // ostor.service of the packages
-	SystemdAgent                   // ostor-agentd.service of the packages
+	SystemdServe                   // the unit ostor.service, which ostor's packages install
+	SystemdAgent                   // the unit ostor-agentd.service, which ostor's packages install
 	Kubernetes
 )
 

@@ -77,7 +77,7 @@ func (v *Verdict) add(f *Facts, info Info, finding Finding) {
 		}
 	}
 	f.found.ids[info.ID] = true
-	// If the hosts are out of action, say which of their services clients miss.
+	// If the hosts are out of action, say which of their services are unavailable to clients.
 	if info.Blame == Out && info.State != Noted {
 		f.addOutage(&finding)
 	}
@@ -105,8 +105,8 @@ func (i Info) problem(finding Finding) Problem {
 		Unknown: i.State == Unknown && !down}
 }
 
-// addOutage adds to a finding about hosts which of their services clients cannot use. If there are
-// any, the finding becomes Down.
+// addOutage extends a finding about hosts: it adds a text about the services on these hosts that
+// clients cannot use. If there are such services, the finding becomes Down.
 func (f *Facts) addOutage(finding *Finding) {
 	isThere := func(s *Service) bool { return slices.Contains(finding.Hosts, s.Host) }
 	parts := []string{finding.What}
@@ -128,13 +128,14 @@ func (f *Facts) isBlameless(host cluster.HostID) bool { return f.found.blamed[ho
 // also covers the host's gateways and its replica of the configuration.
 func (f *Facts) isOut(host cluster.HostID) bool { return f.found.blamed[host].Blame == Out }
 
-// isOutByFault reports whether an earlier problem, and not just a note, already says which services
-// of a host clients miss.
+// isOutByFault reports whether an earlier problem, and not just a note, already says which of a
+// host's services are unavailable to clients.
 func (f *Facts) isOutByFault(host cluster.HostID) bool {
 	return f.isOut(host) && f.found.blamed[host].State != Noted
 }
 
-// hasFound reports whether one of some earlier checks has found something.
+// hasFound reports whether any of the given checks, which must have run earlier, has found
+// something.
 func (f *Facts) hasFound(checks ...Check) bool {
 	return slices.ContainsFunc(checks, func(c Check) bool { return f.found.ids[c.About().ID] })
 }
@@ -165,7 +166,7 @@ func (v *Verdict) count(f *Facts) {
 	}
 }
 
-// add counts one more thing, and counts it as well if it works.
+// add adds one to c.All, and also to c.Well if works is true.
 func (c *Count) add(works bool) {
 	c.All++
 	if works {

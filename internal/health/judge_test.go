@@ -36,7 +36,8 @@ func newSample() sample {
 	return sample{f}
 }
 
-// service returns the service of type t that was on a host at first.
+// service returns the service of type t that the host runs in the initial sample, even if it has
+// moved since.
 func (s sample) service(t cluster.ServiceType, host cluster.HostID) *Service {
 	return where(s.Services, func(x *Service) bool { return x.ID == cluster.NewServiceID(t, uint64(host)) })[0]
 }
@@ -107,7 +108,7 @@ func TestJudge(t *testing.T) {
 	}{
 		{"healthy", "well", func(sample) {}},
 
-		// Planned work.
+		// Cases about planned work.
 		{"a handover", "well (servers-move)", func(s sample) {
 			s.release(3, time.Second)
 			s.process(1).Gateway.Await(s.service(ns, 3).ID)
@@ -180,7 +181,7 @@ func TestJudge(t *testing.T) {
 			s.service(gateway, 3).Condition = Absent
 		}},
 
-		// One cause is one problem.
+		// Cases in which one cause must give exactly one problem.
 		{"a host is lost", "down host-silent", func(s sample) { s.lose(3, Silent, time.Minute) }},
 		{"others run its servers", "degraded host-silent", func(s sample) {
 			s.lose(3, Silent, time.Minute)
@@ -224,7 +225,7 @@ func TestJudge(t *testing.T) {
 			s.process(2).Agent.HidesOverwrites = true
 		}},
 
-		// Jobs.
+		// Cases about background jobs.
 		{"a destination fails", "degraded replication-fails", func(s sample) {
 			s.failJob(1, worker.Status{Name: ReplicationJob, Cause: worker.CauseDestination})
 			s.failJob(2, worker.Status{Name: ReplicationJob, Cause: worker.CauseDestination})
@@ -245,13 +246,13 @@ func TestJudge(t *testing.T) {
 			s.failJob(1, worker.Status{Name: "garbage", Cause: worker.CauseUnavailable, FailuresInARow: 2})
 		}},
 
-		// Settings.
+		// Cases about settings.
 		{"a host differs twice", "degraded settings-differ", func(s sample) { s.differ("profile", "region") }},
 		{"a change waits for a restart", "well (settings-wait)", func(s sample) {
 			s.Settings = Settings{Waiting: []cluster.HostID{2, 3}, Changed: []string{"metrics"}}
 		}},
 
-		// Maintenance.
+		// Cases about maintenance.
 		{"maintenance is announced", "well (host-maintenance)", func(s sample) { s.maintain(3) }},
 		{"the host is switched off", "well (host-silent)", func(s sample) {
 			s.maintain(3)

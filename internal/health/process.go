@@ -28,8 +28,9 @@ type Agent struct {
 	// for each.
 	Stopping map[cluster.ServiceID]time.Duration `json:"stopping,omitempty"`
 
-	LateNames       bool `json:"late_names,omitempty"`       // the mount shows new files of other hosts late
-	HidesOverwrites bool `json:"hides_overwrites,omitempty"` // no read sees what other hosts overwrite
+	LateNames bool `json:"late_names,omitempty"` // the mount shows new files of other hosts late
+	// reads on this host never see the bytes that other hosts overwrite
+	HidesOverwrites bool `json:"hides_overwrites,omitempty"`
 }
 
 // Gateway is what a gateway knows about itself.

@@ -125,7 +125,7 @@ func (r *Repository) Snapshot(ctx context.Context, name SnapshotName) (*Snapshot
 			return &snap, nil
 		}
 	}
-	// foreign says that the backend also has backups that this passphrase does not open.
+	// r.foreign is set if the backend also has backups that this passphrase does not open.
 	if r.foreign {
 		return nil, fault.New(fault.Corrupt, "the backup of %s is damaged, or needs another passphrase", name)
 	}
@@ -155,9 +155,9 @@ func indexesBelow(n int) []int {
 	return all
 }
 
-// HasSnapshotBetween reports whether a backend may have a snapshot in the time range from after
-// (exclusive) to upTo (inclusive). Snapshots behind delete markers count too. It returns true if
-// the backend cannot be listed, and needs no passphrase.
+// HasSnapshotBetween reports whether a backend may have a snapshot in the time range from the time
+// "after" (exclusive) to upTo (inclusive). Snapshots behind delete markers count too. It returns
+// true if the backend cannot be listed, and needs no passphrase.
 func HasSnapshotBetween(ctx context.Context, be backend.Backend, after, upTo time.Time) bool {
 	repo := newRepository(be)
 	files, err := repo.list(ctx, snapshotsDir)
@@ -170,7 +170,7 @@ func HasSnapshotBetween(ctx context.Context, be backend.Backend, after, upTo tim
 }
 
 // CheckHidden returns fault.Corrupt if a delete marker hides a snapshot that is newer than the
-// snapshot after, and not later than the time upTo. A zero argument sets no limit. Older hidden
+// snapshot "after", and not later than the time upTo. A zero argument sets no limit. Older hidden
 // snapshots are normal, because a prune hides them.
 //
 // Without this check, an attacker could hide the last snapshots, and a restore would silently take

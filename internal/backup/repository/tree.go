@@ -143,10 +143,10 @@ func (w *Writer) Extend(ctx context.Context, base Tree, changes ...Run) (t Tree,
 	return t, err
 }
 
-// firstToMerge returns the index from which on the runs are merged into one. A run is included when
-// the runs after it together have three times its size. So there are few runs, and each entry is
-// rewritten only a few times. The oldest run is included as soon as the others reach its size, so
-// that a restore reads at most twice the size of its names.
+// firstToMerge returns the index of the first run to merge: that run and all later ones are merged
+// into one. A run is included when the runs after it together have three times its size. So there
+// are few runs, and each entry is rewritten only a few times. The oldest run is included as soon as
+// the others reach its size, so that a restore reads at most twice the size of its names.
 func firstToMerge(runs []Run) (first int) {
 	first = len(runs) - 1
 	newer := int64(0) // the total size of the runs after the current one

@@ -17,15 +17,15 @@ import (
 type Findings struct {
 	Snapshots int            // how many snapshots were checked
 	Damaged   []string       // the names of the damaged files, sorted
-	Broken    []SnapshotName // snapshots whose names cannot be read
+	Broken    []SnapshotName // snapshots whose trees of object names cannot be read
 	Lost      *RefSet        // blobs that a snapshot needs, and of which no copy is intact
 	Lacking   bool           // a snapshot has entries whose contents the store had lost
 	Single    bool           // a file or blob that should have two copies has one
 
 	live *liveSet
 
-	// intact[0] has the blobs with at least one intact copy. intact[1] has the blobs of names with
-	// two.
+	// intact[0] has the blobs with at least one intact copy. intact[1] has the blobs with two
+	// intact copies, which only blobs of names can have.
 	intact [copies]*RefSet
 
 	// wrong has each entry that has a blob with other bytes than the entry expects. The key is the
@@ -49,10 +49,11 @@ func (f *Findings) Restorable() bool { return len(f.Broken) == 0 && !f.harmsEntr
 // Clean reports whether all snapshots can be restored, and no file is damaged.
 func (f *Findings) Clean() bool { return len(f.Damaged) == 0 && f.Restorable() }
 
-// singleNames yields the needed blobs of names from first to last that have only one intact copy.
+// singleNames yields those blobs of names that a snapshot needs and that have only one intact copy.
+// It covers the blob numbers from first to last.
 func (f *Findings) singleNames(first, last Ref) iter.Seq[Ref] {
-	// Take the live blobs that are not in intact[1] (two copies), and keep those in intact[0]
-	// (one).
+	// Take the live blobs that are not in intact[1], so they lack a second intact copy. Of these,
+	// keep the ones in intact[0], which have a first.
 	return filter(f.live.live.between(max(first, names.firstRef()), last, f.intact[1]), f.intact[0].Has)
 }
 
@@ -60,8 +61,8 @@ func (f *Findings) singleNames(first, last Ref) iter.Seq[Ref] {
 // blobs. Of the packs with contents, it reads a random share, and the packs that were damaged
 // before. planned is called with the total number of bytes that Verify will pass to Pace.
 //
-// Without a [Pin], a backup may prune meanwhile. So a blob counts as lost only after a new listing
-// has not helped to read it.
+// Without a [Pin], a backup may prune meanwhile. So a blob counts as lost only if it still cannot
+// be read after the packs were listed again.
 func (r *Repository) Verify(ctx context.Context, share float64, planned func(bytes int64)) (*Findings, error) {
 	h, err := r.readHealth(ctx)
 	if err != nil {
@@ -77,8 +78,8 @@ func (r *Repository) Verify(ctx context.Context, share float64, planned func(byt
 	return r.verify(ctx, func(p pack) bool { return h.damaged[p.name] || sample.Has(p.first) }, h.doubtful, planned)
 }
 
-// sample chooses a random share of the packs of contents, and returns the first blob of each. It
-// leaves out the packs that are named in without.
+// sample chooses a random share of the packs that hold contents, and returns the first blob of
+// each. It leaves out the packs whose names are in the parameter "without".
 func (r *Repository) sample(share float64, without map[string]bool) *RefSet {
 	others := filter(r.packs.Load().all(contents), func(p pack) bool { return !without[p.name] })
 	left := 0
@@ -132,8 +133,8 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 
 	// A blob with wrong bytes makes all packs that cover it damaged.
 	for ref := range v.sums.wrong.between(0, lastRef, nil) {
-		// A repair gives a lost blob other bytes. So count the blob as lost only if its present
-		// bytes are not right for another entry.
+		// A repair replaces the bytes of a blob that counts as lost. So count the blob as lost only
+		// if no other entry needs its present bytes.
 		if !v.sums.right.Has(ref) {
 			v.found.Lost.add(ref)
 		}
@@ -308,7 +309,8 @@ func (v *verifier) findLost(ctx context.Context, unseen iter.Seq[Ref]) error {
 // findBroken adds to Broken each snapshot that has a run with a lost block. mark does not find all
 // of these snapshots, because it reads a run only for the first snapshot that has it.
 func (v *verifier) findBroken(ctx context.Context, snapshots []SnapshotName) error {
-	// runs caches the result of lacks by the run's first page, because snapshots share most runs.
+	// The variable "runs" caches the result of lacks(), because snapshots share most runs. The key
+	// is the first page of the run.
 	runs := cache.Cache[Ref, bool]{Limit: 1 << 16, Lasts: isDamage}
 	lacks := func(run Run) (lost bool, _ error) {
 		err := v.repo.eachRefOf(ctx, run, func(ref Ref) { lost = lost || v.found.Lost.Has(ref) })

@@ -16,11 +16,12 @@ import (
 type sumCheck struct {
 	repo     *Repository
 	padded   *RefSet // the contents that end in zeros
-	doubtful *RefSet // those of them to which an entry without a checksum refers
+	doubtful *RefSet // the blobs in padded to which an entry without a checksum refers
 
-	// wrong has the blobs that fail the check for some entry. right has the blobs that end in zeros
-	// and pass it for some entry. A blob can be in both: a backup may have deduplicated another
-	// object's zeros against a blob that was wrongly healed with zeros.
+	// The set "wrong" has the blobs that fail the check for some entry. The set "right" has the
+	// blobs that end in zeros and pass the check for some entry. A blob can be in both: a backup
+	// may have deduplicated another object's zeros against a blob that was wrongly healed with
+	// zeros.
 	wrong, right *RefSet
 
 	// sums has the checksums of the contents that were read. The key is the blob number / sumGroup.
@@ -69,7 +70,8 @@ func (c *sumCheck) differs(b Blob) bool {
 	return b.Sum != 0 && sums != nil && sums[i] != 0 && sums[i] != b.Sum
 }
 
-// group returns the checksums of the sumGroup blobs from at*sumGroup on, or nil if none was read.
+// group returns the checksums of a group of sumGroup blobs, whose first blob has the number
+// at*sumGroup. It returns nil if no blob of the group was read.
 func (c *sumCheck) group(at Ref) *[sumGroup]uint32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

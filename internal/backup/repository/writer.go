@@ -55,7 +55,7 @@ const (
 // NewWriter removes the files that a killed backup has left unfinished, which is safe under the
 // lock.
 func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
-	// foreign says that the backend has a header that the passphrase does not open.
+	// r.foreign is set if the backend has a header that the passphrase does not open.
 	if r.foreign {
 		err := fault.New(fault.Denied, "%s also has backups that need another passphrase, or none: they can "+
 			"be restored, but new backups need another repository", r)
@@ -74,8 +74,8 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 		}
 	}
 
-	// Start with a new index unless the last backup has finished, which r.rolling shows. The old
-	// index may have blobs that were never written.
+	// Start with a new index unless the last backup has finished, in which case r.rolling is set.
+	// After an unfinished backup, the old index may list blobs that were never written.
 	if r.rolling == nil {
 		r.Close()
 		r.index = &index{repo: r, name: l.id, pending: map[indexKey]Ref{}}
@@ -97,7 +97,8 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 		}
 	}
 
-	// Read what earlier backups have left: announced removals, and the inventory of the files.
+	// Read what earlier backups have left: the notices about removals of packs that may still be
+	// pending, and the inventory of the files.
 	if err := w.readNotices(ctx); err != nil {
 		return nil, err
 	}
@@ -323,14 +324,16 @@ func (w *Writer) remove(ctx context.Context, files ...file) error {
 		if err := w.lock.check(); err != nil {
 			return err
 		}
-		// After a failure of the local disk, a needed file may only seem unused.
+		// Remove nothing after a failure of the local disk, because a needed file may then seem
+		// unused.
 		if err := w.repo.Local.Err(); err != nil {
 			return err
 		}
 		if err := w.repo.backend.Remove(ctx, f.name); err != nil {
 			return err
 		}
-		// Take the file out of the expected sum, so that the next check sees no foreign change.
+		// Subtract the file from the expected sum over all files, so that the next check does not
+		// take its removal for a change by somebody else.
 		w.repo.expected.Add(-f.term())
 		return nil
 	})

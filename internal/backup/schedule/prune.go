@@ -12,8 +12,8 @@ import (
 )
 
 // pruneJob is the job backup-prune, which removes old snapshots. A prune is really a step of a
-// backup, because it needs the backup's lock and new snapshot. So the backup job hands the step
-// over to this job, and waits for it.
+// backup, because it needs the lock that the backup holds and the snapshot that it has just made.
+// So the backup job hands the step over to this job, and waits for it.
 type pruneJob struct {
 	wake    chan struct{}     // wakes the job; capacity 1
 	steps   chan func() error // passes the prune from the backup job to this job

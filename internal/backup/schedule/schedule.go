@@ -142,8 +142,8 @@ type schedule struct {
 	own   time.Time // the time of the last snapshot that this process has made
 	notes []string  // the messages of the last backup, which are not logged again
 
-	// last is the repository that has got this process's last snapshot. The job backup-verify reads
-	// it.
+	// last is the repository to which this process has written its last snapshot. The job
+	// backup-verify reads this field.
 	last atomic.Pointer[target]
 
 	pruneJob
@@ -207,7 +207,8 @@ func (s *schedule) watch(ctx context.Context) {
 
 // round makes a backup, unless another host does, and records the result.
 func (s *schedule) round(ctx context.Context) (wait time.Duration, err error) {
-	// The recorder gets only what says something about the repository. The job gets err as it is.
+	// Give the recorder only results that say something about the repository. The job itself
+	// returns err unchanged.
 	_ = s.recorder.Attempt(ctx, discovery.TaskBackup, func() error {
 		before := s.snapshots.Load()
 		wait, err = s.backUp(ctx)
@@ -242,8 +243,8 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 	if err := s.findBackend(ctx); err != nil {
 		return retry, err
 	}
-	// Leave the backup to another host if that one is in charge. Check this before prepare, because
-	// this host may then lack the directory.
+	// Leave the backup to another host if that host is in charge. Check this before calling
+	// prepare, because a host that is not in charge may lack the repository's directory.
 	if wait := s.leftToOthers(ctx); wait > 0 && !s.mustRetry() {
 		return wait, nil
 	}
@@ -263,13 +264,14 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 		err = s.saved(&r, err)
 		return max(every-time.Since(begun), 0), err
 	case repository.IsLocked(err):
-		// Two hosts that begin together both give way, so retry after a random time.
+		// Two hosts that begin a backup at the same time both see the other's lock and give up. So
+		// retry after a random time.
 		return retry/4 + rand.N(retry/2), nil
 	case errors.Is(err, backup.ErrStopped) && time.Since(s.begun) < startTime:
 		return time.Second, nil
 	case errors.Is(err, repository.ErrGone):
-		// Find the passphrase again. An unclear setting can stand for several, and the next
-		// repository may need another of them.
+		// Find the passphrase again. A setting that programs parse in different ways can stand for
+		// several passphrases, and the next repository may need another of them.
 		s.ready = false
 	case fault.KindOf(err) == fault.Denied:
 		// Read the key file again, because somebody may correct it meanwhile.
@@ -282,8 +284,8 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 }
 
 // mustRetry reports whether this host has recorded a failure with the repository. Only a backup of
-// this host clears that failure, so it makes one even if another host is in charge. That applies
-// only to intervals of more than a minute.
+// this host clears that failure, so this host makes a backup even if another host is in charge. The
+// result is always false if the backup interval is a minute or less.
 func (s *schedule) mustRetry() bool {
 	failures, _ := discovery.ReadBackupFailures(s.backup.Env.FS) // ostor status reports an error of this read
 	host, _ := os.Hostname()
@@ -313,7 +315,7 @@ func (s *schedule) prepare(ctx context.Context) error {
 	}
 	say := func(text string) { s.log.InfoContext(ctx, "note about the backups", "note", text) }
 	warn := func(text string) { s.log.WarnContext(ctx, "note about the backups", "note", text) }
-	// Refuse an unfit key at once if the repository would be new.
+	// If the repository would be new, refuse at once a key that must not encrypt a new repository.
 	if dir, isDir := b.Backend.(backend.Dir); isDir && key.Refusal() != nil && backup.IsNewDir(c, string(dir)) {
 		return key.Refusal()
 	}
@@ -328,8 +330,8 @@ func (s *schedule) prepare(ctx context.Context) error {
 // made the last snapshot. A result of zero or less means that this process should make it. A host
 // that sees no repository leaves the work to any other host with the same backup-dir.
 func (s *schedule) leftToOthers(ctx context.Context) time.Duration {
-	// Ignore both errors. The backup reports a failing backend, and without catalogs the lock
-	// decides.
+	// Ignore both errors. The backup itself reports a failing backend. Without catalogs, the
+	// repository's lock decides which host makes the backup.
 	ids, _ := repository.ListIDs(ctx, s.backup.Backend)
 	catalogs, _ := discovery.ReadCatalogs(s.backup.Env.FS)
 	// Find the catalog, the published list of snapshots, of this repository.
@@ -342,12 +344,13 @@ func (s *schedule) leftToOthers(ctx context.Context) time.Duration {
 		}
 		return slices.Contains(ids, c.Repository)
 	})
-	// Wait for nobody if there is no catalog, or if this process has made the newest snapshot.
+	// Do not wait for another process if there is no catalog, or if this process has made the
+	// newest snapshot.
 	if i < 0 || catalogs[i].Snapshots[0].Time.UnixMilli() == s.own.UnixMilli() {
 		return 0
 	}
 
-	// The other process has one interval for its next snapshot, and a little more.
+	// Give the other process one backup interval for its next snapshot, plus a short grace period.
 	every := s.backup.Every
 	grace := min(max(every, 2*time.Second), time.Minute)
 	period := every + grace
@@ -361,7 +364,7 @@ func (s *schedule) leftToOthers(ctx context.Context) time.Duration {
 // saved updates the schedule after a backup has made a snapshot. It returns err, or errLacks if
 // there is no other error and the snapshot lacks objects.
 func (s *schedule) saved(r *backup.Report, err error) error {
-	// Announce the first snapshot in each repository.
+	// Log an announcement when this process has made its first snapshot in a repository.
 	last := s.last.Swap(&target{r.Repository, s.backup.Backend, s.backup.Passphrase})
 	if last == nil || last.id != r.Repository {
 		s.announce(r)

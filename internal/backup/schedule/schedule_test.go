@@ -26,8 +26,8 @@ func TestAnotherRepositoryAtTheSamePath(t *testing.T) {
 	c.BackupEvery = time.Hour
 	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
 	must.Succeed(t, err)
-	// serveUntil runs the store until verified returns a time, which shows that the schedule has
-	// made a backup and verified it.
+	// serveUntil runs the store until the function "verified" returns a time that is not zero,
+	// which shows that the schedule has made a backup and verified it.
 	serveUntil := func(verified func() time.Time) {
 		t.Helper()
 		s, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})

@@ -42,7 +42,8 @@ func (s *schedule) verifyJob() worker.Job {
 			if err != nil {
 				return err
 			}
-			// Another repository has replaced this one. Leave that repository to the next backup.
+			// If another repository has replaced the expected one, skip the verification. The next
+			// backup deals with the new repository.
 			if repo.ID() != t.id {
 				return backup.ErrSkipped
 			}
@@ -82,8 +83,8 @@ func (s *schedule) verify(ctx context.Context, repo *repository.Repository) erro
 	if err := backup.RecordDamage(store, repo, damaged); err != nil {
 		return err
 	}
-	// Tell the next backup which files are damaged. If the repository does not take that report,
-	// record in the store that the backup must read all files.
+	// Tell the next backup which files are damaged. If that report cannot be written to the
+	// repository, record in the store that the backup must read all files.
 	if !found.Clean() && repo.Note(ctx, found) != nil {
 		if err := backup.RequestFullCheck(store, repo); err != nil {
 			return err

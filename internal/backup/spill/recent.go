@@ -46,8 +46,8 @@ func (r *recent) add(p Pair) {
 	r.len++
 }
 
-// collect appends up to batchPairs pairs to found. It begins at the pair from, and ends with the
-// key last.
+// collect appends up to batchPairs pairs to found. It begins at the pair "from", and ends with the
+// key "last".
 func (r *recent) collect(found []Pair, from Pair, last uint64) []Pair {
 	limit := len(found) + batchPairs
 	for _, part := range r.parts[search(r.lasts, from):] {

@@ -32,7 +32,8 @@ func (r *Records) Add(key uint64, value []byte) {
 	// The pair's value has the offset in its high bits, and the length in the low lengthBits.
 	r.extents.Add(Pair{key, uint64(f.size())<<lengthBits | uint64(len(value))})
 	f.unwritten = append(f.unwritten, value...)
-	// Write to the disk at the same amount of memory as a Table does.
+	// Write the values to the disk once they take as much memory as a Table collects before it
+	// writes.
 	if len(f.unwritten) >= f.dir.Limit()*pairBytes {
 		f.flush()
 	}

@@ -92,8 +92,8 @@ func (r *run) readSamples() {
 	}
 }
 
-// read reads as many encoded pairs as fit into b, beginning with the pair at the index at. It
-// returns nil after a failure.
+// read reads as many encoded pairs as fit into b, beginning with the pair that has the given index.
+// It returns nil after a failure.
 func (r *run) read(b []byte, at int64) []byte {
 	b = b[:min(int64(len(b)), max(r.pairs-at, 0)*pairBytes)]
 	if len(b) == 0 || !r.readAt(b, at*pairBytes) {
@@ -102,8 +102,8 @@ func (r *run) read(b []byte, at int64) []byte {
 	return b
 }
 
-// collect appends up to batchPairs pairs to found. It begins at the pair from, and ends with the
-// key last.
+// collect appends up to batchPairs pairs to found. It begins at the pair "from", and ends with the
+// key "last".
 func (r *run) collect(found []Pair, from Pair, last uint64) []Pair {
 	// Read nothing if the filter or the run's first and last key rule the range out.
 	if !r.filter.mayHave(from.Key, last) || last < r.samples[0] || from.Key > r.samples[len(r.samples)-1] {
@@ -129,10 +129,10 @@ func (r *run) collect(found []Pair, from Pair, last uint64) []Pair {
 	return found
 }
 
-// seek finds and reads the block at which a search for the pair to must begin. All pairs in earlier
-// blocks are less than that pair. The sparse index narrows down the range. Within it, seek first
-// interpolates from the keys, which takes one or two reads if the keys are hashes. After three
-// tries it bisects.
+// seek finds and reads the block at which the search for a pair, the parameter "to", must begin.
+// All pairs in earlier blocks are less than that pair. The sparse index narrows down the range.
+// Within it, seek first interpolates from the keys, which takes one or two reads if the keys are
+// hashes. After three tries it bisects.
 func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
 	// The block is between low and high, whose keys range from lowKey to highKey.
 	i, _ := slices.BinarySearch(r.samples[1:], to.Key)
@@ -210,15 +210,16 @@ const HashBits = 40
 // pairs that even the largest filter would let most keys pass.
 func newFilter(pairs int64) filter {
 	const maxWords = 3 << 20
-	// At this point the filter would have less than 2 bits for each pair. Normally it has 8.
+	// With more pairs than this, the filter would have less than 2 bits for each pair. Normally it
+	// has 8.
 	if pairs > 32*maxWords {
 		return nil
 	}
 	return make(filter, min(pairs/8+1, maxWords))
 }
 
-// position returns the index of the word for a key, and the up to three bits that the key sets in
-// it.
+// position returns the index of the filter's word for a key, and a mask of the bits that the key
+// sets in that word. These are at most three.
 func (f filter) position(key uint64) (word, mask uint64) {
 	key >>= 64 - HashBits
 	// The word's index ascends with the key, so adding sorted keys goes through the memory in

@@ -89,8 +89,9 @@ func (t *Table) openRuns(saved []savedRun) bool {
 	return true
 }
 
-// Save stores a table from OpenTable for the next process. note is any bytes of the caller, which
-// OpenTable gives back. If the disk refuses, the table is not saved.
+// Save stores a table that came from OpenTable, so that the next process can open it. The caller
+// may put any bytes into note, and OpenTable gives them back. If the disk refuses the writes, the
+// table is not saved.
 func (t *Table) Save(note []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -213,7 +213,8 @@ func TestAbandonedTablesGo(t *testing.T) {
 	}
 	used.Save(nil)
 	open(d.Path, "s")
-	// The foreign file must be left, and the state and the run of the used table.
+	// Three files must be left: the one that belongs to no table, and the state file and the run of
+	// the table that was saved again.
 	if len(files(d.Path, "*")) != 3 || len(files(d.Path, "*abandoned*")) > 0 {
 		t.Errorf("the files are %q", files(d.Path, "*"))
 	}

@@ -64,8 +64,8 @@ func (t *Table) spill() {
 		return
 	}
 
-	// Take in the smallest runs for as long as they are not much larger than the new one. The first
-	// keep runs stay.
+	// Include the smallest runs in the merge, for as long as they are not much larger than the new
+	// run. The runs t.runs[:keep] stay as they are.
 	keep := len(t.runs)
 	for ; keep > 0 && t.runs[keep-1].pairs <= mergeRatio*r.pairs; keep-- {
 		old := t.runs[keep-1]
@@ -94,8 +94,8 @@ func (t *Table) spill() {
 	}
 }
 
-// drop closes the runs from the index from on, and removes their files. The file of a saved run
-// stays until the next Save.
+// drop closes the runs t.runs[from:], and removes their files. The file of a saved run stays until
+// the next Save.
 func (t *Table) drop(from int) {
 	for _, r := range t.runs[from:] {
 		r.close()
@@ -135,8 +135,8 @@ func (t *Table) Between(first, last uint64) iter.Seq[Pair] {
 	}
 }
 
-// collect returns sorted pairs, beginning at the pair from and ending with the key last. Only the
-// first batchPairs of them are sure to be complete. After these, pairs may be missing.
+// collect returns sorted pairs, beginning at the pair "from" and ending with the key "last". The
+// result has no gaps within its first batchPairs pairs. After these, pairs may be missing.
 func (t *Table) collect(from Pair, last uint64) (found []Pair) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

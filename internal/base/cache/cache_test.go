@@ -79,7 +79,7 @@ func TestCallersKeepTheirContexts(t *testing.T) {
 		cancelHasty, hasty := begin()
 		_, waiter := begin()
 
-		// A caller that only waits can give up at once.
+		// A caller that is only waiting for another caller's read can give up at once.
 		cancelHasty()
 		if err := <-hasty; !errors.Is(err, context.Canceled) || reads != 1 {
 			t.Errorf("a caller that waited got %v after %d reads", err, reads)

@@ -143,9 +143,10 @@ func (q *Queue) grow(p *Permit, bytes int64) bool {
 	return true
 }
 
-// bringBack moves a request that was set aside and has woken back to the main allowance, and
-// reserves more bytes for it. It reports whether it did. It refuses unless half of the memory that
-// the tenant may have stays free for new requests.
+// bringBack moves a request back to the main allowance of memory, after it was set aside and has
+// woken up. It also reserves "more" additional bytes for the request, and reports whether it has
+// succeeded. It refuses unless half of the memory that the tenant may have stays free for new
+// requests.
 func (q *Queue) bringBack(p *Permit, more int64) bool {
 	if p.aside.asleep {
 		return false

@@ -57,7 +57,8 @@ func TestAsideTakesNothing(t *testing.T) {
 		other.Enter(t.Context(), q, Sender{User: 3}, Reads)); err != nil {
 		t.Error(err)
 	}
-	// More is refused, because of the limit on the sum of both allowances.
+	// A further reservation is refused, because of the limit on the sum of the main allowance and
+	// the one for requests that are set aside.
 	if other.Reserve(memory/8) == nil {
 		t.Error("both allowances together are above one and a half")
 	}

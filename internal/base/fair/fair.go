@@ -81,7 +81,7 @@ func ClientOf(a netip.Addr) netip.Addr {
 type Kind int
 
 // The kinds of requests. A busy gateway runs many more writes than reads at the same time, because
-// they wait for the disk, and the more wait together, the less each costs.
+// writes wait for the disk. The more writes wait together, the less each of them costs.
 const (
 	Reads Kind = iota
 	Writes
@@ -148,9 +148,9 @@ func New(maxRunning int, maxBytes int64) *Queue {
 	}
 }
 
-// WaitsForServers tells the queue that reads spend most of their time in other processes. Then more
-// of them run on busy processors, because the more calls are sent together, the less each costs.
-// Call it before the first request.
+// WaitsForServers tells the queue that reads spend most of their time in other processes. The queue
+// then runs more reads even when the processors are busy, because calls that are sent together cost
+// less each. Call it before the first request.
 func (q *Queue) WaitsForServers() { q.minRunning[Reads] *= 4 }
 
 // NewFixed returns a queue that shares out a fixed number n of some resource, such as connections.
@@ -180,13 +180,14 @@ type Permit struct {
 	aside *aside // nil unless the request is set aside
 }
 
-// Enter waits until it is the turn of the request. It returns ErrBusy, or the error of ctx. A
-// request may enter again when more is known about its sender; it then gives up its earlier permit
-// first. A request that is set aside stays aside, and does not wait.
+// Enter waits until it is the turn of the request. If it fails, it returns ErrBusy or the error of
+// ctx. A request may enter again when more is known about its sender; it then gives up its earlier
+// permit first. A request that is set aside stays aside, and does not wait.
 func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	q.mu.Lock()
 
-	// A request that is set aside is only counted under its new sender.
+	// For a request that is set aside, only move its counts to the new sender. It does not wait for
+	// a turn.
 	if p.aside != nil {
 		p.part.permits--
 		p.part = q.find(&s)
@@ -322,8 +323,9 @@ func (p *Permit) Resume() {
 }
 
 // Yield lets waiting requests run between two steps of a long request, and waits for its next turn
-// like a new request. The request keeps its memory. Yield returns ErrBusy, or the error of ctx. The
-// request should then end. A request that is set aside has no turn to give.
+// like a new request. The request keeps its memory. If the request gets no turn, Yield returns
+// ErrBusy or the error of ctx, and the request should end. A request that is set aside has no turn
+// to give.
 func (p *Permit) Yield(ctx context.Context) error {
 	if p.part == nil {
 		return nil
@@ -397,8 +399,8 @@ func (q *Queue) count(part *share, bytes int64) {
 	q.all.bytes += bytes
 }
 
-// take marks a request as running, after begin has counted it. If the request was set aside while
-// it waited, take passes the turn on to the next request.
+// take marks a request as running, after the method begin has counted it. If the request was set
+// aside while it waited, its turn passes on to the next request.
 func (q *Queue) take(p *Permit) {
 	p.runs = true
 	if p.aside != nil {

@@ -514,7 +514,7 @@ func TestWaited(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		// The second request waits for a second when it first enters, and not at all the next time.
+		// The second request waits one second when it first enters, and not at all the next time.
 		time.AfterFunc(time.Second, first.Leave)
 		for user := range uint64(2) {
 			if err := second.Enter(t.Context(), q, Sender{User: 2 + user}, Reads); err != nil {

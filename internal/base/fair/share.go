@@ -8,12 +8,14 @@ import (
 // share counts the requests of one part, of one tenant, or of the whole queue. Shares form a tree
 // with these three levels.
 type share struct {
-	parent   *share // nil for the share of the whole queue
-	running  int
-	waiting  int
-	sequence uint64 // Queue.sequence when a request last began, or the share began to wait
-	line     line   // the child shares that have waiting requests
-	index    int    // the position in the parent's line, or -1 if the share is not in it
+	parent  *share // nil for the share of the whole queue
+	running int
+	waiting int
+	// the value of Queue.sequence when a request of the share last began, or when the share began
+	// to wait
+	sequence uint64
+	line     line // the child shares that have waiting requests
+	index    int  // the position in the parent's line, or -1 if the share is not in it
 
 	bytes int64 // the reserved memory; always 0 in the share of a part
 

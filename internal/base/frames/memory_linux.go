@@ -128,7 +128,8 @@ func Freeze(f *Frame) {
 }
 
 // lend marks the frame that contains p as lent, so that the kernel may keep references to p. It
-// returns false if p is in no frame, or if the frame is neither in the state from nor lent already.
+// returns false if p is in no frame, or if the frame is neither in the given state nor lent
+// already.
 func lend(p []byte, from state) bool {
 	pool.Lock()
 	defer pool.Unlock()
@@ -210,8 +211,8 @@ func (s *slot) release() {
 	err := unix.Madvise(s.frame[:], unix.MADV_DONTNEED)
 	pool.Lock()
 	if err != nil {
-		// The kernel may still send the frame's pages, so it stays in the state stuck and is never
-		// reused.
+		// The kernel may still send the frame's pages, so the frame stays in the state "stuck" and
+		// is never reused.
 		return
 	}
 	s.state = empty

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// maxPipes bounds the writes without a copy that run at once. Linux gives all pipes of a user
-	// 64 MiB (fs.pipe-user-pages-soft).
+	// maxPipes limits how many zero-copy writes run at once, each of which needs a pipe. Linux
+	// gives all pipes of a user 64 MiB (fs.pipe-user-pages-soft).
 	maxPipes = 16
 )
 

@@ -50,7 +50,8 @@ func (g *garbageShare) next(live int64) int {
 	decayedPeak := g.used - g.used/64
 	g.used = max(live, decayedPeak, 1)
 
-	// The garbage may fill the room up to the goal. Express that room in tenths of the live heap.
+	// Garbage may take the space between the live heap and the goal. Express that space in tenths
+	// of the live heap.
 	tenths := 10 * (g.goal - g.used) / g.used
 	return int(min(max(tenths*10, minGCPercent), maxGCPercent))
 }

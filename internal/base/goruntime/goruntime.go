@@ -70,8 +70,9 @@ func tuneHeap(limit int64) {
 	}
 }
 
-// MemoryLimit returns the soft limit of the heap: GOMEMLIMIT, the chosen bytes, or a quarter of
-// what the machine or the control group of the process has.
+// MemoryLimit returns the soft limit of the heap. That is GOMEMLIMIT if it is set, or else the
+// parameter "chosen" if it is positive, or else a quarter of the memory of the machine or of the
+// process's control group.
 func MemoryLimit(chosen int64) int64 {
 	// A negative argument only reads the limit. It is MaxInt64 for GOMEMLIMIT=off.
 	if n := debug.SetMemoryLimit(-1); os.Getenv("GOMEMLIMIT") != "" && n != math.MaxInt64 {
@@ -122,7 +123,8 @@ func (t *threads) tune(elapsed time.Duration) (busy bool) {
 	n := runtime.GOMAXPROCS(0)
 	switch {
 	case !t.doubled && reading >= float64(n):
-		// So many threads cannot all be copying bytes, so they are waiting for the mount.
+		// As many reads run as there are threads. They cannot all be copying bytes, so they are
+		// waiting for the mount.
 		runtime.GOMAXPROCS(2 * n)
 		t.doubled = true
 	case t.doubled && reading < float64(n)/4:

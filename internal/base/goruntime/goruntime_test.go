@@ -22,7 +22,8 @@ func TestThreads(t *testing.T) { // not parallel: it changes the runtime
 		want    int
 	}{
 		{0, n},
-		{float64(n) * 0.9, n}, // so few readers may just be copying bytes
+		// with fewer reads than threads, the readers may just be copying bytes
+		{float64(n) * 0.9, n},
 		{float64(n) * 3, 2 * n},
 		{float64(n), 2 * n},
 		{float64(n) * 0.1, n},

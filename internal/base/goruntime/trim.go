@@ -12,7 +12,7 @@ import (
 )
 
 // trimJob gives the free memory of the heap back to the system when a load has ended, and when a
-// service has read its log. The runtime would keep it for minutes.
+// starting service has replayed its log. The runtime would keep that memory for minutes.
 func trimJob(started chan struct{}) worker.Job {
 	var t trimmer
 	return worker.Job{Name: "memory-trim", First: idleInterval, Wake: started,
@@ -31,9 +31,9 @@ func trimJob(started chan struct{}) worker.Job {
 // trimmer decides when to trim the heap.
 type trimmer struct {
 	checkedAt time.Time     // when isDue was last called
-	used      time.Duration // the processor time that the process had used at that call
+	used      time.Duration // the processor time that the process had used at checkedAt
 	kept      uint64        // the size of the heap after the last trim, in bytes
-	loaded    bool          // the process was busy in the interval before that call
+	loaded    bool          // the process was busy in the interval before checkedAt
 }
 
 // isDue reports whether to trim the heap now. used is the processor time of the process so far, and

@@ -34,7 +34,8 @@ type Request interface {
 }
 
 // StallFactor is the factor by which a request may exceed its limit when the file system hangs on
-// all hosts, or the gateway's process pauses. No other gateway could serve it sooner.
+// all hosts, or the gateway's process pauses. The longer wait is allowed because no other gateway
+// could serve the request sooner.
 const StallFactor = 3
 
 // MaxLimit is the highest [Request.Limit]. It exists because name servers remember the outcome of a

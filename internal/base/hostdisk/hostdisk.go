@@ -80,7 +80,8 @@ func describe(st *unix.Statfs_t) Disk {
 	unit := blockBytes(st)
 	disk.Size = bytesOf(int64(st.Blocks), unit)
 	if disk.Size == 0 {
-		// Without a size, the space counts as unlimited, except in memory.
+		// If the file system reports no size, its space counts as unlimited, unless it is a file
+		// system in memory.
 		if !disk.IsMemory {
 			disk.Free = MaxBytes
 			disk.FreeForRoot = MaxBytes

@@ -140,9 +140,9 @@ func (b *watchedBody) Read(p []byte) (int, error) {
 type Reply struct {
 	Status int // 0 until the status is written
 
-	// Sent has the headers as a client would read them, with canonical names. The gateway spells
-	// some names in its own way. The values are copies, because the gateway shares some values
-	// among all its replies, and SDKs modify them.
+	// Sent has the headers as a client would read them, with canonical names. The gateway itself
+	// spells some header names differently. The values are copies, because the gateway shares some
+	// values among all its replies, and SDKs modify them.
 	Sent http.Header
 	Body bytes.Buffer
 

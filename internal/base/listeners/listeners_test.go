@@ -55,8 +55,8 @@ func TestClientWaitsForTheNextListener(t *testing.T) {
 	}
 }
 
-// TestOtherAddressFreesThePort listens on the port of a kept socket, but spells the address
-// differently. Listen must close the kept socket, which would block the port.
+// TestOtherAddressFreesThePort listens on the port of a socket that is kept in a Set, but spells
+// the address differently. Listen must close the kept socket, which would block the port.
 func TestOtherAddressFreesThePort(t *testing.T) {
 	t.Parallel()
 	kept, address := socketFromChild(t)

@@ -38,7 +38,8 @@ func (w *Window) Observe(n int, read, write time.Duration) {
 		want = Window(min(bytes, float64(Max)))
 	}
 
-	// Move towards that size by at most one step, but allow a jump up to Start.
+	// Move the window towards the wanted size by at most one step, but let it jump up to Start at
+	// once.
 	step := 3 * Window(n)
 	lowest := *w - step
 	highest := max(*w+step, Start)

@@ -18,8 +18,8 @@ const maxUnsent = 256 << 10
 // to other connections.
 func Bound(c net.Conn) { set(c, maxUnsent) }
 
-// Free removes the bound. A fast client costs less without it, because the server writes more at a
-// time.
+// Free removes the limit that [Bound] has set. A fast client costs less without the limit, because
+// the server writes more at a time.
 func Free(c net.Conn) { set(c, 0) }
 
 // set limits the unsent bytes of a connection. A limit of 0 restores the system's default.

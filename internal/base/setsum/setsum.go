@@ -36,12 +36,13 @@ func (s *Sums) Add(key []byte, detail uint64) {
 	s.added.Add(1)
 }
 
-// Remove counts an element of the second set.
+// Remove counts an element of the second of the two compared sets, by subtracting its hash from its
+// cell.
 func (s *Sums) Remove(key []byte, detail uint64) { s.cells[s.Cell(key)].Add(-s.hash(key, detail)) }
 
 // AddTimes counts an element of the first set n times. If n is negative, it counts the element -n
-// times for the second set. So callers can compare totals, even if each side adds its total up from
-// other amounts.
+// times for the second set. So callers can compare the totals of two sides, even if the sides have
+// split these totals into different amounts.
 func (s *Sums) AddTimes(key []byte, detail uint64, n int64) {
 	s.cells[s.Cell(key)].Add(s.hash(key, detail) * uint64(n))
 }
@@ -71,9 +72,10 @@ func (s *Sums) Cells() int { return len(s.cells) }
 func (s *Sums) Added() int64 { return s.added.Load() }
 
 // Suspects returns the next batch of cells in which the sets differ. The search starts at the cell
-// with the number first. Pass next as first to get the following batch. If all is set, the batch
-// includes the cells that do not differ. A batch covers roughly limit elements of the first set at
-// most, so the caller can collect them in memory. An empty batch means that there are no more.
+// whose number is the parameter "first". To get the following batch, pass the result "next" as that
+// parameter. If "all" is set, the batch includes the cells that do not differ. The cells of a batch
+// have at most about "limit" elements of the first set, so the caller can collect these in memory.
+// An empty batch means that there are no more.
 func (s *Sums) Suspects(first, limit int, all bool) (cells map[int]bool, next int) {
 	cells = map[int]bool{}
 	elementsPerCell := int(s.added.Load()/int64(len(s.cells)) + 1)

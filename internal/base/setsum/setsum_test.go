@@ -8,8 +8,9 @@ import (
 
 func key(i int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(i)) }
 
-// TestSums starts with two equal sets in different orders, in which every element has the detail 5.
-// After a change, exactly the cells of the changed keys must differ.
+// TestSums starts with two equal sets whose elements come in different orders. Every element is a
+// key with the value 5 as its "detail" (see [Sums.Add]). After a change, exactly the cells of the
+// changed keys must differ.
 func TestSums(t *testing.T) {
 	t.Parallel()
 	const n = 10_000
@@ -87,7 +88,8 @@ func TestSuspects(t *testing.T) {
 			}
 		}
 
-		// The cell of each missing element must have been in a batch.
+		// For each missing element, one of the returned batches must have contained the element's
+		// cell.
 		for i := 0; i < n; i += 1000 {
 			if !seen[s.Cell(key(i))] {
 				t.Errorf("cell of element %d is not returned", i)

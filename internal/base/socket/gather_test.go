@@ -21,8 +21,8 @@ func TestExpect(t *testing.T) {
 	c, peer := connect(t, "tcp")
 	_ = peer.SetReadDeadline(time.Now().Add(time.Minute))
 
-	// Write small pieces, pieces as large as a TLS record, and everything at once. The promise is
-	// either exact, or a little less than what follows.
+	// Write small pieces, pieces as large as a TLS record, and everything at once. Promise to
+	// Expect either the exact number of bytes, or a little less.
 	for _, size := range []int{100, gatherBytes, gatherBytes + 1, len(all)} {
 		for _, record := range []int{50, 16406, len(all)} {
 			for _, promised := range []int{size, size - 60} {

@@ -57,7 +57,8 @@ func (t *Table[Key, Result]) Give(ctx context.Context, key Key, d time.Duration,
 		return 0, nil, err
 	}
 
-	// Let the work pass the gate again and again, until the time slice or the work ends.
+	// Release the goroutines that block in Wait again and again, until the time slice or the work
+	// ends.
 	slice, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	for {

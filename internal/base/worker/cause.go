@@ -55,6 +55,7 @@ func isUnavailable(err error) bool {
 		return kind == fault.Unavailable
 	}
 
-	// The error is a join without a kind of its own. It counts unless one of its parts does not.
+	// The error is a join without a kind of its own. It counts as unavailable only if all of its
+	// parts do.
 	return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !isUnavailable(part) })
 }

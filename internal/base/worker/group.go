@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// Group has the jobs of one owner. The zero value is ready to use, and safe for concurrent use.
+// Group is a set of jobs that are stopped together. The zero value is ready to use, and safe for
+// concurrent use.
 type Group struct {
 	running sync.WaitGroup
 

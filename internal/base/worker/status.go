@@ -61,15 +61,16 @@ func (p Progress) String() string {
 	return fmt.Sprintf("%s: %d", p.Unit, p.Done)
 }
 
-// describe returns the status of a job, with what the job reports itself. Trouble that was shown
-// once stays as the last error, so that whoever follows an alert still finds its cause.
+// describe returns the status of a job, including the job's own [Report]. An error in
+// Report.Trouble that was shown once stays in the status as the last error. So whoever follows up
+// an alert still finds its cause.
 func (r *runner) describe() Status {
 	var report Report
 	if r.Report != nil {
 		report = r.Report()
 	}
 
-	// Record the trouble as the last error, and take a copy of the status.
+	// Record report.Trouble as the last error, and take a copy of the status.
 	trouble := errorText(report.Trouble)
 	r.mu.Lock()
 	stopped := r.status.State == StateStopped

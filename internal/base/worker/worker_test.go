@@ -69,8 +69,8 @@ func TestFailureAndRecovery(t *testing.T) {
 			t.Errorf("after two failures: %+v", s)
 		}
 
-		// The wake-up waits for the first success, after 67 s, and then starts a fifth round at
-		// once.
+		// A wake-up has no effect while the job is failing. After the first success, at 67 s, it
+		// starts a fifth round at once.
 		pause.Wake(wake)
 		s := after(&g, time.Minute)
 		if s.State != StateWaiting || s.Rounds != 5 || s.Failures != 3 || s.LastError == "" ||

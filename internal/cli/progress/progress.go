@@ -32,7 +32,8 @@ const (
 	Bytes Unit = true // shown as KiB, MiB and so on
 )
 
-// The templates of the bar's line: counting while the total is open, and known once it is final.
+// The templates of the bar's line. The bar uses "counting" while the total is not final, and
+// "known" afterwards.
 const (
 	counting = pb.ProgressBarTemplate(`{{string . "title"}}  {{counters . "%s of at least %s" "%[1]s"}}  ` +
 		`{{speed . "%s/s" "-"}}`)

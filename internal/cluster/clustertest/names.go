@@ -35,7 +35,8 @@ func (n *Names) Keys() (keys []string) {
 // otherwise the version v.
 func (n *Names) Find(key string, v cluster.VersionID, null bool) (cluster.Entry, bool) {
 	for _, e := range n.keys[key] {
-		matches := v.IsZero() || v == e.Version // the current version comes first
+		// the zero id matches the first entry, which is the current version
+		matches := v.IsZero() || v == e.Version
 		if null {
 			matches = e.Null
 		}

@@ -555,7 +555,8 @@ func testSealEpochs(s *suite) {
 	}
 	const force, noForce = true, false
 
-	// UnsealBucket overtakes the SealBucket that it undoes. That call and older ones are refused.
+	// An UnsealBucket arrives before the SealBucket that it undoes. That SealBucket is then
+	// refused, and so is one with an older epoch.
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3))
 	s.want(s.ns.SealBucket(s.ctx, s.bucket, 3, noForce), fault.Stale)
 	s.want(s.ns.SealBucket(s.ctx, s.bucket, 2, force), fault.Stale)

@@ -55,7 +55,8 @@ func testLinks(s *suite) {
 	s.no(err)
 	known = append(known, part, done)
 
-	// Ask about these objects and two without a reference, out of order and with a duplicate.
+	// Ask about the known objects, and about two objects that nothing refers to. Give the ids out
+	// of order and with a duplicate.
 	strays := []cluster.Link{s.Links.Make(1), s.Links.Make(1)}
 	elsewhere := cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 2), Object: cur.Content.Object}
 	ask := sortedIDs(append(slices.Clone(known), strays...)...)

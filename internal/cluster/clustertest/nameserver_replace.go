@@ -75,8 +75,8 @@ func testReplaceLink(s *suite) {
 	mp, err := s.ns.CompleteUpload(s.ctx, cluster.CompleteUploadRequest{Bucket: s.bucket, Key: "mp", ID: id,
 		Parts: []cluster.CompletePart{{Number: 7, ETag: "e"}}, Modified: day, ETag: "x-1"})
 	s.no(err)
-	// Replace the link once while the records of the ended upload still have it too, and once after
-	// the garbage collector has removed them.
+	// Replace the part's link twice: first while the records of the completed upload still contain
+	// that link too, and then after the garbage collector has removed these records.
 	r := cluster.ReplaceLinkRequest{Bucket: s.bucket, Key: "mp", Old: part.Content, New: s.guarded("mp")}
 	s.no(s.ns.ReplaceLink(s.ctx, r))
 	part.Content = r.New

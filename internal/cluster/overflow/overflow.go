@@ -36,7 +36,8 @@ var movable = []uint16{cluster.AttrTags, cluster.AttrCORS, cluster.AttrWebsite, 
 // pieces that are records of their own.
 func CanMove(id uint16) bool { return slices.Contains(deferrable, id) || slices.Contains(movable, id) }
 
-// IsDeferred reports whether name servers return a Ref for a value of this size.
+// IsDeferred reports whether name servers return a Ref in place of the value of the attribute id,
+// if that value has the given size.
 func IsDeferred(id uint16, bytes int) bool {
 	return bytes > RecordBytes && slices.Contains(deferrable, id)
 }

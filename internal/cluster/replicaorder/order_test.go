@@ -48,7 +48,8 @@ func with(e *cluster.Entry, r Record) *cluster.Entry {
 // TestCompare checks which of an arriving replica and the current version counts as newer.
 func TestCompare(t *testing.T) {
 	t.Parallel()
-	// Both were written at second 1, but are ordered at second 3.
+	// The versions "corrected" and "imported" were both written at second 1, but are ordered at
+	// second 3.
 	corrected := with(written(1), Record{Time: at(3)})
 	imported := written(1)
 	imported.Attrs = []cluster.Attribute{cluster.Imported{ID: "x", Order: at(3)}.Attribute()}
@@ -56,8 +57,8 @@ func TestCompare(t *testing.T) {
 		replica, current *cluster.Entry
 		want             int
 	}{
-		// The arguments of replica are the source bucket, the version's number and the time. The
-		// argument of written is the time. The bucket here has the id 5.
+		// The arguments of replica() are the source bucket, the version's number and the time. The
+		// argument of written() is the time. The bucket at which the replica arrives has the id 5.
 		"later":                       {replica(9, 1, 2), written(1), 1},
 		"earlier":                     {replica(9, 9, 1), written(2), -1},
 		"same time, higher bucket":    {replica(9, 1, 1), written(1), 1},
@@ -100,7 +101,7 @@ func TestRepeats(t *testing.T) {
 		replica, stored *cluster.Entry
 		want            bool
 	}{
-		// The arguments of replica are the source bucket, the version's number and the time.
+		// The arguments of replica() are the source bucket, the version's number and the time.
 		"the same":                 {replica(9, 1, 1), first, true},
 		"from an upgraded sender":  {first, replica(0, 1, 1), true},
 		"stored before an upgrade": {first, unrecorded("far", 1, 1), true},

@@ -35,7 +35,8 @@ func PositionOf(bucket cluster.BucketID, e *cluster.Entry) Position {
 		return Position{Time: e.Modified, Version: originalOf(e).version()}
 	}
 
-	// Any other version is an original. An import or a record can give it another time.
+	// Any other version is an original. The attributes AttrImported and AttrOrder can give it a
+	// time other than e.Modified.
 	p := Position{Time: e.Modified, Source: bucket, Version: e.Version}
 	if from, imported := cluster.ImportOf(e.Attrs); imported {
 		p.Time = from.Order
@@ -102,8 +103,8 @@ func (o original) version() cluster.VersionID {
 	return v
 }
 
-// Guess returns the position of a replica whose sender has given none. The argument written is the
-// time of the original, and the argument of names the original as BUCKET/ID.
+// Guess returns the position of a replica whose sender has given none. The parameter "written" is
+// the time of the original, and the parameter "of" names the original as BUCKET/ID.
 func Guess(written time.Time, of string) Position {
 	return Position{Time: written, Version: original(of).version()}
 }

@@ -15,7 +15,8 @@ type Record struct {
 	Position
 	// Writer is the user or role that has written the replica.
 	Writer cluster.UserID
-	// RandomETag says that the same content would get another ETag the next time.
+	// RandomETag says that the replica's ETag is random and not an MD5, so the same content would
+	// get another ETag the next time.
 	RandomETag bool
 	// Hidden is set if the replica came too late to become the current version. It is the time of
 	// the version that was current then. Lifecycle rules count the replica as noncurrent from this

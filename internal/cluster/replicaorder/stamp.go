@@ -33,15 +33,15 @@ func IsStamped(id uint16) bool { return stampIDs[id] != 0 }
 
 const stampBytes = 1 + 2*8 // a stored stamp has the format, Time and Random
 
-// Attribute returns the attribute that stores s as the stamp of another attribute. The argument of
-// is the id of that other attribute, such as cluster.AttrTags.
+// Attribute returns the attribute that stores s as the stamp of another attribute. The parameter
+// "of" is the id of that other attribute, such as cluster.AttrTags.
 func (s Stamp) Attribute(of uint16) cluster.Attribute {
 	b := appendTime(append(make([]byte, 0, stampBytes), formatOrder), s.Time)
 	return cluster.Attribute{ID: stampIDs[of], Value: binary.LittleEndian.AppendUint64(b, s.Random)}
 }
 
-// StampOf returns the stamp of the last change of an attribute. The argument of is the id of that
-// attribute. A stamp of an unknown format counts as missing.
+// StampOf returns the stamp of the last change of an attribute. The parameter "of" is the id of
+// that attribute. A stamp of an unknown format counts as missing.
 func StampOf(attrs []cluster.Attribute, of uint16) (s Stamp, ok bool) {
 	b := cluster.GetAttribute(attrs, stampIDs[of])
 	if len(b) != stampBytes || b[0] != formatOrder {

@@ -57,7 +57,8 @@ func readVolume(b []byte) (any, error) {
 	classes := r.count(maxClasses)
 	r.check(r.uint16() == slots && r.uint16() == 0, "number of slots")
 
-	// Read the name servers, and the slot table, which becomes rows of numbers.
+	// Read the ids of the name servers, and then the slot table. The table is converted to text, as
+	// rows of numbers.
 	v.Names = r.ids(names)
 	table := make([]string, slots)
 	for i := range table {

@@ -20,19 +20,21 @@ const (
 // one.
 const fenceVersion = 100
 
-// NeedsFence reports whether programs of 0.1.0 would still start services with this descriptor, so
-// that it must be followed by a [Fence]. The descriptor must be valid.
+// NeedsFence reports whether programs of 0.1.0 would still start services with this volume
+// descriptor. If so, a [Fence] must be written as the next descriptor. The descriptor must be
+// valid.
 func NeedsFence(descriptor []byte) bool {
 	return Kind(descriptor) == "volume" && binary.LittleEndian.Uint32(descriptor[versionAt:]) != fenceVersion
 }
 
-// Fence returns a copy of a valid descriptor of release 0.1.0 that programs of that release refuse,
-// with the given epoch. It returns nil if the descriptor is in the current format.
+// Fence takes a valid volume descriptor of release 0.1.0, and returns a copy that programs of that
+// release refuse. The copy has the given epoch. Fence returns nil if the descriptor is in the
+// current format.
 func Fence(descriptor []byte, epoch uint64) []byte {
 	if Kind(descriptor) != "volume" {
 		return nil
 	}
-	// Change the two fields, and replace the checksum in the last four bytes.
+	// Change the version and the epoch, and replace the checksum in the last four bytes.
 	b := slices.Clone(descriptor[:len(descriptor)-4])
 	binary.LittleEndian.PutUint32(b[versionAt:], fenceVersion)
 	binary.LittleEndian.PutUint64(b[epochAt:], epoch)

@@ -162,14 +162,15 @@ func (r *lines) one(name string) string {
 	return strings.Join(values, "")
 }
 
-// number parses a decimal number, and records an error if value is none.
+// number parses a decimal number, and records an error if value is not such a number.
 func (r *lines) number(value string) uint64 {
 	n, err := strconv.ParseUint(value, 10, 64)
 	r.check(err == nil, "number")
 	return n
 }
 
-// time parses a time in milliseconds since 1970, and records an error if value is none.
+// time parses a time in milliseconds since 1970, and records an error if value is not such a
+// number.
 func (r *lines) time(value string) time.Time {
 	milliseconds, err := strconv.ParseInt(value, 10, 64)
 	t, ok := timeOf(milliseconds)

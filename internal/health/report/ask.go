@@ -26,8 +26,8 @@ import (
 // a frozen server.
 const AskFor = 4 * time.Second
 
-// Ask asks the agents that have published beats for their facts. If beats is empty, it asks the
-// services that run without an agent. It serves as survey.Inquiry.Ask. It also returns the raw
+// Ask requests the facts of the agents whose heartbeats are in beats. If beats is empty, it asks
+// the services that run without an agent. It serves as survey.Inquiry.Ask. It also returns the raw
 // replies, which have the metrics about held requests.
 func Ask(ctx context.Context, c live.Cluster, beats []discovery.Heartbeat) ([]survey.Answer, []live.Host) {
 	ctx, cancel := context.WithTimeout(ctx, AskFor)
