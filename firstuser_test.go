@@ -26,8 +26,8 @@ func TestFirstUser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// check looks up the keys as a new start would, and expects the access key want, or "" for
-	// none.
+	// check looks up the first user's keys as a new start would. want is the expected access key,
+	// or "" for none.
 	check := func(state, want string) {
 		t.Helper()
 		var again Server

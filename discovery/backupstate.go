@@ -86,8 +86,8 @@ func (s *BackupState) facts(failures []BackupFailure) health.Backups {
 	return facts
 }
 
-// IsSupersededBy reports whether the schedule that made the backups of c has since made a backup
-// into the repository of other.
+// IsSupersededBy reports whether the repository of the other catalog has replaced that of c: the
+// schedule that made the backups of c has since made a backup there.
 func (c *Catalog) IsSupersededBy(other Catalog) bool {
 	return c.Maker != nil && other.Maker != nil && other.Time.After(c.Time) &&
 		c.Maker.SharesSchedule(other.Maker, other.Hostname == c.Hostname)

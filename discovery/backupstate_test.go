@@ -18,8 +18,9 @@ func sampleFailure() BackupFailure {
 		Maker: *sampleRunner(), Cause: CauseFull, Error: "/backup is full"}
 }
 
-// TestOlderRepository checks for which runners a repository is overdue if its last backup is two
-// hours old, while another repository has a fresh backup.
+// TestOlderRepository checks whether a repository whose last backup is two hours old counts as
+// overdue, while another repository has a fresh backup. The result depends on the runner of the old
+// repository.
 func TestOlderRepository(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

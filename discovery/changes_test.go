@@ -144,8 +144,8 @@ func TestPollCost(t *testing.T) {
 	if small != large {
 		t.Errorf("40 services cost %+v, %d services %+v", small, many, large)
 	}
-	// A poll is one listing. The sweep in each minute adds the volume, the settings and, if a
-	// server is in use, the services.
+	// A poll costs one listing. Once a minute the poller also lists the directories of the volume
+	// and of the settings. If a server is in use, it makes a further listing for the services.
 	want := cost{idle: 1, idleMinute: 62, used: 1, usedMinute: 63, connections: 3, pings: 3 * pingFor}
 	if large != want {
 		t.Errorf("got %+v, want %+v", large, want)
@@ -153,7 +153,8 @@ func TestPollCost(t *testing.T) {
 }
 
 // TestMoveIsNoticed gives a service a new owner while the old owner still answers. The next poll
-// must find the new owner, or a sweep if the list of changes does not show the move.
+// must find the new owner. If the list of changes does not show the move, the next poll that reads
+// all directories must find it.
 func TestMoveIsNoticed(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -336,7 +337,8 @@ func TestChanges(t *testing.T) {
 		}
 	}
 
-	// More changes than the list holds, first of different services and then of the same one.
+	// Announce more changes than the list can hold: first of different services, and then all of
+	// one service.
 	for i := range uint64(2 * keptChanges) {
 		announce(fsys, change{os0 + cluster.ServiceID(i), 1})
 	}

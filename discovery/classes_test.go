@@ -28,7 +28,8 @@ func TestAddClass(t *testing.T) {
 		return nil
 	}}
 
-	// Add two classes. Their servers get the next free ids, and the attributes.
+	// Add two classes. Their servers get the next free ids, and the directories of the servers get
+	// the attributes.
 	const serversPerClass = 2
 	for _, class := range []uint8{3, 1} {
 		if _, err := AddClass(fsys, v.ID, class, serversPerClass, cheap); err != nil {
@@ -135,7 +136,8 @@ func TestAddClassTogether(t *testing.T) {
 	fsys := memfs.New()
 	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 	given := map[string]string{}   // the attributes that each directory has got
-	// set returns attributes with a text. They call then after each directory that gets them.
+	// set returns attributes with a text. Each time a directory gets these attributes, the function
+	// "then" is called.
 	set := func(text string, then func()) Attributes {
 		return Attributes{Text: text, Set: func(dir string) error {
 			if given[dir] != "" {

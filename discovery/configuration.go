@@ -69,8 +69,8 @@ func RemoveConfiguration(fsys fsbackend.FS) error {
 	return fsys.SyncDir(configurationDir)
 }
 
-// removeOldConfigurations removes the files of old epochs. It keeps keptConfigurations of them,
-// counting back from the epoch newest, and all later ones.
+// removeOldConfigurations removes the files of old epochs. It keeps the last keptConfigurations
+// epochs up to and including the given one, and all later epochs.
 func removeOldConfigurations(fsys fsbackend.FS, newest cluster.Epoch) error {
 	epochs, err := configurationEpochs(fsys)
 	if err != nil {

@@ -113,7 +113,7 @@ type connectivityMonitor struct {
 
 	// Only the goroutine of run uses the following fields.
 	suspected  Connectivity // what the latest finding says
-	rounds     int          // how many findings in a row have said the suspected connectivity
+	rounds     int          // how many findings in a row have agreed with the field suspected
 	stalled    time.Time    // when the connectivity was last found to be Stalled
 	heartbeats map[cluster.HostID]lastHeartbeat
 }
@@ -149,8 +149,8 @@ var (
 	noneReached       = finding{CutOff, 2, "no other host can be reached"}
 )
 
-// note stores whether there is trouble in flag, which is &m.pollFails or &m.callsFail. If there is
-// trouble, it wakes the monitor.
+// note sets flag, which is &m.pollFails or &m.callsFail, to hasTrouble. If that is true, note wakes
+// the monitor.
 func (m *connectivityMonitor) note(flag *atomic.Bool, hasTrouble bool) {
 	flag.Store(hasTrouble)
 	if hasTrouble {
@@ -158,7 +158,7 @@ func (m *connectivityMonitor) note(flag *atomic.Bool, hasTrouble bool) {
 	}
 }
 
-// run sleeps until there is trouble, and then checks the connectivity until all is well again.
+// run sleeps until a poll or a call fails. Then it checks the connectivity until all is well again.
 func (m *connectivityMonitor) run() {
 	for {
 		select {
@@ -173,7 +173,7 @@ func (m *connectivityMonitor) run() {
 				return
 			}
 		}
-		// The next trouble is judged from the beginning.
+		// Forget these findings, so that they do not count when the monitor wakes the next time.
 		m.rounds = 0
 		m.heartbeats = nil
 	}
@@ -257,8 +257,8 @@ func (m *connectivityMonitor) judgeHang(ctx context.Context) finding {
 	case pings.noRoute:
 		return noRoute
 	case pings.best == unreached && pings.hosts > 1:
-		// No other host answers. One silent host would not be enough: that host may be the lost
-		// one.
+		// None of several other hosts answers, so this host is at fault. A single silent host would
+		// not show that, because it may be the one that is lost.
 		return hangsWithoutPeers
 	case hasSession:
 		// CephFS answers, so the mount only waits for a lost client. Such a client may block a call
@@ -310,8 +310,9 @@ func (m *connectivityMonitor) judgeNetwork(ctx context.Context, s mountReading) 
 	if pings.noRoute {
 		return noRoute
 	}
-	// This host is cut off only if it cannot reach two or more living hosts. With only one, either
-	// side may be at fault, and the agents choose which side gives up.
+	// This host is cut off only if it cannot reach two or more living hosts. If only one is
+	// unreachable, either host may be at fault, and the agents choose which of the two gives up its
+	// services.
 	if m.living(pings.lost, s.signs) >= 2 {
 		return noneReached
 	}

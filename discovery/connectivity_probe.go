@@ -54,8 +54,9 @@ type sharedProbe struct {
 type probing struct {
 	done chan struct{}
 	err  error
-	// slow says that the whole call took longer than checkEvery. A caller that joins near the end
-	// of the call would otherwise conclude that this mount is faster than its own.
+	// slow says that the whole call took longer than checkEvery. Without this flag, a gateway whose
+	// question arrives near the end of the call would get a quick answer, and conclude that this
+	// mount is faster than its own.
 	slow bool
 }
 

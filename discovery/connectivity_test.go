@@ -194,9 +194,9 @@ func (c *monitoredWorld) failCall() {
 	}
 }
 
-// becomes waits for the durations within and stays together, and watches the gateway's
-// connectivity. The connectivity must change to want before within is over, with no other state in
-// between, and must then remain want.
+// becomes watches the gateway's connectivity for the sum of the two durations. The connectivity
+// must change to want within the first duration, with no other state in between, and must then
+// remain want.
 func (c *monitoredWorld) becomes(want Connectivity, within, stays time.Duration) {
 	c.t.Helper()
 	begin := time.Now()
@@ -392,7 +392,7 @@ func TestConnectivityFollowsTheAgent(t *testing.T) {
 		}
 		c.becomes(CutOff, 4*time.Second, 30*time.Second)
 
-		// The link is repaired, but the report is still there.
+		// The link is repaired, but the agent's report still says that host 1 is cut off.
 		c.hosts[1].unplugged.Store(false)
 		c.becomes(Connected, 3*time.Second, 10*time.Second)
 	})
@@ -462,7 +462,7 @@ func TestConnectivityAfterAMoveWithoutHint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMonitoredWorld(t, 2, true) // two hosts with agents
 		c.hosts[2].dead.Store(true)
-		c.noRoute.Store(true) // the two hosts share a cable
+		c.noRoute.Store(true) // one cable joins the two hosts, so host 1 loses its link too
 		c.failCall()
 		c.becomes(CutOff, time.Second, 10*time.Second)
 

@@ -23,7 +23,8 @@ func fence(fsys fsbackend.FS, id cluster.ServiceID) error {
 	for {
 		switch err := tryFence(fsys, id); {
 		case errors.Is(err, fs.ErrExist):
-			// Another process has taken the epoch. Try again, because it may never finish the file.
+			// Another process has created the file of the next epoch. Try again, because that
+			// process may never finish the file.
 		case err == nil, errors.Is(err, fault.NoSpace):
 			return nil
 		default:
@@ -55,7 +56,8 @@ func tryFence(fsys fsbackend.FS, id cluster.ServiceID) error {
 			return b, nil
 		}
 		// The newest descriptor is in the current format, which 0.1.0 refuses anyway: another host
-		// has changed the volume meanwhile. The reserved epoch still needs a content, so repeat it.
+		// has changed the volume meanwhile. The reserved epoch still needs a content, so write the
+		// same descriptor again.
 		v.Epoch = next
 		return v.Append(nil), nil
 	})

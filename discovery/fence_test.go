@@ -193,7 +193,7 @@ func TestFenceOfSeveralHosts(t *testing.T) {
 	for range 10 {
 		fsys := volumeOfFormat1(t)
 		var hosts sync.WaitGroup
-		errs := make([]error, 4) // one for each of the three name servers, and one for the change
+		errs := make([]error, 4) // one for each of the three name servers, and one for ChangeVolume
 		for i, id := range sampleVolume().Names {
 			hosts.Go(func() { errs[i] = PublishServed(fsys, vol1, id, 1) })
 		}

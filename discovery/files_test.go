@@ -123,8 +123,8 @@ func movedVolume() Volume {
 	return v
 }
 
-// grownVolume is a volume that got another name server, which has names but no records. An object
-// server is being removed.
+// grownVolume returns a volume with an added name server, which has keys, but no records of buckets
+// and users. One of the volume's object servers is being removed.
 func grownVolume() Volume {
 	v := movedVolume()
 	v.Names = append(v.Names, ns0+3)

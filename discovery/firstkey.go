@@ -18,7 +18,7 @@ type UnannouncedUser struct {
 
 func (u UnannouncedUser) name() string { return VolumeDir(u.Volume) + "/unannounced-user" }
 
-// Set makes the record durable. Call it before the user is made.
+// Set durably creates the record. Call it before the first user is made.
 func (u UnannouncedUser) Set() error {
 	err := createFile(u.FS, u.name(), nil)
 	if errors.Is(err, fs.ErrExist) {

@@ -269,7 +269,8 @@ func (g *gate) probeForSleepers() {
 		}
 		before = connectivity
 
-		// If the destination asks for a trial, wake one sleeping call, which is then sent.
+		// If probe asks for a trial, wake one sleeping call. That call is then sent, and shows
+		// whether the destination is back.
 		if g.to.probe() {
 			select {
 			case g.trial <- struct{}{}:

@@ -91,8 +91,8 @@ func (g *Growth) check(v *Volume) error {
 	return nil
 }
 
-// reserveLike creates the directories of n services of type t, and returns their ids. The
-// directories get the same attributes as that of the existing service whose id is like.
+// reserveLike creates the directories of n services of type t, and returns their ids. The parameter
+// "like" is the id of an existing service. The new directories get the attributes of its directory.
 func reserveLike(fsys fsbackend.FS, volume cluster.ServiceID, t cluster.ServiceType, n int, like cluster.ServiceID,
 	attributes func(string) (Attributes, error)) ([]cluster.ServiceID, error) {
 	text, err := AttributesOf(fsys, like)

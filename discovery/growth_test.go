@@ -73,7 +73,7 @@ func TestAddServices(t *testing.T) {
 // write.
 func TestAddServicesTogether(t *testing.T) {
 	t.Parallel()
-	// Allow is called first in the check, and a second time in the write.
+	// AddServices calls Allow twice: in its initial check, and while it writes the descriptor.
 	for _, disturbedCall := range []int{1, 2} {
 		fsys := memfs.New()
 		v := mustCreate(t, fsys, 1, 1) // one name server and one object server
@@ -94,8 +94,8 @@ func TestAddServicesTogether(t *testing.T) {
 			t.Fatal(err)
 		}
 		v, err = LoadVolume(fsys, v.ID)
-		// The volume has the object servers of its creation (1), of the first host (2) and of the
-		// second host (1).
+		// The volume must have four object servers: one from its creation, two from the first host,
+		// and one from the second host.
 		if err != nil || len(v.Class(0)) != 4 || len(v.Names) != 2 || !slices.Contains(v.Class(0), first[1]) {
 			t.Errorf("call %d: %+v, %v", disturbedCall, v.Classes, err)
 		}
@@ -190,8 +190,8 @@ func randomVolume(r *rand.Rand, n int) *Volume {
 		v.Names = union(v.Names, []cluster.ServiceID{ns0 + cluster.ServiceID(r.IntN(100))})
 	}
 
-	// One server has all records. The keys are divided in ranges, and a third of the slots are then
-	// given away at random.
+	// One server has all records. The slots of keys are divided into ranges, one for each of some
+	// servers. A third of these slots then go to a random one of those servers.
 	some := r.Perm(n)[:1+r.IntN(n)]
 	for i := range v.Slots {
 		v.Slots[i] = uint16(some[0])

@@ -143,8 +143,8 @@ func LastCompleteHeartbeat(fsys fsbackend.FS, h cluster.HostID) (last Heartbeat,
 	const noSuffix = ""
 	all, begun := numbers(names, noSuffix)
 	slices.Sort(all)
-	// If a heartbeat vanishes before it is read, it may have been complete. So that error is
-	// returned if no other heartbeat is complete.
+	// A heartbeat that vanishes before it is read may have been complete. So if no other heartbeat
+	// is complete, return the error of that read.
 	var vanished error
 	for _, seq := range slices.Backward(all) {
 		beat, err := ReadHeartbeat(fsys, h, seq)
@@ -224,8 +224,8 @@ func Alive(fsys fsbackend.FS) (map[cluster.HostID]SignOfLife, error) {
 		return nil, fmt.Errorf("discovery: living hosts: %w", err)
 	}
 	all := make(map[cluster.HostID]SignOfLife, len(names))
-	// Find the newest heartbeat of each host, and its newest report of unreachable hosts. The two
-	// have separate names.
+	// Find the newest heartbeat of each host, and its newest report of unreachable hosts. Each of
+	// the two numbers is in the name of its own file.
 	for _, n := range names {
 		if h, s, ok := parseSign(n); ok && s.Seq > all[h].Seq {
 			s.Unreachable = all[h].Unreachable
@@ -236,11 +236,11 @@ func Alive(fsys fsbackend.FS) (map[cluster.HostID]SignOfLife, error) {
 			all[h] = s
 		}
 	}
-	// Add the time units of the hosts' lease profiles, which have names of their own too.
+	// Add the time unit of each host's lease profile. The units are in the names of separate files.
 	for _, n := range names {
 		h, unit, ok := parseUnit(n)
 		if s, lives := all[h]; ok && lives {
-			// A host has two such names for a moment when its profile changes.
+			// For a moment after a change of its profile, a host has two files with a unit.
 			s.Unit = max(s.Unit, unit)
 			all[h] = s
 		}

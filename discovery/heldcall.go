@@ -66,7 +66,7 @@ func (h *heldCall) repeat(try func() (again bool)) error {
 // not wait any longer.
 func (h *heldCall) await() error {
 	g := h.gate
-	// The first try waits only at a shut gate, and with triesFirst not even there.
+	// The first try waits only if the gate is shut. With triesFirst it never waits.
 	if !h.failed && (h.triesFirst || !g.isShut.Load()) {
 		return nil
 	}
@@ -201,8 +201,8 @@ func (h *heldCall) call(to route, op uint16, request, reply []byte) ([]byte, err
 // try gets no answer, callOnce asks for the ticket's receipt, and tries again only if the change
 // was not executed.
 func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, reply []byte) ([]byte, error) {
-	// Only some operations take a ticket, and none does for a while after the server has shown that
-	// it knows no tickets.
+	// Send the call without a ticket if the operation takes none, or if the server has recently
+	// shown that it does not support tickets.
 	if !wire.Ticketed(op) || h.gate.t.age() < books.unusedUntil.Load() {
 		return h.call(to, op, request, reply)
 	}
@@ -215,7 +215,7 @@ func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, re
 		reply, err = h.call(to, ticketedOp, ticketed, reply)
 		if wire.RefusesTicket(op, err) {
 			// Send the change without a ticket. If that works, and the first refusal was not for
-			// lack of space, the server knows no tickets.
+			// lack of space, the server does not support tickets.
 			refusal := fault.KindOf(err)
 			reply, err = h.call(to, op, request, reply)
 			if err == nil && refusal != fault.NoSpace {
@@ -252,8 +252,9 @@ func settle(h heldCall, to route, op uint16, t cluster.Ticket) (cluster.Receipt,
 	h.failed = true
 	h.settles = true
 	receipt, err := wire.Settle(h.ctx, heldCaller{&h, to}, op, t)
-	// On a full disk, the try that got no answer is waiting for free space, so ask again. The loop
-	// does not spin, because h.failed makes each call back off first.
+	// fault.NoSpace means that the earlier try of the change still waits for free space on the
+	// server, so ask for the receipt again. The loop does not spin, because h.failed makes each
+	// call back off first.
 	for fault.KindOf(err) == fault.NoSpace {
 		receipt, err = wire.Settle(h.ctx, heldCaller{&h, to}, op, t)
 	}
@@ -265,7 +266,8 @@ func settle(h heldCall, to route, op uint16, t cluster.Ticket) (cluster.Receipt,
 	return receipt, err
 }
 
-// After a name server has shown that it knows no tickets, calls to it carry none for this long.
+// After a name server has shown that it does not support tickets, calls to it carry none for this
+// long.
 const withoutTickets = 5 * time.Second
 
 // ticketBooks is a pool of ticket books (see cluster.Ticket) for one destination. A book serves one

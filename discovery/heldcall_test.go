@@ -168,7 +168,7 @@ func TestRemovedServiceIsNotAwaited(t *testing.T) {
 // call waits, and what its error says.
 func TestHoldEnds(t *testing.T) {
 	t.Parallel()
-	// connectivity sets the connectivity of the world to o, after the time at.
+	// connectivity sets the connectivity of the world to o, after the given delay.
 	connectivity := func(w *heldWorld, at time.Duration, o Connectivity) {
 		time.AfterFunc(at, func() { w.tp.connectivity.now.Store(uint32(o)) })
 	}
@@ -324,8 +324,8 @@ func TestGuardIsSentOnce(t *testing.T) {
 		o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) { return server, nil }
 		ns, _ := open(t, o).NameServerOfBucket("b")
 
-		// A held request takes a guard without an answer for a success. Other callers get the
-		// error.
+		// If a call of Guard gets no answer, a held request treats that as a success. Other callers
+		// get the error.
 		server.stalled.Store(true)
 		if err := ns.Guard(w.ctx, cluster.Guard{}); err != nil || server.calls.Load() != 1 {
 			t.Errorf("without an answer: %v after %d calls", err, server.calls.Load())
@@ -344,8 +344,8 @@ func TestGuardIsSentOnce(t *testing.T) {
 	})
 }
 
-// fullName is a name server whose storage is full for a while. It executes AbortUpload, but loses
-// the answer, and cannot say so before it has room again.
+// fullName is a name server whose storage is full for a while. It acts as if it had executed
+// AbortUpload and the answer were lost. It cannot confirm the execution before it has room again.
 type fullName struct {
 	fakeName
 	until time.Time // when the storage has room again
@@ -477,7 +477,8 @@ func TestHeldUpload(t *testing.T) {
 			t.Errorf("a client that fails: got %v, or its server is blamed", err)
 		}
 
-		// Nor does a client's failure count as an answer of a silent server.
+		// If the client fails during an upload to a silent server, that does not count as an answer
+		// of the server.
 		first := w.tp.objects[w.volume.Objects()[0]]
 		first.silent.Store(true)
 		_, _ = upload(a, brokenBody{})
@@ -611,7 +612,8 @@ func (r *slowRequest) Waited(since time.Time) time.Duration {
 // to answer a ping. The upload must move as soon as the other server answers.
 func TestUploadLeavesDeadServer(t *testing.T) {
 	t.Parallel()
-	// With the delay, the other server answers before the upload has begun to sleep.
+	// The delay holds the upload up before it begins to sleep at the gate, so that the other server
+	// answers first.
 	for _, delay := range []time.Duration{0, pingTimeout} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newHeldWorld(t, 2) // with two object servers

@@ -27,7 +27,8 @@ func (t *Topology) Shares(bucket cluster.BucketID) (shares []cluster.Share, err 
 	v := t.view.Load()
 	all := v.volume.BucketSlots.SlotsOf(bucket)
 	// If no slot has ever moved, each name server has only its own names, and needs no filter by
-	// slots. A move shows as a slot table for keys or, before that is published, as a taken slot.
+	// slots. After a move, the descriptor has KeySlots. Before that descriptor is published, a name
+	// server says that it has taken the slot.
 	unfiltered := len(v.names) == 1 || (v.volume.KeySlots == nil && !t.anyTaken(&all))
 	if unfiltered {
 		for _, s := range v.names {
@@ -67,8 +68,8 @@ func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool 
 		return false
 	}
 	if attempt >= moveAttempts {
-		// The move takes so long that a name server must have failed in the middle of it. Only a
-		// held request goes on waiting.
+		// The move of the slot takes so long that a name server must have failed in the middle of
+		// it. Only a held request goes on waiting.
 		request := heldRequest(ctx)
 		if request == nil || t.Connectivity() == CutOff || !request.Begin(uint64(t.opts.Volume)) {
 			return false

@@ -10,8 +10,10 @@ import (
 
 // Keys of settings.
 const (
-	SettingMaxCount     = "OS.max_count"             // a storage class grows by itself up to so many object servers
-	SettingMaxSize      = "OS.max_size"              // average size of the object servers of a class, in GB
+	SettingMaxCount = "OS.max_count" // a storage class grows by itself up to so many object servers
+	// A storage class grows when the average size of its object servers exceeds SettingMaxSize, in
+	// GB.
+	SettingMaxSize      = "OS.max_size"
 	SettingGrow         = "cfg.autosplit.enabled"    // storage classes get new object servers by themselves
 	SettingGrowAtOnce   = "cfg.autosplit.max_active" // how many servers are added at a time
 	SettingBalance      = "ostor.balance.enabled"    // large name servers move names to smaller ones

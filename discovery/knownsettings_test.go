@@ -8,8 +8,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestSpellingOfSettings checks that each spelling is stored as the plain number that all releases
-// read.
+// TestSpellingOfSettings checks that each way to type a value, such as "off" or "5m", is stored as
+// the plain number that all releases read.
 func TestSpellingOfSettings(t *testing.T) {
 	t.Parallel()
 	// An empty stored value means that the spelling must be refused.

@@ -16,8 +16,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// These are the names of files in the directory of a host, beside its heartbeats (FORMAT.md, "Notes
-// of a host"), and the greatest size of one of them.
+// These constants describe the files that the directory of a host has beside its heartbeats
+// (FORMAT.md, "Notes of a host"): their names, and the size limit of the file startErrorName.
 const (
 	metricsPrefix      = "metrics."
 	startErrorName     = "start-error"
@@ -78,8 +78,8 @@ func Members(fsys fsbackend.FS) ([]Member, error) {
 }
 
 // isReplacedBy reports whether other has taken over the host name of m. Agents that run on the same
-// machine share a host name too. So the last heartbeat of m must be older than the last heartbeat
-// of other by more than is possible for two living hosts.
+// machine share a host name too. So m counts as replaced only if its last heartbeat is more than
+// heartbeatWait older than that of other, which cannot happen while both live.
 func (m Member) isReplacedBy(other Member) bool {
 	return !m.Configured && m.Last.Hostname != "" && m.Last.Hostname == other.Last.Hostname &&
 		other.Last.Wall.Sub(m.Last.Wall) > heartbeatWait

@@ -108,8 +108,8 @@ func TestFailedNeighbourIsAvoided(t *testing.T) {
 // PlaceNear must not choose that server.
 func TestSocketOfKilledServer(t *testing.T) {
 	inNeighbourhood(t, func(h *neighbourhood) {
-		// The third server is listed as if it had left its socket here. The upload shows the
-		// gateway that it runs on host 2.
+		// The third server is listed as a neighbour, as if it had left its socket on this host.
+		// From the upload, the gateway learns that the server runs on host 2.
 		h.listed.Store(new(h.ids[1:]))
 		must.Succeed(t, h.upload(h.ids[2]))
 		time.Sleep(2 * time.Second) // until a poll has seen the new list

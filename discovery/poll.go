@@ -86,8 +86,8 @@ func (p *poller) poll(last int64) (moving bool) {
 		m.peers.update(t.opts.FS, t.view.Load(), m.opts.Host)
 	}
 	if !hangs.Stop() {
-		// The timer has fired. Wait until it has marked the calls, and then release the transfers
-		// among them.
+		// The poll was slow, so the timer has fired. Wait until its function has marked the calls
+		// at all gates as held. Then end that state for the uploads and downloads.
 		holding.Wait()
 		t.releaseTransfers()
 	}
@@ -97,8 +97,8 @@ func (p *poller) poll(last int64) (moving bool) {
 	return moving
 }
 
-// readMount reads the list of changes, and then the files that have changed. It tells peers which
-// services have new owners. It reports whether it could read the list.
+// readMount reads the list of changes, and then the files that have changed. It tells the peerList
+// which services have new owners. It reports whether it could read the list.
 func (p *poller) readMount(peers *peerList) bool {
 	t := p.t
 	list, missed, err := p.changes.next()
@@ -111,13 +111,14 @@ func (p *poller) readMount(peers *peerList) bool {
 	t.lastRead.Store(t.age())
 	p.reads++
 
-	// From time to time, and after a gap in the list, read everything.
+	// From time to time, and whenever entries of the list of changes were missed, read everything.
 	if missed || p.reads%sweepPolls == 0 {
 		p.volume = true
 		p.settings = true
 		p.services = true
-		// A host that counts as cut off reads all peers again. The list may have lost the move of a
-		// peer, and the stale address would keep the host cut off for ever.
+		// A host that counts as cut off reads the owner files of all peers again. The list of
+		// changes may lack the move of a peer, and the stale address would keep the host cut off
+		// for ever.
 		peers.sweep(missed || t.Connectivity() == CutOff)
 	}
 	for _, c := range list {

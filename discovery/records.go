@@ -53,15 +53,15 @@ type replicatedName struct {
 	itself
 }
 
-// itself embeds a name server one level deeper than wire.Records. So where both have a method, the
-// method of wire.Records is called.
+// The type itself makes replicatedName embed its name server one level deeper than wire.Records. So
+// where both have a method, the method of wire.Records is called.
 type itself struct{ cluster.NameServer }
 
 var _ cluster.NameServer = replicatedName{}
 
-// withPartnersLocked returns a copy of names in which each name server that has a partner is
-// wrapped, so that calls about its records go to the primary. names has the servers of v.Names, in
-// that order. t.mu must be held.
+// withPartnersLocked returns a copy of the slice "names", which has the name servers of v.Names in
+// the same order. In the copy, each server that has a partner is wrapped, so that calls about its
+// records go to the primary. t.mu must be held.
 func (t *Topology) withPartnersLocked(v Volume, names []cluster.NameServer) []cluster.NameServer {
 	all := slices.Clone(names)
 	records := v.recordServers()
@@ -71,7 +71,8 @@ func (t *Topology) withPartnersLocked(v Volume, names []cluster.NameServer) []cl
 			continue
 		}
 		at, _ := slices.BinarySearch(v.Names, next)
-		// A partner that cannot store copies never becomes the primary.
+		// Leave the server unwrapped if its partner cannot store copies of records, because such a
+		// partner never becomes the primary.
 		if _, ok := names[at].(cluster.Replicator); !ok {
 			continue
 		}
@@ -103,8 +104,8 @@ func (t *Topology) callerLocked(id cluster.ServiceID) wire.Caller {
 type primary struct {
 	// isPartner says that the partner gave the last answer, and not the assigned server.
 	isPartner atomic.Bool
-	// failing is the time since which neither server answers, in nanoseconds since 1970. It is 0
-	// while one of them answers.
+	// failing is the time of the first call that neither server has answered as the primary, in
+	// nanoseconds since 1970. It is 0 while one of them answers.
 	failing atomic.Int64
 
 	gate  gate // the calls of held requests wait here
@@ -129,13 +130,13 @@ func (*primary) probe() (trial bool) { return true }
 // that server or its partner.
 type primaryCaller struct {
 	home     cluster.ServiceID // the name server to which the records are assigned
-	assigned wire.Caller       // leads to the server home
+	assigned wire.Caller       // leads to the server in the field home
 	partner  wire.Caller       // leads to the copy of the records at the partner
 	primary  *primary
 	local    bool // both servers are in this process, so neither can move
 }
 
-// answer is the result of a call to one of the two servers.
+// answer is the result of a call to one of the two name servers that keep the same records.
 type answer struct {
 	reply       []byte
 	err         error
@@ -149,8 +150,8 @@ func (a *answer) final(idempotent bool) bool {
 	case fault.Elsewhere:
 		return false
 	case fault.Unavailable, fault.Stale:
-		// A server that has lost its service can return either. Such an error is final only for a
-		// change that may have been executed.
+		// A server that has lost its service can return either of these kinds. Such an error is
+		// final only for a change that may have been executed.
 		return !idempotent && !NotExecuted(a.err)
 	}
 	return true
@@ -163,7 +164,8 @@ func (c primaryCaller) Call(ctx context.Context, op uint16, request, reply []byt
 		// other may take over.
 		h := c.primary.gate.begin(WithoutRetries(ctx), held)
 		defer h.end()
-		// The server that is not the primary may answer reads even while changes wait at the gate.
+		// Try a read even if the gate is shut. While changes wait there for a primary, the server
+		// that is not the primary may still answer reads.
 		h.triesFirst = wire.Idempotent(op, request)
 		return h.callOnce(c, &c.primary.books, op, request, reply)
 	}

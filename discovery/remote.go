@@ -96,8 +96,8 @@ type remote[S any] struct {
 
 	used atomic.Int64 // time of the last call, rounded down to a poll (Topology.polls)
 	// answered is the time of the last answer, as a value of Topology.age. It can be up to
-	// answerStep too early. It is not counted in polls, because polling stops while the mount
-	// hangs.
+	// answerStep too early. Unlike the field used, it is not taken from Topology.polls, because
+	// polling stops while the mount hangs.
 	answered atomic.Int64
 	// downloads counts the running reads of objects. They keep the connection open, because a
 	// download can last longer than idleLimit.
@@ -108,7 +108,7 @@ type remote[S any] struct {
 	isNew atomic.Bool
 
 	current    atomic.Pointer[session[S]] // nil if not connected; written under mu
-	outdated   atomic.Bool                // current leads to an owner that was replaced
+	outdated   atomic.Bool                // the session in r.current leads to an owner that was replaced
 	pinging    atomic.Bool
 	pingFailed atomic.Bool  // the last ping has failed
 	overdue    atomic.Bool  // a ping has taken longer than slowPing, and none has succeeded since
@@ -117,10 +117,12 @@ type remote[S any] struct {
 	gate      gate         // the calls of held requests wait here
 	lastTrial atomic.Int64 // when a call at the gate was last woken as a trial, as a value of Topology.age
 
-	mu        sync.Mutex
-	highest   cluster.Generation // the newest generation that we were connected to
-	backwards int64              // the Topology.age since which the mount shows an owner older than highest, or 0
-	pending   *attempt[S]        // the running search for the owner, or nil
+	mu      sync.Mutex
+	highest cluster.Generation // the newest generation that we were connected to
+	// backwards is the Topology.age at which the mount began to show an owner whose generation is
+	// below the field highest. It is 0 if the mount shows no such owner.
+	backwards int64
+	pending   *attempt[S] // the running search for the owner, or nil
 	closed    bool
 }
 
@@ -168,8 +170,9 @@ func callHeld[S, T any](ctx context.Context, r *remote[S], request hold.Request,
 	f func(S) (T, error)) (v T, err error) {
 	h := r.gate.begin(ctx, request)
 	defer h.end()
-	// try returns a zero retryUntil if the call must not be repeated. An error that says that the
-	// service is of a newer release would only recur.
+	// Repeat the call unless the function try forbids that with a zero retryUntil. Do not repeat it
+	// either after an error which says that the service is of a newer release, because that error
+	// would recur.
 	why := h.repeat(func() (again bool) {
 		var retryUntil time.Time
 		v, retryUntil, err = try(ctx, r, idempotent, f)
@@ -197,7 +200,7 @@ func callBriefly[S, T any](ctx context.Context, r *remote[S], idempotent bool, f
 		if err == nil {
 			return v, nil
 		}
-		// WithoutRetries sets onceKey.
+		// A context from WithoutRetries has a value for onceKey, and forbids retries.
 		mayRetry := !retryUntil.IsZero() && ctx.Value(onceKey{}) == nil
 		if !mayRetry || !sleep(ctx, delay, retryUntil) {
 			return v, err
@@ -342,7 +345,8 @@ func (r *remote[S]) admit(ctx context.Context) (end func(), err error) {
 	if !r.silent.Load() {
 		return func() {}, nil
 	}
-	// A trial needs a pause after the last failure. The call that sets r.trial is the trial.
+	// One call at a time, the trial, may test the silent server, but only trialPause after the last
+	// failure. The call that manages to set r.trial becomes the trial.
 	if r.t.age()-r.failedLast.Load() >= int64(trialPause) {
 		done := make(chan struct{})
 		if r.trial.CompareAndSwap(nil, &done) {
@@ -532,9 +536,9 @@ func (r *remote[S]) poll(last int64, pings *int) (inUse, moving bool) {
 		_, _ = r.resolve()
 		return true, true
 	case *pings == 0:
-		// This poll has used up its pings.
+		// This poll may send no more pings.
 	case idle && !failing:
-		// An idle server is pinged only while it fails.
+		// A server without recent calls is pinged only if it has stopped answering.
 	case s != nil:
 		*pings--
 		r.ping(s)
@@ -602,9 +606,9 @@ func (r *remote[S]) ping(s *session[S]) {
 		case err == nil:
 			r.overdue.Store(false)
 			r.replies.Add(1)
-			// A ping does not clear a silence that calls have found, because a server answers pings
-			// even while its storage hangs. But if the previous ping had failed, the server was
-			// frozen, and has resumed.
+			// If calls have timed out, a successful ping leaves the server marked as silent,
+			// because a server answers pings even while its storage hangs. But if the previous ping
+			// had failed, the server was frozen, and has resumed.
 			wasFrozen := r.pingFailed.Swap(false)
 			if wasFrozen || !r.silent.Load() {
 				r.succeeded()
@@ -631,7 +635,8 @@ func (r *remote[S]) probe() (trial bool) {
 		return false
 	}
 	r.ping(s)
-	// While a ping hangs, a trial would hang too, and would miss the start of a new owner.
+	// Ask for no trial while a ping hangs. The trial call would hang too, and would miss the start
+	// of a new owner.
 	if r.overdue.Load() {
 		return false
 	}

@@ -46,7 +46,8 @@ func (r *remoteName) send(ctx context.Context, op uint16, request, reply []byte)
 		return s.Call(ctx, op, request, reply)
 	})
 	harmlessRepeat := wire.Repeatable(op) && fault.KindOf(err) == fault.Unavailable
-	// retryUntil is zero if the call has succeeded, or if try knows no safe way to repeat it.
+	// retryUntil is zero if the call has succeeded, or if the function try knows no safe way to
+	// repeat the call.
 	again := !retryUntil.IsZero() || harmlessRepeat
 	return reply, again && !fault.IsNewer(err), err
 }

@@ -36,11 +36,12 @@ func (r *remoteObject) CreateObject(ctx context.Context, id cluster.ObjectID, si
 	}
 	const idempotent = false
 	watched := &watchedReader{r: body}
-	var unmarked error // the server's error, without the mark bodyUsed
+	var unmarked error // the server's error, before it was wrapped in bodyUsed
 	info, err := callBriefly(ctx, &r.remote, idempotent, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
 		info, err := s.CreateObject(ctx, id, size, watched)
 		if err != nil && watched.used {
-			// The mark keeps callBriefly from sending the rest of the body again.
+			// Wrapping the error in bodyUsed keeps callBriefly from retrying with only the rest of
+			// the body.
 			unmarked = err
 			err = bodyUsed{err}
 		}

@@ -124,7 +124,8 @@ func ReadRepairRecord(fsys fsbackend.FS, service cluster.ServiceID, now time.Tim
 	if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Corrupt) {
 		return r, fmt.Errorf("discovery: read the repairs of %s: %w", service, err)
 	}
-	// The file is missing, damaged, or a copy of another server's file.
+	// Start with an empty record if the file is missing, damaged, or a copy of another server's
+	// file.
 	if r.Service != service {
 		r = RepairRecord{Service: service}
 	}
@@ -158,7 +159,7 @@ func ReadRepairs(fsys fsbackend.FS, volume cluster.ServiceID, now time.Time) (Re
 	}
 	for _, name := range names {
 		id, err := cluster.ParseID(name)
-		if err != nil { // a temporary file of replaceFile
+		if err != nil { // not an id, so this is a temporary file of replaceFile
 			continue
 		}
 		r, err := ReadRepairRecord(fsys, cluster.ServiceID(id), now)

@@ -42,7 +42,8 @@ func TestRepairs(t *testing.T) {
 		}
 	}
 
-	// A repair with damage in the known file, and in the same file on another host, adds one row.
+	// Record a repair with damage in two locations: the one that has a row already, and the same
+	// file on another host. Only the second adds a row to record.Files.
 	other := location
 	other.Host++
 	record.AddRepaired("photos/dog.jpg", location, other)

@@ -147,10 +147,10 @@ func readCopies(fsys fsbackend.FS) (all []Rescued, _ error) {
 	return all, nil
 }
 
-// Restore durably writes the right content to the file. It saves the overwritten bytes beside the
-// copy, and returns the name of that new file, or "" if the file was missing. Restore writes in
-// place, because the lease and the file identity of a service recognise their files by the inode.
-// After an error, call it again.
+// Restore durably writes the right content to the file. It first saves the damaged bytes in a new
+// file in rescuedDir, and returns the name of that file. It returns "" if the file to restore was
+// missing. Restore writes in place, because the lease and the file identity of a service recognise
+// their files by the inode. After an error, call it again.
 func (r Rescued) Restore(fsys fsbackend.FS) (replaced string, err error) {
 	defer func() {
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// SameSlots reports whether two descriptors of a volume give the names to the same name servers.
+// SameSlots reports whether two descriptors of a volume assign every key to the same name server.
 func (v *Volume) SameSlots(other *Volume) bool {
 	if v.BucketSlots != other.BucketSlots {
 		return false
@@ -23,8 +23,8 @@ func (v *Volume) SameSlots(other *Volume) bool {
 	return true
 }
 
-// CanRestoreSlots returns fault.Precondition when a name server that had names at the time of the
-// descriptor old was removed from the volume since.
+// CanRestoreSlots returns fault.Precondition if an old descriptor gives slots of keys to a name
+// server that has since been removed from the volume.
 func (v *Volume) CanRestoreSlots(old *Volume) error {
 	// Visit each name server that the old slot table uses, once.
 	for _, server := range slices.Compact(slices.Sorted(slices.Values(old.keySlots()))) {
@@ -59,9 +59,9 @@ func RestoreSlots(fsys fsbackend.FS, old *Volume, id cluster.ServiceID) error {
 	return err
 }
 
-// withSlotsOf returns a copy of the slot table for keys, in which the name server id has the slots
-// that it had in old. changed reports whether that table, or the BucketSlots of old, differs from
-// what v has.
+// withSlotsOf returns a copy of the slot table for keys, in which the given name server has the
+// slots that the old descriptor gave it. The result "changed" is true if the copy differs from the
+// table of v, or if the two descriptors differ in BucketSlots.
 func (v *Volume) withSlotsOf(old *Volume, id cluster.ServiceID) (table []uint16, changed bool) {
 	table = slices.Clone(v.keySlots())
 	changed = v.BucketSlots != old.BucketSlots

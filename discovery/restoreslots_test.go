@@ -44,7 +44,8 @@ func TestRestoreSlots(t *testing.T) {
 		}
 	}
 
-	// The third name server is removed. It has slots in old, but none in moved.
+	// The third name server is removed. The descriptor "old" gives it slots, but the descriptor
+	// "moved" does not.
 	shrunk := Volume{Names: old.Names[:2]}
 	if err := shrunk.CanRestoreSlots(&old); !errors.Is(err, fault.Precondition) {
 		t.Errorf("a name server with names was removed: %v", err)

@@ -76,8 +76,8 @@ func restoring(fsys fsbackend.FS, volume cluster.ServiceID) ([]string, error) {
 	return slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, restoringPrefix) }), nil
 }
 
-// CheckRestoredOf is like CheckRestored, for the volume of a service. The service's own files may
-// be damaged.
+// CheckRestoredOf is like CheckRestored, for the volume of a service. It also works if the
+// service's own files are damaged.
 func CheckRestoredOf(fsys fsbackend.FS, service cluster.ServiceID) error {
 	// The error of CheckFiles matters only if it has not even found the volume.
 	history, err := CheckFiles(fsys, service)

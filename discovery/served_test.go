@@ -64,7 +64,7 @@ func TestCheckService(t *testing.T) {
 	}
 	check("it never served", ServiceHistory{Volume: v.ID}, nil)
 
-	// The name server serves in generations 1 to 3, and the object server in others.
+	// The name server serves in generations 1 to 3, and the object server in generations 9 to 11.
 	for g := range cluster.Generation(3) {
 		begin(t, fsys, ns0, g+1)
 		if err := errors.Join(PublishServed(fsys, v.ID, ns0, g+1), PublishServed(fsys, v.ID, os0, g+9)); err != nil {
@@ -78,8 +78,8 @@ func TestCheckService(t *testing.T) {
 		t.Errorf("of earlier generations: %q, %v", names, err)
 	}
 
-	// Each case keeps only some of the service's files, in a copy of the file system. The service
-	// must be refused, until a later generation has claimed it and RestoreService has run.
+	// Each case keeps only some of the service's files, in a copy of the file system. CheckService
+	// must refuse the service until a later generation has claimed it and RestoreService has run.
 	older := fsbackend.GenerationName(2) + claimSuffix
 	for what, keep := range map[string][]string{"nothing is there": nil, "the generations are gone": {volumeName},
 		"an older copy":           {volumeName, fsbackend.GenDir, older},

@@ -38,7 +38,7 @@ func (s *freezable) answer() error {
 	s.calls.Add(1)
 	n := s.now.Add(1)
 	defer s.now.Add(-1)
-	for { // raise most to n
+	for { // raise s.most to n
 		most := s.most.Load()
 		if n <= most || s.most.CompareAndSwap(most, n) {
 			break

@@ -47,14 +47,14 @@ func ownerOf(slot int, listed cluster.ServiceID, ids []cluster.ServiceID,
 		return listed, true
 	}
 
-	// The listed server lacks names. Prefer a server that has them all.
+	// The server in the slot table lacks names of the slot. Prefer a server that has them all.
 	for _, id := range ids {
 		if reports[id].Has.Has(slot) {
 			return id, true
 		}
 	}
-	// No server has them all. If the listed one has not even some of them (Rest), take one that
-	// has.
+	// No server has all names of the slot. If the server in the slot table has no leftover names of
+	// it either (SlotReport.Rest), prefer a server that may have some.
 	for _, id := range ids {
 		if !listedReport.Rest.Has(slot) && reports[id].Rest.Has(slot) {
 			return id, false

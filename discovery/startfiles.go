@@ -80,8 +80,9 @@ func (f StartFile) Damage(fsys fsbackend.FS) (string, error) {
 	case err != nil && !errors.Is(err, fault.Corrupt):
 		return "", fmt.Errorf("discovery: %s: %w", f.Name, err)
 	}
-	// Look for a replacement only after the file was read. ostor writes the replacement before it
-	// removes a file, so in this order a regular removal never looks like damage.
+	// Ask whether the file has become obsolete only after trying to read it. ostor writes the
+	// successor of a file before it removes the file, so in this order a regular removal never
+	// looks like damage.
 	replaced, err := isReplaced(fsys)
 	if err != nil || replaced {
 		return "", err
@@ -141,15 +142,16 @@ func unlessLost(err error) error {
 	return err
 }
 
-// hasSettings reports whether the settings of an epoch, or later ones, can be read. groups, from
-// the name of a settings file, has the epoch.
+// hasSettings reports whether the settings of a certain epoch, or later ones, can be read. groups
+// has the one submatch of the settings file's name: the epoch.
 func hasSettings(fsys fsbackend.FS, groups []string) (bool, error) {
 	s, err := LoadSettings(fsys)
 	return err == nil && uint64(s.Epoch) >= numberOf(groups[0]), unlessLost(err)
 }
 
-// hasDescriptor reports whether the descriptor of an epoch, or a later one, can be read, or whether
-// the volume was removed. groups, from the name of a descriptor, has the volume's id and the epoch.
+// hasDescriptor reports whether a volume's descriptor of a certain epoch, or a later one, can be
+// read, or whether the volume was removed. groups has the submatches of the descriptor's file name:
+// the volume's id and the epoch.
 func hasDescriptor(fsys fsbackend.FS, groups []string) (bool, error) {
 	id := idOf(groups[0])
 	if removed, err := IsRemoved(fsys, id); err != nil || removed {
@@ -159,8 +161,8 @@ func hasDescriptor(fsys fsbackend.FS, groups []string) (bool, error) {
 	return err == nil && uint64(v.Epoch) >= numberOf(groups[1]), unlessLost(err)
 }
 
-// isServiceRemoved reports whether a service was removed, alone or with its volume. groups, from
-// the name of one of its files, begins with the service's id.
+// isServiceRemoved reports whether a service was removed, alone or with its volume. groups has the
+// submatches of the name of one of the service's files. The first one is the service's id.
 func isServiceRemoved(fsys fsbackend.FS, groups []string) (bool, error) {
 	volumes, err := listIDs(fsys, volumesDir)
 	if err != nil {
@@ -191,7 +193,8 @@ func isServiceRemoved(fsys fsbackend.FS, groups []string) (bool, error) {
 }
 
 // hasSuccessor reports whether a service has served in a generation after a given one, or was
-// removed. groups, from the name of one of its files, has the service's id and the generation.
+// removed. groups has the submatches of the name of one of the service's files: the service's id
+// and the generation.
 func hasSuccessor(fsys fsbackend.FS, groups []string) (bool, error) {
 	volumes, err := listIDs(fsys, volumesDir)
 	if err != nil {
@@ -210,8 +213,9 @@ func hasSuccessor(fsys fsbackend.FS, groups []string) (bool, error) {
 }
 
 // hasOwner reports whether the owner file of a generation is valid, or is not needed any more (see
-// hasSuccessor). groups has the service's id and the generation. Any valid content is good enough,
-// because a process that resumes the generation overwrites that file.
+// hasSuccessor). groups has the submatches of the file's name: the service's id and the generation.
+// Any valid content is good enough, because a process that resumes the generation overwrites that
+// file.
 func hasOwner(fsys fsbackend.FS, groups []string) (bool, error) {
 	_, err := readOwnerOf(fsys, ServiceDir(idOf(groups[0])), cluster.Generation(numberOf(groups[1])))
 	if err == nil {

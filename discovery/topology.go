@@ -123,10 +123,12 @@ var _ cluster.Topology = (*Topology)(nil)
 
 // view is a descriptor of the volume with its servers. It never changes.
 type view struct {
-	volume      Volume
-	names       []cluster.NameServer // the name servers, in the order of volume.Names
-	records     []cluster.NameServer // the same servers as in names, but calls about records go to the primary
-	withRecords []cluster.NameServer // those elements of records whose servers have records of buckets and users
+	volume  Volume
+	names   []cluster.NameServer // the name servers, in the order of volume.Names
+	records []cluster.NameServer // the same servers as in names, but calls about records go to the primary
+	// withRecords has the elements of the field records whose servers keep records of buckets and
+	// users.
+	withRecords []cluster.NameServer
 	objects     map[cluster.ServiceID]cluster.ObjectServer
 	candidates  map[uint8][]candidate     // object servers by storage class
 	neighbours  map[uint8][]*remoteObject // the candidates that seem to run on this host
@@ -222,7 +224,7 @@ func (t *Topology) Close() error {
 	return nil
 }
 
-// Volume returns the descriptor in use. It must not be modified.
+// Volume returns the descriptor of the volume that t uses at present. It must not be modified.
 func (t *Topology) Volume() Volume { return t.view.Load().volume }
 
 // Settings returns the settings in use. They are at most one poll old while the mount can be read.
@@ -515,7 +517,7 @@ func (t *Topology) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, err
 			return c.id, nil
 		}
 	}
-	// Few servers are healthy, so check them all.
+	// The random tries have found no healthy server, so check all servers.
 	for i := range candidates {
 		if c := &candidates[i]; c.healthy() {
 			return c.id, nil

@@ -170,7 +170,8 @@ func TestLocalServers(t *testing.T) {
 		t.Errorf("got %v, %v", all, err)
 	}
 
-	// New buckets are spread evenly over the two name servers, and nearly all have only one.
+	// New buckets are spread evenly over the two name servers, and nearly every bucket has all its
+	// keys on one of them.
 	seen := map[cluster.Keys]int{}
 	shared := 0 // how many buckets have slots on both servers
 	for i := range 1000 {
@@ -317,7 +318,7 @@ func TestRepetition(t *testing.T) {
 		if d := time.Since(began); d < 2*time.Second || d > 3*time.Second {
 			t.Errorf("it took %v, want just under RetryFor", d)
 		}
-		// After that, calls fail at once.
+		// Once RetryFor has passed, calls fail at once.
 		time.Sleep(time.Second)
 		began = time.Now()
 		if _, err := s.GetBucket(t.Context(), ""); !errors.Is(err, lost) || time.Since(began) > 0 {
@@ -329,7 +330,7 @@ func TestRepetition(t *testing.T) {
 		if _, err := s.GetBucket(t.Context(), ""); !errors.Is(err, fault.NoBucket) || srv.calls.Load() != calls+1 {
 			t.Errorf("got %v", err)
 		}
-		// The caller's deadline holds.
+		// The retries end at the caller's deadline.
 		fail(&srv.err, lost)
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
@@ -389,7 +390,8 @@ func TestPoll(t *testing.T) {
 // returning errors.
 func TestMountSilence(t *testing.T) {
 	t.Parallel()
-	// Each fault lasts for 30 s: one listing hangs so long, or those of 30 polls fail.
+	// Each fault lasts for 30 s. Either one listing hangs for that long, or the listings of 30
+	// polls fail.
 	for name, fault := range map[string]faultfs.Rule{
 		"hangs": {Ops: faultfs.OpList, Delay: 30 * time.Second, Count: 1},
 		"fails": {Ops: faultfs.OpList, Count: 30},

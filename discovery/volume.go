@@ -136,7 +136,7 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 	}
 	// Try the volume numbers in ascending order, until one is free.
 	for n := uint64(1); ; n++ {
-		// The previous number was in use. With Once, its volume is the result, unless it was
+		// If n > 1, volume number n-1 was in use. With Once, return that volume, unless it was
 		// removed.
 		if spec.Once && n > 1 {
 			if v, err := volumeMade(fsys, n-1); !errors.Is(err, fault.NotFound) {
@@ -186,8 +186,8 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 	}
 }
 
-// volumeMade returns the n-th volume, which exists or which another host is making. It returns
-// fault.NotFound when that volume was removed.
+// volumeMade returns the volume with the number n. That volume must exist, or another host must be
+// creating it. volumeMade returns fault.NotFound if the volume was removed.
 func volumeMade(fsys fsbackend.FS, n uint64) (Volume, error) {
 	id := cluster.NewServiceID(cluster.TypeVolume, n)
 	removed, err := IsRemoved(fsys, id)

@@ -36,7 +36,7 @@ const (
 	Unknown  = health.Unknown
 )
 
-// The supervisors.
+// The values of Supervisor.
 const (
 	Shell        = health.Shell
 	SystemdServe = health.SystemdServe

@@ -153,7 +153,8 @@ func (a *Agent) noteLosses() (toFence contact.Loss, isDue bool) {
 		if s == nil || s.beat.Seq >= loss.ProofFrom {
 			continue
 		}
-		// When a loss is new, hurry the heartbeat and the poll that a suspicion needs.
+		// When the loss is new, publish a heartbeat and poll at once, because the lost host can be
+		// suspected only after both.
 		if s.lost.since == 0 {
 			s.lost = lostHost{since: now, proofFrom: loss.ProofFrom}
 			a.log.Warn("another host is lost: a majority does not hear it", logkey.Host, loss.Host.String(),

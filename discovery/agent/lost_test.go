@@ -216,7 +216,8 @@ func TestCommandFencesOnAnyFileSystem(t *testing.T) {
 // nor fences a host after a temporary fault of the network or the file system.
 func TestQuickClusterIsNotNervous(t *testing.T) {
 	t.Parallel()
-	// stall makes the mounts of all hosts hang while meanwhile runs. Then they return one by one.
+	// stall makes the mounts of all hosts hang, and calls the given function. Then it lets the
+	// mounts recover one by one.
 	stall := func(s *simulation, meanwhile func()) {
 		for _, h := range s.hosts {
 			h.freeze()

@@ -106,7 +106,8 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	}
 	a.mu.Unlock()
 
-	// A write that fails or is slow hints at a stall, in which the other hosts get more time.
+	// A write that fails or is slow hints at a stall. The other hosts then get more time before
+	// they are suspected.
 	begin := a.now()
 	err := discovery.PublishHeartbeat(a.opts.FS, h)
 	a.mu.Lock()

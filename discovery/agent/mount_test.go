@@ -65,7 +65,8 @@ func newLogged(t *testing.T) (*Agent, *strings.Builder) {
 func TestLostMountIsLogged(t *testing.T) {
 	t.Parallel()
 	a, log := newLogged(t)
-	// The list has the number of messages that are expected n units after the last poll.
+	// Element n of the list is the number of messages that the log must have n units after the last
+	// poll.
 	for n, want := range []int{0, 0, 0, 0, 1, 1, 1} {
 		a.logMountLocked(time.Duration(n) * unit)
 		if got := strings.Count(log.String(), "the mount does not answer"); got != want {
@@ -166,7 +167,7 @@ func TestSignIsLost(t *testing.T) {
 	t.Parallel()
 	const alive = "control/alive"
 	// After each heartbeat, the test removes the host's sign of life and calls one of these
-	// functions. before has the name of the host's first sign.
+	// functions. The parameter "before" has the file name of the host's first sign of life.
 	for name, lose := range map[string]func(fsys fsbackend.FS, before []string) error{
 		"missing": func(fsys fsbackend.FS, _ []string) error { return nil },
 		"old": func(fsys fsbackend.FS, before []string) error {

@@ -34,8 +34,9 @@ import (
 
 // Limits of the calls between agents. Times are in units of N.
 const (
-	callsPerRound   = 3  // hosts that are called every N
-	suspectSelf     = 2  // if this many hosts begin to fail at once, this host calls all others
+	callsPerRound = 3 // hosts that are called every N
+	// If the calls to suspectSelf hosts begin to fail at once, this host calls all others.
+	suspectSelf     = 2
 	unreachableFrom = 3  // failed calls in a row after which a host counts as unreachable
 	cutOffAfter     = 3  // a host must be without network for this long before it is cut off
 	leaveAfter      = 1  // a cut-off host waits this long to stop its services, so that others know first
@@ -217,8 +218,8 @@ func (s side) isBetter(o side) bool {
 //
 //  1. A host that is cut off stays so while it is separated from half of the serving hosts or more.
 //  2. A serving host becomes cut off when it is separated from more than half of the other serving
-//     hosts, and one of these is on a better side: with more hosts, then with more gateways, then
-//     with more services, then with the lowest id.
+//     hosts, and one of these is on a better side of the split. The better side is the one with
+//     more hosts, then with more gateways, then with more services, then with the lowest id.
 //  3. No host becomes cut off when more than half of all living hosts would be. Then the whole
 //     network is broken, and a few hosts could not carry the load.
 func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
@@ -256,7 +257,7 @@ func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 			at := slices.IndexFunc(serving, func(o cluster.HostID) bool { return !separated[h][o] })
 			ownSide.first = serving[at]
 			sides[h] = ownSide
-		case others == 0: // No host serves, so the cut-off hosts count instead.
+		case others == 0: // No host serves, so compare h with all other hosts instead.
 			missed = len(separated[h])
 			others = len(members) - 1
 		}
@@ -342,7 +343,9 @@ func mainHost(members map[cluster.HostID]liveHost) (main cluster.HostID) {
 // ownNetwork records whether this host is cut off, as its own agent has decided.
 type ownNetwork struct {
 	cutOff bool
-	since  time.Duration // since when cutOffHosts has disagreed with the field cutOff; 0 = it agrees
+	// The field since is when the verdict of cutOffHosts began to differ from the field cutOff. It
+	// is 0 while the two agree.
+	since  time.Duration
 	times  int           // how often the host became cut off
 	backAt time.Duration // when the host last stopped being cut off
 }
@@ -358,7 +361,8 @@ func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 		o.since = now
 	}
 
-	// The wait for a return doubles each time the host is cut off again.
+	// The time that must pass before the host stops being cut off doubles each time the host is cut
+	// off again.
 	wait := cutOffAfter * unit
 	if o.cutOff {
 		wait = doubled(returnAfter*unit, o.times-1, returnDoublings)
@@ -382,8 +386,8 @@ func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 }
 
 // answers reports whether this host has its network again. Call it only after the host has
-// published that it is cut off. Then either the wait of returnAfter has begun (o.since is set), or
-// that wait is over and the host has not published its return yet.
+// published that it is cut off. The network is back in two cases: the wait of returnAfter has begun
+// (o.since is set), or that wait is over and the host has not published its return yet.
 func (o *ownNetwork) answers() bool { return o.since != 0 || !o.cutOff }
 
 // updateCutOff decides whether this host is cut off, and reads from the reports of all hosts which
@@ -442,8 +446,9 @@ func (p *placement) shouldGiveUpServices() bool {
 }
 
 // servicesToLeave returns the services that this host must stop because it is cut off. The host
-// stops them all at once, since nobody can use them. The list is empty in the first moments, so
-// that the other hosts learn of the cut first, and also when the other hosts answer again.
+// stops them all at once, since nobody can use them. The list is empty for a moment after the host
+// was cut off, so that the other hosts learn of that first. It is also empty once the other hosts
+// answer again.
 func (p *placement) servicesToLeave(now time.Duration, services []serviceState,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) (leave []cluster.ServiceID) {

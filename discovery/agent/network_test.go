@@ -46,8 +46,8 @@ func (r reports) with(h cluster.HostID, change func(m *liveHost)) reports {
 	return r
 }
 
-// steps has the reports at successive times. The test marks a host that is cut off in one step as
-// cut off in the reports of the next step.
+// steps has the reports at successive times. If one step cuts a host off, the test records that in
+// the host's report for the next step.
 type steps []reports
 
 // TestCutOffHosts checks which hosts are cut off after various splits of the network, and after
@@ -136,7 +136,8 @@ func TestCutOffAtRandom(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
 	cut := 0
-	// The counter cut shows at the end that enough of the random cases were of interest.
+	// The variable "cut" counts the hosts that become cut off. At the end it shows whether enough
+	// of the random cases have cut a host off.
 	for range 20000 {
 		all := hostsUpTo(2 + r.IntN(7))
 		members := reports{}
@@ -154,7 +155,7 @@ func TestCutOffAtRandom(t *testing.T) {
 		out := cutOffHosts(members)
 		fresh := 0 // serving hosts that become cut off
 		serving := 0
-		others := -1 // the number of serving hosts besides any one of them
+		others := -1 // the number of serving hosts, less one
 		for _, m := range members {
 			if !m.cutOff {
 				others++
@@ -228,8 +229,9 @@ func TestCallsOfLargeCluster(t *testing.T) {
 	if calls["well"] != 300 || len(seen) != 99 {
 		t.Errorf("%d calls to %d hosts in 100N, want 3 every N, to all 99", calls["well"], len(seen))
 	}
-	// The rotation needs 33N to reach each host, and then 3 calls must fail. A failing host adds a
-	// fourth call to the 3 in each N.
+	// A host calls three others in each N, in rotation, so it needs 33N to reach all of them. Then
+	// three calls to the lost host must fail. Meanwhile that host gets a call in each N, beside the
+	// usual three.
 	if noticed == 0 || noticed > 36 || calls["cut"] > 36*4 {
 		t.Errorf("noticed after %dN and %d calls", noticed, calls["cut"])
 	}
@@ -244,8 +246,8 @@ func TestServicesReturn(t *testing.T) {
 	t.Parallel()
 	var o ownNetwork
 	now := time.Duration(1)
-	// until gives update the verdict cutOff once in each N, until the host adopts it. It returns
-	// how many N have passed since the first time.
+	// until calls o.update with the given value of cutOff once in each N, until o.cutOff has that
+	// value. It returns how many N have passed since the first call.
 	until := func(cutOff bool) (n int) {
 		for ; o.cutOff != cutOff; n++ {
 			now += unit
@@ -288,7 +290,8 @@ func TestReturningHostKeepsServices(t *testing.T) {
 	}
 }
 
-// TestDeadHostIsNotUnreachable checks that a host without new heartbeats is not reported.
+// TestDeadHostIsNotUnreachable checks that a host without new heartbeats is not reported as
+// unreachable.
 func TestDeadHostIsNotUnreachable(t *testing.T) {
 	t.Parallel()
 	n := network{unit: unit, peers: map[cluster.HostID]*peer{}}
@@ -316,8 +319,8 @@ func TestNetworkIsLost(t *testing.T) {
 				s.await("begin", anywhere)
 				time.Sleep(10 * unit)
 				h := s.hosts[2]
-				// Of only two hosts, one gives way only if its link is down. Otherwise nobody knows
-				// which of them clients reach.
+				// In a cluster of two, a host gives up its services only if its network interface
+				// has no link. Otherwise nobody knows which of the two hosts the clients can reach.
 				h.noLink.Store(hosts == 2)
 				s.setNetwork(h)
 				took := float64(s.await("others run all services", notOn(h))) / float64(unit)

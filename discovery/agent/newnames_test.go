@@ -55,8 +55,8 @@ func TestNewNames(t *testing.T) {
 	reader.placement.hear(reader.now(), discovery.Heartbeat{Host: 1, Seq: 1, Addresses: []string{"tcp:host1:2530"}})
 	reader.placement.hosts[1].live = true
 
-	// test lets the reader test its mount, if a test is due. want is 1 if the mount must count as
-	// late.
+	// test lets the reader test its mount, if a test is due. want is 1 if the reader must report
+	// that its mount lists new files late, and otherwise 0.
 	test := func(when string, want int64) {
 		t.Helper()
 		reader.testNewNames(t.Context())

@@ -31,15 +31,15 @@ const OverwrittenPrefix = "overwritten."
 // maxOverwritten limits the files that an agent keeps open for other hosts.
 const maxOverwritten = 16
 
-// overwrittenName returns the path of the file that the host writer writes, so that the host reader
-// can test its mount.
+// overwrittenName returns the path of the file with which one host tests its mount. The id of that
+// host is reader, and writer is the id of the host that writes the file.
 func overwrittenName(writer, reader cluster.HostID) string {
 	return discovery.HostsDir + "/" + writer.String() + "/" + OverwrittenPrefix + reader.String()
 }
 
-// Overwrite helps the host reader to test its mount. It durably writes n to a file that this host
-// keeps for that reader, and leaves the file open. With n = 0 it closes and removes the file
-// instead. Agents of other hosts call it over RPC.
+// Overwrite helps another host, the reader, to test its mount. It durably writes n to a file that
+// this host keeps for that reader, and leaves the file open. With n = 0 it closes and removes the
+// file instead. Agents of other hosts call it over RPC.
 func (a *Agent) Overwrite(reader cluster.HostID, n uint64) error {
 	a.overwritten.Lock()
 	defer a.overwritten.Unlock()
@@ -174,7 +174,7 @@ func (a *Agent) withAnyOther(ctx context.Context, try func(context.Context, disc
 	}
 }
 
-// logView logs whether this host has seen the overwrites of the host other.
+// logView logs whether this host has seen the overwrites of another host.
 func (a *Agent) logView(v View, other cluster.HostID) {
 	switch v {
 	case ViewFresh:

@@ -60,17 +60,21 @@ type placement struct {
 
 	offers map[cluster.ServiceID]offer // this host's last offer of each service
 
-	trading          bool          // this host has asked another host for a server (trade.go)
-	awaitsTradeUntil time.Duration // until then, this host expects a server for the one that it gave away
+	trading bool // this host has asked another host for a server (trade.go)
+	// Until awaitsTradeUntil, this host expects a server in return for the one that it gave away.
+	awaitsTradeUntil time.Duration
 
-	suspicions  uint64
-	failed      bool          // the last heartbeat of this host failed
-	full        bool          // the last heartbeat failed because the storage is full
-	noRoomUntil time.Duration // no handovers before this time, because the next start may find no room
+	suspicions uint64
+	failed     bool // the last heartbeat of this host failed
+	full       bool // the last heartbeat failed because the storage is full
+	// No handover begins before noRoomUntil. The storage was full a moment ago, so the next start
+	// of a service may find no room.
+	noRoomUntil time.Duration
 
-	plan     *configuration.State           // the configuration of the cluster; nil if it has none
-	returned map[cluster.ServiceID]returned // services that stay here because another host failed them
-	own      ownNetwork                     // whether this host has lost its network
+	plan *configuration.State // the configuration of the cluster; nil if it has none
+	// returned has the services that stay here because another host could not run them.
+	returned map[cluster.ServiceID]returned
+	own      ownNetwork // whether this host has lost its network
 }
 
 // hostState is the state of a host as this host knows it.
@@ -159,8 +163,8 @@ func (p *placement) lastOf(now time.Duration, h cluster.HostID) (b discovery.Hea
 }
 
 // hostsToPing returns the last heartbeats of the hosts whose next heartbeat is late, and of the
-// hosts that have never answered a ping. Pings to a silent host end 4N after it is due to be
-// suspected.
+// hosts that have never answered a ping. Pings to a silent host end 4N after the deadline at which
+// it becomes a suspect.
 func (p *placement) hostsToPing(now time.Duration) (list []discovery.Heartbeat) {
 	for id, s := range p.hosts {
 		if id == p.self || s.beat.Leaving || len(s.beat.Addresses) == 0 || s.silent {
@@ -272,9 +276,10 @@ func (p *placement) mayHandOver(now time.Duration) bool {
 }
 
 // noteHeartbeat records whether the write of a heartbeat of this host has succeeded. The first
-// success after a failure gives the other hosts more time, because their writes may have failed
-// too, and they may not have retried yet. If the storage is full, handovers wait for a while. Free
-// space may then appear for only a moment, when services give up their reserves.
+// success after a failure gives the other hosts more time before they are suspected, because their
+// writes may have failed too, and they may not have retried yet. After the storage was full,
+// handovers wait for a while, because free space may have appeared only for a moment, when services
+// gave up their reserves.
 func (p *placement) noteHeartbeat(now time.Duration, err error) {
 	if p.failed && err == nil {
 		p.resume(now)
@@ -312,15 +317,16 @@ func (p *placement) isLiving(id cluster.HostID, polledAt time.Duration) bool {
 	case s.beat.Leaving || id == p.self:
 		return false
 	case own == nil || min(polledAt, own.heard) < p.deadline(s):
-		// This host may be at fault for the silence, so keep the last result.
+		// This host may be at fault for the silence, so keep the last decision on whether the other
+		// host lives.
 		return s.live
 	}
 	return false
 }
 
 // runsElsewhere reports whether h is another host that lives and lists a service in its heartbeat.
-// It reports false a little before h is suspected. So the poll reads the claims of the service in
-// time, and the takeover needs no further poll.
+// It begins to report false shortly before h is suspected. So the poll has read the claims of the
+// service by then, and the takeover needs no further poll.
 func (p *placement) runsElsewhere(polledAt time.Duration, h cluster.HostID, id cluster.ServiceID) bool {
 	s := p.hosts[h]
 	if s == nil || h == p.self || !p.isLiving(h, polledAt) || !s.beat.Lists(id) {
@@ -376,7 +382,8 @@ func (p *placement) usable() []cluster.HostID { return p.fittest(p.living()) }
 
 // fittest narrows some living hosts down to those that should get services. It drops in turn the
 // hosts that cannot start services, that the configuration does not want, that are cut off, and
-// that have never had contact with the main host. It skips a step that would leave no host.
+// that have never had contact with the main host (see mainHost). It skips a step that would leave
+// no host.
 func (p *placement) fittest(hosts []cluster.HostID) []cluster.HostID {
 	for _, unfit := range []func(cluster.HostID) bool{
 		func(h cluster.HostID) bool { return p.hosts[h].unable },
@@ -397,7 +404,8 @@ func (p *placement) isWanted(id cluster.HostID) bool {
 	return p.plan == nil || p.plan.Wants(id)
 }
 
-// isFit reports whether a host may get a service that runs well on another host.
+// isFit reports whether a host is in such a good state that a working service may be handed over to
+// it.
 func (p *placement) isFit(id cluster.HostID) bool {
 	s := p.hosts[id]
 	return s != nil && s.live && !s.unable && !s.cutOff && !s.isStranger && p.isWanted(id)
@@ -450,10 +458,11 @@ func (p *placement) isFree(now time.Duration, s serviceState) bool {
 	var from time.Duration // when the service becomes free
 	switch {
 	case s.released && s.host == p.self:
-		// The service is free at once. This may be the only host, and requests wait for the
-		// service.
+		// This host has released the service itself, so the service is free at once. This may be
+		// the only host, and requests wait for the service.
 	case s.generation == 0 || s.released:
-		// A service without an owner waits only for a new agent to learn about the other hosts.
+		// A service without an owner is free at once, unless this agent has just started. A new
+		// agent first needs some time to learn about the other hosts.
 		from = p.began + p.units(firstWait)
 	case h == nil:
 		// The host with the claim has sent no heartbeat that this agent knows of.
@@ -462,8 +471,9 @@ func (p *placement) isFree(now time.Duration, s serviceState) bool {
 		// The host with the claim has had no chance yet to list the service in a heartbeat.
 		return false
 	case h.live:
-		// The host lives, but does not list the service. After a stall the wait starts again,
-		// because the host's first heartbeat may be older than its claim.
+		// The host lives, but does not list the service. If the host has returned from a stall, the
+		// wait starts again, because its first heartbeat after the stall may have been composed
+		// before its claim.
 		from = max(v.since, h.back) + p.unitsOf(h, suspectAfter)
 	}
 	if now < from {
@@ -578,8 +588,8 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 
 	// A host's total number of services breaks a tie only for a new service, and for a service that
 	// was handed over to balance the hosts. When a host stops or is lost, the totals are ignored,
-	// because all agents must then make the same choice, even agents of different releases.
-	// Otherwise the service waits for 8N.
+	// because all agents must then make the same choice, even agents of different releases. If they
+	// chose differently, the service could wait for 8N.
 	isNew := s.generation == 0
 	movesForBalance := s.released && p.isFit(s.host)
 	return l.best(s.id, candidates, isNew || movesForBalance)
@@ -656,7 +666,7 @@ func (p *placement) serviceToHandOver(now time.Duration, services []serviceState
 		t := s.id.Type()
 		switch {
 		case h == 0, h == p.self && conditionOf(s.id) != discovery.Active:
-			// Balance nothing until this service serves.
+			// Hand over no service for the sake of balance until this one serves.
 			return 0
 		case p.boundTo(s.id) == h, h == p.self && p.keeps(now, s.id):
 			// This service must stay on its host.

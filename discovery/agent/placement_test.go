@@ -77,9 +77,9 @@ func (d decision) taken() (ids []cluster.ServiceID) {
 	return ids
 }
 
-// ranked returns the first service id, counting up from from, that has the wanted rendezvous hash.
-// If mine is true, the hash must prefer host 1 to all the given hosts. Otherwise it must prefer one
-// of those hosts.
+// ranked returns the lowest service id that has the wanted rendezvous hash and is not below the
+// given id. If the parameter "mine" is true, the hash must prefer host 1 to all the given hosts.
+// Otherwise it must prefer one of those hosts.
 func ranked(from cluster.ServiceID, mine bool, hosts ...cluster.HostID) cluster.ServiceID {
 	for id := from; ; id++ {
 		first := true
@@ -101,7 +101,8 @@ type running = map[cluster.HostID][]cluster.ServiceID
 // TestDecide checks in which situations host 1 takes a service.
 func TestDecide(t *testing.T) {
 	t.Parallel()
-	// The rendezvous hash gives the service mine to host 1, and the service other to host 2 or 3.
+	// The rendezvous hash gives the service "mine" to host 1, and the service "other" to host 2 or
+	// 3.
 	mine := ranked(ns0, true, 2, 3)
 	other := ranked(ns0, false, 2, 3)
 	all := running{1: nil, 2: nil, 3: nil}
@@ -187,7 +188,7 @@ func TestDecide(t *testing.T) {
 		{"another host gave it up: the next by rank, and so on", func(b *bench) decision {
 			b.conditions[other] = ""
 			var d decision
-			for range 40 { // Each host with a higher rank lets its 8N pass.
+			for range 40 { // Each host with a higher rank first has 8N to take the service.
 				d = b.advance(1, all, serviceState{id: other, generation: 4, host: 9})
 				if len(d.take) > 0 {
 					break
@@ -212,9 +213,9 @@ func TestFullMount(t *testing.T) {
 	const never = 20 // how long the test runs, in N
 	for _, tc := range []struct {
 		name       string
-		earlier    int // N from the last heartbeat of host 2 to the last one of this host
-		back       int // N from this host's first heartbeat after the gap to the first one of host 2
-		taken      int // N from this host's first heartbeat after the gap until it takes the service
+		earlier    int // host 2 stops its heartbeats this many N before this host
+		back       int // host 2 resumes its heartbeats this many N after this host
+		taken      int // this host takes the service this many N after it resumes
 		suspicions uint64
 	}{{"both go on", 0, 2, never, 0}, {"both go on, and the last heartbeat was the own one", 2, 3, never, 0},
 		{"host 2 is lost meanwhile", 0, never, 4, 1},
@@ -227,7 +228,7 @@ func TestFullMount(t *testing.T) {
 			b.advance(tc.earlier, running{1: nil}, s)
 			before := b.suspicions
 
-			// During the gap, this host must not begin to suspect host 2.
+			// While no heartbeats reach the mount, this host must not begin to suspect host 2.
 			for n := range 60 {
 				d := b.advance(1, nil, s)
 				takesUnsuspected := before == 0 && len(d.take) > 0

@@ -83,7 +83,8 @@ func TestBinding(t *testing.T) {
 	for _, to := range []cluster.HostID{1, 2} {
 		b := newBench()
 		b.plan = planOf(1, 2)
-		// Choose a service for which the rendezvous hash prefers the host to which it is not bound.
+		// The service will be bound to one of the two hosts. Choose an id for which the rendezvous
+		// hash prefers the other host.
 		id := ranked(ns0, to != 1, 2)
 		b.plan.Bindings = []configuration.Binding{{Service: id, Host: to}}
 		d := b.advance(4, running{1: nil, 2: nil}, serviceState{id: id})
@@ -100,8 +101,8 @@ func TestBinding(t *testing.T) {
 	}
 }
 
-// TestBoundHostGaveUp checks that a bound host does not take a service again that it has just given
-// up, before its heartbeat says so.
+// TestBoundHostGaveUp lets a host give up a service that is bound to it. The host must not take the
+// service again, even though its heartbeat does not yet say that it has given up.
 func TestBoundHostGaveUp(t *testing.T) {
 	t.Parallel()
 	b := newBench()
@@ -172,8 +173,9 @@ func TestFirstAddedHost(t *testing.T) {
 	}
 }
 
-// TestHandOverOnlyToFitHosts has running services on host 1. It may hand them over only to a host
-// that is able and wanted, whatever the condition of host 1 is.
+// TestHandOverOnlyToFitHosts runs services on host 1. Whatever its own condition is, host 1 may
+// hand them over only to a host that can start services, and that the configuration wants to have
+// some.
 func TestHandOverOnlyToFitHosts(t *testing.T) {
 	t.Parallel()
 	const (
@@ -203,8 +205,8 @@ func TestHandOverOnlyToFitHosts(t *testing.T) {
 	} {
 		b := newBench()
 		b.plan = planOf(1, 2, 3)
-		// Host 1 has one service, so balancing moves nothing. If host 1 cannot start services, it
-		// gets two, so that balancing would move one.
+		// Host 1 has one service, so that balancing moves nothing. In the cases in which host 1
+		// cannot start services, it has two instead, so that balancing would move one.
 		ids := []cluster.ServiceID{ns0}
 		if c.hosts[0]&unable != 0 {
 			ids = append(ids, ns0+1)
@@ -297,7 +299,8 @@ func TestReturned(t *testing.T) {
 		}
 	}
 
-	// A new binding is obeyed at once, even if it names the same host as the old binding.
+	// If the binding is removed and made again, the service is handed over at once, although the
+	// new binding names the same host.
 	b.conditions[ns0] = discovery.Active
 	b.noteTaken(b.now, ns0)
 	bindings := b.plan.Bindings
@@ -351,8 +354,9 @@ func (s *simulation) follow(plan *configuration.State) {
 	}
 }
 
-// TestBoundHostFails binds a service to a host that can never run it. The number of interruptions
-// must grow with the logarithm of the time.
+// TestBoundHostFails binds a service to a host that can never run it. Each handover to that host
+// interrupts the service, and the number of these handovers may grow only with the logarithm of the
+// time.
 func TestBoundHostFails(t *testing.T) {
 	longtest.OrRace(t, "simulates many hosts for a long time")
 	const hostCount, nameServers, objectServers = 2, 2, 1

@@ -39,7 +39,7 @@ type hostProfile struct {
 	withheld  bool          // the host has a sign of life, but no unit in it
 }
 
-// known returns the largest unit of time that the host has published or claimed with, or 0.
+// known returns the largest unit of time that the host has published or written into a claim, or 0.
 func (h hostProfile) known() time.Duration { return max(h.published, h.claimed) }
 
 // unitsOf returns n times the unit in which this agent measures the silence of a host. That is the

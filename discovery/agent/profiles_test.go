@@ -65,7 +65,8 @@ func TestProfileChanges(t *testing.T) {
 				}
 			}
 
-			// With the new profile, 15N are enough for a suspicion and the wait for the leases.
+			// With the new profile, 15N are enough to suspect the killed host and to wait until its
+			// leases expire.
 			hosts[0].kill()
 			time.Sleep(15 * after)
 			s.await("the former profile counts no more", notOn(hosts[0]))
@@ -87,7 +88,8 @@ func TestOtherProfile(t *testing.T) {
 			time.Sleep(12 * slower)
 			s.checkNoHarm("with both hosts")
 
-			// 16N of the slower profile are enough for a suspicion and the wait for the leases.
+			// 16N of the slower profile are enough to suspect the frozen host and to wait until its
+			// leases expire.
 			old.freeze()
 			time.Sleep(16 * slower)
 			s.await("after the freeze", notOn(old))

@@ -46,7 +46,8 @@ func (a *Agent) Readiness() Readiness {
 		r.Waiting = "the agent checks that this host can start servers"
 	}
 
-	// Add the state of each gateway. The first failure and the first reason to wait win.
+	// Add the state of each gateway. Only the first failure and the first reason to wait are
+	// reported.
 	for _, id := range slices.Sorted(maps.Keys(a.jobs)) {
 		switch j := a.jobs[id]; {
 		case j.gateway == nil || j.stopping != 0:

@@ -21,8 +21,8 @@ const maxKeepDoublings = 10
 
 // returned is a service that this host took because another living host could not run it.
 type returned struct {
-	bound cluster.HostID // how often the service has come to this host in this way
-	times int            // how often the service has returned
+	bound cluster.HostID // the host to which the service was bound when it came here; 0 = none
+	times int            // how often the service has come to this host in this way
 	until time.Duration  // this host keeps the service until this time
 }
 
@@ -46,8 +46,8 @@ func (p *placement) noteTaken(now time.Duration, id cluster.ServiceID) {
 	longest := p.units(givenUpFor << maxKeepDoublings)
 	switch {
 	case found && r.bound == bound && now < r.until:
-		// This return is recorded already. The decision to take a service repeats until it has
-		// started.
+		// The service is recorded already. The decision to take a service is repeated until the
+		// service has started.
 		return
 	case !found || r.bound != bound || now-r.until >= longest:
 		// Count anew, because the binding has changed, or there was no recent failure.

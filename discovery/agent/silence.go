@@ -156,7 +156,8 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 		return nil, fault.New(fault.NotFound, "there is no host %s, or it has left: see ostor status", host)
 	}
 
-	// Wait for new heartbeats, and until all agents would drop what they know of the silent hosts.
+	// Wait to see whether the hosts send new heartbeats. Wait at least until all agents can forget
+	// the silent hosts (see untilDropped).
 	for _, h := range hosts {
 		if h.Silent {
 			wait = max(wait, untilDropped(&h.Heartbeat))
@@ -211,7 +212,8 @@ func ForgetGone(ctx context.Context, fsys fsbackend.FS, host cluster.HostID) err
 		return err
 	}
 
-	// Wait until the agents would drop the host, and check that it has stayed silent meanwhile.
+	// Wait until the host has been silent for long enough that all agents can forget it (see
+	// untilDropped). Then check that it has stayed silent.
 	if err := pause.For(ctx, untilDropped(&last)); err != nil {
 		return err
 	}

@@ -17,8 +17,8 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestForgetHosts has hosts that are gone in several ways. The agent removes the directories that
-// nobody needs, and notices when one of the removed hosts comes back.
+// TestForgetHosts sets up several hosts, each of which has gone in another way. The agent removes
+// the directories that nobody needs, and notices when one of the removed hosts comes back.
 func TestForgetHosts(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
@@ -151,7 +151,8 @@ func TestForget(t *testing.T) {
 		hosts["owner"].claim(v.Names[0])
 		time.AfterFunc(time.Second, hosts["slow-clock"].publish)
 
-		// Both hosts called pod are removed at once, and the last host is removed by its id.
+		// The two hosts that are both called "pod" are removed by one call. The last host is
+		// removed by its id.
 		for _, tc := range []struct {
 			host string
 			want error

@@ -38,19 +38,20 @@ const (
 	// A gap of this length is long: with the 2N between heartbeats, it would make other hosts
 	// suspect this host.
 	longGap = 2
-	skewFor = 8 // after a gap, other hosts may return this much later than this host
+	skewFor = 8 // after a stall or pause, other hosts may resume this much later than this host
 )
 
 // grace is the extra time that a silent host gets before it is suspected, because this host has
 // itself paused, or its mount has stalled. Such a pause or stall is called a gap.
 type grace struct {
-	gap       time.Duration // the end of the last gap that counted
-	until     time.Duration // the silent host is not suspected before this time
-	answering time.Duration // a later limit than the field until, if the host's agent answers calls
+	gap   time.Duration // the end of the last gap that counted
+	until time.Duration // the silent host is not suspected before this time
+	// If the host's agent answers calls, the host is not suspected before this time either.
+	answering time.Duration
 }
 
 // noteSlowHeartbeat is called after each heartbeat of this host, with the time that its write took.
-// If the write was slow, the other hosts get more time.
+// If the write was slow, the other hosts get more time before they are suspected.
 func (p *placement) noteSlowHeartbeat(now, took time.Duration) {
 	switch {
 	case took >= p.units(longGap):
@@ -70,7 +71,8 @@ func (p *placement) notePause(now, late time.Duration) {
 }
 
 // resume is called when heartbeats of this host reach the mount again after a long interruption. It
-// restarts the timeouts of the hosts that lived before it, and of the services that no host listed.
+// restarts the timeouts of the hosts that lived before the interruption, and of the services that
+// no host listed.
 func (p *placement) resume(now time.Duration) {
 	const isLong = true
 	p.grantGrace(now, suspectAfter, isLong)
@@ -78,9 +80,9 @@ func (p *placement) resume(now time.Duration) {
 }
 
 // grantGrace extends the deadlines of the living hosts after a gap, in which this agent has paused
-// or its mount has stalled. A host whose agent answers calls gets 8N. Any other host gets
-// unanswering times N. long says that the gap was a long one. Only long gaps extend the same
-// silence of a host more than once (rule 4 above).
+// or its mount has stalled. A host whose agent answers calls gets 8N. For any other host, the
+// parameter "unanswering" gives the time in N. The parameter "long" says that the gap was a long
+// one. Only long gaps extend the same silence of a host more than once (rule 4 above).
 func (p *placement) grantGrace(now time.Duration, unanswering int, long bool) {
 	for _, s := range p.hosts {
 		g := &s.grace
@@ -88,8 +90,9 @@ func (p *placement) grantGrace(now time.Duration, unanswering int, long bool) {
 		if long || s.heard > g.gap {
 			g.gap = now
 		}
-		// Extend the deadlines if this gap counts. The comparison has some slack, because a
-		// heartbeat and the main loop may both report the same gap.
+		// Extend the host's deadlines if the pause or stall that has just ended counts for the
+		// host. The comparison has some slack, because a heartbeat and the main loop may both
+		// report the same pause or stall.
 		if s.live && now-g.gap < p.units(shortGap) {
 			g.until = max(g.until, now+p.unitsOf(s, unanswering))
 			g.answering = now + p.unitsOf(s, skewFor)

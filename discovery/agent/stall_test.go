@@ -50,7 +50,7 @@ func (s *simulation) owners() map[cluster.ServiceID]*simProcess {
 }
 
 // wantUnchanged checks that the services have the same processes as before, and that no agent has
-// acted against another one.
+// counted a suspicion, a takeover, a restart or a similar event.
 func (s *simulation) wantUnchanged(when string, before map[cluster.ServiceID]*simProcess) {
 	s.t.Helper()
 	for id, h := range s.hosts {
@@ -297,8 +297,8 @@ func TestPingsDuringPauses(t *testing.T) {
 	})
 }
 
-// TestStallDuringHandover lets the mount stall while a service stops. It cannot release its lease,
-// so it starts again on its host, and moves later.
+// TestStallDuringHandover lets the mount stall while a service stops. The service cannot release
+// its lease, so it starts again on the same host, and moves later.
 func TestStallDuringHandover(t *testing.T) {
 	const hostCount, nameServers, objectServers = 1, 1, 1
 	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {

@@ -26,8 +26,10 @@ import (
 
 // Times in units of N.
 const (
-	askSizesEvery = 4  // how often an agent asks its own object servers for their sizes
-	arrivalFor    = 16 // how long an agent waits for the emptier server, which first finishes its uploads
+	askSizesEvery = 4 // how often an agent asks its own object servers for their sizes
+	// arrivalFor is how long an agent waits for the server that it gets in a trade. That server
+	// first finishes its uploads.
+	arrivalFor = 16
 )
 
 // hostsAtOnce is how many hosts an agent asks for their sizes at the same time.
@@ -183,8 +185,8 @@ func (a *Agent) partners() (beats []discovery.Heartbeat) {
 	return beats
 }
 
-// tradeOnce asks the partners for the sizes of their servers, and makes the best trade if there is
-// one.
+// tradeOnce asks the hosts in partners for the sizes of their object servers, and makes the best
+// trade if there is one.
 func (a *Agent) tradeOnce(ctx context.Context, planner *trade.Planner, own trade.Sizes,
 	partners []discovery.Heartbeat,
 ) error {
@@ -202,7 +204,7 @@ func (a *Agent) tradeOnce(ctx context.Context, planner *trade.Planner, own trade
 		return nil
 	}
 
-	// Find the partner that runs the server which this host wants to take.
+	// Find the other host of the trade: the one that runs the server which this host wants to take.
 	partner := slices.IndexFunc(byPartner, func(sizes trade.Sizes) bool {
 		_, runs := sizes[t.Take]
 		return runs

@@ -74,8 +74,8 @@ func (s *simulation) objectServersOn(h *simHost) []cluster.ServiceID {
 // is 2.5 s.
 const uploadPerUnit = 24 << 20
 
-// upload lets the gateways of some hosts fill the object servers of their own host. It goes on for
-// units times N.
+// upload lets the gateway of each given host fill the object servers on that host. The parameter
+// "units" says for how many N it goes on.
 func (s *simulation) upload(units int, gateways ...*simHost) {
 	s.t.Helper()
 	for range units {
@@ -101,8 +101,8 @@ func (s *simulation) sortedSizes() []int64 {
 	return slices.Sorted(maps.Values(s.sizes))
 }
 
-// TestOneGatewayFillsAllServers uploads 9 GiB through one host. The hosts trade servers, and have
-// their shares of them in the end.
+// TestOneGatewayFillsAllServers uploads 9 GiB through one host. The hosts trade object servers, and
+// in the end each host has the same number of them.
 func TestOneGatewayFillsAllServers(t *testing.T) {
 	const hostCount, nameServers, objectServers = 3, 3, 6
 	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {

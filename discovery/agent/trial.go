@@ -28,8 +28,9 @@ import (
 
 // Limits of trials.
 const (
-	trialLimit   = 16 // longest duration of a trial, in units of N
-	maxDoublings = 5  // how often the period doubles at most for which other hosts are preferred
+	trialLimit = 16 // longest duration of a trial, in units of N
+	// The time for which other hosts are preferred doubles at most maxDoublings times.
+	maxDoublings = 5
 )
 
 // startTrials records whether the agent can start services, as far as its trials (dry runs of a

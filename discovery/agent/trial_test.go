@@ -10,8 +10,8 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// handovers returns how many services all hosts have handed over. useless is the number of starts
-// that have failed on h because h is broken.
+// handovers returns how many services all hosts have handed over. The result "useless" is the
+// number of starts that have failed on h because h is broken.
 func (s *simulation) handovers(h *simHost) (handovers, useless int64) {
 	for _, other := range s.hosts {
 		handovers += other.agent.Load().Stats().Handovers

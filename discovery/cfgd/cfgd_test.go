@@ -145,7 +145,8 @@ func (g *group) client() *Client {
 	return c
 }
 
-// change repeats a change until the replicas have a leader.
+// change makes a change of the configuration, and returns the new state. It retries while the
+// replicas have no leader.
 func (g *group) change(change configuration.Change) *configuration.State {
 	g.t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
@@ -264,7 +265,7 @@ func TestMajorityLost(t *testing.T) {
 	g.change(storage("b"))
 	published := g.awaitPublished(2)
 
-	// The other two are lost. Replica 2 alone cannot make a change.
+	// Replicas 0 and 1 are lost. Replica 2 alone cannot make a change.
 	g.kill(0)
 	g.kill(1)
 	g.start(2)

@@ -121,8 +121,8 @@ type Published struct {
 func Rebuild(dir string, self configuration.Replica, p Published, password func() (string, error)) (
 	*configuration.State, error,
 ) {
-	// Read the configuration of the replica in dir, if there is one. That replica is also the new
-	// one, unless self gives its host a new address.
+	// Read the configuration of the replica in dir, if there is one. The new replica keeps the host
+	// and the address of that one, unless self has the same host and another address.
 	var own *configuration.State
 	m, err := readMember(dir)
 	if err == nil {

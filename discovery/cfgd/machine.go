@@ -17,7 +17,7 @@ import (
 // machine is the state machine of Raft: it applies the changes that the replicas have agreed on.
 type machine struct {
 	store *raftlog.Store
-	fail  func(error) // called when this replica cannot follow the others
+	fail  func(error) // stops the replica; called if a change cannot be decoded
 
 	// changed signals a new state. Element 0 wakes Replica.maintain, and element 1 wakes
 	// Replica.publishAlways. Each has the capacity 1.
@@ -26,7 +26,7 @@ type machine struct {
 	mu    sync.Mutex
 	state *configuration.State // nil before the first change
 	// last is the state from before the replica's last stop. Raft replays the log after a start,
-	// but only once there is a leader. Until then, last stands in.
+	// but only once there is a leader. Until then, this state is used instead of the field state.
 	last *configuration.State
 }
 
@@ -51,8 +51,8 @@ func (m *machine) State() *configuration.State {
 }
 
 // loadLast sets m.last to the state from before the replica's last stop: the newest snapshot, and
-// all later changes up to the index last. Raft's option RestoreCommittedLogs is meant for this, but
-// in version 1.8.0 it makes a restarted replica forget the other replicas.
+// all later changes up to the given index. Raft's option RestoreCommittedLogs is meant for this,
+// but in version 1.8.0 it makes a restarted replica forget the other replicas.
 func (m *machine) loadLast(snapshots raft.SnapshotStore, last uint64) error {
 	// Replay the changes in a separate machine, because Raft will apply them to m itself.
 	past := newMachine(m.store, m.fail)

@@ -38,8 +38,8 @@ func (c *Client) prove(ctx context.Context, conn *clientConn) error {
 	defer remove()
 	_, err = conn.call(ctx, &request{Op: opProve})
 	if errors.Is(err, fault.Denied) {
-		// Older replicas do not know proofs, and deny every request of a client that is not logged
-		// in.
+		// Replicas of older releases do not know the login by a proof of write access. They deny
+		// every request of a client that is not logged in.
 		return fault.New(fault.Unavailable, "the replica at %s needs a password: upgrade ostor there, "+
 			"or use ostor ctl add-host", conn.link.conn.RemoteAddr())
 	}

@@ -32,7 +32,8 @@ func TestProof(t *testing.T) {
 		return &Client{Addresses: []string{g.replicas[0].Address}, Prove: prove,
 			Security: &tls.Config{RootCAs: trusted, MinVersion: tls.VersionTLS13}}
 	}
-	// leaveProof creates that file, and never removes it, so that later clients can see it.
+	// leaveProof creates the file that proves a client's write access. It never removes the file,
+	// so that later clients can see it.
 	leaveProof := func(name string) (func(), error) {
 		_, err := discovery.CreateProof(g.mount, name)
 		return func() {}, err
@@ -50,7 +51,8 @@ func TestProof(t *testing.T) {
 		t.Errorf("a probe: %+v, %v", p, err)
 	}
 
-	// No other client may do any of this.
+	// Clients that do not complete the proof of write access must not add a host or a replica, or
+	// probe addresses.
 	other, _, err := authority.New(password, time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +74,8 @@ func TestProof(t *testing.T) {
 		}
 	}
 
-	// The writer is still subject to the limits, and the refused requests have changed nothing.
+	// The client that can write to the store is still subject to the limits. The refused requests
+	// of the other clients have changed nothing.
 	writer.MaxReplicas = 1
 	_, err = writer.Join(t.Context(), t.TempDir(), configuration.Replica{Host: 7, Address: host.Address})
 	if !errors.Is(err, fault.TooLarge) {

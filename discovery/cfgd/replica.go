@@ -51,11 +51,11 @@ type Replica struct {
 	broken          chan error // receives the error that ends Run; capacity 1
 	unauthenticated *unauthenticated.List
 
-	// members is held during a change of membership, while Raft's members may differ from the
-	// replicas in the configuration.
+	// The mutex "members" is held during a change of membership. Raft's members may then differ
+	// from the replicas in the configuration.
 	members sync.Mutex
 	// readTerm is the last term of Raft in which this replica, as the leader, has applied all
-	// earlier changes. It is guarded by members.
+	// earlier changes. The mutex "members" guards it.
 	readTerm uint64
 }
 
@@ -377,7 +377,7 @@ func (r *Replica) reconcileMembers(ctx context.Context) error {
 	}
 	// The remaining members are not in the configuration, because an administrator has removed
 	// them. Remove one of them from Raft; later calls remove the others.
-	const anyIndex = 0 // the removal does not depend on the index of the last change of members
+	const anyIndex = 0 // remove the member even if Raft's members have changed meanwhile
 	for id := range members {
 		return r.withKind(r.raft.RemoveServer(id, anyIndex, changeTimeout).Error())
 	}

@@ -312,7 +312,7 @@ func (s *session) join(q *request) (*answer, error) {
 	// Remove a former member with the same id or address. A replica that has lost its disk must not
 	// keep its vote, because it has forgotten what it agreed to. Its host may have got a new id
 	// since.
-	const anyIndex = 0 // the changes do not depend on the index of the last change of members
+	const anyIndex = 0 // make the changes even if Raft's members have changed meanwhile
 	members := r.raft.GetConfiguration()
 	if err := r.withKind(members.Error()); err != nil {
 		return nil, err
@@ -343,9 +343,9 @@ func (s *session) join(q *request) (*answer, error) {
 	return &answer{State: state.Public(), Certificate: cert, Password: password}, err
 }
 
-// hasEnough reports whether a new replica on a host would make more than limit replicas. One that
-// replaces the host's former replica never does. Only the leader knows the current number, so a
-// follower always reports false.
+// hasEnough reports whether a new replica on a host would make more than limit replicas. It reports
+// false if the new replica replaces a former replica of that host. Only the leader knows the
+// current number, so a follower always reports false.
 func (r *Replica) hasEnough(host cluster.HostID, limit int) bool {
 	s := r.machine.State()
 	_, replaces := s.Replica(host)
@@ -376,7 +376,7 @@ func (s *session) vote(state *configuration.State) (*answer, error) {
 	if err != nil || s.role != role.Replica {
 		return nil, fault.New(fault.Denied, "only replicas vote")
 	}
-	const anyIndex = 0 // the change does not depend on the index of the last change of members
+	const anyIndex = 0 // add the voter even if Raft's members have changed meanwhile
 	for _, other := range state.Replicas {
 		if other.Host == cluster.HostID(id) {
 			m := serverOf(other, raft.Voter)

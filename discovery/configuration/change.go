@@ -21,16 +21,18 @@ type Change struct {
 	Time    time.Time `json:"time"`    // by the clock of the replica that proposed the change
 	ID      string    `json:"id"`      // random; a change that repeats a recent id does nothing
 
-	Create        *Create            `json:"create,omitempty"`      // the first change of a cluster
-	Restore       *Restore           `json:"restore,omitempty"`     // the first change of a rebuilt service
-	AddReplica    *Replica           `json:"add_replica,omitempty"` // adds a replica, or changes its address
-	RemoveReplica *cluster.HostID    `json:"remove_replica,omitempty"`
-	AddStorage    *Storage           `json:"add_storage,omitempty"`
-	AddHost       *Host              `json:"add_host,omitempty"` // adds or updates a host; Host.Drained is ignored
-	Drain         *Drain             `json:"drain,omitempty"`
-	RemoveHost    *cluster.HostID    `json:"remove_host,omitempty"`   // also removes the host's gateways and bindings
-	AddVolume     *Volume            `json:"add_volume,omitempty"`    // adds a volume, or updates it on its storage
-	ExtendVolume  *Extension         `json:"extend_volume,omitempty"` // unlike AddVolume, keeps concurrent changes
+	Create        *Create         `json:"create,omitempty"`      // the first change of a cluster
+	Restore       *Restore        `json:"restore,omitempty"`     // the first change of a rebuilt service
+	AddReplica    *Replica        `json:"add_replica,omitempty"` // adds a replica, or changes its address
+	RemoveReplica *cluster.HostID `json:"remove_replica,omitempty"`
+	AddStorage    *Storage        `json:"add_storage,omitempty"`
+	AddHost       *Host           `json:"add_host,omitempty"` // adds or updates a host; Host.Drained is ignored
+	Drain         *Drain          `json:"drain,omitempty"`
+	RemoveHost    *cluster.HostID `json:"remove_host,omitempty"` // also removes the host's gateways and bindings
+	// AddVolume adds a volume, or updates it. An update cannot change the volume's storage.
+	AddVolume *Volume `json:"add_volume,omitempty"`
+	// Unlike AddVolume, ExtendVolume keeps what concurrent changes have added to the volume.
+	ExtendVolume  *Extension         `json:"extend_volume,omitempty"`
 	RemoveVolume  *cluster.ServiceID `json:"remove_volume,omitempty"`
 	AddGateway    *Gateway           `json:"add_gateway,omitempty"` // Apply chooses the id of the gateway
 	RemoveGateway *cluster.ServiceID `json:"remove_gateway,omitempty"`
@@ -91,8 +93,8 @@ func DecodeChange(b []byte) (*Change, error) {
 	return c, nil
 }
 
-// Apply returns the state after a change, or an error that says why the change is not possible.
-// The parameter "before" is nil for the first change of a cluster. Apply never modifies before.
+// Apply returns the state after a change, or an error that says why the change is not possible. The
+// parameter "before" is nil for the first change of a cluster. Apply never modifies that state.
 func Apply(before *State, c *Change) (*State, error) {
 	first := c.Create != nil || c.Restore != nil
 	switch {

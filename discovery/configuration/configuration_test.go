@@ -114,12 +114,14 @@ func TestApply(t *testing.T) {
 	t.Parallel()
 	s := sample(t)
 	before := s.Append(nil)
-	// The sample is made of ten changes. Its second gateway has the second id of a gateway.
+	// The sample is made of ten changes. The ids of gateways are given out in order, so the id of
+	// its second gateway ends in 1.
 	if s.Epoch != 10 || s.BoundTo(ns0) != 2 || s.Gateways[1].ID != 0x8000000000000001 {
 		t.Errorf("epoch %d, bound to %s, gateways %v", s.Epoch, s.BoundTo(ns0), s.Gateways)
 	}
 
-	// Host 2 goes with its gateway and its bindings. A new gateway gets an id that was never used.
+	// Removing host 2 also removes its gateway and its bindings. A new gateway gets an id that was
+	// never used.
 	after := apply(t, s, Change{RemoveHost: pointer(cluster.HostID(2))})
 	if len(after.Gateways) != 1 || len(after.Bindings) != 0 || len(after.Hosts) != 2 {
 		t.Errorf("after a host was removed: %+v", after)
@@ -128,7 +130,7 @@ func TestApply(t *testing.T) {
 	if g := after.Gateways[1]; g.ID != 0x8000000000000002 {
 		t.Errorf("the id of a removed gateway is used again: %s", g.ID)
 	}
-	// Host 77 was never added, and so counts as wanted.
+	// Host 77 was never added to the configuration, and such a host may have services.
 	if after.Wants(2) || !after.Wants(1) || !after.Wants(77) {
 		t.Error("only the removed host should have no services")
 	}

@@ -67,9 +67,9 @@ func (s *State) Public() *State {
 	return &public
 }
 
-// Rebuilds returns how often the service was rebuilt after its replicas were lost. This number is
-// the upper 32 bits of the epoch. So all epochs of a rebuilt service are higher than those of the
-// lost replicas, which may return.
+// Rebuilds returns how often the configuration service was rebuilt after its replicas were lost.
+// This number is the upper 32 bits of the epoch. So all epochs of a rebuilt service are higher than
+// those of the lost replicas, which may return.
 func (s *State) Rebuilds() uint32 { return uint32(s.Epoch >> 32) }
 
 // Replica is a copy of the configuration service.

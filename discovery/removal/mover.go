@@ -114,8 +114,9 @@ func (m *mover) eachPage(ctx context.Context, ns cluster.NameServer, fn func([]c
 	}
 }
 
-// moveAll moves those of the objects ids that a name on ns refers to, with several workers. It
-// counts the result of each object, and returns only errors that end the pass.
+// moveAll moves the given objects, with several workers. It skips objects that no name on the name
+// server ns refers to. It counts the result of each object, and returns only errors that end the
+// pass.
 func (m *mover) moveAll(ctx context.Context, ns cluster.NameServer, ids []cluster.ObjectID) error {
 	referrers, err := ns.FindLinks(ctx, m.server, ids)
 	if err != nil {
@@ -246,7 +247,7 @@ func (m *mover) move(ctx context.Context, referrer cluster.Referrer) (size int64
 	unreadableReferrer := referrer.Version.IsZero() && referrer.Part == 0
 	switch {
 	case isLoss(err):
-		// err says so already.
+		// err is already the error for a lost object.
 	case unreadableReferrer && (kind == fault.NotFound || kind == fault.Corrupt):
 		err = &relocate.LossError{Err: fault.Wrap(fault.Corrupt, err, "the name server cannot read its entry")}
 	case kind == fault.NotFound || kind == fault.NoBucket:

@@ -277,7 +277,8 @@ func TestDamaged(t *testing.T) {
 	if !errors.Is(err, fault.Precondition) || p.Lost != 1 || len(p.Examples) != 1 || p.Examples[0].Key != "lost" {
 		t.Errorf("got %+v, %v", p, err)
 	}
-	// The server's third of the 30 intact objects has moved nevertheless.
+	// Nevertheless, the 10 intact objects on the server have moved. They are a third of the 30
+	// objects.
 	if p.Moved != 10 {
 		t.Errorf("moved %d objects, want 10", p.Moved)
 	}
@@ -321,8 +322,8 @@ func TestChanges(t *testing.T) {
 		removed <- err
 	}
 
-	// Cancel the removal at a random moment. Repeat that until it ends, because the first
-	// cancellation may come before the removal has begun.
+	// Cancel the removal at a random moment. Repeat the cancellation until the removal ends,
+	// because the first cancellation may come before the removal has begun.
 	go remove(hour)
 	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
 	time.Sleep(time.Duration(rng.IntN(30)) * time.Millisecond)
@@ -389,7 +390,8 @@ func TestDeleteFiles(t *testing.T) {
 	}
 }
 
-// TestVolume removes a volume, also after the power was cut at each step.
+// TestVolume removes a volume. It also repeats the removal on the state that a power cut would
+// leave at each step.
 func TestVolume(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -472,13 +474,15 @@ func TestAway(t *testing.T) {
 	s.SetLocalObject(id, server)
 	o := s.options(id)
 
-	// While all calls fail, the removal refuses, and reports the server's 10 objects.
+	// While all calls to the server fail, the removal returns an error, and reports the server's 10
+	// objects as lost.
 	server.calls.Store(1000)
 	if p, err := removal.Server(t.Context(), o); fault.KindOf(err) != fault.Unavailable || p.Lost != 10 {
 		t.Errorf("a server that does not answer: %+v, %v", p, err)
 	}
-	// Then only the first call fails, and the removal is interrupted once objects have moved. At
-	// last five calls fail, so that the failures reach into a pass.
+	// Run the removal twice more. In the first run only one call fails, and the run is interrupted
+	// once some objects have moved. In the second run five calls fail, so that calls fail during a
+	// pass too.
 	for _, calls := range []int32{1, 5} {
 		server.calls.Store(calls)
 		o.AcceptLoss = true
@@ -526,8 +530,8 @@ func TestDamagedTarget(t *testing.T) {
 	s.check(t, 30)
 }
 
-// TestMissingInDescriptor takes a server out of the descriptor, as a damaged file can do. The
-// server must keep running, and its files must stay.
+// TestMissingInDescriptor takes a server out of the volume's descriptor, as can happen when the
+// descriptor's file is damaged. The server must keep running, and its files must stay.
 func TestMissingInDescriptor(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

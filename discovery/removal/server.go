@@ -98,8 +98,8 @@ func Server(ctx context.Context, o Options) (Progress, error) {
 	stop := pause.Every(o.Pause, func() { o.Report(m.progress()) })
 	defer stop()
 
-	// If the server does not answer, all its objects count as lost. Unless that is accepted, one
-	// pass only counts them for the error message.
+	// If the server does not answer, all its objects count as lost. Without AcceptLoss the removal
+	// then fails, after one pass that counts the objects for the error message.
 	if err := o.reach(ctx); err != nil {
 		m.lost = true
 		if !o.AcceptLoss {
@@ -121,7 +121,8 @@ func (o *Options) reach(ctx context.Context) error {
 	if err == nil {
 		_, err = s.StatObject(ctx, cluster.ObjectID{1})
 	}
-	// The object is made up. These two errors show that the server has looked for it.
+	// No object has this id. NotFound and Corrupt show that the server has looked for one, so the
+	// server answers.
 	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.Corrupt {
 		return nil
 	}
@@ -215,18 +216,18 @@ func isTransient(err error) bool {
 // (invariant 2 in doc.go).
 type proof struct {
 	o        *Options
-	refusing time.Time // since when guards are refused
+	refusing time.Time // when the name servers began to refuse guards for the server
 
-	// These two fields matter only when unreadable objects are given up: see finish. unguarded is
-	// the epoch in which no name server had a guard for the server. passes counts the passes since
-	// then.
+	// These two fields matter only when unreadable objects are given up: see finish. The field
+	// unguarded is the epoch in which no name server had a guard for the server. The field passes
+	// is the number of passes since then.
 	unguarded cluster.Epoch
 	passes    int
 }
 
 // finish is called after a pass that has left nothing to move. It tells the name servers to refuse
-// guards for the server. If nothing refers to the server, finish removes it from the descriptor.
-// Otherwise waiting says what is left.
+// guards for the server. If nothing refers to the server, finish removes it from the volume's
+// descriptor. Otherwise the result "waiting" says what is left.
 //
 // lost says that names still refer to objects that cannot be read. Then finish cannot tell whether
 // a running write has added another name. So it first cancels all guards, and waits for two more
@@ -242,8 +243,9 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 		return false, "the volume is changing", nil
 	}
 
-	// Refuse new guards on all name servers. After WritesFor, or if objects are lost, end the
-	// existing guards too. Each name server answers with what still uses the server.
+	// Make all name servers refuse new guards for the leaving server. After WritesFor, or if
+	// objects are lost, make them end the existing guards too. Each name server answers whether
+	// guards or names still use the leaving server.
 	if p.refusing.IsZero() {
 		p.refusing = time.Now()
 	}
@@ -290,8 +292,9 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 	// were asked.
 	changed := fault.New(fault.Busy, "the volume has changed meanwhile")
 	_, err = discovery.ChangeVolume(o.FS, v.ID, func(newest *discovery.Volume) error {
-		// ChangeVolume repeats an edit that a concurrent change may have missed. If the server is
-		// gone already, the new epoch is no obstacle, and the server must stay removed.
+		// ChangeVolume calls this function again if a concurrent change may have overlooked its
+		// edit. If the newest descriptor already lacks the server, a higher epoch is no reason to
+		// fail, and the server must stay removed.
 		if newest.Epoch != v.Epoch && slices.Contains(newest.Objects(), o.Server) {
 			return changed
 		}
@@ -319,7 +322,8 @@ func (o *Options) confirmLeft(ctx context.Context) error {
 		return err
 	}
 
-	// Refuse guards for the server on all name servers, and learn what still uses it.
+	// Make all name servers refuse guards for the object server, and learn what still uses that
+	// server.
 	var use cluster.ServerUse
 	err := o.Topology.EachNameServer(func(ns cluster.NameServer) error {
 		here, err := ns.RefuseGuards(ctx, o.Server, v.Epoch, cluster.GuardsRefused)
@@ -341,7 +345,8 @@ func (o *Options) confirmLeft(ctx context.Context) error {
 		}
 		inUse = m.progress().Lost > o.MaxLoss
 	}
-	// A server that is in use stays, so take the refusal of guards back.
+	// A server that is in use stays in the volume, so let the name servers accept guards for it
+	// again.
 	if inUse {
 		if err := allowGuards(ctx, o.Topology, o.Server, v.Epoch); err != nil {
 			return err

@@ -66,8 +66,8 @@ func Volume(ctx context.Context, fsys fsbackend.FS, id cluster.ServiceID,
 	return fsys.SyncDir(dir)
 }
 
-// servicesOf returns the services that a volume has, and those whose directories say that they
-// belong to it.
+// servicesOf returns the services that a volume's descriptor lists, and also the services whose
+// directories say that they belong to the volume.
 func servicesOf(fsys fsbackend.FS, volume cluster.ServiceID) (services []cluster.ServiceID, err error) {
 	v, err := discovery.LastDescriptor(fsys, volume)
 	removed, removedErr := discovery.IsRemoved(fsys, volume)

@@ -134,8 +134,8 @@ esac`)
 		}
 	}
 
-	// Check changes for files that are in the pool "three". want is a part of the error, or "" if
-	// the change is accepted.
+	// Try to change the attributes of files that are in the pool "three". want is a part of the
+	// error, or "" if the change is accepted.
 	for text, want := range map[string]string{"replicas=3": "", "tier=0,replicas=3,failure-domain=host": "",
 		"replicas=2": "ceph osd pool set three size N", "policy=three": "", "policy=data": "can't move files"} {
 		a, err := Parse(text)

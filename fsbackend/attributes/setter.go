@@ -25,7 +25,7 @@ type Setter struct {
 	// change is like set, but also changes the files that are in the directory already. It is nil
 	// if the file system cannot do that.
 	change func(ctx context.Context, dir string) error
-	// instead tells the administrator what to do if change is nil.
+	// The text in "instead" tells the administrator what to do if the field change is nil.
 	instead string
 }
 

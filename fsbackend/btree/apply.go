@@ -118,7 +118,7 @@ type applier struct {
 
 	out         output
 	dirPages    []PageID
-	rootInDoubt bool // The ring of roots may hold this attempt's root, even if the attempt fails.
+	rootInDoubt bool // This attempt's root may be on disk, even if the attempt fails.
 	fatal       bool // A sync has failed for good, so no further Apply is allowed.
 }
 
@@ -374,7 +374,7 @@ func (a *applier) keep(e item, level int) error {
 			continue
 		}
 		if b.size() < pageSmall {
-			// Merge the few items with the entries of e's page.
+			// The waiting items are too few for a page, so merge them with the entries of e's page.
 			return a.unfold(e, level)
 		}
 		if err := a.flush(l); err != nil {
@@ -527,7 +527,8 @@ func (a *applier) hasItemsAbove(l int) bool {
 func (a *applier) borrow(l int) error {
 	up := &a.levels[l+1]
 	if up.empty() {
-		// The last page is a child of a finished parent, which must be taken back first.
+		// The last page of level l is a child of a parent that was already written. Take that
+		// parent back into its builder first.
 		if !a.hasItemsAbove(l + 1) {
 			return nil
 		}
