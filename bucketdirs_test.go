@@ -94,7 +94,8 @@ func TestBucketDirs(t *testing.T) {
 		}
 		start()
 		wants("", "GET", "first", "in-git")
-		// In a drive, a directory that MinIO knows as a bucket must be left alone.
+		// If the store is inside a drive of MinIO, a directory that MinIO knows as a bucket must be
+		// left alone.
 		if store != "" {
 			mkdir(".minio.sys/buckets/known", "known")
 		}

@@ -275,7 +275,7 @@ func TestOldBackups(t *testing.T) {
 	one := v.desc.Names[0]
 	other := v.desc.Names[1]
 	var points []Point
-	has := map[int]string{} // the state of the server one at each point
+	has := map[int]string{} // the state of the first name server at each point
 	// Make the points 0 to 5. Point 2 lacks the second name server, and point 3 lacks the first.
 	for i := range 6 {
 		clear(v.fail)
@@ -301,7 +301,7 @@ func TestOldBackups(t *testing.T) {
 	}
 
 	// Only point 0 is removed. Point 1 is the newest complete one before the limit, and point 2 has
-	// the newest backup of the server one.
+	// the first name server's newest backup before the limit.
 	d := v.open()
 	if n := len(d.Points()); n != 6 || !d.Points()[0].Time.Equal(points[1].Time) {
 		t.Errorf("%d points in time are left, the first is %s", n, d.Points()[0].Time)
@@ -347,8 +347,8 @@ func TestWrongClock(t *testing.T) {
 	if n := len(v.open().Points()); n != days+3 {
 		t.Errorf("%d backups are left", n)
 	}
-	// If the later time turns out to be right, the old backups are removed as soon as the new ones
-	// cover the retention period.
+	// If the clock that was years ahead turns out to be right, the old backups are removed as soon
+	// as the new ones cover the retention period.
 	v.now = right.Add(3000*day + keep + 2*day)
 	if r, err := v.run(t.Context(), keep); err != nil || r.Removed < days {
 		t.Errorf("%d backups were removed, %v", r.Removed, err)
@@ -381,7 +381,8 @@ func TestFullFileSystem(t *testing.T) {
 		}, v.now.Add(-keep), func(int) {})
 	}
 
-	// With 100 days no backup has expired. With 10 days, one can go.
+	// If backups are kept for 100 days, none has expired. If they are kept for 10 days, one can be
+	// removed.
 	_, err := run(100 * day)
 	if !errors.Is(err, fault.NoSpace) || !strings.Contains(err.Error(), "--backup-keep") {
 		t.Errorf("a full file system: %v", err)

@@ -66,8 +66,8 @@ func (d *Dir) All(at time.Time) (*Point, []State, error) {
 			}
 			states = append(states, s)
 		}
-		// Correct the descriptor by the slots that the files really have. Release 0.2.0 stores it
-		// uncorrected, so it may not show the latest move of slots.
+		// Correct the descriptor, so that it shows the slots that the files really have. Release
+		// 0.2.0 stores it uncorrected, so it may not show the latest move of slots.
 		owners, err := d.owners(p.Files, p.Volume)
 		if err == nil {
 			err = p.Volume.SetOwners(owners)
@@ -104,8 +104,8 @@ func (d *Dir) state(f *File) (s State, err error) {
 	for _, f := range s.files {
 		s.Bytes += f.Bytes
 	}
-	// Take the descriptor from the point of f. It is an error if a newer ostor wrote a part of that
-	// point.
+	// Take the descriptor from the point in time to which f belongs. Fail if a newer ostor wrote
+	// any file of that point.
 	for i := range d.points {
 		if d.points[i].Time.Equal(f.time) {
 			s.Volume = d.points[i].Volume
@@ -220,8 +220,8 @@ func (d *Dir) Verify(ctx context.Context, s *State, id cluster.ServiceID, progre
 	}
 	defer r.Close()
 	h, err = nameserver.ReadBackup(r, func(k, v []byte) error {
-		// Of the errors in single records, report only those that say that a newer ostor wrote
-		// them.
+		// Check each record, but report an error only if it says that a newer ostor wrote the
+		// record.
 		if err := nameserver.Verify(k, v); fault.IsNewer(err) {
 			return fmt.Errorf("the backup of %s: %w", s.Time.Format(time.RFC3339), err)
 		}

@@ -110,7 +110,8 @@ func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error
 	if heir < 0 {
 		return nil, nil, now.CanRestoreSlots(p.Volume)
 	}
-	// Change only copies, because owners and p must keep describing the backup.
+	// Work on copies of the slot table, the descriptor and the point, because the variables owners
+	// and p must keep describing the backup.
 	table := *owners
 	v := *p.Volume
 	point := *p
@@ -136,8 +137,8 @@ func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error
 }
 
 // borrow sets s.Moved to the slots that the descriptor v gives to the name server id, but that
-// other name servers had at the point p. The function state returns the state in another server's
-// file, or nil if that file is unusable.
+// other name servers had at the point p. The function in the parameter "state" returns the state in
+// another server's file, or nil if that file is unusable.
 func (s *State) borrow(id cluster.ServiceID, v *discovery.Volume, p *Point, owners *discovery.SlotOwners,
 	state func(*File) (*State, error)) error {
 	wanted := v.KeySlotsOf(id)

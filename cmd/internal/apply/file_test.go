@@ -14,8 +14,8 @@ import (
 func read(t *testing.T, text string) (*File, error) {
 	t.Helper()
 	dir := t.TempDir()
-	// The files s and windows have the same secret, the latter in UTF-16. id has an access key. The
-	// others are mistakes that the tests refer to by name.
+	// The files "s" and "windows" have the same secret, the latter in UTF-16. The file "id" has an
+	// access key. The others are mistakes that the tests refer to by name.
 	for name, content := range map[string]string{"f": text, "s": "hush-hush", "id": "web\n", "empty": "\n",
 		"windows": "\xff\xfeh\x00u\x00s\x00h\x00-\x00h\x00u\x00s\x00h\x00\r\x00\n\x00", "short": "hush",
 		"template": "${hush_hush}\n", "policy.json": `{"Statement": {"Effect": "Allow", "Action": "s3:*",` + "\n" +
@@ -125,7 +125,7 @@ func TestVariables(t *testing.T) {
 	}
 
 	// Variables are expanded in names, policies and secrets. The variables of IAM policies, and a
-	// ${A} inside a value, stay as they are.
+	// ${A} inside the value of an environment variable, stay as they are.
 	f, err := read(t, `users:
 - name: ${APP}
   read: ["box/${APP}-1"]

@@ -17,5 +17,6 @@ type renamed struct {
 	former string
 }
 
-// Set sets the flag under its former name, so that this flag counts as changed.
+// Set sets the flag with the former name. So that flag, which the program looks up, counts as
+// changed.
 func (r renamed) Set(text string) error { return r.flags.Set(r.former, text) }

@@ -158,7 +158,8 @@ func TestStoreAppearsLate(t *testing.T) {
 	_, err := r.start()
 	must.Succeed(t, err)
 
-	// The settings appear before the server opens the store, which it must then refuse to do.
+	// The settings appear before the server opens the store. The server must then refuse to open
+	// it.
 	expectOutput(t, "set region=eu", "^region is eu")
 	if _, err := daemon.OpenEnv(r.running, dir, r.log); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("got %v, want fault.Unavailable", err)

@@ -108,8 +108,8 @@ func (l *layers) get(name string) value {
 	}
 }
 
-// typedFlag is a flag as it was typed. It implements viper.FlagValue, and hides the types that
-// viper would convert.
+// typedFlag is a flag with the text that the user has entered. It implements viper.FlagValue, and
+// hides the flag's type, so that viper does not convert the value.
 type typedFlag struct{ flag *pflag.Flag }
 
 func (f typedFlag) Name() string        { return f.flag.Name }

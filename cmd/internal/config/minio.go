@@ -63,7 +63,7 @@ func (m *MinIOVariables) ReadFile(inImage bool) error {
 		}
 	}
 
-	// If no variable names a file, only the image reads the default one.
+	// If no variable names a file, read the default file, but only in the container image.
 	file := m.Get("CONFIG_ENV_FILE")
 	if file == "" {
 		file = findFile("CONFIG_ENV")
@@ -214,8 +214,8 @@ func (m *MinIOVariables) TakeKeyFiles(c *daemon.Config) {
 			*file = found
 			m.used = append(m.used, older+"_FILE")
 		} else if *text != "" {
-			// There is a key as text. MinIO would ignore a file name that leads to no file, so drop
-			// it.
+			// The key is given as text, and no file wins over it. Drop the file name, because MinIO
+			// would ignore a name that leads to no file.
 			*file = ""
 		}
 	}
@@ -236,7 +236,8 @@ func HasOwnKeys(c *daemon.Config) bool {
 }
 
 // FindKeyFiles resolves the names of the files with the first user's keys, and updates them in c.
-// If no file has such a relative name, it looks in /run/secrets, as MinIO's image does.
+// If a name is relative and the working directory has no such file, it looks in /run/secrets, as
+// MinIO's image does.
 func FindKeyFiles(c *daemon.Config) {
 	c.RootUserFile = findSecret(c.RootUserFile)
 	c.RootPasswordFile = findSecret(c.RootPasswordFile)

@@ -22,7 +22,8 @@ func withoutStart() *cobra.Command {
 	return newCommand(func(string, daemon.Config, string, bool, *slog.Logger) error { return nil })
 }
 
-// show runs ostor config without the checks of a start, and returns its output.
+// show runs ostor config without the checks that a server makes when it starts, and returns its
+// output.
 func show(args ...string) (string, error) { return run(withoutStart(), args...) }
 
 // run executes a command, and returns what it has printed to stdout.

@@ -35,7 +35,8 @@ func (t trial) checkChange(change discovery.SettingsChange) error {
 		return nil
 	}
 
-	// Put the changed values into this copy of the reader, and try the start with them.
+	// Apply the change to the cluster's values in t, which is only a copy, and check whether the
+	// server could start with them.
 	after := map[string]string{}
 	maps.Copy(after, t.cluster)
 	maps.Copy(after, change.Set)

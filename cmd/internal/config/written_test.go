@@ -9,7 +9,7 @@ import (
 // may have misread it, the literal text of the line must be kept as another reading.
 func TestPassphraseInFiles(t *testing.T) {
 	t.Setenv("SECRET", "from outside")
-	// The literal "(clear)" means that the parser's value is the only reading.
+	// If a case has "(clear)" in its field literal, the parser's value must be the only reading.
 	const variable, key, clear = "OSTOR_BACKUP_PASSPHRASE=", "backup-passphrase: ", "(clear)"
 	for _, tc := range []struct{ file, text, value, literal string }{
 		{"c.env", variable + "two words\r\n", "two words", clear},
@@ -84,7 +84,8 @@ func TestCutValues(t *testing.T) {
 		}
 	}
 
-	// A root password that is not empty after the cut is refused in a configuration file.
+	// The parser cuts this root password to "a". It is still refused, because a configuration file
+	// must not contain the root password.
 	expect(t, "a password", "", "!root-password-file", "--config", writeFile(t, "c.env", "OSTOR_ROOT_PASSWORD=a#b"))
 }
 

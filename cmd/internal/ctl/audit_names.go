@@ -118,8 +118,8 @@ func (n *auditNames) find(ctx context.Context, text string) ([]admin.Who, error)
 }
 
 // named returns the accounts and users in the log whose id, e-mail address or name is text. As in
-// admin.FindWho, an id or an account's address wins over a name, so a customer cannot choose a name
-// that stands for somebody else's address.
+// admin.FindWho, an id or an account's e-mail address wins over a name, so a customer cannot choose
+// a name that stands for somebody else's e-mail address.
 func (n *auditNames) named(ctx context.Context, text string) []admin.Who {
 	var exact, users []admin.Who
 	for _, e := range n.logged.People() {
@@ -127,8 +127,8 @@ func (n *auditNames) named(ctx context.Context, text string) []admin.Who {
 		case e.ID == text, e.IsAccount() && strings.EqualFold(e.Name, text):
 			exact = append(exact, n.who(ctx, e))
 		case !e.IsAccount() && strings.Contains(strings.ToLower(text), strings.ToLower(e.Name)):
-			// The text contains the name of this user or role. It matches if it also names the
-			// right account, or if it is the bare name.
+			// The text contains the name of this user or role. That is a match if the text also
+			// names the right account, or if it consists of the name alone.
 			w := n.who(ctx, e)
 			matchesAlone := strings.EqualFold(e.Name, text) && isOwnName(e)
 			if w.IsQualified(text) || matchesAlone {
@@ -144,7 +144,7 @@ func (n *auditNames) named(ctx context.Context, text string) []admin.Who {
 
 // isOwnName reports whether a user's name identifies the user without the account. A name with an @
 // does not, because it could imitate an e-mail address. The exception is a user whom the operator
-// has created (e.Provided), whose name is their real address.
+// has created (e.Provided), whose name is their real e-mail address.
 func isOwnName(e *former.Entity) bool { return e.Provided || !strings.Contains(e.Name, "@") }
 
 // isID reports whether text is the id of an account or user, spelt exactly as ostor prints it.

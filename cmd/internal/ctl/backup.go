@@ -177,8 +177,8 @@ func explainOwner(err error, c daemon.Config, args []string) error {
 }
 
 // nameServerOf opens the store that args name, and returns the name server that --service names.
-// file is the path of the name backup. If file is empty, nameServerOf returns a usage error whose
-// message is the parameter missing.
+// file is the path of the name backup. If file is empty, nameServerOf returns a usage error, with
+// the text in the parameter "missing".
 func nameServerOf(cmd *cobra.Command, args []string, settings func() (daemon.Config, error), file,
 	missing string) (*daemon.Env, cluster.ServiceID, error) {
 	if file == "" {

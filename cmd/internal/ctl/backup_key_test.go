@@ -82,7 +82,7 @@ func TestNamesAreNotRevealed(t *testing.T) {
 	h.refused(fault.Invalid, "has encrypted backups", all...)
 	h.refused(fault.Invalid, "has encrypted backups", one...)
 
-	// The cut passphrase opens the repository, with a warning.
+	// A passphrase that the parser has cut at # opens the repository, with a warning.
 	h.must("is cut or changed", append(all, "--contents", cut)...)
 }
 

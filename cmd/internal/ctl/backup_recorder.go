@@ -91,7 +91,8 @@ func flagsToRepeat(flags *pflag.FlagSet, c daemon.Config) (words []string) {
 				return
 			}
 			if _, err := os.Stat(abs); err != nil && strings.Contains(name, "key") {
-				// The value names no file, so it may be the key itself, given by mistake.
+				// Leave the flag out. Its value names no file, so it may be the key itself, given
+				// by mistake.
 				return
 			}
 			value = abs

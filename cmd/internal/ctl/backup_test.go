@@ -166,8 +166,8 @@ func (s *liveStore) stop(t *testing.T, service *daemon.Service) {
 // startName creates a store, and starts its only name server.
 func startName(t *testing.T) *liveStore { return startNames(t, 1) }
 
-// startNames creates a store, and starts its n name servers. The field names of the result is the
-// volume's first name server.
+// startNames creates a store, and starts its n name servers. In the result, the field "names" holds
+// the volume's first name server.
 func startNames(t *testing.T, n int) *liveStore {
 	t.Helper()
 	tmp := shortdir.New(t)

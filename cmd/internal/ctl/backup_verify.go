@@ -49,7 +49,8 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	_ = rec.Attempt(out.cmd.Context(), discovery.TaskVerify, func() error {
 		err = verifyRepository(args, c, out, share)
 		if errors.As(err, new(damageError)) || errors.Is(err, backend.ErrArchived) {
-			// verifyRepository has recorded these as damage, so do not record a failed task too.
+			// verifyRepository has recorded such an error as damage, so do not also record a failed
+			// task.
 			return nil
 		}
 		return err

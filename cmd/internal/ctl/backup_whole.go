@@ -133,7 +133,8 @@ func printBackup(out result, b *backup.Backup, r *backup.Report) error {
 		text += fmt.Sprintf(", %s removed", parse.FormatCount(r.Removed, "old backup"))
 	}
 	if b.Passphrase == "" && snap.Parent == "" {
-		// A snapshot without a parent is normally the first one, so this warning is not repeated.
+		// Warn only for a snapshot without a parent, which is normally the first one, so that the
+		// warning is not repeated at each backup.
 		text += "\nit is not encrypted, and has the keys of all users: protect it, or see --backup-key-file"
 	}
 	for _, o := range r.Lost {

@@ -139,7 +139,8 @@ func withRestartAdvice(err error, results []restart.Result) error {
 		add("Correct this, and restart the agent on %s, for example with systemctl restart ostor-agentd", failed[0])
 	}
 
-	// Name the hosts that were not restarted. Only a host whose restart was tried has a duration.
+	// Name the hosts that were not restarted, provided that the restarts had begun. A result has a
+	// duration only if the restart of its host was tried.
 	hasBegun := slices.ContainsFunc(results, func(r restart.Result) bool { return r.Seconds > 0 })
 	if pending := hostsWith(results, restart.Pending); hasBegun && len(pending) > 0 {
 		add("To go on with the remaining hosts: ostor cluster restart %s", strings.Join(pending, " "))

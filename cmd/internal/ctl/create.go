@@ -239,7 +239,7 @@ comes back, it stops by itself.
 			*storage = args[0]
 		}
 
-		// Only a host without a replica must describe the one that it will get.
+		// If this host has no replica yet, describe the one that it will get.
 		self := configuration.Replica{}
 		if _, err := cfgd.ReadReplica(*dir); errors.Is(err, fault.NotFound) {
 			if *address == "" {

@@ -236,11 +236,12 @@ func takeRepository(cmd *cobra.Command, args []string, settings func() (daemon.C
 		dir = args
 	case c.BackupDir == "", flags.Changed(cli.MountFlag), mayHaveContents(cmd, args[0]),
 		parse.SamePath(args[0], c.BackupDir):
-		// The argument is REPOSITORY: no setting names one, --mount names the store, or the
-		// argument is known to be a repository.
+		// The argument is REPOSITORY, for one of three reasons: no setting names a repository,
+		// --mount already names the store, or the argument is known to be a repository.
 		repo = args[0]
 	default:
-		// The argument could be a new repository or a new store, or one whose mount is missing.
+		// The argument could be a new repository, a new store, or either of them on a missing
+		// mount.
 		return nil, usagef("%s can be DIR or REPOSITORY, because the setting backup-dir names a repository too: "+
 			"write both, as in ostor %s", cli.Quote(args[0]), cmd.Use)
 	}

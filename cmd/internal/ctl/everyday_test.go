@@ -103,8 +103,8 @@ func TestEveryday(t *testing.T) {
 	fails("restore backup data", "is not empty")
 	fails("restore backup data --service "+nsID, "for name backups")
 
-	// A repository that has vanished is made again only with --new-repository, here under its
-	// former name.
+	// A repository that has vanished is made again only with --new-repository. The test uses the
+	// former name of that flag, --new-place.
 	if err := os.Rename("backup", "away"); err != nil {
 		t.Fatal(err)
 	}

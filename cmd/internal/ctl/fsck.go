@@ -170,8 +170,8 @@ func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, online onlineFla
 	}
 	o.Volume = v
 
-	// --takeover skips the question whether the servers run. online.only is the flag --running,
-	// which forbids opening their files.
+	// With --takeover, open the servers' files without asking whether the servers run. But the flag
+	// --running, which is online.only, forbids opening the files.
 	if e.Config.Takeover && !online.only {
 		return checkStopped(cmd, e, o, asJSON)
 	}

@@ -79,7 +79,8 @@ func (s *newerStore) refuses(args ...string) string {
 	if err == nil {
 		s.Fatalf("%q succeeds:\n%s", args, out)
 	}
-	// Remove the paths, because they contain the test's name, which could match blames.
+	// Remove the paths, because they contain the test's name, which could match the regular
+	// expression blames.
 	said := strings.NewReplacer(s.dir, "", s.backups, "").Replace(out + err.Error())
 	if errors.Is(err, fault.Corrupt) || !strings.Contains(said, fault.ErrNewer.Error()) || blames.MatchString(said) {
 		s.Errorf("%q: %v\n%s", args, err, out)
@@ -267,7 +268,8 @@ func TestNewerServiceData(t *testing.T) {
 			"*/manifest": func(b []byte) { b[8]++ }, "*/log-00000001": func(b []byte) { b[8]++ }, "*/roots": newerRoots,
 			"*/tree-001": newerPages} {
 			if id == nsID && pattern != "*.claim" && pattern != "*/manifest" {
-				// Both servers use the same engine, so the object server's rows cover its files.
+				// Skip this file of the name server. Both servers use the same engine, so the cases
+				// for the object server cover it.
 				continue
 			}
 			rows = append(rows, row{strings.Trim(pattern, "*./") + " of " + id[:2], id,

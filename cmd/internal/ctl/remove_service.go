@@ -105,8 +105,8 @@ func removeService(out result, e *daemon.Env, flags *cfgFlags, r maintain.Remova
 	}
 	text := fmt.Sprintf("removed service %s", r.Service)
 	if r.Service.Type() == cluster.TypeName {
-		// Ask for new backups. restore --all needs every name server that had names at the time of
-		// the backup, and one of these is gone.
+		// Ask for new backups. The existing ones include the removed server, so restore --all would
+		// have to give all its slots to one of the remaining servers.
 		text += "; make new backups of the name servers now"
 	}
 	if p.Lost > 0 {

@@ -245,7 +245,7 @@ func (s *servedStore) moveByRandomIDs(from, to cluster.ServiceID) {
 func (s *servedStore) removeServer(id cluster.ServiceID) {
 	s.Helper()
 	fsys := s.running.Store.FS
-	// Notice: -1 skips the wait in which gateways learn of the removal.
+	// The value -1 for the option Notice skips the wait in which gateways learn of the removal.
 	_, err := removal.Server(s.Context(), removal.Options{FS: fsys, Topology: s.running.Topology, Server: id,
 		Pause: 20 * time.Millisecond, Notice: -1})
 	s.noError(err)
@@ -304,7 +304,8 @@ func TestRestoreFindsMoved(t *testing.T) {
 			// of its size.
 			s.put("later", randomBytes(size), nil)
 
-			// Move the objects from first to second, and on to cold.
+			// Move the objects from the first object server to the second, and on to the server of
+			// storage class 1.
 			restore := []string{"restore", s.dir, "--backup-dir", s.backups, "--all"}
 			if how == "by content" {
 				s.moveByRandomIDs(first, second)
@@ -431,7 +432,8 @@ func TestRestoreBesideRunning(t *testing.T) {
 	}
 	st.running = append(st.running, objects)
 
-	// Stop only the name server, and restore it. Confirming its names is not enough.
+	// Stop only the name server, and restore it. Even after confirm-names, the status must still
+	// ask for fsck.
 	h.must("everything", "backup", st.dir, "--all", "--backup-dir", to)
 	st.stop(t, st.names)
 	h.must("could not be compared", "restore", st.dir, "--service", nsID, "--backup-dir", to)

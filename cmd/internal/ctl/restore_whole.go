@@ -58,7 +58,8 @@ func wantsContents(cmd *cobra.Command, c daemon.Config, dir string, at time.Time
 	}
 	nameBackups, err := backups.Open(c.BackupDir)
 	if err != nil || backup.CheckTarget(dir, c) == nil {
-		// There are no readable name backups, or dir is ready for a new store.
+		// Use a snapshot, because there are no readable name backups, or because dir is ready for a
+		// new store.
 		return true
 	}
 	// Without --at, even a backup that a wrong clock has dated in the future counts.
@@ -125,8 +126,9 @@ func (f *contentFlags) restoreFrom(repo *repository.Repository, out result, at t
 	out.cmd.SetOut(bar.Above(stdout))
 	return run(&backup.Restore{Repository: repo, At: at, SkipDamaged: f.skipDamaged, Bar: bar,
 		Reader: backup.Reader{Unprotected: func(err error) {
-			// The snapshot could not be pinned. Warn, unless this is a past state of the
-			// repository: that consists of old versions of files, which a prune never removes.
+			// The snapshot could not be pinned. Warn, unless the restore reads a past state of the
+			// repository. Such a state consists of old versions of files, which a prune never
+			// removes.
 			if !errors.Is(err, backend.ErrPast) {
 				progressOf(out)(escape.Sprintf("a backup that removes old snapshots will not know of this restore: %v",
 					err))
@@ -276,8 +278,8 @@ func (f *contentFlags) run(args []string, settings func() (daemon.Config, error)
 			"has none", daemon.IsStore(dir), c.BackupDir)
 	}
 
-	// This is a restore from a name backup. Refuse the flags that apply only to snapshots, which
-	// ends the command.
+	// This is a restore from a name backup. If a flag is given that applies only to snapshots, end
+	// the command with an error.
 	const isSnapshot = false
 	err = needs(cmd, "--all and a backup with contents", isSnapshot, "ns", "os", "skip-damaged", repositoryAt)
 	return err != nil, err

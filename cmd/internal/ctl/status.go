@@ -105,8 +105,8 @@ or service does not answer, or the mount hangs.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := findStatus(cmd, args, remote, settings)
 			if unread, ok := errors.AsType[*status.UnreadError](err); ok && asJSON {
-				// The store cannot be read. Scripts still get a report, which has that as its
-				// problem.
+				// The store cannot be read. Scripts still get a report, which lists this failure as
+				// its problem.
 				return errors.Join(err, encodeReport(cmd.OutOrStdout(), unread.Report(cli.Version())))
 			}
 			if err != nil {

@@ -55,8 +55,9 @@ const (
 	notesFile    = daemon.ImportDir + "/notes.json"
 	progressFile = daemon.ImportDir + "/progress.json"
 	reportFile   = daemon.ImportDir + "/report.txt"
-	movingFile   = daemon.ImportDir + "/moving" // an empty file, created before the first move
-	earlierFile  = daemon.ImportDir + "/report-of-copies.txt"
+	// an empty file, created before the first object is moved
+	movingFile  = daemon.ImportDir + "/moving"
+	earlierFile = daemon.ImportDir + "/report-of-copies.txt"
 )
 
 // notes is the state of an import, which the store keeps in notes.json.

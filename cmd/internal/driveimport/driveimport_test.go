@@ -210,7 +210,8 @@ func TestDamagedObject(t *testing.T) {
 // no store behind, and then succeeds with Skip.
 func TestRefusalLeavesNothing(t *testing.T) {
 	t.Parallel()
-	// Each change of the drive or the options is listed under a part of the refusal that it causes.
+	// The map's values change the drive or the options so that the import is refused. Each key is a
+	// part of the expected error.
 	for want, change := range map[string]func(*site){
 		"all users":           func(s *site) { s.options.Drive.KMSKey = "" },
 		"does not begin with": func(s *site) { s.write(map[string]string{"audit/a/xl.meta": ""}) },

@@ -136,8 +136,8 @@ func (r *run) copy(ctx context.Context) error {
 	const surveyWorkers = 8
 	m := r.migration(surveyWorkers)
 	m.Found = func(f migrate.Finding) {
-		// With Skip, the copy will run and report the objects that it cannot copy. Do not report
-		// them twice.
+		// With Skip, the objects are copied after the survey in any case, and that step reports
+		// those that it cannot copy. Do not report them twice.
 		if !r.options.Skip || f.What != migrate.NotCopied {
 			r.report.add(f)
 		}

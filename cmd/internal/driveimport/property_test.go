@@ -155,9 +155,9 @@ func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding
 	}
 }
 
-// checkVersion checks that the store has the content, time and metadata of a version. named has the
-// reasons of the findings about this version. A time or header that they mention may differ in the
-// store.
+// checkVersion checks that the store has the content, time and metadata of a version. The parameter
+// "named" has the reasons of the findings about this version. A time or header that these reasons
+// mention may differ in the store.
 func (s *site) checkVersion(path string, v *stored, named string) {
 	u, err := url.Parse(s.server.Endpoint)
 	must.Succeed(s, err)

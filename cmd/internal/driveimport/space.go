@@ -47,8 +47,9 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 	advice := ", or let ostor delete each object from the drive once its copy is verified: --import-move " +
 		"(OSTOR_IMPORT_MOVE=true). MinIO cannot use the drive after that"
 	if i.options.Move {
-		// A move frees each key after its copy. So it needs room for the largest key, and for the
-		// growth of the data: ostor does not compress, and some files stay on the drive.
+		// An import with Move deletes each key from the drive after copying it. So it needs room
+		// for the largest key, and for the growth of the data: ostor does not compress, and some
+		// files stay on the drive.
 		growth := max(s.Bytes-s.Stored, 0) + s.Kept + s.Bytes/100
 		// Add the space for the names only in MinIO's format fs. In its format xl, each moved key
 		// frees a directory, which makes up for the name.

@@ -224,18 +224,18 @@ func TestMadeAgain(t *testing.T) {
 	const before, deleted, after = "2025-01-01T00:00:00Z", "2026-01-01T00:00:00Z", "2026-02-01T00:00:00Z"
 	f := iamFiles{"format.json": jsonObject{"version": 1}}
 	set := func(file, field string, value any) { f[file].(jsonObject)[field] = value }
-	// Each user was deleted once. Only old-policy got its policy before that deletion.
+	// Each user was deleted once. Only the user "old-policy" got its policy before that deletion.
 	for name, attached := range map[string]string{"clean": after, "old-policy": before, "old-key": after,
 		"old-member": after, "in-old-group": after} {
 		f.user(name, "readwrite", "")
 		set("users/"+name+"/identity.json", "revokedBefore", deleted)
 		set("policydb/users/"+name+".json", "updatedAt", attached)
 	}
-	// Only the service account fresh was made after its parent's deletion.
+	// Of these two service accounts, only "fresh" was made after its parent's deletion.
 	f.account("fresh", "clean", "", `"siloParentRevocation":"`+deleted+`"`, "")
 	f.account("stale", "old-key", "", "", "")
-	// old-member has joined its group before its own deletion. The group of in-old-group was itself
-	// deleted once.
+	// The user "old-member" joined its group before the user was deleted. The group of the user
+	// "in-old-group" was itself deleted once.
 	for member, joined := range map[string]string{"clean": after, "old-member": before, "in-old-group": after} {
 		f.group("of-"+member, "enabled", "readonly", member)
 		set("groups/of-"+member+"/members.json", "memberGrants", jsonObject{member: joined})

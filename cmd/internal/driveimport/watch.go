@@ -71,8 +71,9 @@ func (w *watch) logProgress(now time.Time) {
 		"left", left)
 }
 
-// estimate returns how far an import is, and how long it will still take. skipped is the work of
-// earlier runs, and done is the work that this run has done in the time spent.
+// estimate returns how far an import is, and how long it will still take. The parameter "skipped"
+// is the work of earlier runs, "done" is the work of this run, and "spent" is the time that this
+// run has taken.
 func estimate(all, skipped, done migrate.Amount, spent time.Duration) (percent int, left time.Duration) {
 	const versionCost = 100 << 10 // Each version costs as much time as copying this many bytes.
 	work := func(a migrate.Amount) float64 { return float64(a.Bytes) + float64(a.Versions)*versionCost }

@@ -11,7 +11,7 @@ import (
 	"ostor/internal/cli"
 )
 
-// Network is an address of this host.
+// Network is an IP address of this host, with its interface and its subnet.
 type Network struct {
 	Interface string
 	Prefix    netip.Prefix

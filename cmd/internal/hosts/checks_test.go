@@ -42,7 +42,8 @@ func TestLikelyNetworks(t *testing.T) {
 }
 
 // TestSafetyOfMount checks that an unsafe mount is refused unless the operator accepts it, that
-// doubts become notes, and that the acceptance is saved only if the mount needs it.
+// requirements which ostor cannot check become notes, and that the acceptance is saved only if the
+// mount needs it.
 func TestSafetyOfMount(t *testing.T) {
 	t.Parallel()
 	soft, _ := mounts.HazardByID("nfs-soft")

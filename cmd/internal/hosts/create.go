@@ -209,8 +209,8 @@ func (s *Setup) planFirstHost(ctx context.Context, isNew bool, attributes string
 	// fails instead of asking for one.
 	client := &provision.Client{Address: s.Address, Dir: daemon.ConfigurationDir, Warn: s.Warn,
 		Password: func(string) (string, error) { return "", errTypedPassword }}
-	// A replica on a host that is no member is left from an interrupted attempt. It is used again,
-	// provided that its password is saved.
+	// If this host has a replica but is no member, an interrupted attempt has left that replica.
+	// Use it again, provided that its password is saved.
 	if s.replica.Host == 0 || s.member.Address != "" {
 		s.add("create the configuration", func(context.Context) error {
 			self, err := provision.ReplicaHere(s.Settings, s.Address)

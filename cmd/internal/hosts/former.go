@@ -80,7 +80,8 @@ func (s *Setup) planEndOfServe(ctx context.Context) error {
 	isStore := func(word string) bool { return parse.SamePath(word, s.Dir) }
 	if runs && !slices.ContainsFunc(strings.Fields(serveUnit.property(ctx, "ExecStart")), isStore) {
 		const busy = "ostor.service serves another store on this host: run systemctl stop ostor. "
-		// Do not advise a copy if the directory exists, because it would overwrite what is there.
+		// Do not advise copying that store if s.Dir exists, because the copy would overwrite what
+		// is there.
 		if s.fs != nil {
 			return refuse(busy + "That store does not become a part of the cluster")
 		}

@@ -31,14 +31,15 @@ func (s *Setup) planStart() error {
 				return s.change(ctx, &configuration.Change{RemoveGateway: &g.ID}, fault.NotFound)
 			})
 		}
-		// A gateway that is given by the setting gateway needs no entry in the configuration.
+		// A gateway that comes from the host's setting "gateway" needs no entry in the cluster's
+		// configuration.
 		if s.chosen.Gateway == "" {
 			s.add("add an S3 gateway", s.addGateway)
 		}
 	} else {
 		s.planRenumberedGateways()
 	}
-	// Write the chosen settings only now, because the agent must stop for that.
+	// Write the chosen settings only just before the start, because the agent must stop for that.
 	if s.chosen != s.old {
 		s.add("write "+config.ClusterFile(), s.chosen.write)
 	} else if s.hasFailingGateway() {

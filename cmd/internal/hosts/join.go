@@ -32,8 +32,9 @@ type Setup struct {
 	HostOptions
 	Operator *Operator // set when the plan of create has run
 
-	old, chosen defaults          // the content of config.ClusterFile before and after the plan
-	overrides   map[string]string // the settings that win over that file, and where they are set
+	old, chosen defaults // the content of config.ClusterFile before and after the plan
+	// the settings that win over config.ClusterFile, and where they are set
+	overrides map[string]string
 
 	hasSystemName bool // Name is the system's host name, and so follows a rename
 }
@@ -175,8 +176,8 @@ func (s *Setup) planAddHost(client *provision.Client, text string) {
 			return err
 		}
 		s.id = h.ID
-		// If the store names this host's former address as that of the configuration service,
-		// update it.
+		// If the store still gives this host's former address as the address of the configuration
+		// service, update that file.
 		if s.hasNewAddress() {
 			if err := s.renameService(hostOf(s.member.Address)); err != nil {
 				return err

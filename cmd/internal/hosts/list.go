@@ -52,7 +52,7 @@ func List(ctx context.Context, o Options) ([]Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Ask the hosts for their state and version, but not the replicas of the configuration.
+	// Ask the hosts for their state and version. Do not ask the replicas of the configuration.
 	q := (&daemon.Env{Config: s.Settings, FS: s.fs, Path: s.Dir}).Inquiry(daemon.HeartbeatWait, nil)
 	q.AskReplicas = nil
 	view, err := q.Overview(ctx, s.fs, time.Now())

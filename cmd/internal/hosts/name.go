@@ -63,8 +63,8 @@ func (s *Setup) checkIsUnique() error {
 			return refuse("the cluster has a host %s at %s already. If this host replaces it, run %s. Otherwise "+
 				"choose another --hostname", h.Name, hostOf(h.Address), remove)
 		case sameAddress && !s.isMember() && !discovery.IsAddressGone(s.fs, h.ID):
-			// Only a host that joins is refused for this, because two members may swap their
-			// addresses.
+			// Refuse an address that another host has only if this host is new, because two members
+			// may swap their addresses.
 			return refuse("the cluster has a host %s at %s already. If this host replaces it, run %s. If that host "+
 				"has a new address, first run ostor cluster join there", h.Name, hostOf(h.Address), remove)
 		}

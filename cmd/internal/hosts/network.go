@@ -168,7 +168,7 @@ func (s *Setup) checkInbound(ctx context.Context, replicas []string) error {
 }
 
 // judgeProbe returns an error if the result of a probe shows a problem with the network or the
-// clocks between this host and other.
+// clocks between this host and the host named in the parameter "other".
 func judgeProbe(other string, p cfgd.Probe, err error) error {
 	switch invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err); {
 	case isInvalid && invalid.Reason == x509.Expired:

@@ -21,7 +21,7 @@ type Plan struct {
 	Notes   []string // what the operator should know or do afterwards
 }
 
-// Choice is a value that the operator did not have to type.
+// Choice is a value that a plan has chosen, and shows to the operator.
 type Choice struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`

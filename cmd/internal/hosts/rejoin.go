@@ -21,10 +21,10 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// This file handles a member that has a new address, a new name, or a new path to the store. It
-// keeps its identity, so its servers and bindings stay. Each step is planned by comparing one
-// stored value with the new value, so a repeated command finds what an interrupted one has left
-// undone.
+// This file handles a member that has a new address, a new name, or a new path to the store. Such a
+// host keeps its id, so its servers stay, and so do the bindings of ostor ctl bind. Each step is
+// planned by comparing one stored value with the new value, so a repeated command finds what an
+// interrupted one has left undone.
 
 // checkIsSameStore refuses s.Dir if it is a copy of this host's store, and not the same store by
 // another path. Hosts that serve both would split the cluster, and each half would lose the writes
@@ -168,7 +168,8 @@ func (s *Setup) stopAsOnlyOwner(ctx context.Context) error {
 }
 
 // isMajorityLost reports whether the other replicas can no longer change the configuration, because
-// their hosts are down or have new addresses too. It refuses if they may only be out of reach.
+// their hosts are down or have new addresses too. It returns an error if these replicas may be
+// running, and are only unreachable from this host.
 func (s *Setup) isMajorityLost(ctx context.Context) (bool, error) {
 	others := keep(s.state.Replicas, func(r configuration.Replica) bool { return r.Host != s.id })
 	var addresses []string

@@ -48,8 +48,8 @@ func Remove(ctx context.Context, o Options, host string) (*Plan, error) {
 		}
 		s.planRemoveReplica(row.Host)
 	}
-	// Wait for the takeover and remove the heartbeats before the host leaves the configuration, so
-	// that a repeated command still finds the host.
+	// Wait for the takeover of the host's servers, and remove its heartbeats. Do both before the
+	// host leaves the configuration, so that a repeated command still finds the host.
 	if s.hasSuccessor(&view, row.Host) {
 		s.add("wait until other hosts run its servers", func(ctx context.Context) error {
 			return s.awaitTakeover(ctx, row.Host)
@@ -236,8 +236,8 @@ func (s *site) planRemoveHost(id cluster.HostID) {
 }
 
 // renameService updates the file control/name, which tells new hosts where the configuration
-// service is. gone is an IP address that no longer has a replica. If the file has that address, it
-// gets the address of another replica.
+// service is. gone is an IP address that no longer has a replica. If the file has that address,
+// renameService replaces it with the address of another replica.
 func (s *site) renameService(gone string) error {
 	storage, err := daemon.OpenStorage(s.Dir)
 	if err != nil || hostOf(cfgd.WithPort(storage.Service)) != gone {

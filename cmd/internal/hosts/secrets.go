@@ -95,7 +95,8 @@ func (s *Setup) compareWithOthers() error {
 		}
 	}
 
-	// Look for the variables that all other agents have, which hold secrets for backups.
+	// Look for environment variables with secrets for backups that all other agents have, and that
+	// this host lacks.
 	for _, variable := range others[0].Variables {
 		if allHaveVariable(others, variable) && !unitHas(variable) {
 			lacksSecret("backup-dir", variable, "copy "+unitFiles()[0]+" from one of them")

@@ -105,7 +105,8 @@ func (s *Setup) chooseSettings() error {
 		return refuse("%s was changed: move its settings to ostor.yaml, and delete it", config.ClusterFile())
 	}
 
-	// Find the settings that would win over the file, on this host or in the cluster.
+	// Find the settings that would win over config.ClusterFile, because the operator has set them
+	// on this host or for the cluster.
 	s.overrides, err = config.Overrides()
 	if err != nil {
 		return err

@@ -21,8 +21,9 @@ func (s *Setup) checkAgentSettings() error {
 	return c.CheckHost(slog.New(slog.DiscardHandler), unknownDir, runsStorageServices, map[string][]string{})
 }
 
-// startAgent starts the agent, and waits until this host serves. systemd and the agent would go on
-// restarting what cannot start, so startAgent returns at the first such failure, with its message.
+// startAgent starts the agent, and waits until this host serves. If the agent or a gateway cannot
+// start, it is restarted again and again. So startAgent returns at the first failed start, with its
+// message.
 func (s *Setup) startAgent(ctx context.Context) error {
 	// If the agent is just starting, stop it. That start may use former settings, and systemctl
 	// would report its result instead of the result of the new start.

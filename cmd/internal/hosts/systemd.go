@@ -53,7 +53,7 @@ func (u unit) isInstalled(ctx context.Context) bool {
 	return u.property(ctx, "LoadState") != "not-found"
 }
 
-// runs reports whether the unit runs, or pauses between two attempts.
+// runs reports whether the unit runs, or systemd is waiting to restart it.
 func (u unit) runs(ctx context.Context) bool {
 	state := u.property(ctx, "ActiveState")
 	return state == "active" || state == "reloading" || strings.HasSuffix(state, "activating")

@@ -17,7 +17,7 @@ func TestDescribeSurvivesAnything(t *testing.T) {
 	for range 50000 {
 		key := make([]byte, 1+r.IntN(50))
 		value := make([]byte, r.IntN(120))
-		// Small bytes make it likelier that lengths and versions in the entry are valid.
+		// Small byte values make it likelier that lengths and versions in the entry are valid.
 		for i := range key {
 			key[i] = byte(r.IntN(3))
 		}

@@ -149,7 +149,7 @@ func (in *inspector) tail(f *file, seg *redolog.Segment) error {
 	return nil
 }
 
-// decoder describes the entries of a service's store.
+// decoder describes the entries in the engine of a service.
 type decoder struct {
 	kind cluster.ServiceType
 	obj  objserver.Decoder

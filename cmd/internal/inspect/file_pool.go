@@ -52,9 +52,9 @@ func (in *inspector) pool(f *file) error {
 		field{"blocks_per_region", sys.Geometry.BlocksPerRegion}, field{"regions", sys.Geometry.Regions},
 		field{"created_ms", sys.CreatedMs}, crcField(binary.LittleEndian.Uint32(b[pools.SystemBytes-4:])))
 
-	// Verify each block. Count the invalid ones that are no damage.
+	// Verify each block. Count the invalid blocks that do not amount to damage.
 	free := 0  // invalid blocks that no object needs
-	blank := 0 // blocks without a payload, if it is unknown which blocks are in use
+	blank := 0 // blocks without a payload; counted only if it is unknown which blocks are in use
 	var seen bitmap
 	// left starts with the expected sum of hashes for each group of blocks. The hash of each header
 	// that is found is subtracted. If all headers name the right objects, all sums end at 0.

@@ -267,7 +267,8 @@ func TestTruncatedFilesAreFound(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, size := range []int64{st.Size() - 1, st.Size() / 2, 50} {
-				// Cut at least half of a pool file, because no object may need its last bytes.
+				// Cut off at least half of a pool file, because its last bytes may belong to no
+				// object.
 				if strings.Contains(name, "pool-") && size > 50 {
 					size = st.Size() / 2
 				}

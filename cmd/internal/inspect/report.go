@@ -31,7 +31,8 @@ func newReport(w io.Writer, o Options) *report {
 
 func (r *report) flush() error { return r.w.Flush() }
 
-// field is one named value of a line. A key of the engine has a value of the type quoted.
+// field is one named value of a line. If the value is a key of the engine, it has the type
+// [quoted].
 type field struct {
 	name  string
 	value any

@@ -161,7 +161,7 @@ func (in *inspector) owners(s *service) {
 // payloads records in s.moving the objects whose payload is not in their blocks yet.
 func (in *inspector) payloads(s *service, damage func(error)) {
 	from, to := objserver.PayloadRange()
-	// note records the object of an entry that is a payload. It ignores all other entries.
+	// note adds the object to s.moving if the entry holds a payload. It ignores all other entries.
 	note := func(key, value []byte) {
 		var d objserver.Decoder
 		if bytes.Compare(key, from) < 0 || bytes.Compare(key, to) >= 0 {
@@ -303,7 +303,7 @@ func (in *inspector) regionRecords(s *service, damage func(error)) {
 					"a region record that has it in use", "none: it could be given to another object")
 			}
 		}
-		// A region's record must not mark more blocks than that.
+		// A region's record must not mark more blocks than the objects have in that region.
 		for n := range sys.Geometry.Regions {
 			region := pools.RegionID{FileID: id, Region: n}
 			if r, ok := s.regions[region]; ok && used[region] != r.Used() {

@@ -437,8 +437,8 @@ const maxSmallBytes = 8 << 20
 // readSmall returns the whole content of a file. A file of more than maxSmallBytes counts as
 // corrupt.
 func readSmall(abs string) ([]byte, error) {
-	// Try a small buffer first, because a read costs as much as its buffer even if the file is
-	// shorter.
+	// Try a small buffer first, because the cost of a read depends on the size of its buffer, even
+	// if the file is shorter.
 	const usual = 64 << 10
 	b, err := readStart(abs, usual)
 	if len(b) == usual {

@@ -9,7 +9,7 @@
 //
 //  2. An import does not change a setting that the operator has chosen, even if it is off.
 //
-//  3. A copy leaves the setting alone in a store that has customers or contents.
+//  3. A copy by ostor migrate leaves the setting alone in a store that has customers or contents.
 //
 //     Why: the setting applies to all buckets, so other people would lose their uploads.
 //

@@ -19,7 +19,7 @@ import (
 const day = 24 * time.Hour
 
 // TestExpiryOf checks that MinIO's variable wins over its stored setting, that times are rounded up
-// to seconds, and that a value which MinIO cannot use causes a doubt.
+// to seconds, and that a value which MinIO cannot use sets Expiry.Doubt.
 func TestExpiryOf(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -97,7 +97,7 @@ func command(e Expiry) string {
 		parse.FormatDuration(e.After))
 }
 
-// Effect describes the new value.
+// Effect returns a text for the user with the setting, its new value, and what that value does.
 func (p Plan) Effect() string {
 	return fmt.Sprintf("%s=%s: as in MinIO, an upload without a new part for that long is aborted", setting,
 		parse.FormatDuration(p.Set))
@@ -211,7 +211,7 @@ func hasCustomers(ctx context.Context, ostor admin.Sender) (bool, error) {
 }
 
 // hasBytes reports whether the store holds any data. Unlike hasNames, it also sees the store's
-// other volumes, which share the setting.
+// other volumes, which share the setting for abandoned uploads.
 func hasBytes(ctx context.Context, ostor admin.Sender) (bool, error) {
 	const anyETag = ""
 	c, _, err := admin.Call[admin.Cluster](ctx, ostor, http.MethodGet, "/cluster", anyETag, nil)

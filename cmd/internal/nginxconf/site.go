@@ -48,7 +48,8 @@ func (s *Site) url() string {
 // withConsole sets s.ConsoleAddress from address, the value of this host's setting console.
 func (s *Site) withConsole(address string) error {
 	host, port, err := net.SplitHostPort(address)
-	// The console's address is only needed, and so only an error, with --console-domain.
+	// The console's address is needed only with --console-domain, so only then is an unknown
+	// address an error.
 	known := err == nil && port != "0"
 	if !known && s.Console == "" {
 		return nil
@@ -148,7 +149,8 @@ func (s *Site) check() (err error) {
 		return fault.New(fault.Invalid, "--ssl needs --ssl-cert and --ssl-key")
 	}
 
-	// Check that the certificate covers all names. A name below a domain tests for its wildcard.
+	// Check that the certificate covers all names. To test for the wildcard of a domain, verify
+	// some name below that domain.
 	pair, err := parse.KeyPair(s.Cert, s.Key)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "--ssl-cert and --ssl-key")

@@ -161,7 +161,7 @@ func TestFirstHelp(t *testing.T) {
 		}
 	}
 
-	// The commands for programs are not offered, but have their own help.
+	// The commands that only programs call are not offered, but have their own help.
 	folded := []string{"agentd", "cfgd", "health", "init", "ns", "os", "s3gw"}
 	for _, name := range folded {
 		if strings.Contains(help, "\n  "+name+" ") || strings.Contains(offered, "\n"+name+"\t") {

@@ -1,6 +1,7 @@
 // Package program puts all commands into one program. The name under which the program is started
-// selects the command: a link named ostor-ctl is ostor-ctl. Under any other name it is ostor, and
-// reaches the other commands by a word: "ostor status".
+// selects the command: through a link named ostor-ctl, it runs the command ostor-ctl. Under any
+// other name it runs the command ostor, whose first argument can select one of the others, as in
+// "ostor ctl".
 package program
 
 import (
@@ -19,8 +20,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// others are the commands besides ostor itself. Each has a folder in cmd, and a link to the
-// program.
+// others are the commands besides ostor itself. Each has a folder in cmd. It is started through a
+// link to the program, such as ostor-ctl, or by a word after ostor, as in "ostor ctl".
 var others = []struct {
 	link, word, short string
 	command           func() *cobra.Command

@@ -49,8 +49,8 @@ func TestEachFolderIsACommand(t *testing.T) {
 	}
 }
 
-// TestWordsAreTheirLinks checks that a command has the same usage as "ostor ctl" and as
-// "ostor-ctl".
+// TestWordsAreTheirLinks checks that each command has the same usage text under both of its names,
+// such as "ostor ctl" and "ostor-ctl".
 func TestWordsAreTheirLinks(t *testing.T) {
 	for _, o := range others {
 		byWord, _ := Select([]string{"ostor", o.word})

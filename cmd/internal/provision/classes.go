@@ -75,8 +75,8 @@ func containsAll(all, some []cluster.ServiceID) bool {
 }
 
 // ChangeClass changes the file system attributes of the directories of a storage class. Attributes
-// that are not set in the argument change keep their values. It returns the resulting attributes,
-// and the number of directories. It is safe to repeat after an error.
+// that are not set in the parameter "change" keep their values. It returns the resulting
+// attributes, and the number of directories. It is safe to repeat after an error.
 func (c *Client) ChangeClass(ctx context.Context, storage daemon.MountedStorage, host cluster.HostID,
 	volume cluster.ServiceID, class uint8, change attributes.Attributes) (a attributes.Attributes, n int, err error) {
 	fsys, err := fsbackend.NewOS(storage.Path)

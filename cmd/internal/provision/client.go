@@ -40,8 +40,8 @@ type Client struct {
 	Warn func(error)
 
 	secret string // the password, once it is known
-	// stranger makes the client log in with the password and not with this host's certificate,
-	// which may be from a former cluster.
+	// If stranger is true, the client logs in with the password and not with this host's
+	// certificate, which may be from a former cluster.
 	stranger bool
 }
 
@@ -120,9 +120,9 @@ func ConnectByStore(dir string) (*cfgd.Client, error) {
 	return client, err
 }
 
-// newClient returns a client without a certificate, which logs in with the password. Its addresses
-// are c.Address, that of this host's replica, and without c.Address also those that the mounts
-// name.
+// newClient returns a client without a certificate, which logs in with the password. The client
+// tries c.Address, and then the address of this host's replica. If c.Address is empty, it also
+// tries the addresses that are published on the mounts.
 func (c *Client) newClient(ctx context.Context) (*cfgd.Client, error) {
 	client := &cfgd.Client{}
 	if c.Address != "" {

@@ -109,8 +109,8 @@ func keepsName(s *configuration.State, old daemon.MountedStorage) bool {
 	if !slices.ContainsFunc(s.Storages, func(t configuration.Storage) bool { return t.URI == old.URI }) {
 		return true
 	}
-	// This cluster has that URI. It means this storage only if the configuration in the storage
-	// comes from the same certificate authority.
+	// This cluster already uses the URI. The URI stands for this very storage only if the
+	// configuration in the storage has the same certificate authority as this cluster.
 	fsys, err := fsbackend.NewOS(old.Path)
 	if err != nil {
 		return false

@@ -155,7 +155,7 @@ func TestApply(t *testing.T) {
 
 	// Apply through the endpoint from here on, so that the gateway sees each change at once.
 	d.via = profile
-	// The order of the fields in a policy is no change.
+	// A different order of the fields in a policy does not count as a change.
 	d.apply(strings.NewReplacer("Effect: Allow", "Action: s3:*", "Action: s3:*", "Effect: Allow").Replace(d.sample),
 		"Nothing to change.")
 

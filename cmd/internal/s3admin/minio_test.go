@@ -211,7 +211,7 @@ func TestImportMinIOUsers(t *testing.T) {
 		t.Errorf("who has the key: %s", got)
 	}
 
-	// Only system users can import. Rights for buckets are not enough.
+	// Only system accounts can import users. A key that only has rights for buckets cannot.
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKROOT00000000000001")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret-of-the-root-account")
 	if out, err := s.run(append(importArgs, "--endpoint-url", s.Endpoint)...); !errors.Is(err, fault.Denied) {

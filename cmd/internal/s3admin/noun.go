@@ -80,8 +80,8 @@ func (v *verb) do(f func(ctx context.Context, c *client) error) *cobra.Command {
 	cmd := cli.RefuseEmptyFlags(cli.TakeMount(v.run(func(ctx context.Context, c *client) error {
 		return withUserNames(ctx, c, f(ctx, c))
 	})))
-	// withNames wraps the check of the arguments, or the run. It moves the names into v.names, so
-	// that next sees only DIR.
+	// withNames wraps next, which is the command's Args or RunE. The wrapper moves the arguments
+	// that name what the verb works on into v.names, so that next sees only DIR.
 	withNames := func(next func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 		return func(cmd *cobra.Command, args []string) error {
 			dir, err := v.takeNames(args)

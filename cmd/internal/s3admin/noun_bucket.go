@@ -74,7 +74,7 @@ func isID(text string) bool {
 // this process, but fault.NotFound for the client of an endpoint.
 func isMissing(err error) bool { return err != nil && admin.StatusOf(err) == http.StatusNotFound }
 
-// ownedBucket is a bucket with the address of its account, and the limits in effect.
+// ownedBucket is a bucket with the e-mail address of its account, and the limits in effect.
 type ownedBucket struct {
 	admin.Bucket
 	Account string              `json:"account"`

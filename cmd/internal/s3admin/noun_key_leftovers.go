@@ -221,11 +221,13 @@ func withCommands(found *admin.Leftover) leftover {
 	}
 	c.show = cmp.Or(c.show, commandsByPart[l.Kind].show)
 	if l.Kind == "key" && l.Part == "" && !l.Disabled {
-		// Advise to disable the key, because its running transfers would go on after a deletion.
+		// Advise disabling the key instead of deleting it, because its running transfers would go
+		// on after a deletion.
 		c.remove = "ostor key disable NAME"
 	}
 	if l.Change != "made" && l.Part != "secret" {
-		// A secret key is the exception: whatever was done to it, the key should be replaced.
+		// Offer no command to remove what the key has changed or removed. The exception is a secret
+		// key: whatever was done to it, the key should be replaced.
 		c.remove = ""
 	}
 	isGone := l.Change == "removed" && l.Part != "state"

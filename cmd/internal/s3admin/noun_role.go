@@ -95,7 +95,7 @@ func (s *subcommand) warnOfManagement(u *admin.User) {
 		warn("%s matches no action of ostor, so it has no effect: see docs/reference/administrators.md", name)
 	}
 
-	// The second warning is only for a system account whose rights depend on this policy alone.
+	// Warn of a lock-out only if this is a system account whose rights depend on this policy alone.
 	parsed, err := policy.ParseIdentity(u.Policy)
 	if err != nil || len(u.Roles) > 0 || len(u.Groups) > 0 || adminpolicy.AllowsAny(parsed) {
 		return

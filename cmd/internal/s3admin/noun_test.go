@@ -138,7 +138,7 @@ var nounSteps = [][2]string{
 	{"admin delete-account --who web -n odd", ``},
 
 	// A customer cannot choose a user name that hides another user, or that receives a change which
-	// was meant for an account's address.
+	// was meant for an account's e-mail address.
 	{"user create web --account z@example.com", `user +web`},
 	{"user delete web", `Error: "web" fits 2 users.*a@example.com/web \(id .*z@example.com/web \(id `},
 	{"user create a@example.com --account z@example.com", `user +a@example.com`},

@@ -239,7 +239,7 @@ set-policy.`,
 	})
 }
 
-// withoutSchemes turns s3:// addresses and ARNs into plain BUCKET or BUCKET/FOLDER.
+// withoutSchemes turns s3:// URLs and ARNs into plain BUCKET or BUCKET/FOLDER.
 func withoutSchemes(paths []string) (plain []string) {
 	for _, p := range paths {
 		if resource, isARN := strings.CutPrefix(p, bucketARN); isARN {

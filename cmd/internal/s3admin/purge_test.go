@@ -29,8 +29,8 @@ type customer struct {
 	s3 *s3api.Client
 }
 
-// newCustomer starts a customer's server. Each bucket has the object "a", and the account has the
-// user web.
+// newCustomer starts a server, and creates a customer's account on it. Each bucket has the object
+// "a", and the account has the user "web".
 func newCustomer(t *testing.T) *customer {
 	t.Helper()
 	s := startServer(t)
@@ -140,7 +140,7 @@ func TestPurge(t *testing.T) {
 	c.want(t, "admin query-usage --from 2d -e shop@example.com", ` 10 +4 `)
 	c.want(t, "account usage 0123456789abcdef", `^Error: `)
 
-	// A new account with the same address does not inherit the history.
+	// A new account with the same e-mail address does not inherit the history.
 	c.succeeds(t, "account create shop@example.com")
 	c.want(t, "account usage --from 2d shop@example.com", `^nothing is recorded`)
 	c.want(t, "account usage --from 2d "+c.id, ` 10 B +4 `)
@@ -200,7 +200,7 @@ func TestPurgeAfterLockOfOtherAccount(t *testing.T) {
 		friend+`"},"Action":"s3:*","Resource":"arn:aws:s3:::vault/*"}]}`))
 	err := c.purgeWith("DELETE /buckets/vault", func() error {
 		owned := s3api.Object{Bucket: "vault", Key: "a"}
-		// These are the keys of the first account, which the bucket's policy lets in.
+		// Set a legal hold with the keys of the first account, which the bucket's policy lets in.
 		const holdIsOn = true
 		return c.client(c.AccessKey, c.SecretKey).PutObjectLegalHold(t.Context(), owned, holdIsOn)
 	})

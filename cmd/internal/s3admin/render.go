@@ -156,8 +156,8 @@ type keyPairXML struct {
 
 const xmlHeader = `<?xml version="1.0" encoding="UTF-8"?>`
 
-// writeUsersXML prints the document of query-users -X. The function each supplies the users: it
-// calls its argument once for each page.
+// writeUsersXML prints the document of query-users -X. The function in the parameter "each"
+// supplies the users: it calls its argument once for each page.
 func writeUsersXML(w io.Writer, secrets bool, each func(func([]admin.User) error) error) error {
 	return writeXML(w, "QueryUsersResult", "Users", func(add func(any) error) error {
 		return each(func(users []admin.User) error {
@@ -236,8 +236,8 @@ func sizeOf(b *admin.Bucket) string {
 // timeForm is the format of a bucket's creation time in the output for scripts.
 const timeForm = "2006-01-02T15:04:05.000Z"
 
-// writeBucketsXML prints the document of list-all-buckets -X. The function each supplies the
-// buckets: it calls its argument once for each page.
+// writeBucketsXML prints the document of list-all-buckets -X. The function in the parameter "each"
+// supplies the buckets: it calls its argument once for each page.
 func writeBucketsXML(w io.Writer, each func(func([]admin.Bucket) error) error) error {
 	return writeXML(w, "ListBucketsResult", "Buckets", func(add func(any) error) error {
 		return each(func(buckets []admin.Bucket) error {

@@ -35,7 +35,8 @@ type target struct {
 	// mount is the store's directory. endpoint and profile are the values of --endpoint-url and
 	// --aws-profile.
 	mount, endpoint, profile string
-	onlyReads                bool // true if the command changes nothing, so it may try ./ostor-data
+	// true if the command changes nothing, so that it may try the default directory ./ostor-data
+	onlyReads bool
 }
 
 // opener returns a client for the store that a target names. The real one is the function open, and
@@ -287,7 +288,8 @@ func (s *subcommand) user(ctx context.Context, c *client) (admin.User, error) {
 	if *s.email != "" {
 		u, err := userByEmail(ctx, c, *s.email)
 		if errors.Is(err, fault.NotFound) {
-			// If the text is a user's name or key and not an address, say which flag takes that.
+			// If the text is a user's name or access key, and not an e-mail address, say which flag
+			// accepts it.
 			if w, whoErr := admin.FindWho(ctx, c.do, *s.email); whoErr == nil {
 				err = fault.New(fault.NotFound, "%v; for the user %q, write --who in place of -e", err, w)
 			}

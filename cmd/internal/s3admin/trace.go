@@ -143,7 +143,8 @@ func usage(format string, args ...any) error {
 // For a name that does not exist, tracedUser returns the text and an error, so that the user does
 // not mistake a typo for a lack of requests.
 func tracedUser(ctx context.Context, c *client, text string) (string, error) {
-	// Do not look up a key that ostor has generated, because it may be temporary or deleted.
+	// Do not look up an access key that ostor has generated. It may be temporary or deleted, and
+	// the lookup would then not find it.
 	if text == "" || account.IsMadeByOstor(text) {
 		return text, nil
 	}

@@ -102,7 +102,8 @@ directory, because an endpoint never sends them.`,
 			filter.Set("owner", id)
 		}
 
-		// All forms but the table for people are written page by page, as the users arrive.
+		// Write the output page by page, as the users arrive. Only the table for people waits for
+		// all of them.
 		w := bufio.NewWriter(s.OutOrStdout())
 		switch {
 		case *s.asJSON:
@@ -282,7 +283,7 @@ func (s *subcommand) printUsers(ctx context.Context, c *client, filter url.Value
 		names := c.namesOf(ctx, owners...)
 		for i := range users {
 			u := &users[i]
-			// A root user has no owner, so their own address is that of the account.
+			// A root user has no owner, so their own e-mail address is that of the account.
 			w := u.Who(cmp.Or(names.Of(u.Owner), u.Email))
 			keys := keysOf(w, u, secrets)
 			if len(keys) == 0 {

@@ -145,8 +145,8 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 	secret := parse.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY"))
 	isImport := o.dryRun && o.to+o.profile+access+secret == "" && daemon.IsDrive(dir)
 
-	// Use the code of a server's start to find the keys. Begin with MinIO's variables, or for an
-	// import with all settings of this host.
+	// Find the keys with the same code as a server uses when it starts. Begin with MinIO's
+	// variables, or for an import with all settings of this host.
 	var s start
 	if err := s.minio.ReadFile(inImage()); err != nil {
 		return options, cli.Usage(err)

@@ -49,7 +49,8 @@ func pathFlag(name, path string) string {
 	return " --" + name + " " + cli.Quote(path)
 }
 
-// adminCommand returns the lines that say how to show something with a command.
+// adminCommand returns two lines for the user: "This shows WHAT:", and below that the command with
+// the flags that name the store.
 func (h hints) adminCommand(what, command string) string {
 	return fmt.Sprintf("This shows %s:\n  %s%s\n", what, cli.Hint(command), h.adminFlags)
 }

@@ -22,8 +22,9 @@ func container(dir, listen string, volumes ...string) *start {
 // TestBitnamiLeavesOtherStoresAlone checks that Bitnami's variables apply only to a store that
 // began with them, and only if they are valid.
 func TestBitnamiLeavesOtherStoresAlone(t *testing.T) {
-	// run starts the store in dir, and checks "ROOT-USER@ADDRESS". Then it leaves the files behind
-	// that a real start would.
+	// run prepares a start of the store in dir, and checks that its root user and address are those
+	// in want, which has the form "ROOT-USER@ADDRESS". Then it creates the files that a real start
+	// would leave.
 	run := func(dir, listen, want string) {
 		t.Helper()
 		s := container(dir, listen)

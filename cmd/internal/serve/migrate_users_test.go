@@ -125,8 +125,9 @@ func TestMigrateWithRootKey(t *testing.T) {
 	sees("migration", "migration-secret", "photos ")
 	sees("alice", "alice-secret-1", "")
 
-	// The export has the key ops too, so the import fails while a customer has that key. Afterwards
-	// the buckets belong to the account with the root key, and all imported keys see them.
+	// The export also has the access key "ops", so the import fails while a customer has that key.
+	// Once that customer is deleted, the import succeeds: the buckets belong to the account with
+	// the root key, and all imported keys see them.
 	addUser("ops", customer)
 	migrate(fails, "ops@example.com has the access key ops already", "--iam", export, "--bucket", "texts")
 	manage(http.MethodDelete, userPath("ops"), nil)

@@ -131,8 +131,9 @@ func (s *start) takeDrive(args []string) (err error) {
 	return daemon.RefuseMinIO(s.dir)
 }
 
-// beatsArgument reports whether the directory in MINIO_VOLUMES, named, wins over the argument. In
-// MinIO it always does. Here it does not if that would hide data in the argument's directory.
+// beatsArgument reports whether the directory in MINIO_VOLUMES wins over the argument. The
+// parameter "named" has the directories in that variable. In MinIO the variable always wins. In
+// ostor it does not if that would hide data in the argument's directory.
 func beatsArgument(named, args []string) bool {
 	if len(named) != 1 || len(args) != 1 {
 		return false
@@ -198,9 +199,9 @@ func (f *minioFlags) apply(c *daemon.Config) error {
 	return nil
 }
 
-// inHomes returns the paths that a name may have in ~/.minio. In the container image it also tries
-// /root/.minio, because compose files for MinIO mount their files there. There it skips a directory
-// that is missing or that this user cannot reach.
+// inHomes returns the paths at which a file of this name may be in ~/.minio. In the container image
+// it also tries /root/.minio, because compose files for MinIO mount their files there. In the
+// image, it skips either directory if that is missing, or if this user cannot reach it.
 func inHomes(name string) (paths []string) {
 	own := filepath.Join(os.Getenv("HOME"), ".minio")
 	if !inImage() {
@@ -240,7 +241,8 @@ func (s *start) runAsMinIO(cmd *cobra.Command) error {
 	if err := s.chooseKeys(s.isNew(), configDir); err != nil {
 		return err
 	}
-	// Only the search for default keys reads --config-dir.
+	// --config-dir has an effect only if the first user gets MinIO's default keys. Otherwise warn
+	// that it is ignored.
 	if configDir != "" && !s.defaultKeys {
 		log.Warn("ignoring a flag of MinIO", "flag", "--config-dir", "advice",
 			"ostor reads it only in the container image, for a new store that is given no root keys")

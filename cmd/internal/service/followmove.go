@@ -9,8 +9,8 @@ import (
 	"ostor/internal/cli"
 )
 
-// followingMoves wraps the command of an agent. If the agent was given no directory, it waits for
-// the last step of any ostor cluster move, and then uses the store's new directory. It does so
+// followingMoves wraps the command of an agent. If the agent was given no directory, it waits while
+// an ostor cluster move is in its last step, and then uses the store's new directory. It does so
 // before it reads its settings, because some of them are in the store. *follows is set to true for
 // such an agent.
 func followingMoves(cmd *cobra.Command, follows *bool) *cobra.Command {

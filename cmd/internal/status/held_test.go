@@ -11,8 +11,8 @@ import (
 )
 
 // TestHeldIn adds up the held requests of three gateways. The mount of gateway b has stalled, so
-// its 7 running requests count for the file system, as does the one of gateway c that names no
-// service.
+// its 7 running requests count for the file system, and so does one held request of gateway c,
+// whose label names no service.
 func TestHeldIn(t *testing.T) {
 	t.Parallel()
 	host := func(samples string) daemon.HostMetrics {

@@ -92,8 +92,8 @@ func Read(ctx context.Context, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	// If the space is unknown although all is healthy, a server has come back since it was asked.
-	// Ask again.
+	// If the used space is unknown although all is healthy, a server was down when it was asked for
+	// its space, and has come back since. So ask again.
 	if used.Total == nil && len(r.Problems) == 0 && len(r.Notes) == 0 {
 		used = e.UsedSpace(ctx)
 	}

@@ -2,7 +2,8 @@ package status
 
 import "testing"
 
-// TestStatusOfFreeSpace checks that a nearly full storage is degraded, and that a full one is down.
+// TestStatusOfFreeSpace checks that the status is "degraded" for a nearly full storage, and "down"
+// for a full one.
 func TestStatusOfFreeSpace(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
