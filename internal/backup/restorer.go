@@ -48,12 +48,11 @@ const (
 	Added     Action = "add"     // a missing version or upload is added
 	Replaced  Action = "replace" // a newer object is overwritten, and is gone
 	Covered   Action = "revert"  // a newer version or delete marker becomes noncurrent
-	// a delete marker that was removed after the backup is put back, and hides an older version
-	Hidden   Action = "hide"
-	Refilled Action = "repair"  // content that the store has lost is put back
-	Retagged Action = "update"  // only the tags or the ACL are put back
-	Kept     Action = "keep"    // the store has a newer object, which is left alone
-	Damaged  Action = "damaged" // the object is skipped, because the backup lacks its content
+	Hidden    Action = "hide"    // a saved delete marker is put back, and hides an older version
+	Refilled  Action = "repair"  // content that the store has lost is put back
+	Retagged  Action = "update"  // only the tags or the ACL are put back
+	Kept      Action = "keep"    // the store has a newer object, which is left alone
+	Damaged   Action = "damaged" // the object is skipped, because the backup lacks its content
 )
 
 // Result says what a restore has done.
@@ -158,7 +157,8 @@ type work struct {
 
 	owners *access.Settings // nil unless the target bucket has former owners
 	newID  func(old cluster.ObjectID) cluster.ObjectID
-	// finds the entry's doubtful blobs that are wrong; nil if all blobs have checksums
+
+	// wrong finds the entry's doubtful blobs that are wrong. It is nil if all blobs have checksums.
 	wrong func() ([]repository.Ref, error)
 
 	// history is shared by all versions of the key. Noncurrent versions wait until the current

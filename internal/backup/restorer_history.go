@@ -114,7 +114,7 @@ func (r *restorer) checkNewer(ctx context.Context, w *work) error {
 	if r.rules == nil || r.rules.MaxNewer() == 0 {
 		return nil
 	}
-	// the current version, and the noncurrent ones that NewerNoncurrentVersions may keep
+	// Collect the current version, and the noncurrent ones that NewerNoncurrentVersions may keep.
 	var newest []cluster.Entry
 	all := cluster.VersionID{Generation: math.MaxUint64}
 	err := r.volume.eachVersion(ctx, w.In, w.Entry.Key, all, func(e *cluster.Entry) {

@@ -39,10 +39,9 @@ type Changes interface {
 
 // Limits of the list of changes.
 const (
-	TakenFor = time.Minute // how long a key belongs to the caller of TakeChanges
-	// how long a server withholds the changes from before a restart or a move of slots
-	ReclaimFor      = 20 * time.Second
-	MaxTakenChanges = 1000 // the most changes that one call of TakeChanges returns
+	TakenFor        = time.Minute      // how long a key belongs to the caller of TakeChanges
+	ReclaimFor      = 20 * time.Second // how long changes from before a restart or slot move are withheld
+	MaxTakenChanges = 1000             // the most changes that one call of TakeChanges returns
 	MaxNoteBytes    = 4096
 )
 

@@ -242,8 +242,7 @@ type GuardOrder uint8
 const (
 	GuardsAllowed GuardOrder = 0
 	GuardsRefused GuardOrder = 1 // new guards are refused, but running writes may finish
-	// like GuardsRefused, but running writes fail too, and their objects become garbage
-	GuardsEnded GuardOrder = 2
+	GuardsEnded   GuardOrder = 2 // new guards are refused; running writes fail and become garbage
 )
 
 // ServerUse says what refers to an object server. It is a sum of the values below.

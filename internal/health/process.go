@@ -28,9 +28,8 @@ type Agent struct {
 	// for each.
 	Stopping map[cluster.ServiceID]time.Duration `json:"stopping,omitempty"`
 
-	LateNames bool `json:"late_names,omitempty"` // the mount shows new files of other hosts late
-	// reads on this host never see the bytes that other hosts overwrite
-	HidesOverwrites bool `json:"hides_overwrites,omitempty"`
+	LateNames       bool `json:"late_names,omitempty"`       // the mount shows new files of other hosts late
+	HidesOverwrites bool `json:"hides_overwrites,omitempty"` // this host never sees other hosts' overwrites
 }
 
 // Gateway is what a gateway knows about itself.

@@ -11,8 +11,8 @@ type share struct {
 	parent  *share // nil for the share of the whole queue
 	running int
 	waiting int
-	// the value of Queue.sequence when a request of the share last began, or when the share began
-	// to wait
+	// sequence is the value of Queue.sequence when a request of the share last began, or when the
+	// share began to wait.
 	sequence uint64
 	line     line // the child shares that have waiting requests
 	index    int  // the position in the parent's line, or -1 if the share is not in it

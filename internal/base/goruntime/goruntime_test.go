@@ -22,7 +22,7 @@ func TestThreads(t *testing.T) { // not parallel: it changes the runtime
 		want    int
 	}{
 		{0, n},
-		// with fewer reads than threads, the readers may just be copying bytes
+		// With fewer reads than threads, the readers may just be copying bytes.
 		{float64(n) * 0.9, n},
 		{float64(n) * 3, 2 * n},
 		{float64(n), 2 * n},

@@ -35,7 +35,7 @@ func (n *Names) Keys() (keys []string) {
 // otherwise the version v.
 func (n *Names) Find(key string, v cluster.VersionID, null bool) (cluster.Entry, bool) {
 	for _, e := range n.keys[key] {
-		// the zero id matches the first entry, which is the current version
+		// The zero id matches the first entry, which is the current version.
 		matches := v.IsZero() || v == e.Version
 		if null {
 			matches = e.Null

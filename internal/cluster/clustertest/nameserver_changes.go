@@ -87,7 +87,7 @@ func testChanges(s *suite) {
 	if again := take(key); len(again) > 0 {
 		s.Errorf("two readers have taken the same %d changes", len(again))
 	}
-	// a reader that needs more time keeps the key by calling FinishChanges with no changes
+	// A reader that needs more time keeps the key by calling FinishChanges with no changes.
 	if s.Advance != nil {
 		for range 3 {
 			s.Advance(cluster.TakenFor * 2 / 3)
