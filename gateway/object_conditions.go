@@ -51,7 +51,7 @@ func (c *call) parseWriteCondition() (cluster.Condition, error) {
 	switch etag, err := c.checkedETag(cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key}); {
 	case err != nil:
 		return cond, err
-	case etag == "": // there is no object, and there must still be none
+	case etag == "": // there is no object, so the write may succeed only if there still is none
 		return cluster.Condition{IfNoneMatch: "*"}, nil
 	default:
 		return cluster.Condition{IfMatch: etag}, nil

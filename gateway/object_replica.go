@@ -205,7 +205,8 @@ func (f *conditions) replicationFor(a access.Action) (access.Action, bool) {
 		}
 		// The request is a PutObjectTagging, which may change only a replica.
 		e := f.lookup()
-		// Allow it for a missing version too, so that the sender learns that the version is gone.
+		// Allow the request for a missing version too, so that the sender learns that the version
+		// is gone.
 		gone := f.versioned && e.Key == ""
 		return replicateObject, gone || replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)) == replication.Replica
 	case deleteKey.Name:

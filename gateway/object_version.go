@@ -52,8 +52,9 @@ func (c *call) createPlanned(
 // followOwner gives the version e to the new owner of its bucket, if the bucket has changed its
 // owner during the upload.
 //
-// Without this, the transfer of the version would depend on when its upload began. Only the id of
-// the content shows that time, and release 0.3.0 changes the id when it moves the content.
+// Without followOwner, the version would count as the new owner's only because its upload began
+// before the change. But only the id of the content shows when the upload began, and release 0.3.0
+// changes that id when it moves the content.
 func (c *call) followOwner(e *cluster.Entry) error {
 	b, err := c.g.bucket(c.r.Context(), c.bucket)
 	if err != nil || b.ID != c.bkt.ID || b.Owner == c.bkt.Owner {

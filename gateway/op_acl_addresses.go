@@ -84,8 +84,9 @@ func (c *call) showAddresses(shown []s3.Grant, e *cluster.Entry) error {
 }
 
 // seesAddresses reports whether the caller may see the e-mail addresses that their account has
-// named in an ACL. With an access key that is meant for other people (see hasOwnKey), they need the
-// right to change the ACL. e is the object with the ACL, or nil for the bucket.
+// named in an ACL. A caller whose access key is of a kind that is given to other people (see
+// hasOwnKey) needs the right to change the ACL. e is the object with the ACL, or nil for the
+// bucket.
 func (c *call) seesAddresses(e *cluster.Entry) (bool, error) {
 	switch {
 	case c.sig == nil || c.sig.Presigned:

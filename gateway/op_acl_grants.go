@@ -117,7 +117,7 @@ func (c *call) headerACL(canned func(name string) (acl.ACL, error)) (acl.ACL, er
 		}
 	}
 
-	// A canned ACL in x-amz-acl is the alternative to these grants.
+	// A request may have either a canned ACL in x-amz-acl or grant headers, but not both.
 	name := h["X-Amz-Acl"]
 	switch {
 	case len(name) > 1:

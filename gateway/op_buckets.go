@@ -86,7 +86,7 @@ func (g *Gateway) storeNewBucket(c *call, b cluster.Bucket) error {
 	if fault.KindOf(err) == fault.Exists {
 		return g.createAgain(&b, &existing)
 	}
-	// A request that was held may have outlived its account.
+	// While the request was held, its account may have been disabled or deleted.
 	if err == nil && c.admission.held.KeptWaiting() {
 		return g.undoIfOwnerDisabled(ctx, existing)
 	}
@@ -134,8 +134,8 @@ func (c *call) authorizeNewBucket(hasTags bool) error {
 			return err
 		}
 	}
-	// MinIO ignores the ACL and the ownership of a new bucket. For a caller with its policies, drop
-	// these headers unless they are allowed.
+	// MinIO ignores the ACL and the ownership of a new bucket. For a caller with policies from
+	// MinIO, drop these headers unless the caller may set them.
 	if c.isOfMinIO() {
 		if err := c.dropBucketAccess(); err != nil {
 			return err

@@ -44,10 +44,11 @@ func (l *bucketLocks) lock(ctx context.Context, id cluster.BucketID) (unlock fun
 	}
 }
 
-// updateBucket changes the record of the request's bucket. change gets a copy of the newest record,
-// again for each attempt, and may return an error. It must replace attributes and not modify their
-// values (see cluster.SetAttribute). When updateBucket returns, this gateway's cache has the new
-// record. Other gateways see it within bucketTTL. The audit log records the change.
+// updateBucket changes the record of the request's bucket. In each attempt, the function "change"
+// gets a copy of the newest record, and may return an error. That function must replace attributes
+// and not modify their values (see cluster.SetAttribute). When updateBucket returns, this gateway's
+// cache has the new record. Other gateways see it within bucketTTL. The audit log records the
+// change.
 //
 // It refuses a request whose access key may have been revoked, because the change would outlast
 // that key. If the bucket has got another owner since the request was authorised, it returns

@@ -56,8 +56,8 @@ func (k configurations) delete(g *Gateway, c *call) error {
 	return c.replyEmpty(http.StatusNoContent)
 }
 
-// update changes the record of the bucket. change sees all configurations of this kind, even if
-// they are too large to be stored in the record itself.
+// update changes the record of the bucket. The function "change" sees all configurations of this
+// kind, even if they are too large to be stored in the record itself.
 func (k configurations) update(g *Gateway, c *call, change func(b *cluster.Bucket) error) error {
 	if err := c.reserveSetting(c.bkt, k.kind.Attribute()); err != nil {
 		return err

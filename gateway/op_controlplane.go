@@ -152,7 +152,8 @@ func (g *Gateway) AsCustomer(incoming *http.Request, who s3.Credential, f func(*
 	})
 }
 
-// AsAdministrator is [Gateway.AsCustomer] for an administrator who works in any account.
+// AsAdministrator is like [Gateway.AsCustomer], for an administrator. The transaction works in the
+// given account, which can be any account.
 func (g *Gateway) AsAdministrator(incoming *http.Request, who s3.Credential, account cluster.UserID,
 	f func(*iam.Tx) error) error {
 	return g.asConsoleUser(incoming, who, func(_ *Gateway, c *call) error {
@@ -173,8 +174,8 @@ func (g *Gateway) AsAdministrator(incoming *http.Request, who s3.Credential, acc
 // asConsoleUser runs handle as a request that a user of the console has signed. incoming is the
 // request of their browser.
 func (g *Gateway) asConsoleUser(incoming *http.Request, who s3.Credential, handle handler) error {
-	// Turn the browser's request into an empty POST of "/", as IAM has it, from the same client
-	// address.
+	// Turn the browser's request into an empty POST of "/", which is the form of an IAM request.
+	// Keep the client's IP address.
 	r := incoming.Clone(incoming.Context())
 	r.Method = http.MethodPost
 	r.URL = &url.URL{Path: "/"}

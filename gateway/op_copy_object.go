@@ -84,7 +84,8 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 			"changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
 
-	// Copy the bytes. The reply may begin while that takes long, so its headers are set first.
+	// Copy the bytes. If that takes long, the reply may begin before the copy is done, so its
+	// headers are set first.
 	ns, err := c.nameServer()
 	if err != nil {
 		return err
@@ -296,8 +297,9 @@ func sourceError(err error) error {
 	return err
 }
 
-// withSource finds the source of a copy, checks the conditions of the copy, and calls use with the
-// source. It starts over if the source is replaced and its bytes are freed while use reads them.
+// withSource finds the source of a copy, checks the conditions of the copy, and calls the function
+// "use" with the source. It starts over if the source is replaced and its bytes are freed while
+// that function reads them.
 func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use func(e *cluster.Entry) error) error {
 	ns, err := g.topology.KeysFor(src.target.bucket.ID, src.key)
 	if err != nil {
@@ -330,7 +332,7 @@ func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use 
 		}
 		src.decrypt = how.Cipher()
 
-		// fault.NotFound from use means that the bytes of this version are gone.
+		// If the function "use" returns fault.NotFound, the bytes of this version are gone.
 		err = use(&e)
 		if err == nil || fault.KindOf(err) != fault.NotFound {
 			return err

@@ -269,9 +269,9 @@ func (c *call) hideFromPages() {
 
 const allowedOrigin = "Access-Control-Allow-Origin"
 
-// allowOrigin adds the CORS headers of a rule to the reply, even if it becomes an error. pattern is
-// the allowed origin of the rule that has matched origin. If that is "*", the page may not use the
-// credentials of the browser.
+// allowOrigin adds the CORS headers of a rule to the reply, even if the reply becomes an error.
+// pattern is the entry in the rule's allowed origins that has matched the request's origin. If
+// pattern is "*", the page may not use the credentials of the browser.
 func (c *call) allowOrigin(rule *s3.CORSRule, pattern, origin string) {
 	add := func(name, value string) {
 		c.headers.always = append(c.headers.always, replyHeader{name, value})

@@ -109,7 +109,8 @@ func (g *Gateway) deleteEntry(ctx context.Context, r cluster.DeleteEntryRequest)
 	if fault.KindOf(err) == fault.NotFound { // only a conditional deletion fails for a missing key
 		return d, s3.ErrNoSuchKey
 	}
-	if err == nil && !d.Version.IsZero() { // without a version, nothing has changed
+	// If the result has no version, the deletion has changed nothing.
+	if err == nil && !d.Version.IsZero() {
 		g.wakeJobs(r.Notes, r.Bucket, r.Key)
 	}
 	return d, explainLock(err)

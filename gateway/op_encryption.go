@@ -42,7 +42,7 @@ func (g *Gateway) putBucketEncryption(c *call) error {
 	if err != nil {
 		return err
 	}
-	if e.Method == sse.KMS { // with a wrong KMS key, every upload would fail
+	if e.Method == sse.KMS { // check the KMS key, because with a wrong one every upload would fail
 		if err := g.keys.CheckKMSKey("KMSMasterKeyID", e.KeyID); err != nil {
 			return err
 		}

@@ -213,8 +213,8 @@ func (c *call) boundUnsentIfBusy() {
 // bytes.
 //
 // The kernel buffers megabytes at once, so every client looks fast at first, and object servers
-// would read far ahead for it. So if the first bytes were slow to come, the client is on trial: the
-// kernel buffers little until the client has shown its speed.
+// would read far ahead for it. So if the object server was slow to deliver the first bytes, the
+// client is on trial: the kernel buffers little until the client has shown its speed.
 type bodyWriter struct {
 	c       *call
 	status  int
@@ -293,7 +293,7 @@ type wantedRange struct {
 }
 
 // askedRange returns the bytes that a request asks for by its Range header or its partNumber, or
-// all bytes. An empty object has a Range of length 0, which is not partial.
+// all bytes. For all bytes of an empty object, the result has the length 0 and is not partial.
 func (g *Gateway) askedRange(ctx context.Context, c *call, e *cluster.Entry) (wantedRange, error) {
 	all := wantedRange{Length: e.Size}
 	header := c.header("Range")

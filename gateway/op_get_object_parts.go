@@ -74,8 +74,8 @@ func findPart(size int64, n int32, get func(offset int64, limit int) ([]cluster.
 			at = min(max(p.Offset+int64(n-p.Number)*p.Size, lo), hi-1)
 		}
 	}
-	// The search misses an empty last part, because that contains no offset. So read the part with
-	// the last byte, and the one after it.
+	// The search misses an empty last part, because no offset lies inside that part. So read the
+	// part with the last byte, and the one after it.
 	parts, err := get(max(size-1, 0), 2)
 	if err != nil {
 		return cluster.Part{}, err

@@ -35,8 +35,8 @@ func (g *Gateway) listBuckets(c *call) error {
 // and the token of the next page. scope says whether the caller may know of all buckets of their
 // account.
 func (c *call) ownBuckets(scope bucketScope) (all []cluster.OwnedBucket, next string, err error) {
-	// count cuts a larger value down to its limit. Allow one more, so that such a value can be
-	// refused.
+	// query.count reduces a value above its limit to that limit. So pass a limit that is higher by
+	// one, to notice and refuse a value that is too large.
 	limit, err := c.query.count("max-buckets", maxListBuckets, maxListBuckets+1)
 	if err != nil {
 		return nil, "", err
@@ -167,7 +167,7 @@ func (g *Gateway) getUsage(c *call) error {
 }
 
 // usageOf returns the usage of each bucket that the caller may list, by the name of the bucket. If
-// policies restrict the caller, the parameter lists decides which buckets these are.
+// policies restrict the caller, the function "lists" decides which buckets these are.
 func (c *call) usageOf(buckets []cluster.OwnedBucket, lists func(cluster.OwnedBucket) (bool, error)) (
 	map[string]cluster.ClassUsage, error) {
 	var ids []cluster.BucketID

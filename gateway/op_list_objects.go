@@ -210,7 +210,8 @@ func (g *Gateway) listPage(c *call) (err error) {
 // whole token is encoded in base64. So the server keeps no state for a token.
 const tokenVersion = '1'
 
-// encodeToken returns the continuation token for a page that ends with the name last.
+// encodeToken returns the continuation token for a page. The parameter "last" is the name with
+// which the page ends.
 func encodeToken(last string) string {
 	return base64.RawURLEncoding.EncodeToString(append([]byte{tokenVersion}, last...))
 }

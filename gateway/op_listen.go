@@ -44,7 +44,7 @@ const (
 type watcher struct {
 	*call
 	events  watch.Filter
-	ping    time.Duration // after so long without a line, the client gets one without an event
+	ping    time.Duration // after this time without a line, the client gets a line without an event
 	cursor  watch.Cursor  // how far the changes of each name server have been sent
 	buckets bucketNames   // the buckets that were watched in the last round
 
@@ -331,7 +331,8 @@ func (w *watcher) seesEvents(t *target) (bool, error) {
 			return false, nil
 		}
 	}
-	// Ask only the bucket's policy, because the caller's own policies need not allow the action.
+	// Look for an explicit Deny in the bucket's policy. Leave out the caller's own policies,
+	// because they need not allow the action.
 	r.Caller.Identity = nil
 	rule := access.Decide(&r).Rule
 	return rule != access.PolicyDenies && cond.err == nil, cond.err

@@ -43,7 +43,8 @@ func (g *Gateway) putBucketLogging(c *call) error {
 	if given == nil {
 		return g.setBucketAttr(c, cluster.AttrLogging, nil, http.StatusOK)
 	}
-	if len(grants) > 0 && c.who.anonymous { // the grants become the ACL of all later log objects
+	// Refuse grants from anonymous callers, because they become the ACL of all later log objects.
+	if len(grants) > 0 && c.who.anonymous {
 		return errAnonymous
 	}
 	// Leave room for the two grants that every log object has: see service.newObject.
@@ -79,8 +80,8 @@ func badLogTarget(bucket, message string) error {
 }
 
 // logBucket checks that the target bucket can get the access logs of source (S3 User Guide,
-// "Enabling Amazon S3 server access logging"). It returns that bucket with the key for a new log
-// object, which has the requests of the given day.
+// "Enabling Amazon S3 server access logging"). It returns that bucket, and the key of a new log
+// object for the requests of the given day.
 func (g *Gateway) logBucket(
 	ctx context.Context, source *cluster.Bucket, t *bucketconf.LogTarget, day time.Time,
 ) (*target, error) {

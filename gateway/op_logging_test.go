@@ -14,8 +14,9 @@ import (
 func TestLogsNeedConsentOfTarget(t *testing.T) {
 	t.Parallel()
 
-	// policy and grant return requests that change the policy or the ACL of the target bucket. The
-	// policy is about writes of a service to certain keys, on behalf of the bucket source.
+	// The helpers "policy" and "grant" return requests that change the policy or the ACL of the
+	// target bucket. The policy allows or denies a service to write certain keys, on behalf of the
+	// bucket that the parameter "source" names.
 	policy := func(effect, service, keys, source string) ask {
 		return ask{target: "/logs?policy", body: `{"Statement":[{"Effect":"` + effect + `","Principal":{"Service":"` +
 			service + `.amazonaws.com"},"Action":"s3:PutObject","Resource":"arn:aws:s3:::logs/` + keys +
@@ -62,8 +63,8 @@ func TestLogsNeedConsentOfTarget(t *testing.T) {
 			t.Errorf("%s: got %v", tc.name, err)
 		}
 
-		// Make the target private again. It must have a log file only if it has admitted the
-		// service.
+		// Make the target bucket private again. It must have a log file only if its ACL or policy
+		// has allowed the logging service to write.
 		s.want(200, "", ask{method: "PUT", target: "/logs?acl", header: []string{"X-Amz-Acl: private"}})
 		if got := s.do(ask{method: "GET", target: "/logs"}); strings.Contains(got.body, "<Key>") != tc.admits {
 			t.Errorf("%s: the target has %s", tc.name, got.body)

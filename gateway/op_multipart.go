@@ -135,8 +135,9 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	if err != nil {
 		return err
 	}
-	// Put off a failed precondition until the upload is known to exist. Otherwise a repeated
-	// request would fail because of the object that its first attempt has created.
+	// If the precondition fails, return that error only once the upload is known to exist.
+	// Otherwise a repeated request would fail because of the object that its first attempt has
+	// created.
 	cond, unmet := c.writeCondition()
 	if unmet != nil && !errors.Is(unmet, s3.ErrPreconditionFailed) {
 		return unmet
@@ -169,7 +170,8 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	}
 
 	// Check the request against the upload, and set the headers for a reply that begins early.
-	plan := plannedVersion{silent: true} // without the upload, the reply must not begin early
+	// The reply must not begin early unless the upload is found.
+	plan := plannedVersion{silent: true}
 	u, err := ns.GetUpload(ctx, c.bkt.ID, c.key, id)
 	switch {
 	// The upload may be completed already. Go on, because the name server recognises a repeated
@@ -244,8 +246,9 @@ func (c *call) explainBadPart(
 	if e != s3.ErrInvalidPart && e != s3.ErrEntityTooSmall {
 		return refused
 	}
-	const defaultLimit = 0  // the name server chooses the size of its pages
-	var page []cluster.Part // a page of the uploaded parts, sorted by number like asked
+	const defaultLimit = 0 // the name server chooses the size of its pages
+	// page has some of the uploaded parts. Like the slice "asked", it is sorted by number.
+	var page []cluster.Part
 	more := true
 	for i := range asked {
 		want := &asked[i]

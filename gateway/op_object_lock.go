@@ -57,7 +57,8 @@ func (c *call) expiredRetention() ([]byte, error) {
 	if !given || !c.isReplica() {
 		return nil, nil
 	}
-	// The caller needs the right to set retentions, because this one replaces the bucket's default.
+	// The caller needs the right to set retentions, because even an expired retention replaces the
+	// bucket's default retention.
 	if ok, err := c.allows(writeRetention); !ok || err != nil {
 		return nil, err
 	}
@@ -116,8 +117,9 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 // gets each only with the permission to read it.
 func (c *call) lockHeaders(e *cluster.Entry) error { return describeLocks(e, c.allows, c.set) }
 
-// describeLocks calls set with the headers for the retention and the legal hold of e. It leaves out
-// each of the two unless the function allows permits the action that reads it.
+// describeLocks calls the function "set" with the headers for the retention and the legal hold of
+// e. It includes each of the two only if the function "allows" returns true for the action that
+// reads it.
 func describeLocks(e *cluster.Entry, allows func(access.Action) (bool, error), set func(name, value string)) error {
 	if v := attr(e.Attrs, cluster.AttrRetention); v != nil {
 		ok, err := allows(readRetention)

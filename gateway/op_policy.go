@@ -16,8 +16,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// getBucketPolicy answers GetBucketPolicy with the document as it was stored, except for the names
-// of IAM users that were renamed or deleted.
+// getBucketPolicy answers GetBucketPolicy with the document as it was stored. Only the principals
+// that name IAM users who were renamed or deleted since are spelt differently.
 func (g *Gateway) getBucketPolicy(c *call) (err error) {
 	doc := attr(c.bkt.Attrs, cluster.AttrPolicy)
 	if doc == nil {
@@ -76,7 +76,7 @@ func (g *Gateway) putBucketPolicy(c *call) error {
 	}
 
 	// The users that the policy names must exist. Skip those that the old policy names too, so that
-	// a deleted user may stay.
+	// a deleted user may stay in the policy.
 	for _, id := range slices.DeleteFunc(p.Principals(), c.settings.Policy.Names) {
 		_, known, err := g.knownUser(c.r.Context(), id)
 		if err != nil {

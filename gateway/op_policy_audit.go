@@ -13,9 +13,9 @@ import (
 	"ostor/internal/cluster"
 )
 
-// policyLog admits the changes of customers to the audit log, such as a new policy or setting of a
-// bucket. It limits how much each account adds to the log, and how many of these changes wait for
-// the log at the same time. The changes of operators do not count.
+// policyLog decides when a customer may make a change that goes into the audit log, such as a new
+// policy or setting of a bucket. It limits how much each account adds to the log, and how many of
+// these changes wait for the log at the same time. The changes of operators do not count.
 //
 // A gateway has one policyLog for policies, users and access keys, and a second one for the other
 // settings of buckets. So a flood of new tags cannot keep a customer from revoking an access key.
@@ -104,8 +104,8 @@ func (l *policyLog) admit(c *call) (done func(), err error) {
 		return nil, c.retryAfter(wait, errManyChanges)
 	}
 
-	// Choose how long to wait. If requests can be held, wait until a change that hangs has given
-	// the semaphore back.
+	// Choose how long to wait for the semaphore. If requests can be held, wait long enough for a
+	// change that hangs on a service to become held, which gives the semaphore back.
 	wait := l.wait
 	if r := hold.Of(c.r.Context()); r != nil {
 		wait = max(wait, noticeWait)
@@ -122,7 +122,8 @@ func (l *policyLog) admit(c *call) (done func(), err error) {
 	case l.semaphore <- struct{}{}:
 		return c.admission.held.Lend(func() { <-l.semaphore }), nil
 	case <-timer.C:
-		// The user has not reached a limit of their own, so do not use retryAfter.
+		// Do not call retryAfter, which would record that a limit of the user has refused the
+		// request. No such limit was reached.
 		return nil, errAuditBusy
 	case <-c.r.Context().Done():
 		return nil, c.r.Context().Err()

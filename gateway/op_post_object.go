@@ -225,7 +225,7 @@ func formTags(doc string) (string, error) {
 // postObject answers PostObject. The fields success_action_redirect and success_action_status
 // select the reply.
 func (g *Gateway) postObject(c *call) error {
-	if c.body.opened == nil { // a second attempt of the request has opened the file already
+	if c.body.opened == nil { // in a second attempt of the request, the file is open already
 		if err := c.openFile(); err != nil {
 			return err
 		}

@@ -24,8 +24,8 @@ func (g *Gateway) putObject(c *call) error {
 }
 
 // createObject creates an object from the headers and the body of the request, and describes it in
-// the headers of the reply. store stores the body, and event is the name of the S3 event that the
-// new object causes.
+// the headers of the reply. The function "store" stores the body, and event is the name of the S3
+// event that the new object causes.
 func (g *Gateway) createObject(
 	c *call, event string, store func(*call, content.Target, *s3.Body) (content.Stored, error),
 ) (e cluster.Entry, err error) {

@@ -48,7 +48,7 @@ func (g *Gateway) getBucketReplication(c *call) error {
 		x.Text("Role", conf.Role)
 		for _, rule := range rules { // write the rules one by one, so that a long reply is sent in pieces
 			x.Open("Rule")
-			// Write the content of the marshalled rule, without its own tags.
+			// Write the content of the marshalled rule, without the enclosing <Rule> and </Rule>.
 			x.Raw(string(rule[len("<Rule>") : len(rule)-len("</Rule>")]))
 			x.Close("Rule")
 		}

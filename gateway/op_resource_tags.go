@@ -103,8 +103,8 @@ func (g *Gateway) changeBucketTags(c *call, remove []string, add []s3.Tag) error
 
 // admitControl makes the extra checks for the tag operations of S3 Control. It refuses signature
 // version 2, which would not cover tagKeys. It also refuses the request if a statement denies the
-// action equivalent, which has the same effect in the S3 API. Such a statement may protect tags
-// that give access to the bucket (op_abac.go).
+// equivalent action of the S3 API, which is the parameter "equivalent". Such a statement may
+// protect tags that give access to the bucket (op_abac.go).
 func (c *call) admitControl(equivalent access.Action) error {
 	if c.sig != nil && c.sig.Version == 2 {
 		return controlplane.ErrNoSigV2

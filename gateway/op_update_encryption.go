@@ -98,8 +98,8 @@ func (c *call) askedKMSKey() (*sse.KMSKey, error) {
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
 		return nil, err
 	}
-	// refuse puts one of Amazon's messages together. what continues the sentence right after
-	// "object".
+	// refuse puts one of Amazon's messages together. The parameter "what" is the text that follows
+	// "Requests that modify an object".
 	refuse := func(what, hint string) (*sse.KMSKey, error) {
 		return nil, invalidRequest("Requests that modify an object" + what + " " + hint + ", and then try again.")
 	}

@@ -100,8 +100,8 @@ var (
 	writePublicBlock = access.Action{Name: "s3:PutBucketPublicAccessBlock", SignedOnly: true}
 )
 
-// only returns the action with this name, which only the owner's rights or a policy can allow, and
-// no ACL.
+// only returns the action with this name, without an ACL permission. So only the owner's rights or
+// a policy can allow the action.
 func only(name string) access.Action { return access.Action{Name: name} }
 
 // operations has one row for each operation. Sources: API reference, "Actions"; S3 User Guide,

@@ -46,8 +46,8 @@ type Options struct {
 	// copy again when an object server fails. If SpoolDir is "", only uploads that fit into
 	// SpoolMemory have a copy.
 	SpoolDir string
-	// SpoolMemory bounds the copies of uploads in memory, in bytes. 0 means a quarter of
-	// Limits.Memory.
+	// SpoolMemory bounds the memory for spooled copies of uploads (see SpoolDir), in bytes. 0 means
+	// a quarter of Limits.Memory.
 	SpoolMemory int64
 	// SpoolUses is called whenever the memory for spooled uploads grows or shrinks, with the
 	// difference in bytes, so that a cache can make room for them. It may be nil.
@@ -108,8 +108,9 @@ type Options struct {
 	Requests *requests.Log
 	// AccessLines gets the same records as AccessLog, at a fraction of the cost. It may be nil.
 	AccessLines *accesslog.Writer
-	// Unsigned allows signature version 2 for the older management API (?ostor-...), over TLS and
-	// from this host. That version leaves the parameters unsigned. nil means false.
+	// Unsigned allows signature version 2 for the older management API (?ostor-...), over TLS or
+	// from this host. Signature version 2 does not cover the parameters of that API. nil means
+	// false.
 	Unsigned func() bool
 	// SelfService returns what customers may manage themselves. It needs Manage. nil means the
 	// defaults.

@@ -45,7 +45,8 @@ func (c *call) enter() error {
 		return nil
 	}
 	client := c.client()
-	headerMemory := int64(headerBytes*len(c.r.Header) + len(c.r.RequestURI)) // counts if the request is held
+	// This memory counts against a limit if the request is held.
+	headerMemory := int64(headerBytes*len(c.r.Header) + len(c.r.RequestURI))
 	c.admission.held.From(client, headerMemory)
 	if err := c.enterQueue(fair.Sender{Client: client}, fair.Reads); err != nil {
 		return err

@@ -120,8 +120,9 @@ func TestMemoryIsBounded(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: fmt.Sprintf("%01000000d", 1)}) // a million bytes
 
-	// enough is the least memory with which the gateway streams an object. The request needs 64 KiB
-	// and streamBytes, and a tenant may take only as much memory as remains free.
+	// The constant "enough" is the least memory with which the gateway streams an object. The
+	// request needs 64 KiB plus streamBytes. The gateway needs twice that, because it must keep as
+	// much memory free as the tenant takes.
 	const enough = 2 * (64<<10 + streamBytes)
 	const maxRunning = 10
 	for _, tc := range []struct {

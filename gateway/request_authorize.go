@@ -424,9 +424,9 @@ func (c *call) confirmPayer(s *access.Settings, b *cluster.Bucket) error {
 }
 
 // The headers of a write can imply these actions, which a policy must then allow besides
-// s3:PutObject. WRITE in the ACL of a bucket includes tags and ACLs, because ACLs have no finer
-// permission. It includes no locks, because a writer could then fill the bucket with objects that
-// nobody can delete for a hundred years.
+// s3:PutObject. The permission WRITE in the ACL of a bucket allows setting the tags and the ACL of
+// a new object, because ACLs have no finer permission. It does not allow setting locks, because a
+// writer could then fill the bucket with objects that nobody can delete for a hundred years.
 var (
 	writeTags      = access.Action{Name: "s3:PutObjectTagging", BucketACL: acl.Write}
 	writeACL       = access.Action{Name: "s3:PutObjectAcl", BucketACL: acl.Write}

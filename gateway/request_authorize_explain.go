@@ -167,8 +167,8 @@ func askedAbout(q *admin.Question, a access.Action) (bucket, key string, conditi
 }
 
 // actionNamed finds an action by its name in policies, with or without "s3:", or else by the name
-// of an operation that needs it. versioned says that text is the name for a single version, such as
-// s3:GetObjectVersion.
+// of an operation that needs it. The result "versioned" says that text names the variant of the
+// action for a specific version, such as s3:GetObjectVersion.
 func actionNamed(text string) (a access.Action, versioned bool, err error) {
 	plain := strings.TrimPrefix(strings.ToLower(text), "s3:")
 	name := "s3:" + plain

@@ -233,8 +233,8 @@ func (c *call) payloadHash() []string {
 }
 
 // sourceIP returns the address of the client. Headers such as X-Forwarded-For count only from
-// trusted proxies (package proxies). If a proxy does not know its client, there is no address, so
-// that a policy cannot allow it.
+// trusted proxies (package proxies). If a proxy does not know its client, sourceIP returns nil, so
+// that the request matches no network that a policy allows.
 func (c *call) sourceIP() []string {
 	if a := proxies.AddrOf(c.r.RemoteAddr); a.IsValid() {
 		return []string{a.String()}

@@ -87,8 +87,9 @@ func TestConditionKeys(t *testing.T) {
 	s := newSite(t, 1)
 	s.gateway.clock = func() time.Time { return now }
 
-	// A build changes an anonymous GET of box/key into the request of a case. query makes it a
-	// request for the bucket, whereas versionQuery keeps the object's key.
+	// A function of the type build changes an anonymous GET of box/key into the request of a test
+	// case. The helper "query" makes it a request for the bucket, whereas versionQuery keeps the
+	// object's key.
 	type build func(c *call)
 	header := func(name, value string) build { return func(c *call) { c.r.Header.Set(name, value) } }
 	query := func(raw string) build {

@@ -115,7 +115,8 @@ const (
 // sizeOf estimates the memory of a record, with what is decoded from its attributes.
 func sizeOf(b *cluster.Bucket) int {
 	const recordOverhead, attributeOverhead = 512, 64 // in bytes
-	const copies = 4                                  // a value and its decoded form, as a multiple of its length
+	// copies is the memory of a value and its decoded form, as a multiple of the value's length.
+	const copies = 4
 	n := recordOverhead + len(b.Name) + len(b.Location)
 	for _, attribute := range b.Attrs {
 		n += attributeOverhead + copies*len(attribute.Value)

@@ -54,7 +54,8 @@ const forceHeader = "X-Minio-Force-Delete"
 // headerRule says in which writing operations a header may be sent, and with which values.
 type headerRule struct {
 	in operationSet // the operations that carry the header out, or in which it is harmless
-	// a repeated header must have the same value each time, because handlers read only one
+	// The field "once" says that a repeated header must have the same value each time, because
+	// handlers read only one.
 	once   bool
 	values []string // the valid values, ignoring case; nil = the handler checks the value
 }

@@ -17,8 +17,9 @@ import (
 // of Swift.
 var foreignParameters = []string{"append", "multipart-manifest"}
 
-// foreignReads are the parameters that select MinIO's own reads of a bucket. They are refused,
-// because the request would otherwise get a listing, which MinIO's clients would misread.
+// foreignReads are the parameters that select sub-resources of a bucket which only MinIO has. They
+// are refused, because the request would otherwise get a listing, which MinIO's clients would
+// misread.
 var foreignReads = []string{"minio-inventory", "qos", "qos-metrics", "replication-check", "replication-metrics",
 	"replication-reset-status"}
 
@@ -58,7 +59,7 @@ func (c *call) checkParameter(p param) error {
 		return nil
 	}
 
-	// Refuse a parameter with which the sender seems to mean only one version, upload, part or
+	// Refuse a parameter that seems meant to narrow the request to one version, upload, part or
 	// prefix.
 	versionOfBucket := p.name == "versionId" && c.key == ""
 	narrowsDelete := c.r.Method == http.MethodDelete && (p.name == "partNumber" || p.name == "prefix")
@@ -93,7 +94,7 @@ func (c *call) mayHaveMeant(name string) bool {
 		// in an abort that was meant for just one part.
 		return c.op.name == "AbortMultipartUpload" && name == "partNumber"
 	}
-	// A write of a whole object may have parameters of the application with such names.
+	// In a write of a whole object, a parameter with a similar name may belong to the application.
 	return !c.isPlainWrite()
 }
 

@@ -30,7 +30,7 @@ var (
 	}
 	minioDialect = dialect{
 		lifecycle: lifecycle.GiveFilters, // minio-go sends no Filter for a whole bucket
-		// the resource of Terraform's "public-read" is all buckets
+		// Terraform's policy "public-read" names all buckets as its resource.
 		policy:            miniopolicy.WithinBucket,
 		putTagging:        http.StatusOK, // minio-js takes 204 for an error
 		deleteReplication: http.StatusOK, // minio-go takes 204 for an error

@@ -83,10 +83,10 @@ func (c *call) outlastsKey() bool {
 	return false
 }
 
-// apiCallName returns the name of the call within an API whose requests all count as one operation,
-// such as the Action of an IAM request. For other requests it returns "". From the path of the
-// management API it takes only the first element, because people put access keys into the rest, and
-// by mistake secret keys.
+// apiCallName returns the name of the specific call, such as the Action of an IAM request, for the
+// APIs whose requests all count as one operation. For other requests it returns "". From the path
+// of the management API it takes only the first element, because people put access keys into the
+// rest, and by mistake secret keys.
 func (c *call) apiCallName() string {
 	switch {
 	case c.sts != nil:

@@ -92,8 +92,8 @@ func refusedByIdentity(why policy.Reason) decision {
 		why: access.Why{Identity: why}}
 }
 
-// refuseMissing returns AccessDenied in place of the error for a missing key. listing is the
-// decision that has not allowed the caller to list that key.
+// refuseMissing returns AccessDenied in place of the error for a missing key. The parameter
+// "listing" is the decision that has not allowed the caller to list that key.
 func (c *call) refuseMissing(t *target, listing decision) error {
 	r := c.refuseAs(errHidden, &target{bucket: t.bucket, settings: t.settings}, listKeys, listing)
 	r.reason = "The key or version does not exist, which the caller may only learn with s3:ListBucket."

@@ -284,7 +284,8 @@ func TestRefusedKeysOfDeleteObjects(t *testing.T) {
 
 // TestStatementsOfOperatorArePrivate checks that a refusal by a policy that the operator has set is
 // marked as private, whereas a refusal by the account's own policy is not. It uses DeleteObjects,
-// which must keep that difference in its reduced copies of the policies.
+// which must keep that difference in the smaller copies of the policies that Policy.Narrow makes
+// for it.
 func TestStatementsOfOperatorArePrivate(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
@@ -438,7 +439,7 @@ func TestOnlyKnownKeysAreShown(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
 	const swapped = "wJal/rXUtnFEMI/K7MDENG" // a secret key in place of the access key
-	// The key must also be hidden when the request is refused for its time.
+	// The key must also be hidden when the request is refused because of clock skew.
 	for _, skew := range []time.Duration{0, time.Hour} {
 		s.gateway.clock = func() time.Time { return time.Now().Add(skew) }
 		_, why := s.ask(ask{method: "GET", target: "/box/k", key: swapped})
@@ -465,7 +466,7 @@ func TestOnlyKnownKeysAreShown(t *testing.T) {
 func TestLimitsAndChunksAreExplained(t *testing.T) {
 	t.Parallel()
 	c := &call{r: httptest.NewRequest("PUT", "/box/k", nil), who: principal{user: 2}, bkt: &cluster.Bucket{Owner: 1}}
-	// Each error stands under a text that the operator's explanation must have, and the client's
+	// The key of each error is a text that the operator's explanation must have, and the client's
 	// error must not.
 	for want, err := range map[string]error{
 		"may store 3 objects": c.quotaExceeded("bucket", limits.Quota{Objects: 3}, limits.Quota{}, limits.Quota{}),

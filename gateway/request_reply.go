@@ -59,7 +59,9 @@ func (w *response) Write(p []byte) (int, error) {
 	if w.long || len(w.paces) > 0 {
 		w.permit.Pause()
 		defer w.permit.Resume()
-		defer w.held.Moved() // record the progress, so that this is no wait for a service
+		// Record the progress, so that the time of this write does not count as a wait for a
+		// service.
+		defer w.held.Moved()
 	}
 	// End a long reply if the operator has disabled its access key.
 	if w.long && w.guard != nil {
@@ -69,7 +71,8 @@ func (w *response) Write(p []byte) (int, error) {
 	}
 	n, err := w.send(p)
 	w.bytes += int64(n)
-	// These two errors are mistakes of the handler. Any other means that the client is gone.
+	// ErrContentLength and ErrBodyNotAllowed are mistakes of the handler. Any other error means
+	// that the client is gone.
 	if err != nil && !errors.Is(err, http.ErrContentLength) && !errors.Is(err, http.ErrBodyNotAllowed) {
 		w.writeFailed = true
 	}

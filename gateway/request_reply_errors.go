@@ -156,7 +156,8 @@ func (c *call) fail(err error) replyEnd {
 func (c *call) replyError(e *s3.Error, err error) {
 	c.crossOriginOfRefusal(e)
 	c.clearHeaders()
-	// The headers in onError, which are set below, may replace this time by a better one.
+	// Set a default for Retry-After. The headers in c.headers.onError, which are set below, may
+	// replace it with a more exact time.
 	if e.Status == http.StatusServiceUnavailable {
 		c.set("Retry-After", "1")
 	}

@@ -65,8 +65,9 @@ type protocol struct {
 	path          string   // what the URL's path names, such as "topic"; "" if the path is optional
 	parameters    []string // the optional parameters of the URL's query
 	oneOf         []string // the query must have exactly one of these parameters
-	users         bool     // a secret is a password, so it needs a user
-	hosts         bool     // the URL may have several hosts, separated by commas
+	// The field "users" says that a secret is a password, so that it needs a user in the URL.
+	users bool
+	hosts bool // the URL may have several hosts, separated by commas
 
 	check func(a *address) error // the protocol's own part of Check
 	open  func(ctx context.Context, a *address) (connection, error)

@@ -89,8 +89,9 @@ var actionKeys = map[string]string{
 }
 
 // askedKey returns the name under which the statement looks up a condition key in a [Request]. That
-// is the key itself, unless the statement may see a key that actionKeys does not give to the
-// action. action and key are in lower case.
+// is usually the key itself. It is a special name (see [Unlisted] and [UploadsPrefix]) if the
+// statement may see the key although actionKeys does not give it to the action. action and key are
+// in lower case.
 func (s *statement) askedKey(action, key string) string {
 	switch {
 	case s.ofMinIO && minioKeys[key][action]:
@@ -179,8 +180,8 @@ func (s *statement) usesKey(key string) bool {
 	if slices.ContainsFunc(s.conditions, func(c condition) bool { return c.key == key }) {
 		return true
 	}
-	// s.uses looks for keys that begin with key, which finds variables and keys with the name of a
-	// tag. The second call keeps a longer key, such as s3:x-amz-grant-read-acp, from counting as
-	// s3:x-amz-grant-read.
+	// s.uses(key) looks for all keys that begin with this key, so it also finds variables and keys
+	// with the name of a tag. The second call keeps a longer key, such as s3:x-amz-grant-read-acp,
+	// from counting as s3:x-amz-grant-read.
 	return s.uses(key) && !s.uses(key+"-")
 }

@@ -261,8 +261,9 @@ func equalText(value string, o *operand, r *Request) bool {
 
 // equalFold reports whether value equals the operand, without regard to case.
 func equalFold(value string, o *operand, r *Request) bool {
-	// The text method gives up on an operand that is longer than its limit. A letter may have more
-	// bytes in the other case, so the limit is higher than the length of value.
+	// pattern.text gives up if its result is longer than the limit that it gets. The upper-case and
+	// lower-case forms of a letter may differ in their number of bytes, so the limit must be higher
+	// than the length of value.
 	s, ok := o.pat.text(r, utf8.UTFMax*len(value))
 	return ok && strings.EqualFold(s, value)
 }

@@ -127,8 +127,8 @@ func (p *Policy) Narrow(r *Request) *Policy {
 		if !s.concerns(r.User, r.Owner) {
 			continue
 		}
-		// Keep the conditions that depend on the object, and evaluate the others. If one of those
-		// fails, the statement can never match, so it is dropped.
+		// Keep the conditions that depend on the object, and evaluate the others. If an evaluated
+		// condition fails, the statement can never match, so it is dropped.
 		var undecided []condition
 		holds := true
 		for _, c := range s.conditions {

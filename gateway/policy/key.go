@@ -107,7 +107,8 @@ func (p *parser) knowsKey(lower string) bool {
 
 // keyHint suggests how to correct an unknown condition key, as [hint] does.
 func keyHint(key string) string {
-	// Compare without the name of a tag. If the rest is a known key, that name was missing.
+	// Cut off the name of a tag, after the slash. If what remains is a known key, the mistake was
+	// that the name of the tag was missing.
 	if family, _, ok := strings.Cut(key, "/"); ok {
 		key = family + "/"
 	}

@@ -580,7 +580,8 @@ func foreignARN(s string) bool {
 		return false
 	}
 
-	// The rest must be "root", or one of the kinds and a name without wildcards.
+	// The rest must be "root", or have the form KIND/NAME, with one of the kinds above and a name
+	// without wildcards.
 	if name == "root" {
 		return true
 	}

@@ -60,8 +60,8 @@ func (s *statement) resourcePaths(r *Request) (paths []string) {
 }
 
 // prefixPaths returns the folders of the bucket r.Resource that the statement's conditions on
-// s3:prefix leave open: the values of a plain operator in an Allow, or of a negated operator in a
-// Deny.
+// s3:prefix leave open. These are the values of an operator that is not negated in an Allow, and
+// those of a negated operator in a Deny.
 func (s *statement) prefixPaths(r *Request) (paths []string) {
 	for _, c := range s.conditions {
 		if c.key != "s3:prefix" || c.isNull || c.op.negated != s.deny {

@@ -113,9 +113,10 @@ func (p *Policy) Bind(ids map[string]string) *Policy {
 	return &out
 }
 
-// Respell returns doc, the text of the policy, with the ARN of each principal that is given by name
-// replaced by what spell returns. spell gets the ARN and the id that it is bound to. That is the id
-// of an IAM user or an account, or the ARN itself if the principal means nobody.
+// Respell returns doc, the text of the policy, with new ARNs for the principals that are given by
+// name. For each such principal it calls spell, whose result replaces the ARN. spell gets the ARN
+// and the id that it is bound to. That is the id of an IAM user or an account, or the ARN itself if
+// the principal means nobody.
 func (p *Policy) Respell(doc []byte, spell func(arn, id string) (string, error)) ([]byte, error) {
 	var out []byte
 	done := 0 // doc[:done] has been copied to out

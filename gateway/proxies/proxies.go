@@ -113,7 +113,7 @@ func (t *Trusted) Restore(r *http.Request) {
 		return
 	}
 
-	// Choose the header that this peer may write.
+	// Choose the header to read. That depends on which kind of trusted proxy the peer is.
 	peer := AddrOf(r.RemoteAddr)
 	var local netip.Addr
 	if a, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok {
@@ -145,8 +145,9 @@ func (t *Trusted) Restore(r *http.Request) {
 		}
 		client = a.String()
 		hops++
-		// If the local nginx uses another header than the other trusted proxies, only its own entry
-		// counts.
+		// Stop at an address that is not trusted. Also stop after the entry of the local nginx if
+		// the other trusted proxies write a different header, because they have not vouched for
+		// this one.
 		if !t.trusts(a) || header != t.Header {
 			break
 		}

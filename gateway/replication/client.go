@@ -28,7 +28,8 @@ func (b *bucket) isOutside() bool { return b.client.Endpoint.Host != "" }
 
 func (b *bucket) String() string { return b.client.Endpoint.String() + "/" + b.name }
 
-// expectBytes is the size of a body above which the server is asked first whether it accepts it.
+// expectBytes is the size of a body above which a request first asks whether the server accepts the
+// body (Expect: 100-continue).
 const expectBytes = 1 << 20
 
 // stallTimeout is how long a request may make no progress. It is long because a server may be slow

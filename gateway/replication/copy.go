@@ -331,9 +331,9 @@ func isAmazon(host string) bool {
 	return strings.HasSuffix(host, ".amazonaws.com") || strings.HasSuffix(host, ".amazonaws.com.cn")
 }
 
-// retains reports whether a retention is still in force, so that the caller must send it. S3
-// refuses a retention that has expired, so retains puts an expired one into a header of h that only
-// ostor reads. It sets v.endsSoon if the retention may be over by the destination's clock.
+// retains reports whether a retention is still in force. If so, the caller must send it. S3 refuses
+// a retention that has expired, so retains puts an expired one into a header of h that only ostor
+// reads. It sets v.endsSoon if the retention may be over by the destination's clock.
 func (v *version) retains(h http.Header, mode, until string) bool {
 	if mode == "" {
 		return false
@@ -393,8 +393,8 @@ func (v *version) update(ctx context.Context, what, copied string) error {
 	query := what + "=&versionId=" + escape(copied)
 	_, err = v.to.send(ctx, http.MethodPut, v.key, query, h.Clone(), payloadOf(text), nil)
 
-	// Ceph and SeaweedFS cannot remove a retention, but only shorten it. Let it end in a minute
-	// there.
+	// Ceph and SeaweedFS cannot remove a retention, but only shorten it. If the removal is refused,
+	// set a retention that ends in a minute.
 	refusedAsInvalid := s3client.Code(err) == "MalformedXML" || s3client.Code(err) == "InvalidRequest"
 	if string(text) == noRetention && refusedAsInvalid {
 		text = []byte("<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>" +
@@ -408,10 +408,12 @@ func (v *version) update(ctx context.Context, what, copied string) error {
 		// The owner of the copy has deleted it.
 		return nil
 	case code == "AccessControlListNotSupported":
-		// The destination has no ACLs, so a new copy would lose its ACL too.
+		// The destination has ACLs disabled. Ignore that, because a new copy would arrive there
+		// without its ACL too.
 		return nil
 	case expired && err != nil && retryPeriod(err) == final: // final: no retry would help
-		// The original's retention is over anyway, and the copy keeps a retention of its own.
+		// The destination refuses to remove the retention. That is acceptable: the original's
+		// retention has expired anyway, and the copy keeps a retention of its own.
 		return nil
 	}
 	return err
@@ -545,9 +547,9 @@ func (v *version) addIgnored(ctx context.Context, asked http.Header, copied stri
 }
 
 // hasProperty reports whether a copy has the tags, retention or legal hold that its upload has
-// asked for. shown has the headers of a HEAD of the copy, and asked those of the upload. name is
-// the header to compare. A longer retention is accepted too, because it can be the destination's
-// default.
+// asked for. The parameter "shown" has the headers from a HEAD of the copy, and "asked" has the
+// headers with which the upload began. name is the header to compare. A longer retention is
+// accepted too, because it can be the destination's default.
 func hasProperty(shown, asked http.Header, name string) bool {
 	switch name {
 	case tagCountHeader:

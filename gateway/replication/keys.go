@@ -104,9 +104,10 @@ func punctuation(key string) string {
 	}, key)
 }
 
-// checkContent returns errContentDropped if another server has stored a copy whose key ends with a
-// slash as an empty folder. size is the size of the original. id is the version id that the server
-// has returned. A copy with an id is no folder, because folders have no versions.
+// checkContent returns errContentDropped if the key ends with a slash, and a destination outside
+// this cluster has made an empty folder instead of storing the content. size is the size of the
+// original. id is the version id that the server has returned. A copy with an id is no folder,
+// because folders have no versions.
 func (v *version) checkContent(ctx context.Context, id string, size int64) error {
 	mayBeFolder := id == "" && strings.HasSuffix(v.key, "/") && v.to.isOutside()
 	if !mayBeFolder || size == 0 {

@@ -43,8 +43,8 @@ func TestKeysAsPaths(t *testing.T) {
 	}))
 	defer server.Close()
 
-	// All keys arrive if the server keeps them. If it cleans them, only the ordinary "a/b..c/.d"
-	// does.
+	// All keys must be copied if the server stores keys unchanged. If it cleans them like paths,
+	// only the ordinary key "a/b..c/.d" may be copied.
 	const object, deleteMarker = false, true
 	for _, clean := range []bool{false, true} {
 		cleans.Store(clean)
@@ -56,7 +56,8 @@ func TestKeysAsPaths(t *testing.T) {
 			want := Completed
 			wantWritten := true
 			if clean && key != "a/b..c/.d" {
-				// Only for "dir/" does the failure show after the write, and not before it.
+				// The copy must fail. The key "dir/" fails after the write, and all other keys
+				// before it.
 				want = Failed
 				wantWritten = key == "dir/"
 			}

@@ -153,8 +153,8 @@ func (w *world) status(sequence uint64) Status {
 	return StatusOf(cluster.GetAttribute(w.entries[sequence].Attrs, cluster.AttrReplica))
 }
 
-// TestRepeated delivers the same changes twice, as after a crash. The old delete marker must not
-// come again, because it would hide the newest version.
+// TestRepeated delivers the same changes twice, as after a crash. The old delete marker must not be
+// sent to the destinations again, because it would hide the newest version.
 func TestRepeated(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -183,7 +183,8 @@ func TestStatusNotStored(t *testing.T) {
 		}
 		return setReplica(ctx, c, value)
 	}
-	w.deliver(r, slices.Clone(list)) // the clone takes the returned state with it
+	// Deliver a clone of the list, so that the returned state is lost, as in a crash.
+	w.deliver(r, slices.Clone(list))
 
 	r.o.SetReplica = setReplica
 	if n := w.deliver(r, list); n != 0 {
@@ -282,7 +283,7 @@ func TestHistory(t *testing.T) {
 	}
 	w.expect("at first", "PUT one 1", "PUT two 1", "PUT one 3", "PUT two 3")
 
-	// A later delivery does not copy it either.
+	// A later delivery does not copy version 2 either.
 	w.deliver(r, []cluster.Change{old(2)})
 	w.expect("after the newest")
 }

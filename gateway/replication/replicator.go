@@ -68,7 +68,8 @@ type Replicator struct {
 	pausedDestinations expiringSet // destinations that get no requests for a while after a failure
 	pausedKeys         expiringSet // keys that are not sent to a destination for a while after a failure
 	encrypting         expiringSet // destinations that have passed checkEncryption
-	// pairs of a destination and a kind of unusual key that it stores unchanged: see checkKey
+	// keepingKeys has the pairs of a destination and a kind of unusual key that it stores
+	// unchanged: see checkKey.
 	keepingKeys expiringSet
 
 	// localFailure is the last failure of a copy to a bucket of this store. failure is the last
@@ -78,8 +79,9 @@ type Replicator struct {
 
 const (
 	dialTimeout = 10 * time.Second
-	// idleTimeout is shorter than the idle timeout of servers. If a server closes a connection
-	// while a request begins, the request fails.
+	// idleTimeout is how long an idle connection is kept. It is shorter than the idle timeout of
+	// servers, because a request fails if the server closes the connection just as the request
+	// begins.
 	idleTimeout = 4 * time.Second
 )
 
@@ -247,12 +249,12 @@ func (r *Replicator) configurationOf(ctx context.Context, b *cluster.Bucket) (*C
 	return Decode(value)
 }
 
-// advance sends change i to the destinations that can get it now, and finishes the change if all
-// have it.
+// advance sends the change with index i in d.list to the destinations that can get it now, and
+// finishes the change if all destinations have it.
 func (d *delivery) advance(ctx context.Context, i int) {
 	c := &d.list[i]
-	// Read the version of an update again, because earlier changes of this delivery may have made
-	// its copies.
+	// For an update, read the version again, because earlier changes of this delivery may have made
+	// copies of it meanwhile.
 	if c.Kind == cluster.ChangeUpdated {
 		if err := d.read(ctx, c); err != nil {
 			const noDestination = ""
@@ -294,7 +296,7 @@ func (d *delivery) read(ctx context.Context, c *change) (err error) {
 	c.copies = Copies{}
 	status := cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica)
 	if err := fault.CheckValue("the replication status", status, format); err != nil {
-		return err // the change waits for a gateway that can read it
+		return err // the change waits for a gateway whose release can read this status
 	}
 	maps.Copy(c.copies, copiesOf(status))
 	// The version's attribute lists its copies only once all of them are made. Until then, take
@@ -328,8 +330,9 @@ func (d *delivery) unfinished(c *change) *change {
 // deliver sends c, the change with index i in d.list, to the destinations that do not have it. It
 // reports whether all destinations have it afterwards.
 func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
-	// An earlier change may already have copied a version that is older than its rule, or may have
-	// cleared the status of a version that is to be retried.
+	// In two cases there is nothing left to do. The version is older than its rule, and an earlier
+	// change has already copied it. Or the version is to be retried, but an earlier change has
+	// cleared its status.
 	alreadyCopied := c.Old && c.status() == Completed
 	nothingToRetry := c.Retry && c.status() == 0
 	if alreadyCopied || nothingToRetry {
@@ -337,8 +340,9 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 		return true
 	}
 
-	// Do not copy a version that is older than its rule after a newer version, because the copy
-	// would hide that one. Clear the version's status instead, unless it is FAILED.
+	// A version that is older than its rule must not be copied once a newer version has been,
+	// because its copy would hide the newer one. Clear the old version's status instead, unless
+	// that is FAILED.
 	if c.Old && !c.Retry {
 		overtaken, err := d.isOvertaken(ctx, c)
 		if err != nil {
@@ -430,8 +434,8 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 	delete(c.Made, destination)
 	c.Done[destination] = cmp.Or(id, c.copies[destination])
 
-	// Record whether a new copy has become the destination's current version, and may hide a newer
-	// one. That is not so if the destination has said that it has a newer version.
+	// Record whether a new copy has become the destination's current version, and so may hide a
+	// newer version. Neither is the case if the destination has said that it has a newer version.
 	if c.arrival == arrivedBehind {
 		return true
 	}
@@ -474,7 +478,8 @@ func (d *delivery) storeResult(ctx context.Context, c *change) bool {
 		return true // a delete marker has no attribute for a status
 	}
 
-	// An update changes the status only if it has failed, and never that of a replica.
+	// An update of tags, locks or the ACL changes the version's status only if the update has
+	// failed. It never changes the status of a replica.
 	if c.Update != "" {
 		if !c.Failed || c.status() == Replica {
 			return true
@@ -677,8 +682,8 @@ func (r *Replicator) Trouble() error {
 	return nil
 }
 
-// source returns a client for the named bucket of this cluster. It acts as the owner of the source
-// bucket b.
+// source returns a client for the named bucket of this cluster. The client acts as the owner of the
+// source bucket b.
 func (r *Replicator) source(ctx context.Context, b *cluster.Bucket, name string) (*bucket, error) {
 	t, err := r.o.Local(ctx, b.Owner)
 	if err != nil {

@@ -109,8 +109,9 @@ func (d *delivery) resendNewest(ctx context.Context, rule *Rule, late *change) e
 	if d.r.o.Versions == nil {
 		return nil
 	}
-	// Go through the versions, the newest first. Stop at the one that was the last to arrive, which
-	// is the one that this delivery has sent, or else the late one.
+	// Go through the versions, the newest first, and stop at the version that was the last to
+	// arrive at the destination. That is the last version that this delivery has sent there. If it
+	// has sent none, it is the version of the change "late".
 	destination := d.conf.destination(rule.To.BucketName())
 	for e, err := range d.r.o.Versions(ctx, late.Bucket, late.Key) {
 		if err != nil {
@@ -121,7 +122,8 @@ func (d *delivery) resendNewest(ctx context.Context, rule *Rule, late *change) e
 			return nil
 		}
 
-		// Load this newer version as if it had a change, and send it if the destination has it.
+		// Make up a change for this newer version, and load the version. Send it again if the
+		// destination already has it.
 		c := &change{Change: &cluster.Change{Kind: cluster.ChangeUpdated, Bucket: late.Bucket,
 			BucketName: late.BucketName, Key: e.Key, Version: e.Version, Size: e.Size, ETag: e.ETag}}
 		if err := d.read(ctx, c); err != nil {
@@ -134,7 +136,8 @@ func (d *delivery) resendNewest(ctx context.Context, rule *Rule, late *change) e
 	return nil
 }
 
-// isThere reports whether the destination of a rule has a version, as a copy or as its original.
+// isThere reports whether the destination of a rule has the version of c: as a copy, or as the
+// original if this version is a replica.
 func (d *delivery) isThere(c *change, rule *Rule) bool {
 	switch {
 	case c.entry.DeleteMarker && cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLifecycle) != nil:
@@ -161,7 +164,8 @@ func (d *delivery) resend(ctx context.Context, rule *Rule, c *change) error {
 		}
 	}
 	id, err := d.copy(ctx, rule, c)
-	// If the destination refuses a delete marker for good, it has refused it the first time too.
+	// If the destination refuses a delete marker for good, it must have refused that marker the
+	// first time too. So there is nothing to restore.
 	if err != nil && c.entry.DeleteMarker && retryPeriod(err) == final {
 		return nil
 	}

@@ -68,7 +68,7 @@ func TestRetryPeriod(t *testing.T) {
 		{"one", 307, "TemporaryRedirect", forever},
 		{"one", 400, "BadDigest", long},
 
-		// The source fails.
+		// In these cases, the error comes from the source.
 		{"from", 503, "ServiceUnavailable", forever},
 		{"from", 403, "AccessDenied", long},
 		{"from", 404, "NoSuchVersion", long},
@@ -104,8 +104,8 @@ func TestRetryPeriod(t *testing.T) {
 	}
 }
 
-// TestBrokenRead lets the read of the original break off halfway. The destination then blames its
-// client, as S3 does, but the copy must be retried all the same.
+// TestBrokenRead lets the read of the original break off halfway. The destination then answers with
+// a client error, as S3 does, but the copy must be retried all the same.
 func TestBrokenRead(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -179,7 +179,8 @@ func TestStall(t *testing.T) {
 			return replyOf(http.StatusBadRequest, "InvalidRequest"), nil
 		}}}
 
-		// The destination reads for three half timeouts, and then stalls for a whole one.
+		// The destination reads slowly for 1.5 times stallTimeout, and then reads nothing for a
+		// whole stallTimeout.
 		begun := time.Now()
 		const noQuery = ""
 		_, err := b.send(t.Context(), http.MethodPut, "k", noQuery, nil, payloadOf([]byte("12345")), nil)
@@ -266,8 +267,9 @@ func (w *world) described(r *Replicator, h http.Header) {
 // metadata and tags, the MD5, and that an expired retention is left out.
 func TestHeadersForOthers(t *testing.T) {
 	t.Parallel()
-	// These are encoded words of RFC 2047: "Jörg", and a text of two lines. Only Amazon gets the
-	// first one encoded. No header can carry the second one decoded.
+	// These are encoded words of RFC 2047: "Jörg", and a text of two lines. "Jörg" is sent decoded,
+	// except to Amazon. The two lines always stay encoded, because a header cannot have a line
+	// break.
 	const word, lines = "=?UTF-8?Q?J=C3=B6rg?=", "=?UTF-8?Q?one=0Atwo?="
 	for endpoint, name := range map[string]string{"http://s3.test": "Jörg", "http://test.amazonaws.com": word} {
 		w, r := newWorld(t)
@@ -476,7 +478,7 @@ func TestSourceAwayAfterUpload(t *testing.T) {
 	var got []string
 	sourceDown := false
 
-	// The original has one tag. The destination never shows it.
+	// The original has one tag. The destination never reports that its copy has this tag.
 	w.intercept(r, func(*http.Request) *http.Response {
 		if sourceDown {
 			return replyOf(http.StatusServiceUnavailable, "ServiceUnavailable")
