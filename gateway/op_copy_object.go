@@ -47,8 +47,11 @@ func (g *Gateway) copyObject(c *call) error {
 	client := c.r.Context()
 	ctx, cancel := c.earlyReply().Outlive(client)
 	defer cancel()
-	c.req = *c.r.WithContext(ctx)
+	c.req = *c.r.WithContext(ctx) // c.r points to c.req, so this replaces the context of c.r.
 	defer func() { c.req = *c.r.WithContext(client) }()
+
+	// Clients escape the source's key in different ways, so the copy may try several readings of
+	// it. copyToObject gets the client's context only to find out whether the client has left.
 	return g.copyAnyInterpretation(c, func(g *Gateway, c *call) error { return g.copyToObject(client, c) })
 }
 

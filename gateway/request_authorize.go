@@ -113,6 +113,7 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 		// send the request. So decide again with a stranger's address, and take the stricter
 		// decision.
 		cond.stranger = true
+		// No decision is laxer than Allowed, and none is stricter than Denied.
 		if asStranger := cond.decide(&r); d.Effect == access.Allowed || asStranger.Effect == access.Denied {
 			d = asStranger
 		}
@@ -124,6 +125,7 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 	// Three cases need a second decision: the later requests of a multipart upload, a deletion that
 	// removes a null version, and the request of a replica.
 	if d.Effect == access.Denied && a == writeObject && cond.usedFirstHeader {
+		// The policy has asked for a header that only the first request of an upload has.
 		var err error
 		d, err = c.decideWithFirstHeaders(*t, d)
 		if err != nil {
@@ -138,6 +140,7 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 		// place.
 		if replicate, ok := cond.replicationFor(a); ok {
 			second, err := c.decide(t, replicate)
+			// The result depends on the stored object if either decision has read that object.
 			second.onObject = second.onObject || d.onObject
 			return second, err
 		}

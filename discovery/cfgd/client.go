@@ -254,6 +254,7 @@ func (c *Client) logIn(ctx context.Context, conn *clientConn) error {
 	if c.Password == nil {
 		return fault.New(fault.Denied, "this host has no certificate of the cluster, and there is no password")
 	}
+	// c.password caches what the callback c.Password has returned.
 	login, err := clientLogin(c.password, conn.link.conn.ConnectionState())
 	if err != nil {
 		return err
