@@ -82,7 +82,7 @@ func TestDamageAnywhere(t *testing.T) {
 			hit := 0
 			partly := 0
 			for i, x := range spots {
-				// Of many spots, try only about five.
+				// If there are many spots, try only about five of them.
 				if len(spots) > 10 && i%(len(spots)/5) != 0 {
 					continue
 				}
@@ -166,8 +166,8 @@ func (st *site) spots(t *testing.T, what string) (list []spot) {
 // kind, and base is the file's name without its directory.
 func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generation uint64) (list []spot) {
 	t.Helper()
-	// add takes the offset of the byte, which is an arbitrary one within the structure, and the
-	// offset at which the structure begins.
+	// add appends a spot. off is the offset of the byte to damage, which may be anywhere in the
+	// structure, and the parameter "at" is the offset at which the structure begins.
 	add := func(off, at int64) {
 		x.off = off
 		x.at = at
@@ -184,7 +184,7 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 				return err
 			}))
 	case strings.HasPrefix(base, "pool-"):
-		// Use the first block of the file that belongs to an object with a name.
+		// Use the file's first block whose object has a name.
 		first := true
 		const payloads = false
 		sys, err := pools.Inspect(t.Context(), st.fs, x.file, payloads,

@@ -399,7 +399,7 @@ func (c allUnnamed) UnknownLinks(ctx context.Context, server cluster.ServiceID,
 	return c.Unnamed(ctx, server, ids)
 }
 
-// ListLinks lists the objects in a range of ids that have a name on this name server.
+// ListLinks lists those objects in a range of ids to which a name on this name server refers.
 func (c allUnnamed) ListLinks(ctx context.Context, server cluster.ServiceID, after, last cluster.ObjectID) (
 	cluster.LinkPage, error) {
 	return c.ListNamed(ctx, server, after, last)
@@ -510,7 +510,8 @@ func (r *run) checkObjectServer(ctx context.Context, id cluster.ServiceID, s *ob
 // of slots, and the building of its usage counters and link index, which searches for orphans need.
 // With Options.Repair it rebuilds a wrong index and wrong counters.
 func (r *run) checkNameServer(ctx context.Context, id cluster.ServiceID, n *nameServer) error {
-	// A move of slots needs its receiver, if that is open.
+	// To finish a move of slots, ResolveMove needs the name server that receives them. The function
+	// returns that server, or nil if it is not open.
 	err := n.ResolveMove(ctx, id, func(to cluster.ServiceID) cluster.SlotReceiver {
 		if other := r.names[to]; other != nil {
 			return other

@@ -52,8 +52,9 @@ func TestLinkIndexThatCannotBeBuilt(t *testing.T) {
 		st := newSite(t)
 		id := st.volume.Names[0]
 		st.change(id, func(tx *store.Tx) error {
-			tx.Delete([]byte{'L'}) // the record that calls the link index complete
-			// Store a state that calls the usage counters complete, although there are none.
+			tx.Delete([]byte{'L'}) // the record which says that the link index is complete
+			// Store the record which says that the usage counters are complete, although no counter
+			// exists.
 			if wrongCounters {
 				tx.Put([]byte{'A'}, append(binary.LittleEndian.AppendUint64([]byte{1}, 1), 0, 0))
 			}

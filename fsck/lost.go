@@ -160,7 +160,9 @@ func (r *run) replaceLosses(missing []loss.Record) error {
 		case r.unopened:
 			return false // a service could not be opened, so any old record may still be true
 		case m.Kind == loss.Copied:
-			return false // it is removed elsewhere, together with the services' own records of the copy
+			// Keep this record. daemon.Env.TrustCopies removes it, when it also clears the
+			// suspicion in the file identity of each service.
+			return false
 		case m.Kind == loss.Restored:
 			return r.searched || len(missing) == 0
 		case m.Kind == loss.Damaged:

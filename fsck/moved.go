@@ -372,7 +372,8 @@ func (s *search) byLineage(ctx context.Context, o cluster.Piece) (from cluster.L
 			from = c.link
 			first = info
 			ok = true
-		case info != first: // one of the two is a failed copy, and it is not known which
+		// one of the two objects comes from a failed copy, and it is not known which
+		case info != first:
 			return cluster.Link{}, false
 		}
 	}

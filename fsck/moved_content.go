@@ -42,8 +42,9 @@ type contentSearch struct {
 	decryptions int
 }
 
-// fill adds the objects in unnamed as candidates. It leaves out an object whose id marks it as the
-// only copy of a lost object, because byLineage gives it to that object's name.
+// fill adds the objects in the list "unnamed" as candidates. It leaves out an object whose id marks
+// it as the only copy of a lost object, because byLineage links the lost object's name to that
+// copy.
 func (x *contentSearch) fill(unnamed []candidate, lineages map[relocate.Lineage][]candidate) {
 	x.bySize = map[int64][]cluster.Link{}
 	x.byMD5 = map[int64]map[string][]cluster.Link{}
@@ -97,8 +98,9 @@ func (s *search) plain(ctx context.Context, c *relocate.Content) []cluster.Link 
 	same := x.byMD5[c.Size][c.ETag]
 	for i, l := range same {
 		if c.Checksum.Algorithm == cluster.ChecksumNone || s.matches(ctx, c, []cluster.Link{l}, nil) {
-			// Prefer another object for the next name with these bytes. But keep the last one, so
-			// that further names can get clones of it.
+			// Remove the object from the candidates, so that the next name with these bytes gets
+			// another object. But keep the last candidate, so that further names can get clones of
+			// it.
 			if len(same) > 1 {
 				x.byMD5[c.Size][c.ETag] = without(same, i)
 			}

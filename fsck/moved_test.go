@@ -86,8 +86,10 @@ func TestFindMoved(t *testing.T) {
 		Value: s3.SumChecksum(s3.ChecksumCRC64NVME, right).Value}
 	next := relocate.Successor // the id that an object gets when it is moved
 	for _, c := range []struct {
-		what     string
-		etag     string // of the name; "x" is no MD5, so only the id can lead to the bytes
+		what string
+		// the ETag in the name's entry; "x" is no MD5, so the moved object can be found only by its
+		// id
+		etag     string
 		checksum cluster.Checksum
 		prepare  func(o *openSite) // stores the candidates
 		found    bool
@@ -182,7 +184,8 @@ func TestMovedWithoutTree(t *testing.T) {
 	must.Succeed(t, r.openObjects(t.Context()))
 	t.Cleanup(func() { _ = r.close(t.Context()) })
 
-	// Each name refers to an object on a server that has left, and its moved copy is on this one.
+	// Each name refers to an object on a server that has left the volume. The copy that a move has
+	// made of the object is on the remaining server.
 	o := &openSite{site: st, r: r, bytes: r.objects[server]}
 	for key, size := range map[string]int{"small": 3000, "large": 100_000} {
 		lost := cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 7), Object: cluster.NewObjectID()}

@@ -215,8 +215,8 @@ func (n *nameCheck) examineSome(ctx context.Context, limit int) (more bool, err 
 	return true, n.each(ctx, func(name nameOf) error { return n.examine(ctx, name) })
 }
 
-// examine reports a name whose object is shared, missing, unreadable or of the wrong size. It skips
-// names that do not hash to one of n.cells, which the running pass covers.
+// examine reports a name whose object is shared, missing, unreadable or of the wrong size. The
+// running pass covers only the cells in n.cells, so examine skips names that hash to other cells.
 func (n *nameCheck) examine(ctx context.Context, name nameOf) error {
 	const notRepaired = false
 	l := name.link

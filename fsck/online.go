@@ -287,8 +287,8 @@ func (r *online) prepare(ctx context.Context) error {
 	return nil
 }
 
-// poll reads the descriptor of the volume, and the status of all its servers. It also notes whether
-// clients are busy.
+// poll loads the volume from the mount, and reads the status of all its servers. It also notes
+// whether clients are busy.
 func (r *online) poll(ctx context.Context) (err error) {
 	r.volume, err = discovery.LoadVolume(r.FS, r.Volume)
 	if err != nil {
@@ -391,7 +391,8 @@ func (r *online) checkFiles(ctx context.Context, t *taskSlice) error {
 		return err
 	}
 	t.found(t.Service, "it would not start again: %v", err)
-	// The finding does not count if the service has just been removed from the volume.
+	// If the service has just been removed from the volume, checkUnchanged fails the round, which
+	// discards this finding.
 	return r.checkUnchanged()
 }
 

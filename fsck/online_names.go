@@ -116,7 +116,7 @@ func (r *online) closeCut(ctx context.Context) {
 
 // checkSlotTable compares the slot table with the name servers, as for a stopped volume.
 func (r *online) checkSlotTable(ctx context.Context) error {
-	const mountLag = 3 * time.Second // how long this host's mount may take to show a new descriptor
+	const mountLag = 3 * time.Second // how long this host's mount may take to show a new slot table
 	defer r.closeCut(ctx)
 	if err := r.takeCut(ctx); err != nil {
 		return err
@@ -143,7 +143,8 @@ func (r *online) checkSlotTable(ctx context.Context) error {
 	return nil
 }
 
-// checkLinks verifies that the next names of the cut have their objects, of the right size.
+// checkLinks reads the next page of names from the cut, and verifies that the object of each name
+// exists and has the right size.
 func (r *online) checkLinks(ctx context.Context, t *taskSlice) error {
 	page, err := r.Servers.Name(t.Service).CutLinks(ctx, cluster.ReadCutRequest{ID: r.cut.id, Slots: t.Slots,
 		After: t.Key})
@@ -154,7 +155,8 @@ func (r *online) checkLinks(ctx context.Context, t *taskSlice) error {
 	t.done = page.Next == nil
 	t.Read += page.Rows
 
-	// Group the links by object server, without the objects that are newer than the check.
+	// Group the links by object server. Leave out the objects that were created after the check
+	// began.
 	links := map[cluster.ServiceID][]cluster.NamedLink{}
 	for _, l := range page.Links {
 		if !r.skipped().Has(l.Object) {

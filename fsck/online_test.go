@@ -88,8 +88,8 @@ func TestOnlineDamageAnywhere(t *testing.T) {
 		}
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			// Log records are needed only until a clean stop. For them, keep the servers that wrote
-			// the site running.
+			// A clean stop would make the log records unnecessary. So to damage a log record, keep
+			// the servers that wrote the site running.
 			keepRunning := what == "log record"
 			st := newSiteOf(t, 480, keepRunning)
 			if st.running == nil {
@@ -288,8 +288,8 @@ func TestOnlineLeavesOutTheTrash(t *testing.T) {
 }
 
 // TestOnlineContinues interrupts the check after each round, and continues it from its saved State.
-// From the step for names on, it also restarts the servers each time. The result must equal that of
-// an uninterrupted check.
+// Once the check has reached stepNames, the test also restarts the servers each time. The result
+// must equal that of an uninterrupted check.
 func TestOnlineContinues(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "needs more than a page of names")
@@ -366,7 +366,7 @@ func TestOnlineDistrustsAnEndedCut(t *testing.T) {
 	st.start()
 	objects := st.running.objects[st.orphan.Server]
 	lookups := 0
-	// The function runs when the check has read the names, and is about to look up their objects.
+	// The hook below runs when the check has read the names, and is about to look up their objects.
 	got := st.checkOnline(OnlineOptions{Servers: hookedSite{st, objects, func() {
 		lookups++
 		if lookups > 1 {
@@ -419,7 +419,8 @@ func TestOnlineRests(t *testing.T) {
 		{time.Hour, 0, 0, 9 * time.Second},
 		{time.Hour, 100, 0, 0},
 		{time.Hour, 1, 0, maxRest},
-		{time.Hour, 0, 2 * hurryBytes, time.Second}, // the share rises to 50 %
+		// so many bytes are retained that the check works 50 % of the time
+		{time.Hour, 0, 2 * hurryBytes, time.Second},
 	} {
 		r := online{OnlineOptions: OnlineOptions{Share: tc.share}, busyUntil: time.Now().Add(tc.busy),
 			state:  &State{Step: stepTables, Tasks: []task{{Service: 1}}},

@@ -114,8 +114,8 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 		r.wanted[id] = wanted
 	}
 	err = s.Objects(ctx, cluster.ObjectID{}, func(o cluster.ObjectID, _, _ int64) bool {
-		// Add the object with the size 0, unless a name has given it a size. With 0, it is no loss
-		// if the object is incomplete.
+		// Add the object with the size 0, unless a name has given it a size. The size 0 tells the
+		// rebuild not to report the object as lost if it is incomplete.
 		wanted[o] = max(wanted[o], 0)
 		return true
 	})
@@ -170,7 +170,7 @@ func (r *run) rebuildMissing(ctx context.Context) error {
 // lacksObjects reports whether a server lacks the object of a name. It ignores objects that a
 // rebuild has already failed to find.
 func (r *run) lacksObjects(ctx context.Context, id cluster.ServiceID, s *objectServer) (bool, error) {
-	// An object with the size 0 has no name, and does not count.
+	// The size 0 in r.wanted marks an object that has no name, and does not count.
 	wanted := func(o cluster.ObjectID, size int64) bool {
 		return size > 0 && r.lost[cluster.Link{Server: id, Object: o}] == nil
 	}
@@ -219,7 +219,8 @@ func (r *run) collectNames(ctx context.Context) error {
 	if r.wanted != nil {
 		return nil
 	}
-	r.unsure = r.awaitsSearch() // restored names may lead to objects that have moved
+	// After a restore, names may still refer to objects that have moved since the backup.
+	r.unsure = r.awaitsSearch()
 	wanted := map[cluster.ServiceID]map[cluster.ObjectID]int64{}
 	var mu sync.Mutex
 	add := func(l cluster.Link, size int64) {
@@ -254,7 +255,9 @@ func (r *run) collectNames(ctx context.Context) error {
 		})
 		if err == nil {
 			err = n.EachGuarded(ctx, func(l cluster.Link) error {
-				const noLossIfIncomplete = 0 // in place of the size: the upload may not have ended
+				// The upload of a guarded object may not have ended. So add the object with the
+				// size 0, with which a rebuild does not report it as lost if it is incomplete.
+				const noLossIfIncomplete = 0
 				add(l, noLossIfIncomplete)
 				return nil
 			})
@@ -282,7 +285,8 @@ func (n *nameServer) checkLinks(ctx context.Context) error {
 	// Run the check even if BuildLinks has failed, because it may show the cause.
 	checking := n.Check(ctx)
 	if errors.Is(checking, nameserver.ErrUsage) {
-		// Wrong usage counters hide no names. Check compares them last, so all else has passed.
+		// Ignore wrong usage counters, because they hide no names. Check compares the counters
+		// last, so all its other tests have passed.
 		return building
 	}
 	return errors.Join(building, checking)

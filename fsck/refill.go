@@ -45,8 +45,8 @@ func (r *run) refillMissing(ctx context.Context) error {
 // The store has lost the object's checksum too. But the backup has verified the bytes against that
 // checksum when it saved them, and has kept checksums with which they are verified now.
 func (r *run) refill(ctx context.Context, n nameOf, sought cluster.Sought) {
-	// The log gets the outcome when refill returns. No single file is damaged, so it names the
-	// server's directory.
+	// The repair log gets the outcome when refill returns. No single file is damaged, so the repair
+	// names the server's directory instead.
 	l := n.link
 	dir := discovery.ServiceDir(l.Server)
 	repair := &objserver.Repair{Files: []string{dir}, Names: sought.Names, Damage: objserver.Damage{Object: l.Object,

@@ -20,9 +20,9 @@ type repairLog struct {
 	server              cluster.ServiceID
 }
 
-// End passes the repairs on to the log, and reports each successful one as a repaired problem. It
-// reports a failed repair only if there are backups and the object has a name. The damage that is
-// left is reported with the server's other problems.
+// End passes the repairs on to the embedded RepairLog, and reports each successful one as a
+// repaired problem. It reports a failed repair only if there are backups and the object has a name.
+// The damage that is left is reported with the server's other problems.
 func (l *repairLog) End(ctx context.Context, repairs []*objserver.Repair) {
 	const notRepaired, wasRepaired = false, true
 	l.RepairLog.End(ctx, repairs)

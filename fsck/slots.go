@@ -9,7 +9,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// slotShare is the part of the names for which a name server answers.
+// slotShare says which of the names on a name server count, and which must not be removed.
 type slotShare struct {
 	placement discovery.KeyPlacement
 	// stale has the slots that another name server serves, but whose names this server may still
@@ -33,7 +33,7 @@ func (n *nameServer) EachLink(ctx context.Context, fn func(cluster.ServiceID, cl
 // SweepSlots removes the leftovers of moved slots. It does nothing if some of these names may still
 // be needed, or if the server was restored and has not served since.
 func (n *nameServer) SweepSlots(ctx context.Context) error {
-	// Rest has the slots of which the server keeps names that it does not use.
+	// r.Rest lists the slots that the server does not serve, but of which it may still have names.
 	if r := n.SlotReport(); r.Restored || r.Rest.Overlaps(&n.needed) {
 		return nil
 	}
@@ -51,10 +51,10 @@ func (r *run) slotOwners() (*discovery.SlotOwners, map[cluster.ServiceID]*cluste
 }
 
 // refreshSlots loads the newest slot table into r.o.Volume. Slots may have moved after the caller
-// read the volume's descriptor, and before the name servers stopped.
+// loaded the volume, and before the name servers stopped.
 func (r *run) refreshSlots() {
 	v := &r.o.Volume
-	// If the descriptor cannot be read, keep the volume that the caller has given.
+	// If the volume cannot be loaded from the mount, keep the one that the caller has given.
 	now, err := discovery.LoadVolume(r.o.FS, v.ID)
 	if err == nil && now.Epoch > v.Epoch && slices.Equal(now.Names, v.Names) {
 		*v = now
@@ -69,8 +69,8 @@ func (r *run) shareSlots() {
 	for id, n := range r.names {
 		owned := owners.SlotsOf(id)
 		n.slotShare = slotShare{placement: v.BucketSlots, stale: staleSlots(reports[id], &owned), needed: owned}
-		// The names of slots that the table gives to the server must stay too, even if it does not
-		// own them.
+		// Also keep the names in the slots that the slot table gives to this server, even if the
+		// server does not own these slots.
 		listed := v.KeySlotsOf(id)
 		n.needed.AddAll(&listed)
 	}
@@ -155,9 +155,9 @@ func misplaced(v *discovery.Volume, id cluster.ServiceID, owned *cluster.SlotSet
 	return all
 }
 
-// checkUnreached reports slots whose names server id has, although another name server owns them.
-// Gateways ask only that other one. The parameter "own" is the server's report of its slots, and
-// owned has those that it owns.
+// checkUnreached reports a problem if the name server with this id has names in slots that another
+// name server owns. Gateways ask only the owner of a slot, so clients do not see these names. The
+// parameter "own" is the server's report of its slots, and "owned" lists the slots that it owns.
 func (r *run) checkUnreached(id cluster.ServiceID, own *cluster.SlotReport, owned *cluster.SlotSet) {
 	const notRepaired = false
 	slots := own.Has

@@ -197,8 +197,8 @@ func TestHighWaterErrors(t *testing.T) {
 	}
 }
 
-// TestAcceptLossFails makes each operation of AcceptLoss fail. It must return an error, because the
-// service would not start.
+// TestAcceptLossFails makes each operation of AcceptLoss fail. AcceptLoss must return an error,
+// because the service could still not start.
 func TestAcceptLossFails(t *testing.T) {
 	t.Parallel()
 	hit := faultfs.Each(faultfs.Changes|faultfs.OpList|faultfs.OpStat, func() fsbackend.FS {

@@ -116,7 +116,8 @@ func TestInspectUnreadable(t *testing.T) {
 	if hit < 10 {
 		t.Errorf("only %d reads", hit)
 	}
-	// An owner may remove an old generation meanwhile.
+	// An owner may remove an old generation while Inspect runs. That is neither an error nor
+	// damage.
 	f := faultfs.New(base, 1, faultfs.Rule{Ops: faultfs.OpList, Name: torn, Err: fs.ErrNotExist})
 	if _, err := Inspect(t.Context(), f, testDir, nil, func(err error) { t.Error(err) }); err != nil || f.Fired() == 0 {
 		t.Errorf("a generation is removed meanwhile: %v", err)

@@ -145,7 +145,7 @@ func checkIter(t *testing.T, iterate func(lo, hi []byte) *Iter, want map[string]
 				t.Errorf("from %s, seek %s: %q, want %q", lo, hi, got, want)
 			}
 
-			// Seek after the first Next, which must never go back.
+			// Call Seek after the first Next. Seek must never move the iterator back.
 			it = iterate([]byte(lo), nil)
 			if !it.Next() {
 				it.Close()
@@ -199,8 +199,8 @@ func TestSweep(t *testing.T) {
 		}
 		wantContents(t, s, map[string]string{"!a": "1", "!c": "1", "a": "1", "b": "1"})
 
-		// When Sweep succeeds, it has got LSN 2 and the volatile entries that are not deleted, in
-		// order. They have left the store.
+		// Let Sweep succeed. It must get LSN 2 and the volatile entries that are not deleted, in
+		// order. Afterwards these entries must be gone from the store.
 		verdict.Store(fault.Other)
 		time.Sleep(time.Minute) // the checkpoint is tried again meanwhile
 		synctest.Wait()
@@ -209,7 +209,7 @@ func TestSweep(t *testing.T) {
 		}
 		wantContents(t, s, map[string]string{"a": "1", "b": "1"})
 
-		// Any other error of Sweep fails the store.
+		// An error of Sweep other than fault.NoSpace fails the store.
 		verdict.Store(fault.Unavailable)
 		mustLog(t, s, put("!d", "1"))
 		if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.Unavailable) || s.Err() == nil {

@@ -126,7 +126,8 @@ func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
 	want := map[string]string{"before": "x"}
 	mustUpdate(t, s, put("before", "x"))
 
-	// Block the renewals. A successor takes over meanwhile, and changes the key.
+	// Block the renewals of the lease. If the case has a successor, it takes over meanwhile, and
+	// changes the value of the key "before".
 	renewals.Add(faultfs.Rule{Stuck: stuck})
 	time.Sleep(stall)
 	if successor {

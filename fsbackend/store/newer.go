@@ -28,7 +28,8 @@ func FindNewer(ctx context.Context, fsys fsbackend.FS, dir string, verify func(k
 			return err
 		}
 	}
-	// Salvage reads every record and page of the generations below a limit, here of all of them.
+	// Salvage reads every record and page of the generations below a limit. This limit includes all
+	// generations.
 	aboveNewest := gens[len(gens)-1] + 1
 	_, err = Salvage(ctx, fsys, dir, aboveNewest, func(key, value []byte) error {
 		if err := verify(key, value); fault.IsNewer(err) {

@@ -103,8 +103,8 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 // returns err.
 //
 // It does not report errors after which the files are as they should be: a full file system, and a
-// file that is missing, damaged or written by a newer ostor. But it reports every error if the
-// quarantine has a failed call that may still take effect.
+// file that is missing, damaged or written by a newer ostor. But it reports every error if
+// s.quarantine has recorded a failed call that may still take effect.
 func (s *Store) failOwner(err error) error {
 	harmless := errors.Is(err, fault.NoSpace) || errors.Is(err, fault.Corrupt) || errors.Is(err, fs.ErrNotExist) ||
 		fault.IsNewer(err)
@@ -393,8 +393,9 @@ func (s *Store) inherit(ctx context.Context, prior *Manifest, r *found) (*found,
 	r.manifest.Base = r.root
 	r.manifest.First = r.last + 1
 	// The segments of the inherited generation are not sealed, because this owner continues them.
-	// They go to r.existing instead. For the segments that readHome has read, use its descriptions,
-	// which say where the records end. The log can reuse the other segments.
+	// They go to r.existing instead. If readHome has read a segment, use the description that
+	// readHome has made of it, which says where the records end. The log can reuse the other
+	// segments.
 	read, older := splitHome(r.manifest.Sealed, prior.Home)
 	r.manifest.Sealed = older
 	var err error

@@ -63,7 +63,8 @@ func TestUnreadableFiles(t *testing.T) {
 	// There are four states to recover from. In the first, two owners were killed.
 	killed, _ := killedOwners(t, 2)
 
-	// In the second, a clean stop has left a root, and the owner that inherited it was killed.
+	// In the second state, a clean stop has left a root, and the owner that inherited the files was
+	// killed.
 	closed := newFS(t)
 	s := mustOpen(t, openOptions(closed, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
@@ -72,7 +73,7 @@ func TestUnreadableFiles(t *testing.T) {
 	mustUpdate(t, s, put("a", "2"))
 	s.abandon()
 
-	// In the third, the newest manifest is empty, as after a torn write.
+	// In the third state, the newest manifest is empty, as after a torn write.
 	torn, _ := killedOwners(t, 1)
 	if err := torn.MkdirAll(fsbackend.GenerationDir(testDir, 2)); err != nil {
 		t.Fatal(err)
@@ -81,7 +82,7 @@ func TestUnreadableFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// In the fourth, there is nothing but a manifest.
+	// In the fourth state, there is nothing but a manifest.
 	unused := newFS(t)
 	if err := (&Manifest{Generation: 2, Home: 2, First: 1}).write(unused, testDir); err != nil {
 		t.Fatal(err)
@@ -92,8 +93,8 @@ func TestUnreadableFiles(t *testing.T) {
 		for _, prior := range []uint64{0, 2} {
 			for n := 0; ; n++ {
 				under := base.CrashClone(memfs.Everything)
-				// The fault has hit the recovery if the new manifest does not exist yet at that
-				// time.
+				// The recovery ends when the new manifest is written. So if that manifest does not
+				// exist yet when the fault fires, the fault has hit the recovery.
 				var recovers atomic.Bool
 				f := faultfs.New(under, 1, faultfs.Rule{
 					Ops:  faultfs.OpList | faultfs.OpOpen | faultfs.OpRead | faultfs.OpSize | faultfs.OpSync,
@@ -141,7 +142,8 @@ func TestLostHome(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Open must fail whether it inherits or not (prior 0), and Inspect must report the damage.
+	// Open must fail both without inheriting (prior 0) and with it, and Inspect must report the
+	// damage.
 	for _, prior := range []uint64{0, 2} {
 		if s, err := Open(t.Context(), openOptions(fsys, &fake.Owner{Gen: 3, Prior: prior})); err == nil {
 			t.Errorf("prior generation %d: open went well, with %v", prior, contents(t, s))
@@ -228,15 +230,16 @@ func TestBeginAfterUnusedSegments(t *testing.T) {
 			t.Fatal("there is no segment")
 		}
 
-		// Without any record, an owner that believes that generation 1 has served must refuse to
-		// start.
+		// The log has no record. So Open must fail if Options.Served says that generation 1 has
+		// served.
 		served := smallOptions(fsys.CrashClone(memfs.Everything), &fake.Owner{Gen: 2})
 		served.Served = 1
 		if _, err := Open(t.Context(), served); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("open after the log was lost: %v, want Corrupt", err)
 		}
 
-		// After generation 2 has called Begin, the same belief about generation 2 is no obstacle.
+		// Generation 2 calls Begin, which writes a record. So the next owner starts even though
+		// Options.Served says that generation 2 has served.
 		s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
 		if err := s.Begin(t.Context()); err != nil {
 			t.Fatal(err)
@@ -380,7 +383,8 @@ func TestSweptStaysAway(t *testing.T) {
 		s.abandon()
 	})
 	want := map[string]string{"!c": "1"}
-	// Recover with inheriting the files, and without (prior 0).
+	// Recover twice: first as an owner that inherits the files, and then as one that does not
+	// (prior 0).
 	for _, prior := range []uint64{1, 0} {
 		c := fsys.CrashClone(memfs.Everything)
 		s := mustOpen(t, openOptions(c, &fake.Owner{Gen: 2, Prior: prior}))

@@ -9,8 +9,8 @@ import (
 
 // Recovery spends most of its time on inserting records into the memtable, and most of that on
 // memory allocation and access. So bytes and entries are allocated in slabs, each search in the
-// tree starts at the last key of the same kind, and one goroutine reads and decodes while another
-// inserts.
+// memtable starts where the previous key with the same first byte was inserted, and one goroutine
+// reads and decodes while another inserts.
 const (
 	// replayBytes is the size of a slab of keys and values. It is small, because each entry keeps
 	// its whole slab in memory.

@@ -17,8 +17,8 @@ import (
 )
 
 // TestReserve checks that the reserve occupies its space on a mount that does not support Allocate.
-// It also checks that the reserve follows the size of the memtable when a later owner has another
-// one.
+// It also checks that the reserve follows the size of the memtable when a later owner configures
+// another size.
 func TestReserve(t *testing.T) {
 	t.Parallel()
 	name := fsbackend.GenerationDir(testDir, 1) + "/" + reserveName

@@ -111,7 +111,7 @@ func (r *reserveFile) complete() (size int64, err error) {
 		}
 		r.examined = true
 	}
-	if info.Size > r.whole { // an earlier process had another size of memtables
+	if info.Size > r.whole { // an earlier process was configured with larger memtables
 		return r.whole, cutReserve(r.fs, r.name, r.whole)
 	}
 	if info.Size == r.whole {
@@ -280,7 +280,8 @@ func (r *reserveFile) pieceEnd(off int64) int64 {
 	return r.whole
 }
 
-// fillRandomly writes bytes to a range of f that no file system can compress or share.
+// fillRandomly fills a range of f with random bytes, which no file system can compress or
+// deduplicate.
 func fillRandomly(f fsbackend.File, from, to int64) error {
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], rand.Uint64())

@@ -54,7 +54,8 @@ func (s *Store) resume(ctx context.Context, r *found) (*found, error) {
 	if err := o.checkServed(prior); err != nil {
 		return nil, err
 	}
-	// The last process may have been killed between a write and its sync.
+	// Sync the files, because the previous process may have been killed between a write and its
+	// sync.
 	if err := s.syncOld(prior.Home); err != nil {
 		return nil, err
 	}

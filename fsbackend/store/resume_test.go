@@ -92,7 +92,7 @@ func TestResumeOften(t *testing.T) {
 // record back, whether the records are in the middle of a segment or at its start.
 func TestResumeAfterTornTail(t *testing.T) {
 	t.Parallel()
-	// before is the number of intact records that precede the two.
+	// before is the number of intact records that precede the two torn ones.
 	for _, before := range []int{0, 1} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := newFS(t)
@@ -107,8 +107,8 @@ func TestResumeAfterTornTail(t *testing.T) {
 			}
 			s.abandon() // this writes both records in one group
 
-			// Damage the first of the two records. At the start of the segment, damage the
-			// segment's header instead.
+			// Damage the first of the two records. If they are the first records of their segment,
+			// damage the segment's header instead.
 			torn := int64(20) // an offset in the segment's header
 			if before > 0 {
 				torn = 4096 + 1100 // behind the header and the intact record
@@ -284,8 +284,8 @@ func TestSmallFirstSegment(t *testing.T) {
 		o.LogBytes = 8 << 20
 		s := mustOpen(t, o)
 		want := map[string]string{"a": "1"}
-		// large is a batch with as many bytes of values as the small segment has in all. It counts
-		// as freeing space, so that only its size can be the reason for a refusal.
+		// The batch "large" has values that add up to the size of the whole small segment. It
+		// counts as freeing space, so that only its size can be the reason for a refusal.
 		large := func(tx *Tx) error {
 			tx.Frees()
 			for i := range smallSegmentBytes / MaxValueBytes {

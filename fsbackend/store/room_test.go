@@ -96,8 +96,8 @@ func TestFullMemtables(t *testing.T) {
 				t.Errorf("an update without room: %v after %s", err, took)
 			}
 
-			// The end of the checkpoint releases a waiting update, whose function runs only after a
-			// success.
+			// An update that waits goes on when the checkpoint ends. Its function runs only if the
+			// checkpoint has succeeded.
 			ran := false
 			done := make(chan error)
 			go func() {
@@ -156,7 +156,7 @@ func TestPauses(t *testing.T) {
 			beginCheckpoint(t, s)
 			check("an empty memtable", put("a", "1"), 0, 0)
 			fill(t, s, o.MemtableBytes*3/4)
-			// At three quarters, the delay is a quarter of longestPace.
+			// When the memtable is three quarters full, the delay is a quarter of longestPace.
 			check("a memtable of three quarters", reading("cold10"), longestPace/5, longestPace/3)
 			if s.Stats().Reruns == 0 {
 				t.Error("the function ran only once, so the test has tested little")

@@ -24,8 +24,8 @@ import (
 func TestSalvage(t *testing.T) {
 	t.Parallel()
 	base := newFS(t)
-	// Generation 1 has a=2 and x in its tree. Its log has these, a=1, b, and a record that is no
-	// batch, which counts as lost.
+	// The tree of generation 1 has the keys a=2 and x. Its log has the same two, and also a=1, b,
+	// and a record that is not a batch. Salvage counts that record as lost.
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, openOptions(base, &fake.Owner{Gen: 1}))
 		mustLog(t, s, put("a", "1"))

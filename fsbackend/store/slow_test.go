@@ -183,8 +183,8 @@ func TestBusy(t *testing.T) {
 	})
 }
 
-// stalledFS is a mount whose directory listings can hang. They wait until the channel that the
-// field moves points to is closed.
+// stalledFS is a mount whose directory listings can hang. While the field "moves" points to a
+// channel, a listing waits until that channel is closed.
 type stalledFS struct {
 	fsbackend.FS
 	moves *atomic.Pointer[chan struct{}] // while it has no channel, listings do not hang

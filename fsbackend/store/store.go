@@ -71,9 +71,9 @@ type Options struct {
 	// fault.NoSpace it is called again later; any other error fails the store.
 	Sweep func(ctx context.Context, lsn uint64, entries iter.Seq2[[]byte, []byte]) error
 
-	// Replay is called when a recovery begins to read the log records that a root of the tree
-	// lacks, which it may do several times. The function that Replay returns is called for each key
-	// of these records, as with [Store.Follow]. Replay may be nil.
+	// Replay is called when a recovery begins to read the log records that are newer than a root of
+	// the tree. A recovery may do that several times. The function that Replay returns is called
+	// for each key of these records, as with [Store.Follow]. Replay may be nil.
 	Replay func(root Position) (follow func(lsn uint64, key []byte))
 
 	// BeforeCheckpoint is called before each try to write a checkpoint, whose records are durable

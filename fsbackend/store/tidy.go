@@ -51,7 +51,8 @@ type tidier struct {
 }
 
 // Tidy makes the store remove the unneeded files and directories of older generations soon. Call it
-// after removing a file of such a generation, or the last key of Options.Unswept.
+// after removing a file of such a generation, or after deleting the last key with the prefix
+// Options.Unswept.
 func (s *Store) Tidy() {
 	s.ckpt.tidy.asked.Store(true)
 	s.ckpt.wake()
@@ -61,8 +62,8 @@ func (s *Store) Tidy() {
 // owners that each end within seconds would pile up files. After several crashes it also waits for
 // the cleanup, except on a cluster mount, where that would delay a failover.
 func (s *Store) tidyIfCrowded(ctx context.Context) {
-	// The sealed segments show which older generations were not cleaned up. Each of them has ended
-	// with records in its log, as after a crash.
+	// The sealed segments show which older generations were not cleaned up. Each of these
+	// generations has ended with records in its log, as after a crash.
 	s.mu.Lock()
 	oldest := s.home
 	crashed := map[uint64]bool{}

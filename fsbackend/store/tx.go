@@ -49,8 +49,8 @@ func (s *Store) beginTx(r *run) *Tx {
 		tx.missing = *r.missing
 	}
 
-	// The first runs read only pages that are in memory, and record which ones were missing. Later
-	// runs may read files.
+	// The first runs of an Update function read only pages that are in memory, and record which
+	// ones were missing. Later runs may read files.
 	tx.view = tx.tree.snap
 	if r.number <= memoryRuns {
 		tx.memory = tx.tree.snap.InMemory(&tx.missing)

@@ -434,7 +434,8 @@ func (s *Store) waitRoomLocked(ctx context.Context, freesSpace bool) error {
 	// is about to make room.
 	room, full := s.redo.RoomLocked()
 	if stuck := s.ckpt.stuck; stuck != nil {
-		// Damage in the tree does not keep the log from growing up to its limit.
+		// If the checkpoint fails because the tree is damaged, the log may still grow up to its
+		// limit.
 		logGrows := stuckKind(stuck) == fault.Corrupt && !s.memoryFullLocked(freesSpace) && s.redo.GrowsLocked()
 		if !logGrows {
 			return fault.Wrap(stuckKind(stuck), stuck, "store: the log is full and cannot be emptied")

@@ -36,8 +36,8 @@ type FormerOwner struct {
 
 // OwnerMargin is how long after the transfer of a bucket the former owner's writes still count as
 // the new owner's (FormerOwner.Until). Gateways may use their cached record of the bucket for one
-// more second. The margin covers that second, plus the time that a short upload from that second
-// needs to finish.
+// more second. The margin covers that second, plus the time in which a short upload that began
+// during that second finishes.
 const OwnerMargin = time.Second + cluster.LongUpload
 
 // ObjectOwner returns who owns an object that writer wrote at a given time. That is the writer,

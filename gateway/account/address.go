@@ -149,8 +149,8 @@ func (a *Accounts) reserveEmail(ctx context.Context, email string, id cluster.Us
 	}
 	changes := []cluster.RecordChange{guard, {Name: mailName(email), Value: encodeID(id)}}
 	if ascii := folded(email); isASCII(ascii) && !isASCII(email) && len(ascii) <= maxEmailBytes {
-		// Whoever takes the ASCII spelling meanwhile may not write the shared record. So the batch
-		// also demands that the ASCII spelling still has no index record.
+		// Another user could take the ASCII spelling meanwhile without writing the shared record.
+		// So the batch also demands that the ASCII spelling still has no index record.
 		changes = append(changes, cluster.RecordChange{Name: mailName(ascii)})
 	}
 	return changes, nil

@@ -19,7 +19,8 @@ type Person struct {
 // bars lists the users of single sign-on whose keys and sessions this process refuses.
 type bars struct {
 	mu sync.RWMutex
-	// accounts maps a person's Link to the addresses of the accounts that are closed to them.
+	// accounts maps a person's Link to the accounts from which the person is barred. An account is
+	// given by its e-mail address.
 	accounts map[string][]string
 }
 
@@ -50,8 +51,8 @@ func (b *bars) has(c *s3.Credential) bool {
 	return c.Profile != nil && c.Profile.Link != "" && b.find(c.Email, c.Profile.Link)
 }
 
-// find reports whether the person whom the identity provider knows as link is barred from the
-// account whose root user has the address email.
+// find reports whether a person is barred from an account. link is the person's id at the identity
+// provider, and email is the address of the account's root user.
 func (b *bars) find(email, link string) bool {
 	b.mu.RLock()
 	defer b.mu.RUnlock()

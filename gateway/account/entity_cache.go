@@ -49,8 +49,8 @@ func (c *customerPolicies) parse(t customerText, now time.Time) (*policy.Policy,
 	return c.keep(t, p, now)
 }
 
-// keep returns the cached policy for a text. If there is none, it caches and returns parsed. Pass
-// nil for parsed to only look the text up.
+// keep returns the cached policy for a text. If there is none, it caches and returns the argument
+// "parsed". Pass nil for that argument to only look the text up.
 func (c *customerPolicies) keep(t customerText, parsed *policy.Policy, now time.Time) (*policy.Policy, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

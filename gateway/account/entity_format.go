@@ -124,8 +124,8 @@ func (u *userRecord) adopt(e *entity.Entity) {
 	switch {
 	case d.Kind == entity.Role:
 		u.Email = d.Name + "@roles." + u.Account.String()
-		// Unless the operator has made the user, make up an address. If customers could choose it,
-		// they could take addresses that others need.
+		// Unless the operator has made the user, make up an e-mail address. If customers could
+		// choose the address, they could take one that somebody else needs.
 	case !d.Provided:
 		u.Email = d.Name + "@" + u.Account.String()
 	case reflect.DeepEqual(d, u.defaultDetails()):

@@ -139,8 +139,8 @@ func newFake() fakeTopology {
 	return fakeTopology{users: &fakeNames{records: map[string]cluster.Record{}}, other: &fakeNames{}}
 }
 
-// open returns a new Accounts on the fake name servers, as a newly started gateway has it. All of
-// them have the same cluster key.
+// open returns a new Accounts on the fake name servers, as a newly started gateway has it. Each
+// Accounts that open returns has the same cluster key.
 func open(t testing.TB, f fakeTopology) *Accounts {
 	t.Helper()
 	a, err := New(Options{Topology: f, Keys: OneKey([]byte("0123456789abcdef0123456789abcdef"))})

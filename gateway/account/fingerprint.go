@@ -10,8 +10,8 @@ import (
 )
 
 // The logs do not show an unknown access key, because a client may have sent its secret key by
-// mistake. But the operator must be able to find the requests that used a key after it was deleted.
-// So logs show the keys that cannot be secrets, and a fingerprint of the others.
+// mistake. But the operator must be able to find the requests that were sent with a deleted key. So
+// logs show the keys that cannot be secrets, and a fingerprint of the others.
 
 // IsMadeByOstor reports whether a text has the form of the permanent or temporary access keys that
 // ostor makes. No secret key that ostor makes has that form, so logs may show it.

@@ -13,9 +13,9 @@ import (
 )
 
 // firstUser treats the first user of a volume that release 0.1.0 created as a system account, like
-// the first user of a new volume. This is decided on reading and writes nothing, so it works on
-// full storage and after a restore. The next change of the user stores the flag System, and from
-// then on the record decides.
+// the first user of a new volume. This is decided whenever the user is read, without any write, so
+// it works on full storage and after a restore. The next change of the user stores the flag System,
+// and from then on the record decides.
 type firstUser struct {
 	// known caches the result of the last call of isOldest.
 	known atomic.Pointer[age]
@@ -94,7 +94,8 @@ func (a *Accounts) settleFirstUser(ctx context.Context) error {
 		r, err = a.record(ctx, userName(id))
 	}
 	if err == nil && format1.MayBeFirstUser(r.Value) {
-		// Reading the user sets the flag System, so a change that does nothing stores it.
+		// Reading the user sets the flag System in memory. So even an empty change stores that flag
+		// in the record.
 		_, err = a.change(ctx, id, cluster.AnyEpoch, func(*userRecord) error { return nil })
 	}
 	// A missing or damaged record must not prevent the deletion of other users.

@@ -90,8 +90,8 @@ func TestFirstUserBecomesSystemUser(t *testing.T) {
 		}
 		checkSystem(t, f, first.ID)
 
-		// Once the record is in the current format, its flag System decides, and not the user's
-		// age.
+		// Once the record is in the current format, only its flag System decides whether the user
+		// is a system account. It does not matter that the user is the oldest.
 		_, err := open(t, f).change(t.Context(), first.ID, cluster.AnyEpoch, func(u *userRecord) error {
 			u.System = false
 			return nil

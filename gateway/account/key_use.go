@@ -85,7 +85,8 @@ func (a *Accounts) storeUsed() {
 			return
 		}
 		a.used.mu.Unlock()
-		_ = a.storeUses(uses) // after a failure, the key's first use in a later minute is stored again
+		// A failure is not retried. The next use of the key in a later minute is stored anyway.
+		_ = a.storeUses(uses)
 	}
 }
 

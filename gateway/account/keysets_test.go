@@ -133,7 +133,7 @@ func TestRestrictedKeySets(t *testing.T) {
 	c, err = a.Session(ctx, own.AccessKey, own.Token)
 	check("its temporary key", c, err)
 
-	// The key cannot escape its policy by way of another user.
+	// The key cannot escape its policy by getting a temporary key of another user.
 	if _, err := a.CreateSession(ctx, NewSession{User: other.ID, Parent: key, Duration: time.Hour}); !errors.Is(err,
 		s3.ErrAccessDenied) {
 		t.Errorf("it has a temporary key of another user: %v", err)

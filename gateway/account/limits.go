@@ -181,7 +181,9 @@ func (a *Accounts) readLimits(ctx context.Context, id cluster.UserID, old *cache
 	read func(context.Context) (limits.Defaults, error)) (limits.Defaults, error) {
 	d, err := a.sharedLimits(ctx, id, old, now, read)
 	if isWorthWaiting(ctx, err) {
-		return read(ctx) // this read belongs to the request, so the gateway holds it
+		// This read uses the request's own context, so the gateway holds the request until the name
+		// server is back.
+		return read(ctx)
 	}
 	return d, err
 }

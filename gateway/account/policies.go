@@ -50,8 +50,8 @@ func policiesIn(r *cluster.Record) ([]StoredPolicy, error) {
 	switch {
 	case strings.HasPrefix(r.Name, groupPrefix):
 		g, err := decodeGroup(r)
-		// Some users of the group may have been imported from MinIO, so judge the policy as it
-		// applies to them.
+		// Some users of the group may have been imported from MinIO, so check whether the policy
+		// counts as translated from MinIO for such users.
 		const imported = true
 		minio := isTranslation(g.Policy, imported)
 		return []StoredPolicy{{Kind: "group", Name: g.Name, Policy: g.Policy, MinIO: minio}}, err

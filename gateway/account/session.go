@@ -358,8 +358,9 @@ func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credenti
 		}
 	}
 
-	// The session has the rights of another user, but inherits the restrictions of its parent. If a
-	// web identity has asked for it, parent is the zero value.
+	// The session has the rights of another user, but inherits the restrictions of its parent, the
+	// access key that asked for it. If a web identity has asked for the session, the variable
+	// parent is the zero value.
 	parent := c
 	c, err = a.Identity(ctx, s.User)
 	if err != nil {
@@ -488,7 +489,9 @@ func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
 		return keys, nil
 	}
 	if isWorthWaiting(ctx, err) {
-		return a.fetchTokenKeys(ctx) // this read belongs to the request, so the gateway holds it
+		// This read uses the request's own context, so the gateway holds the request until the name
+		// server is back.
+		return a.fetchTokenKeys(ctx)
 	}
 	keys, _ = v.([][]byte)
 	return keys, err

@@ -87,10 +87,10 @@ func pick[T any](first bool, a, b T) T {
 func TestEndedKeysStayEnded(t *testing.T) {
 	t.Parallel()
 
-	// The kinds of temporary keys, as bits of the mask ends.
+	// The kinds of temporary keys. Each is a bit in the field "ends" of a test case.
 	const (
 		own  = 1 << iota // the IAM user's session with their own rights
-		role             // the IAM user's session of the role
+		role             // the session that the IAM user gets by assuming the role
 		web              // a web identity's session of the role
 	)
 	for name, c := range map[string]struct {

@@ -109,8 +109,8 @@ func TestSignOutUnderFaults(t *testing.T) {
 	a := open(t, f)
 	who := &s3.Credential{UserID: 1, Member: 2}
 	began := time.Now()
-	// signOutDuring signs out, while other sign-outs make the given number of its tries fail. The
-	// other sessions are so old that they have expired.
+	// signOutDuring signs a session out, while concurrent sign-outs make the given number of its
+	// tries fail. The sessions of those sign-outs are so old that they have expired.
 	signOutDuring := func(conflicts int) error {
 		var conflict func()
 		conflict = func() {

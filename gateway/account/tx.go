@@ -58,13 +58,14 @@ type lookupFields struct {
 	deleted    bool
 }
 
-// foundBy returns the entity's index names, like indexNames, but from a cache. The cache matters
-// because each lookup asks all staged entities, which may be thousands. The names in the indexes of
-// groups and policies may be outdated.
+// foundBy returns the names of the entity's index records, like indexNames, but from a cache. The
+// cache matters because each lookup calls foundBy on all staged entities, which may be thousands.
+// The names of records in the indexes of groups and policies may be outdated.
 func (s *staged) foundBy() []string {
 	current := lookupFields{name: s.e.Name, link: s.e.Link, deleted: s.deleted}
 	if len(s.e.Keys) > 0 {
-		// Every change of the keys allocates a new list, so the address reveals a change.
+		// Every change of the keys allocates a new list, so a change shows in the pointer to the
+		// first key.
 		current.keys = &s.e.Keys[0]
 	}
 	if current != s.foundAs {

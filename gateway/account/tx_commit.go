@@ -200,8 +200,8 @@ func (t *Tx) records(all []*staged, effects []cluster.RecordChange) []cluster.Re
 	}
 	for _, s := range all {
 		for _, name := range without(s.indexNames(), s.indexes) {
-			// Expect that the name is free (epoch 0), unless the loop above has freed it
-			// (AnyEpoch).
+			// Expect that no record has this name (epoch 0). If the loop above has removed such a
+			// record, keep its expectation, which is AnyEpoch.
 			set(name, encodeID(s.e.ID), changes[name].Expect)
 		}
 		if s.user == nil {

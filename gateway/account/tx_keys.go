@@ -24,8 +24,8 @@ type keyNotes struct {
 // entityKeys returns the keys of a user as IAM shows them: one list without secrets, in which each
 // application key has the settings of its key set.
 func (u *userRecord) entityKeys() (all []entity.Key) {
-	// add lists keys. k has the settings that they share, and k.Locked says that their key set is
-	// disabled.
+	// add appends the keys in records to the result. k has the settings that these keys share, and
+	// k.Locked says that their key set is disabled.
 	add := func(k entity.Key, records []keyRecord) {
 		isSetDisabled := k.Locked
 		for _, r := range records {
@@ -103,7 +103,8 @@ func (t *Tx) AddKey(ctx context.Context, user *entity.Entity, k entity.Key) (ent
 		keys = &u.KeySets[at].Keys
 	}
 
-	// Append the key to that list in the record, and update the entity from the record.
+	// Append the key to the chosen key list in the user's record, and update the entity from the
+	// record.
 	pair := t.a.makeKey(u, keys, n)
 	(*keys)[len(*keys)-1].Inactive = k.Inactive
 	user.Keys = u.entityKeys()
@@ -148,9 +149,9 @@ func (t *Tx) SetKey(user *entity.Entity, k entity.Key) error {
 		return err
 	}
 
-	// k.Locked has two meanings: the operator has disabled this key, or its whole key set. describe
-	// takes it as the second. So if this key alone is locked, keep it inactive and leave the set as
-	// it is.
+	// k.Locked has two meanings: the operator has disabled this key, or its whole key set.
+	// keySet.describe takes it to mean that the key set is disabled. So if this key alone is
+	// locked, keep it inactive and leave the set as it is.
 	if r.locked && k.Locked {
 		k.Inactive = true
 		k.Locked = keySet != nil && keySet.Disabled

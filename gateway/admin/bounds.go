@@ -35,9 +35,9 @@ const (
 )
 
 // bounded is a middleware that refuses requests that are too large. Only the operation apply may
-// have a body beyond the bounds usualBody, and such requests run one at a time. The parameter
-// "next" gets a copy of the request whose body is a [readBody], and whose context is cancelled once
-// the reply is written.
+// have a body that exceeds usualBody, and such requests run one at a time. The parameter "next"
+// gets a copy of the request whose body is a [readBody], and whose context is cancelled once the
+// reply is written.
 func bounded(next http.Handler) http.Handler {
 	large := make(chan struct{}, 1) // a semaphore that admits one large request
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -69,7 +69,8 @@ func bounded(next http.Handler) http.Handler {
 			}
 		}
 
-		// Cancelling the context frees what the operation keeps until its reply is written.
+		// The operation keeps resources until its context is done. Cancel the context once the
+		// reply is written, so that they are freed.
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
 		r = r.Clone(ctx)

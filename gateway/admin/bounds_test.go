@@ -103,8 +103,8 @@ func TestAccountHasOneLargeAnswerAtATime(t *testing.T) {
 		go ask(slow, customer, "{}")
 		synctest.Wait()
 
-		// Its account gets no second large answer. Small answers, other accounts and operators
-		// still work.
+		// The account of the slow client gets no second large answer. Small answers, other accounts
+		// and operators still work.
 		want(http.StatusServiceUnavailable, customer, "{}")
 		want(http.StatusOK, customer, `{"limit":100}`)
 		want(http.StatusOK, customer, `{"watch":"w"}`)

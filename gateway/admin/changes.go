@@ -71,8 +71,8 @@ func (m *Manager) change(ctx context.Context, action, subject string, readState 
 		return err
 	}
 
-	// The change goes ahead if its subject is missing or damaged, because it may create or repair
-	// that.
+	// The change goes ahead if its subject is missing or damaged, because the change may create or
+	// repair the subject.
 	before, err := readState(ctx)
 	if err != nil {
 		before = nil

@@ -50,7 +50,8 @@ func Call[R any](ctx context.Context, send Sender, method, path, ifMatch string,
 	if got.StatusCode == http.StatusNoContent {
 		return reply, got.Header.Get("ETag"), nil
 	}
-	// Take a redirect, or a body that does not decode, as the reply of some other server.
+	// A redirect, or a body that does not decode, means that some other server than ostor has
+	// replied.
 	if got.StatusCode >= http.StatusMultipleChoices || json.Unmarshal(text, &reply) != nil {
 		return reply, "", &fault.Error{Kind: fault.Invalid, Err: foreignReply(got.StatusCode)}
 	}

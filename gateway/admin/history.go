@@ -58,7 +58,7 @@ func (h *UsageHistory) WriteCSV(w io.Writer, storage bool) error {
 	names := []string{"time", "bytes", "objects", "requests", "bytesIn", "bytesOut", "storageUsedBytes",
 		"storageTotalBytes"}
 	if !storage {
-		names = names[:6] // without the last two
+		names = names[:6] // drop the two columns about the storage
 	}
 	_ = out.Write(names) // out.Error below reports a failed write
 	for i := range h.Points {

@@ -255,8 +255,8 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 // describe converts a change that is still in effect to the form of the API, with names in place of
 // ids.
 func (p *auditReader) describe(item *leftover.Item) (Leftover, error) {
-	// Now, Was and Is hold digests. An empty digest means that the part does not exist. The part
-	// State exists only while something is disabled.
+	// The fields Now, Was and Is of item hold digests. An empty digest means that the part does not
+	// exist. The part State exists only while something is disabled.
 	l := Leftover{Kind: string(item.Kind), Name: item.Name, ID: item.ID, Part: item.Part, Item: item.Item,
 		Change: "changed", ChangedSince: item.ChangedSince, KeyEvent: *p.event(item.Last),
 		Disabled: item.Now[footprint.Spot{Thing: item.Thing, Part: footprint.State}] != ""}
@@ -268,7 +268,7 @@ func (p *auditReader) describe(item *leftover.Item) (Leftover, error) {
 
 	// Fill in the names. Which ones there are depends on the kind of thing that was changed.
 	switch {
-	case item.Account == "": // it is no part of an account's IAM, and has its name already
+	case item.Account == "": // the item belongs to no account's IAM, and l has its name already
 		return l, nil
 	case item.Kind == footprint.Key:
 		l.Owner = p.who(item.ID).String()

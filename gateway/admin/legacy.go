@@ -422,7 +422,7 @@ type limitScope struct {
 	bucket string
 }
 
-// limitScope returns whose limits the parameters of the request name.
+// limitScope finds out from the parameters of the request whose limits it is about.
 func (q *Legacy) limitScope(ctx context.Context) (l limitScope, err error) {
 	// Exactly one parameter must say whose limits are meant.
 	named := 0
@@ -494,8 +494,8 @@ func (m *Manager) changeLimits(ctx context.Context, of limitScope, c limits.Chan
 	return err
 }
 
-// limits returns whose limits a request is about, and the limits that apply to them now. It checks
-// that the caller may read them.
+// limits returns the user or bucket that a request is about, and the limits that currently apply to
+// it. It checks that the caller may read these limits.
 func (q *Legacy) limits(ctx context.Context) (of limitScope, now limits.Values, err error) {
 	of, err = q.limitScope(ctx)
 	if err != nil {
@@ -613,7 +613,8 @@ func (q *Legacy) deleteQuota(ctx context.Context, _ *bufio.Writer) error {
 	return q.manager.changeLimits(ctx, of, limits.NoQuota)
 }
 
-// getSettings serves GET ?ostor-settings. It shows the setting in the parameter name, or else all.
+// getSettings serves GET ?ostor-settings. It shows the setting that the parameter "name" selects,
+// or all settings without that parameter.
 func (q *Legacy) getSettings(_ context.Context, w *bufio.Writer) error {
 	list, err := q.manager.ListSettings()
 	if err != nil {

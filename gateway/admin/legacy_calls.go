@@ -86,8 +86,9 @@ func namedLimited(q *Legacy) subject {
 	}
 }
 
-// unlessClientError returns err, or nil if the request itself has caused it. The operation meets
-// such an error again and reports it, after the caller has been authorized.
+// unlessClientError returns nil if the request itself has caused err, and err otherwise. Such an
+// error is not lost: after the caller has been authorized, the operation meets it again and reports
+// it.
 func unlessClientError(err error) error {
 	if StatusOf(err) < http.StatusInternalServerError {
 		return nil

@@ -64,8 +64,8 @@ func (q *Legacy) checkOneChange() error {
 func (q *Legacy) checkOneKind() error {
 	for kind, other := range map[string]string{"ops": "bandwidth", "bandwidth": "ops"} {
 		for name := range limits.Names[other] {
-			// The parameter default also selects the default limits, so it may come with either
-			// kind.
+			// The parameter "default" can be the name of a limit, but it also selects the default
+			// limits. So it is allowed in requests of both kinds.
 			if q.has(kind) && !q.has(other) && q.has(name) && name != "default" {
 				return fault.New(fault.Invalid, "%s is a limit of %s, not of %s: set it in another request", name,
 					other, kind)

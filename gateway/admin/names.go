@@ -133,8 +133,8 @@ func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserI
 // paste such a candidate.
 var withID = regexp.MustCompile(` \(id ([0-9a-f]{16})\)$`)
 
-// byID returns the user id that a text is, or that it ends with in the form " (id ...)". The id
-// must have all 16 digits. It does not check that the user exists.
+// byID returns the user id in a text. The text is either the id itself, or ends with " (id ...)".
+// The id must have all 16 digits. byID does not check that the user exists.
 func byID(_ context.Context, text string) ([]cluster.UserID, error) {
 	if m := withID.FindStringSubmatch(text); m != nil {
 		text = m[1]

@@ -178,8 +178,8 @@ const (
 	clusterAge = 5 * time.Second
 	// clusterWait is how long a request waits for a new description before it gets the last one.
 	clusterWait = 2 * time.Second
-	// clusterFirst replaces clusterWait if there is no recent description to fall back on. It
-	// leaves time for a host that does not answer, which takes 7 s.
+	// clusterFirst replaces clusterWait if there is no recent description to fall back on. It is
+	// longer than the 7 s that a description takes if a host does not answer.
 	clusterFirst = 10 * time.Second
 	// clusterDoubt is the age from which a description is too old to report that all is well.
 	clusterDoubt = 15 * time.Second

@@ -14,8 +14,8 @@ import (
 // answered.
 const RequestsPath = "/requests"
 
-// maxAskers bounds how many customers' queries for requests a gateway runs at a time. Each query
-// calls all hosts.
+// maxAskers bounds how many queries of customers to RequestsPath a gateway runs at a time. Each
+// query calls all hosts.
 const maxAskers = 4
 
 // An answer that lists more than smallAnswer requests uses megabytes of memory until its client has

@@ -35,7 +35,7 @@ func TestLimitOfLargeAnswers(t *testing.T) {
 	want(requests.Scope{Account: 1}, refused)
 	want(requests.Scope{Account: 4, Operator: true}, admitted)
 
-	// A release lets a waiting account in.
+	// When a large answer is released, an account that waits is admitted.
 	go release()
 	if _, ok := limiter.acquire(t.Context(), requests.Scope{Account: 1}); !ok {
 		t.Error("a large answer that was released still counts")

@@ -38,8 +38,9 @@ func (m *Manager) prepareQuestion(ctx context.Context, q *requests.Question) err
 	return nil
 }
 
-// namedAccount looks up the account whose e-mail address is part of the user that a search asks
-// for. The access logs have only the account's id. For a customer, it returns their own account.
+// namedAccount looks up the account of the user by whom a search is filtered. The search names the
+// account by its e-mail address, but the access logs have only the account's id. For a customer,
+// namedAccount returns their own account.
 func (m *Manager) namedAccount(ctx context.Context, q *requests.Question) (requests.Sender, error) {
 	ctx, cancel := context.WithTimeout(hold.Without(ctx), namesWait)
 	defer cancel()

@@ -137,7 +137,7 @@ func (s *speller) value(parent string, v parse.JSON) error {
 		if err := c.SetText(v.Name, text, defaultUnit); err != nil {
 			return err
 		}
-		value := "null" // which brings the default back
+		value := "null" // null resets the limit to its default
 		if n := c[v.Name]; n != nil {
 			value = strconv.FormatFloat(*n, 'f', -1, 64)
 		}

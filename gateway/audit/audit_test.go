@@ -138,7 +138,8 @@ func TestOldFiles(t *testing.T) {
 		}
 	}
 
-	// The last two lines are in January's file, and still name the hash of the removed line.
+	// Remove December's file. The last two lines are in January's file, and the first of them still
+	// has the hash of the removed line.
 	if err := fsys.Remove(l.dir() + "/2026-12" + extension); err != nil {
 		t.Fatal(err)
 	}
