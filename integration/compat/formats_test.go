@@ -189,7 +189,8 @@ func readFormatSource(t *testing.T, v *version) formatSource {
 	t.Helper()
 	s := formatSource{versions: formatVersions{}, words: map[string][]string{}}
 
-	// Collect the words that mark the formats without a version number.
+	// Some formats have no version number, and are recognised by a word in their package's source.
+	// Collect these words.
 	for _, f := range storedFormats {
 		for probe := range strings.FieldsSeq(f.probes) {
 			if pkg, word, ok := strings.Cut(probe, ":="); ok {

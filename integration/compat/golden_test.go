@@ -27,8 +27,8 @@ var goldenColumns = map[string]struct{ upTo, reason string }{
 // goldenFile has hashes of a golden file.
 type goldenFile struct {
 	Hash string
-	// Lines has the hash of each line of a text file. They allow a later version to add lines to
-	// the file.
+	// Lines has the hash of each line of a text file. With these hashes, the test can accept a
+	// later version of the file that has only gained lines.
 	Lines []string `yaml:",omitempty"`
 	// Beginnings is set only for a file of which goldenColumns says that just the beginning of each
 	// line is compared. It has a hash of each such beginning.

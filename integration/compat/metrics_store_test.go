@@ -87,7 +87,8 @@ func (s *metricStore) value(t *testing.T, name string) float64 {
 	sum := -1.0
 	for program := range s.services {
 		if f := s.scrape(t, program)[name]; f != nil {
-			// Grouping by no labels sums all series. The max drops the initial -1.
+			// With no labels to group by, metricSeriesOf adds up all series of the metric. The call
+			// of max replaces the initial -1 of sum with 0.
 			sum = max(sum, 0) + metricSeriesOf(f, nil)[noLabels].value
 		}
 	}

@@ -56,7 +56,7 @@ func TestMetrics(t *testing.T) {
 	t.Parallel()
 	c := &metricComparison{records: maps.Collect(metricsTopic.records(t))}
 
-	// Each release must have recorded the first steps of today's list.
+	// The steps in each release's record must be the same as the first steps of metricSteps.
 	for release, record := range c.records {
 		for i, name := range record.Steps {
 			if i >= len(metricSteps) || metricSteps[i].name != name {
@@ -102,7 +102,7 @@ func TestOldMetricNamesOff(t *testing.T) {
 				for process := range s.services {
 					for name, f := range s.scrape(t, process) {
 						found[name] = true
-						// Only the metrics with old names have no type.
+						// A metric has no type only if it is exported under an old name.
 						if f.GetType() == dto.MetricType_UNTYPED {
 							t.Fatalf("%s exports the old name %s", process, name)
 						}

@@ -19,9 +19,9 @@ type metricStep struct {
 	do        func(*testing.T, *metricStore)
 }
 
-// metricSteps are the steps of TestMetrics, in order. The steps after which all releases have the
-// same values come first, because a difference that one step causes remains in all later steps.
-// Steps that need a newer release come last.
+// metricSteps are the steps of TestMetrics, in order. If a step makes the metrics of releases
+// differ, that difference remains in all later steps. So the steps that cause no difference come
+// first. Steps that need a newer release come last.
 var metricSteps = []metricStep{
 	{name: "objects", do: func(t *testing.T, s *metricStore) {
 		s.request(t, 200, "PUT /watched", "")
@@ -76,8 +76,8 @@ var metricSteps = []metricStep{
 		s.request(t, 200, "PUT /watched?notification", "<NotificationConfiguration><TopicConfiguration>"+
 			"<Topic>arn:aws:sns:::hook</Topic><Event>s3:ObjectCreated:*</Event>"+
 			"</TopicConfiguration></NotificationConfiguration>")
-		// Storing the configuration may have sent a test event. The value is -1 if the metric does
-		// not exist yet.
+		// Count the events so far, because storing the configuration may have sent a test event.
+		// The count is -1 if the metric does not exist yet.
 		tests := s.value(t, "ostor_s3gw_events_total")
 		s.request(t, 200, "PUT /watched/event", "small")
 		metricWait.Until(t, "the event", func() bool { return s.value(t, "ostor_s3gw_events_total") > max(tests, 0) })

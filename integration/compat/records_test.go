@@ -94,8 +94,8 @@ func (p topic[T]) newest(t *testing.T) (newest T) {
 	return newest
 }
 
-// check fails the test if the topic's record of any release is missing or cannot be read. Looking
-// for the newest record reads them all.
+// check fails the test if the topic's record of any release is missing or cannot be read. It calls
+// newest, which reads all records.
 func (p topic[T]) check(t *testing.T) { p.newest(t) }
 
 // record observes the topic in each of the given releases, and replaces their files in testdata. It
@@ -138,7 +138,8 @@ func (p topic[T]) read(t *testing.T) map[string]object {
 }
 
 // write stores the record of each release as its differences from the record of the previous
-// release. It stops at the first release that documents lacks.
+// release. The map "documents" has the records by release, and write stops at the first release
+// that is missing there.
 func (p topic[T]) write(t *testing.T, documents map[string]object) {
 	previous := ""
 	for _, r := range releases.Since(t, p.since) {

@@ -75,9 +75,9 @@ var apiBodies = map[string]string{
 		`"Resource":"arn:aws:s3:::box/*"}]}}`,
 }
 
-// timedReplies has parts of the targets of those requests whose replies gain fields while the
-// server runs. The fields of these replies are not recorded. TestOpenAPI compares their schemas
-// instead.
+// timedReplies selects the requests whose replies gain fields while the server runs. Each entry is
+// a substring of such a request's path and query. The fields of these replies are not recorded.
+// TestOpenAPI compares their schemas instead.
 var timedReplies = []string{"/cluster", "/jobs", "/audit", "/usage-history", "/traffic", "ostor-usage", "/openapi.",
 	"/requests"}
 

@@ -225,9 +225,9 @@ func schemaNumber(v any) float64 {
 	return reflect.ValueOf(v).Convert(reflect.TypeFor[float64]()).Float()
 }
 
-// reportBreaks fails the test for each incompatible change in breaks, which lists them by release,
-// unless meant has a reason for the change. It also fails for each change in meant that has not
-// occurred.
+// reportBreaks fails the test for each incompatible change that is not intended. The map "breaks"
+// lists the changes by release, and the map "meant" has a reason for each intended change. The test
+// also fails if an intended change has not occurred.
 func reportBreaks(t *testing.T, breaks map[string][]string, meant map[string]string) {
 	t.Helper()
 	needless := maps.Clone(meant)

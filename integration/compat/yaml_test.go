@@ -20,8 +20,8 @@ type object = map[string]any
 // with null, which is impossible here because records contain null as a real value.
 const removed = "(removed)"
 
-// patchBetween returns the merge patch that turns one YAML mapping into another. It has only the
-// keys that differ, and the value removed for those that are gone.
+// patchBetween returns the merge patch that turns one YAML mapping into another. The patch has only
+// the keys that differ. For a key that is gone, it has the value of the constant "removed".
 func patchBetween(from, to object) object {
 	patch := object{}
 	for key := range from {

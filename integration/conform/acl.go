@@ -279,8 +279,8 @@ func aclCases() section {
 		}},
 	}
 
-	// Each canned ACL is set on buckets and on an object, and then read back. Replies show its
-	// grants before the owner's grant. Only buckets can have log-delivery-write.
+	// Each canned ACL is set on buckets and on an object, and then read back. Replies show the
+	// grants of the canned ACL before the owner's grant. Only buckets can have log-delivery-write.
 	for name, grants := range canned {
 		list := shownACL("main", append(append([]string{}, grants...), "main", "FULL_CONTROL")...)
 		steps := []step{
@@ -526,7 +526,8 @@ func accessCases() section {
 				reads := canRead(object)
 				lists := canRead(bucket)
 				writes := bucket == "public-read-write"
-				const ownerOnly = false // no ACL of this case allows such a request to other users
+				// no ACL of this case lets other users make a request that is marked with ownerOnly
+				const ownerOnly = false
 				// Only a user who may list the bucket learns that a key does not exist.
 				missing := get("/{b}/none").by(w).fails(403, denied)
 				if w == main || lists {

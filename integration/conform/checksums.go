@@ -275,8 +275,8 @@ func (a *algorithm) uploadSteps(full bool) []step {
 	wrong := "<CompleteMultipartUpload>" + named("1", "{e1}", two) + named("2", "{e2}", two) +
 		named("3", "{e3}", three) + "</CompleteMultipartUpload>"
 	complete := post("/{b}/k?uploadId={u}", doc)
-	// ranged sends a HEAD for a range, and expects the checksum sum in the reply, or none if sum is
-	// "".
+	// ranged sends a HEAD for a range, and expects the given checksum in the reply. If sum is "",
+	// it expects no checksum.
 	ranged := func(bytes, sum string) step {
 		return head("/{b}/k").with(enabled, "Range: bytes="+bytes).gives(206).replyHeader(a.header(sum))
 	}
@@ -316,7 +316,7 @@ func (a *algorithm) uploadSteps(full bool) []step {
 		complete.with(typed, a.header(whole)).shows(a.element(whole), "<ChecksumType>"+kind+"</ChecksumType>"),
 		complete.with(a.header(whole)).shows(a.element(whole)), // a retry gets the same reply
 
-		// A read returns a checksum only if it covers the whole object or exactly one part.
+		// A read returns a checksum only if the read covers the whole object or exactly one part.
 		head("/{b}/k").replyHeader(a.header("")),
 		head("/{b}/k").with(enabled).replyHeader(a.header(whole), typed),
 		get("/{b}/k?partNumber=1").with(enabled).gives(206).replyHeader(a.header(a.text(one)), typed),

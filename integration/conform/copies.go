@@ -220,8 +220,8 @@ func copiesOfParts() []step {
 			fmt.Sprintf("x-amz-copy-source-range: bytes=%d-%d", from, end-1)).
 			shows(fmt.Sprintf("%x", md5.Sum([]byte(all[from:end]))))
 	}
-	// The range named some spans all three parts. edge is the last byte of the first part and the
-	// first byte of the second.
+	// Two ranges of the source are copied. The range "some" spans all three parts. The range "edge"
+	// is the last byte of the first part and the first byte of the second.
 	some := all[100 : len(all)-5]
 	edge := all[len(one)-1 : len(one)+1]
 	return []step{

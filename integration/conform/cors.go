@@ -43,8 +43,8 @@ func page(st step, origin, askedMethod, wantOrigin, wantMethods string) step {
 func corsCases() section {
 	options := func(target string) step { return do("OPTIONS", target) }
 
-	// The rules allow GET for three patterns of origins, and PUT for a fourth. Each origin of the
-	// table sends a GET and its preflight request.
+	// The rules allow GET for three patterns of origins, and PUT for a fourth. For each origin in
+	// the table below, the case sends a GET and its preflight request.
 	origins := []step{
 		put("/{b}?acl", "").with("x-amz-acl: public-read"),
 		put("/{b}?cors", corsRules("GET", "*suffix", "GET", "start*end", "GET", "prefix*", "PUT", "*.put")),
@@ -79,9 +79,9 @@ func corsCases() section {
 		}
 	}
 
-	// Failed requests get CORS headers too, if a rule matches. The method in
-	// Access-Control-Request-Method counts instead of the request's own. A preflight request needs
-	// an origin and a valid method.
+	// Failed requests get CORS headers too, if a rule matches. If a request has
+	// Access-Control-Request-Method, the rules are matched against that method instead of the
+	// request's real one. A preflight request needs an origin and a valid method.
 	origins = append(origins,
 		page(get("/{b}/bar").fails(404, "NoSuchKey"), "foo.suffix", "", "foo.suffix", "GET"),
 		page(put("/{b}/bar", "").fails(403, denied), "foo.suffix", "GET", "foo.suffix", "GET"),
@@ -189,8 +189,8 @@ func addressSteps() []step {
 	}
 	const anyOrigin = "Access-Control-Allow-Origin: *"
 	return []step{
-		// The policy lets in anonymous requests from this address, unless they have an Origin.
-		// Signed requests may have one.
+		// The policy allows everybody at the client's IP address. The server must still refuse an
+		// anonymous request that has an Origin header. A signed request may have that header.
 		put("/{b}/k", "x"),
 		open("s3:*", `"IpAddress":{`+here+`}`),
 		get("/{b}/k").by(nobody).shows("x"),
@@ -217,8 +217,8 @@ func addressSteps() []step {
 		page(get("/{b}/k")).fails(403, denied),
 
 		// A web page can read public objects. Once the bucket has a CORS configuration, a policy
-		// for the address applies to web pages too, and the CORS headers decide which of them may
-		// see the reply.
+		// that allows the client's IP address also lets web pages in. The CORS headers then decide
+		// which pages may see the reply.
 		open("s3:GetObject", `"NotIpAddress":{`+office+`}`),
 		page(get("/{b}/k")).shows("x").replyHeader(anyOrigin),
 		open("s3:GetObject", `"IpAddress":{`+here+`}`),
@@ -320,8 +320,8 @@ func defaultRuleSteps() []step {
 			"Access-Control-Request-Headers: authorization")
 	}
 	return []step{
-		// Every reply to an anonymous read varies by Origin, even if the request has none. The
-		// reply to a signed read without an Origin does not.
+		// Every reply to an anonymous read has "Vary: Origin", even if the request has no Origin.
+		// The reply to a signed read without an Origin does not.
 		put("/{b}/k", "abc").with("x-amz-acl: public-read").save("e=@ETag"),
 		get("/{b}/k").by(nobody).replyHeader(vary),
 		head("/{b}/k").by(nobody).replyHeader(vary),

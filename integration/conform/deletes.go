@@ -13,8 +13,8 @@ func remove(doc string) step { return post("/{b}?delete", doc).withMD5() }
 func deleteCases() section {
 	enable := put("/{b}?versioning", versioning("Enabled"))
 
-	// One request can delete at most 1000 keys. Of these, only the first 20 will exist. The keys
-	// lie in seven directories, so that they spread over several name servers.
+	// Make 1000 keys, the most that one request can delete. Only the first 20 of them will exist.
+	// The keys lie in seven directories, so that they spread over several name servers.
 	var most, existing []string
 	for i := range 1000 {
 		most = append(most, object(fmt.Sprintf("d%d/key-%d", i%7, i)))
@@ -93,7 +93,8 @@ func deleteCases() section {
 				`"StringNotEquals":{"s3:versionid":"null"}`)).gives(204),
 			del("/{b}/kept/k"),
 			put("/{b}?policy", statement("Deny", `"*"`, "s3:DeleteObjectVersion", "{b}/*", "")).gives(204),
-			// With versioning, a delete only adds a delete marker, which the Deny allows.
+			// With versioning, a delete only adds a delete marker, so the Deny of
+			// s3:DeleteObjectVersion does not apply.
 			put("/{b}/k", "x"), enable, del("/{b}/k").replyHeader("x-amz-delete-marker: true"),
 		}},
 		{"delete marker of a missing key", []step{

@@ -128,8 +128,8 @@ func copiesOfAllKinds() (steps []step) {
 
 // encryptionCases test SSE-S3, and the default encryption of buckets.
 func encryptionCases() section {
-	// ask requests SSE-S3, and a reply confirms SSE-S3 with the same header. plain expects a reply
-	// without that header.
+	// With the header "ask", a request asks for SSE-S3, and a reply confirms it. Passing "plain" to
+	// replyHeader expects a reply without that header.
 	const ask, plain = "x-amz-server-side-encryption: AES256", "x-amz-server-side-encryption:"
 	// With SSE-S3, the ETag is still the MD5 of the plain text.
 	secret := put("/{b}/k", "secret").with(ask).replyHeader(ask, `ETag: "5ebe2294ecd0e0f08eab7690d2a6ee69"`)
@@ -249,8 +249,8 @@ const byKMS = "x-amz-server-side-encryption: aws:kms"
 
 // kmsCases test SSE-KMS, and UpdateObjectEncryption.
 func kmsCases() section {
-	// These headers name the KMS key, and enable a bucket key. Without a value, they expect the
-	// header to be absent from a reply.
+	// Once a value is appended, the first header names the KMS key, and the second enables a bucket
+	// key. If one is passed to replyHeader without a value, the reply must not have that header.
 	const keyHeader, shared = "x-amz-server-side-encryption-aws-kms-key-id: ",
 		"x-amz-server-side-encryption-bucket-key-enabled: "
 	arn := func(name string) string { return "arn:aws:kms:us-east-1:000000000000:key/" + name }

@@ -142,8 +142,8 @@ func usually(more ...string) []string {
 
 // formCases test POST Object, with which browsers upload files from HTML forms.
 func formCases() section {
-	// The helpers without and with return functions for form.alter, which remove a field or replace
-	// its value.
+	// The next two helpers return functions for form.alter. The one from "without" removes a field,
+	// and the one from "with" replaces a field's value.
 	without := func(name string) func([]string) []string {
 		return func(fields []string) []string {
 			var out []string
@@ -316,8 +316,8 @@ func formCases() section {
 			`["content-length-range","a",0]`} {
 			bad = append(bad, sign(form{conditions: usual(c), fields: usually()}).fails(400, "InvalidPolicyDocument"))
 		}
-		// These whole policies are tried only with signature version 2, because they lack the
-		// conditions that version 4 needs.
+		// The following policy documents are sent as they are. They lack the conditions that
+		// signature version 4 needs, so they are tried only with version 2.
 		if !v4 {
 			for _, doc := range []string{`{"expiration":"{expires}","CONDITIONS":[{"bucket":"{b}"}]}`,
 				`{"EXPIRATION":"{expires}","conditions":[{"bucket":"{b}"}]}`, `{"conditions":[{"bucket":"{b}"}]}`,

@@ -8,7 +8,8 @@ import "strings"
 func habitCases() section {
 	const (
 		past, future = "Sat, 29 Oct 1994 19:43:31 GMT", "Fri, 01 Jan 2100 00:00:00 GMT"
-		// null ends an element that a client has marked as having no value.
+		// null is the end of an empty XML element with xsi:nil, by which a client says that the
+		// element has no value.
 		null = ` xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:nil="true"/>`
 		part = "<Part><PartNumber>1</PartNumber><ETag>" + barETag + "</ETag>"
 	)

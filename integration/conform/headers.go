@@ -14,7 +14,8 @@ func headerCases() section {
 		return st
 	}
 
-	// A date that is unreadable or before 1970 is denied. Any other wrong date is too skewed.
+	// A date that is unreadable or before 1970 gets AccessDenied. Any other wrong date gets
+	// RequestTimeTooSkewed.
 	var dates []step
 	for _, st := range []step{put("/{b}/k", "bar"), put("/{c}", "")} {
 		for date, code := range map[string]string{"Bad Date": "AccessDenied", "": "AccessDenied",
@@ -25,8 +26,8 @@ func headerCases() section {
 		}
 	}
 
-	// scope is an Authorization header of version 4 up to its signature. Its access key does not
-	// exist.
+	// The variable "scope" is the start of an Authorization header of version 4, which lacks only
+	// the signature. The access key in that header does not exist.
 	now := time.Now().UTC()
 	scope := "AWS4-HMAC-SHA256 Credential=AKIAIGR7ZNNBHC5BKSUB/" + now.Format("20060102") +
 		"/us-east-1/s3/aws4_request, SignedHeaders=host;x-amz-content-sha256;x-amz-date, Signature="

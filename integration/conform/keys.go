@@ -9,9 +9,9 @@ import (
 type keyCase struct {
 	name, action, condition string
 
-	// yes is a request that fulfils the condition, and no is a request that does not. no is the
-	// zero step if no request of the test can fail the condition. The user alt sends each of them,
-	// unless the step has the sender other or nobody.
+	// The request "yes" fulfils the condition, and the request "no" does not. If no request of the
+	// test can fail the condition, "no" is the zero step. The user alt sends both, unless a step
+	// names "other" or "nobody" as its sender.
 	yes, no step
 }
 
@@ -25,8 +25,8 @@ func conditionKeyCases() section {
 	list := func(query string) step { return get("/{b}" + query) }
 	equals := func(key, value string) string { return `"StringEquals":{"` + key + `":"` + value + `"}` }
 	// header returns the case for a condition key whose value comes from the request header h. The
-	// allowed request has value in that header. The refused request has other, or lacks the header
-	// if other is "".
+	// parameter "value" is that header's value in the allowed request, and "other" is its value in
+	// the refused request. If "other" is empty, the refused request lacks the header.
 	header := func(key, h, value, other string) keyCase {
 		no := write()
 		if other != "" {

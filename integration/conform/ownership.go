@@ -15,7 +15,7 @@ func ownership(value string) string {
 		"</ObjectOwnership></Rule></OwnershipControls>"
 }
 
-// ownedCase returns a case that gives the bucket the object ownership setting controls, lets the
+// ownedCase returns a case that sets the bucket's object ownership to the given value, lets the
 // user alt write objects, and checks who owns them.
 func ownedCase(controls string) testCase {
 	steps := []step{

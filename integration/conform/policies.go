@@ -341,9 +341,9 @@ func policyCases() section {
 	}...)}
 }
 
-// replaceContent replaces each occurrence of old in the request body with text. With it, a case can
-// write a stand-in such as {B}, replace {b} elsewhere in the body, and only then turn the stand-in
-// into {b}.
+// replaceContent replaces each occurrence of old in the request body with text. A case needs it to
+// replace the placeholder {b} in only a part of a body: it writes {B} where {b} must stay, and
+// afterwards turns {B} into {b}.
 func (s step) replaceContent(old, text string) step {
 	s.content = strings.ReplaceAll(s.content, old, text)
 	return s

@@ -25,7 +25,7 @@ func exampleCases() []testCase {
 	deleteKeys := func(etag string) step {
 		return post("/{c}?delete", "<Delete><Object><Key>k</Key>"+etag+"</Object></Delete>").withMD5()
 	}
-	// shorten bypasses the object's retention to let it end on the first day of year.
+	// shorten bypasses the object's retention, and moves its end to 1 January of the given year.
 	shorten := func(year string) step {
 		return put("/{c}/k?retention", retained("GOVERNANCE", year+"-01-01T00:00:00Z")).withMD5().
 			with("x-amz-bypass-governance-retention: true")

@@ -35,7 +35,8 @@ func spellingCases() section {
 	return section{"spelling", []testCase{
 		{"sources", []step{
 			put("/{b}/d/a%20b", "space"), put("/{b}/c%2B%2B", "plus"),
-			// A plus in the source is read as a space first, and as a plus if no such key exists.
+			// The server first reads a "+" in the source of a copy as a space. If no such key
+			// exists, it reads the "+" literally.
 			from("%2F{b}%2Fd%2Fa%20b"), copied("space"),
 			from("{b}/c++"), copied("plus"),
 			from("{b}/d/a+b"), copied("space"),

@@ -20,7 +20,7 @@ const (
 	// alt and other are two further accounts.
 	alt
 	other
-	// nobody sends anonymous requests.
+	// The sender "nobody" stands for an anonymous client.
 	nobody
 )
 

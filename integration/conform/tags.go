@@ -219,7 +219,8 @@ func randomETagSteps() []step {
 	// from copies the object key to target.
 	from := func(target, key string) step { return put(target, "").with("x-amz-copy-source: " + key) }
 	return []step{
-		// Invalid settings are refused, and only the key of a tag can be a setting.
+		// Tags whose key begins with "ostor:" are settings, and invalid ones are refused. Such a
+		// text in the value of a tag is no setting.
 		put("/{b}?tagging", tagSet("ostor:etag", "none")).fails(400, "InvalidTag"),
 		put("/{b}?tagging", tagSet("ostor:else", "random")).fails(400, "InvalidTag"),
 		put("/{b}?tagging", tagSet("a", "ostor:etag", "random", "b")).gives(204),

@@ -8,11 +8,12 @@ func unsupportedCases() section {
 	first := put("/{b}/k", "bar")
 	unchanged := get("/{b}/k").exactly("bar")
 	begin := post("/{b}/k?uploads", "").save("u=UploadId")
-	// lacking expects the error for an unsupported feature, and invalid the one for a bad argument.
+	// The helper "lacking" makes a step expect the error for an unsupported feature, and "invalid"
+	// makes it expect the error for a bad argument.
 	lacking := func(st step) step { return st.fails(501, "NotImplemented") }
 	invalid := func(st step) step { return st.fails(400, "InvalidArgument") }
 	// each sends st once with each of the headers, and then checks that the object is unchanged.
-	// fails sets the error that each request expects.
+	// The function "fails" makes a request expect the right error.
 	each := func(fails func(step) step, st step, headers ...string) []step {
 		steps := []step{first, put("/{b}/from", "source")}
 		for _, h := range headers {

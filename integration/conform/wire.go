@@ -16,7 +16,8 @@ func (s *Site) runWire(t *testing.T) {
 	vars := map[string]string{"b": bucketName()}
 	put("/{b}", "").with("x-amz-acl: public-read-write").run(t, s, vars)
 	host := strings.TrimPrefix(s.Endpoint, "http://")
-	// The bucket named closed is private, and the bucket in the request missing does not exist.
+	// Prepare requests that must be refused: create a private bucket, and define the start of a
+	// request to a bucket that does not exist.
 	closed := bucketName()
 	put("/"+closed, "").run(t, s, vars)
 	const missing = "PUT /no-such-bucket-here/k HTTP/1.1\r\nHost: h\r\n"

@@ -247,8 +247,8 @@ func recoverTwice(ctx context.Context, p crashPoint, again *atomic.Int64) error 
 		_, err := p.recover(ctx)
 		return err
 	}
-	// Collect the second crash points during a recovery on a clone of the files. No client sends
-	// requests to that cluster, so the history stays the same.
+	// Let a cluster recover on a clone of the files, and collect the points at which it could crash
+	// a second time. No client sends requests to that cluster, so the history stays the same.
 	local := p.local
 	if local == nil {
 		local = memfs.New()
@@ -274,7 +274,8 @@ func recoverTwice(ctx context.Context, p crashPoint, again *atomic.Int64) error 
 		return fmt.Errorf("recover and collect: %w", err)
 	}
 
-	// Check the recovery from at most three of the second crashes, and then from the first.
+	// Check at most three of the crashes that have interrupted the recovery. Then check the
+	// recovery from the original crash, without an interruption.
 	for _, q := range second[:min(len(second), 3)] {
 		again.Add(1)
 		if _, err := q.recover(ctx); err != nil {

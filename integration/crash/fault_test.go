@@ -130,8 +130,9 @@ func failOne(ctx context.Context, t *testing.T, seed uint64, ops faultfs.Op, n i
 }
 
 // faultRun runs a cluster and one client on m. It stops early if the cluster does not start, or if
-// many requests fail. Such failures are expected, and refused counts them. It returns an error only
-// for what no I/O error excuses, such as a wrong reply or a panic.
+// many requests fail. Such failures are expected, and the result "refused" counts them. faultRun
+// returns an error only for a failure that an I/O error cannot excuse, such as a wrong reply or a
+// panic.
 func faultRun(ctx context.Context, m machine, seed uint64) (h *history, refused int, err error) {
 	h = newHistory()
 	w, err := start(ctx, m, worldOptions{unit: time.Minute})

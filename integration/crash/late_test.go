@@ -11,9 +11,10 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestFailedCallsLandLate lets each kind of call on each kind of file fail, but take effect later.
-// No acknowledged request may be lost. Unlike the tests of single servers, this test has real
-// leases, which decide who inherits the files, and it also hits the files of these leases.
+// TestFailedCallsLandLate makes file system calls return an error, but take effect later. It tries
+// each kind of call on each kind of file. No acknowledged request may be lost. Unlike the tests of
+// single servers, this test has real leases, which decide who inherits the files, and it also hits
+// the files of these leases.
 func TestFailedCallsLandLate(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "runs a cluster for each failing operation")

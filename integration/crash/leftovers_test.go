@@ -355,8 +355,8 @@ const chunkBytes = 64 << 10
 func (c *client) chunked(target string, b []byte) ([]byte, *http.Request) {
 	const hash = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
 
-	// The request needs the encoded length first. Each chunk has a line with its size and
-	// signature, its data, and a line break. An empty chunk ends the body.
+	// Compute the length of the encoded body first, because the request needs it. Each chunk has a
+	// line with its size and signature, its data, and a line break. An empty chunk ends the body.
 	const signatureLen, crlfLen = 64, 2
 	length := 0
 	for left := len(b); ; left -= chunkBytes {

@@ -87,8 +87,8 @@ func (r *pausedRun) endLoad() {
 // and delays the results of all operations on the mount until end is called.
 func (r *pausedRun) pause(d time.Duration) (end func()) {
 	thaw := make(chan struct{})
-	// The delay of 1 ns only keeps the rule from returning an error. The function Then does the
-	// blocking.
+	// A rule without a delay would return an error, so this one has a delay of 1 ns. The function
+	// in its field Then does the real blocking.
 	r.mount.Add(faultfs.Rule{Delay: 1, Then: func() { <-thaw }})
 	r.clock.Advance(d)
 	return sync.OnceFunc(func() {
@@ -108,8 +108,9 @@ func (r *pausedRun) cut(seed uint64) (p crashPoint) {
 
 var pauseProfile = lease.Test
 
-// pauses has the lengths of the pauses: less than a renewal interval, just below and at the lease's
-// validity, once and twice the time that a new owner waits, and days.
+// pauses has the lengths of the pauses. The first is shorter than a renewal interval. The next two
+// are just below a lease's validity, and equal to it. Then come the time that a new owner waits,
+// twice that time, and three days.
 var pauses = []time.Duration{pauseProfile.N, pauseProfile.Validity() - pauseProfile.N, pauseProfile.Validity(),
 	pauseProfile.Wait(), 2 * pauseProfile.Wait(), 72 * time.Hour}
 

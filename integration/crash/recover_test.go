@@ -29,8 +29,8 @@ type crashPoint struct {
 // guards from before the crash have expired.
 func later() time.Time { return time.Now().Add(8 * 24 * time.Hour) }
 
-// machine returns the machine on which the cluster recovers. If the host-local files are lost, it
-// gets empty ones, and may see the mount through a stale cache.
+// machine returns the machine on which the cluster recovers. If the host-local files are lost, the
+// machine starts without any, and may see the mount through a stale cache.
 func (p crashPoint) machine() machine {
 	switch {
 	case p.local != nil:
@@ -250,8 +250,9 @@ func (w *world) checkSpace(ctx context.Context, h *history, p crashPoint) error 
 		inFlight += n
 	}
 
-	// A clone counts in stored with its full size, but in the live bytes only with a small record
-	// of its own. So deduct such a record for each object, and take the larger of the two totals.
+	// The total in the variable "stored" has the full size of each clone. The servers' count of
+	// live bytes has only a small record for each clone. So deduct such a record for each object,
+	// and take the larger of the two totals.
 	got := w.usage()
 	const bytesPerClone = 48
 	got.live = max(stored.Load(), got.live-bytesPerClone*got.objects)

@@ -215,7 +215,8 @@ func (l *logSink) Enabled(_ context.Context, level slog.Level) bool { return lev
 func (l *logSink) WithAttrs([]slog.Attr) slog.Handler               { return l }
 func (l *logSink) WithGroup(string) slog.Handler                    { return l }
 
-// Handle keeps the record among the last twelve, and for good if it mentions a panic.
+// Handle adds the record to the last twelve that the sink keeps. A record that mentions a panic is
+// kept permanently.
 func (l *logSink) Handle(_ context.Context, r slog.Record) error {
 	line := r.Level.String() + " " + r.Message
 	r.Attrs(func(a slog.Attr) bool {

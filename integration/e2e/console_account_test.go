@@ -57,8 +57,9 @@ type pastedClients struct {
 	// tryAWS and tryRclone are the commands that the page suggests for trying the key.
 	tryAWS, tryRclone string
 
-	// aws is the start of the command tryAWS, with the options that select the access key. remote
-	// is the name of rclone's remote for that key, with its colon.
+	// The field aws has the start of the command in tryAWS, including the options that select the
+	// access key. The field remote has the name of rclone's remote for that key, followed by a
+	// colon.
 	aws, remote string
 }
 
@@ -111,8 +112,8 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	t.Parallel()
 	c, s := customerTab(t)
 	const folder = "Ada's $HOME*"
-	// The name of the second object's folder begins with that of the first. An access key for the
-	// first folder must not be able to read the second object.
+	// The objects are in two folders, and the name of the first folder is a prefix of the second
+	// one's. An access key for the first folder must not be able to read the second object.
 	for _, key := range []string{folder + "/q1.txt", folder + "-secret/pay.txt"} {
 		if _, err := newSDK(s).c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: aws.String("reports"), Key: &key,
 			Body: strings.NewReader("figures")}); err != nil {

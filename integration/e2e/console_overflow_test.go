@@ -149,7 +149,7 @@ func TestConsoleOverflow(t *testing.T) {
 	signedIn := "nobody"
 	for i, v := range views {
 		t.Run(v.page, func(t *testing.T) {
-			// All subtests share the tab. Let it report its failures to this one.
+			// All subtests share the tab. Let the tab report its failures to the current subtest.
 			c.t = t
 			if v.user != signedIn {
 				c.signIn(s.console+"/login", users[v.user])
@@ -159,7 +159,8 @@ func TestConsoleOverflow(t *testing.T) {
 			case path == "":
 				c.showTemplate(s, v.page)
 			case v.form != nil:
-				// submit posts the form from the open page, which can be any page of the console.
+				// c.submit needs an open page from which to post the form. Any page of the console
+				// will do.
 				c.open(s.console + "/account/keys")
 				c.submit(path, v.form...)
 			default:
@@ -175,7 +176,8 @@ func TestConsoleOverflow(t *testing.T) {
 }
 
 // crowd fills a store with accounts, buckets, rules and objects that have very long names. It
-// returns the keys of each user that the table views names. The operator has the name "".
+// returns the keys of the users who appear in the table "views", by name. The operator has the name
+// "".
 func (c *tab) crowd(s *remote) map[string]*remote {
 	c.t.Helper()
 	// newKey posts a form that creates an access key, and reads the access key and the secret key

@@ -86,7 +86,8 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 	t.Helper()
 	dir := t.TempDir()
 	cmd := exec.Command("nginx", "-p", dir, "-c", "nginx.conf", "-e", "stderr")
-	// Under root, the workers of nginx would run as another user, who cannot write to dir.
+	// If the test runs as root, keep the workers of nginx running as root too. By default they
+	// would run as another user, who cannot write to dir.
 	if os.Getuid() == 0 {
 		cmd.Args = append(cmd.Args, "-g", "user root;")
 	}
@@ -119,8 +120,9 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 	return ports[0], ports[1]
 }
 
-// forwardPort listens on a new port of the IP address host, and forwards all connections to the
-// server whose URL is in to, as ssh -L and docker -p do. It returns the new port.
+// forwardPort listens on a new port of the given IP address, and forwards all connections to a
+// server, as ssh -L and docker -p do. The parameter "to" is the URL of that server. forwardPort
+// returns the new port.
 func forwardPort(t *testing.T, host, to string) string {
 	t.Helper()
 	l := harness.Listen(t, host)

@@ -90,7 +90,7 @@ func TestConsoleSignOn(t *testing.T) {
 func signOnJourney(c *tab, home, dir string) {
 	t := c.t
 	// signOn signs on as alice, whose subject at the provider is 4711, with additional claims in
-	// JSON. It waits for the element whose CSS selector is in then.
+	// JSON. The parameter "then" is the CSS selector of an element for which it waits afterwards.
 	signOn := func(claims, then string) {
 		t.Helper()
 		writeClientFile(t, filepath.Join(dir, "4711.json"), `{"preferred_username": "alice", `+claims+"}")

@@ -36,7 +36,8 @@ type stage struct {
 	scene
 }
 
-// scene describes a made-up cluster, which the handler stage reports in place of the real one.
+// scene describes a made-up cluster. The HTTP handler of the type stage reports it in place of the
+// real one.
 type scene struct {
 	hosts int
 
@@ -184,7 +185,8 @@ func (s scene) cluster() *admin.Cluster {
 		}
 	}
 
-	// A cluster that is down also has a move between its first two name servers, and damaged files.
+	// If the made-up cluster is down, it also has damaged files, and is moving slots between its
+	// first two name servers.
 	if s.isDown() {
 		_, name := s.host(0)
 		file := "services/1000000000000001/pool-08.000001"

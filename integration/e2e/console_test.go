@@ -219,7 +219,7 @@ func TestConsolePages(t *testing.T) {
 	if width := c.await("document.querySelector('.preview img').naturalWidth"); width != 64.0 {
 		t.Errorf("the image has a width of %v", width)
 	}
-	// The image's script would set the variable stolen of the page.
+	// If the image's script had run in the page, it would have set window.stolen.
 	if c.await("[window.stolen || 'no']").([]any)[0] != "no" {
 		t.Error("the script of an image has changed the page")
 	}

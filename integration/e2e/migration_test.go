@@ -135,7 +135,8 @@ func TestMigrationFrom(t *testing.T) {
 	}
 }
 
-// move is one migration from another vendor's store, the source, to the ostor in the field to.
+// move is one migration from another vendor's store, which is called the source, to an ostor. The
+// field "to" is that ostor.
 type move struct {
 	*otherStore
 	sourceKind
@@ -289,7 +290,8 @@ func (m *move) upload(key string, numbers ...int) {
 // copy runs `ostor migrate` in several ways. The command is not told the region of the source, and
 // must find it out.
 func (m *move) copy() {
-	// migrate runs the command with the address and the keys in from. Its output must contain want.
+	// migrate runs ostor migrate, and checks that its output contains want. The parameter "from"
+	// has the address and the keys of the source.
 	migrate := func(from *remote, want string, args ...string) {
 		m.t.Helper()
 		out := harness.Run(m.t, migration(from, m.to, append([]string{"--to", m.to.endpoint}, args...)...))
@@ -303,7 +305,8 @@ func (m *move) copy() {
 		migrate(m.reader, "may not read", "--bucket", "shared")
 	}
 
-	// Copy the difficult buckets with very short pages of listings.
+	// Copy the buckets with unusual keys, and the one with versions, through a proxy that makes the
+	// pages of listings very short.
 	paged := []string{"--bucket", "awkward", "--bucket", "odd"}
 	if m.versions {
 		paged = append(paged, "--bucket", "versions")
@@ -328,7 +331,7 @@ func (m *move) withSmallPages() *remote {
 		if err := m.sign(r.Out, m.region); err != nil {
 			m.t.Error(err)
 		}
-		// Discard the proxy's errors, because the command cancels listings that it does not need.
+		// Discard the proxy's errors, because ostor migrate cancels listings that it does not need.
 	}, ErrorLog: log.New(io.Discard, "", 0)})
 	m.t.Cleanup(proxy.Close)
 	return &remote{endpoint: proxy.URL, access: m.access, secret: m.secret}
@@ -411,7 +414,8 @@ func (m *move) compareWithRclone() {
 		fmt.Sprintf(remote, "to", m.to.endpoint, "us-east-1", m.to.access, m.to.secret))
 	out := m.run("/usr/bin/rclone", "--config", "rclone.conf", "check", "--download", "--fast-list", "--combined", "-",
 		"--exclude", "/odd/**", "from:", "to:")
-	// rclone does not count the folder object in "kinds". The one key of "shared" makes up for it.
+	// rclone does not count the folder object in the bucket "kinds", but it counts the one key of
+	// the bucket "shared", which this sum leaves out. The two cancel out.
 	want := len(awkwardKeys) + m.many + len(m.objects["kinds"])
 	if m.versions {
 		want += 2 // the keys whose latest version is not a delete marker

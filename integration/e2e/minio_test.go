@@ -148,8 +148,9 @@ func TestMinIOExtras(t *testing.T) {
 		t.Fatal(err)
 	}
 	withKey := serve(t, "--kms", keys)
-	// This ostor has the same root keys as MinIO. It has inherited MINIO_ROOT_USER and
-	// MINIO_ROOT_PASSWORD, which startMove has set after it started the other ostor.
+	// This ostor has the same root keys as MinIO, because it inherits the variables MINIO_ROOT_USER
+	// and MINIO_ROOT_PASSWORD. The first ostor has other keys, because startMove started it before
+	// setting these variables.
 	withKey.access = old.access
 	withKey.secret = old.secret
 	for to, want := range map[*remote]types.ServerSideEncryption{target: "AES256", withKey: "aws:kms"} {

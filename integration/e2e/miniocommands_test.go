@@ -253,7 +253,7 @@ func TestMinIOVariables(t *testing.T) {
 	}
 
 	// `ostor serve` must ignore the older variables MINIO_ACCESS_KEY and MINIO_SECRET_KEY, because
-	// there they belong to some application.
+	// in its environment they are the keys of some application, and not the root keys.
 	must.Succeed(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 	serve := w.command("ostor", "MINIO_ROOT_USER=", "MINIO_ROOT_PASSWORD=", "MINIO_ACCESS_KEY=of-an-app",
 		"MINIO_SECRET_KEY=is-not-root")

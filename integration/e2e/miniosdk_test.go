@@ -253,7 +253,7 @@ func drain(values []any) (all []any, err error) {
 			all = append(all, value)
 			continue
 		}
-		// The items are mixed with their errors, which this call finds.
+		// The items may include errors. Drain the items too, to find these errors.
 		items, err = drain(items)
 		if err != nil {
 			return nil, err

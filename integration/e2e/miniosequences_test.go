@@ -131,9 +131,9 @@ func TestMinIOSequences(t *testing.T) {
 	}
 }
 
-// addSharingKeys gives each of sharingPolicies to a user, a service account and a session, in the
-// store s, which mc knows as alias. It also makes users with three of MinIO's built-in policies. It
-// returns all their keys.
+// addSharingKeys makes a user, a service account and a session for each policy in sharingPolicies.
+// It does so in the store s, which mc knows under the given alias. It also makes users with three
+// of MinIO's built-in policies. It returns the keys of them all.
 func addSharingKeys(t *testing.T, alias string, s *remote) map[string]harness.Keys {
 	t.Helper()
 	all := map[string]harness.Keys{}
@@ -224,8 +224,8 @@ func postPublicForm(t *testing.T, s *remote, keys harness.Keys, path string) boo
 func TestMinIOBucketPolicies(t *testing.T) {
 	old, target := startMove(t)
 	const download, upload = "GET /B/key", "PUT /B/new"
-	// Each bucket has a request that must work, followed by the statements of its policy. B stands
-	// for the name of the bucket.
+	// The list of each bucket has a request that must work, and then the statements of the bucket's
+	// policy. B stands for the name of the bucket.
 	buckets := map[string][]string{
 		"downloads":  {download, statement("Allow", "GetObject", "B/*")},
 		"all-reads":  {download, statement("Allow", "Get*", "B B/*")},
@@ -239,8 +239,8 @@ func TestMinIOBucketPolicies(t *testing.T) {
 	root := harness.Keys{AccessKey: old.access, SecretKey: old.secret}
 	versions := map[string]string{}
 
-	// In MinIO, create each bucket with versions, its policy for everybody, and an object. The last
-	// reply has the version id of that object.
+	// In MinIO, create each bucket with versioning, give it its policy for everybody, and upload an
+	// object. The reply to the upload comes last, and has the object's version id.
 	for name, b := range buckets {
 		doc := strings.NewReplacer(`{"Effect"`, `{"Principal":{"AWS":["*"]},"Effect"`, ":::B", ":::"+name).
 			Replace(string(policyOf(b[1:]...)))

@@ -170,7 +170,7 @@ var stricter = [][2]string{
 	{"GET /box/key?acl", "unless-(new-)?tag"},
 	{"PUT /box/key?acl X-Amz-Acl:private", "unless-(new-)?tag"},
 	{"PUT /box/new X-Amz-Copy-Source:/box/key?versionId=$V", "unless-(new-)?tag"},
-	// In ostor, the action that sets a CORS configuration is also needed to delete it.
+	// In ostor, deleting a CORS configuration needs the same permission as setting one.
 	{"DELETE /box?cors", "delete-all"},
 	// A caller must be allowed to list a bucket to learn that an object is missing.
 	{"GET /box/missing", "get-all|no-box|not-ListBucket|only-GetObject.*|readonly.*"},
@@ -270,7 +270,8 @@ func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 		}
 		keys = append(keys, name)
 	}
-	// account makes a service account with the access key key, which belongs to the user parent.
+	// account makes a service account with the given access key. The account belongs to the user
+	// that parent names.
 	account := func(parent, key string, flags ...string) {
 		t.Helper()
 		admin(append([]string{"user", "svcacct", "add", "old", parent, "--access-key", key, "--secret-key",
@@ -326,9 +327,9 @@ func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 	return keys
 }
 
-// addUserForEachPolicy makes each policy of the map all in MinIO, with a user of the same name, and
-// returns the names. It uses one import, because MinIO needs half a second for each command that
-// adds a user.
+// addUserForEachPolicy creates the given policies in MinIO, each with a user of the same name, and
+// returns the names. It imports them all at once, because MinIO needs half a second for each
+// command that adds a user.
 func addUserForEachPolicy(t *testing.T, old *remote, all map[string][]string) (names []string) {
 	t.Helper()
 	policies := map[string]any{}

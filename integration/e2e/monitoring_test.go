@@ -311,8 +311,8 @@ func (p *prometheus) checkAlerts() {
 			if r.Health != "ok" {
 				p.t.Errorf("alert %s is %s: %s", r.Name, r.Health, r.LastError)
 			}
-			// Some alerts select their metrics by a pattern for both kinds of server. Check the
-			// name for name servers.
+			// Some alerts select their metrics with the pattern (ns|os), which covers both kinds of
+			// server. For these, check only the metric of the name servers.
 			for _, name := range metric.FindAllString(strings.ReplaceAll(r.Query, "(ns|os)", "ns"), -1) {
 				if !slices.Contains(names, name) && !slices.Contains(absentMetrics, name) {
 					p.t.Errorf("alert %s: there is no metric %s", r.Name, name)

@@ -30,8 +30,8 @@ func registry(t *testing.T, s *remote) {
 	rng := rand.NewChaCha8([32]byte{11})
 	blobs := map[string][]byte{}
 
-	// Push blobs of several sizes. The two smaller ones are moved with one copy, the others in
-	// parts.
+	// Push blobs of several sizes. Each of the two smaller ones is moved to its final key with a
+	// single copy request, and the others are copied in parts.
 	for i, size := range []int{100, 5 << 20, 12<<20 + 17, 33 << 20} {
 		body := make([]byte, size)
 		_, _ = rng.Read(body)

@@ -57,7 +57,8 @@ func replication(t *testing.T, s *remote) {
 	}
 	replicate(near)
 
-	// Give the bucket a remote endpoint. That endpoint is on this host, which a setting must allow.
+	// Give the bucket a remote endpoint. That endpoint is on this host, so a setting must first
+	// allow replication to local addresses.
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte(s.secret+"\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -45,7 +45,7 @@ func s3cmdAll(t *testing.T, s *remote, version string) {
 			t.Fatal(err)
 		}
 	}
-	// same checks the content of the file back, into which the test downloads.
+	// same checks that the downloaded file has the content want.
 	same := func(want []byte) {
 		t.Helper()
 		if got, err := os.ReadFile(back); err != nil || !bytes.Equal(got, want) {

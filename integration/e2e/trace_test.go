@@ -85,7 +85,8 @@ func TestTraceOfSlowRequests(t *testing.T) {
 		must.Succeed(t, json.Unmarshal([]byte(s.trace(t, id, "--id", id, "--json")), &r))
 		return r.Spent
 	}
-	// Each case delays its request by wait. The trace must show a delay of least or more.
+	// Each case delays its request by two seconds. The trace must show a delay of at least one
+	// second.
 	const wait, least = 2 * time.Second, time.Second
 
 	// The client pauses in the middle of its upload.
@@ -127,7 +128,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 		t.Errorf("a server that is away: %+v", got)
 	}
 
-	// The bucket has a bandwidth limit.
+	// Give the bucket a bandwidth limit. The trace must name that limit as the cause of a delay.
 	store.Run("ostor-s3-admin", "set-limits", s.store.Dir, "-b", "box", "-t", "bandwidth", "-L", "out=1000")
 	rig.Wait.Until(t, "the limit", func() bool {
 		other.send(t, "GET", "/box/live-1", "")
@@ -297,7 +298,8 @@ func TestConsoleRequests(t *testing.T) {
 	s := onServe(t)
 	ada := s.customer(t, "ada@example.com")
 
-	// Send a failing request as the operator, and a refused one as ada. Its key looks like HTML.
+	// Send a failing request as the operator, and a refused one as ada. The object key in ada's
+	// request looks like HTML.
 	s.send(t, "PUT", "/private", "")
 	s.send(t, "GET", "/private/of-the-operator", "")
 	id := ada.send(t, "GET", "/private/%3Cimg%20src=x%3E", "").Header.Get("X-Amz-Request-Id")

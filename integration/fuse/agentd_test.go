@@ -27,8 +27,8 @@ func TestAgentd(t *testing.T) {
 	c.Start(nameServers, objectServers)
 	rig.Exits(t, cli.ExitFailed, "runs already", h.Plain.Command("ostor-agentd", h.Dir()))
 
-	// Kill two of the three services, and freeze the third. The agent kills a service that does not
-	// answer for four units of the lease (4N), and restarts all three.
+	// Kill two of the three services, and freeze the third. The agent must kill the frozen service
+	// when it has not answered for four units of the lease (4N), and must restart all three.
 	before := h.ServicePids()
 	if len(before) != 3 {
 		t.Fatalf("the agent has the children %v, want 3", before)

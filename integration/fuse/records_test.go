@@ -139,8 +139,8 @@ func (a *oneAway) nameServer(id cluster.ServiceID) *rig.Service {
 	return a.NameServers[slices.Index(a.Volume.NameServers, id.String())]
 }
 
-// destroy replaces the directory of a stopped name server by a new one, which only names the
-// volume.
+// destroy replaces the directory of a stopped name server by a new one, which contains only the
+// file with the volume's id.
 func (a *oneAway) destroy(id cluster.ServiceID) {
 	a.t.Helper()
 	dir := filepath.Join(a.Dir, discovery.ServiceDir(id))
@@ -180,7 +180,8 @@ func (a *oneAway) work(when string) {
 		}
 	}
 
-	// Switch a setting to the opposite of the last call, and read it back.
+	// Set a setting to the opposite of the value that the previous call of work gave it, and read
+	// it back.
 	setting := fmt.Sprintf("ostor.default_cors.enabled=%d", len(a.users)%2)
 	a.Run("ostor-ctl", "put-settings", a.Dir, setting)
 	if out := a.Run("ostor-ctl", "get-settings", a.Dir); !strings.Contains(out, setting) {

@@ -80,7 +80,8 @@ sign-on: NAS/sign-on.yaml
 // source returns the path of a side file in the simulator's backing directory, which never hangs.
 func (n *nas) source(name string) string { return filepath.Join(n.simulator.Options.Source, name) }
 
-// mounted returns the path of a side file on the mount, which hangs after freeze.
+// mounted returns the path of a side file on the mount. Access through this path hangs after a call
+// of n.freeze.
 func (n *nas) mounted(name string) string { return filepath.Join(n.simulator.Mounts()[0], name) }
 
 // args returns the arguments that name the store and its configuration file, followed by more.

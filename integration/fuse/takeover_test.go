@@ -70,8 +70,8 @@ func losses(t testing.TB) []serverLoss {
 	}
 }
 
-// takeOver loses one server, while the other server and the gateway go on. It returns the longest
-// time that a client has waited.
+// takeOver causes the loss of one server and starts that server on another host, while the other
+// server and the gateway keep running. It returns the longest time that a client has waited.
 func takeOver(t testing.TB, loss serverLoss) time.Duration {
 	// Let hosts see stale data for 5 s, which is less than the 9.4 s that a new owner waits. A new
 	// owner that had not seen the old owner's overwrites by then would lose acknowledged writes.

@@ -120,7 +120,8 @@ func (s *site) do(all ...transcript.Step) string {
 }
 
 var (
-	// attributes matches the flag that asks the file system for copies of the files.
+	// attributes matches the flag --vstorage-attr, which tells the file system how to replicate the
+	// files.
 	attributes = regexp.MustCompile(` --vstorage-attr "[^"]*"`)
 	// installation matches `apt install`, and captures the names of the Debian packages.
 	installation = regexp.MustCompile(`^apt(?:-get)? install(?: [-.]\S+)*(.*)`)
@@ -167,7 +168,8 @@ func (s *site) typeStep(st transcript.Step) (out string, err error) {
 func (s *site) adapt(command string) string {
 	s.t.Helper()
 	if m := installation.FindStringSubmatch(command); m != nil {
-		// The hosts share the packages of this machine, so only check that these are installed.
+		// The hosts share the packages of this machine. So install nothing, and only check that the
+		// named packages are installed.
 		return "dpkg -s dpkg " + m[1] + " >/dev/null"
 	}
 	if !s.copies { // This file system does not support the attributes for copies.

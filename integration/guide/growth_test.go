@@ -84,8 +84,8 @@ func TestGrowth(t *testing.T) {
 	}
 	l.Verify()
 
-	// The ids of the added object servers begin with 10000001. Check only those that were beside a
-	// gateway both before and after the writes, because servers can move.
+	// The ids of the added object servers begin with 10000001. Servers can move, so check only the
+	// added servers that ran on a host with a gateway both before and after the writes.
 	used := strings.Fields(s.Hosts[0].Run(
 		"ls /mnt/cluster/ostor/services/10000001*/gen/*/pool-* | cut -d/ -f6 | sort -u"))
 	stayed := slices.DeleteFunc(newServersBesideGateways(s.Cluster), func(id string) bool {

@@ -76,8 +76,9 @@ func TestGuide(t *testing.T) {
 	s.Hosts[0].AwaitActive(services)
 	s.checkClass(one, two, bucket)
 
-	// Removing a server takes more than a minute, so only the end-to-end run does it. It must come
-	// before servers are added, because after a move of slots it would take 20 minutes.
+	// Removing a server takes more than a minute, so only the end-to-end run does it. The removal
+	// must come before servers are added. Adding them moves slots, and after that the removal would
+	// take 20 minutes.
 	if os.Getenv("OSTOR_E2E") != "" {
 		s.removeServer(two, bucket)
 		services--

@@ -28,7 +28,7 @@ import (
 
 // This file has the checks that TestUpgrade runs while the hosts have two different versions.
 
-// volume returns the newest descriptor of the only volume.
+// volume reads the newest description of the store's only volume from the store's files.
 func (s *site) volume() discovery.Volume {
 	s.t.Helper()
 	fsys, err := fsbackend.NewOS(filepath.Join(s.Simulator().Options.Source, "ostor"))
@@ -90,7 +90,8 @@ func (s *site) moveUnpublished(l *rig.RetryingLoad, from, to cluster.ServiceID) 
 	s.t.Helper()
 	s.Simulator().Ctl("fail --host 0 --ops create --name ostor/volumes/*/[0-9]*")
 
-	// Start the move in the background, and wait until only the new descriptor is missing.
+	// Start the move of the slots in the background, and wait until only its last step is left,
+	// which publishes the volume's new slot table.
 	old := s.Hosts[1]
 	old.Run("(" + s.moveAll(from, to) + "; touch /run/moved) >/run/move.log 2>&1 &")
 	old.Await(fmt.Sprintf("ostor-ctl slots list | grep '^%s.*publish'", to))

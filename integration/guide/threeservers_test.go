@@ -63,8 +63,8 @@ func TestThreeServers(t *testing.T) {
 	// that, some files may be readable only from host3, which is about to lose its power.
 	s.reader.Await(steps(t, "glusterfs.md", "When a server fails")...)
 
-	// Wait until each host has servers. A gateway needs them: when its file system stalls, it asks
-	// the servers of other hosts whether it stalls there too.
+	// Wait until each host has servers. When a gateway's mount stalls, the gateway needs servers on
+	// other hosts, to ask them whether their mounts stall too.
 	s.AwaitBalance()
 	load.Under("host3 loses its power", three, func() {
 		s.cutPower(three)
@@ -91,8 +91,8 @@ var healEntry = regexp.MustCompile(`(?m)^[/<]\S*`)
 var entryWithoutPath = regexp.MustCompile(`^<gfid:((\w\w)(\w\w)[\w-]+)>$`)
 
 // checkHealed returns nil if all bricks of GlusterFS are connected, and no file waits to be healed.
-// stayed has the hosts that have not lost power. A file that is listed only by its id does not
-// count if none of these hosts has it: the brick that has returned may go on listing such files.
+// The parameter "stayed" has the hosts that have not lost power. The brick that has returned may go
+// on listing, by id only, files that none of these hosts has. checkHealed ignores such files.
 func checkHealed(stayed []*rig.Host) error {
 	info, err := stayed[0].Try("gluster volume heal gv0 info")
 	if err != nil {

@@ -29,7 +29,7 @@ func (s *site) checkTrace(one, two *awss3.Client, bucket string) {
 		})
 	}
 
-	// A search for failed requests must find the same two.
+	// A search for failed requests must find the same two requests.
 	out := s.Hosts[2].Run("ostor trace --failed --since 1h --bucket s3://" + bucket + "/missing- || true")
 	if strings.Count(out, "missing-") != 2 {
 		s.t.Errorf("want the requests of both gateways, each once:\n%s", out)

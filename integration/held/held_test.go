@@ -106,8 +106,8 @@ func everyKind(s *rig.Store) (all []kind) {
 	const form = "Content-Type: application/x-www-form-urlencoded"
 	add(200, "POST", "/", "Action=GetSessionToken&Version=2011-06-15", form).service = "sts"
 
-	// Send more changes that need an audit record than the gateway lets wait for the audit log at
-	// once.
+	// The gateway limits how many changes may wait for the audit log at once. Add more audited
+	// changes than that limit.
 	for i := range 8 {
 		add(200, "POST", "/", fmt.Sprint("Action=CreateUser&Version=2010-05-08&UserName=u", i), form).service = "iam"
 		add(204, "PUT", "/box?policy", `{"Statement":[{"Effect":"Deny","Principal":"*",`+

@@ -67,7 +67,8 @@ func TestEveryAction(t *testing.T) {
 				setPolicy+"<<Allow !iam:"+action+" *>>", "clerk "+request+" -> AccessDenied = iam:"+action,
 				setPolicy+"<<Allow iam:"+action+" *>>", "clerk "+line)
 
-			// The newest audit record must name the action and the clerk, and show no secret.
+			// The newest audit record must name the action and the user "clerk", and show no
+			// secret.
 			if !isRead.MatchString(action) {
 				s.run(`operator GET /audit?limit=1 = "iam:` + action + `" "done" "user":"$clerk" !ecret`)
 			}

@@ -43,7 +43,8 @@ func (x *Trial) cutPowerInHeartbeat() {
 		seq++
 		f, err := fsys.Create(discovery.HostsDir + "/" + host.String() + "/" + fsbackend.GenerationName(seq))
 		if errors.Is(err, fs.ErrExist) {
-			// LastHeartbeat has seen a stale directory listing from the cache of the mount.
+			// The file exists already, so LastHeartbeat has seen a stale directory listing from the
+			// mount's cache. Try the next number.
 			continue
 		}
 		must.Succeed(x.t, err)
@@ -57,8 +58,8 @@ func (x *Trial) cutPowerInHeartbeat() {
 // exited by themselves.
 func (x *Trial) awaitReturn() {
 	x.AwaitServing()
-	// Slow hosts are virtual machines. After their reboot, new processes can have the ids of the
-	// old ones, so the wait might never end.
+	// Do not wait for the old processes on slow hosts, which are virtual machines. After a reboot,
+	// new processes can have the ids of the old ones, so the wait might never end.
 	if !x.options.Slow {
 		x.victim.AwaitEnd(x.formerOwners...)
 	}

@@ -59,11 +59,11 @@ func (x *Trial) breakLink() {
 var nameServerPort = regexp.MustCompile(`(?m)^NS .*:(\d+)$`)
 
 // blockReports keeps the victim's gateway from reporting a running download to the name servers. It
-// starts the download, and then blocks the ports of all name servers on the victim. The client does
-// not read the body, so the download stays open.
+// starts the download, and then makes the victim drop its packets to all name servers. The client
+// does not read the body, so the download stays open.
 func (x *Trial) blockReports() {
-	// Move the name servers off the victim first. Its agent would restart a name server that it
-	// can't reach, and the new process would listen on a port that is not blocked.
+	// Move the name servers off the victim first. Otherwise the victim's agent would restart a name
+	// server that it can't reach, and the new process would listen on a port that is not blocked.
 	x.drain()
 	x.watch.Well()
 

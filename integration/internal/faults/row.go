@@ -47,8 +47,8 @@ const (
 	// configuration service. They share the simulated file system, which has a spare mount for a
 	// fourth host.
 	Simulated Kind = "the simulator"
-	// Real is a site of three hosts without namespaces of their own, which share a real cluster
-	// file system.
+	// Real is a site of three hosts that share a real cluster file system. The hosts have no
+	// namespaces of their own.
 	Real Kind = "a real file system"
 )
 

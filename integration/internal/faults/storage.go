@@ -39,9 +39,8 @@ func (s *Site) storage() Storage {
 	return storage
 }
 
-// stall makes the file system hang on all hosts for at least a minute. The repair that it leaves in
-// x.undo ends the stall, and checks that no process has exited and no service has changed its
-// owner.
+// stall makes the file system hang on all hosts for at least a minute. It sets x.undo to a function
+// that ends the stall, and checks that no process has exited and no service has changed its owner.
 func (x *Trial) stall() {
 	// owners returns a text that changes when a process ends, or a service gets a new claim.
 	owners := func() string {

@@ -122,7 +122,8 @@ var table = []Row{
 
 	// The two power cuts must come before the row "reader", which starts readers that keep running.
 	// If a host is lost while it reads the files of all servers, it blocks all these servers. The
-	// power cuts could then not measure requests that are independent of the victim.
+	// rows with the power cuts would then have no requests to measure that are independent of the
+	// victim.
 	{
 		Name: "power", Fault: "a host loses power, and boots again", Effect: HostLost, Balanced: true, Bystander: true,
 		Status: silent("OstorHostDown"),
@@ -284,7 +285,8 @@ var table = []Row{
 }
 
 // successorRestarts is the second fault after a takeover. It kills the host that has taken the
-// servers over, so they must recover from the files that they have written since.
+// servers over. These servers must then recover from the files that they have written since the
+// takeover.
 var successorRestarts = Row{
 	Fault: "the successor is killed, and starts at once", Effect: GatewayLost,
 	Cause:  func(x *Trial) { x.victim.Kill() },

@@ -99,8 +99,8 @@ func (x *Trial) run(row Row) {
 // during the fault and during the repair. In between it verifies all data while the victim is still
 // down.
 func (x *Trial) loseHost(row Row) {
-	// Cause the fault, and wait for the takeover. others is the extra client whose requests do not
-	// depend on the victim, if the row has one.
+	// Cause the fault, and wait for the takeover. The variable "others" is the extra client whose
+	// requests do not depend on the victim, if the row has one.
 	var others *bystander
 	report := x.Load.Under(row.Name+": "+row.Fault, x.victim, func() {
 		if row.Bystander {

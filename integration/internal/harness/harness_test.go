@@ -90,8 +90,8 @@ func TestOutput(t *testing.T) {
 	}
 }
 
-// Retry stops at a success, at a final error, or one try after the timeout, and returns the result
-// of its last try.
+// Retry stops after a success, or after a final error. Once the timeout has passed, it makes one
+// more try. It returns the result of its last try.
 func TestRetry(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {

@@ -132,8 +132,8 @@ func LoopbackCertificate() (cert, key []byte, err error) {
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
 }
 
-// SelfSigned lets openssl write a certificate that is its own authority, and its key. names are its
-// alternative names, such as "IP:127.0.0.1".
+// SelfSigned lets openssl write a self-signed certificate and its private key. names has the
+// certificate's subject alternative names, such as "IP:127.0.0.1".
 func SelfSigned(certFile, keyFile, names string) error {
 	_, err := Output(exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
 		"-nodes", "-days", "1", "-subj", "/CN=ostor", "-addext", "subjectAltName="+names, "-keyout", keyFile,

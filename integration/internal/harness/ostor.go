@@ -78,7 +78,7 @@ func ParseUser(output string) (User, error) {
 		return User{AccessKey: m[1], SecretKey: m[2]}, nil
 	}
 
-	// The output is not one of the texts, so it must be JSON.
+	// The output does not match printedKeys, so it must be JSON.
 	var made struct {
 		UserID        string
 		AWSAccessKeys []struct{ AWSAccessKeyID, AWSSecretAccessKey string }

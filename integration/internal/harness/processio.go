@@ -10,7 +10,7 @@ import (
 type ProcessIO struct {
 	// Read and Written count the bytes of all system calls, on files and sockets alike.
 	Read, Written int64
-	// DiskRead and DiskWritten count the bytes that the page cache has passed on to a disk.
+	// DiskRead and DiskWritten count only the bytes that move between the page cache and a disk.
 	DiskRead, DiskWritten int64
 }
 

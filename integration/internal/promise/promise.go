@@ -243,8 +243,8 @@ func loadPerProcessor() float64 {
 const consoleLag = 20 * time.Second
 
 // status runs ostor status, and returns an error unless its headline and exit code are those of the
-// wanted state, and its output contains the text says. The returned advice is the line below that
-// text.
+// wanted state, and its output contains the text in the parameter "says". The returned advice is
+// the line below that text.
 func (w *Watch) status(want State, says string) (Advice, error) {
 	out, code := w.Status()
 	// If ostor status can't read the store, it may print only an error. Such output has no
@@ -265,7 +265,7 @@ func (w *Watch) status(want State, says string) (Advice, error) {
 var headline = regexp.MustCompile(`<h1>cluster <span class="state (\w+)">`)
 
 // console returns an error unless the console's page "Cluster" shows the wanted state, and contains
-// the text says. It signs in if necessary.
+// the text in the parameter "says". It signs in if necessary.
 func (w *Watch) console(want State, says string) error {
 	address, keys := w.Console()
 	if w.browser == nil {

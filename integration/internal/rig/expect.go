@@ -11,8 +11,8 @@ import (
 )
 
 // Exits runs a command, and checks that it exits with the given code and that its output matches a
-// regular expression. It returns both outputs, mixed. A failure does not end the test, so any
-// goroutine may call Exits.
+// regular expression. It returns the standard output mixed with the standard error. A failure does
+// not end the test, so any goroutine may call Exits.
 func Exits(t T, code int, pattern string, cmd *exec.Cmd) string {
 	t.Helper()
 	var out strings.Builder

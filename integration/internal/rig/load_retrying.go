@@ -76,7 +76,7 @@ func (l *RetryingLoad) Work() {
 	}
 }
 
-// LongestWait returns the longest time that an operation has needed since the last call.
+// LongestWait returns the duration of the slowest operation since the previous call of LongestWait.
 func (l *RetryingLoad) LongestWait() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -21,7 +21,7 @@ type Programs string
 
 // Main runs the tests of a package that calls [Today], and removes the programs afterwards. Call it
 // in TestMain. parallel is the number of tests that run at once, whatever the number of processors
-// is, which suits tests that wait most of the time. With 0, go test decides.
+// is. A fixed number suits tests that wait most of the time. With 0, go test decides.
 func Main(m *testing.M, parallel int) {
 	if parallel == 0 {
 		programs.Main(m)

@@ -20,13 +20,14 @@ type Store struct {
 
 	// A test may change these fields at any time. They apply to the commands that it makes later.
 	Programs Programs
-	Home     string          // the directory with all files of the host; short enough for unix sockets
-	Dir      string          // the directory of the store, which does not exist at first
-	LocalDir string          // the value of the setting local-dir for all commands
-	RunDir   string          // the value of the setting run-dir for all commands
-	Env      []string        // additional variables for all commands; the last value of a name wins
-	Flags    []string        // additional flags of `ostor serve`
-	Prepare  func(*exec.Cmd) // changes each command before it starts, for example its user; may be nil
+	Home     string   // the directory with all files of the host; short enough for unix sockets
+	Dir      string   // the directory of the store, which does not exist at first
+	LocalDir string   // the value of the setting local-dir for all commands
+	RunDir   string   // the value of the setting run-dir for all commands
+	Env      []string // additional variables for all commands; the last value of a name wins
+	Flags    []string // additional flags of `ostor serve`
+	// changes each command before it starts, for example to run it as another user; may be nil
+	Prepare func(*exec.Cmd)
 
 	// Serve sets these fields.
 	Server  *Service

@@ -15,8 +15,8 @@ var changing = []string{
 }
 
 const (
-	// random matches long words. A word that has a digit counts as an id or a key, which may differ
-	// from run to run.
+	// random matches long words. If such a word contains a digit, it counts as an id or a key,
+	// which may differ from run to run.
 	random = `\b[0-9A-Za-z]{16,}\b`
 	// version matches a version number of ostor.
 	version = `\b0\.\d+\.\d+\b`

@@ -53,8 +53,8 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// A reader keeps the variables, functions and directory of the shell between commands, and types
-// the keys that were really printed.
+// A Reader keeps the shell's variables, functions and directory between commands. In later
+// commands, it replaces the ids and keys that the manual shows with those that were really printed.
 func TestReader(t *testing.T) {
 	t.Parallel()
 	state := filepath.Join(t.TempDir(), "state")

@@ -65,7 +65,8 @@ func (c *client) useKey(ctx context.Context, r *Run, position int) error {
 // write chooses the condition of a write at random: none, If-Match with the last known ETag, or
 // If-None-Match.
 func (c *client) write(o object) step {
-	// Three writes in ten have no condition. Six expect the last ETag, if the client knows one.
+	// Three writes in ten have no condition. Six in ten have If-Match with the last ETag, if the
+	// client knows one.
 	switch tag, pick := c.known[o], c.rng.IntN(10); {
 	case pick < 3:
 		return step{kind: put}
@@ -252,8 +253,8 @@ func (c *client) putParts(ctx context.Context, o object, s step) error {
 		return err
 	}
 
-	// change has stored the new ETag in c.known only if the upload was completed. Otherwise the
-	// condition was false, and the upload still exists.
+	// The call of c.change has stored the new ETag in c.known only if the upload was completed.
+	// Otherwise the condition was false, and the upload still exists.
 	if c.known[o] == s.value {
 		return nil
 	}

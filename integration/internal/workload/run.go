@@ -127,8 +127,8 @@ func (r *Run) work(ctx context.Context, c *client, step func(*client) error, beg
 	begun = sync.OnceFunc(begun)
 	defer begun()
 
-	// done counts the steps including the current one. left starts to fall only when the run is
-	// stopping.
+	// The variable "done" counts the steps, including the current one. The variable "left" counts
+	// down the remaining steps, but only once the run is stopping.
 	for done, left := 1, proofSteps; left > 0; done++ {
 		rest := time.Duration(c.rng.Int64N(int64(r.workload.options.Rest)))
 		err := step(c)
@@ -182,7 +182,7 @@ func (r *Run) key(position int) object {
 	return r.slots[position]
 }
 
-// keys returns all keys that the run has in use.
+// keys returns the keys that the run is using at the moment.
 func (r *Run) keys() (all []object) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
