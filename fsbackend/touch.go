@@ -5,8 +5,9 @@ import (
 	"io/fs"
 )
 
-// Touch modifies a directory without changing its contents: it creates the file name, and removes
-// it again. Several callers may use the same name. A crash can leave the empty file behind.
+// Touch modifies a directory without changing its contents: it creates an empty file with the given
+// name, and removes it again. Several callers may use the same name. A crash can leave the empty
+// file behind.
 func Touch(fsys FS, name string) error {
 	f, err := fsys.Create(name)
 	if err == nil {

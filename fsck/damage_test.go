@@ -75,10 +75,10 @@ func TestDamageAnywhere(t *testing.T) {
 			if len(spots) == 0 {
 				t.Fatalf("there is no %s to damage", tc.what)
 			}
-			// hit counts the spots whose damage makes a name unreadable. partly counts those after
-			// whose damage all services start, and serve most names. Not every leaf is like that: a
-			// service cannot start without its lists of free blocks and of buckets that are being
-			// deleted.
+			// The variable "hit" counts the spots whose damage makes a name unreadable. "partly"
+			// counts the spots whose damage still lets all services start and serve most names.
+			// Damage in some leaves does not allow that: a service cannot start without its lists
+			// of free blocks and of buckets that are being deleted.
 			hit := 0
 			partly := 0
 			for i, x := range spots {
@@ -103,7 +103,9 @@ func TestDamageAnywhere(t *testing.T) {
 					partly++
 				}
 				if tc.what == "root" {
-					continue // the second copy of the root is used, and opening the service writes newer ones
+					// Skip fsck for a root: recovery uses the second copy of the root, and
+					// opening the service writes newer roots.
+					continue
 				}
 				if lost == 0 && refused == 0 && tc.atLeast > 0 {
 					continue // the damaged page is not in use
@@ -211,7 +213,7 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 	case base == "manifest" && what == "manifest":
 		add(60, 0)
 	case base == "roots" && what == "root":
-		// Use each page of the file to which a root was written.
+		// Damage each page of the roots file that contains a root.
 		for off := int64(0); off < 64<<10; off += 4096 {
 			if h, err := st.fs.OpenRead(x.file); err == nil {
 				var b [8]byte

@@ -411,7 +411,7 @@ func (r *run) allNames() (all []cluster.NameServer, err error) {
 	for _, id := range r.o.Volume.Names {
 		switch n := r.names[id]; {
 		case n == nil:
-			// It could not be opened.
+			// This name server could not be opened, which is reported below.
 		case r.counting:
 			all = append(all, allUnnamed{n.Server})
 		default:

@@ -347,7 +347,7 @@ func TestRebuild(t *testing.T) {
 	if s, got := st.check(Options{Payloads: true}); len(got) != 0 || s.Objects != 19 {
 		t.Fatalf("after the rebuild: %+v, %q", s, got)
 	}
-	// Rebuild it again, although it can be opened, and with a damaged header.
+	// Damage the header of an object, and force another rebuild although the server can be opened.
 	st.damageHeader(os, st.links[4].Object)
 	o.Only = []cluster.ServiceID{os}
 	s, got := st.check(o)

@@ -40,7 +40,7 @@ func (r *run) eachLost(ctx context.Context, fn func([]nameOf) error) error {
 		}
 	}
 
-	// Only the names in cells with a remainder can lack their objects.
+	// A name can lack its object only if it hashes to a cell in which names and objects differ.
 	const allCells = false
 	for {
 		n.cells, n.next = n.sums.Suspects(n.next, namesAtOnce, allCells)
@@ -151,9 +151,9 @@ func (r *run) noteDamaged(l cluster.Link) {
 	}
 }
 
-// replaceLosses writes the loss records that this check has found: missing, and those of damaged
-// objects. It removes the old records of each kind that the check has fully examined, and keeps the
-// others.
+// replaceLosses writes the loss records that this check has found: those in the argument "missing",
+// and those of damaged objects. It removes the old records of each kind that the check has fully
+// examined, and keeps the others.
 func (r *run) replaceLosses(missing []loss.Record) error {
 	checked := func(m loss.Record) bool {
 		switch {

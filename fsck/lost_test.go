@@ -60,8 +60,8 @@ func TestEmptyNameServer(t *testing.T) {
 		want   string
 	}{
 		{"nothing is there", false, nil, `its file "volume" is missing`},
-		// The problem counts 254 objects without a name: 253 of the empty server, and the site's
-		// orphan.
+		// The expected problem counts 254 objects without a name: the 253 whose names were on the
+		// emptied name server, and the site's orphan.
 		{"the volume file is there, and nobody remembers", false, []string{"volume"}, "254 "},
 		{"the volume file is there", true, []string{"volume"}, "no generation is there"},
 		{"the claims are there", true, []string{"volume", "gen", "0000000001.claim"}, "since generation 1 has served"},
@@ -144,7 +144,7 @@ func TestEmptyObjectServer(t *testing.T) {
 }
 
 // TestRebuildOfShortLog lets the host see only a part of the log of an object server. There must be
-// no rebuild, because it would lose the objects without a name in the rest of the log.
+// no rebuild, because it would lose those objects in the hidden part of the log that have no name.
 func TestRebuildOfShortLog(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "checks many stores")

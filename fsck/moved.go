@@ -126,7 +126,7 @@ func (r *run) rebuildMoved(ctx context.Context) error {
 		return err
 	}
 
-	// Rebuild each server that has ever had an object of one of these lineages.
+	// Rebuild each server that has ever had an object with the lineage of a lost object.
 	rebuilt := false
 	for _, id := range r.o.Volume.Objects() {
 		s := r.objects[id]

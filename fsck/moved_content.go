@@ -16,11 +16,12 @@ import (
 	"ostor/internal/ops/relocate"
 )
 
-// When 0.2.0 moved an object, it gave the copy a random id, which has nothing in common with the
-// old one. Only its bytes show which name it belongs to. They are accepted if they match the name's
-// size and MD5, and its additional checksum if it has one. An object that is encrypted with the
-// cluster key must also decrypt with the name's own key. An unencrypted name whose ETag is no MD5
-// has nothing to compare with, and is not searched for.
+// When release 0.2.0 moved an object, it gave the copy a random id, which has nothing in common
+// with the old id. So only the bytes of such a copy show which name it belongs to. A candidate is
+// accepted if its bytes have the size and the MD5 in the name's entry, and the additional checksum
+// if the entry has one. An object that is encrypted with the cluster key must also decrypt with the
+// object key in that entry. An unencrypted name whose ETag is no MD5 has nothing to compare with,
+// and is not searched for.
 
 // Limits of the search by content, which must try objects one by one.
 const (
@@ -169,7 +170,7 @@ func (s *search) pieces(ctx context.Context, c *relocate.Content, chosen []clust
 		return nil
 	}
 
-	// A piece that is not lost is its own only candidate.
+	// If a piece is not lost, the only candidate for it is its present object.
 	next := c.Objects[len(chosen)]
 	candidates := []cluster.Link{next.Content}
 	if s.lost[next.Content] {
@@ -189,9 +190,9 @@ func (s *search) pieces(ctx context.Context, c *relocate.Content, chosen []clust
 	return nil
 }
 
-// matches reads links instead of c.Objects, and reports whether their bytes have the MD5 and the
-// checksum of c, as far as c has these. encrypted says how to decrypt the objects, and is nil if
-// they are not encrypted.
+// matches reads the objects in the argument "links", which are candidates to replace c.Objects. It
+// reports whether their bytes have the MD5 and the checksum of c, as far as c has these. The
+// argument "encrypted" says how to decrypt the objects, and is nil if they are not encrypted.
 func (s *search) matches(ctx context.Context, c *relocate.Content, links []cluster.Link, encrypted *sse.Content) bool {
 	var sum hash.Hash
 	etag := md5.New()

@@ -67,7 +67,8 @@ const DefaultShare = 10
 
 const (
 	tasksAtOnce = 16
-	// pollEvery is how often the check polls the volume's descriptor and the load of its servers.
+	// pollEvery is how often the check loads the volume from the mount, and asks its servers how
+	// busy they are.
 	pollEvery = 200 * time.Millisecond
 	// busyFor is for how long clients count as busy after their last requests.
 	busyFor = 2 * time.Second

@@ -60,9 +60,9 @@ func (r *online) refreshCut(ctx context.Context) error {
 	return nil
 }
 
-// takeCut replaces the cut. If the pause of writes was too short for that, it tries again with a
-// longer one. Unlike a backup, it accepts name servers that contradict each other about their
-// slots.
+// takeCut replaces the cut with a new one. The name servers pause their writes for that. If the
+// pause was too short to take the cut, takeCut tries again with a longer pause. Unlike a backup, it
+// accepts name servers that contradict each other about their slots.
 func (r *online) takeCut(ctx context.Context) error {
 	for limit := firstPause; ; limit *= 2 {
 		r.closeCut(ctx)
@@ -122,8 +122,8 @@ func (r *online) checkSlotTable(ctx context.Context) error {
 		return err
 	}
 
-	// Use the comparison for stopped volumes. Without options for repairs, it only reports. t only
-	// collects the findings.
+	// Reuse the comparison that the check of a stopped volume makes. It only reports, because no
+	// option for repairs is set. The taskSlice only collects the findings.
 	var t taskSlice
 	checker := &run{o: Options{Volume: r.volume}, report: func(p Problem) { t.found(p.Service, "%v", p.Err) }}
 	err := checker.compareSlots(ctx, r.volume.Owners(r.cut.reports), r.cut.reports)

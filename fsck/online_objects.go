@@ -130,7 +130,7 @@ func (r *online) countListed(ctx context.Context, t *taskSlice, objects []cluste
 // an object from the creation of its guard until the object is deleted. And it keeps the names of a
 // moved slot until the slot table has changed, which checkUnchanged would notice.
 func (r *online) countOrphans(ctx context.Context, t *taskSlice, ids []cluster.ObjectID) (err error) {
-	// Each name server removes the objects that it knows from ids.
+	// Ask each name server in turn, and remove from ids the objects that it knows.
 	for _, id := range r.volume.Names {
 		if len(ids) == 0 {
 			return nil

@@ -212,9 +212,9 @@ func (st *site) loseObject(n int) {
 // the running and of the stopped volume must both report each one.
 func TestOnlineContradictions(t *testing.T) {
 	t.Parallel()
-	// Each case is named by a part of the expected report. The tag 'R' begins a region record, and
-	// 'l' an entry of the link index. k3 is on the second name server, and k2 on the first, as is
-	// each added name.
+	// Each case is named by a part of the expected report. The key of a region record begins with
+	// 'R', and the key of an entry of the link index with 'l'. The name k3 is on the second name
+	// server. k2 is on the first, and so is each name that addName adds.
 	for want, accident := range map[string]func(*site){
 		"1 objects have no name":       func(*site) {}, // every site has an orphan
 		"its bytes are lost":           func(st *site) { st.loseObject(4) },
@@ -234,7 +234,8 @@ func TestOnlineContradictions(t *testing.T) {
 		},
 		"the counters say": func(st *site) {
 			st.change(st.volume.Names[0], func(tx *store.Tx) error {
-				// Store a state that calls the usage counters complete, although there are none.
+				// Store the record which says that the usage counters are complete, although no
+				// counter exists.
 				tx.Put([]byte{'A'}, append(binary.LittleEndian.AppendUint64([]byte{1}, 1), 0, 0))
 				return nil
 			})

@@ -132,7 +132,7 @@ func (r *run) namesAreSure(ctx context.Context) bool {
 // Options.OrphanAge, or is deleted already.
 func (r *run) areUnwanted(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (bool, error) {
 	age := cmp.Or(r.o.OrphanAge, 48*time.Hour)
-	// Remove the unwanted objects from ids. None may be left.
+	// Remove the unwanted objects from ids. The result is true if ids ends up empty.
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.ObjectID) bool {
 		_, err := r.objects[server].StatObject(ctx, id)
 		return time.Since(id.Made()) < age || errors.Is(err, fault.NotFound)

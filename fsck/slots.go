@@ -40,8 +40,8 @@ func (n *nameServer) SweepSlots(ctx context.Context) error {
 	return n.Server.SweepSlots(ctx)
 }
 
-// slotOwners works out which of the open name servers has which slots. It also returns what each
-// server reports about its slots, from which it has worked that out.
+// slotOwners works out from the reports of the open name servers which server has which slots. It
+// returns these reports too.
 func (r *run) slotOwners() (*discovery.SlotOwners, map[cluster.ServiceID]*cluster.SlotReport) {
 	reports := map[cluster.ServiceID]*cluster.SlotReport{}
 	for id, n := range r.names {
@@ -120,8 +120,8 @@ func (r *run) compareSlots(ctx context.Context, owners *discovery.SlotOwners,
 }
 
 // staleSlots returns the slots that a name server does not own, but whose names it may still have.
-// report is the server's own account of its slots, and owned has those that it does own. A restored
-// server may have names of any slot.
+// report is what the server says about its slots, and the parameter "owned" lists the slots that it
+// does own. A restored server may have names of any slot.
 func staleSlots(report *cluster.SlotReport, owned *cluster.SlotSet) cluster.SlotSet {
 	stale := report.Lacks
 	stale.AddAll(&report.Outgoing)
@@ -193,7 +193,8 @@ func (r *run) checkLacking(ctx context.Context, id cluster.ServiceID, own *clust
 			return err
 		}
 	}
-	// Rest has the slots whose names are still there. The names of the others were removed.
+	// own.Rest lists the slots whose names are still on the server. The names of the other slots
+	// were removed.
 	gone := slots
 	gone.RemoveAll(&own.Rest)
 	r.problem(id, r.o.Repair && gone.Empty(), fault.New(fault.Corrupt, "it has given %d slots away that no other name "+

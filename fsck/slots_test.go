@@ -51,8 +51,8 @@ func newMovedSite(t *testing.T, published bool) *movedSite {
 		receiver := c.Names[1].SlotReport()
 		givenAway := !source.Lacks.Empty()
 		finished := source.Rest.Empty() && receiver.Unpublished.Empty()
-		// If the new slot table cannot be written, the move stops once the source has given the
-		// slots away.
+		// If the new slot table cannot be written, the move gets no further than the source giving
+		// the slots away. So stop waiting at that point.
 		if givenAway && !published {
 			break
 		}

@@ -228,8 +228,8 @@ type torn struct {
 	cache bool
 }
 
-// tornFile is a file of the file system torn. Its cached reads return zeroes if cache is set, and
-// its uncached reads otherwise.
+// tornFile is an open file of a [torn] file system. If the field "cache" is set, its cached reads
+// return zeroes. Otherwise its uncached reads do.
 type tornFile struct {
 	fsbackend.File
 	cache bool

@@ -106,8 +106,8 @@ func TestLapsedLease(t *testing.T) {
 	}
 }
 
-// testLapsedLease is one case of TestLapsedLease. The renewals hang for the time stall. If
-// successor is set, another host then takes the service over.
+// testLapsedLease is one case of TestLapsedLease. The argument "stall" says how long the renewals
+// hang. If successor is set, another host then takes the service over.
 func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
 	fsys := newFS(t)
 	acquire := func(mount fsbackend.FS, host uint64) *lease.Lease {

@@ -137,7 +137,8 @@ func TestInherit(t *testing.T) {
 	}
 }
 
-// killedBefore is an owner that knows the generation before it, but may not continue its files.
+// killedBefore is an owner whose predecessor was killed. It knows that the predecessor was
+// generation 1, but may not inherit its files.
 type killedBefore struct{ *fake.Owner }
 
 func (killedBefore) Inherits() (prior uint64, ok bool) { return 1, false }
@@ -207,8 +208,8 @@ func TestOpenFindsDamage(t *testing.T) {
 	if err != nil || len(in.Files) < 2 {
 		t.Fatalf("%d segments, %v", len(in.Files), err)
 	}
-	// first is the first segment of generation 2. Offset 5000 lies in the first record of a
-	// segment.
+	// The variable "first" is the first segment of generation 2. Offset 5000 lies in the first
+	// record of a segment.
 	first := in.Segments[slices.IndexFunc(in.Segments, func(s redolog.Segment) bool { return s.Header.Home == 2 })]
 	for name, spoil := range map[string]func(c *memfs.FS) error{
 		"last record of the first segment":  func(c *memfs.FS) error { return c.Flip(first.Name(), first.End-1000, 1) },
@@ -255,7 +256,8 @@ func TestUnreadableRoots(t *testing.T) {
 }
 
 // TestCloseFails makes a write or sync fail while the store closes. Close must return an error, and
-// the owner must know: after a clean release, the next owner would rely on the files.
+// must report the failure to the owner, so that it leaves no release. After a clean release, the
+// next owner would rely on the files.
 func TestCloseFails(t *testing.T) {
 	t.Parallel()
 	for _, rule := range []faultfs.Rule{

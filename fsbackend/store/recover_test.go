@@ -271,7 +271,8 @@ func TestRootsChange(t *testing.T) {
 		s.abandon()
 	})
 
-	// Recovery reads rings[first]. When the new manifest is synced, the other ring takes its place.
+	// Recovery reads the version of the roots file that is in rings[first]. When the new manifest
+	// is synced, the test overwrites the file with the other version.
 	for first, want := range []error{fault.Corrupt, nil} {
 		c := fsys.CrashClone(memfs.Everything)
 		show := func(ring []byte) {

@@ -59,16 +59,15 @@ func (s *Store) firstReserve() error {
 	return s.restoreReserve()
 }
 
-// restartPauses resets the pause between tries to create the reserve, which grows with each try, to
-// the duration first. The caller holds s.mu.
+// restartPauses resets the pause between the tries to create the reserve. The pause starts again at
+// the duration in the argument "first", and grows with each try. The caller holds s.mu.
 func (s *Store) restartPauses(first time.Duration) {
 	s.ckpt.pauses = worker.Backoff{First: first, Max: lastRestore}
 	s.ckpt.pause = s.ckpt.pauses.Next()
 }
 
 // restoreReserve creates the reserve when there is room for it, and records whether it exists. A
-// full
-// file system is not an error.
+// full file system is not an error.
 func (s *Store) restoreReserve() error {
 	s.ckpt.reserveLock <- struct{}{} // locks the reserve's file
 	defer func() { <-s.ckpt.reserveLock }()
@@ -165,9 +164,9 @@ func (s *Store) nextLogStep() int64 {
 	if c.reserveFile.copyOnWrite {
 		return c.logStep
 	}
-	// On other file systems the cause is often a quota, which may have been exceeded by much before
-	// it refuses anything. So free at once all of the reserve but the share that is kept for the
-	// log.
+	// On a file system that does not copy on write, a refusal often comes from a quota. The usage
+	// may be far above the quota before anything is refused. So free the whole reserve at once,
+	// except for the share that is kept for the log.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return max(c.logStep, c.reserveBytes-c.reserveFile.forLog)
@@ -180,8 +179,9 @@ func (s *Store) overwritesNeedRoom() bool {
 }
 
 // retryBytes is the free space that a checkpoint waits for after it has met a full file system
-// (yieldToLog). It is more than the logs of a few services free for themselves in one step, so the
-// checkpoint does not mistake that space for new room.
+// (yieldToLog). A log that meets a full file system frees a piece of its reserve for its own use.
+// retryBytes is more than such pieces of a few services together, so that the checkpoint does not
+// mistake them for new room.
 const retryBytes = 4 * pieceBytes
 
 // yieldToLog decides whether a checkpoint that has met a full file system may be tried again. It

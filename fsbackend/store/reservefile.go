@@ -198,8 +198,8 @@ func (r *reserveFile) refillLogShare(bytes int64) (size int64, err error) {
 	return to, nil
 }
 
-// grow extends the file to the size to, or creates it. old describes the file before the call.
-// After an error the file has its old size.
+// grow extends the file to the size in the argument "to", or creates the file with that size. The
+// argument "old" describes the file before the call. After an error the file has its old size.
 func (r *reserveFile) grow(old fsbackend.Info, to int64) (err error) {
 	f, err := r.fs.Create(r.name)
 	if errors.Is(err, fs.ErrExist) {

@@ -124,9 +124,9 @@ func (s *Store) shedLog(g uint64) error {
 	}
 	sealed, _ := splitHome(s.sealed, g)
 	// A valid segment that is not sealed may be removed only if its volatile entries are stored
-	// elsewhere (Options.Sweep). That is so if the generation has sealed segments: then no later
-	// generation has made a checkpoint, so the generation's own checkpoints have swept its other
-	// segments.
+	// elsewhere (Options.Sweep). They are if g still has sealed segments. In that case no later
+	// generation has made a checkpoint, so the segments of g that are not sealed were swept by the
+	// checkpoints of g itself.
 	swept := len(sealed) > 0 || !s.needsOldLogs()
 	for _, seg := range segs {
 		i := slices.IndexFunc(sealed, func(e redolog.Segment) bool { return e.Number == seg.Number })

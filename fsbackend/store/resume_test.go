@@ -52,8 +52,8 @@ func fillKeys(t *testing.T, s *Store, prefix string, n int, want map[string]stri
 }
 
 // TestResumeOften restarts a store many times on a full file system, after power cuts and clean
-// stops. It resumes the generation of the manifest at first, and then a later generation. Each
-// process must be able to delete a key.
+// stops. The first 20 starts resume generation 1, which has written the manifest. The others resume
+// generation 2, which has not. Each process must be able to delete a key.
 func TestResumeOften(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -203,8 +203,8 @@ func (f slowReserveFS) Remove(name string) error {
 }
 
 // deleteInAllLeaves is one case of TestDeletionsMakeRoom. With prior 1 the second owner inherits
-// the files of the first, and with prior 0 it does not. Each removal of a reserve takes the time
-// delay.
+// the files of the first, and with prior 0 it does not. The argument "delay" says how long each
+// removal of a reserve takes.
 func deleteInAllLeaves(t *testing.T, prior uint64, delay time.Duration) {
 	fsys := newFS(t)
 	want := map[string]string{}

@@ -255,8 +255,8 @@ func TestNoNewSegments(t *testing.T) {
 			if !tc.reserve {
 				f.Add(faultfs.Rule{Ops: faultfs.OpCreate, Name: reserveName, Err: fault.NoSpace})
 			}
-			// A slow check of the owner's right stretches the moment between the new root and the
-			// recycling of the log.
+			// Make the check of the owner's right to write slow. That lengthens the time in a
+			// checkpoint between writing the new root and recycling the log.
 			slow := &fake.Owner{Gen: 1, OnCheck: func() { time.Sleep(time.Millisecond) }}
 			o := smallOptions(f, slow)
 			o.MemtableBytes = 64 << 20

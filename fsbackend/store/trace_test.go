@@ -39,7 +39,8 @@ func TestTracedSteps(t *testing.T) {
 	request.End(nil)
 	tracer.Close()
 
-	// Describe each span as "parent > name". The first view and the update have each read pages.
+	// Describe each span as "parent > name". The first call of ViewFor and the update must each
+	// have a span for reading pages.
 	names := map[string]string{} // the names of the spans, by their ids
 	for _, span := range collector.Spans() {
 		names[string(span.SpanId)] = span.Name

@@ -20,8 +20,9 @@ type Tx struct {
 	// of the Update function may read files.
 	view *btree.Snapshot
 
-	memory  btree.Snapshot // a view of tree that reads no files
-	missing btree.Missing  // pages that reads through memory needed, but that were not cached
+	memory btree.Snapshot // a view of tree that reads no files
+	// pages that were not cached when a read through the field "memory" needed them
+	missing btree.Missing
 
 	ops   []entry        // one change for each key, in the order in which the keys were first changed
 	index map[string]int // position in ops of each key; nil while ops is shorter than indexFrom

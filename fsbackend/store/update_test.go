@@ -225,7 +225,7 @@ func TestLargestBatch(t *testing.T) {
 	o.LogBytes = 8 * MaxBatchBytes
 	o.MemtableBytes = 64 << 20
 	s := mustOpen(t, o)
-	// The index more is the number of bytes by which the batch exceeds the limit.
+	// The loop's index, "more", is the number of bytes by which the batch exceeds the limit.
 	for more, want := range []error{nil, fault.TooLarge} {
 		err := s.Update(t.Context(), func(tx *Tx) error {
 			value := make([]byte, MaxVolatileBytes)

@@ -30,7 +30,8 @@ var (
 	unnamed      = Action{}
 )
 
-// canned returns the canned ACL with the given name, for a bucket of the user owner.
+// canned returns the canned ACL with the given name, for a bucket that belongs to the test user
+// "owner".
 func canned(t *testing.T, name string) acl.ACL {
 	t.Helper()
 	a, err := acl.CannedBucket(name, uint64(owner))
@@ -410,7 +411,8 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// TestDecideObject checks who may use an object of the user owner, depending on the object's ACL.
+// TestDecideObject checks who may use an object that belongs to the test user "owner", depending on
+// the object's ACL.
 func TestDecideObject(t *testing.T) {
 	t.Parallel()
 	public := canned(t, "public-read")
@@ -446,7 +448,7 @@ func TestDecideObject(t *testing.T) {
 }
 
 // TestDecideUpload checks that the rule for multipart uploads allows only the user who started the
-// upload, here friend.
+// upload, which is the test user "friend".
 func TestDecideUpload(t *testing.T) {
 	t.Parallel()
 	for caller, want := range map[Caller]Effect{{User: friend}: Allowed, {User: owner}: Denied,

@@ -155,7 +155,8 @@ func (a *Accounts) Page(ctx context.Context, after cluster.UserID, limit int, se
 	return users, more, err
 }
 
-// page returns up to limit user records whose record names sort after the name after.
+// page returns up to limit user records, beginning with the first one whose name sorts behind the
+// argument "after".
 func (a *Accounts) page(ctx context.Context, after string, limit int) (users []*userRecord, more bool, err error) {
 	page, more, err := a.list(ctx, userPrefix, after, limit)
 	if err != nil {

@@ -177,7 +177,8 @@ func TestReplaceLostKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The cluster key is lost: a has another one, with which it makes a third user.
+	// The cluster key is lost. A new gateway has another cluster key, and makes a third user with
+	// it.
 	a, err := New(Options{Topology: f, Keys: OneKey(bytes.Repeat([]byte{9}, KeyBytes))})
 	if err != nil {
 		t.Fatal(err)
@@ -409,8 +410,8 @@ func TestDelete(t *testing.T) {
 			t.Errorf("after the second refusal: %+v, %v", got, err)
 		}
 
-		// Without buckets, Delete waits for MaxTTL. So it fails with a timeout of a second, and
-		// succeeds without one.
+		// If the user has no buckets, Delete waits for MaxTTL. So it fails if its context has a
+		// timeout of one second, and succeeds if the context has no timeout.
 		f.other.set(func() { f.other.buckets = nil })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

@@ -114,8 +114,8 @@ func (c *rightsCache) get(k rightsKey) (r rights, change uint64) {
 	return c.m[k], c.changes
 }
 
-// put caches rights. change is the count of forget calls that get returned. If forget was called
-// again since then, the rights may be outdated, and put does nothing.
+// put caches rights. change is the number of calls of forget, as the method get has returned it. If
+// forget was called again since then, the rights may be outdated, and put does nothing.
 func (c *rightsCache) put(change uint64, k rightsKey, r rights) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -59,7 +59,8 @@ func nameIndex(account entity.ID, k entity.Kind, name string) string {
 func useIndex(account, used entity.ID) string { return iamName(account) + "use:" + used.String() + ":" }
 
 // An identity uses a policy as its permissions boundary, or gets rights from a group or policy. In
-// the name of an index record, one of these words follows the prefix from useIndex.
+// the name of an index record, the constant for the kind of use follows the prefix that useIndex
+// returns.
 const (
 	asBoundary = "boundary:"
 	asRights   = "rights:"

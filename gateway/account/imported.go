@@ -31,9 +31,10 @@ func (u *userRecord) isImported() bool {
 	return u.Email == firstKey || !strings.Contains(u.Email, "@")
 }
 
-// storeCorrections corrects the policies in the record of a user who looked imported from MinIO
-// before a change (see isImported). If the user does not look so after the change, it also returns
-// the changes that correct the policies of the given operator groups.
+// storeCorrections is for a user who, before a change, looked like one imported from MinIO (see
+// isImported). It corrects the policies in the user's record. If the user does not look imported
+// after the change, it also returns the changes that correct the policies of the given operator
+// groups.
 func (a *Accounts) storeCorrections(ctx context.Context, u *userRecord, groups []string) (
 	changes []cluster.RecordChange, _ error) {
 	u.Policy = u.corrected(u.Policy)
@@ -58,9 +59,9 @@ func (a *Accounts) storeCorrections(ctx context.Context, u *userRecord, groups [
 }
 
 // corrected returns the form in which to store a policy of a user who was imported from MinIO.
-// Normally that is the corrected text. If that is too long for a record, it returns the original
-// while the user still looks imported, because the policy is then corrected whenever it is parsed.
-// For other users it then returns a policy that allows nothing.
+// Normally that is the corrected text. If the corrected text is too long for a record, there are
+// two cases. While the user still looks imported, the result is the original, because the policy is
+// then corrected whenever it is parsed. Otherwise the result is a policy that allows nothing.
 func (u *userRecord) corrected(doc json.RawMessage) json.RawMessage {
 	switch text := miniopolicy.CorrectImport(doc); {
 	case len(text) <= max(maxPolicyBytes, len(doc)):

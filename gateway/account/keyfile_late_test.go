@@ -22,9 +22,9 @@ func TestKeyOutlastsFailedCalls(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, skip := range []int{first, second} {
-				// After skip changes, the next ones fail, but take effect at stuck.Release. Locking
-				// only pretends to succeed, because a delayed write would otherwise keep the file
-				// locked.
+				// The first "skip" calls that change files succeed. The later ones fail, but still
+				// take effect when stuck.Release is called. Locking only pretends to succeed,
+				// because a delayed write would otherwise keep the file locked.
 				failing := faultfs.New(under, 1, faultfs.Rule{Ops: faultfs.Changes, Skip: skip, Stuck: stuck},
 					faultfs.Rule{Ops: faultfs.OpLock, Lie: true})
 				_, _ = LoadOrCreateKey(failing, name)

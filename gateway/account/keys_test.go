@@ -136,7 +136,7 @@ func TestLastUse(t *testing.T) {
 		a := open(t, f)
 		u := create(t, a, "u@example.com")
 		key := u.Keys[0].AccessKey
-		// used checks the stored time of the key's last use.
+		// The function "used" checks the stored time of the key's last use.
 		used := func(want time.Time) {
 			t.Helper()
 			if at, err := a.LastUse(t.Context(), key); err != nil || !at.Equal(want) {

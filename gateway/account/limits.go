@@ -22,8 +22,8 @@ const defaultsName = directory + "defaults"
 var defaultsKind = control.Kind{Name: "defaults", Version: 1}
 
 // Defaults returns the limits of users and buckets that have none of their own, and the epoch of
-// the record that stores them. The epoch is 0 if there is no record. It is also returned when the
-// record is damaged.
+// the record that stores them. The epoch is 0 if there is no record. If the record is damaged, its
+// epoch is returned together with the error.
 func (a *Accounts) Defaults(ctx context.Context) (d limits.Defaults, epoch cluster.Epoch, err error) {
 	r, err := a.record(ctx, defaultsName)
 	if errors.Is(err, fault.NotFound) {

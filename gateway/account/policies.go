@@ -22,7 +22,7 @@ type StoredPolicy struct {
 	MinIO   bool            `json:"minio,omitempty" doc:"It counts as the translation of a policy of MinIO."`
 }
 
-// Policies reads up to limit records whose names sort after the name after, and returns the
+// Policies reads up to limit records whose names sort behind the argument "after", and returns the
 // policies in them. Many records have no policy, so a page can be empty. The result "next" is the
 // value of after for the next call, or "" at the end.
 func (a *Accounts) Policies(ctx context.Context, after string, limit int) (all []StoredPolicy, next string, _ error) {

@@ -42,7 +42,7 @@ type Trust struct {
 // who has an account at an identity provider.
 func (t *Trust) Check() error {
 	texts := []string{t.Issuer, t.Audience}
-	selectsUsers := false // whether some claim has more than wildcards as its value
+	selectsUsers := false // set if the value of some claim is not made of wildcards alone
 	for name, value := range t.Claims {
 		texts = append(texts, name, value)
 		selectsUsers = selectsUsers || strings.Trim(value, "*?") != ""

@@ -154,8 +154,8 @@ func (s *sealer) current() (keys []*clusterKey, loaded time.Time) {
 	return s.keys, s.loaded
 }
 
-// newest returns the cluster key that encrypts new secrets. If a batch that includes the key's
-// guard method fails, the key may have been retired, so call refresh before retrying.
+// newest returns the cluster key that encrypts new secrets. If a batch fails that includes the
+// change from [clusterKey.guard], the key may have been retired, so call refresh before retrying.
 func (s *sealer) newest() *clusterKey {
 	keys, _ := s.current()
 	return keys[len(keys)-1]

@@ -80,7 +80,7 @@ type NewSession struct {
 	SignedIn bool           // marks a session of the console, which [Accounts.SignOut] can end
 
 	// These fields are only for the session of a role.
-	Tags           []entity.Tag // replace the role's tags with the same keys
+	Tags           []entity.Tag // each overrides the role's tag that has the same key
 	SourceIdentity string
 }
 

@@ -184,7 +184,8 @@ func TestEndedKeysStayEnded(t *testing.T) {
 func TestCutoffsEndTokensOfReleases(t *testing.T) {
 	t.Parallel()
 	const second = int64(time.Second)
-	// Both tokens count as made in second 100. The second one says so only through its expiry.
+	// Both tokens count as made in second 100. The latter has no field Issued, so that time is
+	// derived from its expiry.
 	for _, s := range []session{{Issued: 100}, {Expires: 100 + int64(MaxSession)/second}} {
 		for cutoff, want := range map[int64]bool{0: false, 100*second - 1: false, 100 * second: true} {
 			if s.endedBy(cutoff) != want {

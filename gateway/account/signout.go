@@ -49,7 +49,8 @@ func (a *Accounts) CheckSignIn(ctx context.Context, who *s3.Credential, began ti
 		return err
 	}
 	_, err := a.fetchShared(ctx, &a.users, key, func(ctx context.Context, _ string) (fetchResult, error) {
-		// The cache entry needs the ids, so that forget can find it.
+		// The cache entry needs the ids of the account and the user, so that the method forget can
+		// find the entry.
 		f := fetchResult{credential: s3.Credential{UserID: caller.UserID, Member: caller.Member}, read: a.now()}
 		own, _, err := a.readSignOuts(ctx, signOutsName(user))
 		if err != nil {
@@ -59,7 +60,8 @@ func (a *Accounts) CheckSignIn(ctx context.Context, who *s3.Credential, began ti
 		if err != nil {
 			return f, err
 		}
-		// The session has ended with all older ones, or by its own sign-out.
+		// The session has ended if it began no later than a cutoff or own.UpTo, or if it was signed
+		// out by itself.
 		if at <= max(own.UpTo, cutoff) || slices.Contains(own.Ended, at) {
 			return f, s3.ErrInvalidAccessKeyID
 		}

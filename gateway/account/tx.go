@@ -133,8 +133,8 @@ func (t *Tx) ByID(ctx context.Context, id entity.ID) (*entity.Entity, error) {
 		return e, nil
 	}
 
-	// Try the id as that of an IAM user or role. For a user of another account, err is nil, so the
-	// second case returns nil, nil.
+	// Try the id as that of an IAM user or role. A user of another account counts as missing: err
+	// is nil for such a user, so the second case below returns no entity and no error.
 	switch u, err := t.a.read(ctx, id); {
 	case err == nil && u.Account == t.root.e.ID:
 		return t.stage(&staged{e: u.entity(), user: u, epoch: u.epoch}).e, nil
@@ -309,9 +309,9 @@ func (t *Tx) Names(ctx context.Context, k entity.Kind) (map[string]entity.ID, er
 	return ids, err
 }
 
-// IdentitiesOf returns who uses the group or policy id. rights has the members of the group, or the
-// identities to which the policy is attached. boundary has the users and roles whose permissions
-// boundary is the policy.
+// IdentitiesOf returns the identities that use the group or policy with this id. The result
+// "rights" lists the members of the group, or the identities to which the policy is attached. The
+// result "boundary" lists the users and roles whose permissions boundary is the policy.
 func (t *Tx) IdentitiesOf(ctx context.Context, id entity.ID) (rights, boundary []entity.ID, err error) {
 	all, err := t.scanUntouched(ctx, useIndex(t.root.e.ID, id))
 	for name, identity := range all {

@@ -254,7 +254,7 @@ func TestCanned(t *testing.T) {
 		}
 	}
 
-	// If the bucket's owner also owns the object, these two names add no grant.
+	// If the bucket's owner also owns the object, these two canned ACLs add no grant.
 	for _, name := range []string{"bucket-owner-read", "bucket-owner-full-control"} {
 		if same, err := CannedObject(name, owner, owner); err != nil || !same.IsPrivate(owner) {
 			t.Errorf("%s of an owner's own object: %v, %v", name, same, err)

@@ -24,7 +24,8 @@ func TestEachOperationHasActions(t *testing.T) {
 			}
 			delete(unused, o.OperationID)
 			actions := actionsOf[o.OperationID]
-			// Every administrator may send such an operation, so it lists all actions.
+			// Skip the operations that every administrator may use. actionsOf lists all actions for
+			// them.
 			if slices.Equal(actions, adminpolicy.Actions()) && o.Method == http.MethodGet {
 				continue
 			}

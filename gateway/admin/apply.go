@@ -32,8 +32,8 @@ func (m *Manager) registerApply(api huma.API) {
 		})
 }
 
-// operator makes the changes for package declared that only the operator may make. It implements
-// declared.Operator, checks the caller's rights, and writes the audit log.
+// operator implements declared.Operator, through which the package "declared" makes those changes
+// that only the operator may make. It checks the caller's rights, and writes the audit log.
 type operator struct{ m *Manager }
 
 func (p operator) Session(ctx context.Context, owner cluster.UserID) *iam.Session {

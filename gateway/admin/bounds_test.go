@@ -64,7 +64,8 @@ func TestOneFullGatewayRefusesAWatcher(t *testing.T) {
 	}
 }
 
-// slowClient is a client that does not read its reply until the channel reads is closed.
+// slowClient is a client that does not read its reply until the channel in the field "reads" is
+// closed.
 type slowClient struct {
 	*httptest.ResponseRecorder
 	reads chan struct{}

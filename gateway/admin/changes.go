@@ -33,8 +33,9 @@ func WithCaller(ctx context.Context, e audit.Entry) context.Context {
 // records that state before and after the change.
 type stateFunc func(ctx context.Context) (any, error)
 
-// trackedState is what a stateFunc returns for things whose changes can be traced later, in order
-// to find what a stolen key has left behind.
+// trackedState is what a stateFunc returns for a thing whose changes the audit log records part by
+// part. A later search uses these records to find the changes of a stolen key that are still in
+// effect.
 type trackedState struct {
 	value any             // shown in the audit log as the state before or after the change
 	print footprint.Print // the digests from which the effects of the change are computed

@@ -111,8 +111,8 @@ func (m *Manager) ReadConfig(ctx context.Context) (Config, error) {
 	return config, nil
 }
 
-// describeSetting returns a setting as the API shows it: its definition from row, and its current
-// value and the hosts that differ from state.
+// describeSetting returns a setting as the API shows it. The definition comes from the argument
+// "row". The current value, and the hosts that have another value, come from the argument "state".
 func describeSetting(row *settings.Setting, state *stored.State) ConfigSetting {
 	value, isSet := state.Value(row)
 	s := ConfigSetting{

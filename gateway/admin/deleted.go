@@ -43,7 +43,8 @@ func (m *Manager) findDeleted(ctx context.Context, text string) (Who, error) {
 			return nil
 		}
 		_, err := m.Accounts.Describe(ctx, d.ID)
-		// Skip an account that still exists. Its deletion has failed after the record was stored.
+		// Skip an account that still exists. Its deletion has failed after it was already recorded
+		// as deleted.
 		if !isMissing(err) {
 			return err
 		}

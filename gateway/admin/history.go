@@ -202,7 +202,8 @@ func (m *Manager) series(ctx context.Context, q *UsageQuery) (s, storage history
 			return s, storage, err
 		}
 		s, err = r.User(ctx, id)
-		// A deleted account keeps its history, so check the id only if there is no history.
+		// A deleted account keeps its history, so check that the account exists only if there is no
+		// history.
 		if err == nil && len(s.Points) == 0 {
 			err = m.checkKnown(ctx, id)
 		}

@@ -197,7 +197,8 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 	l := Leftovers{Items: []Leftover{}, Warnings: []string{}}
 
 	// Read the audit log once, to learn its keys and entities. Older releases logged changes
-	// without their access key. keyless has the time of the last such change of each user.
+	// without their access key. The map "keyless" has the time of the last such change of each
+	// user.
 	keyless := map[string]time.Time{}
 	err := p.each(func(e *audit.Entry) {
 		p.known.Add(e)
@@ -278,7 +279,8 @@ func (p *auditReader) describe(item *leftover.Item) (Leftover, error) {
 		return l, nil
 	}
 
-	// It is another entity of an account. item.Item may be the id of a group or a policy.
+	// The item is about an entity of an account, such as a user, group or policy. item.Item may be
+	// the id of a group or a policy.
 	var err error
 	l.Owner = p.who(item.Account).Account
 	l.Name, l.ARN, err = p.namesOfEntity(item.Account, item.ID)

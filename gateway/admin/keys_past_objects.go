@@ -60,8 +60,8 @@ func (p *auditReader) addFromAccessLogs(l *Leftovers, users []string, since time
 			continue
 		}
 		// The access log cuts the name of an object where a secret seems to begin. Such a name
-		// cannot be looked up. Recognize it by appending a character, which redaction would hide
-		// too.
+		// cannot be looked up. To recognize such a name, append a character: redaction then hides
+		// that character too.
 		if longer := r.Key + "x"; redact.Text(longer) != longer {
 			l.Warnings = append(l.Warnings, "The access log hides the end of a name, so check these objects yourself: "+
 				r.Bucket+"/"+r.Key)

@@ -61,9 +61,9 @@ var (
 // wholeStore is the subject of the requests that concern no single user or bucket.
 func wholeStore(*Legacy) subject { return aboutStore }
 
-// namedUser returns the user that the parameters name as the subject of the request. If they name
-// no existing user, the subject is the whole store. So only a caller who is allowed the action on
-// the whole store learns that the user is missing.
+// namedUser returns the subject of a request about a user: the user that the parameters name. If
+// they name no existing user, the subject is the whole store. So only a caller who is allowed the
+// action on the whole store learns that the user is missing.
 func namedUser(q *Legacy) subject {
 	return func(ctx context.Context) (may.Target, error) {
 		id, err := q.user(ctx)
@@ -74,8 +74,8 @@ func namedUser(q *Legacy) subject {
 	}
 }
 
-// namedLimited returns the user or bucket whose limits a request names as the subject of the
-// request. If it names neither, the subject is the whole store.
+// namedLimited returns the subject of a request about limits: the user or bucket that the request
+// names. If the request names neither, the subject is the whole store.
 func namedLimited(q *Legacy) subject {
 	return func(ctx context.Context) (may.Target, error) {
 		of, err := q.limitScope(ctx)

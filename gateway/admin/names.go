@@ -96,7 +96,7 @@ func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserI
 	// Try the forms in the order of their priority. The first one with a match decides.
 	for _, by := range []struct {
 		find   func(context.Context, string) ([]cluster.UserID, error)
-		chosen bool // customers choose the texts that find matches
+		chosen bool // set if this function searches texts that customers can choose
 	}{{byID, false}, {m.byAddress, false}, {m.byARN, false}, {m.byKeyOrName, true}} {
 		ids, err := by.find(ctx, text)
 		if err != nil {

@@ -38,7 +38,7 @@ type Repairs struct {
 	Unrepairable []UnrepairableObject `json:"unrepairable" doc:"The newest 100, the newest first."`
 }
 
-// RepairedFile is a file out of which damaged objects were repaired.
+// RepairedFile is a file that had damaged objects, which were repaired.
 type RepairedFile struct {
 	File     string    `json:"file" doc:"In the store's directory."`
 	HostName string    `json:"hostName" doc:"Where the object server ran."`
@@ -65,7 +65,8 @@ type Backup struct {
 	Verified time.Time `json:"verified,omitzero" doc:"When the repository of that backup was last verified."`
 }
 
-// Problem is something that an administrator should do.
+// Problem is something that is wrong with the cluster, with advice on what an administrator should
+// do.
 type Problem struct {
 	What   string `json:"what"`
 	Advice string `json:"advice"`

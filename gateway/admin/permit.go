@@ -104,7 +104,8 @@ func (m *Manager) SessionIn(ctx context.Context, id cluster.UserID) *iam.Session
 // exists.
 type subject func(context.Context) (adminpolicy.Target, error)
 
-// aboutStore is the subject of a request that concerns the whole store, which is the zero target.
+// aboutStore is the subject of a request that concerns the whole store. The zero adminpolicy.Target
+// stands for the whole store.
 func aboutStore(context.Context) (adminpolicy.Target, error) { return adminpolicy.Target{}, nil }
 
 // aboutUser returns the subject for an account, or for a user or role in an account.

@@ -14,8 +14,9 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// ErrOnlyAsName is wrapped by the error of [FindWho] if no account has an address, but a user has
-// it as their name or access key. The text of the error says how to name that user.
+// ErrOnlyAsName is wrapped by the error of [FindWho] if the text is an e-mail address that no
+// account has, but that is the name or access key of a user. The text of the error says how to name
+// that user.
 var ErrOnlyAsName = errors.New("only a user has this address, as a name or key")
 
 // problemTypes lists the errors that a client must be able to tell from others with the same HTTP

@@ -16,7 +16,7 @@ import (
 // Question asks whether somebody may do something.
 type Question struct {
 	User       cluster.UserID // 0 = anonymous
-	Action     string         // as policies name it, or an operation
+	Action     string         // as policies name it, or the name of an S3 operation
 	Resource   string         // a bucket or an object: BUCKET/KEY, an ARN or an s3:// address
 	Conditions map[string][]string
 	Key        string // an access key of User, whose policy applies too; "" = none

@@ -152,7 +152,7 @@ func (s *speller) value(parent string, v parse.JSON) error {
 	return nil
 }
 
-// replace copies the body up to v into s.out, and appends the text with in place of v.
+// replace copies the body up to v into s.out, and appends the argument "with" in place of v.
 func (s *speller) replace(v parse.JSON, with string) {
 	s.out = append(append(s.out, s.doc[s.copied:v.Start]...), with...)
 	s.copied = v.End

@@ -96,7 +96,7 @@ func (m *Manager) registerTraffic(api huma.API) {
 		func(ctx context.Context, in *namePath) error { return m.DeleteTraffic(ctx, in.Name) })
 }
 
-// The older API calls these traffic counters "usage". It lists only periods that are over, because
+// The older API calls the traffic counters "usage". It lists only periods that are over, because
 // its clients read each period only once.
 
 type legacyTraffic struct {

@@ -257,7 +257,7 @@ func TestHeldForTheMount(t *testing.T) {
 	})
 }
 
-// hanging is a file system whose Open blocks until the channel until is closed.
+// hanging is a file system whose Open blocks until the channel in the field "until" is closed.
 type hanging struct {
 	fsbackend.FS
 	until chan struct{}
