@@ -9,7 +9,8 @@ import "net/http"
 // embedded, because nearly every later step reads them.
 type call struct {
 	// Gateway.answer sets these fields before the first step, and all steps read them. r points to
-	// req, which is a copy of the request whose Body is body. net/http keeps the original.
+	// req, a copy of the request. The Body of that copy reads through the field "body". net/http
+	// keeps the original.
 	g   *Gateway
 	id  string
 	w   *response

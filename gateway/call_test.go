@@ -145,8 +145,8 @@ func TestAdministrationHasNoCORS(t *testing.T) {
 	}
 }
 
-// TestBucketScope: a user whose policies do not mention ListBuckets sees only the buckets that they
-// may use, and is refused if there is none.
+// TestBucketScope checks that a user whose policies do not mention ListBuckets sees only the
+// buckets that they may use, and is refused if there is none.
 func TestBucketScope(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

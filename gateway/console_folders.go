@@ -28,7 +28,8 @@ const maxSearchedBuckets = 1000
 func (g *Gateway) FoldersOf(incoming *http.Request, who s3.Credential, bucket, prefix string) (
 	all []access.Folder, err error) {
 	err = g.asConsoleUser(incoming, who, func(_ *Gateway, c *call) error {
-		// named has the buckets to search. The value says that the user knows the name already.
+		// The map "named" has the buckets to search. A true value says that the user knows the
+		// bucket's name already.
 		named := map[string]bool{bucket: true}
 		if bucket == "" {
 			named, err = c.bucketsToSearch()
@@ -152,7 +153,8 @@ func (c *call) rightsIn(t target, prefix string) (access.Folder, error) {
 	const anyName = "0" // stands for any file or subfolder in the folder
 	const noKey = ""    // a listing is an action on the bucket
 
-	// allows decides about one request. For a listing, listedPrefix is its parameter prefix.
+	// allows reports whether one request would be allowed. For a listing, listedPrefix is the value
+	// of the query parameter "prefix".
 	var failed error
 	allows := func(a access.Action, key string, listedPrefix ...string) bool {
 		t.key = key

@@ -145,7 +145,8 @@ func New(o Options) (*Gateway, error) {
 			Logger: g.log, Lost: g.metrics.unspooled.Inc, Uses: o.SpoolUses})})
 	g.buckets.counts = &g.metrics.buckets
 
-	// The background jobs use those parts, and the management API uses the jobs.
+	// Set up the background jobs, which use the parts above, and then the management API, which
+	// uses the jobs.
 	if err := g.jobs.init(g, &o); err != nil {
 		return nil, err
 	}

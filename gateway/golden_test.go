@@ -56,8 +56,8 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 			return err
 		}}
 	}
-	// stamp makes the example of the attribute that orders the changes of another attribute between
-	// replicas.
+	// stamp returns an example of a stamp: an attribute that puts the changes of the attribute
+	// "stamped" into the same order on all replicas.
 	stamp := func(stamped uint16) storedAttribute {
 		a := goldentest.Full[replicaorder.Stamp]().Attribute(stamped)
 		return storedAttribute{a.ID, a.Value, nil}

@@ -12,7 +12,7 @@ import (
 )
 
 // The files job_*.go connect the background jobs with the gateway. A new job gets such a file, and
-// a line in each function below. Package worker runs it.
+// a line in each function below. Package worker runs the jobs.
 
 // jobs are the background jobs to which requests hand work. They accept work as soon as [New] has
 // returned, but run only after [Serve] has started them.

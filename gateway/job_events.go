@@ -16,7 +16,7 @@ import (
 // this purpose.
 type eventJob struct {
 	sender  *notify.Sender
-	handler changes.Handler // an eventTargets, unless Options.Events is set
+	handler changes.Handler // of the type eventTargets, unless Options.Events is set
 	reader  *changes.Reader
 }
 
@@ -53,8 +53,8 @@ type eventTargets struct {
 	g *Gateway
 }
 
-// Active implements [changes.Handler]. It is true without any event target too, if the changes by
-// lifecycle rules are needed for the access log of a bucket.
+// Active implements [changes.Handler]. Even without any event target, it returns true if the access
+// log of a bucket needs the changes that lifecycle rules make.
 func (t eventTargets) Active() bool { return t.g.jobs.logs.expiry.Load() || t.Sender.Active() }
 
 // Wants implements [changes.Handler].

@@ -51,8 +51,8 @@ func (g *Gateway) checkInventory(c *inventory.Configuration) error {
 	return nil
 }
 
-// Objects implements [inventory.Lister]. It returns the page that follows the entry after, or the
-// first page if after is nil. With all, it includes old versions and delete markers.
+// Objects implements [inventory.Lister]. It returns the page that follows the entry "after", or the
+// first page if that is nil. If "all" is set, the page includes old versions and delete markers.
 func (s inventorySource) Objects(
 	ctx context.Context, bucket cluster.BucketID, prefix string, after *cluster.Entry, all bool,
 ) ([]*cluster.Entry, error) {

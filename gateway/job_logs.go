@@ -99,7 +99,8 @@ func (c *call) logRecord(b *cluster.Bucket, start time.Time, status int) bucketl
 		Owner: b.Owner.String(), Bucket: b.Name, Time: start, RequestID: c.id, HostID: c.g.ids.host, Host: c.r.Host,
 		Status: status, Size: unknownSize,
 	}
-	if status != http.StatusNotModified { // 304 ends a request like an error, but is none
+	// a 304 is handled like an error in the gateway, but the log must show no error
+	if status != http.StatusNotModified {
 		r.Error = c.result.code
 	}
 	if ip := c.sourceIP(); ip != nil {
@@ -121,7 +122,7 @@ func (c *call) logRecord(b *cluster.Bucket, start time.Time, status int) bucketl
 		}
 		if c.sig.Presigned {
 			r.AuthType = "QueryString"
-		} else if c.form != nil { // the log has no name for the signature of a form
+		} else if c.form != nil { // the log's format has no AuthType for a signed form
 			r.AuthType = ""
 		}
 	}

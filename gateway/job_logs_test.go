@@ -44,7 +44,8 @@ func TestLogOperations(t *testing.T) {
 		delete(known, op.name)
 	}
 
-	// The loop has deleted each operation that it has met, so a remaining name is wrong.
+	// The loop above has deleted the name of each real operation from the map, so a remaining name
+	// is wrong.
 	for name := range known {
 		t.Errorf("there is no %s", name)
 	}

@@ -239,8 +239,8 @@ func versionOf(c *cluster.Change) cluster.LookupRequest {
 const targetSecretUse = "ostor replication "
 
 // secretBinding returns the associated data with which the secret key of a replication target is
-// encrypted. So the secret cannot be decrypted for another endpoint or access key, and nobody can
-// have it sent elsewhere.
+// encrypted. That data is the endpoint and the access key, so nobody can change these and have the
+// stored secret used for another target.
 func secretBinding(t *replication.Target) []byte { return []byte(t.Endpoint + " " + t.AccessKey) }
 
 // sealTargetSecret encrypts the secret key of a replication target, and stores it in t.
@@ -278,7 +278,7 @@ type inProcess struct {
 }
 
 // RoundTrip implements [http.RoundTripper]. The request ends when the body of the reply is closed.
-// If the request fails, reading that body ends with the cause in place of io.EOF.
+// If the request fails, reading that body ends with the request's error instead of io.EOF.
 func (t *inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 	r.RequestURI = r.URL.RequestURI()
 	// The request never leaves the process, so it counts as one over TLS.
@@ -292,7 +292,8 @@ func (t *inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 	go func() {
 		var failed error
 		defer func() {
-			if p := recover(); p != nil { // answer panics with http.ErrAbortHandler if the reply is incomplete
+			// Gateway.answer panics with http.ErrAbortHandler if the reply is incomplete.
+			if p := recover(); p != nil {
 				failed = cmp.Or(failed, io.ErrUnexpectedEOF)
 			}
 			w.WriteHeader(http.StatusInternalServerError) // has no effect if a status was sent
@@ -365,7 +366,8 @@ func (g *Gateway) withTarget(ctx context.Context, b *cluster.Bucket, dest *admin
 }
 
 // replicateOld queues existing versions that have no replicas yet. It handles one page of the
-// bucket, which has keys greater than after. Gateways copy the queued versions within a minute.
+// bucket's listing, which begins after the given key. Gateways copy the queued versions within a
+// minute.
 func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after string) (
 	p admin.ReplicationPage, err error) {
 	conf, err := g.replicationOf(ctx, b)
@@ -457,16 +459,17 @@ func (g *Gateway) eachVersion(
 }
 
 // replicateKey queues the versions of one key for replication, the oldest first, and returns how
-// many it has queued. versions has the newest first. If a version may have a replica already,
-// replicas of older versions would hide that one. So the older versions are left out, unless their
-// replication has failed.
+// many it has queued. The parameter "versions" is sorted with the newest first. If a version may
+// have a replica already, replicating an older version would hide that replica. So the older
+// versions are left out, unless their replication has failed.
 func (g *Gateway) replicateKey(
 	ctx context.Context, b *cluster.Bucket, conf *replication.Configuration, versions []*cluster.Entry,
 ) (copied int, err error) {
 	if !conf.Covers(versions[0].Key) {
 		return 0, nil
 	}
-	// versions[:candidates] are the versions that are newer than any with a replication status.
+	// versions[:candidates] are the versions that are newer than all versions that have a
+	// replication status.
 	candidates := len(versions)
 	hasStatus := func(e *cluster.Entry) bool { return attr(e.Attrs, cluster.AttrReplica) != nil }
 	if newest := slices.IndexFunc(versions, hasStatus); newest >= 0 {
@@ -474,8 +477,8 @@ func (g *Gateway) replicateKey(
 		// queue.
 		candidates = max(newest, 1)
 	}
-	// Leave out the oldest candidates while they are delete markers. They would hide nothing, or
-	// were replicated already.
+	// Leave out the oldest candidates while they are delete markers. Such a marker would hide no
+	// replica, or was replicated already.
 	for candidates > 0 && versions[candidates-1].DeleteMarker {
 		candidates--
 	}

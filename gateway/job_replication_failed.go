@@ -33,8 +33,9 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 	}
 	entries := page.Entries
 	if page.More && len(entries) > 0 {
-		// A retry of these versions keeps their order only within one page, so do not split a key
-		// between pages. Leave the last key to the next page, unless it fills this whole page.
+		// When failed versions are queued again, their order is kept only within one page, so do
+		// not split a key between pages. Leave the last key to the next page, unless it fills this
+		// whole page.
 		lastKey := entries[len(entries)-1].Key
 		if n := slices.IndexFunc(entries, func(e *cluster.Entry) bool { return e.Key == lastKey }); n > 0 {
 			entries = entries[:n]

@@ -19,7 +19,8 @@ func TestEveryJobIsStartedShownAndStopped(t *testing.T) {
 	source := must.Get(parser.ParseFile(token.NewFileSet(), "job.go", nil, 0))
 	for _, function := range []string{"startJobs", "status", "stop"} {
 		used := selectedIn(source, function)
-		// A function that calls the method readers uses the jobs that this method returns.
+		// If the function calls the method "readers", count the jobs which that method returns as
+		// used too.
 		if slices.Contains(used, "readers") {
 			used = append(used, selectedIn(source, "readers")...)
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // TestFullDisk checks that only deletions and the disabling of keys go ahead when their line cannot
-// be written.
+// be written to the audit log.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	const seed, host = 1, 1

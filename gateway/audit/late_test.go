@@ -26,9 +26,9 @@ func TestFailedCallsLandLate(t *testing.T) {
 	}
 }
 
-// landLate runs one case of TestFailedCallsLandLate. The first skip modifying calls succeed, and
-// the next one fails. It takes effect after delay more lines, which a new process writes if
-// changeProcess is set.
+// landLate runs one case of TestFailedCallsLandLate. The parameter "skip" is how many modifying
+// calls succeed before one fails. The failed call still takes effect, after as many further lines
+// as "delay" says. A new process writes those lines if changeProcess is set.
 func landLate(t *testing.T, skip, delay int, changeProcess bool) {
 	const seed, host = 1, 1
 	mount := faultfs.New(memfs.New(), seed)

@@ -163,7 +163,8 @@ func (q *Query) matches(e *Entry, line []byte) bool {
 // cursor says where the next page begins.
 type cursor struct {
 	Hosts map[string]position `json:"h"` // where to go on, for each host that has more lines
-	// Ended has the ids of changes whose second line was read, but not yet the first one.
+	// Ended has the ids of the changes whose end was read, but not yet their beginning. Each has a
+	// line in the log, which is read backwards.
 	Ended []string `json:"e,omitempty"`
 }
 
@@ -205,13 +206,14 @@ func (c *cursor) encode(logs []*backwardReader) string {
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// belongsInPage reports whether an entry belongs in the page. It is false for the first line of a
-// change whose second line was read already. It keeps track of these changes in c.Ended.
+// belongsInPage reports whether an entry belongs in the page. A change has two lines, for its
+// beginning and its end, and the log is read backwards. The line for the beginning is left out if
+// the line for the end was read already. belongsInPage keeps track of these changes in c.Ended.
 func (c *cursor) belongsInPage(e *Entry) bool {
 	switch e.State {
 	case Done, Failed:
-		// Bound the list by dropping its oldest id. The first line of that change is probably
-		// missing from the log.
+		// Bound the list by dropping its oldest id. The line for the beginning of that change is
+		// probably missing from the log.
 		if len(c.Ended) == maxPending {
 			c.Ended = c.Ended[1:]
 		}
@@ -229,7 +231,7 @@ func (c *cursor) belongsInPage(e *Entry) bool {
 type backwardReader struct {
 	fs    fsbackend.FS
 	host  string
-	files []string // the files that are not finished, the oldest first
+	files []string // the files that remain to be read, the oldest first
 	file  fsbackend.File
 	buf   []byte // the part of file that was read but not consumed; it ends with the next line
 	off   int64  // the offset of buf in file
@@ -286,7 +288,7 @@ func (l *backwardReader) begin(q *Query, at map[string]position) error {
 	return l.advance()
 }
 
-// open opens the newest file that is left.
+// open opens the newest of the files that remain to be read.
 func (l *backwardReader) open() (err error) {
 	l.close()
 	l.file, err = l.fs.OpenRead(path.Join(Dir, l.host, l.files[len(l.files)-1]))
@@ -299,8 +301,8 @@ func (l *backwardReader) open() (err error) {
 	return err
 }
 
-// seek skips the lines at the end of the open file whose time is to or later, by a binary search.
-// It moves l.off back, but never past a line that is older than to.
+// seek skips the lines at the end of the open file whose time is at or after the given time, by a
+// binary search. It moves l.off back, but never past a line from before that time.
 func (l *backwardReader) seek(to time.Time) error {
 	buf := make([]byte, pageChunk)
 	// Halve the range from begin to l.off until it has only a few chunks.

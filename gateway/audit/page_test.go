@@ -47,7 +47,8 @@ func TestPages(t *testing.T) {
 		}
 	}
 
-	// Collect the expected entries. The second line of a change replaces its first one.
+	// Collect the expected entries. The line for the end of a change replaces the line for its
+	// beginning.
 	var all []PageEntry
 	if _, err := Read(fsys, func(host string, e *Entry) error {
 		if n := len(all); e.State == Done && all[n-1].ID == e.ID {

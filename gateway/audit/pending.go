@@ -26,7 +26,7 @@ type pendingWrite struct {
 }
 
 // writeLines appends lines to the newest file, durably. It first records the write in the file
-// pending, so that the next writer can repeat it if it fails.
+// "pending", so that the next writer can repeat the write if it fails.
 func (l *Log) writeLines(pending fsbackend.File, lines []byte) error {
 	w := &pendingWrite{File: l.tail.name, Offset: l.tail.end, Lines: lines}
 	record, err := encode(w)
@@ -126,7 +126,8 @@ func (w *pendingWrite) fits(f fsbackend.File) (bool, error) {
 	if _, err := f.ReadUncachedAt(found, w.Offset); err != nil && err != io.EOF {
 		return false, err
 	}
-	// Each byte must be that of the write already, or still be unwritten, which reads as 0.
+	// Each byte in the file must either equal the byte to be written, or be 0, which means that it
+	// is unwritten.
 	for i, b := range found {
 		if b != 0 && b != w.Lines[i] {
 			return false, nil

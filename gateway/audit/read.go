@@ -44,7 +44,7 @@ func Read(fsys fsbackend.FS, fn func(host string, e *Entry) error) (chains []*Ch
 	}
 
 	// advance[i] reads the next line of host i into next[i]. It does not fail if the log is
-	// damaged, but adds the error to the list damage.
+	// damaged, but appends the error to the slice "damage".
 	var damage []error
 	next := make([]*Entry, len(hosts)) // the next line of each host
 	advance := make([]func() error, len(hosts))

@@ -54,7 +54,8 @@ func NewWebhook(url, token string, log *slog.Logger) *Webhook {
 	return w
 }
 
-// report returns how many lines the job has sent. A rejection of the last line counts as trouble.
+// report returns how many lines the job has sent. If the URL has rejected the last line, the report
+// has that error.
 func (w *Webhook) report() worker.Report {
 	report := worker.Count(w.sent.Load(), "entries")
 	if err := w.refused.Load(); err != nil {

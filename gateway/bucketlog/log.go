@@ -76,7 +76,7 @@ type batch struct {
 	key
 	Batch
 	begun   time.Time // when the batch got its first line, or was last delivered
-	sending bool      // Lines are being delivered
+	sending bool      // the batch's lines are being delivered
 	failed  bool      // the last delivery has failed
 }
 
@@ -225,8 +225,8 @@ func (l *Log) round(context.Context) (time.Duration, error) {
 		return time.Until(l.due), err
 	}
 
-	// The interval is over. The next one begins at once if lines are left, or else with the next
-	// line.
+	// The delivery interval is over. The next interval begins at once if lines are left, and
+	// otherwise when the next line is added.
 	l.warnDropped()
 	l.due = time.Time{}
 	l.mu.Lock()
@@ -279,7 +279,7 @@ func (l *Log) deliver(all bool) error {
 			failed = fmt.Errorf("access log of bucket %s: %w", b.Source.Name, failures[i])
 		}
 	}
-	if all || failed != nil { // only a delivery of all batches can clear the trouble
+	if all || failed != nil { // only a delivery of all batches can clear the stored error
 		l.trouble = failed
 	}
 	l.forgetEmpty()

@@ -135,7 +135,8 @@ func TestDelivery(t *testing.T) {
 	})
 }
 
-// TestLoop: a bucket that logs into itself gets one log object in each period, also at the end.
+// TestLoop checks that a bucket that logs into itself gets one log object in each delivery
+// interval, and only one more when the Log is closed.
 func TestLoop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -151,7 +152,8 @@ func TestLoop(t *testing.T) {
 	})
 }
 
-// TestLargeBatch: a batch of largeBytes does not wait, and others are not delivered early with it.
+// TestLargeBatch checks that a batch of largeBytes is delivered at once, and that other batches are
+// not delivered early with it.
 func TestLargeBatch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -202,7 +204,8 @@ func TestTargetGone(t *testing.T) {
 	})
 }
 
-// TestFairness: a busy bucket whose logs cannot be delivered costs no lines of others.
+// TestFairness checks that other buckets lose no lines because of a busy bucket whose logs cannot
+// be delivered.
 func TestFairness(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -223,7 +226,8 @@ func TestFairness(t *testing.T) {
 	})
 }
 
-// TestBound: while nothing can be delivered, the newest lines stay, in bounded memory.
+// TestBound checks that the Log keeps the newest lines, in bounded memory, while nothing can be
+// delivered.
 func TestBound(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

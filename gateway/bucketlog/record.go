@@ -138,8 +138,9 @@ func quoted(b []byte, s string) []byte {
 	return append(escape(append(b, '"'), s, '"'), '"', ' ')
 }
 
-// escape appends s. It writes quotes, control characters, bytes outside of ASCII and the delimiter
-// end as %XX. Otherwise a client could write a line that looks like somebody else's.
+// escape appends s. It writes quotes, control characters, bytes outside of ASCII and the byte
+// "end", which ends the field, as %XX. Otherwise a client could write a line that looks like
+// somebody else's.
 func escape(b []byte, s string, end byte) []byte {
 	const digits = "0123456789ABCDEF"
 	for i := range len(s) {

@@ -73,7 +73,7 @@ func TestParts(t *testing.T) {
 	}
 }
 
-// TestForgedLine: no text of a client can end its field or the line.
+// TestForgedLine checks that no text of a client can end its field or the line.
 func TestForgedLine(t *testing.T) {
 	t.Parallel()
 	const evil = "a\" 200 - \"b\nc\x00é"

@@ -16,8 +16,8 @@
 //     gateway, or if a name server has not heard from the gateway for a minute. It is not delivered
 //     again when the name server or the key moves, unless a handler that is not Slow works on it
 //     for longer than cluster.ReclaimFor.
-//   - The handler gets the changes of a key in their order. It never gets a change before it has
-//     got all earlier ones of that key, or has reported them.
+//   - The handler gets the changes of a key in their order. It gets a change only if all earlier
+//     changes of that key come with it, or were delivered already.
 //   - A handler that is slow with one key does not hold up others, as long as there are workers.
 //
 // # Goroutines and locks

@@ -49,8 +49,9 @@ type Note struct {
 	SourceIP  string   `json:"ip,omitempty"`        // the address of the client
 	Principal string   `json:"principal,omitempty"` // id of the user; "" = anonymous
 	Done      []string `json:"done,omitempty"`      // the targets that have got the change already
-	Imported  string   `json:"imported,omitempty"`  // the version's id in another store, if the request names one
-	Copy      *Copy    `json:"copy,omitempty"`      // only in an event of replication
+	// for an imported version, the id that it has in the other store
+	Imported string `json:"imported,omitempty"`
+	Copy     *Copy  `json:"copy,omitempty"` // only in an event of replication
 }
 
 // Encode returns the note as it is stored. It has at most cluster.MaxNoteBytes, even if Done lists

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// maxWorkers limits the workers for the queue, and those of a search for each name server.
+	// maxWorkers limits the workers that deliver the keys in the Reader's queue. It also limits the
+	// workers that one search starts for each name server.
 	maxWorkers = 32
 	// maxSearchWorkers limits the workers for all name servers together, including those of earlier
 	// searches that still run.
@@ -47,17 +48,17 @@ type Handler interface {
 	Deliverer
 }
 
-// Deliverer takes the changes of a queue. Its methods are called by several goroutines at once, but
-// never Deliver twice at once for the same key.
+// Deliverer takes the changes of a queue. Several goroutines call its methods at once, but two
+// calls of Deliver for the same key never overlap.
 type Deliverer interface {
 	// Active reports whether there are any targets at all.
 	Active() bool
 	// Deliver reports changes of one key, the oldest first. b is a recent record of their bucket.
-	// NoteOf explains the changes.
+	// NoteOf decodes the note of a change, which says what has caused it.
 	//
-	// notes has an element for each change. It is nil if the change is done. Otherwise it is an
-	// encoded Note, which is stored with the change for its retry. After an error, all changes are
-	// retried with their old notes.
+	// notes has an element for each change. The element is nil if the change is done. Otherwise it
+	// is an encoded Note, which is stored with the change for its retry. After an error, all
+	// changes are retried with their old notes.
 	Deliver(ctx context.Context, b *cluster.Bucket, changes []cluster.Change) (notes [][]byte, err error)
 }
 
@@ -66,8 +67,8 @@ type Options struct {
 	Topology cluster.Topology
 	Queue    cluster.Queue
 	Handler  Deliverer
-	// Slow is for a handler that can need longer than a name server reserves a key. The Reader
-	// reserves the key again and again until the handler has ended.
+	// Slow must be set if the handler can take longer than a name server's reservation of a key
+	// lasts. The Reader reserves the key again and again until the handler has ended.
 	Slow bool
 	// Bucket returns the record of a bucket, or fault.NoBucket.
 	Bucket func(ctx context.Context, name string) (*cluster.Bucket, error)
@@ -119,7 +120,8 @@ func (r *Reader) Start() {
 	r.begun.Store(true)
 	busy := make(chan struct{}, maxSearchWorkers) // a semaphore for the workers of all searches
 	// Pause between the searches instead of using a ticker. A name server offers a change again
-	// only after its reservation of TakenFor, and a ticker could ask a moment too early.
+	// only after the change's reservation has expired, which takes TakenFor, and a ticker could ask
+	// a moment too early.
 	r.jobs.Start(r.ctx, worker.Job{Name: jobNames[r.o.Queue], First: cluster.TakenFor, Report: r.describe,
 		Run: worker.Every(cluster.TakenFor, func(context.Context) error { return r.search(busy) })})
 }
@@ -145,8 +147,9 @@ func (r *Reader) describe() worker.Report {
 // Started reports whether Start was called. Commands never call Start, only servers do.
 func (r *Reader) Started() bool { return r.begun.Load() }
 
-// Close ends the search, and delivers the changes of the keys that were passed to Add before. It
-// returns when ctx ends at the latest. Other gateways deliver the rest. Close may be called again.
+// Close ends the periodic search for undelivered changes, and delivers the changes of the keys that
+// were passed to Add before. It returns when ctx ends at the latest. Other gateways deliver the
+// rest. Close may be called again.
 func (r *Reader) Close(ctx context.Context) {
 	r.mu.Lock()
 	if !r.closed {
@@ -208,7 +211,8 @@ func (r *Reader) read(keys cluster.Keys, n name) error {
 		changes, err := keys.TakeChanges(r.ctx,
 			cluster.TakeChangesRequest{Queue: r.o.Queue, Bucket: n.bucket, Key: n.key})
 		if fault.KindOf(err) == fault.Busy {
-			// The name server has just moved, and waits for the gateway that may have had the key.
+			// The name server has just moved, and withholds the key for a while, in case another
+			// gateway had reserved it. Try again later.
 			r.addLater(n)
 			return nil
 		}
@@ -252,7 +256,7 @@ func (r *Reader) report(changes []cluster.Change) (done int, more bool, err erro
 	if err == nil && b.ID != first.Bucket {
 		err = fault.New(fault.NoBucket, "bucket %s was deleted", first.BucketName)
 	}
-	if err != nil { // the name server removes the changes of deleted buckets
+	if err != nil { // if the bucket was deleted, the name server itself removes its changes
 		return 0, false, err
 	}
 	notes, err := r.deliver(b, changes)
@@ -260,7 +264,7 @@ func (r *Reader) report(changes []cluster.Change) (done int, more bool, err erro
 		return 0, false, err
 	}
 
-	// The name server deletes each change without a note, and keeps the others for a retry.
+	// The name server deletes each change whose note is nil, and keeps the others for a retry.
 	finish := cluster.FinishChangesRequest{Queue: r.o.Queue, Bucket: first.Bucket, Key: first.Key,
 		Changes: make([]cluster.FinishedChange, len(changes))}
 	for i := range changes {
@@ -320,8 +324,8 @@ func (r *Reader) deliver(b *cluster.Bucket, changes []cluster.Change) (notes [][
 	}
 }
 
-// renew reserves the key of a change for another [cluster.TakenFor]. A request that finishes no
-// changes does that.
+// renew reserves the key of a change for another [cluster.TakenFor]. It does so by calling
+// FinishChanges with an empty list of changes.
 func (r *Reader) renew(c *cluster.Change) error {
 	keys, err := r.o.Topology.KeysFor(c.Bucket, c.Key)
 	if err == nil {
@@ -366,10 +370,10 @@ func (r *Reader) search(busy chan struct{}) error {
 	return r.failure
 }
 
-// searchServer reports the changes that a name server offers. The gateways share this work, because
-// the name server offers each key to only one of them. searchServer does not wait for its workers,
-// because one large copy would then delay the next search for all other keys. busy is the semaphore
-// for the workers of all searches.
+// searchServer delivers the changes that a name server offers. The gateways share this work,
+// because the name server offers each key to only one of them. searchServer does not wait for its
+// workers, because one large copy would then delay the next search for all other keys. busy is the
+// semaphore for the workers of all searches.
 func (r *Reader) searchServer(ns cluster.NameServer, busy chan struct{}) error {
 	own := make(chan struct{}, maxWorkers) // a semaphore for the workers of this call
 	for r.acquire(own) && r.acquire(busy) {

@@ -59,7 +59,7 @@ func (absent) FinishChanges(context.Context, cluster.FinishChangesRequest) (bool
 }
 
 // move replaces the name server by a successor, as in a takeover. In between, no name server
-// answers for the time after.
+// answers for the given duration.
 func (v *volume) move(t *testing.T, after time.Duration) {
 	v.away.Store(true)
 	must.Succeed(t, v.servers.Abandon())
@@ -238,9 +238,9 @@ func TestPartly(t *testing.T) {
 	})
 }
 
-// slowReader returns a second Reader with the options of like, and with Slow set. It makes the
-// handler of v sleep for the time works on a change with the ETag "1". calls counts the changes
-// that the handler gets.
+// slowReader returns a second Reader, which has the options of the Reader "like", and Slow set. It
+// makes the handler of v sleep for the duration "works" when it gets a change with the ETag "1".
+// The result "calls" counts the changes that the handler gets.
 func slowReader(v *volume, like *Reader, works time.Duration) (_ *Reader, calls *int) {
 	o := like.o
 	o.Slow = true
@@ -283,7 +283,8 @@ func TestSlow(t *testing.T) {
 // key as soon as the successor answers. Each change must be delivered exactly once.
 func TestNameServerMoves(t *testing.T) {
 	t.Parallel()
-	// works is how long the handler takes, and away is how long no name server answers.
+	// In each case, "works" is how long the handler takes, and "away" is how long no name server
+	// answers.
 	for name, tc := range map[string]struct{ works, away time.Duration }{
 		"the handler ends meanwhile":    {time.Second, 20 * time.Second},
 		"the name server is long away":  {time.Second, time.Hour},
@@ -309,8 +310,9 @@ func TestNameServerMoves(t *testing.T) {
 	}
 }
 
-// TestLeftByEarlierOwner checks a change that no gateway reclaims after its name server has moved.
-// The change must not wait for the search, and must not hold up other keys.
+// TestLeftByEarlierOwner checks a change that was recorded before its name server moved, and that
+// no gateway had reserved. The change must be delivered without waiting for the periodic search,
+// and must not hold up other keys.
 func TestLeftByEarlierOwner(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, r *Reader) {

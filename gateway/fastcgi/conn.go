@@ -345,8 +345,8 @@ func (c *Conn) beginBody(size int) (err error) {
 
 // endParams turns the parameters into the head of an HTTP request. The server gets the head before
 // the body arrives, so that it can answer a client that never sends the body. Web servers say
-// whether there is a body, except for HTTP/2 without a length. In that case the head waits for the
-// first record of the body, which shows it.
+// whether there is a body, except for HTTP/2 without a length. In that case the head is kept back
+// until the first record of the body shows whether the body is empty.
 func (c *Conn) endParams() error {
 	r, err := parseParams(c.params)
 	if err != nil {

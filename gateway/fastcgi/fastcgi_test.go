@@ -192,8 +192,8 @@ func TestProtocol(t *testing.T) {
 	t.Parallel()
 	c := serve(t)
 
-	// The numbers that are wanted are the record types getValuesResult and unknownType, and the
-	// statuses unknownRole and cannotMultiplex.
+	// In the expected texts, 10 and 11 are the record types getValuesResult and unknownType. The
+	// numbers after "end" are the statuses unknownRole (3) and cannotMultiplex (1).
 	for _, tc := range []struct {
 		sent []byte
 		want string
@@ -231,8 +231,8 @@ func TestProtocol(t *testing.T) {
 	}
 }
 
-// TestErrors: the web server gets a complete reply when a client makes a mistake. Otherwise it
-// would take the gateway for broken, and send it nothing for some time.
+// TestErrors checks that the web server gets a complete reply when a client makes a mistake.
+// Otherwise the web server would consider the gateway broken, and send it nothing for some time.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -279,7 +279,8 @@ func TestCutReply(t *testing.T) {
 	}
 }
 
-// TestUnreadReplies: the server closes the connection of a client that asks and does not read.
+// TestUnreadReplies checks that the server closes the connection of a client that sends control
+// records and does not read the replies.
 func TestUnreadReplies(t *testing.T) {
 	t.Parallel()
 	c := serve(t)
@@ -314,7 +315,7 @@ func (i input) Read(p []byte) (int, error)     { return i.Reader.Read(p) }
 func (i input) Write(p []byte) (int, error)    { return len(p), nil }
 func (input) SetWriteDeadline(time.Time) error { return nil }
 
-// TestMalformed: nobody can hide a second request in a body or a parameter.
+// TestMalformed checks that nobody can hide a second request in a body or a parameter.
 func TestMalformed(t *testing.T) {
 	t.Parallel()
 	get := []string{"REQUEST_METHOD=GET", "REQUEST_URI=/", "HTTP_HOST=x"}

@@ -168,7 +168,8 @@ func (r *request) signedNames() map[string]string {
 	}
 	names := map[string]string{}
 	for name := range strings.SplitSeq(strings.ToLower(list), ";") {
-		// The list comes from the client, so it may only change the spelling of metadata headers.
+		// The list of signed headers comes from the client, so let it change the spelling of
+		// metadata headers only.
 		if strings.Contains(name, "_") && strings.HasPrefix(name, "x-amz-meta-") {
 			names[strings.ToUpper(strings.ReplaceAll(name, "-", "_"))] = name
 		}

@@ -198,7 +198,7 @@ func (c *Conn) record(kind byte, size int) {
 var requestEnded = []byte{0, 0, 0, 0, requestComplete, 0, 0, 0}
 
 // end marks the reply as complete, and adds the endRequest record to the current Write. If the
-// server is about to close the connection, end leaves that record to finish.
+// server is about to close the connection, the method "finish" sends that record instead.
 func (c *Conn) end() {
 	r := &c.reply
 	r.state = complete
@@ -215,9 +215,10 @@ func (c *Conn) end() {
 // does nothing during a Write. If the reply has broken off, finish makes Close reset the
 // connection, because nginx would take a normal close for the end of the reply.
 //
-// nginx must not send the next request to a connection that is about to end: a write would get 502.
-// FastCGI has no record that says so. But nginx uses a connection again only if nothing follows the
-// endRequest. So an empty record follows it, in the same write.
+// nginx must not send the next request to a connection that is about to end: a request that writes
+// would get 502. FastCGI has no record that announces the end of a connection. But nginx uses a
+// connection again only if nothing follows the endRequest. So an empty record follows it, in the
+// same write.
 func (c *Conn) finish() {
 	if c.protocol.Load() != translated || !c.mu.TryLock() {
 		return

@@ -19,7 +19,7 @@ type DeletedAccount struct {
 }
 
 // Store stores the record. Call it before the account is deleted, so that no crash loses the
-// address. Readers must therefore check that the account is really gone.
+// account's e-mail address. Readers must therefore check that the account is really gone.
 func (d *DeletedAccount) Store(ctx context.Context, t cluster.Topology) error {
 	value, err := json.Marshal(d)
 	if err != nil {
@@ -78,7 +78,7 @@ func (r Reader) EachDeletedAccount(ctx context.Context, f func(DeletedAccount) e
 }
 
 // forgetAccounts removes the DeletedAccount records of the accounts that were deleted more than
-// keptFor hours before hour.
+// keptFor hours before the given hour.
 func (r *Recorder) forgetAccounts(ctx context.Context, hour int64) error {
 	return r.read.EachDeletedAccount(ctx, func(d DeletedAccount) error {
 		if d.Deleted.Unix()/3600 >= hour-keptFor {

@@ -74,7 +74,8 @@ func (d *day) put(b *cluster.Bucket, key string, size int64) {
 		Entry: cluster.Entry{Key: key, Size: size, Modified: d.now, Owner: b.Owner}}, make([]byte, size))
 	must.Succeed(d.t, err)
 
-	// The sender, user 99, is not the owner, who must get the traffic. Close writes the count out.
+	// Count a request of user 99. Its traffic must go to the bucket's owner, and not to that
+	// sender. Close stores the count.
 	count := traffic.Open(traffic.Options{FS: d.fs, Gateway: cluster.NewServiceID(cluster.TypeGateway, 1),
 		Period: 30 * time.Minute, On: func() bool { return true }, Now: d.clock.Now,
 		Keep: func() time.Duration { return 1000 * time.Hour }, Logger: slog.New(slog.DiscardHandler)})
@@ -144,7 +145,7 @@ func TestChangesBeforeThePass(t *testing.T) {
 // later.
 func TestDowntime(t *testing.T) {
 	t.Parallel()
-	// back is the hour in which the gateways are back.
+	// The variable "back" is the hour in which the gateways run again.
 	for _, back := range []time.Duration{9, 10 * 24} {
 		d := newDay(t)
 		d.at(1, 3).record()
@@ -214,8 +215,8 @@ func TestNewOwnerAfterTheHour(t *testing.T) {
 	d.want(userSeries(2), row{24, 100, 1, 0})
 }
 
-// TestAddressOfDeletedAccount checks that the address of a deleted account is kept for 400 days,
-// and then removed.
+// TestAddressOfDeletedAccount checks that the e-mail address of a deleted account is kept for 400
+// days, and then removed.
 func TestAddressOfDeletedAccount(t *testing.T) {
 	t.Parallel()
 	d := newDay(t)

@@ -30,7 +30,7 @@ import (
 type Options struct {
 	Topology cluster.Topology
 	Traffic  traffic.Periods
-	Name     string // the name of this gateway, for people
+	Name     string // the name of this gateway; only for display
 	// Buckets returns an iterator over all buckets, which returns nil at the end. If Buckets is
 	// nil, the buckets of Topology are used.
 	Buckets func() (next func(context.Context) (*cluster.Bucket, error), err error)
@@ -124,14 +124,15 @@ type sums struct {
 
 // userSum is what a pass has found for the buckets of one user, or of the whole volume.
 type userSum struct {
-	size    size           // at the end of the last hour
+	size    size           // the size at the end of the last hour that the pass records
 	growth  map[int64]size // by hour
 	traffic hourly
 }
 
 func newUserSum() *userSum { return &userSum{growth: map[int64]size{}, traffic: hourly{}} }
 
-// of returns the sum of a user, and creates it if needed. The pass records every user who has one.
+// of returns the sum of a user, and creates it if needed. The pass records every user who has a
+// sum.
 func (s *sums) of(id cluster.UserID) *userSum {
 	if s.users[id] == nil {
 		s.users[id] = newUserSum()
@@ -208,8 +209,9 @@ func (r *Recorder) Record(ctx context.Context) error {
 		return nil
 	}
 
-	// Read all buckets in a small volume, once a day, and after an unfinished pass. That pass may
-	// have recorded buckets, but not yet the sums of their owners.
+	// Read all buckets in three cases: in a small volume, in the first pass of a day, and after an
+	// unfinished pass. An unfinished pass may have recorded buckets, but not yet the sums of their
+	// owners.
 	full := !s.Done || s.Buckets <= r.o.Small || s.Day != hour/24
 
 	// Writing the state claims the pass for this gateway.
@@ -261,7 +263,8 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 		}
 	}
 
-	// Record the buckets that are still in used. After a full pass, these are mostly deleted ones.
+	// Record the buckets that remain in the map "used". After a full pass, these are mostly deleted
+	// buckets.
 	err = r.buckets(ctx, s, r.usedBuckets(used), used)
 	if err == nil {
 		err = r.users(ctx, s)
@@ -277,9 +280,9 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 	return r.election.Write(ctx, s)
 }
 
-// readTraffic returns the traffic of each bucket name from the hour first to the hour last. It also
-// adds that traffic to the sums of the buckets' owners, and the traffic without a bucket to its
-// senders.
+// readTraffic returns the traffic of each bucket name in the hours from "first" to "last". It also
+// adds that traffic to the sums of the buckets' owners. Traffic without a bucket is added to the
+// sum of the user who sent the request.
 func (r *Recorder) readTraffic(first, last int64) (map[string]bucketTraffic, error) {
 	used := map[string]bucketTraffic{}
 	err := r.o.Traffic.Each(time.Unix(first*3600, 0), time.Unix((last+1)*3600, 0), func(p *traffic.Period) {
@@ -311,8 +314,8 @@ func (r *Recorder) readTraffic(first, last int64) (map[string]bucketTraffic, err
 	return used, err
 }
 
-// usedBuckets returns an iterator over the buckets in used, which returns nil at the end. For a
-// deleted bucket it returns a record with only the name.
+// usedBuckets returns an iterator over the buckets that are named in the map "used". The iterator
+// returns nil at the end. For a deleted bucket it returns a record with only the name.
 func (r *Recorder) usedBuckets(used map[string]bucketTraffic) func(context.Context) (*cluster.Bucket, error) {
 	names := slices.Sorted(maps.Keys(used))
 	return func(ctx context.Context) (*cluster.Bucket, error) {
@@ -339,8 +342,8 @@ func (r *Recorder) find(ctx context.Context, name string) (*cluster.Bucket, erro
 	return &b, err
 }
 
-// buckets records the buckets that next returns, and removes them from used. Between two pages it
-// pauses for as long as a page took, so that clients hardly notice.
+// buckets records the buckets that the iterator "next" returns, and removes them from the map
+// "used". Between two pages it pauses for as long as a page took, so that clients hardly notice.
 func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Context) (*cluster.Bucket, error),
 	used map[string]bucketTraffic) error {
 	for more := true; more; {
@@ -384,11 +387,12 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 	owner := ownerAt(b, time.Unix((last+1)*3600, 0))
 
 	// Update the bucket's own series.
-	var old Series    // what the owner's sum has for this bucket so far
+	var old Series    // the bucket's state before this pass, as its owner's sum has counted it
 	var replaced bool // the series was about another bucket, or had another owner
 	err := r.change(ctx, bucketSeries(b.Name), func(s *Series) bool {
 		old = Series{Bucket: s.Bucket, Owner: s.Owner, Points: []Point{s.last()}}
-		if s.Bucket != b.ID { // the bucket is gone, and another one may have its name
+		// the series is about a deleted bucket, whose name another bucket may have now
+		if s.Bucket != b.ID {
 			*s = Series{}
 		}
 		s.Bucket = b.ID
@@ -406,9 +410,9 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case b.ID == 0: // the last request to a bucket is usually its deletion
+	case b.ID == 0: // take the hour of the last request, which is usually the deletion
 		grown = cmp.Or(traffic.lastHour(), last)
-	case replaced: // the hour of the replacement is not known
+	case replaced: // it is not known when the bucket was replaced, so take the last hour
 		grown = last
 	}
 	r.sum.grow(old.Owner, grown, size{}.minus(old.last().size()))
@@ -440,9 +444,9 @@ func ownerAt(b *cluster.Bucket, t time.Time) cluster.UserID {
 	return b.Owner
 }
 
-// findDeleted adds to used the deleted buckets that have a history but no traffic, so that the pass
-// removes their history. Each day it searches only one of the subdirectories with the series of
-// buckets, in turn.
+// findDeleted finds the deleted buckets that have a history but no traffic, and adds them to the
+// map "used", so that the pass removes their history. The series of buckets are spread over
+// subdirectories, and each day findDeleted searches only the next one of these.
 func (r *Recorder) findDeleted(ctx context.Context, s *state, used map[string]bucketTraffic) error {
 	dir := fmt.Sprintf("%s%02x/", bucketsDir, s.Day%directories)
 	return r.each(ctx, dir, func(record string, _ *Series) error {
@@ -469,7 +473,8 @@ func (r *Recorder) users(ctx context.Context, s *state) error {
 			case last.Bytes != 0 || last.Objects != 0:
 				r.sum.of(cluster.UserID(id)) // creates an empty sum, so that the size drops to 0
 			case last.Hour < s.Hour-keptFor:
-				// The user has had nothing for keptFor. Emptying the series removes it.
+				// The user has had no bytes and no objects for the time keptFor. Empty the series,
+				// which removes its record.
 				return r.change(ctx, subject(name), func(s *Series) bool {
 					*s = Series{}
 					return true
@@ -498,8 +503,8 @@ func (r *Recorder) users(ctx context.Context, s *state) error {
 // add records the sum of a user or of the volume in its series.
 func (r *Recorder) add(ctx context.Context, to subject, hour int64, u *userSum) error {
 	return r.change(ctx, to, func(s *Series) bool {
-		// Only a full pass knows the whole size. Any other adds its growth to the last recorded
-		// size.
+		// Only a full pass knows the whole size. Any other pass adds the growth that it has found
+		// to the last recorded size.
 		end := u.size
 		if !r.sum.full {
 			end = s.last().size()
@@ -525,7 +530,8 @@ func (r *Recorder) totals(ctx context.Context, s *state) error {
 		return err
 	}
 	return r.change(ctx, spaceSeries, func(s *Series) bool {
-		// In this series, the bytes are the used space, and the objects stand for the total space.
+		// This series uses the field Bytes for the used space, and the field Objects for the total
+		// space.
 		return s.record(hour, int64(size-min(free, size)), int64(size), nil)
 	})
 }

@@ -59,8 +59,8 @@ func newStore(t *testing.T) *store {
 	return &store{Topology: c.Topology, t: t, fs: fs, now: time.Date(2026, 12, 21, 20, 0, 0, 0, time.UTC)}
 }
 
-// recorder returns the Recorder of a new gateway. Its Small is negative, so that it reads all
-// buckets only once a day, or after another gateway has died.
+// recorder returns the Recorder of a new gateway. Its option Small is negative, so that the
+// Recorder reads all buckets only once a day, or after another gateway has died.
 func (s *store) recorder(t cluster.Topology) *Recorder {
 	return New(Options{Topology: t, Traffic: traffic.Periods{FS: s.fs}, Logger: slog.New(slog.DiscardHandler),
 		Clock: func() time.Time { return s.now }, Small: -1,
@@ -154,7 +154,8 @@ func TestRecorder(t *testing.T) {
 			}
 		}
 
-		// Three minutes after the hour, the gateways record it. Sometimes one is killed first.
+		// Three minutes after an hour has ended, the gateways record that hour. Sometimes another
+		// gateway tries first, and is killed.
 		s.now = s.now.Add(time.Hour + 3*time.Minute)
 		if r.IntN(3) == 0 {
 			left := &atomic.Int64{}
@@ -212,7 +213,8 @@ func TestRecorder(t *testing.T) {
 		t.Errorf("only %d hours were recorded at once", recorded)
 	}
 
-	// The fake storage has 600 of 1000 bytes free. Objects stands for the total size.
+	// The fake storage has 600 of 1000 bytes free. In its series, the field Objects has the total
+	// size.
 	storage, err := Reader{s}.Storage(ctx)
 	must.Succeed(t, err)
 	if p := storage.last(); p.Bytes != 400 || p.Objects != 1000 {

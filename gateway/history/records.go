@@ -21,7 +21,7 @@ const (
 	spaceSeries  = subject(directory + "total/storage")
 )
 
-// subject is the name of the record with a series.
+// subject is the name of the record that stores a series.
 type subject string
 
 func userSeries(id cluster.UserID) subject {
@@ -41,7 +41,7 @@ type state struct {
 	Counted int64  `json:"counted"` // the last hour whose traffic is recorded
 	Day     int64  `json:"day"`     // the day of the last pass over all buckets, counted from 1970 UTC
 	Buckets int64  `json:"buckets"` // how many buckets the last full pass has found
-	Gateway string `json:"gateway"` // the gateway that makes the pass, for people
+	Gateway string `json:"gateway"` // the name of the gateway that makes the pass; only for display
 	census.Record
 }
 

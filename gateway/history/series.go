@@ -55,9 +55,9 @@ func (s *Series) last() Point {
 // hourly is the traffic of a subject by hour.
 type hourly map[int64]Traffic
 
-// record adds points up to hour: the traffic of each hour, and bytes and objects as the sizes at
-// the end of hour. It reports whether that has changed anything. It is idempotent, because it adds
-// no traffic to an hour that has a point.
+// record adds points up to the given hour, each with the traffic of its own hour. The parameters
+// "bytes" and "objects" are the sizes at the end of the given hour. It reports whether that has
+// changed anything. It is idempotent, because it adds no traffic to an hour that has a point.
 func (s *Series) record(hour, bytes, objects int64, traffic hourly) (changed bool) {
 	// Earlier hours with traffic get points with the old sizes.
 	before := s.last()
@@ -94,8 +94,9 @@ func (s size) minus(o size) size { return size{s.bytes - o.bytes, s.objects - o.
 
 func (p Point) size() size { return size{p.Bytes, p.Objects} }
 
-// recordHours is like record, but for all hours since the last pass. end is the size at the end of
-// the hour last, and growth says by how much the size has changed in each hour.
+// recordHours is like record, but for all hours since the last pass. The parameter "last" is the
+// last of these hours, "end" is the size at the end of that hour, and growth says by how much the
+// size has changed in each hour.
 func (s *Series) recordHours(last int64, end size, growth map[int64]size, traffic hourly) (changed bool) {
 	// Work back to the size before all growth, and then go forward hour by hour.
 	at := end
@@ -121,7 +122,8 @@ func (s *Series) condense(now int64) {
 	out := s.Points[:0]
 	for _, p := range s.Points {
 		if p.Hour/24 < (now-hourlyFor)/24 {
-			// Move the point to the last hour of its day, where it meets the day's other points.
+			// Move the point to the last hour of its day, so that it is merged with the day's other
+			// points.
 			p.Hour = p.Hour/24*24 + 23
 		}
 		isExpired := p.Hour <= now-keptFor
@@ -256,7 +258,7 @@ func decode(b []byte) (s Series, err error) {
 // grows each day. It takes the median growth rate between all pairs of samples of the last 28 days,
 // so that a day on which much was stored or deleted hardly counts. There is no estimate when less
 // than two days are known, when the used bytes have grown in less than three quarters of the pairs,
-// or when it would take more than ten years.
+// or when the free bytes would last for more than ten years.
 func (s *Series) FullAt(now time.Time, free int64) (full time.Time, perDay int64, found bool) {
 	const every, days = 6, 28 // a sample every 6 hours, for 28 days
 	all := s.Samples(now.Add(-days*24*time.Hour), now, time.Hour, now.Unix()/3600-1)

@@ -69,8 +69,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// TestSeries records random hours of two years, each sometimes twice, and compares the samples with
-// a list of all hours. The size of a record must stay bounded.
+// TestSeries records random hours of two years, some of them twice, and compares the samples with a
+// list of all hours. The encoded series must stay bounded in size.
 func TestSeries(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(testseed.New(t), 0))

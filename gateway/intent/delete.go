@@ -26,7 +26,7 @@ import (
 // If ctx belongs to a request that may wait while a name server moves (package hold), and an
 // attempt runs into [AttemptTimeout], DeleteBucket makes another attempt.
 func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool) error {
-	request := hold.Of(ctx) // nil if the request may not wait for a move
+	request := hold.Of(ctx) // nil if the request may not wait while a name server moves
 	if request == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, AttemptTimeout)
@@ -66,9 +66,10 @@ func isUnanswered(err error) bool {
 	return fault.KindOf(err) == fault.Unavailable || errors.Is(err, context.DeadlineExceeded)
 }
 
-// attempt tries once to delete a bucket. The steps that delete use the context limited, so they end
-// before a Finisher may take over the record (invariant 1 in doc.go). The steps that undo are safe
-// at any time, and use ctx. unknown says that the bucket may be deleted in spite of the error.
+// attempt tries once to delete a bucket. The steps that delete run under the context "limited", so
+// they end before a Finisher may take over the record (invariant 1 in doc.go). The steps that undo
+// are safe at any time, and use ctx. The result "unknown" says that the bucket may have been
+// deleted in spite of the error.
 func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force bool) (unknown bool, err error) {
 	r, err := j.begin(limited, record{Operation: deleteBucket, Forced: force, Bucket: b.ID, Name: b.Name,
 		Begun: time.Now().UTC().Truncate(time.Millisecond)})
@@ -160,7 +161,8 @@ func (j *Journal) stillUnlocked(ctx context.Context, b cluster.Bucket) (cluster.
 // IsDoomed reports whether a forced deletion of a bucket has begun. Such a bucket must not get
 // object lock. Call it after reading the bucket record that is to be changed.
 func (j *Journal) IsDoomed(ctx context.Context, id cluster.BucketID) (bool, error) {
-	// Without an attempt, the record's name is the prefix of all intents for this bucket.
+	// With an empty field Attempt, recordName returns the common prefix of the names of all intents
+	// for this bucket.
 	attempts, _, err := j.list(ctx, (&record{Bucket: id}).recordName(), "")
 	return slices.ContainsFunc(attempts, func(r listedRecord) bool { return r.Forced }), err
 }

@@ -14,7 +14,8 @@ func TestBriefOutage(t *testing.T) {
 	now := time.Now()
 	f := NewFinisher(nil, func() time.Time { return now })
 	away := fault.New(fault.Unavailable, "it does not answer yet")
-	// The rounds are 30 seconds apart, so the third failure in a row is the first after a minute.
+	// The rounds are 30 seconds apart, so the outage has lasted a minute at the third failure in a
+	// row.
 	for i, round := range []struct {
 		err   error
 		fails bool

@@ -13,7 +13,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// column is a column of an inventory. A file has its columns in the order of the variable columns.
+// column is a column of an inventory. A file has its columns in the order in which the slice
+// "columns" lists them.
 type column struct {
 	name     string
 	optional bool // the column is written only if the configuration names it

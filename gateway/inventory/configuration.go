@@ -45,7 +45,7 @@ var bucketARN = regexp.MustCompile(`^arn:[a-z0-9-]+:s3:::(.+)$`)
 // Check returns an error when the document is not valid for the id in the URL.
 func (c *Configuration) Check(id string) error {
 	d := &c.Destination
-	// What violates the schema is malformed XML.
+	// A value that the schema does not allow gets the error MalformedXML.
 	if !slices.Contains([]string{"CSV", "ORC", "Parquet"}, d.Format) || c.Enabled == nil ||
 		!slices.Contains([]string{"Daily", weekly}, c.Frequency) ||
 		!slices.Contains([]string{allVersions, "Current"}, c.Versions) {

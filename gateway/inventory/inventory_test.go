@@ -42,8 +42,8 @@ func (w *world) Expires(context.Context, *cluster.Bucket, *cluster.Entry) (time.
 	return time.Time{}, nil
 }
 
-// Put stores nothing, but records each inventory that is complete. It fails if the caller would not
-// wait for the time w.away.
+// Put stores nothing, but records each inventory that is complete. It simulates an outage that
+// lasts for w.away, and fails if the caller is not prepared to wait that long.
 func (w *world) Put(ctx context.Context, source *cluster.Bucket, _ *Configuration, key, _ string, _ []byte) error {
 	r := hold.Of(ctx)
 	waitsLongEnough := r != nil && r.Limit() >= w.away

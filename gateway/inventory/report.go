@@ -28,9 +28,9 @@ type Writer interface {
 
 // Lister reads the objects of a bucket.
 type Lister interface {
-	// Objects returns the next page of the objects with a prefix, in order. The page begins behind
-	// the entry after, or at the start if that is nil. all includes old versions and delete
-	// markers. At the end the page is empty.
+	// Objects returns the next page of the objects with a prefix, in order. The page follows the
+	// entry "after", or is the first if that is nil. If "all" is set, the page includes old
+	// versions and delete markers. At the end the page is empty.
 	Objects(ctx context.Context, bucket cluster.BucketID, prefix string, after *cluster.Entry, all bool) (
 		[]*cluster.Entry, error)
 	// Expires returns when a lifecycle rule removes a current object, the zero time for never.

@@ -34,7 +34,7 @@ type state struct {
 // Options of New.
 type Options struct {
 	Topology cluster.Topology
-	Name     string // the name of this gateway, for people
+	Name     string // the name of this gateway; only for display
 	// Buckets returns an iterator over the buckets whose names sort after the name after. The
 	// iterator returns nil at the end. If Buckets is nil, the buckets of Topology are used.
 	Buckets func(after string) (next func(context.Context) (*cluster.Bucket, error), err error)
@@ -83,7 +83,8 @@ func (r *Runner) Close() { r.jobs.Stop() }
 // Jobs describes the background job.
 func (r *Runner) Jobs() []worker.Status { return r.jobs.Status() }
 
-// report returns the status of the job. A failed inventory counts as trouble only on its own day.
+// report returns the status of the job. The status shows a failed inventory only on the day for
+// which it was due.
 func (r *Runner) report() worker.Report {
 	report := worker.Count(r.listed.Load(), "objects")
 	if m := r.missed.Load(); m != nil && m.day == r.today() {
@@ -142,7 +143,7 @@ func (r *Runner) pass(ctx context.Context) error {
 	}
 }
 
-// buckets returns an iterator over the buckets whose names sort behind after.
+// buckets returns an iterator over the buckets whose names sort after the given name.
 func (r *Runner) buckets(after string) (next func(context.Context) (*cluster.Bucket, error), err error) {
 	if r.o.Buckets != nil {
 		return r.o.Buckets(after)

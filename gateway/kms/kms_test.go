@@ -103,7 +103,8 @@ func TestVaultErrors(t *testing.T) {
 		{400, `{"errors":["encryption key not found"]}`, fault.NotFound},
 		{400, `{"errors":["ciphertext or signature version is disallowed by policy (too old)"]}`, fault.Invalid},
 		{400, `Client sent an HTTP request to an HTTPS server.`, fault.Unavailable},
-		{403, `{"errors":["permission denied"]}`, fault.Unavailable}, // all calls get it, so the token is bad
+		// the fake denies every call, so the token is at fault
+		{403, `{"errors":["permission denied"]}`, fault.Unavailable},
 		{403, `{"errors":["2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n"]}`, fault.Unavailable},
 		{403, `<html>a proxy</html>`, fault.Unavailable},
 		{404, `{"errors":["no handler for route \"transit/decrypt/s3\""]}`, fault.Unavailable},
@@ -181,7 +182,8 @@ func TestCache(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if n := s.calls.Swap(0); n < 1 || n > 10 { // a request can miss both the cache and the running call
+	// a late request can miss the cache, and still come too late to share the running call
+	if n := s.calls.Swap(0); n < 1 || n > 10 {
 		t.Errorf("100 requests for a bucket made %d calls", n)
 	}
 	first, err := c.BucketKey(ctx, "s3", 1)

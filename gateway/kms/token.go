@@ -51,7 +51,8 @@ func (v Vault) lookUpToken(ctx context.Context) (tokenData, error) {
 func (v Vault) renewToken(ctx context.Context) (tokenData, error) {
 	t, err := v.lookUpToken(ctx)
 	due := err == nil && t.Renewable && t.Life > 0 && 3*t.Left <= 2*t.Life
-	if !due && !errors.Is(err, fault.Denied) { // a policy may allow the renewal but not the lookup
+	// If the lookup is denied, try the renewal anyway, because a policy may allow only the renewal.
+	if !due && !errors.Is(err, fault.Denied) {
 		return t, err
 	}
 	// Ask for the full lifetime. Without an increment, Vault grants as much as at the last renewal,

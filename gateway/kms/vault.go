@@ -27,10 +27,11 @@ type Vault struct {
 var _ Service = Vault{}
 
 const (
-	vaultTimeout      = 10 * time.Second
-	maxVaultReply     = 64 << 10
-	maxVaultIdle      = 64 // idle connections; many, as an upload without a bucket key is a call
-	maxVaultRedirects = 3  // redirects to follow; a standby sends its callers to the active node
+	vaultTimeout  = 10 * time.Second
+	maxVaultReply = 64 << 10
+	// idle connections to keep; many, because each upload without a bucket key calls Vault
+	maxVaultIdle      = 64
+	maxVaultRedirects = 3 // redirects to follow; a standby sends its callers to the active node
 )
 
 var vaultClient = &http.Client{
@@ -100,8 +101,8 @@ func (v Vault) dataKey(ctx context.Context, name string) (*vaultReply, error) {
 
 // transit calls an operation of the transit engine with Vault's key of this name.
 func (v Vault) transit(ctx context.Context, operation, name string, body vaultRequest) (*vaultReply, error) {
-	// Vault refuses a name that begins or ends with "-" or ".", and would answer as if it had no
-	// engine here.
+	// Vault refuses a name that begins or ends with "-" or ".", with an answer that looks as if it
+	// had no transit engine at this URL. So do not ask it.
 	if strings.Trim(name, "-.") != name {
 		return nil, fault.New(fault.NotFound, "kms: no key of Vault can have the name %s", name)
 	}
@@ -193,7 +194,9 @@ func (v Vault) blameToken(ctx context.Context, err error) error {
 	//nolint:gocritic // these are the words of Vault, which has no codes
 	if !strings.Contains(err.Error(), "invalid token") {
 		_, refused := v.lookUpToken(ctx)
-		if refused != nil { // a token without the policy "default" may not look itself up
+		// A token without the policy "default" is not allowed to look itself up, so try a data key
+		// too.
+		if refused != nil {
 			_, refused = v.dataKey(ctx, DefaultKey)
 		}
 		switch {
@@ -203,7 +206,7 @@ func (v Vault) blameToken(ctx context.Context, err error) error {
 			return err // the token works, so a policy has denied the key
 		}
 	}
-	// Only the text is kept: the result must not be a fault.Denied too.
+	// Wrap only the text of err, because the result must not also match fault.Denied.
 	return fault.Wrap(fault.Unavailable, tokenError{errors.New(err.Error())},
 		"the token in %s has expired, was revoked, or is wrong", v.TokenFile)
 }

@@ -92,8 +92,8 @@ func (w *Watch) State() State {
 // Changed gets a value when the state has changed. It is for one reader.
 func (w *Watch) Changed() <-chan struct{} { return w.changed }
 
-// note records the result of a request with the key name. It triggers a check if the service was
-// unavailable, although the state does not say so yet.
+// note records the result of a request that has used the named key. It triggers a check if the
+// request has found the service unavailable while the Watch's state says otherwise.
 func (w *Watch) note(name string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -141,7 +141,8 @@ func (w *Watch) round(ctx context.Context) (time.Duration, error) {
 	return leastPause, w.report().Trouble
 }
 
-// report returns the status of the job, which has trouble unless the service works.
+// report returns the status of the job. The status has an error if the service does not work, or if
+// the token expires soon.
 func (w *Watch) report() (r worker.Report) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -26,10 +26,11 @@ const day = 24 * time.Hour
 // OpenBao and older releases of Vault do.
 type oldVault struct {
 	sync.Mutex
-	token       string
-	life        time.Duration
-	ends, limit time.Time // when the token expires, and the latest time that a renewal gives, if any
-	noLookup    bool      // the token lacks the policy "default"
+	token string
+	life  time.Duration
+	// when the token expires, and the time beyond which no renewal extends it, if there is one
+	ends, limit time.Time
+	noLookup    bool // the token lacks the policy "default"
 	sealed      bool
 	renewals    int
 }

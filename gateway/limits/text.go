@@ -22,9 +22,9 @@ func (c Change) Set(kind, name, text string) error {
 	return fault.Wrap(fault.Invalid, c.SetText(field, text, Kilobyte), "the limit %s", name)
 }
 
-// SetText adds to the change the limit name, with a value that somebody has typed, such as 10GB,
-// 500 KiB/s or 0.5. A size without a unit is multiplied by bare. Only a zero or a word such as
-// "none" gives 0, which is no limit. The word "default" brings the default back.
+// SetText adds the named limit to the change, with a value that somebody has typed, such as 10GB,
+// 500 KiB/s or 0.5. A size without a unit is multiplied by the parameter "bare". Only a zero or a
+// word such as "none" gives 0, which is no limit. The word "default" brings the default back.
 func (c Change) SetText(name, text string, bare int64) error {
 	switch {
 	case IsNoLimit(text):
@@ -85,7 +85,8 @@ func ungrouped(text string) string {
 // bandwidth parses a bandwidth such as 10MB/s into bytes a second. bare is the unit of a plain
 // number. It refuses units that may mean bits.
 func bandwidth(text string, bare parse.Unit) (int64, error) {
-	size := perSecond.ReplaceAllString(strings.Replace(text, "kbs/s", "kB", 1), "") // commands print kbs/s
+	// commands print kilobytes a second as "kbs/s"
+	size := perSecond.ReplaceAllString(strings.Replace(text, "kbs/s", "kB", 1), "")
 	if bits.MatchString(size) {
 		return 0, fault.New(fault.Invalid, "%q may mean bits; write bytes a second, such as 12.5MB", text)
 	}

@@ -35,11 +35,13 @@ func (r *Rule) decoded(part string) string {
 	return part
 }
 
-// sharesKeys reports whether some key could pass the filters of both rules. It compares both
-// filters literally, and both URL-decoded, but never one of each. That is because a+b and a%2Bb are
-// Amazon's way to tell a space from a plus, and must not count as overlapping.
+// sharesKeys reports whether some key could pass the filters of both rules. It compares the two
+// filters once literally and once URL-decoded, but never a literal filter with a decoded one. That
+// is because a+b and a%2Bb are Amazon's way to tell a space from a plus, and must not count as
+// overlapping.
 func (r *Rule) sharesKeys(o *Rule) bool {
-	// either reports whether one of a and b is a prefix or suffix of the other, as has decides.
+	// either reports whether one of a and b is a prefix or suffix of the other. The function "has"
+	// is strings.HasPrefix or strings.HasSuffix.
 	either := func(has func(s, part string) bool, a, b string) bool {
 		return has(a, b) || has(b, a) || has(r.decoded(a), o.decoded(b)) || has(o.decoded(b), r.decoded(a))
 	}

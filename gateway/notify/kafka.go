@@ -37,8 +37,8 @@ func openKafka(ctx context.Context, a *address) (connection, error) {
 		kgo.DefaultProduceTopic(a.path),
 		kgo.DialTimeout(a.hostTimeout()),
 		kgo.RequiredAcks(kgo.AllISRAcks()),
-		// Idempotent writes could not be cancelled. Without them, the library sends one request at
-		// a time to each broker, which keeps the order too.
+		// Turn off idempotent writes, because they cannot be cancelled. Without them, the library
+		// sends one request at a time to each broker, which also keeps the messages in order.
 		kgo.DisableIdempotentWrite(),
 		kgo.RecordDeliveryTimeout(sendTimeout),
 		kgo.ProducerLinger(0),

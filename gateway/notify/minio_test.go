@@ -44,7 +44,8 @@ func TestEventsOfMinIO(t *testing.T) {
 	rules := []Rule{ofMinIO("one:webhook"), ofMinIO("two:webhook"), ofMinIO("three:webhook")}
 	b := bucketWith(t, rules...)
 
-	// The first rule has a target, the third has none, and rules for different targets may overlap.
+	// The target of the first rule exists, and that of the third does not. Rules for different
+	// targets may overlap.
 	const requestID, hostID = "R", "H"
 	errs, err := s.Validate(t.Context(), b, rules, requestID, hostID)
 	if err != nil {

@@ -86,8 +86,9 @@ func openMQTT5(ctx context.Context, a *address, host string) (connection, error)
 		return c, nil
 	}
 
-	// The broker has refused. Close the socket even without an error, because the library takes the
-	// refusals of MQTT 3 for success. Their codes are below ConnackUnspecifiedError.
+	// The broker has refused. Close the socket even without an error, because the library mistakes
+	// a refusal in MQTT 3 for a success. The codes of such refusals are below
+	// ConnackUnspecifiedError.
 	_ = socket.Close()
 	switch {
 	case ctx.Err() != nil:

@@ -12,8 +12,8 @@ import (
 )
 
 // natsConnection publishes messages on a subject. Without JetStream, a message counts as delivered
-// once the server has answered a ping after it. The server then keeps no messages for subscribers
-// that are not connected.
+// once the server has answered a ping after it. Without JetStream, the server also keeps no
+// messages for subscribers that are not connected.
 type natsConnection struct {
 	*nats.Conn
 	subject string
@@ -83,7 +83,8 @@ func (c *natsConnection) publish(ctx context.Context, msg *nats.Msg) error {
 	if err := c.PublishMsg(msg); err != nil {
 		return err
 	}
-	// The server reports a missing permission before it answers the ping.
+	// If a permission is missing, the server says so before it answers the ping, so LastError has
+	// that error.
 	return errors.Join(c.FlushWithContext(ctx), c.LastError())
 }
 

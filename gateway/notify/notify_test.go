@@ -306,7 +306,9 @@ func TestDeliver(t *testing.T) {
 
 	// End the pause.
 	s.outlets["bad"].until = time.Now()
-	for slices.Contains(left, true) { // one message tries the target, and others may fail meanwhile
+	// Retry until all changes are delivered. After a pause only one message tries the target, and
+	// the others may fail meanwhile.
+	for slices.Contains(left, true) {
 		left, err = s.Deliver(t.Context(), b, changes)
 		if err != nil {
 			t.Fatal(err)
@@ -362,7 +364,8 @@ func TestValidate(t *testing.T) {
 	down.Close()
 	s := newSender(t, account.Target{Name: "t", URL: h.URL}, account.Target{Name: "down", URL: down.URL},
 		account.Target{Name: "foreign", URL: h.URL, Users: []cluster.UserID{1}})
-	// A function gets no test event, so its rule is valid although its target is down.
+	// The target of a Lambda rule gets no test event, so the rule is valid although its target is
+	// down.
 	function := all("down")
 	function.Kind = Function
 	const requestID, hostID = "R", "H"

@@ -307,8 +307,9 @@ type transitionStep struct {
 // order checks that a rule moves objects in the order of transitionClasses, and that objects expire
 // after the last transition. It also stores the number of each storage class in the rule.
 //
-// expiresAt is when objects expire, in the unit of the steps, or 0 if they do not. field, action
-// and expiration name XML elements for the messages: the time, the transition and the expiration.
+// expiresAt is when objects expire, in the unit of the steps, or 0 if they do not. The error
+// messages name three XML elements: field is the element with the time, action is that of the
+// transition, and expiration is that of the expiration.
 func (l lifecycleCheck) order(r *lifecycle.Rule, steps []transitionStep, field string, expiresAt int64,
 	action, expiration string) error {
 	for i, s := range steps {

@@ -25,10 +25,10 @@ const (
 )
 
 // connections bounds the number of connections. Each needs memory and an open file, and without
-// open files no service of the process can work. When there are too many, an idle one is closed.
-// Among the connections that have been idle longest, it is the one whose client address has most
-// connections. A client opens a new connection when needed. The gateway's fair queue bounds the
-// connections that have a request.
+// open files no service of the process can work. When there are too many, an idle one is closed. It
+// is chosen from the connections that have been idle longest, as the one whose client address has
+// the most connections. A client opens a new connection when needed. The gateway's fair queue
+// bounds the connections that have a request.
 type connections struct {
 	most int        // the limit on connections, not counting those of held requests
 	held func() int // returns the number of held requests; may be nil
@@ -72,8 +72,8 @@ func newConnections(bytes int64) *connections {
 const minConnections = 16
 
 // mostConnections returns the limit on connections for a gateway whose requests may use the given
-// number of bytes. Connections get half as much memory, and half of the files that the process may
-// open.
+// number of bytes. The connections may use half as many bytes, and half of the process's limit on
+// open files.
 func mostConnections(bytes int64) int {
 	byMemory := bytes / 2 / idleBytes
 	byFiles := openFiles() / 2
@@ -246,8 +246,9 @@ func (cs *connections) handler(next http.Handler) http.Handler {
 	})
 }
 
-// FewReplies is the number of running requests up to which large replies get no bound on their
-// unsent bytes. Without the bound, the server writes more at a time, which costs less.
+// FewReplies is the number of running requests up to which the kernel may buffer any number of
+// unsent bytes of a large reply (see BoundUnsent). Without that bound, the server writes more at a
+// time, which costs less.
 const FewReplies = 32
 
 // BoundUnsent sets or lifts the bound on how many unsent bytes of a reply the kernel buffers for

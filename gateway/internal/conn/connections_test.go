@@ -79,8 +79,8 @@ func askOver(t *testing.T, c net.Conn, text string) int {
 // closed, and no request ends early.
 func TestTooManyConnections(t *testing.T) {
 	t.Parallel()
-	// The server keeps most connections. The test opens silent ones that send nothing, and used
-	// ones that send one request.
+	// The server's limit on connections is the constant "most". The test opens silent connections,
+	// which send nothing, and used connections, which send one request.
 	const most, silent, used = 6, 10, 10
 	synctest.Test(t, func(t *testing.T) {
 		l, server := serve()
@@ -109,7 +109,8 @@ func TestTooManyConnections(t *testing.T) {
 			synctest.Wait()
 		}
 
-		// The upload has one of the allowed connections. The newest idle ones have the rest.
+		// The upload counts against the limit too. So the newest idle connections survive, one
+		// fewer than the limit.
 		firstKept := len(closed) - (most - 1)
 		for i, end := range closed {
 			got := len(end) > 0

@@ -26,9 +26,10 @@ func (s *Server) AwaitQuiet(ctx context.Context) {
 	}
 }
 
-// finishDrain waits for the requests that began before Drain, and for the next request of their
-// clients, who believe that the connection stays open. Then it closes the listeners, and waits for
-// the first request of each new connection, which net/http would drop during its Shutdown.
+// finishDrain waits for the requests that began before Drain, and then for one more request on each
+// of their connections, because those clients believe that the connection stays open. Then it
+// closes the listeners, and waits for the first request of each new connection, which net/http
+// would drop during its Shutdown.
 func (s *Server) finishDrain(ctx context.Context) {
 	s.connections.awaitNone(ctx, (*connection).mayBeReused)
 	// Tell Serve that the errors of the closed listeners are expected.

@@ -28,8 +28,9 @@ func (l expectListener) Accept() (net.Conn, error) {
 }
 
 // expectConn is a connection that knows whether it is reading a request's head, that is, the
-// request line and the headers. The head ends at an empty line, or when a handler starts: with
-// pipelined requests, net/http may read a head before the connection was idle.
+// request line and the headers. The head ends at an empty line. It also ends when a handler starts,
+// because with pipelined requests net/http may have read the head already, before the connection
+// became idle.
 type expectConn struct {
 	net.Conn
 	head atomic.Bool // set while the request line and the headers are being read

@@ -19,7 +19,7 @@ const (
 // has left the fair queue, and the connection counts as idle, so it is closed if there are too many
 // connections.
 func (cs *connections) linger(c net.Conn, w http.ResponseWriter, r *http.Request) {
-	// net/http itself discards so small a body.
+	// A small body needs no lingering, because net/http itself discards it.
 	if r.ContentLength >= 0 && r.ContentLength <= ProgressBytes {
 		return
 	}

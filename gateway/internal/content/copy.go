@@ -63,8 +63,8 @@ func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, algorithm s3.Check
 	if err != nil {
 		return Copied{}, err
 	}
-	// Each object of the source becomes one clone. If the target cannot consist of that many,
-	// forget the objects, which makes copyBytes copy the bytes.
+	// Each object of the source becomes one clone. If the target cannot consist of that many
+	// clones, clear from.objects, which makes copyBytes copy the bytes.
 	maxObjects := cluster.MaxPieces
 	if to.Part == 0 || to.Joined {
 		maxObjects = 1
@@ -101,7 +101,7 @@ func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, algorithm s3.Check
 
 // original says where the source bytes of a copy are stored.
 type original struct {
-	objects []objectRange // the ranges that have the bytes; nil if a name server has them
+	objects []objectRange // the ranges of objects that have the bytes; nil for an embedded object
 
 	// The ETag and the checksum are known only if the bytes are a whole object, or a whole part of
 	// one. Otherwise both are empty.

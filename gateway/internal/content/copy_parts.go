@@ -78,7 +78,8 @@ func (s *Store) allParts(ctx context.Context, bucket cluster.BucketID, e *cluste
 			return nil, err
 		}
 		// Ask for each page at the offset of the last known part, and not behind it. Otherwise an
-		// empty last part would be missed. So a page repeats that part, and replaces it here.
+		// empty last part would be missed. So each page begins with the last known part again,
+		// which must be stored only once.
 		before := max(1, len(parts))
 		parts = append(parts[:before-1], page...)
 		if len(parts) == int(e.PartCount) {

@@ -189,7 +189,8 @@ func (f *faulty) PutPart(ctx context.Context, _ cluster.BucketID, _ string, _ cl
 // reads at most that many bytes, and fails with errAgain.
 func (f *faulty) CreateObject(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (
 	cluster.ObjectInfo, error) {
-	// Without a failure, ask for one byte more than size, so that the body is read to its EOF.
+	// If the call is not going to fail, read up to one byte more than size, so that the body is
+	// read to its EOF.
 	limit := size + 1
 	fails := false
 	err := f.do(ctx, "CreateObject", func() error {
@@ -205,7 +206,8 @@ func (f *faulty) CreateObject(ctx context.Context, id cluster.ObjectID, size int
 		return cluster.ObjectInfo{}, err
 	}
 
-	// Store the object only if the whole body was read, even if the call is going to fail.
+	// If the whole body was read, store the object, even if the call is going to fail. Otherwise
+	// store nothing.
 	b, err := io.ReadAll(io.LimitReader(body, limit))
 	if err == nil && limit > size {
 		if int64(len(b)) != size {

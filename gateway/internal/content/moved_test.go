@@ -126,7 +126,8 @@ func TestRefusedGuard(t *testing.T) {
 	}
 }
 
-// removing is a cluster that counts how often the gateway reads the volume's descriptor again.
+// removing is a cluster that counts the calls of RetryMoved, with which the gateway refreshes its
+// list of the volume's servers.
 type removing struct {
 	*fakeCluster
 	refreshed int

@@ -17,8 +17,9 @@ type placer struct {
 	clock    func() time.Time
 	seed     uint64 // makes gateways choose different servers
 
-	// here groups the uploads to servers of this host, and elsewhere the uploads to other hosts.
-	// elsewhere has lower limits, so that uploads do not crowd the network of one host.
+	// The group "here" has the uploads to servers of this host, and "elsewhere" those to other
+	// hosts. The second group has lower limits, so that uploads do not crowd the network of one
+	// host.
 	here, elsewhere group
 }
 

@@ -106,7 +106,7 @@ func TestUploadsStayOnTheirHost(t *testing.T) {
 		class     uint8
 		size      int64
 		perSecond int // how many servers of this host get the uploads of one second
-		overall   int // how many get the uploads of both seconds
+		overall   int // how many servers of this host get the uploads of both seconds
 	}{
 		{"small ones share a sync", 0, 64 << 10, 1, 2},
 		{"so do those of 1 MiB", 0, 1 << 20, 1, 2},

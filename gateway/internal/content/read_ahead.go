@@ -48,7 +48,7 @@ type leg struct {
 	latency time.Duration // how long the first bytes took to arrive
 	writing bool          // the read has begun to write to the client
 
-	// These fields are set only for an early read.
+	// These fields are set only for a read that was started ahead of time.
 	ready chan struct{} // closed when the read's turn has come
 	done  chan error    // receives the read's result; capacity 1
 	early earlyRequest  // set if the client's request can be held

@@ -96,7 +96,8 @@ func (k *Stored) withLinks(links []cluster.Link) Stored {
 		return p
 	}
 
-	// k is either a single object or part, or a list of parts. Only the form in use takes links.
+	// k has either a link or pieces of its own, or a list of parts. The fields that are empty use
+	// up none of the new links.
 	one := replace(cluster.Part{Content: k.link, Pieces: k.pieces})
 	next := Stored{link: one.Content, pieces: one.Pieces}
 	for _, p := range k.parts {

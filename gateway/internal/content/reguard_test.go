@@ -87,7 +87,7 @@ func TestGuardIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	for lost, ctx := range map[int]context.Context{1: t.Context(), commitTries: held(t)} {
 		f := newFaulty(t)
-		f.forget = lost // so many commits find that a guard was lost
+		f.forget = lost // the number of commits that find that a guard was lost
 		to := Target{Names: f}
 		kept, err := f.store.Put(ctx, to, randomBytes(100))
 		if err != nil {

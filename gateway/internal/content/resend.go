@@ -43,8 +43,8 @@ func (s *Store) retryOnOtherServer(
 // try is the number of the failed attempt, counted from 0.
 func (s *Store) otherServerHelps(ctx context.Context, try int, err error) bool {
 	if errors.Is(err, fault.GuardGone) {
-		// The object server may be leaving the volume. Fetch the volume's newest descriptor, so
-		// that the next attempt chooses another server.
+		// The object server may be leaving the volume. Fetch the newest list of the volume's
+		// servers, so that the next attempt chooses another server.
 		return s.topology.RetryMoved(ctx, try, fault.Elsewhere)
 	}
 	if _, ok := errors.AsType[guardError](err); ok && canHold(ctx) {
@@ -132,7 +132,8 @@ func (s *Store) storePiped(ctx context.Context, to Target, size int64, canResend
 	})
 }
 
-// unwrapped returns r. It is the argument wrap for bytes that need not pass through another reader.
+// unwrapped returns r. Callers pass it as the parameter "wrap" if the bytes need not pass through
+// another reader.
 func unwrapped(r io.Reader) io.Reader { return r }
 
 // pipe connects two functions: read writes bytes into a pipe, in a goroutine of its own, and use

@@ -106,8 +106,9 @@ func TestServersFail(t *testing.T) {
 					t.Parallel()
 					f := newFaulty(t)
 					f.breaks = breaks
-					f.forget = len(breaks) / 2     // only the case with several failures loses guards
-					f.noClones = breaks[0] == size // some cases must copy where they would clone
+					f.forget = len(breaks) / 2 // only the case with several failures loses guards
+					// Refuse clones in some cases, so that the gateway must copy the bytes instead.
+					f.noClones = breaks[0] == size
 					to := Target{Names: f, Cipher: key}
 					kept, etag, err := write(held(t), f, to, data)
 					if err != nil || etag != etagOf(data) {
@@ -274,7 +275,7 @@ func TestFailedWriteDoesNotWait(t *testing.T) {
 }
 
 // sleepsFirst returns a hook for faulty.on that sleeps for d if the call's name equals the
-// parameter in. For every call, the hook then calls next.
+// parameter "in". For every call, the hook then calls next.
 func sleepsFirst(in string, d time.Duration, next func(context.Context, string) error) func(
 	context.Context, string) error {
 	return func(ctx context.Context, call string) error {
@@ -285,8 +286,8 @@ func sleepsFirst(in string, d time.Duration, next func(context.Context, string) 
 	}
 }
 
-// TestOneCallIsHeld checks that a write succeeds if either its guard or its bytes are delayed for
-// long after the other call has finished.
+// TestOneCallIsHeld checks that a write succeeds if one of its two calls, Guard or CreateObject, is
+// delayed until long after the other has finished.
 func TestOneCallIsHeld(t *testing.T) {
 	t.Parallel()
 	for _, call := range []string{"Guard", "CreateObject"} {

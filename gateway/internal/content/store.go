@@ -184,8 +184,9 @@ type Stored struct {
 	embed  []byte          // set for an embedded object; not encrypted yet
 }
 
-// Scattered reports whether the content consists of several objects on object servers, as the
-// pieces of a part or as parts. A name server may refuse too many pieces with fault.NotSupported.
+// Scattered reports whether the content consists of several objects on object servers: the pieces
+// of one part, or the parts of a multipart object. A name server may refuse too many pieces with
+// fault.NotSupported.
 func (k *Stored) Scattered() bool { return k.pieces != nil || k.parts != nil }
 
 // Put stores b durably, unless it is so small that the name server keeps it. b must not change
@@ -229,7 +230,7 @@ func (s *Store) Create(
 		case kept.parts != nil:
 			e, err = to.Names.CreateFromParts(ctx, r, kept.parts)
 		default:
-			// The link differs if the content was stored again after its guard was lost.
+			// r has an outdated link if the content was stored again after its guard was lost.
 			if r.Entry.Content != kept.link {
 				r.Entry.MoveTo(kept.link)
 			}
@@ -264,7 +265,8 @@ func (s *Store) PutPart(ctx context.Context, to Target, id cluster.UploadID, p c
 func Committing(ctx context.Context) (context.Context, context.CancelFunc) {
 	request := hold.Of(ctx)
 	if request == nil {
-		// With HoldOnlyCommits, the request is under another key, and can be held from here on.
+		// HoldOnlyCommits stores the request under a context key of its own. Such a request can be
+		// held from here on.
 		request, _ = ctx.Value(commitsKey{}).(hold.Request)
 		if request == nil {
 			return context.WithTimeout(context.WithoutCancel(ctx), CommitTimeout)
@@ -277,8 +279,8 @@ func Committing(ctx context.Context) (context.Context, context.CancelFunc) {
 	timer := time.AfterFunc(CommitTimeout, func() {
 		select {
 		case <-request.Gone():
-		// request.Gone does not notice the client's departure while the request waits for a server
-		// in this process.
+		// Also wait for ctx, because request.Gone does not notice that the client has left while
+		// the request waits for a server in this process.
 		case <-ctx.Done():
 		case <-commit.Done():
 		}

@@ -28,7 +28,7 @@ const maxSegmentBytes = 16 << 20
 type segment struct {
 	link cluster.Link
 	size int64 // stored bytes, including the padding
-	used int64 // bytes of the file
+	used int64 // how many of the stored bytes are the file's, without the padding
 }
 
 // Unsized is a file whose size is only known at its end.
@@ -36,7 +36,7 @@ type Unsized struct {
 	File   *bufio.Reader
 	Likely int64 // the size that the file probably has, or negative if unknown
 
-	// Body must be empty at first. File is read through it, so that it verifies the file, and
+	// Body must be empty at first. File is read through Body, which verifies the file, and
 	// afterwards knows the file's size.
 	Body *s3.Body
 

@@ -54,8 +54,8 @@ func (f *Form) Parse(q iter.Seq2[string, string], authorization string) (err err
 		f.Add(name, value)
 	}
 
-	// A signature names its service. A form without an Authorization header is told by its API
-	// version.
+	// Find out whether the form is for IAM or for STS. A signature names its service. Without an
+	// Authorization header, the form's API version decides.
 	if authorization != "" {
 		f.IAM = strings.Contains(authorization, "/iam/aws4_request")
 	} else {
@@ -67,7 +67,8 @@ func (f *Form) Parse(q iter.Seq2[string, string], authorization string) (err err
 // HasToken reports whether the form's action authenticates with a token, and so needs no signature.
 func (f *Form) HasToken() bool { return sts.HasToken(f.Get("Action")) }
 
-// NeedsFreshKey reports whether the form must be refused if its access key may have been revoked.
+// NeedsFreshKey reports whether the form must be refused when the gateway cannot be sure that its
+// access key is still valid.
 func (f *Form) NeedsFreshKey() bool { return f.IAM || sts.MakesKeys(f.Get("Action")) }
 
 // AnswerSTS answers a form for the Security Token Service. arn names its signer.

@@ -48,8 +48,9 @@ func (r *Request) Scope() (requests.Scope, error) {
 		return requests.Scope{Account: account}, nil
 	}
 
-	// These callers see only the requests of their own access key, because other keys of the same
-	// user or role may belong to other people.
+	// A root user who may not see the whole account, a restricted key and a delegated key see only
+	// the requests of their own access key. Other keys of the same user or role may belong to other
+	// people.
 	if isRoot || who.Restricted || isDelegated(who) {
 		return requests.Scope{Account: account, AccessKey: who.AccessKey}, nil
 	}

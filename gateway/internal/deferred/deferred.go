@@ -2,7 +2,7 @@
 // (package overflow).
 //
 // The rules of one bucket can take megabytes, so they have a cache of their own, and never push the
-// records of other buckets out of memory. Three rules keep one account from hurting the others:
+// records of other buckets out of memory. Three measures keep one account from hurting the others:
 //
 //  1. When the cache is full, it evicts a value of the account that has the most bytes in it.
 //  2. An account reads one value at a time. So requests that miss the same value share one read.

@@ -22,8 +22,8 @@ type site struct {
 	decoded atomic.Int64
 }
 
-// newSite starts a test cluster, and a cache with room for three values. The cache counts four
-// times a value's size for it (see sizeOf).
+// newSite starts a test cluster, and a cache with room for three values. Each value counts with
+// four times its size (see sizeOf).
 func newSite(t *testing.T) *site {
 	t.Parallel()
 	topology := testcluster.Start(t, testcluster.Options{}).Topology

@@ -154,8 +154,8 @@ func (t *Table) tick() {
 		case l.isSending:
 			// Only one call at a time goes to a server.
 		case len(downloads) == 0 && (upToDate || age > t.life):
-			// The server has no downloads of this gateway: it got the empty list, or the last list
-			// has expired.
+			// The name server knows no downloads of this gateway: it has got the empty list, or the
+			// last list has expired.
 			delete(t.lists, server)
 		case !upToDate || age >= repeatAfter:
 			t.startSending(server, l, downloads)
@@ -246,7 +246,8 @@ func (t *Table) Close(ctx context.Context) {
 	t.mu.Unlock()
 	t.sending.Wait()
 
-	// An empty list withdraws the last one. Errors do not matter, because lists expire.
+	// Send each name server an empty list, which withdraws the previous list. Errors do not matter,
+	// because lists expire.
 	var withdrawing sync.WaitGroup
 	for server := range lists {
 		withdrawing.Go(func() { _ = t.send(ctx, closeTimeout, server, nil) })

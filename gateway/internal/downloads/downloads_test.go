@@ -161,8 +161,8 @@ func TestServerThatHangs(t *testing.T) {
 		s.change(func() { s.hangs = 'a' })
 		table.End(h)
 		table.End(other)
-		// The table gives up withdrawing the list when it has expired. A real name server would
-		// have dropped it by then.
+		// The table stops trying to withdraw the list once the list has expired. A real name server
+		// would have dropped the list by then.
 		s.after(t, table.life+2*sendTimeout, lists{'a': {1}})
 		wantIdle(t, table)
 	})

@@ -36,7 +36,7 @@ const (
 	Target           Kind = "target"
 	Setting          Kind = "setting"
 	Defaults         Kind = "defaults"
-	// Unknown stands for the effects of a change that could not be read.
+	// Unknown stands in for the effects of a change if they could not be read from the store.
 	Unknown Kind = "unknown"
 )
 

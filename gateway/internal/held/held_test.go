@@ -114,7 +114,7 @@ func TestCounts(t *testing.T) {
 		mustBegin(b, first)
 		want(map[cluster.ServiceID]int{first: 2, second: 1}, 2)
 
-		// After three seconds, only one call of a still waits.
+		// After three seconds, end all calls except one call of request a.
 		time.Sleep(3 * time.Second)
 		a.End(first)
 		a.End(second)
@@ -284,7 +284,8 @@ func TestForMount(t *testing.T) {
 			ctx, cancel := ForMount(ctx, usual)
 			defer cancel()
 
-			// Shortly before the usual timeout, the request must be held if it is to wait longer.
+			// Look shortly before the usual timeout. A request that is going to wait beyond that
+			// timeout must count as held by then.
 			time.Sleep(usual - time.Second)
 			held := s.Waiting()[Mount] == 1
 			if wantHeld := c.want > usual; held != wantHeld {

@@ -52,10 +52,11 @@ type Room struct {
 	waits    prometheus.Histogram
 	asleep   atomic.Int64 // how many requests wait for any service
 
-	mu             sync.Mutex
-	requests       map[*Request]struct{} // the requests that are aside, or were at the last check
-	services       map[uint64]int        // how many requests wait for each service; no value is 0
-	checkScheduled bool                  // a call of checkClients is scheduled
+	mu sync.Mutex
+	// the requests that the fair queue has set aside, now or at the last checkClients
+	requests       map[*Request]struct{}
+	services       map[uint64]int // how many requests wait for each service; no value is 0
+	checkScheduled bool           // a call of checkClients is scheduled
 	closed         bool
 }
 

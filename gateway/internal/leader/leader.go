@@ -65,8 +65,8 @@ func (e *Election[S]) Write(ctx context.Context, s *S) error {
 	return e.claim.Write(ctx, e.Topology, e.Record, value, e.Clock)
 }
 
-// Keep calls Write unless this gateway has written within the duration after. The write shows the
-// other gateways that the leader still works.
+// Keep calls Write, unless this gateway's last write is more recent than the given duration. The
+// write shows the other gateways that the leader still works.
 func (e *Election[S]) Keep(ctx context.Context, s *S, after time.Duration) error {
 	if e.Clock().Sub(e.claim.Written()) < after {
 		return nil

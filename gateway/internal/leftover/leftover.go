@@ -19,7 +19,7 @@
 //  4. A change stays in the list even if somebody has changed the same spot again, unless the spot
 //     is gone or is as it was at first.
 //
-//     Why: they may have edited a policy, and overlooked the thief's statement.
+//     Why: that person may have edited a policy, and overlooked the thief's statement.
 package leftover
 
 import (
@@ -45,10 +45,12 @@ type Store func(context.Context, footprint.Thing) (footprint.Print, error)
 // Trail has the changes that were made with a leaked key, or through the access that this key has
 // created.
 type Trail struct {
-	// Unfinished has the changes whose effects are missing from the audit log.
+	// Unfinished has the changes whose effects the audit log does not tell: it has only their
+	// beginning, or their effects could not be read.
 	Unfinished []*audit.Entry
-	// Incomplete says that some changes were left out, because more than [MaxSpots] parts of things
-	// were changed. Changes of access keys are never left out.
+	// Incomplete says that some changes were left out, because more than [MaxSpots] spots were
+	// changed. A spot is one part of a user, a bucket or the like, such as its policy. Changes of
+	// access keys are never left out.
 	Incomplete bool
 
 	key   string            // the leaked access key
@@ -258,10 +260,12 @@ func (t *Trail) isLeft(item *Item, now footprint.Print) bool {
 		// The whole thing is gone.
 		return false
 	case isPart && item.Kind != footprint.Bucket && t.made(item.Thing):
-		// The thief has created the whole thing, so it is listed itself, and not part by part.
+		// The thief has created the whole user, role or other thing. It is listed as a whole, and
+		// not part by part.
 		return false
 	case item.Last.State != audit.Done:
-		// A change that has failed may have taken effect all the same.
+		// A change that has failed may have taken effect all the same. It is reported only if the
+		// store has its value.
 		return current == item.Is
 	}
 	removedSince := current == "" && item.Is != ""

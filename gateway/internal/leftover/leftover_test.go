@@ -17,14 +17,15 @@ var (
 	noon   = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 )
 
-// change returns an audit entry in which an access key changes the digest of s from was to is.
+// change returns an audit entry in which an access key changes the spot s. The parameters "was" and
+// "is" are the spot's digests before and after the change.
 func change(key string, state audit.State, s footprint.Spot, was, is string) *audit.Entry {
 	return &audit.Entry{Time: noon, State: state, AccessKey: key,
 		Effects: []footprint.Effect{{Spot: s, Was: was, Is: is}}}
 }
 
 // follow follows the access key "leaked" through the audit entries. It returns the trail, and those
-// of its changes that still show in a store with the fingerprint now.
+// of its changes that are still in effect. The parameter "now" is the store's current fingerprint.
 func follow(t *testing.T, now footprint.Print, entries ...*audit.Entry) (*Trail, []*Item) {
 	t.Helper()
 	trail, err := Follow(func(fn func(*audit.Entry)) error {
@@ -49,7 +50,7 @@ func TestWhatIsLeft(t *testing.T) {
 		name         string
 		state        audit.State
 		was, is, now string // the policy's digest before the change, after it, and at present; "" for none
-		left, since  bool   // whether the change must be reported, and as changed again since
+		left, since  bool   // whether the change must be reported, and whether with ChangedSince
 	}{
 		{"made", audit.Done, "", "bad", "bad", true, false},
 		{"made and removed", audit.Done, "", "bad", "", false, false},

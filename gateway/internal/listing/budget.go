@@ -29,8 +29,8 @@ var Endless = Budget{
 }
 
 // GoesOn reports whether a listing whose page is not full should ask a name server for more. If
-// Yield fails while the page is empty, GoesOn returns that error. Clients retry a failed request,
-// but may take an empty page for the end.
+// Yield fails while the page is empty, GoesOn returns that error. An error is better than an empty
+// page, because clients retry a failed request, but may take an empty page for the end.
 func (b Budget) GoesOn(pageIsEmpty bool) (bool, error) {
 	limit := fillTime
 	if pageIsEmpty {

@@ -51,7 +51,8 @@ func (s *aged) List(_ context.Context, r cluster.ListRequest) (page cluster.List
 			if skipped < markersPerCall {
 				continue
 			}
-			// Stop here. Inside of a common prefix, the marker says that the search in it goes on.
+			// Stop here. Within a common prefix, add cluster.StillOpen to the marker, so that the
+			// next call goes on searching that prefix.
 			page.More = true
 			page.Next = key
 			if prefix != "" {

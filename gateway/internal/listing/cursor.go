@@ -18,8 +18,8 @@ func Cursor(key string, version cluster.VersionID) string {
 func ParseCursor(cursor string) (key string, version cluster.VersionID, err error) {
 	id, encoded, _ := strings.Cut(cursor, ".")
 	name, err := base64.RawURLEncoding.DecodeString(encoded)
-	// Here version is still zero, so an id that equals its text needs no parsing. The zero version
-	// stands for the position after all versions of the key.
+	// The variable "version" is still zero here, so the id is parsed only if it is not that of the
+	// zero version. The zero version stands for the position after all versions of the key.
 	if err == nil && id != version.String() {
 		version, err = cluster.ParseVersionID(id)
 	}

@@ -78,8 +78,9 @@ func items(keys []string, rows int, delimiter string) (all []item) {
 	return slices.Compact(all)
 }
 
-// page returns the server's items after a marker, and counts them in the volume. Each key has rows
-// versions or uploads. A marker whose n is 0 skips all of those of its key.
+// page returns the server's items after a marker, and counts them in the volume. The parameter
+// "rows" is how many versions or uploads each key has. A marker whose n is 0 skips all versions or
+// uploads of its key.
 func (s *server) page(rows int, delimiter string, after item, limit int) (page []item, more bool) {
 	page = slices.DeleteFunc(items(s.keys, rows, delimiter), func(it item) bool {
 		if it.name != after.name {
@@ -133,7 +134,8 @@ func (s *server) ListUploads(_ context.Context, r cluster.ListUploadsRequest) (p
 // servers return the same common prefix, and pages end between the uploads of a key.
 func TestPagesHaveEachItemOnce(t *testing.T) {
 	t.Parallel()
-	// Half of the keys are in 120 directories below seven common prefixes, and half are in none.
+	// Half of the keys are in 120 directories below seven common prefixes, and half are in no
+	// directory.
 	var keys []string
 	for i := range 120 {
 		keys = append(keys, fmt.Sprintf("%d/%d/k", i%7, i), fmt.Sprintf("%d-%d", i%7, i))
@@ -257,8 +259,8 @@ func TestListFetches(t *testing.T) {
 	}
 }
 
-// stopping is a name server that first returns an empty page with the marker at, as if it had
-// stopped among delete markers. After that marker it lists its keys.
+// stopping is a name server that first returns an empty page, as if it had stopped among delete
+// markers. That page has the marker in the field "at". After that marker the server lists its keys.
 type stopping struct {
 	cluster.NameServer
 	at   string
@@ -278,7 +280,8 @@ func (s stopping) List(_ context.Context, r cluster.ListRequest) (page cluster.L
 }
 
 // TestStopAtOddKey lets a name server stop at a deleted key that happens to end with
-// cluster.StillOpen, as markers do. The listing must still have the objects before this key.
+// cluster.StillOpen, like the marker of a page that stops inside a common prefix. The listing must
+// still have the objects before this key.
 func TestStopAtOddKey(t *testing.T) {
 	t.Parallel()
 	shares := []cluster.Share{

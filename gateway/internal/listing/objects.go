@@ -149,8 +149,8 @@ func (m *objectMerge) ready(ctx context.Context, s *stream) error {
 	}
 }
 
-// refill reads the page of a stream that follows a marker. Of several name servers, it asks this
-// one for about half of what the merged page still lacks.
+// refill reads a stream's next page, which begins after the marker. If there are several name
+// servers, it asks for only about half of the items that the merged page still lacks.
 func (m *objectMerge) refill(ctx context.Context, s *stream, marker string) error {
 	r := m.request
 	r.After = marker
@@ -174,9 +174,10 @@ func (m *objectMerge) take(s *stream) {
 }
 
 // markerAt returns the marker that continues the listing where a name server has stopped among
-// delete markers. stop is the server's own marker. Inside of a common prefix it ends with
-// cluster.StillOpen, so that the search in that prefix goes on. If the prefix is already on the
-// page, markerAt removes this suffix, so that the prefix's remaining delete markers are not read.
+// delete markers. The parameter "stop" is the server's own marker. If the server has stopped within
+// a common prefix, that marker ends with cluster.StillOpen, so that the search in that prefix goes
+// on. If the prefix is already on the page, markerAt removes this suffix, so that the prefix's
+// remaining delete markers are not read.
 func (m *objectMerge) markerAt(stop string) string {
 	prefixes := m.out.Prefixes
 	if n := len(prefixes); n > 0 && strings.HasPrefix(stop, prefixes[n-1]) {
@@ -194,8 +195,8 @@ type stream struct {
 
 func (s *stream) empty() bool { return s.e == len(s.page.Entries) && s.p == len(s.page.Prefixes) }
 
-// stopped reports whether the name server ended its page early among delete markers. Its marker
-// then lies behind the page's last item.
+// stopped reports whether the name server ended its page early among delete markers. The marker for
+// the next page then sorts after this page's last item.
 func (s *stream) stopped() bool {
 	page := &s.page
 	if !page.More {

@@ -60,7 +60,7 @@ type Stream struct {
 	state  []byte // the workers' scratch space for the marshalled digest
 
 	filling *buffer // the buffer that Write is filling, not yet queued; may be nil
-	filled  int     // how many bytes filling has
+	filled  int     // how many bytes are in the buffer s.filling
 	size    int64   // how many bytes were written in all
 
 	// Group.mu guards the following fields.
@@ -122,8 +122,8 @@ func (s *Stream) takeBuffer() {
 	}
 }
 
-// enqueue queues the full buffer s.filling. If that fills the queue, it waits until half of it is
-// hashed.
+// enqueue queues the full buffer s.filling. If that fills the queue, enqueue waits until half of
+// the queued buffers are hashed.
 func (s *Stream) enqueue() {
 	g := s.g
 	g.mu.Lock()
@@ -155,8 +155,8 @@ func (s *Stream) waitLocked(n int) {
 }
 
 // hurryLocked tells the workers to run until this stream's queue is empty. It starts another worker
-// if the running ones cannot hash all such streams at once. The queue must not be empty, and the
-// caller holds the group's mutex.
+// if the running workers cannot hash all streams with that demand at once. The queue must not be
+// empty, and the caller holds the group's mutex.
 func (s *Stream) hurryLocked() {
 	if s.due {
 		return
@@ -221,8 +221,8 @@ type lane struct {
 func (g *Group) work() {
 	batch := make([]lane, 0, maxLanes)
 
-	// The Go scheduler runs a new goroutine next. Yield, so that other writers can first queue
-	// buffers for the free lanes.
+	// The Go scheduler runs this new goroutine before others that wait. Yield, so that other
+	// writers can first queue buffers for the free lanes.
 	runtime.Gosched()
 	g.mu.Lock()
 	defer g.mu.Unlock()

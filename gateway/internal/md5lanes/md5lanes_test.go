@@ -13,8 +13,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestStreams compares the sums of concurrent streams with those of crypto/md5. A further stream
-// gets no more bytes during the test, and must not block the others.
+// TestStreams compares the sums of concurrent streams with those of crypto/md5. One more stream
+// stays open without getting further bytes, and must not block the others.
 func TestStreams(t *testing.T) {
 	seed := testseed.New(t)
 	data := make([]byte, 4<<20)

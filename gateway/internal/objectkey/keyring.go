@@ -53,7 +53,7 @@ type Request struct {
 	ID        string // the request's id, for the log
 	Header    http.Header
 	TLS       bool
-	SigV4     bool // the request has a signature of version 4, or the gateway itself sends it for a service
+	SigV4     bool // the request has a signature of version 4, or the gateway itself sends it on behalf of a service, such as access logging
 	NoContent bool // the reply lacks the object's content, so the outer key is not needed
 
 	KMSTime *atomic.Int64 // sums up the nanoseconds spent in calls of the KMS; may be nil
@@ -135,8 +135,8 @@ func (k *Keyring) New(ctx context.Context, r *Request, at sse.ObjectRef, bucket 
 	return nil, nil
 }
 
-// seal generates the key of the object at. It stores that key in e twice: in plain form, and in the
-// envelope, encrypted by the outer key.
+// seal generates an encryption key for the given object. It stores that key in e twice: in plain
+// form, and in the envelope, encrypted by the outer key.
 func (e *Key) seal(outer []byte, at sse.ObjectRef) {
 	key := e.Seal(outer, at)
 	e.cipher = &key
@@ -159,7 +159,8 @@ var (
 func (k *Keyring) Open(
 	ctx context.Context, r *Request, bucket cluster.BucketID, e *cluster.Entry, names *CustomerHeaders,
 ) (*Key, error) {
-	// Only a copy may name a method of encryption, which is then meant for its target.
+	// The header x-amz-server-side-encryption is refused, except when the source of a copy is
+	// opened. There it is meant for the copy's target.
 	if v := r.Header["X-Amz-Server-Side-Encryption"]; v != nil && names == &ObjectHeaders {
 		return nil, s3.BadArgument(sseHeader, v[0], sseHeader+" header is not supported for this operation.")
 	}

@@ -61,8 +61,8 @@ func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.ObjectRef, b
 }
 
 // Reseal encrypts an object's own key anew, and returns the new envelope. e must come from Open, so
-// that it has the key in plain form. The new outer key comes from the KMS key that the parameter by
-// names. The object's content and its encryption context stay as they are.
+// that it has the key in plain form. The new outer key comes from the KMS key in the parameter
+// "by". The object's content and its encryption context stay as they are.
 func (k *Keyring) Reseal(ctx context.Context, r *Request, at sse.ObjectRef, e *Key,
 	by sse.KMSKey) (*sse.Envelope, error) {
 	by.Context = e.KMS.Context
@@ -180,7 +180,7 @@ func checkKMSContext(v string) error {
 	return nil
 }
 
-// kmsError logs an error of the KMS about the key name, and translates it into an S3 error. It
+// kmsError logs an error of the KMS about the named key, and translates it into an S3 error. It
 // returns errors without a translation as they are.
 func (k *Keyring) kmsError(ctx context.Context, r *Request, err error, name string) error {
 	k.log.LogAttrs(ctx, slog.LevelDebug, "no key from the key management service",

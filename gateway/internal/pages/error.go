@@ -21,7 +21,7 @@ type Error struct {
 	s3.ErrorReply
 	Status int
 
-	Second *s3.Error // why the website's own error document could not be sent, if it has one
+	Second *s3.Error // why the website's own error document, if there is one, could not be sent
 	Key    string    // the key of the website's own error document
 }
 

@@ -135,9 +135,9 @@ func (l *Listing) pageFile(e *cluster.Entry, dir string) pageFile {
 	}
 }
 
-// maxCrumbs is the number of parent directories that a page links above its listing. Each link has
-// the whole path to its directory, so the size of all links would be quadratic in the length of the
-// prefix.
+// maxCrumbs is the largest number of parent directories that a page links above its listing. Each
+// link has the whole path to its directory, so without a limit the size of all links would be
+// quadratic in the length of the prefix.
 const maxCrumbs = 16
 
 // crumbsOf returns the breadcrumbs for the path dir: links to the bucket, and to the last maxCrumbs

@@ -67,7 +67,8 @@ func TestListing(t *testing.T) {
 	}
 }
 
-// TestPolicyAllowsTheStyle compares the digest in the policy with the style as a browser gets it.
+// TestPolicyAllowsTheStyle checks that the Content-Security-Policy has the digest of the style
+// sheet, exactly as a browser gets that sheet.
 func TestPolicyAllowsTheStyle(t *testing.T) {
 	t.Parallel()
 	w := httptest.NewRecorder()

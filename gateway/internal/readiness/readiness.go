@@ -133,8 +133,8 @@ func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 		}()
 	}
 
-	// A gateway that has served before counts as ready until the checks have failed for as long as
-	// it holds requests. That time is longer after a stall.
+	// A gateway that has served before still counts as ready while its checks fail, for as long as
+	// it would hold a request. That time is longer after the file system has stalled.
 	limit := c.opts.HoldFor
 	c.stalled = c.stalled || stalled
 	if c.stalled {

@@ -30,7 +30,7 @@ func (c *conn) excuse() bool {
 	missed := c.readBy
 	c.readBy = time.Time{} // excuse each deadline at most once
 
-	// Give the client a fraction of its usual time once more, if the deadline is long past.
+	// If the deadline is long past, give the client more time: a fraction of what it usually gets.
 	if !missed.After(c.accepted) || time.Since(missed) < lateAfter {
 		return false
 	}

@@ -49,7 +49,7 @@ func TestDeadlineThatPassedUnnoticed(t *testing.T) {
 				if took != test.want || errors.Is(err, os.ErrDeadlineExceeded) != test.fails {
 					t.Errorf("got %v after %v, want a timeout (%t) after %v", err, took, test.fails, test.want)
 				}
-				// Go on only after a read that began late and has timed out.
+				// The rest of the test applies only if the read began late and has timed out.
 				if !test.fails || test.read == 0 {
 					return
 				}

@@ -17,9 +17,9 @@ const (
 	maxFileBytes = 64 << 30
 	// checkSpaceEvery is how many bytes a file may grow before the free space is checked again.
 	checkSpaceEvery = 32 << 20
-	// minWait is how much time a body may always spend on writes to its file. Beyond that, it gives
-	// up the file if these writes take more than half of its time, because the disk is then slower
-	// than the network.
+	// minWait is how much time a body may always spend on writes to its file. Beyond that, the body
+	// gives up the file if these writes take more than half of the upload's time, because the disk
+	// is then slower than the network.
 	minWait = 2 * time.Second
 	// reuseFor is how long after its creation a file is reused for further bodies. Overwriting its
 	// cached pages costs a third of what new pages cost. The time is limited because Linux writes

@@ -43,8 +43,8 @@ const (
 
 // Options configure a [Spool].
 type Options struct {
-	// Memory bounds the copies in memory, in bytes. Each body may use 256 KiB beyond it, which
-	// replace the buffer that its reader would need.
+	// Memory bounds the copies in memory, in bytes. Each body may use another 256 KiB, because its
+	// reader would otherwise need a buffer of that size.
 	Memory int64
 	Dir    string       // the directory for files; if it is "", no files are used
 	Logger *slog.Logger // required
@@ -87,7 +87,7 @@ type Body struct {
 	full [][]byte // filled buffers; all have frames.Size bytes, but the first may be smaller
 	file *file    // nil if no part of the copy is on the disk
 	last []byte   // the buffer that is being filled; nil before the first byte
-	used int      // how many bytes of the buffer last are filled
+	used int      // how many bytes of b.last are filled
 
 	loans loans
 
@@ -215,7 +215,8 @@ func take(used *atomic.Int64, n, limit int64) bool {
 	return true
 }
 
-// lose gives up the copy, and logs why, at most once in warnEvery.
+// lose gives up the copy of the body. It logs the reason, but the spool logs at most one such
+// warning in warnEvery.
 func (b *Body) lose(why error) {
 	const sound = false // do not reuse the file, which may have failed
 	b.free(sound)

@@ -90,7 +90,8 @@ func TestSendAgain(t *testing.T) {
 		stops := []int{0, 1, chunkBytes, chunkBytes + frames.Size + 7, size, size + 1}
 		for _, memory := range []int64{0, frames.Size, 1 << 30} {
 			f := newFixture(t, memory)
-			// Try a sample of all pairs of offsets. An offset beyond size reads to the body's end.
+			// Read the body up to two offsets, with a rewind after each. Try a sample of all pairs
+			// of offsets. An offset beyond the size means the whole body.
 			for i := range len(stops) * len(stops) {
 				if !try() {
 					continue

@@ -59,7 +59,7 @@ const (
 type quotaUse struct {
 	read    limits.Quota  // the usage that the name servers reported last
 	at      time.Time     // when the name servers were last asked; zero if they never were
-	took    time.Duration // how long they took to answer
+	took    time.Duration // how long the name servers took to answer
 	running limits.Quota  // what the running requests of this gateway have reserved
 	written limits.Quota  // what this gateway's requests have stored since the name servers were asked
 }
@@ -102,7 +102,7 @@ func usageTTLOf(quota, read, own int64) time.Duration {
 		return usageLowTTL
 	case used > quota/10*9:
 		return usageNearTTL
-	// A gateway that fills the free space quickly asks more often, too.
+	// The cache time is also shorter if this gateway fills the quota's free space quickly.
 	case used > quota/2, own > (quota-read)/usageFree:
 		return usageTTL
 	}
@@ -145,8 +145,9 @@ func (q *quotas) evictLocked(now time.Time) {
 	}
 }
 
-// try reserves add if the cached usage leaves room for it. It asks no name server. It refuses if
-// the cached usage is stale, unless fresh says that the caller has just refreshed it.
+// try reserves the amount "add" if the cached usage leaves room for it. It asks no name server. It
+// refuses if the cached usage is stale, unless the parameter "fresh" says that the caller has just
+// refreshed it.
 func (q *quotas) try(u *quotaUse, quota, add limits.Quota, now time.Time, fresh bool) (used limits.Quota, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -164,7 +165,8 @@ func (q *quotas) try(u *quotaUse, quota, add limits.Quota, now time.Time, fresh 
 // requests does not keep the name servers busy.
 func (q *quotas) refresh(ctx context.Context, of Subject, u *quotaUse) {
 	_, _, _ = q.flight.Do(fmt.Sprint(of), func() (any, error) {
-		// Pause until the last answer is old enough. The longer it took, the older it must be.
+		// Pause until the last answer is old enough. The longer the name servers took for that
+		// answer, the older it must be.
 		q.mu.Lock()
 		early := max(usageMinAge, 4*u.took) - q.clock().Sub(u.at)
 		q.mu.Unlock()

@@ -52,13 +52,14 @@ type share struct {
 }
 
 const (
-	rateAhead   = 100 * time.Millisecond // a gateway takes the tokens for this time in advance
-	rateKept    = time.Second            // unused tokens expire after this time
-	debtKept    = 10 * time.Second       // the debt of a transfer that was too fast is forgiven after this time
-	rateTimeout = time.Second            // the timeout of a call to the name server
-	rateBackoff = 5 * time.Second        // how long the name server is not asked after a failed call
-	rateTries   = 10                     // how many refills of tokens one request waits for at most
-	maxDebt     = 5                      // new transfers are refused if paying off the debt takes more seconds
+	// a gateway takes tokens in advance for this much of its demand
+	rateAhead   = 100 * time.Millisecond
+	rateKept    = time.Second      // unused tokens expire after this time
+	debtKept    = 10 * time.Second // the debt of a transfer that was too fast is forgiven after this time
+	rateTimeout = time.Second      // the timeout of a call to the name server
+	rateBackoff = 5 * time.Second  // how long the name server is not asked after a failed call
+	rateTries   = 10               // how many refills of tokens one request waits for at most
+	maxDebt     = 5                // new transfers are refused if the debt takes more seconds than this to pay off
 
 	// The transfers that share one limited bandwidth may be at most 1/transferShare of the requests
 	// that a gateway runs at a time.
@@ -158,7 +159,7 @@ func (r *rates) ask(ctx context.Context, of rateOf, s *share, rate, n float64) {
 		return
 	}
 
-	// Drop what has expired: unused tokens after rateKept, and also a debt after debtKept.
+	// Drop what has expired. Unused tokens expire after rateKept, and a debt after debtKept.
 	since := now.Sub(s.at)
 	switch {
 	case since >= debtKept:
@@ -218,7 +219,7 @@ func (r *rates) ask(ctx context.Context, of rateOf, s *share, rate, n float64) {
 // ownGrant answers a request for tokens in place of a name server that is unreachable. rate is how
 // many tokens this gateway may use each second, and since is the time since its last refill.
 func ownGrant(c *cluster.RateClaim, rate float64, since time.Duration) cluster.RateGrant {
-	// Tokens accrue for at most a second, but at least one token can accrue.
+	// Tokens accrue up to a second's worth, or up to one token if that is more.
 	available := min(rate*since.Seconds(), max(rate, 1))
 	if available < c.Least {
 		return cluster.RateGrant{Wait: time.Duration((c.Least - available) / rate * float64(time.Second))}

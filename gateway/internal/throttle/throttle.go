@@ -34,7 +34,7 @@ func New(t cluster.Topology, clock func() time.Time, requests int) *Throttle {
 	}
 }
 
-// Subject is the bucket or the user that has a limit. The other field is zero.
+// Subject is the bucket or the user that has a limit. Only one of its fields is set.
 type Subject struct {
 	Bucket cluster.BucketID
 	User   cluster.UserID
@@ -54,7 +54,7 @@ func (t *Throttle) Request(ctx context.Context, of Subject, kind string, rate fl
 	return t.rates.take(ctx, rateOf{of, kind}, rate, 1)
 }
 
-// Reservation is what a running request will add to the use of a bucket or a user.
+// Reservation is what a running request will add to the usage of a bucket or a user.
 type Reservation struct {
 	use *quotaUse
 	add limits.Quota

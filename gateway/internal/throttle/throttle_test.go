@@ -28,8 +28,7 @@ type budget struct {
 	at   time.Time
 }
 
-// TakeRates serves the first request for tokens from a token bucket that holds up to a second's
-// worth.
+// TakeRates serves only claims[0], from a token bucket that holds up to a second's worth of tokens.
 func (v *volume) TakeRates(_ context.Context, claims []cluster.RateClaim) ([]cluster.RateGrant, error) {
 	v.questions++
 	if v.down {

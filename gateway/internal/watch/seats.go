@@ -10,8 +10,8 @@ import (
 )
 
 // Limits on the watchers of one gateway. An account with many watchers must not lock out others. So
-// when the gateway has sharedSeats watchers, each account may still have a few, and an operator as
-// many as one account may have.
+// even when the gateway has sharedSeats watchers, each account may still have keptForAccount, and
+// an operator may have maxOfCustomer.
 const (
 	maxOfCustomer  = 32   // the most watchers of one account
 	sharedSeats    = 512  // up to this total, any account may add watchers
