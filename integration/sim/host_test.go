@@ -173,7 +173,7 @@ func (h *host) agent(ctx context.Context, s *service) {
 			continue
 		}
 
-		// Take over if no other host has shown a live process for 4N.
+		// Take the service over if it has had no live process on another host for 4N.
 		others := s.living()
 		aliveElsewhere := slices.ContainsFunc(others, func(p *process) bool {
 			return p.h != h && p.h.answers() && !p.isFrozen()
@@ -214,7 +214,7 @@ func (h *host) agent(ctx context.Context, s *service) {
 			wantsService = true
 			silent = max(silent, 4*unit)
 			s.suspected.Store(time.Now().UnixNano())
-			// Sometimes the owner then really freezes, just as the new claim is written.
+			// Sometimes the suspected owner really freezes, just as the new claim is written.
 			if w.hint != hintClaims && w.chance(0.4) {
 				for _, p := range others {
 					if p.h != h {
@@ -426,8 +426,8 @@ func (w *world) inject() {
 		})
 	}
 
-	// The remaining faults concern the whole world. Pauses come about every 25N, at any rate of
-	// faults.
+	// The remaining faults concern the whole world. All hosts pause about every 25N, whatever
+	// w.faultRate is.
 	if w.pauses {
 		every(time.Duration(w.faultRate*float64(25*unit)), w.pauseAll)
 	}

@@ -242,8 +242,8 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 					k.provoke(s, first)
 				}
 				s.die(first)
-				// Writes that no function provokes happen during a start. So start the service
-				// again on host 1, with those writes delayed.
+				// A case without a provoke function is about writes that happen during a start. So
+				// start the service again on host 1, with those writes delayed.
 				if k.provoke == nil {
 					old.Add(rule)
 					srv, err := s.start(1, old)

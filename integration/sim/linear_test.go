@@ -41,8 +41,8 @@ func hasBit(set uint64, i int) bool { return set>>i&1 != 0 }
 
 func isSubset(a, b uint64) bool { return a&^b == 0 }
 
-// maxConfigs limits the configurations that the search tries for one return. Beyond it, the verdict
-// is tooHard.
+// maxConfigs limits the configurations that the search tries when one operation returns. Beyond
+// this limit, the verdict is tooHard.
 const maxConfigs = 20_000
 
 type verdict uint8
@@ -173,8 +173,8 @@ func (l *linearizable) isPending(c config, i int) bool {
 	return hasBit(l.slots, i) && !hasBit(c.done, i)
 }
 
-// searchKey is a configuration without its unanswered writes. Configurations with the same key
-// compete, and the one that has used fewer of those writes wins.
+// searchKey is a config without the record of which unanswered writes have happened. Of two configs
+// with the same key, the search prefers the one in which fewer of these writes have happened.
 type searchKey struct {
 	state any
 	done  uint64
@@ -218,7 +218,7 @@ func (k s3kind) reads() bool { return k == s3Get || k == s3Seen || k == s3NotSee
 // TestLinearizable checks the verdicts of the checker on small histories, correct and wrong.
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
-	// The operations are on one key. An operation that returns at the time open never gets a reply.
+	// The operations are on one key. An operation whose ret is the value "open" never gets a reply.
 	open := int64(noReply)
 	for _, tc := range []struct {
 		name string

@@ -435,8 +435,9 @@ func (f *simFile) ReadAt(b []byte, off int64) (n int, err error) {
 	if p.isDead() {
 		return 0, errDead
 	}
-	// One read in five gets the delays and faults of a change. Outside of a cluster, a service that
-	// serves is exempt: it may hold a mutex, and waiting for that would stop the clock of synctest.
+	// One read in five gets the same delays and faults as a write. Outside of a cluster, a service
+	// that serves is exempt: it may hold a mutex, and waiting for that would stop the clock of
+	// synctest.
 	isInCluster := p.s.sid != 0
 	mayWait := !p.serving.Load() || isInCluster
 	if p.w.chance(0.2) && mayWait {
@@ -542,8 +543,8 @@ func (f *simFile) write(b []byte, off int64, direct bool) (int, error) {
 // unsynced write.
 func (f *simFile) Datasync() error {
 	w := f.m.p.w
-	// Two mutants skip syncs: those of files that are open only for reading, as for a seal, or
-	// those of a name server's log.
+	// One mutant skips the syncs of files that are open only for reading, as they are for a seal.
+	// Another skips the syncs of a name server's log.
 	if w.is(sealWithoutSync) && !f.writable {
 		return nil
 	}
@@ -559,8 +560,8 @@ func (f *simFile) Datasync() error {
 			if wasDirty && dirtySince != s.epoch {
 				return &fs.PathError{Op: "sync", Path: f.name, Err: syscall.EIO}
 			}
-			// A full disk refuses the sync only if this handle has written. It must not drop the
-			// writes of other processes.
+			// A full disk refuses the sync only if this handle has unsynced writes. A refusal drops
+			// the file's unsynced writes, and must not drop those of other processes.
 			s.fs.SetRefusing(s.drops && time.Now().Before(s.full) && wasDirty)
 			err := f.under.Datasync()
 			f.refused = errors.Is(err, fault.NoSpace)

@@ -49,12 +49,14 @@ func (c clock) Now() time.Duration {
 	// caller(2) is the function that has called Now.
 	switch p.w.mutant {
 	case noWait:
-		// The wait for the former owners seems to be over at once.
+		// This mutant makes the lease believe at once that it has waited long enough for the former
+		// owners.
 		if caller(2) == "lease.(*Lease).waitForFormerOwners" {
 			now += 1000 * unit
 		}
 	case waitFromSuspicion:
-		// The claim seems as old as the former owner's silence, which shortens the wait.
+		// This mutant backdates the claim to when the former owner fell silent, which shortens the
+		// wait.
 		if caller(2) == "lease.(*Lease).createClaim" {
 			now -= p.silent
 		}
@@ -199,9 +201,9 @@ func (p *process) mutateNames(dir string, names []string) []string {
 		}
 		return kept
 	case bootDiffers:
-		// A stale listing can show an earlier boot than the claim has. The mutant takes any
-		// different boot for a proof that the owner has ended. Imitate that by listing a very late
-		// boot.
+		// A stale listing can show an earlier boot of the host than the one that the claim names.
+		// The mutant takes any different boot for a proof that the owner has ended. Imitate that by
+		// listing a very late boot.
 		if strings.HasPrefix(dir, "control/hosts/") && len(names) > 1 && p.w.faulty() && p.w.chance(0.3) {
 			return append(names, "boot-999999.differs")
 		}

@@ -133,8 +133,8 @@ func (h *host) isolatedFor() time.Duration {
 	return time.Until(h.isolated)
 }
 
-// hop returns a random time for the trip of some bytes. Most trips are very short, and during
-// faults a few take longer than a lease.
+// hop returns a random time for which a write travels through the network. Most of these times are
+// very short, but during faults a few are longer than a lease.
 func (w *world) hop(a, b *process) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

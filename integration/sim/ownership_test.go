@@ -26,7 +26,7 @@ var (
 )
 
 // budget sets how long a campaign runs. Usually that is a number of runs, so that the result does
-// not depend on the speed of the machine. The campaign makes SIM_RUNS divided by part runs.
+// not depend on the speed of the machine. The number is SIM_RUNS divided by the parameter "part".
 // SIM_TIME sets a time instead, of which TestOwnership and TestCluster each get half.
 func (c *campaign) budget(t *testing.T, part int) *campaign {
 	runs, _ := strconv.Atoi(os.Getenv("SIM_RUNS"))
@@ -221,7 +221,7 @@ func triesMutant(name string, quick bool) bool {
 	return strings.HasPrefix(name, *mutantFlag)
 }
 
-// mutants lists the mutants that TestMutants tries, beginning with seed 1.
+// mutants lists the mutants that TestMutants tries. The runs of each mutant begin with seed 1.
 var mutants = []struct {
 	name  string
 	hint  hint // the hint that helps to notice the mutant

@@ -21,14 +21,15 @@ import (
 
 // process is one process of a service on a host, with a lease and a store.
 type process struct {
-	w      *world
-	h      *host
-	s      *service
-	boot   uint64
-	claim  string        // the name of the process's claim, even before that is durable
-	inode  uint64        // the claim's id in storage.ids; guarded by the lock of the storage
-	silent time.Duration // how long the former owner had been silent at the start
-	served uint64        // the newest generation that has served, according to the volume
+	w     *world
+	h     *host
+	s     *service
+	boot  uint64
+	claim string // the name of the process's claim, even before that is durable
+	inode uint64 // the claim's id in storage.ids; guarded by the lock of the storage
+	// silent is how long the former owner had been silent when this process started.
+	silent time.Duration
+	served uint64 // the newest generation that has served, according to the volume
 	fs     *procFS
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -318,7 +319,7 @@ func (p *process) unlockWriter() { <-p.writerLock }
 func (p *process) cleanStop() {
 	p.w.logf("%v: stops", p)
 	p.lease.Hurry()
-	// This mutant writes its release while requests are still running.
+	// This mutant writes the release file of its lease while requests are still running.
 	if p.w.is(releaseWithoutDrain) {
 		p.release()
 		p.kill("stopped")
@@ -372,8 +373,8 @@ func (p *process) prepareHandover() {
 	p.names.AnnounceClose(ctx)
 }
 
-// release writes the release of the process's lease. If that fails, the process still counts as a
-// possible owner.
+// release writes the release file of the process's lease. If that fails, the process still counts
+// as a possible owner.
 func (p *process) release() {
 	// The process sends no more replies, so it stops counting as an owner even before its release
 	// is written. The mutant releaseWithoutDrain does go on replying.

@@ -137,7 +137,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 
 	// Run the request in the background. A gateway that has died meanwhile sends no reply.
 	w.n.ops.Add(1)
-	missed := d.topo.missed.Load() // the gateway's late or lost lists of downloads so far
+	// missed counts how often the gateway's list of its running downloads was late or lost so far.
+	missed := d.topo.missed.Load()
 	var logged lastCause
 	ctx, cancel := context.WithCancel(context.WithValue(d.p.ctx, causeKey{}, &logged))
 	defer cancel()
@@ -161,7 +162,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 		cause := logged.get()
 		r.unguarded = method != "GET" && r.status > 0 && r.failed() && errors.Is(cause, fault.GuardGone)
 
-		// A held request may fail only for these reasons, or if its gateway dies.
+		// If gateways hold requests, a request may fail only for one of the following reasons, or
+		// because its gateway has died.
 		guardExpired := r.unguarded && w.hint == hintLate // only these runs let guards expire
 		downloadUnreported := wasFreed(cause) && d.topo.missed.Load() > missed
 		pageUnreadable := r.status == http.StatusInternalServerError && wasUnreadable(cause) && w.readFailed.Load()
@@ -315,7 +317,7 @@ func (c *s3client) step() {
 		case hintConditions:
 			roll = rollPutIf
 		case hintSleeps:
-			// The results of these operations depend only on name servers.
+			// Choose among the operations whose results depend only on name servers.
 			key = c.rnd.IntN(plainKeys)
 			roll = [...]int{rollPutIf, rollRemove, rollList}[c.rnd.IntN(3)]
 		case hintDeletes:
@@ -519,7 +521,7 @@ func (c *s3client) verify(key int, r reply, part bool) int64 {
 	}
 	want := b.bytes()
 	if part {
-		// The range of the method get is always the bytes 10 to 1500.
+		// s3client.get always asks for the same range: the bytes 10 to 1500.
 		want = want[min(10, len(want)):min(1501, len(want))]
 	}
 	if !bytes.Equal(r.body, want) || strings.Trim(r.header.Get("Etag"), `"`) != b.etag {
@@ -542,7 +544,8 @@ func (c *s3client) copy(from, to int) {
 	written := content
 	var algorithm []string
 	// If a copy of a multipart object asks for a new checksum, the result is a plain object with
-	// another ETag. Ask for one always if the source has one part, and sometimes if it has more.
+	// another ETag. Ask for a checksum always if the source has one part, and sometimes if it has
+	// more.
 	b := h.blobOf(seen)
 	hasOnePart := strings.HasSuffix(b.etag, "-1")
 	if hasOnePart || (len(b.seeds) > 1 && c.rnd.IntN(2) == 0) {
@@ -561,7 +564,8 @@ func (c *s3client) copy(from, to int) {
 		r.status = 500
 	}
 
-	// The outcome of the condition is also a read of the source.
+	// Whether the copy's condition held says something about the source, so record it as a read of
+	// the source.
 	switch {
 	case r.conditionFailed():
 		h.void(op)

@@ -291,9 +291,9 @@ func (h *s3history) versioned(state any, o *s3op) (ok bool, next any) {
 	return ok, state
 }
 
-// apply is the model of reads and puts. cur is the number of the key's current write, and content
-// that of its content. apply reports whether the result of o fits them, and whether o then replaces
-// the current write.
+// apply is the model of reads and puts. cur is the number of the key's current write, and the
+// parameter "content" is the number of that write's content. apply reports whether the result of o
+// fits these two, and whether o then replaces the current write.
 func (o *s3op) apply(cur, content int64) (ok, writes bool) {
 	unknown := o.ret == noReply
 	holds := true // whether the condition of a put is met
@@ -349,7 +349,8 @@ func (h *s3history) check() (bad []string, unchecked int) {
 	}
 
 	for key, ops := range byKey {
-		// A put without a reply has happened before the return of an operation that has seen it.
+		// If an operation has seen a put that got no reply, the put has happened before that
+		// operation returned.
 		for _, o := range ops {
 			isUnansweredPut := o.kind == s3Put && o.id != 0 && o.ret == noReply
 			if at, found := seen[o.id]; found && isUnansweredPut {
@@ -383,8 +384,9 @@ func (h *s3history) check() (bad []string, unchecked int) {
 	return bad, unchecked
 }
 
-// relevant returns ops without the unanswered puts that cannot have mattered: nobody has seen their
-// content, and no operation that depends on a condition returned after they began.
+// relevant returns ops without the unanswered puts that cannot have mattered. A put cannot have
+// mattered if nobody has seen its content, and if no refused operation and no s3PutMatch has
+// returned after it began.
 func (h *s3history) relevant(ops []*s3op) (some []*s3op) {
 	shown := make(map[int64]bool) // the contents that somebody has seen
 	lastCondition := int64(0)     // the last return that an unseen write could explain

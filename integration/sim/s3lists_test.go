@@ -128,7 +128,7 @@ func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after str
 		c.w.n.observed.Add(1)
 	}
 
-	// The page must show nothing but those keys and their prefixes.
+	// The page must show only keys that the clients use, and the common prefixes of such keys.
 	if known < len(contents) {
 		c.w.violation("list %s shows a key that nobody wrote: %v", s3buckets[bucket], contents)
 	}

@@ -101,7 +101,8 @@ func (h *host) isEvicted() bool {
 	return now.Before(h.evicted) && now.Before(h.cut)
 }
 
-// suspend freezes a host, and stops the timers of its mount and Go's clock meanwhile.
+// suspend freezes a host. Meanwhile Go's clock on that host stops, and so do the timers of its
+// mount.
 func (h *host) suspend(d time.Duration) {
 	if d > time.Until(h.w.end()) || h.frozenFor() > 0 {
 		return

@@ -62,7 +62,8 @@ func (p *process) stopBeforeClaim() {
 		if q.serving.Load() && q.valid() && strings.HasSuffix(p.claim, nextClaim) {
 			w.logf("%v stops before its claim is durable", p)
 			p.freeze(min(2*unit+w.duration(4*unit), time.Until(w.end())))
-			// The other hosts join a fresh suspicion, so one of them makes the next claim.
+			// Mark the owner as just suspected. The agents of the other hosts then claim the
+			// service too, so one of them makes the next claim.
 			p.s.claimer.Store(p)
 			p.s.suspected.Store(time.Now().UnixNano())
 			return
@@ -82,7 +83,8 @@ func (s *service) stoppedClaimer() *process {
 // the gateways of other hosts. A host that wakes up gets its mount back only later, so its
 // processes learn late that they have lost their services.
 func (w *world) sleeper() {
-	// A host is frozen for the time asleep, and then runs without its mount for the time blind.
+	// "asleep" is how long a host is frozen, and "blind" is how long it then runs without its
+	// mount.
 	const asleep, blind = 18 * unit, 5 * unit
 	for w.sleep(unit+w.duration(3*unit)) && w.faulty() {
 		// Choose a host on which a name server serves.

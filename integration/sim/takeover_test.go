@@ -75,7 +75,7 @@ func takeover(t *testing.T, seed uint64, fault func(p *process)) (took time.Dura
 			return s.acked
 		}
 
-		// Wait until the service works, and then hit its owner.
+		// Wait until the service works, and then inject the fault into its owner.
 		for acked().IsZero() {
 			time.Sleep(unit)
 		}

@@ -72,14 +72,16 @@ type counters struct {
 	ops, acked       atomic.Int64 // requests, and replies to them
 	failovers        atomic.Int64 // processes that have begun to serve
 	inherited, waits atomic.Int64 // owners that have inherited files, or have waited for a former owner
-	late, lateAfter  atomic.Int64 // I/O of dead processes, and how much of it came after a takeover
-	cuts             atomic.Int64 // power cuts of the storage
-	full, short      atomic.Int64 // periods with a full disk, and short writes
-	stale            atomic.Int64 // reads that got old bytes from a host's cache
-	broken           atomic.Int64 // broken connections
-	failed           atomic.Int64 // stores that have ended with an error
-	unchecked        atomic.Int64 // keys whose history was too hard to check
-	observed         atomic.Int64 // states of keys that listings have shown
+	// late counts the I/O operations of dead processes, and lateAfter those among them that came
+	// after a takeover.
+	late, lateAfter atomic.Int64
+	cuts            atomic.Int64 // power cuts of the storage
+	full, short     atomic.Int64 // periods with a full disk, and short writes
+	stale           atomic.Int64 // reads that got old bytes from a host's cache
+	broken          atomic.Int64 // broken connections
+	failed          atomic.Int64 // stores that have ended with an error
+	unchecked       atomic.Int64 // keys whose history was too hard to check
+	observed        atomic.Int64 // states of keys that listings have shown
 
 	checkpoints, orphans, moves atomic.Int64
 }
@@ -121,7 +123,8 @@ func (c *counters) String() string {
 		c.orphans.Load(), c.moves.Load(), c.unchecked.Load())
 }
 
-// percentiles describes the distribution of the gaps in words, in units of N. It sorts gaps.
+// percentiles returns a text that describes the distribution of the gaps, in units of N. It sorts
+// the slice in place.
 func percentiles(gaps []time.Duration) string {
 	if len(gaps) == 0 {
 		return "none"
@@ -176,11 +179,13 @@ type service struct {
 	ended   map[uint64]*process // ended processes by generation
 	replyAt time.Time           // time of the last reply
 	acked   time.Time           // time of the last acknowledged write
-	gaps    []time.Duration     // from the last reply of one process until the next one serves
-	objects []object            // objects that clients know
+	// gaps has the times from the last reply of each owner until the next owner serves.
+	gaps    []time.Duration
+	objects []object // objects that clients know
 }
 
-// newRand returns a source of random numbers for a seed, apart from that of the world.
+// newRand returns a source of random numbers for a seed. It is independent of the world's own
+// source.
 func newRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x72656164)) }
 
 // is reports whether the run has this mutant.
@@ -216,7 +221,7 @@ func (w *world) end() time.Time { return *w.endAt.Load() }
 
 func (w *world) setEnd(t time.Time) { w.endAt.Store(&t) }
 
-// faulty reports whether the run is still in its time with faults.
+// faulty reports whether the run is still in the period in which faults are injected.
 func (w *world) faulty() bool { return time.Now().Before(w.end()) }
 
 // fault returns a random duration for a fault that begins now. The fault ends with the faulty time

@@ -61,7 +61,7 @@ var returnToBackup = accident{"return-to-backup", func(u *run, t *testing.T) {
 }}
 
 // restore restores names from the last name backup, starts the store, and checks it. args choose
-// the name servers to restore. The parameter which says whether that concerns all keys, or only
+// the name servers to restore. The parameter "which" says whether that affects all keys, or only
 // some.
 func (u *run) restore(t *testing.T, which extent, args ...string) {
 	must.Succeed(t, u.ctl(t.Context(), append([]string{"restore", "--backup-dir", u.path("backups")}, args...)...))

@@ -20,8 +20,8 @@ import (
 )
 
 // check compares the store with what the clients remember, and finds out which of their unanswered
-// requests have taken effect. No client may work meanwhile. A wrong key is reported once, and then
-// forgotten.
+// requests have taken effect. No client may work meanwhile. A key in a wrong state is reported
+// once, and later checks ignore it.
 func (u *run) check(t *testing.T) {
 	t.Helper()
 	u.checkBuckets(t)

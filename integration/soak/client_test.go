@@ -93,7 +93,8 @@ func (u *run) awaitWrites(t *testing.T, n int64) {
 	})
 }
 
-// readSettled reads one object of each client that has not changed since the test began.
+// readSettled reads one object for each client. These objects have not changed since the test
+// began.
 func (u *run) readSettled(t *testing.T) error {
 	for _, c := range u.clients {
 		if err := untilAnswered(t.Context(), func() error { return c.read(t.Context(), c.keeper) }); err != nil {

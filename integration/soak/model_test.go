@@ -101,7 +101,7 @@ func (k *key) certain() (state, bool) {
 }
 
 // become records that an acknowledged request has left the key in the state s. The request began at
-// from, and was answered by now.
+// the tick "from", and was answered no later than the tick "now".
 func (k *key) become(s state, from, now tick) {
 	for i := range k.past {
 		k.past[i].until = min(k.past[i].until, now)
@@ -133,7 +133,7 @@ func (k *key) mayBecome(s state, from tick) {
 	k.past = append(k.past, timedState{s, period{from, forEver}})
 }
 
-// extent says which keys a restore concerns.
+// extent says whether a restore affects all keys or only some.
 type extent bool
 
 const (

@@ -92,7 +92,7 @@ type run struct {
 	backup  period // when the last name backup ran
 	whole   *wholeBackups
 
-	changingBuckets sync.RWMutex // clients hold it for reading while they change a bucket
+	changingBuckets sync.RWMutex // clients take the read lock while they change a bucket
 
 	backupFailed bool            // the latest name backup of this round has failed
 	forgotten    map[string]bool // keys and version ids that were reported as wrong

@@ -70,9 +70,9 @@ var noInodes = exhaustion("no-inodes", func(st *syscall.Statfs_t) string {
 	return fmt.Sprint("nr_inodes=", st.Files-st.Ffree+16)
 }, nil)
 
-// exhaustion returns a trouble that shrinks the disk with the mount option that option returns, and
-// keeps the disk full with files that have the given content. Empty files use up only inodes. The
-// trouble then kills the whole store, which must start again and serve reads.
+// exhaustion returns a trouble that fills the disk. It shrinks the disk with the mount option from
+// the function "option", and keeps it full with files that have the given content. Empty files use
+// up only inodes. The trouble then kills the whole store, which must start again and serve reads.
 func exhaustion(name string, option func(*syscall.Statfs_t) string, content []byte) trouble {
 	return trouble{name, func(u *run, t *testing.T, begin, worst func()) {
 		filler := filepath.Join(u.disk, "filler")

@@ -35,8 +35,8 @@ type snapshot struct {
 	keys    [][]*key // for each client, its keys as the snapshot may have them; remember sets this
 }
 
-// newWholeBackups starts the repository with two snapshots. The default rounds prune exactly two,
-// so the snapshots of all these rounds are left to be restored.
+// newWholeBackups starts the repository with two snapshots. The default rounds prune exactly two
+// snapshots, so all that the rounds themselves make remain for the restores at the end.
 func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
 	w := &wholeBackups{u: u, r: r}
 	must.Succeed(t, os.Mkdir(u.path("whole"), 0o700))
@@ -68,7 +68,7 @@ func (w *wholeBackups) takeUnderKills(t *testing.T) {
 		if attempts <= 2 && w.rounds > 1 {
 			life = time.Duration(w.r.IntN(attempts*500)) * time.Millisecond
 		}
-		// The rate limit makes the backup last long enough to overlap with the trouble.
+		// The rate limit makes the backup last long enough to overlap with the faults of the round.
 		return w.take(t.Context(), life, keep, "--running", "--backup-rate", "8MiB")
 	}); err != nil {
 		t.Errorf("no backup with contents: %v", err)
@@ -92,7 +92,7 @@ func (w *wholeBackups) take(ctx context.Context, life time.Duration, keep time.T
 	switch {
 	case err != nil:
 		return harness.Final(err)
-	// A backup that has failed may have added a snapshot or not. One that has succeeded must have.
+	// A successful backup must have added one snapshot. A failed backup may have added one or none.
 	case added > 1 || (added == 0 && failure == nil):
 		return harness.Final(fmt.Errorf("one backup has added %d points", added))
 	}

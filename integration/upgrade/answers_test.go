@@ -265,8 +265,8 @@ func (f facts) addXML(path string, e xmlElement) {
 		f[path+"@"+a.Name.Local] = a.Value
 	}
 
-	// Count the elements that stand for stored things even if there are none, so that a first one
-	// is noticed.
+	// Start the count of each element in items at 0, so that it is noticed if a later answer has
+	// one and this answer has none.
 	counts := map[string]int{}
 	for _, name := range items {
 		counts[name] = 0

@@ -54,8 +54,8 @@ func (c client) anonymous() client { return c.as(user{}) }
 // manager returns a client that signs its requests as the administrator of the store.
 func (c client) manager() client { return c.as(c.store.admin) }
 
-// in returns a client for another bucket. Its name is that of c's bucket, followed by a hyphen and
-// suffix.
+// in returns a client for another bucket, whose name is that of c's bucket followed by a hyphen and
+// the given suffix.
 func (c client) in(suffix string) client {
 	c.bucket += "-" + suffix
 	return c

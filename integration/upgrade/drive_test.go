@@ -139,7 +139,8 @@ func (s *store) importAndDamage(args []string, damage func()) error {
 			must.Succeed(s.T, syscall.Mkfifo(progress, 0o600))
 		}
 
-		// Let the import go on, with an empty progress.
+		// Let the import go on. It reads its progress from the pipe, so send it an empty JSON
+		// object.
 		_, err := pipe.WriteString("{}")
 		must.Succeed(s.T, err)
 		must.Succeed(s.T, pipe.Close())

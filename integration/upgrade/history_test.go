@@ -16,14 +16,15 @@ func history(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", content("history", 4321))
 
-	// A helper program records the hour at once. It runs with the environment of ostor's programs.
+	// A helper program records the current hour in the usage history, without waiting for the hour
+	// to end. It runs with the environment of ostor's programs.
 	record := c.store.rig.Command("ostor")
 	record.Path = buildHistory(c)
 	if out, err := record.CombinedOutput(); err != nil {
 		c.Fatalf("%s: %v\n%s", record, err, out)
 	}
 
-	// Ask for a period around the present, which includes that hour.
+	// Ask for a period around the present, so that it includes the recorded hour.
 	hours := func(n time.Duration) string { return time.Now().UTC().Add(n * time.Hour).Format(time.RFC3339) }
 	target := api + "/usage-history?from=" + hours(-2) + "&to=" + hours(3)
 	c.manager().await(200, "GET "+target+"&bucket="+c.bucket, `"bytes":4321`)

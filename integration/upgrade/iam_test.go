@@ -143,8 +143,8 @@ func sessionTags(c client) func() {
 	c.put("red/key", "x")
 	trusted := c.iam(200, "CreateUser&UserName=trusted").element("Arn")
 
-	// The role may use the prefix that its session's tag "team" names, and the prefix of its source
-	// identity.
+	// The role may use the objects under two prefixes: the value of its session's tag "team", and
+	// its source identity.
 	arn := c.iam(200, "CreateRole&RoleName=team&MaxSessionDuration=43200&AssumeRolePolicyDocument="+
 		trust("sts:*", "AWS", trusted, "")).element("Arn")
 	c.iam(200, "PutRolePolicy&RoleName=team&PolicyName=own&PolicyDocument="+
@@ -207,8 +207,8 @@ func iamProviders(c client) func() {
 	arn := c.iam(200, "CreateOpenIDConnectProvider&Url="+issuer.URL+"&ClientIDList.member.1=app&Tags.member.1.Key=team"+
 		"&ThumbprintList.member.1="+strings.Repeat("ab", 20)).element("OpenIDConnectProviderArn")
 
-	// The role trusts the subjects that begin with "shop", and gives each the prefix with its own
-	// name.
+	// The role trusts the subjects that begin with "shop". Each subject may use the objects whose
+	// prefix is the subject's name.
 	subject := strings.TrimPrefix(issuer.URL, "http://") + ":sub"
 	condition := fmt.Sprintf(`,"Condition":{"StringLike":{%q:"shop*"}}`, subject)
 	role := c.iam(200, "CreateRole&RoleName=shop&MaxSessionDuration=43200&AssumeRolePolicyDocument="+
@@ -308,7 +308,8 @@ func minioSharing(c client) func() {
 	app.await(200, "PUT key", "")
 	app.askAll("key")
 	return func() {
-		// An upload with a public ACL succeeds, but its object does not become public.
+		// A public ACL for the bucket is refused. An upload with a public ACL succeeds, but its
+		// object does not become public.
 		app.do(403, "PUT ?acl", "", "X-Amz-Acl: public-read")
 		app.put("new", "x", "X-Amz-Acl: public-read")
 		c.anonymous().do(403, "GET new", "")

@@ -153,7 +153,8 @@ func movedSlots(c client) func() {
 }
 
 // rotatedKey rotates the cluster key, both before and after the upgrade. So the release leaves
-// objects and sessions that need the original key, and users that need the key from its rotation.
+// objects and sessions that are encrypted with the original key, and users that are encrypted with
+// the key from the first rotation.
 func rotatedKey(c client) func() {
 	rotate := func() {
 		_, err := c.store.output("ostor-ctl", "rotate-cluster-key")

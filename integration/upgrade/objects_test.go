@@ -19,7 +19,8 @@ const (
 func sizes(c client) func() {
 	c.create()
 
-	// Only the first round goes up to the largest block. The key of each object is its size.
+	// Only the first round stores objects up to the largest block size. The key of each object is
+	// its size.
 	all := []int{0, 1, embedded, embedded + 1}
 	largestBlock := 1 << 20
 	if c.round == inTree {

@@ -20,7 +20,8 @@ var printedReceipt = regexp.MustCompile(`receipt for ticket (\d+) of book ([0-9a
 // It asks whether changes with a receipt were executed, as a gateway does after a lost reply. A
 // wrong "not executed" would make the gateway repeat the change.
 func (s *store) settleTickets() {
-	// The release's program dumps the receipts. Today's name server runs inside this process.
+	// Use the release's program to dump the receipts, and run today's name server inside this
+	// process.
 	s.useRelease()
 	defer s.useToday()
 	config := daemon.Defaults()

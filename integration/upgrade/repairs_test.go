@@ -57,7 +57,8 @@ func TestRepairsOfReleases(t *testing.T) {
 		}
 		server.stop(s, syscall.SIGTERM)
 
-		// With the backup, they repair a second object. The copy outlives its repaired origin.
+		// With the backup, today's programs repair a second object. The copy must stay readable
+		// after its origin, which the release has repaired, is deleted.
 		s.damage(late)
 		startWithBackups()
 		c.wantContent("late", late)

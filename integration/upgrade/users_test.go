@@ -200,7 +200,7 @@ func temporaryKeys(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	guest := c.as(c.newUser("guest"))
 
-	// The account trusts an OpenID issuer, which is never contacted, and the guest.
+	// The account trusts the guest and an OpenID issuer. The issuer is never contacted.
 	c.manage("add-trust", "-e", c.user.email, "--issuer", "https://127.0.0.1:1", "--audience", "ostor",
 		"--claim", "sub=a")
 	_, role, _ := strings.Cut(c.manage("add-trust", "-e", c.user.email, "--user", guest.user.email), "RoleArn: ")

@@ -82,7 +82,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.run(commands[0], 0)
 		must.Succeed(s, os.RemoveAll(s.Dir))
 
-		// Another host serves the copy where it is.
+		// Another host serves the copy of the store directly from the backup directory.
 		lost := s.Dir
 		s.Store = s.OnAnotherHost()
 		s.Dir = filepath.Join(s.backup, "store")
@@ -92,7 +92,7 @@ var accidents = map[string]func(s *store, commands []string){
 			s.Errorf("a copy of the stopped store is suspected:\n%s", said)
 		}
 
-		// A third host brings the copy back to the old path.
+		// A third host restores the copy of the store to the store's old path.
 		s.Dir = lost
 		must.Succeed(s, os.Mkdir(s.Dir, 0o700))
 		s.Store = s.OnAnotherHost()
@@ -135,7 +135,8 @@ var accidents = map[string]func(s *store, commands []string){
 		s.checkObjects(objects)
 		log := s.down()
 
-		// All five servers must have begun to wait before the first one got its service.
+		// All five servers must have begun to wait for the former owners before the first server
+		// became an owner.
 		if before, _, _ := strings.Cut(log, "ownership acquired"); strings.Count(before, "waiting until a former") < 5 {
 			s.Errorf("the five services did not wait at the same time:\n%s", log)
 		}
@@ -314,8 +315,8 @@ var accidents = map[string]func(s *store, commands []string){
 		s.down()
 		key := filepath.Join(s.Dir, "control", "cluster.key")
 
-		// The first block puts a copy of the key back. The second does without it, and gives the
-		// users new access keys.
+		// The manual's first block of commands puts a copy of the cluster key back. The second
+		// block needs no copy, and gives the users new access keys.
 		for i, command := range commands {
 			must.Succeed(s, os.Remove(key))
 			if said := s.refusal(serve); !strings.Contains(said, "the cluster key is lost") {

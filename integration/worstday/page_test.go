@@ -14,7 +14,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// section is a section of the page.
+// section is a section of a page of the manual.
 type section struct {
 	title    string
 	commands []string // one element for each block of commands

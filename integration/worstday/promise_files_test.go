@@ -201,7 +201,7 @@ func (s *store) flip(file string, at int) {
 }
 
 // damageLeaf damages a leaf page in the name server's tree. It picks a page in the middle of the
-// long names, which the name server does not need for its start.
+// keys that begin with longName, because the name server does not need such a page to start.
 func (s *store) damageLeaf() {
 	const kindAt = 24 // the offset of the byte that says which kind of page this is
 	const leaf = 1

@@ -29,8 +29,8 @@ const (
 	objServer  = "1000000000000001" // the id of the object server that the faults hit
 )
 
-// exitedRow returns the row for a fault after which `ostor serve` is not running. check is the id
-// of the problem, and says a text that the status must contain.
+// exitedRow returns the row for a fault after which `ostor serve` is not running. The parameter
+// "check" is the id of the problem, and "says" is a text that the status must contain.
 func exitedRow(fault, check, says string) promise.Row {
 	return promise.Row{Fault: fault, Check: check, State: promise.Down, Says: says, Within: soon,
 		Alert: "OstorHostDown", NoConsole: true}

@@ -112,7 +112,8 @@ func TestBusyStoreStaysWell(t *testing.T) {
 	s.Dir = s.Path("ostor-data")
 	s.upAs("unset OSTOR_MOUNT; exec ostor serve")
 
-	// Write objects for as long as the shell asks. It stops at the first command that fails.
+	// Write objects while a shell asks for the status again and again. The shell stops at the first
+	// command that fails.
 	asking := harness.Start(t, s.Shell(`unset OSTOR_MOUNT
 		for i in $(seq 20); do ostor status >&2; done
 		ostor ctl agent-status; ostor ctl get-settings`), syscall.SIGKILL)

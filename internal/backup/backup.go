@@ -241,8 +241,8 @@ func (b *Backup) create(ctx context.Context, lock *repository.Lock) error {
 	}
 	b.repo, err = repository.Create(ctx, lock, id, store, b.Passphrase)
 	if err != nil && ctx.Err() == nil && !repository.Exists(ctx, b.Backend) {
-		// No repository was created, so remove the record that a schedule has created it. Otherwise
-		// each failed attempt would leave a file in the store.
+		// No repository was created, so remove the record which says that a scheduled backup has
+		// created one. Otherwise each failed attempt would leave a file in the store.
 		_ = forget(b.Env.FS, begunPrefix, id)
 	}
 	return err
@@ -358,7 +358,8 @@ func (r *run) finish(ctx context.Context, snap *repository.Snapshot, keepSince t
 }
 
 // pruneDue reports whether this backup should prune. Repeated backups prune only now and then,
-// because a prune reads all names. The pause is a tenth of the retention period, and at most a day.
+// because a prune reads all names. The interval between prunes is a tenth of the retention period,
+// and at most a day.
 func (b *Backup) pruneDue(keepSince time.Time) bool {
 	if keepSince.IsZero() {
 		return false

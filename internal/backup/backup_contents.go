@@ -12,8 +12,8 @@ import (
 	"ostor/nameserver"
 )
 
-// copier stores the contents of many entries in the repository at a time. It then passes the
-// entries to its callback done, in the order in which they were added.
+// copier copies the contents of many entries to the repository concurrently. It then passes the
+// entries to its callback "done", in the order in which they were added.
 //
 // The order matters, because the repository stores entries sorted by key. So entries wait in a
 // queue of at most maxWaiting bytes. Small and large objects have separate workers, because small
@@ -122,8 +122,8 @@ func (c *copier) add(e *repository.Entry, it *nameserver.Item) error {
 	return c.passOn(maxWaiting / 2)
 }
 
-// queue hands a task to the workers for its size of object. It collects tiny objects until their
-// server has a full batch.
+// queue hands a task to the workers for large or for small objects. It collects tiny objects until
+// it has a full batch for one object server.
 func (c *copier) queue(t task) {
 	switch batch := c.batches[t.link.Server]; {
 	case t.size > smallBytes:
@@ -147,8 +147,8 @@ func (c *copier) queueBatches() {
 	clear(c.batches)
 }
 
-// passOn waits for the oldest entries and hands them to c.done, until the queue has at most leave
-// bytes.
+// passOn waits for the oldest entries and hands them to c.done, until the size of the queue in
+// bytes is at most the parameter "leave".
 func (c *copier) passOn(leave int) error {
 	for c.waitingBytes > leave {
 		j := c.waiting[0]
@@ -222,7 +222,7 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 	}
 
 	// Verify each object that has no unfinished task left, unless c.store has verified it already.
-	// An object that turns out to be lost gets zero blobs.
+	// If an object turns out to be lost, set all its blobs to the zero value.
 	for _, t := range batch {
 		if t.tasks.Add(-1) > 0 || t.checked {
 			continue
@@ -282,8 +282,8 @@ func (c *copier) readTogether(batch []task, p []byte) int {
 	return read
 }
 
-// store saves the chunks of a task in the repository. It first reads them into data, unless filled
-// says that data has them already.
+// store saves the chunks of a task in the repository. It first reads them into data, unless the
+// parameter "filled" says that data has them already.
 func (c *copier) store(t task, data []byte, filled bool) (err error) {
 	uploadSum := checksumOf(t.job.item)
 	if t.link.Embedded() {

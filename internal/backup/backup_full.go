@@ -40,8 +40,8 @@ func (r *run) saveMakingRoom(ctx context.Context, keepSince time.Time, begin fun
 		}
 	}
 
-	// Remove the packs that no snapshot needs. Another try can fit only if some of them were from
-	// earlier backups.
+	// Remove the packs that no snapshot needs. Trying again is worthwhile only if some of them were
+	// from earlier backups, because only then is there more room than before.
 	if freedEarlierPacks := r.reclaim(ctx); !freedEarlierPacks {
 		return nil, err
 	}

@@ -31,7 +31,8 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 	v *repository.Volume) (at time.Time, err error) {
 	var changes []repository.Run
 	for n := range maxPasses {
-		// Each pass builds on the earlier ones, and may keep its cut twice as long as the last.
+		// Each pass builds on the earlier ones, and may keep a cut twice as long as the previous
+		// pass.
 		p := pass{run: r, volume: r.volumes[v.ID], base: slices.Concat(v.Tree.Runs, changes), since: v.Positions,
 			cutAge: cmp.Or(r.cutAge, firstCutAge) << n, out: r.writer.NewRun(), namer: namer{volume: v.ID}}
 		added, err := p.save(ctx)
@@ -65,8 +66,8 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 		if p.lostCount > 0 {
 			v.Positions = nil
 		}
-		// If even a further pass was too slow, the clients change names faster than the backup
-		// saves them. So speed up.
+		// If this pass was not the first and was still too slow, the clients change names faster
+		// than the backup saves them. So speed up.
 		if n > 0 {
 			r.pace.hurry()
 		}
@@ -82,7 +83,7 @@ type pass struct {
 	*run
 	volume *volume
 	base   []repository.Run
-	since  cutPositions  // the positions of the cut that the runs in base show
+	since  cutPositions  // the positions of the cut whose state is saved in base
 	cutAge time.Duration // a cut of this age is replaced by a new one
 	out    *repository.RunWriter
 
@@ -149,7 +150,7 @@ func (p *pass) isExact(ctx context.Context, c *cut) bool {
 // names up to the new p.after are written.
 //
 // If the servers' journals have all changes since p.base, saveCut reads only these. Otherwise it
-// compares all names with p.base, and a key that only p.base has was removed.
+// compares all names with p.base, and records each key that is only in p.base as removed.
 func (p *pass) saveCut(ctx context.Context, c *cut) error {
 	saved := repository.Merge() // a cursor without entries
 	if !c.continues() {
@@ -233,8 +234,8 @@ func (p *pass) rescue(ctx context.Context, e *repository.Entry, it *nameserver.I
 		return err
 	}
 
-	// Find the objects that lack bytes, and copy the blobs of an intact saved object with the same
-	// source id into them.
+	// Find the objects that lack bytes. For each, look for an intact saved object with the same
+	// source id, and use its blobs.
 	wanted := map[repository.SourceID][]repository.Blob{}
 	for _, o := range objects {
 		if o.lacks() {

@@ -55,8 +55,8 @@ func (r *run) save(ctx context.Context) (snap *repository.Snapshot, err error) {
 }
 
 // confirm makes sure that the repository has all that a snapshot needs, as it was written
-// (guarantee 6 in doc.go). Healing takes time, and meanwhile another file can be damaged. So it
-// repeats the repair until one has needed nothing from the store.
+// (guarantee 6 in doc.go). Healing takes time, and meanwhile another file can be damaged. So
+// confirm repeats the repair until a repair needs nothing from the store.
 func (r *run) confirm(ctx context.Context, snap *repository.Snapshot) error {
 	for round, healed := 0, true; healed; round++ {
 		if round == maxRounds {
@@ -112,9 +112,9 @@ func (r *run) parent(ctx context.Context) (*repository.Snapshot, error) {
 
 // saveSnapshot saves what differs from parent, and commits the snapshot.
 //
-// Given the cut positions of the parent, the name servers send only their changes. The positions
-// are left out if the parent lacks contents, or has entries that cannot be kept. The names of these
-// entries may not have changed, so only a comparison of all names reads their objects again.
+// A name server that gets the parent's cut position sends only its changes since then. The backup
+// sends no positions if the parent lacks contents, or has entries that cannot be kept. The names of
+// these entries may not have changed, so only a comparison of all names reads their objects again.
 func (r *run) saveSnapshot(ctx context.Context, parent *repository.Snapshot) (snap *repository.Snapshot, err error) {
 	r.bar.Title("backing up")
 	_, writtenBefore := r.repo.Traffic()

@@ -217,8 +217,8 @@ func TestChangesAcrossARestart(t *testing.T) {
 		s.do(fmt.Sprint("PUT bucket/", n), padded(n))
 	}
 	first := s.backup()
-	// Make three more backups: one in the same run of the store, one after a restart, and one after
-	// the journals were removed. Each may read only 1/share of what the full backup has read.
+	// Make three more backups: one without a restart of the store, one after a restart, and one
+	// after the journals were removed. Each may read only 1/share of what the full backup has read.
 	for n, share := range []int64{30, 30, 6} {
 		s.do(fmt.Sprint("DELETE bucket/", n), "")
 		want[fmt.Sprint("bucket/", n)] = "NoSuchKey"
@@ -258,7 +258,7 @@ func TestFirstBackupWritesNamesOnce(t *testing.T) {
 	restored(t, restoreOf(t, s.Backend, "")).has(map[string]string{"bucket/0": "NoSuchKey", "bucket/1": padded(1)})
 }
 
-// hookedServers calls before each time that somebody asks for an object server.
+// hookedServers calls its function "before" whenever somebody asks for an object server.
 type hookedServers struct {
 	cluster.ObjectServers
 	before func()
@@ -307,8 +307,9 @@ func TestRestartIsNoReasonToPrune(t *testing.T) {
 	// Wait, because the time of the first snapshot was rounded up to a millisecond.
 	time.Sleep(time.Millisecond)
 	s.backup()
-	// With the first limit, the oldest snapshot has only just expired. With the second, it has been
-	// expired for much more than a tenth of the retention period.
+	// The argument is the time before which snapshots expire. In the first call, the oldest
+	// snapshot has only just expired. In the second, it has been expired for much more than a tenth
+	// of the retention period.
 	if s.pruneDue(first.Add(time.Nanosecond)) || !s.pruneDue(first.Add(time.Since(first)*9/10)) {
 		t.Error("a new process must prune exactly if a snapshot is overdue")
 	}

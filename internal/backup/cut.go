@@ -33,8 +33,8 @@ import (
 //     Why: a backup that dies just then must not stop the store. And on a slow network, a fixed
 //     short limit would never be enough.
 //
-//  3. The name servers and the slot tables must be the same before and after, and each slot is read
-//     from one server that has all its names.
+//  3. The name servers and the slot tables must be the same before and after the cut is taken, and
+//     each slot is read from one server that has all its names.
 //
 //     Why: while a slot moves, two servers have names of it, and one of them only some.
 //
@@ -69,8 +69,8 @@ type cutServer struct {
 }
 
 const (
-	// firstPause is the first limit for the pause of the writes. Clients wait this long only if a
-	// server or the backup fails during the pause.
+	// firstPause limits how long the first attempt at a cut may pause the writes. Clients wait this
+	// long only if a server or the backup fails during the pause.
 	firstPause = 100 * time.Millisecond
 
 	// renewEvery is short, because the reply to a renewal also tells how busy the store is.

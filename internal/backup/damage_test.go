@@ -73,7 +73,7 @@ func TestHealingTakesNoWrongBytes(t *testing.T) {
 	if _, err := s.backupWith(w, faults{downAt: 1}, time.Time{}); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("without its object servers the backup returns %v", err)
 	}
-	// With store: 1, every read of an object server goes wrong.
+	// The fault "store" has the probability 1, so every read from an object server goes wrong.
 	if r, _ := s.backupWith(w, faults{store: 1}, time.Time{}); r.Healed > 0 || r.Snapshot.Lost != 2 {
 		t.Errorf("with wrong bytes from each read: %+v, %d lost", r, r.Snapshot.Lost)
 	}
@@ -86,8 +86,8 @@ func TestHealingTakesNoWrongBytes(t *testing.T) {
 	restored(t, r).has(want)
 }
 
-// healWithZeros spoils a repository of format version 1 as the healing of release 0.3.0 did when a
-// read from the store failed: the last blob of each entry gets zeros.
+// healWithZeros fills the last blob of each entry with zeros, in a repository of format version 1.
+// Release 0.3.0 did that when it healed a blob and the read from the store failed.
 func healWithZeros(t *testing.T, dir string) {
 	ctx := t.Context()
 	intact := must.Get(repository.Open(ctx, backend.Dir(version1(t)), ""))
@@ -236,8 +236,9 @@ func TestEmptiedDirectory(t *testing.T) {
 	s.Backend = backend.Dir(dir)
 	s.backup()
 
-	// The store itself has now recorded dir. It must still know it after a restore from another
-	// repository, and if dir is emptied and reached through a symbolic link.
+	// The store itself has now recorded that dir has had backups. It must still know that after it
+	// was restored from another repository, and even if dir is emptied and reached through a
+	// symbolic link.
 	s.Backend = backend.Dir(t.TempDir())
 	s.repo = nil
 	s.backup()
@@ -350,7 +351,8 @@ func TestReadsThatOnlyTimeOut(t *testing.T) {
 	}
 }
 
-// archivedBackend has its contents in a storage class that cannot be read.
+// archivedBackend lists its packs of contents as archived, which means that their storage class
+// cannot be read.
 type archivedBackend struct{ backend.Backend }
 
 func (be archivedBackend) List(ctx context.Context, dir string) ([]backend.File, error) {

@@ -38,7 +38,7 @@ func (o *object) sum() uint32 {
 	for i, b := range o.blobs {
 		parts[i] = s3.PartChecksum{Value: binary.BigEndian.AppendUint32(nil, b.Sum), Size: int64(o.bytesOf(i, i+1))}
 	}
-	// This cannot fail, because all values have the right length.
+	// CombineChecksums cannot fail here, because all values have the right length.
 	const composite = false
 	whole, _ := s3.CombineChecksums(s3.ChecksumCRC32C, composite, parts)
 	return binary.BigEndian.Uint32(whole.Value)

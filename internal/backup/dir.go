@@ -116,7 +116,7 @@ func IsForeign(e fs.DirEntry) bool {
 		!slices.Contains([]string{"lost+found", "lock", "locks", "header", backend.Unfinished}, e.Name())
 }
 
-// IsNewDir reports whether a directory is missing, and has never had backups of this host.
+// IsNewDir reports whether a directory does not exist, and this host has never made backups to it.
 func IsNewDir(c daemon.Config, dir string) bool {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return false

@@ -200,7 +200,8 @@ func (w *world) spoil(silent bool) (what string) {
 		return "nothing"
 	}
 
-	// Choose a file. Its copies have the same name up to the last period.
+	// Choose a file, preferring the recently changed ones. The names of its copies differ only
+	// after the last dot.
 	slices.SortFunc(names, func(a, b string) int { return int(w.files[b].touched - w.files[a].touched) })
 	chosen := names[w.rand.IntN(1+w.rand.IntN(len(names)))]
 	stem := chosen[:strings.LastIndexByte(chosen, '.')]

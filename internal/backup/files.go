@@ -134,8 +134,9 @@ func controlFiles(e *daemon.Env) (map[string][]byte, error) {
 	return files, err
 }
 
-// saveFile adds the file with the name now.Key to out, unless its saved entry old is still right.
-// control has the contents of the keys and settings, and all other files are logs.
+// saveFile adds the file with the name now.Key to the run "out", unless its saved entry, "old", is
+// still right. The map "control" has the contents of the files with keys and settings. All other
+// files are logs.
 //
 // A log with an unchanged size and time is not read. Size and time are taken before the bytes, so a
 // line that is added meanwhile makes the next backup read the log again.
@@ -178,8 +179,9 @@ type uncached struct{ fsbackend.File }
 func (f uncached) ReadAt(p []byte, offset int64) (int, error) { return f.ReadUncachedAt(p, offset) }
 
 // savePieces reads a file piece by piece, and appends the hash and the blob of each piece to the
-// entry now. It stores only the pieces that differ from those at the same position in old. They are
-// stored like names, compressed and twice, because a store is useless without its keys.
+// new entry, "now". It stores only the pieces that differ from those at the same position in the
+// saved entry, "old". Pieces are stored like names, compressed and twice, because a store is
+// useless without its keys.
 func (r *run) savePieces(old, now *repository.Entry, content io.ReaderAt) error {
 	piece := make([]byte, pieceBytes)
 	for i := 0; len(piece) == pieceBytes; i++ {

@@ -53,7 +53,9 @@ type view struct {
 	newest    *repository.Snapshot // the newest snapshot that can be read
 
 	history *searchedHistory
-	sieve   *sieve // a filter over the saved names, which the next view takes over unless this one expires
+	// sieve is a filter over the saved names. The next view takes it over, unless this view has
+	// expired.
+	sieve *sieve
 }
 
 const (
@@ -64,7 +66,8 @@ const (
 	// repository. Each try of a wrong passphrase takes 128 MiB.
 	keepRefusal = 10 * time.Second
 
-	// maxListings is how often one search lists the repository while prunes remove what it reads.
+	// maxListings limits how often one search lists the repository. A search lists it again if a
+	// prune has removed files that it was reading.
 	maxListings = 4
 
 	// maxBroken is how many of the newest snapshots are tried, to find one that can be read.
@@ -223,8 +226,8 @@ func (f *Finder) open(ctx context.Context) (*repository.Repository, error) {
 	return repo, nil
 }
 
-// lastIntact returns the newest readable snapshot among the first n. It tries at most maxBroken
-// snapshots, and returns nil if none of these can be read.
+// lastIntact returns the newest readable snapshot among the n oldest ones. It tries at most
+// maxBroken snapshots, and returns nil if none of these can be read.
 func (v *view) lastIntact(ctx context.Context, n int) (*repository.Snapshot, error) {
 	for _, name := range slices.Backward(v.snapshots[max(n-maxBroken, 0):n]) {
 		if snap, err := v.repo.Snapshot(ctx, name); fault.KindOf(err) != fault.Corrupt {
@@ -243,7 +246,8 @@ func CheckAccess(ctx context.Context, c daemon.Config) error {
 	}
 	const noPassphrase = ""
 	_, err = repository.OpenSparse(ctx, newBoundedBackend(c), noPassphrase)
-	// It is no error if no backup was made yet, or if only the passphrase was missing.
+	// It is no error if no backup was made yet. Nor is it one if the repository is encrypted and a
+	// passphrase is set, because this check has not passed it on.
 	if errors.Is(err, repository.ErrNone) {
 		return nil
 	}

@@ -121,7 +121,7 @@ func fillRepository(b *testing.B, e *daemon.Env, n int) {
 		must.Do(os.MkdirAll(filepath.Dir(name), 0o700))
 		must.Do(os.WriteFile(name, nil, 0o600))
 	}
-	// Add one pack for each 16 objects, and two copies of a snapshot for each 232.
+	// Add one pack per 16 objects, and one snapshot, in two copies, per 232 objects.
 	for i := range n / 16 {
 		touch("contents/%02x/%016x-%016[2]x.%028[2]x", byte(i), i+1)
 	}

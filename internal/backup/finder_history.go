@@ -14,9 +14,10 @@ import (
 )
 
 // After a restore or a copy, an object can be in any snapshot, under any name. Only reading all
-// names finds it. But most objects that get here are just newer than the last backup, and a lost
-// disk has thousands of them. So names are read once for all objects (finder_sieve.go), and an
-// object that was not found is sought again only in the snapshots that have appeared since then.
+// names finds it. But most objects that are sought in this way are simply newer than the last
+// backup, and a lost disk has thousands of them. So names are read once for all objects
+// (finder_sieve.go), and an object that was not found is sought again only in the snapshots that
+// have appeared since then.
 
 // searchedHistory is what the searches know about the snapshots of one repository.
 type searchedHistory struct {
@@ -67,9 +68,9 @@ func newSearchedHistory() *searchedHistory {
 //
 // Two things must be read again for each object: the repository's index, and the names that do not
 // fit into the filter in memory (sieve). That rarely pays for an object that is newer than the
-// backups, which is only there if it was restored and renamed. So only one such object at a time
-// gets that search, with a pause after each miss. The object server asks again later for the
-// objects that were skipped.
+// backups, because they have its bytes only if it was restored and renamed. So only one such object
+// at a time gets that search, with a pause after each miss. The object server asks again later for
+// the objects that were skipped.
 func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error) {
 	key := searchKey{object: s.ID}
 	if len(s.Names) > 0 {
@@ -89,7 +90,8 @@ func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error)
 		return q.found, err
 	}
 
-	// Read the remaining names. For an object that is newer than the backups, this needs a turn.
+	// Read the remaining names. For an object that is newer than the backups, do so only if
+	// claimSearch allows it.
 	if len(q.rest) > 0 && !v.mayHave(s) {
 		if !v.history.claimSearch() {
 			return nil, q.damage
@@ -110,7 +112,7 @@ func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error)
 	return nil, q.damage
 }
 
-// searched returns how many snapshots are known to lack an object.
+// searched returns how many snapshots earlier searches have read without finding the object.
 func (h *searchedHistory) searched(key searchKey) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -128,8 +130,9 @@ func (h *searchedHistory) recordMiss(key searchKey, snapshots int) {
 	h.absent[key] = snapshots
 }
 
-// claimSearch reports whether all names may be read now for an object that is newer than the
-// backups. If so, it blocks other such searches until endSearch, or for leastPause.
+// claimSearch reports whether the caller may now read all saved names, to search for an object that
+// is newer than the backups. If so, it blocks other such searches until endSearch, or for
+// leastPause.
 func (h *searchedHistory) claimSearch() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -27,7 +27,8 @@ func match(s *cluster.Sought, it *nameserver.Item, objects []object) *object {
 		if o.size != s.Size || o.lacks() {
 			continue
 		}
-		// isCopy reports whether a version that refers to the sought object has the same bytes.
+		// isCopy reports whether the saved object o has the same bytes as n, which is a version
+		// that refers to the sought object.
 		isCopy := func(n cluster.ObjectName) bool {
 			if content.ETag == "" || n.Content != content {
 				return false

@@ -115,8 +115,8 @@ func (v *sieve) learn(r *sievedRun, next repository.Cursor) error {
 	if !r.whole {
 		r.next = slices.Clone(e.Key)
 	}
-	// Reduce the room by at least two fingerprints for each entry. Entries without objects take no
-	// memory, but reading them takes time.
+	// Charge each entry as at least two fingerprints against v.room. Entries without objects take
+	// no memory, but reading them takes time.
 	v.room -= max(len(prints), 2*n)
 	return nil
 }

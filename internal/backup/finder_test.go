@@ -109,8 +109,8 @@ func TestFindAfterChanges(t *testing.T) {
 			t.Parallel()
 			s := repairing(t)
 			want := data
-			// Without names, only the index can find the object. That works only if no other object
-			// was saved with the same bytes first.
+			// If the saved names are lost, only the index can find the object. That works only if
+			// no other object was saved with the same bytes first.
 			if strings.Contains(name, "lost") {
 				s.do("PUT bucket/a", noise(3, 3000))
 				want = data[:len(data)-1]
@@ -154,7 +154,8 @@ func (s *store) awaitDeletion(key string) (wait func()) {
 	}
 }
 
-// between returns the part of text after the first occurrence of before, up to the next after.
+// between returns the part of text that follows the first occurrence of the string "before", up to
+// the next occurrence of the string "after".
 func between(text, before, after string) string {
 	_, text, _ = strings.Cut(text, before)
 	text, _, _ = strings.Cut(text, after)
@@ -287,7 +288,8 @@ func TestFindAfterARestore(t *testing.T) {
 }
 
 // TestFindPartsOfAnOldVersion repairs a part of a noncurrent version. The referrer of a part does
-// not say that the part belongs to an old version, so the search must not stop at the current one.
+// not say that the part belongs to an old version, so the search must not stop at the current
+// version.
 func TestFindPartsOfAnOldVersion(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts a store on the disk for one rare case")

@@ -23,7 +23,7 @@ import (
 // checksum confirms them, because wrong bytes under an old blob number would spoil every snapshot
 // that has the blob. If no bytes are confirmed, the blob stays lost, and that is no error.
 
-// healer reads contents that the repository has lost from the store again.
+// healer reads contents from the store again when the repository has lost them.
 type healer struct {
 	*run
 
@@ -33,8 +33,8 @@ type healer struct {
 	sums []uint32
 }
 
-// supply reads the bytes of the lost blob e.Blobs[i] from the volume id. It returns no bytes if the
-// store no longer has them. It implements repository.Supply.
+// supply reads the bytes of the lost blob e.Blobs[i] from the volume with the given id. It returns
+// no bytes if the store no longer has them. It implements repository.Supply.
 func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository.Entry, i int) (
 	sourceID repository.SourceID, data []byte, err error) {
 	h.bar.Title("healing earlier backups")

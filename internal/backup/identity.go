@@ -44,12 +44,13 @@ import (
 // all stores. A restored store has the same id as the original.
 const identityPrefix = "store."
 
-// These prefixes begin the names of the store's other records. An id follows each prefix.
+// These prefixes begin the names of the empty files in which the store keeps records about its
+// backups. An id follows each prefix.
 const (
 	backendPrefix = "place."  // the store has, or had, a repository in this backend
 	unreadPrefix  = "unread." // the next backup must read all of this repository (RequestFullCheck)
 	begunPrefix   = "begun."  // a scheduled backup has created this repository
-	afreshPrefix  = "afresh." // Recorder.Forget has made the store forget the repository at this location
+	afreshPrefix  = "afresh." // Recorder.Forget has dropped the repository at this location
 
 	// encryptedPrefix says that the last repository in this backend was encrypted. Recorder.Forget
 	// does not remove this record.
@@ -61,7 +62,7 @@ const (
 )
 
 // hasBegun reports whether scheduled backups have created the repository. If the files of several
-// repositories were merged into it, that must hold for each of them, because one that somebody has
+// repositories were merged into it, that must hold for each of them. A repository that somebody has
 // created by hand may have years of snapshots.
 func (b *Backup) hasBegun() (bool, error) {
 	begun, err := records(b.Env.FS, begunPrefix)
@@ -109,8 +110,8 @@ func CheckStore(fsys fsbackend.FS, repo *repository.Repository) error {
 	return err
 }
 
-// identities returns the ids of the store. There are several only if two first backups ran at the
-// same time.
+// identities returns the ids of the store. There are several only if the store's first two backups
+// ran at the same time.
 func identities(fsys fsbackend.FS) ([]string, error) { return records(fsys, identityPrefix) }
 
 // records returns the ids of the store's records of one kind. A record is an empty file whose name

@@ -206,8 +206,8 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 	}
 	l.Every = pick(l.rand, []time.Duration{0, time.Hour})
 	l.spoiled = l.spoiled || f.sabotageAt > 0
-	// Only a continuous backup in the same process, without a prune, lists just a part of the
-	// files.
+	// A backup lists all files, unless it is continuous, runs in the same process as the last one,
+	// and does not prune.
 	listsAll := l.repo == nil || l.Every == 0 || !keepSince.IsZero()
 	before := l.whole
 	now := l.readState()
@@ -391,7 +391,7 @@ func (l *life) restoreBucket() {
 		if !ok {
 			continue
 		}
-		// If the restore has created a copy of a bucket that still exists, both must have one
+		// If the restore has created a copy of a bucket that still exists, both must have the same
 		// owner.
 		if live := before[name]; before[target].ID == 0 && live.ID == saved.ID && after.Owner != live.Owner {
 			l.Fatal("rule 5: the copy belongs to a former owner")

@@ -106,8 +106,8 @@ func (m *model) someBody() string {
 func (m *model) write(name, key string) string {
 	b, err := m.volume.getBucket(m.Context(), name)
 	if err != nil {
-		// The bucket is missing. The first user creates it five times in six, and otherwise the
-		// second.
+		// The bucket is missing, so create it: as the first user in five cases of six, and
+		// otherwise as the second user.
 		c := m.as(m.users[m.rand.IntN(6)/5].ID)
 		c.do("PUT "+name, "")
 		if m.rand.IntN(4) > 0 {
@@ -128,14 +128,15 @@ func (m *model) write(name, key string) string {
 		if m.rand.IntN(4) > 0 { // most uploads have only the small part
 			parts = parts[1:]
 		}
-		// The ETag of a multipart object is the MD5 of its parts' MD5s, followed by their number.
+		// The ETag of a multipart object is the MD5 of its parts' MD5s, followed by the number of
+		// parts.
 		sums := ""
 		for _, part := range parts {
 			sums += string(must.Get(hex.DecodeString(etagOf(part))))
 		}
 		m.bodies[fmt.Sprint(etagOf(sums), "-", len(parts))] = strings.Join(parts, "")
 		request, body := c.upload(path, parts...)
-		if n > 21 { // one upload in three stays unfinished
+		if n > 21 { // two uploads in three are completed
 			c.do(request, body)
 		}
 	case n < 28:
@@ -200,7 +201,7 @@ func (m *model) giveAway(b cluster.Bucket, key string) {
 	must.Get(must.Get(m.volume.NameServerOfBucket(b.Name)).UpdateBucket(ctx, b))
 	m.as(b.Owner).do("GET "+b.Name+"?versioning", "") // makes the gateway read the bucket's record again
 
-	// Finish the upload at a later millisecond than the change.
+	// Finish the upload at a later millisecond than the change of the owner.
 	time.Sleep(2 * time.Millisecond)
 	entry := cluster.Entry{Key: key, Modified: time.Now(), Owner: former, Size: 3000, ETag: etagOf(body), Content: link}
 	must.Get(keys.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b.ID, Versioning: b.Versioning, Entry: entry}))

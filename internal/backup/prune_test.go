@@ -68,8 +68,9 @@ func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
 		t.Errorf("the repository that the schedule has begun has %d snapshots", countSnapshots(t, below))
 	}
 
-	// Put the repository that a command has made at the very same path. Changing only the link
-	// would change the resolved path too. Its three snapshots and the two new ones must stay.
+	// Move the repository that a command has made to the very same path. Pointing the link to it
+	// would not do, because the resolved path would differ. The repository's three snapshots and
+	// the two new ones must stay.
 	hidden := filepath.Join(t.TempDir(), "hidden")
 	must.Do(errors.Join(os.Rename(below, hidden), os.Rename(old, below)))
 	if r := s.backUpTwice(); !r.KeepsAll || countSnapshots(t, below) != 5 {
@@ -83,7 +84,7 @@ func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
 		t.Errorf("after a move, the schedule's repository has %d snapshots", countSnapshots(t, hidden))
 	}
 
-	// Once the files of both are merged, nothing is pruned.
+	// Once the files of the two repositories are merged, nothing is pruned.
 	must.Do(os.CopyFS(hidden, os.DirFS(below)))
 	if r := s.backUpTwice(); !r.KeepsAll || countSnapshots(t, hidden) != 8 {
 		t.Errorf("the merged repositories have %d of 8 snapshots", countSnapshots(t, hidden))

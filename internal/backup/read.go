@@ -28,7 +28,7 @@ import (
 //  5. If a server is fetching an object's damaged bytes from a backup, the read is retried for
 //     volume.retryPeriod. Then the object counts as lost.
 
-// errLost says that an object server runs, and does not give the right bytes of an object.
+// errLost says that an object server is running, but cannot return the right bytes of an object.
 var errLost = errors.New("the store cannot read it")
 
 // orLost returns errLost in place of an error that a retry cannot change, and any other error as it
@@ -89,8 +89,8 @@ func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []b
 			return err
 		}
 		// Always try a second time, because the server may have restarted after the first failure.
-		// Also give its mount v.grace to recover, counted once for the server and not for each
-		// object.
+		// Also go on trying for the time v.grace, so that the server's mount can recover. That time
+		// is counted once for the server, and not for each object.
 		failures++
 		if trouble.failed(begun) > v.grace && failures > 1 {
 			return errLost

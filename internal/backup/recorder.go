@@ -48,7 +48,8 @@ type Recorder struct {
 	flags []string // the flags of this command, if somebody runs it by hand
 }
 
-// NewRecorder returns the recorder of this process. location is backup-dir.
+// NewRecorder returns the recorder of this process. location is the value of the setting
+// backup-dir.
 func NewRecorder(fsys fsbackend.FS, storeDir, location, profile string, log *slog.Logger) *Recorder {
 	if abs, err := filepath.Abs(storeDir); err == nil {
 		storeDir = abs
@@ -93,7 +94,8 @@ func (rec *Recorder) ForCommand(every time.Duration, flags ...string) *Recorder 
 	runner := &rec.Runner
 	runner.Every = int64(every / time.Second)
 	cgroup, _ := os.ReadFile("/proc/self/cgroup") // a system without this file has no systemd
-	isPod := inPod() && os.Getpid() == 1          // the pod runs this command, and not kubectl exec
+	// the command is the pod's main process, not one from kubectl exec
+	isPod := inPod() && os.Getpid() == 1
 	unit := backupUnit.FindSubmatch(cgroup)
 	job := cronPod.FindStringSubmatch(hostname())
 	switch {
@@ -184,8 +186,8 @@ func (rec *Recorder) note(err error) {
 	}
 }
 
-// isKnown reports whether a backup or a name backup has worked in the repository, even if the
-// store has forgotten it since.
+// isKnown reports whether a backup or a name backup to the location has ever succeeded, even if the
+// store has forgotten the repository since.
 func (rec *Recorder) isKnown() bool {
 	id := rec.backendID()
 	// Ignore the errors. If the store cannot be read, nothing can be recorded in it either.
@@ -209,8 +211,9 @@ func (rec *Recorder) recordFailure(id string, task discovery.BackupTask, err err
 	f := discovery.BackupFailure{Backend: id, Task: task, Location: rec.Location, Hostname: hostname(),
 		Maker: rec.Runner, Cause: rec.causeOf(err), Error: err.Error()}
 
-	// Prefer to advise the command of the last good backup. If the failed command was run by hand,
-	// its own flags may be the mistake. If it was a verification, repeating it would mend nothing.
+	// In the advice to the operator, prefer the command of the last good backup. If the failed
+	// command was run by hand, its own flags may be the mistake. If it was a verification,
+	// repeating it would mend nothing.
 	catalogs, _ := discovery.ReadCatalogs(rec.FS) // the catalogs only improve the advice
 	i := slices.IndexFunc(catalogs, rec.describes)
 	knowsLastRunner := i >= 0 && catalogs[i].Maker != nil
@@ -222,7 +225,8 @@ func (rec *Recorder) recordFailure(id string, task discovery.BackupTask, err err
 		}
 	}
 
-	// A name backup by hand is repeated with ostor ctl backup, which has another name for --keep.
+	// To repeat a name backup that was run by hand, advise ostor ctl backup. There, --keep is
+	// called --backup-keep.
 	if task == discovery.TaskNameBackup && rec.Runner.Schedule == "" {
 		flags := slices.Clone(rec.flags)
 		if at := slices.Index(flags, keepFlag); at >= 0 {
@@ -247,8 +251,8 @@ func (rec *Recorder) succeed(id string, task discovery.BackupTask) error {
 			coversTask := f.Task == task || task == discovery.TaskBackup
 			return sameSchedule && coversTask
 		case task == discovery.TaskBackup:
-			// A backup clears all failures, except that of a verification with an unknown cause.
-			// The backup has not read what that verification could not read.
+			// A successful backup clears all failures, except a failed verification with an unknown
+			// cause. The backup may not have read the files on which that verification failed.
 			return f.Task != discovery.TaskVerify || f.Cause != discovery.CauseOther
 		case task == discovery.TaskNameBackup:
 			return false // the record of the name backup is replaced below
@@ -258,7 +262,8 @@ func (rec *Recorder) succeed(id string, task discovery.BackupTask) error {
 	if err != nil || task != discovery.TaskNameBackup {
 		return err
 	}
-	// A location with only name backups is recorded in the form of a failure.
+	// That the location has only name backups is recorded as a failure with the cause
+	// CauseOnlyNames.
 	return discovery.RecordBackupFailure(rec.FS, discovery.BackupFailure{Backend: id, Task: task,
 		Location: rec.Location, Hostname: hostname(), Maker: rec.Runner, Cause: discovery.CauseOnlyNames})
 }

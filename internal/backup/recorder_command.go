@@ -21,9 +21,9 @@ func quoted(words []string) string {
 	return b.String()
 }
 
-// keepingAll returns line, which is the recorded command of an earlier backup. If flags has another
-// --keep than line, it changes the command to --keep never, so that following the advice removes no
-// snapshot.
+// keepingAll returns line, which is the recorded command of an earlier backup. If flags and line
+// differ in the value of --keep, the result has --keep never, so that an operator who runs it
+// removes no snapshot.
 func keepingAll(line string, flags []string) string {
 	_, ourKeep := cutKeep(flags)
 	// Split the line into words as a shell would, with all variables empty.

@@ -145,7 +145,7 @@ func Open(ctx context.Context, text, profile string) (Backend, error) {
 	}
 	scheme, path, _ := strings.Cut(text, "://")
 	bucket, prefix, _ := strings.Cut(path, "/")
-	// A colon or an @ shows that the URL has a host with a port, or keys, in place of the bucket.
+	// A colon or an @ shows that the URL has host:port or access keys where the bucket belongs.
 	if !strings.EqualFold(scheme, "s3") || bucket == "" || strings.ContainsAny(bucket, ":@") {
 		return nil, fault.New(fault.Invalid, "a repository is a directory or s3://BUCKET/PREFIX; the server "+
 			"and its keys belong in an AWS profile, which --backup-profile names")

@@ -23,7 +23,7 @@ import (
 	"ostor/internal/s3client/profile"
 )
 
-// bucket is a prefix in a bucket of an S3 server.
+// bucket is a backend that keeps its files under a prefix in a bucket of an S3 server.
 type bucket struct {
 	client       *s3client.Client
 	profile      *profile.Profile
@@ -69,7 +69,7 @@ func openBucket(ctx context.Context, name, prefix, profileName string) (Backend,
 
 func (b *bucket) String() string { return "s3://" + path.Join(b.name, b.prefix) }
 
-// key returns the S3 key of the file name.
+// key returns the S3 key of the named file.
 func (b *bucket) key(name string) string { return strings.TrimPrefix(b.prefix+"/"+name, "/") }
 
 // request returns a new request. It asks for an uncompressed reply, because ranges and sizes refer
@@ -155,7 +155,7 @@ func readRange(reply *http.Response, p []byte, offset int64) error {
 		return errors.New("the reply does not say which range it has")
 	}
 
-	// The size counts only if the reply was not compressed on its way.
+	// The stated size of the file is reliable only if the reply was not compressed on its way.
 	if compressed := body != reply.Body; !compressed && size >= 0 && size < end {
 		return errTooShort
 	}
@@ -263,7 +263,7 @@ func (b *bucket) try(ctx context.Context, q *s3client.Request, size int, read fu
 			return err
 		}
 
-		// Give up after the last attempt, unless the server has asked for patience.
+		// Give up after the last attempt, unless the server has asked the client to wait and retry.
 		cause := s3client.CauseOf(err)
 		askedToWait := cause == s3client.Throttled || cause == s3client.Conflict || s3client.RetryAfter(err) > 0
 		mayWaitLonger := askedToWait && retry.Waited < throttledWait

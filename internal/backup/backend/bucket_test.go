@@ -72,7 +72,8 @@ func newSite(t *testing.T) *site {
 		}})
 	t.Cleanup(proxy.Close)
 
-	// Open the backend through an AWS profile. Its prefix has characters that need escaping.
+	// Open the backend through an AWS profile. The backend's prefix has characters that need
+	// escaping.
 	config := filepath.Join(t.TempDir(), "config")
 	text := fmt.Appendf(nil, "[profile vault]\nendpoint_url = %s\naws_access_key_id = %s\n"+
 		"aws_secret_access_key = %s\n", proxy.URL, keys.AccessKey, keys.SecretKey)

@@ -57,14 +57,14 @@ func Hidden(ctx context.Context, be Backend, dir string) ([]File, error) {
 	return files, nil
 }
 
-// past is a bucket as it was at a time.
+// past is a read-only view of a bucket as it was at an earlier time.
 type past struct {
 	bucket *bucket
 	at     time.Time
 
 	mu sync.Mutex
-	// known caches, for each key that a listing has shown, the version that was current at that
-	// time. Reading any other key costs an extra listing.
+	// known caches, for each key that a listing has shown, the version that was current at the time
+	// of the view. Reading any other key costs an extra listing.
 	known map[string]s3client.Entry
 }
 

@@ -139,7 +139,8 @@ func (r *Result) CheckSlots(e *daemon.Env) error {
 		if err != nil {
 			return err
 		}
-		// Of the slots that the backup lacks, count only those that the server has now.
+		// Of the slots that the backup lacks, count only those that the slot table now assigns to
+		// this server.
 		missing := r.lacks[id]
 		listed := v.KeySlotsOf(id)
 		missing.KeepAll(&listed)

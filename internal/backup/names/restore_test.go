@@ -183,7 +183,7 @@ func TestRestoreCutOff(t *testing.T) {
 		t.Fatalf("after the restore, the volume has %q", got)
 	}
 
-	// Boot from each of these states.
+	// Boot from each state that a power cut during the restore would have left.
 	unfinished := 0
 	for i, cut := range cuts {
 		e := s.on(cut)

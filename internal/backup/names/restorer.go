@@ -61,7 +61,8 @@ func (r *restorer) run(ctx context.Context) error {
 		}
 	}
 
-	// Only a restore of all name servers has a descriptor, and must keep the volume from starting.
+	// r.volume is set only in a restore of all name servers. Only such a restore must keep the
+	// volume from starting.
 	if r.volume == nil {
 		return r.restore(ctx, headers)
 	}

@@ -64,9 +64,10 @@ func (n *nameServers) close() {
 	}
 }
 
-// backup writes the backup of one name server to w. It asks the server if it runs. It opens the
-// files of a stopped server only if all servers are stopped. While other servers run, one that does
-// not answer will probably start again soon, and it could not start while its files are open here.
+// backup writes the backup of one name server to w. If the server is running, backup gets the data
+// from it. It opens the files of a stopped server only if all servers are stopped. While other
+// servers run, one that does not answer will probably start again soon, and it could not start
+// while its files are open here.
 func (n *nameServers) backup(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {
 	if c := n.running[id]; c != nil {
 		return c.BackupSince(ctx, base, w)

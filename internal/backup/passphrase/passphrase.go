@@ -33,11 +33,13 @@ import (
 // what its user thinks: it may be a public key, for example. A key with a flaw still opens the
 // backups that were made with it, but it is refused for a new repository.
 type Key struct {
-	passphrase string   // "" = no encryption
-	others     []string // other passphrases that the user may have meant; with unclear, the literal text first
-	flaw       string   // says where the key comes from and what is wrong with it; "" = no flaw
-	remedy     string   // advises the user how to give the key for a new repository
-	unclear    bool     // the only flaw is that programs parse the setting's line in different ways
+	passphrase string // "" = no encryption
+	// others lists other passphrases that the user may have meant. If the field "unclear" is set,
+	// the first of them is the literal text.
+	others  []string
+	flaw    string // says where the key comes from and what is wrong with it; "" = no flaw
+	remedy  string // advises the user how to give the key for a new repository
+	unclear bool   // the only flaw is that programs parse the setting's line in different ways
 }
 
 // ErrSetting marks (with fault.Tag) the error about a backup-key-file that cannot be used.
@@ -116,8 +118,9 @@ func Typed(text string) Key { return examine([]byte(text), "the passphrase", dae
 func examine(b []byte, source string, c daemon.Config) Key {
 	k := Key{passphrase: passphraseIn(b)}
 
-	// The passphrase comes from a line in a file of settings that programs read in different ways.
-	// Keep each reading, because any of them may have been used for the repository.
+	// The passphrase comes from a line in a file of settings, and programs interpret that line in
+	// different ways. Keep each interpretation, because any of them may have been used for the
+	// repository.
 	if u := c.UnclearPassphrase; u != nil && c.BackupKeyFile == "" {
 		for _, text := range u.Readings {
 			k.others = append(k.others, passphraseIn([]byte(parse.Trim(text))))
@@ -244,7 +247,8 @@ func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func
 			err = failure
 		}
 	}
-	// A file of settings may have changed a passphrase with these characters, so give a hint.
+	// If the first backup read the passphrase from a file of settings, these characters may have
+	// been interpreted there. So give a hint.
 	if errors.Is(err, repository.ErrWrongPassphrase) && strings.ContainsAny(k.passphrase, `#$\`) {
 		err = fmt.Errorf("%w; if the first backup had its passphrase from a file of settings, that may have cut it "+
 			`at # or $NAME, and systemd drops each \: give that file with --config, or try the shorter text`, err)
@@ -252,8 +256,8 @@ func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func
 	return nil, "", err
 }
 
-// warn warns the user if the key has a flaw, and says what to do about the backups in p. reading is
-// the passphrase that has opened these backups.
+// warn warns the user if the key has a flaw, and says what to do about the backups in p. The
+// parameter "reading" is the passphrase that has opened these backups.
 func (k Key) warn(p backend.Backend, reading string, warn func(string)) {
 	const again = "Keep it to restore them, and begin a new repository"
 	switch {
@@ -272,14 +276,16 @@ func (k Key) warn(p backend.Backend, reading string, warn func(string)) {
 	}
 }
 
-// ForBackup returns the passphrase with which a backup continues or begins a repository.
+// ForBackup returns the passphrase that a backup uses for an existing repository, or to create a
+// new one.
 func (k Key) ForBackup(ctx context.Context, p backend.Backend, c daemon.Config,
 	warn func(string)) (string, error) {
 	if k.flaw == "" {
 		return k.passphrase, nil
 	}
 
-	// A key with a flaw may continue a repository that it opens, but may not begin a new one.
+	// A key with a flaw may be used for an existing repository that it opens, but not to create a
+	// new one.
 	_, passphrase, err := k.Open(ctx, p, repository.OpenSparse, warn)
 	if !errors.Is(err, repository.ErrNone) {
 		return passphrase, err

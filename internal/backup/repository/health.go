@@ -48,7 +48,7 @@ import (
 // inventory is the content of an inventory file. When the file was written, the newest snapshot
 // could be restored.
 type inventory struct {
-	// Sum is the sum of a hash (file.term) of each header, snapshot and pack.
+	// Sum adds up the hashes (file.term) of all headers, snapshots and packs.
 	Sum uint64 `json:"sum,string"`
 
 	// Since is the time of the last check in ns, by the clock of the backend. A file that changes
@@ -61,8 +61,9 @@ type inventory struct {
 
 // health is what a backup knows about the state of the repository's files.
 type health struct {
-	sum     uint64          // the sum over all files that was last seen (inventory.Sum)
-	since   int64           // files older than this time in ns are known to be intact; 0 = none is
+	sum uint64 // the sum over all files that was last seen (inventory.Sum)
+	// Files that are older than this time, in ns, are known to be intact. 0 means that no file is.
+	since   int64
 	damaged map[string]bool // names of damaged files, whose blobs no new snapshot may use
 
 	inventory   file   // the newest inventory, if it is intact
@@ -178,7 +179,8 @@ func (w *Writer) check(ctx context.Context) error {
 		return err
 	}
 
-	// Read files only if the listing is not as expected, or if something else calls for it.
+	// Read files only if the listing is not as expected, if a file is archived, or if h.mustVerify
+	// is set.
 	packs := repo.packs.Load()
 	listed := total(repo.tallies())
 	if listed.sum != repo.expected.Load() || listed.archived || h.mustVerify {
@@ -312,7 +314,8 @@ func (w *Writer) CanRestore(ctx context.Context, snap *Snapshot) (bool, error) {
 		return true, nil
 	}
 
-	// Some entries are harmed, so look for one in this snapshot. An error of damage ends the walk.
+	// Some entries are damaged, so look for one in this snapshot. The callback ends the walk by
+	// returning an error that reports damage.
 	const noneWalked = ""
 	err := w.repo.walkSnapshot(ctx, snap, noneWalked, func(_ *Snapshot, _ cluster.ServiceID, e *Entry) error {
 		if f.Affects(e) {

@@ -93,7 +93,7 @@ const (
 // false.
 func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool, usable func(Ref) (bool, error)) (
 	Blob, error) {
-	// A blob whose pack is not written yet is in no table.
+	// Look in x.pending first, because the table lacks the blobs whose pack is not written yet.
 	x.mu.Lock()
 	pending := x.pending[key]
 	x.mu.Unlock()

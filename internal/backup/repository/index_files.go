@@ -60,8 +60,9 @@ func (x *index) unload() {
 func (x *index) openTable(files []file) (unread []file) {
 	unread = files
 	secret := slices.Concat(x.repo.keys[0], []byte(x.repo.ID()))
-	// The callback decides whether the saved table is used. saveTable has stored the number of
-	// packs and the ids of the covered index files with it.
+	// The callback decides whether the saved table is used. Its argument is what saveTable has
+	// stored with the table: the number of packs, and the ids of the index files that the table
+	// covers.
 	x.table = x.repo.Local.OpenTable(x.name, secret, func(note []byte) bool {
 		d := decoder{rest: note}
 		read := map[uint64]bool{}

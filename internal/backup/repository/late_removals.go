@@ -39,7 +39,9 @@ const noticeStem = "removing"
 // removals is what a Writer knows about removals of packs that have failed and may still happen.
 type removals struct {
 	earlier []file // the notices of pending removals that earlier Writers have left
-	before  uint64 // only blobs with a lower serial can be hit by their removals; 0 = no notices
+	// The removals in the earlier notices can hit only blobs with a serial below this one. It is 0
+	// if there are no such notices.
+	before uint64
 
 	// live returns the live set of all snapshots. It computes the set at its first call.
 	live func() (*liveSet, error)
@@ -144,9 +146,10 @@ func (w *Writer) endRemovals(ctx context.Context) {
 	}
 }
 
-// mayBePending reports whether an earlier Writer may have a removal pending for a pack in a group
-// of overlapping packs. That is possible only for an older pack of contents that overlaps another,
-// as after a rewrite, or that no snapshot needs.
+// mayBePending reports whether a removal by an earlier Writer may still hit a pack in a group of
+// overlapping packs. That is possible only for a pack of contents that is older than the notice of
+// these removals. The pack must also overlap another, as after a rewrite, or be needed by no
+// snapshot.
 func (r *removals) mayBePending(group []pack, live *RefSet) bool {
 	p := group[0]
 	if p.first.kind() != contents || p.first.serial() >= r.before {

@@ -50,13 +50,14 @@ func (r *Repository) isStray(ctx context.Context, name SnapshotName, later []Sna
 		return false, nil
 	}
 
-	// The next snapshot did not know it.
+	// The snapshot after a stray was made without knowing the stray, and so follows another
+	// snapshot.
 	next, err := r.Snapshot(ctx, later[0])
 	if err != nil || next.Follows == "" || next.Follows == name.ID {
 		return false, unlessDamage(err)
 	}
 
-	// Its names cannot be read.
+	// The names of a stray cannot be read.
 	snap, err := r.Snapshot(ctx, name)
 	if err != nil {
 		return false, unlessDamage(err)

@@ -81,7 +81,8 @@ func TestFailedChangesLandLate(t *testing.T) {
 			must.Succeed(base, base.backup(keepAll))
 			base.now = state{"stays": base.now["stays"], "new": "in no snapshot"}
 
-			// Let the backend fail after more and more changes, until the step succeeds.
+			// Run the step again and again, and let the backend accept one more change each time
+			// before it fails. Stop when the step succeeds.
 			try := longtest.Sample(t, 12)
 			for changes, failed := 0, true; failed; changes++ {
 				for delay := range 4 {

@@ -25,8 +25,9 @@ const (
 	sparseBlocks = 32
 )
 
-// packDir returns the directory for a pack whose first blob is first. With before > 0, it steps
-// back by that many directories, to those of earlier minutes. The 256 directories form a ring.
+// packDir returns the directory for a pack that begins with the blob "first". If "before" is
+// positive, it steps back by that many directories, to those of earlier minutes. The 256
+// directories form a ring.
 func packDir(first Ref, before int) string {
 	return fmt.Sprintf("%s/%02x", first.kind().dir(), byte(first.serial()>>dirShift)-byte(before))
 }
@@ -53,8 +54,8 @@ func OpenSparse(ctx context.Context, be backend.Backend, passphrase string) (*Re
 // was just listed.
 func (r *Repository) search(ctx context.Context, ref Ref) ([]byte, error) {
 	for range 2 {
-		// List n directories at a time, beginning that many (before) steps back from the blob's
-		// own.
+		// List n directories at a time. The variable "before" says how many steps back from the
+		// blob's own directory the batch begins.
 		for before, n := 0, 1; before < packDirs; before, n = before+n, min(2*n, atOnce) {
 			var mu sync.Mutex
 			var found []pack

@@ -28,7 +28,8 @@ const (
 func (r Ref) kind() kind     { return kind(r >> 63) }
 func (r Ref) serial() uint64 { return uint64(r) << 1 >> (countBits + 1) }
 
-// kind says what a blob holds: the contents of an object, or names, which means all else.
+// kind says whether a blob holds the contents of an object, or names. Everything but contents
+// counts as names.
 type kind uint8
 
 const (

@@ -29,7 +29,7 @@ type packList struct {
 	byPrefix *spill.Records
 
 	mu     sync.Mutex
-	widths []int            // the different arguments width with which the keys in byPrefix were made
+	widths []int            // the distinct widths that prefixKey got for the keys in byPrefix
 	recent map[Ref][]pack   // a cache for ofSerial
 	count  [kinds]int       // the number of packs of each kind
 	dirs   map[string]tally // a summary of the packs in each directory

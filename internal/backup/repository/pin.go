@@ -141,8 +141,8 @@ func (r *Repository) readPins(ctx context.Context) (all pins, _ error) {
 			return nil, fmt.Errorf("look for running restores: %w", err)
 		}
 		for _, f := range files {
-			// The name continues with REPOSITORY-SERIAL-RANDOM. Skip the pins of other
-			// repositories.
+			// After pinPrefix, the name has the form REPOSITORY-SERIAL-RANDOM. Skip the pins of
+			// other repositories.
 			id, rest, _ := strings.Cut(strings.TrimPrefix(f.Name, pinPrefix), "-")
 			if serial, _, _ := strings.Cut(rest, "-"); slices.Contains(r.ids, id) {
 				all = append(all, serial)

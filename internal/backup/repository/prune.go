@@ -53,14 +53,15 @@ const longGap = 48 * time.Hour
 // expired returns the snapshots that are older than limit, but never the newest snapshot.
 //
 // The retention period is the time from limit to now. If the expired snapshots are followed by a
-// gap of twice that period, and of at least longGap, the clock may have jumped. Then the snapshots
-// of one period before the gap stay, until the snapshots after the gap cover a whole period.
+// gap of twice that period, and of at least longGap, the clock may have jumped. In that case the
+// snapshots from the last retention period before the gap stay, until the snapshots after the gap
+// cover a whole period.
 func expired(snapshots []SnapshotName, limit, now time.Time) []SnapshotName {
 	// countBefore returns how many snapshots at the beginning of the list are older than limit.
 	countBefore := func(limit time.Time) (n int) {
 		for i, s := range snapshots {
-			// A snapshot with a time in the future does not end the count. It is at least as old as
-			// the snapshots after it, so it expires with them.
+			// Do not stop counting at a snapshot whose time is in the future. It is really at least
+			// as old as the snapshots after it, so it expires with them.
 			if s.Time.Before(limit) {
 				n = i + 1
 			} else if !s.Time.After(now) {
@@ -100,8 +101,8 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 
 	// Choose the snapshots to remove.
 	snapshots, old, err := w.chooseExpired(ctx, limit)
-	// If this Writer has made no snapshot, the ones that stay are the only copy of the store. So
-	// verify all files first, and choose again (rule 3 above).
+	// If this Writer has made no snapshot, the snapshots that stay are the only copy of the store.
+	// So verify all files first, and then choose the expired snapshots again (rule 3 above).
 	if err == nil && len(old) > 0 && !w.committed {
 		w.ForceFullCheck()
 		snapshots, old, err = w.chooseExpired(ctx, limit)
@@ -113,8 +114,9 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err != nil {
 		return 0, err
 	}
-	// Even if no snapshot has expired, go on if an earlier Prune may have been killed halfway. The
-	// signs are files that differ from the inventory, and announced removals.
+	// Even if no snapshot has expired, go on if an earlier Prune may have been killed halfway. That
+	// may be so if the files differ from the inventory, or if an earlier Writer has left a notice
+	// of removals.
 	unfinished := w.health.changed || len(w.removals.earlier) > 0
 	hasWork := len(old) > 0 || unfinished
 	if len(snapshots) == 0 || !hasWork {

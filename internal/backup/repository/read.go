@@ -123,7 +123,8 @@ type span struct {
 // end returns the offset in the pack just after the span's last blob.
 func (s *span) end() uint32 { return s.slots[len(s.slots)-1].offset + s.slots[len(s.slots)-1].length }
 
-// takes reports whether a blob of the pack p is close enough to be read as part of this span.
+// takes reports whether the blob in the slot "at" of the pack p is close enough to be read as part
+// of this span.
 func (s *span) takes(p pack, at slot) bool {
 	return s.pack == p && at.offset-s.end() <= maxGap && at.offset-s.slots[0].offset < maxSpan
 }

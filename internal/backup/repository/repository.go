@@ -34,8 +34,8 @@ type Repository struct {
 	StorePins backend.Backend
 
 	// Local is the directory on this host for all tables that grow with the repository. Set it
-	// before the first read. Once it has failed, no file of the repository is read, written or
-	// removed.
+	// before the first read. Once one of these tables has failed, no file of the repository is
+	// read, written or removed.
 	Local *spill.Dir
 
 	backend backend.Backend
@@ -44,9 +44,11 @@ type Repository struct {
 	foreign bool        // the backend also has a header that the passphrase does not open
 	ids     []string    // the ids in the names of all header files
 	tables  cache.Cache[string, []slot]
-	index   *index        // stays loaded from one backup to the next; nil before the first Writer
-	rolling *rollingCheck // the state that the last backup has left; nil unless it has finished
-	tenure  tenure        // what lasts as long as the lock of the last Writer is held
+	index   *index // stays loaded from one backup to the next; nil before the first Writer
+	// rolling is the state of the rolling check that the last backup has left. It is nil if that
+	// backup has not finished.
+	rolling *rollingCheck
+	tenure  tenure // the state that is valid while the last Writer's lock is held
 
 	listing  chan struct{} // used as a lock, which is held while the packs are listed or one is added
 	listings atomic.Int64  // counts the listings of packs that have begun
@@ -148,8 +150,8 @@ func (r *Repository) Refresh(ctx context.Context) error {
 // file is a file in the repository. Its name has the form DIR/STEM.EDITION, and an edition is a
 // serial followed by random digits.
 //
-// The serial orders the files. The random digits keep a name unique even if a serial returns, as it
-// can when files were lost and the clock is wrong.
+// The serial orders the files. The random digits keep a name unique even if a serial is used twice,
+// which can happen when files were lost and the clock is wrong.
 type file struct {
 	name, stem string
 	serial     uint64

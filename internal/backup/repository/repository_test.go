@@ -17,8 +17,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestKilledAtEachStep kills a backup with a prune after each of its changes to the backend. All
-// snapshots must stay intact, and the next backup must leave little unused space.
+// TestKilledAtEachStep runs a backup that also prunes, and kills it after each of its changes to
+// the backend in turn. All snapshots must stay intact, and the next backup must leave little unused
+// space.
 func TestKilledAtEachStep(t *testing.T) {
 	bothKinds(t, func(base *site) {
 		for range 10 {
@@ -164,8 +165,8 @@ func TestEachFileIsHealed(t *testing.T) {
 	})
 }
 
-// wantHealed makes a backup after damage to the file name, and checks that the repository is intact
-// afterwards.
+// wantHealed makes a backup after the named file was damaged, and checks that the repository is
+// intact afterwards.
 func (s *site) wantHealed(name string) {
 	s.Helper()
 	s.now["copy"] = s.now["0"]
@@ -187,7 +188,7 @@ func TestDamageThatStays(t *testing.T) {
 	must.Succeed(t, s.open().Note(t.Context(), s.verify(1)))
 	delete(s.now, "a")
 	must.Succeed(t, s.backup(keepAll))
-	// Even a verification that reads no sample of the contents must find it.
+	// Even a verification that reads no contents must report the known damage.
 	if s.verify(0).Lost.Empty() {
 		t.Error("a sample forgets known damage")
 	}
@@ -309,7 +310,7 @@ func TestContentsAreStoredOnce(t *testing.T) {
 		maps.DeleteFunc(s.backend.files, func(name string, _ []byte) bool { return strings.HasPrefix(name, indexDir) })
 	}
 
-	// Check a search by prefix. The keys a1, a10 to a19, and so on up to a19999, are 11111.
+	// Check a search by prefix. 11111 keys begin with "a1": a1, a10 to a19, and so on up to a19999.
 	repo := s.open()
 	snap, err := repo.Snapshot(t.Context(), repo.Snapshots()[2])
 	must.Succeed(t, err)

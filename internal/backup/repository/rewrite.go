@@ -31,8 +31,8 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(x.serial, y.serial) })
 	for _, p := range packs {
 		slots, err := w.repo.table(ctx, p)
-		// With a broken snapshot the live set is incomplete, and an unreadable table stops the
-		// rewrite.
+		// If a snapshot is broken, the live set is incomplete. In that case an unreadable table
+		// stops the rewrite.
 		if isDamage(err) && len(set.broken) == 0 {
 			// The table is unreadable, so try to get each live blob in the pack's range from other
 			// packs.

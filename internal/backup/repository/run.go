@@ -109,7 +109,7 @@ func (r *RunWriter) Add(e *Entry) error {
 	return r.flush(blockBytes)
 }
 
-// Close ends the run. It can be read after the next Flush of its Writer.
+// Close ends the run. The run can be read after the next Flush of its Writer.
 func (r *RunWriter) Close() (Run, error) {
 	const anySize = 1 // write the last page, however small it is
 	err := r.flush(anySize)
@@ -178,7 +178,7 @@ func decodeBlock(b []byte) (entries []Entry, err error) {
 		// an eighth. Otherwise append would copy the entries many times.
 		if len(entries) == 64 {
 			decodedBytes := len(b) - len(d.rest)
-			// 72 is 64 plus an eighth.
+			// The factor 72 is the 64 decoded entries plus the margin of an eighth.
 			entries = slices.Grow(entries, 72*min(len(d.rest), blockBytes)/decodedBytes)
 		}
 	}
@@ -255,7 +255,8 @@ func (r *Repository) readRun(ctx context.Context, run Run, from []byte) Cursor {
 			if len(blocks) == 0 {
 				blocks = page(pages[0])
 				pages = pages[1:]
-				// The last block that begins before the key may still contain it.
+				// The entries from the starting key on may begin in the last block that begins
+				// before that key, so keep that block.
 				blocks = blocks[max(before(blocks)-1, 0):]
 				continue
 			}

@@ -80,7 +80,8 @@ func (m *memory) Remove(_ context.Context, name string) error {
 func (m *memory) ReadAt(_ context.Context, name string, p []byte, offset int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// Exactly one read fails. From 0 the count goes negative, and never reaches zero.
+	// A positive m.reads makes exactly one read fail. If it starts at 0, it goes negative, and no
+	// read fails.
 	m.reads--
 	if m.reads == 0 {
 		return errKilled
@@ -177,8 +178,8 @@ func (s *site) useDisk(repo *Repository) {
 	repo.Local.Batch = s.batch
 }
 
-// churn makes n changes, each to one of the given number of keys. It removes one in four, and gives
-// the others a new content of 1000 bytes.
+// churn makes n changes, each to a random key. The parameter "keys" is the number of keys to choose
+// from. One change in four removes its key, and the others give it a new content of 1000 bytes.
 func (s *site) churn(n, keys int) {
 	for range n {
 		if key := fmt.Sprint("key", s.rand.IntN(keys)); s.rand.IntN(4) == 0 {
