@@ -22,7 +22,8 @@ func readDocument(t *testing.T, name string) string {
 	return string(b)
 }
 
-// block returns the first code block of a document that begins with start.
+// block searches a document for the first code block that begins with the given text, and returns
+// that block.
 func block(t *testing.T, document, start string) string {
 	t.Helper()
 	for _, b := range regexp.MustCompile("(?s)```[a-z]*\n(.*?)```").FindAllStringSubmatch(document, -1) {
@@ -156,7 +157,8 @@ func TestReadmeProgram(t *testing.T) {
 	}
 
 	// The README's two commands add ostor to the module. Run them with the path of this source
-	// tree, and then build and vet the program. Each command is at index 1, as in a submatch.
+	// tree, and then build and vet the program. The list of commands consists of submatches, so the
+	// text of each command is at index 1.
 	commands := regexp.MustCompile(`(?m)^    (go (?:mod edit|get) .*)$`).FindAllStringSubmatch(readme, -1)
 	if len(commands) != 2 {
 		t.Fatalf("README.md has %d commands for a module, want 2", len(commands))

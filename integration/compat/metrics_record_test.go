@@ -34,7 +34,7 @@ type recordedMetric struct {
 	Series map[string]string
 }
 
-// In the record of a release, these words stand in for the value of a series where no certain
+// In the record of a release, these words stand in for the value of a series where no particular
 // number is expected.
 const (
 	noValue  = "absent" // the series need not exist

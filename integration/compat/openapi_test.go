@@ -188,8 +188,8 @@ components:
       required: [id]
       properties: {id: {type: string}, state: {enum: [up, down]}, peers: {items: {$ref: "#/components/schemas/User"}}}
 `
-	// Each case replaces the text old with now. want is a part of the expected report, or "" for a
-	// compatible change.
+	// Each case replaces the text "old" in the document with the text "now". The field "want" is a
+	// part of the expected report, or empty for a compatible change.
 	for _, c := range []struct{ old, now, want string }{
 		{"/v1", "/v2", "prefix /v1: is gone"},
 		{"/users", "/people", "POST /users: is gone"},

@@ -198,8 +198,8 @@ func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, n
 	maps.Copy(all, old)
 	maps.Copy(all, now)
 	for name := range all {
-		// narrow comes from the schema that may allow fewer values: the old one for input, and
-		// today's for replies.
+		// The variable "narrow" has the keyword's value in the schema that is permitted to be the
+		// stricter one. That is the old schema for input, and today's for replies.
 		narrow := old[name]
 		wide := now[name]
 		if side == fromOstor {
@@ -211,7 +211,7 @@ func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, n
 		switch {
 		case reflect.DeepEqual(narrow, wide):
 		case wide == nil && restricts:
-			// Lacking a restriction makes a schema wider.
+			// The schema that may be wider lacks this restriction, which is compatible.
 		case narrow != nil && lower && schemaNumber(wide) <= schemaNumber(narrow):
 		case narrow != nil && upper && schemaNumber(wide) >= schemaNumber(narrow):
 		default:

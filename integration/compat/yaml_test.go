@@ -44,7 +44,7 @@ func patchBetween(from, to object) object {
 }
 
 // patched returns a copy of a YAML mapping with the changes of a merge patch. Inner mappings are
-// merged, and the value removed deletes a key.
+// merged, and a key is deleted if the patch gives it the value of the constant "removed".
 func patched(base, patch object) object {
 	result := object{}
 	maps.Copy(result, base)

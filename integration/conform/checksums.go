@@ -199,7 +199,8 @@ func checksumCases(quick bool) section {
 func (a *algorithm) objectSteps() []step {
 	text := strings.Repeat("A", 1024)
 	sum := a.header(a.text(text))
-	// As an expected reply header, a header without a value means that it must be absent.
+	// Passing this header without a value to replyHeader means that the reply must not have the
+	// header.
 	none := a.header("")
 	kind := "x-amz-checksum-type: FULL_OBJECT"
 	field := usually("x-amz-checksum-"+strings.ToLower(a.name), a.text("bar"))
@@ -251,9 +252,9 @@ func (a *algorithm) uploadSteps(full bool) []step {
 	three := strings.Repeat("C", 1024)
 	a = a.cached()
 
-	// whole is the checksum of the object with all three parts. single is the checksum of an object
-	// that consists only of the third part. A composite checksum is the checksum of the parts'
-	// checksums, and "-3" is the number of parts.
+	// The variable "whole" is the checksum of the object with all three parts. "single" is the
+	// checksum of an object that consists only of the third part. A composite checksum is the
+	// checksum of the parts' checksums, and "-3" is the number of parts.
 	kind := "COMPOSITE"
 	whole := base64.StdEncoding.EncodeToString(a.sum(string(a.sum(one))+string(a.sum(two))+string(a.sum(three)))) + "-3"
 	single := base64.StdEncoding.EncodeToString(a.sum(string(a.sum(three))))
@@ -334,8 +335,9 @@ func (a *algorithm) uploadSteps(full bool) []step {
 				"<Part><PartNumber>2</PartNumber><Size>5242880</Size>"+a.element(a.text(two))+"</Part>"),
 		get("/{b}").shows("<ChecksumAlgorithm>"+a.name+"</ChecksumAlgorithm>", "<ChecksumType>"+kind+"</ChecksumType>"),
 
-		// Begin the upload of one part. Its completion sends the object's checksum without the
-		// suffix that counts the parts, which the server must accept.
+		// Begin an upload that has only one part. Its completion sends the object's checksum
+		// without the suffix that counts the parts. The server must accept the checksum in this
+		// form.
 		post("/{b}/k?uploads", "").with("x-amz-checksum-algorithm: "+a.name, typed).save("u=UploadId"),
 		put("/{b}/k?partNumber=1&uploadId={u}", three).save("e1=@Etag"),
 	}, last...)

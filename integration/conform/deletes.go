@@ -81,8 +81,8 @@ func deleteCases() section {
 				shows("<Error><Key>k</Key><VersionId>guess</VersionId><Code>NoSuchVersion</Code>"),
 		}},
 		{"a Deny for versions", []step{
-			// Without versioning, a delete removes the null version, so a Deny for versions refuses
-			// it.
+			// Without versioning, a delete removes the null version, so a Deny of
+			// s3:DeleteObjectVersion refuses the delete.
 			put("/{b}/kept/k", "x"), put("/{b}/k", "x"),
 			put("/{b}?policy", statement("Deny", `"*"`, "s3:DeleteObjectVersion", "{b}/kept/*", "")).gives(204),
 			del("/{b}/kept/k").refused(),
@@ -152,8 +152,8 @@ func deleteCases() section {
 // conditionCases test conditional writes with If-Match and If-None-Match: PutObject,
 // CompleteMultipartUpload and CopyObject, each with and without versioning.
 func conditionCases() section {
-	// missing and failed send a PutObject with a condition. It must fail because the key does not
-	// exist, or because the condition is false.
+	// The helpers "missing" and "failed" send a PutObject with a condition. "missing" expects it to
+	// fail because the key does not exist, and "failed" because the condition is false.
 	missing := func(condition string) step { return put("/{b}/k", "x").with(condition).fails(404, "NoSuchKey") }
 	failed := func(condition string) step {
 		return put("/{b}/k", "x").with(condition).fails(412, "PreconditionFailed")

@@ -54,8 +54,8 @@ func encryptedReads(target, content string, headers ...string) (steps []step) {
 	steps = append(steps, read.replyHeader(fmt.Sprint("Content-Length: ", size)).exactly(content))
 	const ranges = 4
 	for i := range ranges {
-		// Each range begins at another quarter of the object, and covers two quarters and a byte,
-		// as far as the object reaches.
+		// Range i begins after i quarters of the object. It covers two quarters and one byte, or
+		// ends with the object if that is sooner.
 		from := i * size / ranges
 		to := min(size, (i+2)*size/ranges+1)
 		steps = append(steps, read.with(fmt.Sprintf("Range: bytes=%d-%d", from, to-1)).gives(206).
@@ -234,7 +234,7 @@ func encryptionCases() section {
 			put("/{b}/j", "x").with(key...).fails(403, denied),
 			post("/{b}/j?uploads", "").with(key...).fails(403, denied),
 			get("/{b}/k").with(key...).exactly("secret"),
-			// A configuration without BlockedEncryptionTypes leaves SSE-C blocked.
+			// SSE-C stays blocked after a new configuration that has no BlockedEncryptionTypes.
 			config,
 			get("/{b}?encryption").shows("<EncryptionType>SSE-C<", "AES256"),
 			config.body(encryptionDoc(strings.ReplaceAll(refuseCustomerKeys, "SSE-C", "NONE"))),

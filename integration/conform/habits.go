@@ -30,7 +30,7 @@ func habitCases() section {
 		return put("/{b}?cors", "<CORSConfiguration><CORSRule><AllowedOrigin>https://a.test</AllowedOrigin>"+
 			"<AllowedMethod>GET</AllowedMethod>"+more+"</CORSRule></CORSConfiguration>").withMD5()
 	}
-	// policy submits a form whose policy has one more JSON member.
+	// policy submits a form. The given JSON member is added to the form's policy document.
 	policy := func(member string) step {
 		return form{fields: []string{"key", "k"}, file: "bar", document: `{"expiration":"2100-01-01T00:00:00Z",` +
 			member + `,"conditions":[{"bucket":"{b}"},{"key":"k"}]}`}.step()

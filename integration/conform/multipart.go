@@ -22,8 +22,9 @@ func parts(numbersAndTags ...string) string {
 // multipartCases test multipart uploads, from their creation to their completion or abortion.
 func multipartCases() section {
 	begin := post("/{b}/k?uploads", "").save("u=UploadId")
-	// part uploads the part with the number n, and saves its ETag under the name save. A step that
-	// must fail has no ETag to save, and cancels this with an empty call of save.
+	// part uploads the part with the number n, and saves its ETag under the given name. A step that
+	// must fail has no ETag to save, so it cancels the saving by calling the method save without
+	// arguments.
 	part := func(n int, body, save string) step {
 		return put(fmt.Sprintf("/{b}/k?partNumber=%d&uploadId={u}", n), body).save(save + "=@Etag")
 	}
@@ -284,7 +285,7 @@ func multipartCases() section {
 
 // uploadListCases test ListMultipartUploads and ListParts.
 func uploadListCases() section {
-	// begin starts a multipart upload, and saves its id under the name save.
+	// begin starts a multipart upload, and saves its id under the given name.
 	begin := func(key, save string) step { return post("/{b}/"+key+"?uploads", "").save(save + "=UploadId") }
 	begun := []step{begin("a", "a1"), begin("a", "a2"), begin("dir/x", "x1"), begin("dir/y", "y1"), begin("z", "z1")}
 	return section{"uploads", []testCase{

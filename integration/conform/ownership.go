@@ -23,7 +23,7 @@ func ownedCase(controls string) testCase {
 		get("/{b}?ownershipControls").shows("<Rule><ObjectOwnership>" + controls + "</ObjectOwnership></Rule>"),
 		put("/{b}?policy", everything).gives(204),
 	}
-	// owner expects the ACL of an object to name the user who as its owner.
+	// owner reads the ACL of an object, and expects it to name the given user as the owner.
 	owner := func(key, who string) step {
 		return get("/{b}/" + key + "?acl").by(alt).shows("<Owner><ID>{" + who + "}</ID>")
 	}

@@ -20,7 +20,8 @@ func policyCases() section {
 		put("/{b}/invalidtag", "x").with("x-amz-tagging: security1=public"),
 	}
 	// existing returns a case in which a policy allows an action only on objects with the tag
-	// security=public. request returns a request that needs this action.
+	// security=public. The function in the parameter "request" makes a request that needs this
+	// action.
 	existing := func(action string, request func(key string) step) testCase {
 		return testCase{"existing tag " + action, join(
 			tagged,
@@ -461,7 +462,8 @@ type actionCase struct {
 // actions, and then under a policy with exactly these actions.
 func (a actionCase) test() testCase {
 	resource := `"Resource":["arn:aws:s3:::{c}1","arn:aws:s3:::{c}1/*"]`
-	// policy returns a policy for alt whose element key, Action or NotAction, lists the actions.
+	// policy returns a policy that allows the user alt some actions. The parameter "key" names the
+	// element that lists these actions, which is Action or NotAction.
 	policy := func(key string, actions ...string) string {
 		return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"{alt}"},"` + key + `":["` +
 			strings.Join(actions, `","`) + `"],` + resource + `}]}`

@@ -170,7 +170,8 @@ func checksumsInQuery() []step {
 		get("/{b}/k").with("x-amz-checksum-mode: ENABLED").shows("x").
 			replyHeader(algCRC64.header(algCRC64.text("x"))),
 
-		// Any other checksum is verified. So is the checksum of an empty body in a header.
+		// Any other checksum in the query is verified. The checksum of an empty body is verified
+		// too if it comes in a header.
 		put(chosen, "z").presigned(0, time.Hour).fails(400, "BadDigest"),
 		put(chosen, "y").presigned(0, time.Hour).replyHeader(sha256.header(sha256.text("y"))),
 		put("/{b}/k", "x").with(crc32.header(crc32.text(""))).presigned(0, time.Hour).fails(400, "BadDigest"),

@@ -25,8 +25,8 @@ func spellingCases() section {
 		return `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:PutObject",` +
 			`"Resource":"arn:aws:s3:::` + bucket + `/*","Condition":{` + condition + `}}]}`
 	}
-	// large submits a form with a file of 140,000 bytes and a field behind it. limits has the least
-	// and the greatest size that its policy allows.
+	// large submits a form with a file of 140,000 bytes, and with a field after the file. Its
+	// argument has the least and the greatest size that the form's policy allows.
 	large := func(limits string) step {
 		return form{conditions: []string{`{"bucket":"{b}"}`, `{"key":"k"}`, `["content-length-range",` + limits + `],`},
 			fields: []string{"key", "k"}, file: strings.Repeat("x", 140_000),

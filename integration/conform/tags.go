@@ -30,7 +30,8 @@ func shownTags(pairs ...string) string { return strings.TrimPrefix(tagSet(pairs.
 
 // tagCases test the tags of objects and buckets.
 func tagCases() section {
-	// numbered puts a digit before this text, which gives a key of the maximum length, 128.
+	// The function "numbered" puts a digit before this text, which gives a tag key of the maximum
+	// length, 128.
 	longKey := strings.Repeat("k", 127)
 	longValue := strings.Repeat("v", 256)
 	umlauts := []string{strings.Repeat("\u00e9", 128), strings.Repeat("\u00e9", 256)}
@@ -216,7 +217,8 @@ func randomETagSteps() []step {
 	const md5OfX = "9dd4e461268c8034f5c8564e155c67a6"
 	isMD5 := `ETag: "` + md5OfX + `"`
 	isRandom := []string{"ETag: *", "x-amz-checksum-crc64nvme: *"}
-	// from copies the object key to target.
+	// The helper "from" copies an object. Its parameter "key" is the source, and "target" is the
+	// destination.
 	from := func(target, key string) step { return put(target, "").with("x-amz-copy-source: " + key) }
 	return []step{
 		// Tags whose key begins with "ostor:" are settings, and invalid ones are refused. Such a
@@ -240,8 +242,8 @@ func randomETagSteps() []step {
 		put("/{b}/md5", "x").withMD5().replyHeader(isMD5),
 		put("/{b}/md5", "y").with("Content-MD5: ndTkYSaMgDT1yFZOFVxnpg==").fails(400, "BadDigest"),
 
-		// A copy keeps the ETag of its source. Only in a bucket without random ETags does the copy
-		// get its MD5 instead.
+		// A copy keeps the ETag of its source. But if the destination bucket does not use random
+		// ETags, the copy gets its MD5 instead.
 		from("/{b}/copy", "{b}/k"),
 		head("/{b}/copy").replyHeader("ETag: {e2}"),
 		put("/{c}", ""),

@@ -17,7 +17,7 @@ func browseHead(path string) step {
 	return st
 }
 
-// redirects expects a redirect with this status to the location to, and without a body.
+// redirects expects a redirect with the given status and location, and without a body.
 func (s step) redirects(status int, to string) step {
 	return s.gives(status).replyHeader("Location: "+to, "Content-Length: 0")
 }

@@ -240,8 +240,8 @@ func runLoad(ctx context.Context, m machine, h *history, seed uint64, l workload
 }
 
 // recoverTwice checks the recovery from a crash point. For every fourth point, it also cuts the
-// power a second time: at some syncs of the recovery, and after some more work. It adds the number
-// of these second crashes to the counter again.
+// power a second time: at some syncs of the recovery, and after some more work. The parameter
+// "again" counts these second crashes.
 func recoverTwice(ctx context.Context, p crashPoint, again *atomic.Int64) error {
 	if p.seed%4 != 0 {
 		_, err := p.recover(ctx)

@@ -13,8 +13,8 @@ import (
 
 // TestFailedCallsLandLate makes file system calls return an error, but take effect later. It tries
 // each kind of call on each kind of file. No acknowledged request may be lost. Unlike the tests of
-// single servers, this test has real leases, which decide who inherits the files, and it also hits
-// the files of these leases.
+// single servers, this test has real leases, which decide who inherits the files, and the calls on
+// the files of these leases fail too.
 func TestFailedCallsLandLate(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "runs a cluster for each failing operation")

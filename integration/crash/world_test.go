@@ -128,7 +128,7 @@ func (o worldOptions) cluster(m machine, logger *slog.Logger) testcluster.Option
 		}}
 }
 
-// serve starts the servers, publishes their owners, and starts a gateway.
+// serve starts the servers, writes the files that name their owners, and starts a gateway.
 func (w *world) serve(ctx context.Context) (err error) {
 	if err := w.StartAll(ctx); err != nil {
 		return err

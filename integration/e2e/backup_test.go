@@ -120,7 +120,7 @@ func lockedRestic(t *testing.T, s *remote) {
 		}
 	}
 
-	// Without the delete markers, the backup is whole again.
+	// Remove the delete markers, which makes the backup whole again.
 	for _, m := range listed.DeleteMarkers {
 		if err := remove(m.Key, m.VersionId); err != nil {
 			t.Fatal(err)

@@ -46,10 +46,10 @@ func TestClientInBrowser(t *testing.T) {
 	})
 }
 
-// uploadInBrowser runs an example of the manual, whose page is named by manual, relative to
-// docs/clients. options is the JavaScript that replaces the example's options for presigning. In
-// Chromium, it then uploads a file for each name in sizes, and compares the stored objects. It
-// returns the errors that the browser has logged.
+// uploadInBrowser runs an example of the manual. The parameter "manual" is the path of the
+// example's page, relative to docs/clients. options is the JavaScript that replaces the example's
+// options for presigning. In Chromium, it then uploads a file for each name in sizes, and compares
+// the stored objects. It returns the errors that the browser has logged.
 func uploadInBrowser(t *testing.T, manual, options string, sizes map[string]int) []string {
 	t.Helper()
 	home := t.TempDir()

@@ -119,7 +119,7 @@ var views = func() []view {
 	}
 }()
 
-// TestConsoleViewsCoverAllPages checks that the table views has an entry for each page of the
+// TestConsoleViewsCoverAllPages checks that the table "views" has an entry for each page of the
 // console. It needs no browser, so the quick tests already fail if a new page is missing.
 func TestConsoleViewsCoverAllPages(t *testing.T) {
 	t.Parallel()

@@ -77,7 +77,7 @@ func TestConsoleClusterSettings(t *testing.T) {
 	c.awaitText("#restart", "1 host")
 	c.screenshot("settings-set")
 
-	// With the default of 50s back in place, no host needs a restart.
+	// Reset the setting to its default of 50s. After that, no host needs a restart.
 	c.click("#unset-hold-for")
 	c.awaitText("#alerts", "has its default again")
 	c.await("!document.querySelector('#restart') && document.querySelector('#value-hold-for').value == '50s'")

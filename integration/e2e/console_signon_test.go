@@ -145,7 +145,8 @@ func signOnJourney(c *tab, home, dir string) {
 	}
 	c.checkNoProblems("the session")
 
-	// Without the group, alice needs a verified email address, and may only read.
+	// Without the group storage-admins, alice needs a verified email address to sign on, and may
+	// only read.
 	signOn(`"email": "alice@example.com", "email_verified": false`, ".problem:not([hidden])")
 	says(".problem", "no rule gives you access")
 	signOn(`"email": "alice@example.com", "email_verified": true`, ".who")
@@ -178,8 +179,8 @@ func workAsIAMUser(c *tab) {
 	c.open(fmt.Sprint(c.await("location.href"), "&at=", before))
 	c.awaitNames("a;b 'c/a.svg")
 
-	// The user may not list other users, so that page names the missing right. Own keys are
-	// allowed.
+	// The user may not list other users, so the page of users names the missing right. The user may
+	// manage their own keys.
 	c.press("iam:ListUsers", "nav [href$=users]")
 	c.press("No keys yet", "nav [href$=keys]", "[value=team]")
 	c.do("make a key", chromedp.SendKeys(css("[name=label]"), markup+kb.Enter))

@@ -112,8 +112,8 @@ func openTab(t *testing.T) *tab {
 // css is a CSS selector, as the actions of chromedp take it.
 type css = chromedp.CSS
 
-// do runs steps in the browser. If a step fails, do ends the test. The message then begins with the
-// description in what, and has the text of the page.
+// do runs steps in the browser. If a step fails, do ends the test. The message of the failure
+// begins with the parameter "what", which describes the steps, and includes the text of the page.
 func (c *tab) do(what string, steps ...chromedp.Action[chromedp.Void]) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.ctx, rig.Timeout)

@@ -88,7 +88,8 @@ func TestClientTerraformIAM(t *testing.T) {
 	const aws = "aws --region us-east-1 --endpoint-url $AWS_ENDPOINT_URL "
 
 	// With second=true, the configuration has other names, tags and policies. The new key may write
-	// to one folder, and not beside it. After the destroy, the last command must count no entities.
+	// to one folder, but not outside of it. After the resources are destroyed, the last command
+	// must count no IAM entities.
 	pageCommands{
 		commands: []string{
 			apply + " -var second=false\n",

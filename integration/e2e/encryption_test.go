@@ -74,7 +74,8 @@ func TestEncryption(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// same checks that the downloaded file at the path got equals the original, "small" or "large".
+	// same checks that a downloaded file equals its original. The parameter "got" is the path of
+	// the download, and "name" names the original, which is "small" or "large".
 	same := func(name, got string) {
 		t.Helper()
 		want, err := os.ReadFile(files[name])

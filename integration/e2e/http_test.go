@@ -87,7 +87,7 @@ func forms(t *testing.T, s *remote) {
 			"signature=" + base64.StdEncoding.EncodeToString(h.Sum(nil))}
 	}
 	// post sends a form with a file and some fields. The reply must have the given status, and must
-	// contain the text body.
+	// contain the text in the parameter "body".
 	post := func(status, body, file string, fields ...string) {
 		t.Helper()
 		var args []string
@@ -244,7 +244,7 @@ func openBucket(t *testing.T, s *remote) {
 		"Accept: text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8", "-H", "Accept-Language: de,en;q=0.5",
 		"--compressed"}
 	// get sends a request with a browser's headers, and with more arguments for curl. The reply
-	// must have the given status, and must contain the text body.
+	// must have the given status, and must contain the text in the parameter "body".
 	get := func(status, body, url string, more ...string) {
 		t.Helper()
 		s.want(t, status, body, append(append(append([]string{}, browser...), more...), url)...)
@@ -261,7 +261,8 @@ func openBucket(t *testing.T, s *remote) {
 		status, _ := s.curl(t, base+"/")
 		return status == "200"
 	})
-	// A browser gets an HTML listing, with or without the slash. Other programs get XML.
+	// A browser gets an HTML listing, whether or not the bucket's URL ends in a slash. Other
+	// programs get XML.
 	get("200", `href="/open/index.html"`, base+"/")
 	get("200", `href="/open/index.html"`, base)
 	s.want(t, "200", "<Key>index.html</Key>", base+"/")

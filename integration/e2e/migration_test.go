@@ -399,7 +399,8 @@ func (m *move) compareSettings() {
 			m.t.Errorf("%s: %s, %v", s.name, text, err)
 		}
 		_, text, err = m.to.request(m.t, "us-east-1", "GET", "awkward", s.name, "")
-		// The setting requestPayment always exists. Its default names the BucketOwner.
+		// The setting requestPayment exists even if it was never set, so accept its default, which
+		// names BucketOwner as the payer.
 		if err == nil && !strings.Contains(text, ">BucketOwner<") {
 			m.t.Errorf("a bucket without %s got %s", s.name, text)
 		}

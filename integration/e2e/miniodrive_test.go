@@ -331,8 +331,8 @@ func TestMinIODriveKilled(t *testing.T) {
 				kills++
 			}
 
-			// The import is complete. Subtract each object from want, so that only the missing ones
-			// remain.
+			// The import is complete. Count down the numbers in want for each listed object, so
+			// that they end up counting the missing objects.
 			c := harness.SDK("http://"+w.Address, w.Keys)
 			objects, err := harness.Objects(t.Context(), c, &awss3.ListObjectsV2Input{Bucket: aws.String("many")})
 			must.Succeed(t, err)
@@ -390,8 +390,8 @@ func TestMinIOObjectsElsewhere(t *testing.T) {
 	w.do("rm s/box/old-and-deleted")
 	w.stop()
 
-	// ostor must refuse the drive because of the one object that still exists, unless it may skip
-	// it.
+	// ostor must refuse the drive, because one of the two objects in the tier still exists. With
+	// OSTOR_IMPORT_SKIP it must skip that object instead.
 	w.refuses(`box/old: not copied: its bytes are in the tier \"COLD\"`)
 	w.refuses("1 item of")
 	w.start("ostor", "OSTOR_IMPORT_SKIP=true")

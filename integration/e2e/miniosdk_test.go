@@ -205,7 +205,7 @@ func (g *goCalls) record(label string, values ...any) {
 	var result any
 	if values, err := drain(values); err != nil {
 		code := minio.ToErrorResponse(err).Code
-		// The first word is the error code, or "failure" if there is no code.
+		// Record the error code, or the word "failure" if the error has no code.
 		result = map[string]any{"error": strings.Fields(code + " failure")[0]}
 	} else {
 		// Convert the values to plain maps and slices, as the results of minio-js are.

@@ -188,7 +188,7 @@ func isStricter(request, key string) bool {
 
 // TestMinIOUsers makes users in a real MinIO, and migrates them with a real export. Then each user
 // sends the same requests to both stores. Nobody may gain a right, and only the rights in the table
-// stricter may be lost.
+// "stricter" may be lost.
 func TestMinIOUsers(t *testing.T) {
 	old, target := startMove(t)
 	version := fillForUsers(t, newSDK(old))
@@ -254,8 +254,8 @@ func fillForUsers(t *testing.T, s sdk) (version string) {
 // long access key, because MinIO limits the length of a secret key.
 func secretOf(key string) string { return "secret-" + key[:min(len(key), 30)] }
 
-// addMinIOUsers makes policies, users, groups and service accounts in the MinIO old. It returns
-// their access keys.
+// addMinIOUsers makes policies, users, groups and service accounts in the given MinIO. It returns
+// the access keys of the users and service accounts.
 func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 	t.Helper()
 	admin := func(args ...string) {

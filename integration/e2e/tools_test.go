@@ -50,8 +50,9 @@ func runTools(t *testing.T, start func(*testing.T) *remote) {
 	}
 }
 
-// boto3 runs testdata/boto3_check.py with Debian's python3-boto3. signature is boto3's name for the
-// signature version. The script prints how many checks it has made, which must be atLeast or more.
+// boto3 runs testdata/boto3_check.py with Debian's python3-boto3. The parameter "signature" is
+// boto3's name for the signature version. The script prints how many checks it has made, and
+// atLeast is the minimum for that number.
 func boto3(t *testing.T, s *remote, signature string, atLeast int) {
 	out := s.tool(t, "python3", "testdata/boto3_check.py", s.endpoint, "boto-"+signature, signature)
 	n, err := strconv.Atoi(strings.TrimSpace(out))

@@ -167,7 +167,8 @@ func TestTraceRights(t *testing.T) {
 		own.secret = made.AccessKey.SecretAccessKey
 		return &own
 	}
-	// web may use only S3, deputy may do everything, and blind is denied all but S3.
+	// The user "web" may use only S3, "deputy" may do everything, and "blind" is denied everything
+	// but S3.
 	web := iamUser("web", `{"Effect":"Allow","Action":"s3:*","Resource":"*"}`)
 	deputy := iamUser("deputy", `{"Effect":"Allow","Action":"*","Resource":"*"}`)
 	blind := iamUser("blind", `{"Effect":"Deny","NotAction":"s3:*","Resource":"*"}`)
@@ -244,7 +245,8 @@ func TestMinIOTrace(t *testing.T) {
 	w.do("mb s/box", "admin user add s app "+secretOf("app"), "admin policy create s tracing trace.json",
 		"admin policy attach s tracing --user app")
 
-	// Start three traces: the root user's of all requests and of failed ones, and the user app's.
+	// Start three traces. The root user traces all requests, and also only the failed ones. The
+	// user "app" runs the third trace.
 	all := w.background("admin trace s")
 	failed := w.background("admin trace --errors --verbose s")
 	app := w.background("admin trace --json app")

@@ -217,8 +217,8 @@ func TestVault(t *testing.T) {
 	s.awaitStatus("Vault does not work for host")
 	v.ask("sys/unseal", v.unseal)
 
-	// A token must also work without Vault's policy "default". A key that Vault denies must not
-	// count as an outage then.
+	// A token must also work without Vault's policy "default". Even with such a token, Vault's
+	// refusal of a key must not count as an outage.
 	v.use(v.newToken(`"no_default_policy":true`))
 	s.put("none", "forbidden", "AccessDenied")
 	s.awaitStatus(noProblem)

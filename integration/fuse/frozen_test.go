@@ -155,7 +155,8 @@ func frozenObjectServer(t testing.TB) waits {
 		t.Fatalf("%d of %d reads failed: want the share of one of two servers", len(lost), keys)
 	}
 
-	// By now the gateway has noticed, so it must place new objects on the other server.
+	// By now the gateway has noticed that the server is frozen, so it must place new objects on the
+	// other server.
 	written := 0
 	for i := range 40 {
 		// Vary the size, because small bodies go to the redo log, and large ones straight to

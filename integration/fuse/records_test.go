@@ -49,8 +49,8 @@ func TestOneNameServerAway(t *testing.T) {
 	a.Run("ostor-ctl", "backup", a.Dir, "--service", users.String(), "--output", backup)
 
 	// Create the first six buckets while all servers run. All keys of such a small bucket are on
-	// one name server, and with these buckets and the next six it is unlikely that one server has
-	// nearly all keys.
+	// one name server. These buckets and the next six are enough to make it unlikely that one
+	// server has nearly all keys.
 	a.work("before")
 	for _, how := range []string{"killed", "frozen", "destroyed"} {
 		// Lose the server once its partner has a full copy, and work without it.

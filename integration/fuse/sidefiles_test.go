@@ -158,8 +158,9 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 	n.Endpoint = served.Endpoint
 	n.Put("/"+bucket, "")
 
-	// whileFrozen checks what must work and what must fail while the side files hang. It ends with
-	// a reload, and reloads is the number of reloads that the log must then show.
+	// whileFrozen checks what must work and what must fail while the side files hang. At its end,
+	// it makes the server reload. Its argument is the number of reloads that the log must then
+	// show.
 	whileFrozen := func(reloads int) {
 		t.Helper()
 		const noEncryption = ""

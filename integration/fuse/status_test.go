@@ -56,8 +56,9 @@ func TestStatusEndsWhileADiskHangs(t *testing.T) {
 }
 
 // withBackupsOnMount makes a store whose backup directory is on the mount, and returns that
-// directory. It makes the backup in the backing directory source, and then switches a symbolic
-// link, so that the kernel has not looked up the directory on the mount.
+// directory. The kernel must not look up that directory on the mount yet. So the function makes the
+// backup in the mount's backing directory, which the parameter "source" names, and then switches a
+// symbolic link to the mount.
 func withBackupsOnMount(t *testing.T, s *rig.Store, source, mount string) string {
 	s.Init()
 	must.Succeed(t, os.Mkdir(source+"/backups", 0o700))
@@ -68,9 +69,9 @@ func withBackupsOnMount(t *testing.T, s *rig.Store, source, mount string) string
 	return mount + "/backups"
 }
 
-// withStoreOnMount makes a store that lies on the mount, and returns its directory there. It
-// creates the store in the backing directory source, so that the kernel has not looked it up on the
-// mount.
+// withStoreOnMount makes a store that lies on the mount, and returns its directory there. The
+// kernel must not look up the store on the mount yet. So the function creates it in the mount's
+// backing directory, which the parameter "source" names.
 func withStoreOnMount(t *testing.T, s *rig.Store, source, mount string) string {
 	s.Run("ostor", "init", source+"/store")
 	must.Succeed(t, os.Symlink(mount+"/store", s.Dir))

@@ -49,8 +49,9 @@ func TestGrowth(t *testing.T) {
 	t.Logf("6 servers after %.1f s: %d slots moved, closed for at most %d ms, longest wait %.1f s",
 		time.Since(begin).Seconds(), added.Balance.Slots, added.Balance.Closed, l.LongestWait().Seconds())
 
-	// Add two more name servers, and kill the command as soon as the first of them is in the
-	// volume's descriptor. Two commands at once must then be able to balance the slots.
+	// Add two more name servers, and kill the command as soon as the first of them is in the file
+	// that describes the volume. Two commands that run at the same time must then be able to
+	// balance the slots.
 	s.Hosts[1].Run(`ostor-ctl add-services --ns-count 2 & command=$!
 		until grep -q 0800000100000004 /mnt/cluster/ostor/volumes/*/*; do kill -0 $command; sleep 0.05; done
 		kill -KILL $command || true`)

@@ -83,9 +83,9 @@ func (s *site) moveAll(from, to cluster.ServiceID) string {
 }
 
 // moveUnpublished moves all slots from a name server of the old version to the upgraded one on the
-// first host. For a while, the simulator keeps that host from writing the volume's new descriptor,
-// which has the slot table. The upgraded gateway must find the names all the same, by asking name
-// servers of both versions.
+// first host. For a while, the simulator keeps that host from publishing the new slot table, which
+// is in the file that describes the volume. The upgraded gateway must find the names all the same,
+// by asking name servers of both versions.
 func (s *site) moveUnpublished(l *rig.RetryingLoad, from, to cluster.ServiceID) {
 	s.t.Helper()
 	s.Simulator().Ctl("fail --host 0 --ops create --name ostor/volumes/*/[0-9]*")

@@ -160,8 +160,8 @@ func (s *site) useClients() {
 		{"path", "s3.example.com"},
 		{"virtual", "objects-virtual.s3.example.com"},
 	} {
-		// Let the client resolve only this one name. That also proves which addressing style it
-		// uses.
+		// Let the client resolve only this one host name. That also proves which addressing style
+		// the client uses.
 		must.Succeed(s.t, os.WriteFile(s.path("hosts"), []byte("10.0.0.1 "+c.name+"\n"), 0o600))
 		out := client.Run(fmt.Sprintf("export AWS_CONFIG_FILE=%s AWS_CA_BUNDLE=%s style=%s\n%s",
 			s.path("aws"), s.path("ca"), c.style, clients))

@@ -25,7 +25,8 @@ func TestTwoStorages(t *testing.T) {
 	first := s.Hosts[0]
 	third := s.Hosts[2]
 
-	// The third host sees a subdirectory as its whole mount, which so acts as another file system.
+	// The third host sees a subdirectory as its whole mount. That subdirectory stands in for a
+	// second file system.
 	third.Run("mkdir /mnt/cluster/stor2 && mount --bind /mnt/cluster/stor2 /mnt/cluster")
 	first.Run("ostor-ctl create -r /var/lib/ostor/configuration -n 10.0.0.1")
 	first.Run("systemctl start ostor-cfgd.service")

@@ -50,7 +50,7 @@ func TestEveryAction(t *testing.T) {
 			action := strings.Fields(line)[0]
 
 			// Another account must not find the owner's entities. An action without arguments
-			// succeeds, but must show none of them.
+			// succeeds, but must show none of these entities.
 			for _, other := range customers {
 				switch {
 				case other == owner || makesEntity.MatchString(action):

@@ -52,7 +52,7 @@ const (
 	Real Kind = "a real file system"
 )
 
-// Effect says what a fault takes from its victim.
+// Effect says how badly a fault hits its victim.
 type Effect int
 
 const (

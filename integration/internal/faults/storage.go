@@ -16,8 +16,8 @@ type Storage interface {
 	// server again.
 	LoseServer() error
 	ReturnServer() error
-	// Used returns the bytes that count against the quota of a directory: the lowest quota that
-	// would not be full now.
+	// Used returns the bytes that count against the quota of a directory. That is the lowest quota
+	// which would not be full at the moment.
 	Used(dir string) (int64, error)
 	// SetQuota limits the bytes in a directory. 0 means no limit.
 	SetQuota(dir string, bytes int64) error

@@ -302,7 +302,8 @@ func silent(alert string) promise.Row {
 }
 
 // degraded returns the expectation that ostor status reports DEGRADED within the given time, and
-// that the alert fires. check is the id of the problem, and says has words of its text.
+// that the alert fires. The parameter "check" is the id of the problem, and "says" is a part of the
+// problem's text.
 func degraded(check, says string, within time.Duration, alert string) promise.Row {
 	return promise.Row{State: promise.Degraded, Check: check, Says: says, Within: within, Alert: alert}
 }

@@ -113,8 +113,8 @@ func (w *Watch) Well(alerts ...string) {
 	w.T.Helper()
 	wait := harness.Within(recovery).Every(time.Second)
 	wait.For(w.T, "a status that is well", func() error {
-		// With notes about planned work, the headline would go on after a comma instead of a full
-		// stop.
+		// Demand a full stop after the headline. If the status has notes about planned work, the
+		// headline goes on after a comma instead.
 		_, err := w.status(Well, string(Well)+".")
 		return err
 	})

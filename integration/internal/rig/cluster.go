@@ -109,7 +109,7 @@ func (c *Cluster) Busiest() *Host {
 	return slices.MaxFunc(c.Hosts, func(a, b *Host) int { return weight(a) - weight(b) })
 }
 
-// AwaitTakeover waits until all servers are active, and none of them runs on the host from.
+// AwaitTakeover waits until all servers are active, and none of them runs on the given host.
 func (c *Cluster) AwaitTakeover(from *Host) {
 	c.t.Helper()
 	c.After(from).AwaitServices("the takeover from "+from.Name, func(all ServiceTable) bool {

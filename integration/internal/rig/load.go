@@ -42,8 +42,9 @@ func (c *Cluster) LoadWith(o workload.Options) *Load {
 	return &Load{Workload: w, cluster: c, gateways: c.Gateways()}
 }
 
-// Under calls f while the clients send requests, and returns their report, which gets the title
-// what. Only requests to the victim's gateway may fail. If victim is nil, no request may fail.
+// Under calls f while the clients send requests, and returns their report. The parameter "what" is
+// the title of the report. Only requests to the victim's gateway may fail. If victim is nil, no
+// request may fail.
 func (l *Load) Under(what string, victim *Host, f func()) workload.Report {
 	t := l.cluster.t
 	t.Helper()

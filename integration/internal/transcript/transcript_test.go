@@ -63,8 +63,9 @@ func TestReader(t *testing.T) {
 		return string(out), err
 	})
 
-	// The third command really prints 0000000000000007, where the transcript shows an id of ones.
-	// The last command prints 8 only if the reader types the real value.
+	// The third command really prints 0000000000000007, where the transcript shows
+	// 1111111111111111, which counts as an id. The last command prints 8 only if the reader types
+	// the real value.
 	out := r.Fill("NAME", "ada").MayFail("false").Type(Parse(`$ cd /; who=NAME; greet() { echo "$who" in "$PWD"; }
 $ greet; false
 ada in /

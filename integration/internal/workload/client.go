@@ -184,7 +184,7 @@ func (c *client) delete(ctx context.Context, o object) error {
 }
 
 // put uploads an object with one request, and adds the write to the history. s has the condition of
-// the write, and put fills its value in, which is the ETag of the body.
+// the write. put sets s.value to the ETag of the body.
 func (c *client) put(ctx context.Context, o object, body []byte, s step, options ...func(*awss3.Options)) error {
 	sum := md5.Sum(body)
 	s.value = fmt.Sprintf(`"%x"`, sum)

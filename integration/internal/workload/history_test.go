@@ -16,7 +16,7 @@ import (
 func TestModel(t *testing.T) {
 	t.Parallel()
 	type operations = []porcupine.Operation
-	// change returns a request that lasts from the time call to the time end.
+	// change returns a request that begins and ends at the given times.
 	change := func(call, end int64, s step, out outcome) porcupine.Operation {
 		return porcupine.Operation{Input: s, Call: call, Return: end, Output: out}
 	}

@@ -173,8 +173,8 @@ func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 	defer cancel()
 	all := w.history.objects()
 
-	// The listings of all gateways go into the history. The versions are judged by the last
-	// gateway's.
+	// The listings of all gateways go into the history. Only the last gateway's listings are used
+	// to check the versions.
 	var versions map[string]harness.Listing
 	for _, g := range gateways {
 		var err error

@@ -46,7 +46,8 @@ func (w *Workload) Write(ctx context.Context, clients, changes int, cut func()) 
 }
 
 // changeOne writes a new key, or overwrites or deletes one of the keys that this client has used.
-// number identifies the client in the names of its keys, and new keys are appended to keys.
+// The parameter "number" identifies the client in the names of its keys. The slice "keys" has the
+// keys used so far, and changeOne appends each new key to it.
 func (c *client) changeOne(ctx context.Context, number int, keys *[]object) error {
 	// Of 100 changes, 60 write a new key, 20 overwrite an old one, and 20 delete an old one.
 	pick := c.rng.IntN(100)
