@@ -78,8 +78,8 @@ func (c *call) checkBucketWrite(b *cluster.Bucket) error {
 		return nil // no operation on an object looks like this request
 	}
 
-	// Refuse the request if b has such an object. Look only if the caller may list it, because the
-	// refusal would reveal that the key exists.
+	// Refuse the request if b has an object whose key is the name in the path. Look only if the
+	// caller may list that key, because the refusal would reveal that the key exists.
 	settings, err := c.g.settingsOf(b)
 	if err != nil {
 		return err
@@ -110,9 +110,9 @@ func (c *call) describesObject() bool {
 			return true
 		}
 	}
-	// A request with a body is a CreateBucket, or fails anyway. The headers below prove little,
-	// because some SDKs send a Content-Type with every request. So they count only if the host name
-	// looks like that of a bucket.
+	// A request with a body needs no check: it is a real CreateBucket, or fails anyway. The headers
+	// below prove little, because some SDKs send a Content-Type with every request. So they count
+	// only if the host name seems to begin with the name of a bucket.
 	if c.r.ContentLength != 0 || bucketBeforeServer(c.r.Host) == "" {
 		return false
 	}
@@ -132,7 +132,9 @@ func (c *call) namesObjectOperation() bool {
 // hintAtHost returns the message of e. It appends pathStyleHint if a bucket in the host name may
 // have caused the error.
 func (c *call) hintAtHost(e *s3.Error) string {
-	inOwnBucket := c.key != "" && c.bkt != nil && c.bkt.Owner == c.who.user // then the path has named a real bucket
+	// A request with a key in a bucket of the caller gets no hint, because its path has named a
+	// real bucket.
+	inOwnBucket := c.key != "" && c.bkt != nil && c.bkt.Owner == c.who.user
 	refused := e.Status >= http.StatusBadRequest && e.Status < http.StatusInternalServerError
 	if !refused || inOwnBucket || e == errBucketInHost {
 		return e.Message
@@ -155,17 +157,18 @@ func (c *call) mayBeHosted(e *s3.Error, names []string) bool {
 		}
 		return err == nil && e.Is(s3.ErrMethodNotAllowed)
 	case c.sig != nil:
-		b, _ := c.firstOwnBucket(names) // the client must get e, and not this error
+		b, _ := c.firstOwnBucket(names) // ignore the error, because the client must get e
 		return b != nil
 	case c.who.anonymous, sigv2.InHeader(c.r), sigv2.InQuery(c.r):
-		// There are no own buckets to go by, so go by the look of the host name. Signature version
-		// 2 covers the bucket in the host name, so the mistake makes such a signature fail.
+		// The request has no verified caller whose buckets could be checked, so judge by the form
+		// of the host name. Requests with signature version 2 get here too: that signature covers
+		// the bucket in the host name, so it fails if the gateway does not know the domain.
 		return bucketBeforeServer(c.r.Host) != ""
 	}
 	return false
 }
 
-// maxHostLabels limits how many beginnings of a host name one request tries as names of buckets.
+// maxHostLabels limits how many prefixes of a request's host name are tried as names of buckets.
 const maxHostLabels = 4
 
 // hostBuckets returns the beginnings of an unknown host name that could be names of buckets, such

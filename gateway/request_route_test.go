@@ -93,7 +93,7 @@ func TestHealth(t *testing.T) {
 			s.want(200, "", a)
 		}
 	}
-	// Allow one call for each second that has passed, and three to spare.
+	// Allow one call to a name server for each second that has passed, and three more as a margin.
 	if n := servers.names.Load(); n < 1 || float64(n) > 3+time.Since(begin).Seconds() {
 		t.Errorf("60 health checks asked name servers %d times, want once a second", n)
 	}

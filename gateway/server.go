@@ -46,8 +46,8 @@ func (s *Server) Jobs() []worker.Status { return s.jobs.status() }
 // nil.
 func (g *Gateway) DownloadTrouble() error { return g.downloads.Trouble() }
 
-// Also answers the requests on another listener with h, under the same limits. The server closes l.
-// It must not be called after Shutdown.
+// Also adds another listener to the server, and answers its requests with h, under the same limits.
+// The server closes l. Also must not be called after Shutdown.
 func (s *Server) Also(l net.Listener, h http.Handler) {
 	s.conns.Serve(s.gateway.settings.front().proxies.Listen(l), h)
 }
@@ -67,7 +67,7 @@ func (s *Server) AwaitQuiet(ctx context.Context) { s.conns.AwaitQuiet(ctx) }
 // requests with 503, and closes the connections of the others. Finally it delivers the access logs
 // of buckets. It returns the error of ctx or of a listener.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.gateway.watchers.Close() // watchers never end by themselves
+	s.gateway.watchers.Close() // requests that stream events never end by themselves
 	err := s.conns.Shutdown(ctx)
 	if err != nil { // the time is up, but some requests still run
 		// The remaining steps get some more time of their own.

@@ -81,10 +81,11 @@ func TestSlowClients(t *testing.T) {
 		header               []string
 		body                 string
 		anonymous            bool
-		send                 int           // how many bytes of the body are sent with the headers
-		stop                 bool          // the rest of the body never comes, instead of a byte a second
-		read                 int           // how many bytes of the reply the client reads
-		limit                time.Duration // the time within which the gateway must close the connection
+		send                 int // how many bytes of the body are sent with the headers
+		// if true, the rest of the body is never sent; if false, one byte each second
+		stop  bool
+		read  int           // how many bytes of the reply the client reads
+		limit time.Duration // the time within which the gateway must close the connection
 	}{
 		{name: "headers that do not end", method: "", limit: headers},
 		{

@@ -31,8 +31,9 @@ func (r logLines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// headOfRequest returns a request without a body that alice has signed, and the bytes of its
-// request line and headers. header has further headers for these bytes, which are not signed.
+// headOfRequest returns a request that alice has signed and that has no body. It also returns the
+// request line and the headers as bytes. The headers in the argument "header" are added only to
+// these bytes, and are not signed.
 func headOfRequest(g *Gateway, method, path string, header http.Header) (*http.Request, []byte) {
 	req, _ := http.NewRequest(method, "http://h"+path, http.NoBody) // The URL is always valid.
 	cred, _ := g.lookup(context.Background(), alice)
@@ -122,8 +123,8 @@ func TestReadersOfRealSockets(t *testing.T) {
 			g.conns.TLS.ClientAuth = tls.NoClientCert
 			g.conns.TLS.VerifyConnection = nil
 		}
-		// The server's main listener stays unused. Also adds a TCP listener with the handler under
-		// test.
+		// The server's main listener stays unused. The method Server.Also adds a TCP listener with
+		// the handler under test.
 		server := Serve(&pipes{done: make(chan struct{})}, g)
 		defer func() { _ = server.Shutdown(context.Background()) }()
 		l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -255,8 +255,8 @@ func (c *chunkReader) line() (string, error) {
 	return line, err
 }
 
-// newline reads a CRLF. If other bytes come, it returns an error that has the argument as its
-// explanation.
+// newline reads a CRLF. If other bytes come, it returns an error with the explanation in the
+// argument "what".
 func (c *chunkReader) newline(what string) error {
 	b, err := c.src.Peek(2)
 	if err != nil {

@@ -26,8 +26,7 @@ type Form struct {
 	FileName string      // the name of the uploaded file, without directories
 	// Size is the length of the file, provided that the file is the last field, and that the form
 	// ends with the closing boundary and CRLF. It is -1 if the request has no length, or if the
-	// file is not larger than the parameter small of [OpenForm].
-	// with the closing boundary and CRLF. It is -1 for a small file, or a form without a length.
+	// file is not larger than the parameter "small" of [OpenForm].
 	Size int64
 
 	src    *bufio.Reader

@@ -41,7 +41,7 @@ func TestForm(t *testing.T) {
 			t.Errorf("%d bytes of %d: %v", len(b), len(file), err)
 		}
 
-		// Any other file has its Size, and is streamed.
+		// A file that does not count as small has its length in Size, and is streamed.
 		f, err = openForm(formStart+file+"\r\n--b--\r\n", noneSmall)
 		if err != nil || f.Size != int64(len(file)) {
 			t.Fatalf("size %d, %v", f.Size, err)
@@ -199,7 +199,8 @@ func TestOpenForm(t *testing.T) {
 		{"type too long", longestType + "a", 0, ErrRequestIsNotMultiPartContent},
 		{"another type", "multipart/mixed; boundary=b", 0, ErrRequestIsNotMultiPartContent},
 		{"no boundary", "multipart/form-data", 0, ErrRequestIsNotMultiPartContent},
-		{"long boundary", typ + strings.Repeat("b", 200), 0, ErrMalformedPOSTRequest}, // valid, but not in the body
+		// the boundary is valid, but the body does not contain it
+		{"long boundary", typ + strings.Repeat("b", 200), 0, ErrMalformedPOSTRequest},
 		{"boundary too long", typ + strings.Repeat("b", 201), 0, ErrRequestIsNotMultiPartContent},
 		{"no length", typ + "b", -len(formStart+end) - 1, nil},
 		{"length 0", typ + "b", -len(formStart + end), ErrMalformedPOSTRequest},
@@ -213,7 +214,8 @@ func TestOpenForm(t *testing.T) {
 		}
 	}
 
-	// A file of 4 bytes has a Size only if it is larger than small.
+	// A file of 4 bytes has its length in Size only if it is larger than the parameter "small".
+	// Otherwise Size is -1.
 	for small, want := range map[int64]int64{3: 4, 4: -1} {
 		if f, err := openForm(formStart+"file"+end+"\r\n", small); err != nil || f.Size != want {
 			t.Errorf("a file of 4 bytes, small are %d: size %d, %v, want %d", small, f.Size, err, want)
@@ -241,7 +243,8 @@ func TestExpandFileName(t *testing.T) {
 		}
 	}
 
-	// The two fields count as size bytes together, and the limit is 20 KiB.
+	// Once the file name is expanded, the two fields together count as "size" bytes. The limit is
+	// 20 KiB.
 	for size, want := range map[int]error{20 << 10: nil, 20<<10 + 1: ErrMaxPostPreDataLengthExceeded} {
 		f := &Form{FileName: strings.Repeat("a", 1000), Fields: []FormField{
 			{"a", "${filename}"}, {"b", strings.Repeat("b", size-1000-len("${filename}"))},

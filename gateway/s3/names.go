@@ -16,7 +16,7 @@ const (
 	MaxMetadataBytes = 2 << 10
 
 	// MaxFields limits the number of signed headers of a request, and the number of its query
-	// parameters. Amazon allows 8 KB of headers, into which no more than that many fit.
+	// parameters. Amazon allows 8 KB of headers, and more headers than this do not fit into 8 KB.
 	MaxFields = 512
 )
 

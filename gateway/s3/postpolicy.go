@@ -90,7 +90,8 @@ func seemsCondition(name string, value json.RawMessage) bool {
 // not valid. The names of its elements are case-sensitive. The names of fields and operators are
 // not.
 //
-// maxBytes is the largest file that the result allows. A content-length-range can lower it.
+// maxBytes is the size of the largest file that the returned policy allows. A content-length-range
+// in the policy can lower that limit.
 func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 	text, err := base64.RawStdEncoding.DecodeString(plainBase64.Replace(encoded))
 	if err != nil {

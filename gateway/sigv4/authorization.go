@@ -119,8 +119,8 @@ func cutValue(s string) (value, rest string) {
 	if end < 0 {
 		end = len(s)
 	}
-	// A space that is followed by a "=" before the next comma means that another field has begun.
-	// The value then ends at the last space before that "=".
+	// If a space and then a "=" come before the next comma, another field has begun. The value then
+	// ends at the last space before that "=".
 	if space := strings.IndexAny(s[:end], " \t"); space >= 0 {
 		if equals := strings.IndexByte(s[space:end], '='); equals >= 0 {
 			end = strings.LastIndexAny(s[:space+equals], " \t")
@@ -188,7 +188,7 @@ func (a *authorization) parseFields(credential, signed, signature string, fail f
 		return err
 	}
 
-	// Decode the signature. The copy cuts off a longer one, so its length is checked too.
+	// Decode the signature. copy truncates a signature that is too long, so check the length too.
 	var digits [2 * sha256.Size]byte
 	copy(digits[:], signature)
 	if _, err := hex.Decode(a.signature[:], digits[:]); err != nil || len(signature) != len(digits) {

@@ -20,8 +20,8 @@ type scratch struct {
 	text   []byte // the encoded names and values of params, one after the other
 }
 
-// param is a query parameter. Unless they were escaped, its strings share their memory with the
-// request.
+// param is a query parameter. If its name or value needed no unescaping, that string shares its
+// memory with the request.
 type param struct {
 	name, value string // decoded
 
@@ -232,7 +232,7 @@ func (c *scratch) appendHeader(b []byte, r *http.Request, name string, s spellin
 	case "host":
 		return append(b, s.host...)
 	case "content-length":
-		if r.ContentLength >= 0 { // prefer the field, because FastCGI may drop the header
+		if r.ContentLength >= 0 { // use r.ContentLength, because FastCGI may drop the header
 			return strconv.AppendInt(b, r.ContentLength, 10)
 		}
 	case "accept-encoding":

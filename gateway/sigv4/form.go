@@ -61,7 +61,7 @@ func (v *Verifier) VerifyForm(ctx context.Context, form *s3.Form, now time.Time,
 		return nil, s3.ErrRequestExpired
 	}
 
-	// The signature is the HMAC of the policy as it was sent, in base64.
+	// The signature is the HMAC of the policy's base64 text, exactly as that was sent.
 	given, err := hex.DecodeString(form.Get("x-amz-signature"))
 	if err != nil {
 		return nil, s3.ErrSignatureDoesNotMatch

@@ -122,7 +122,7 @@ func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, serv
 	usual := spelling{host: r.Host, payload: payload}
 	signed, ok := c.findSpelling(r, &a, key, usual)
 	switch {
-	case !ok && a.suspect != nil: // a tolerated irregularity is the likely cause
+	case !ok && a.suspect != nil: // an irregular header is the likely cause; see a.suspect
 		return nil, a.suspect
 	case keyErr != nil:
 		return nil, c.explain(keyErr, r, &a, usual)

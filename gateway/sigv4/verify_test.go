@@ -342,7 +342,8 @@ func FuzzTamper(f *testing.F) {
 		if path != wantPath && !sameRawPath {
 			t.Errorf("accepted the path %q, %q for %q", path, rawPath, wantPath)
 		}
-		// No x-amz-* header may have been added or changed. First add the harmless ones to before.
+		// No x-amz-* header may have been added or changed, apart from a few harmless ones. Add
+		// these to the map "before" first, so that the comparison accepts them.
 		for key, values := range r.Header {
 			for param := range wantQuery {
 				if presigned && strings.EqualFold(param, key) {
@@ -405,7 +406,8 @@ func FuzzSignedChunks(f *testing.F) {
 		}
 		wire = append(wire, "\r\n"...)
 
-		// Flip bits in the byte at the offset at, and then drop bytes from there.
+		// Flip bits in the byte whose offset is the parameter "at". Then remove bytes from that
+		// offset on.
 		changed := bytes.Clone(wire)
 		if at < len(changed) {
 			changed[at] ^= flip

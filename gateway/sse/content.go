@@ -56,11 +56,11 @@ func deriveCipher(secret, salt []byte, info string) cipher.AEAD {
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
-		panic(err) // only for a key of another length
+		panic(err) // happens only for a key of a length that AES does not take
 	}
 	aead, err := cipher.NewGCM(block)
 	if err != nil {
-		panic(err) // only for another block size
+		panic(err) // happens only for a cipher with another block size than AES
 	}
 	return aead
 }
@@ -191,8 +191,9 @@ func (c *Content) Stored(offset, length int64) (from, size int64) {
 	return from, min((last+1)*chunkBytes, cluster.StoredBytes(c.Size)) - from
 }
 
-// Decrypt returns a writer that takes the bytes of Stored(offset, length) and writes the range of
-// the content to w. It writes only what was verified. For a wrong chunk it returns fault.Corrupt.
+// Decrypt returns a writer that decrypts a range of the content, and writes the plain bytes to w.
+// The caller must write to it the stored bytes that Stored(offset, length) locates. The writer
+// passes on only verified bytes, and returns fault.Corrupt for a wrong chunk.
 func (c Content) Decrypt(w io.Writer, offset, length int64) io.Writer {
 	return &decrypter{c: c, w: w, next: offset / contentBytes, skip: int(offset % contentBytes), left: length}
 }
@@ -205,7 +206,7 @@ type decrypter struct {
 	aead cipher.AEAD
 	nonce
 	next int64  // number of the next chunk
-	skip int    // bytes of the next chunk before the range
+	skip int    // how many bytes of the next chunk lie before the requested range
 	left int64  // bytes of the range that are not written yet
 	part []byte // the beginning of a chunk that has not arrived completely
 }
@@ -248,7 +249,7 @@ func (d *decrypter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// open decrypts a chunk into b, and writes what belongs to the range.
+// open decrypts a chunk into b, and writes the bytes that lie within the requested range to d.w.
 func (d *decrypter) open(b, chunk []byte) error {
 	// The salt of the first chunk gives the cipher. All later chunks must have the same salt.
 	if salt := [saltBytes]byte(chunk); d.aead == nil || salt != d.salt {

@@ -37,12 +37,13 @@ type Envelope struct {
 // KeyID identifies a key of the cluster.
 type KeyID [8]byte
 
-// KMSKey is the outer key of SSE-KMS, which the service has encrypted.
+// KMSKey is the outer key of an SSE-KMS object, as the key management service (KMS) has encrypted
+// it.
 type KMSKey struct {
-	ID        string // the name of the service's key
+	ID        string // the name of the KMS key that has encrypted the outer key
 	Context   string // encryption context of the client, as it was sent; "" = none
 	BucketKey bool   // the outer key is shared by objects of the bucket
-	Sealed    []byte // the outer key, encrypted by the service
+	Sealed    []byte // the outer key, encrypted by the KMS
 }
 
 // ObjectRef is the object that an envelope belongs to.
@@ -53,7 +54,7 @@ type ObjectRef struct {
 
 const (
 	envelopeVersion = 1
-	movedVersion    = 2 // Envelope.sealedFor, followed by an envelope of version 1
+	movedVersion    = 2 // the encoding has Envelope.sealedFor, and then an envelope of version 1
 )
 
 // SealedKeyBytes is the size of an encrypted key: salt, key and tag.
@@ -68,7 +69,8 @@ func SealKey(outer []byte, use string, key Key, bound []byte) (sealed [SealedKey
 	return sealed
 }
 
-// OpenKey is the inverse of SealKey. It returns false if an argument differs from that of SealKey.
+// OpenKey is the inverse of SealKey. It returns false if the sealed key was changed, or if outer,
+// use or bound differs from what SealKey got.
 func OpenKey(outer []byte, use string, sealed [SealedKeyBytes]byte, bound []byte) (key Key, ok bool) {
 	var n nonce
 	_, err := deriveCipher(outer, sealed[:saltBytes], use).Open(key[:0], n.of(0), sealed[saltBytes:], bound)
@@ -83,8 +85,8 @@ func SealText(outer []byte, use, text string, bound []byte) []byte {
 	return deriveCipher(outer, sealed, use).Seal(sealed, n.of(0), []byte(text), bound)
 }
 
-// OpenText is the inverse of SealText. It returns false if an argument differs from that of
-// SealText.
+// OpenText is the inverse of SealText. It returns false if the sealed text was changed, or if
+// outer, use or bound differs from what SealText got.
 func OpenText(outer []byte, use string, sealed, bound []byte) (text string, ok bool) {
 	if len(sealed) < saltBytes {
 		return "", false
@@ -102,29 +104,29 @@ func NewKey() (key Key) {
 
 const objectKeyUse = "ostor object key "
 
-// Seal creates a random key for the object at, and returns it. It stores the key in the envelope,
-// encrypted with the outer key.
+// Seal creates a random key for the object that the argument "at" identifies, and returns that key.
+// It stores the key in the envelope, encrypted with the outer key.
 func (e *Envelope) Seal(outer []byte, at ObjectRef) Key {
 	key := NewKey()
 	e.SealAgain(key, outer, at)
 	return key
 }
 
-// SealAgain is like Seal for a key that the object already has.
+// SealAgain is like Seal, but encrypts the object's existing key instead of creating a new one.
 func (e *Envelope) SealAgain(key Key, outer []byte, at ObjectRef) {
 	e.sealedFor = ObjectRef{}
 	e.sealed = SealKey(outer, objectKeyUse, key, e.bound(at))
 }
 
-// Open decrypts and returns the key of the object at. It returns false if the key was encrypted
-// with another outer key, or for another object.
+// Open decrypts and returns the key of the object that the argument "at" identifies. It returns
+// false if the key was encrypted with another outer key, or for another object.
 func (e *Envelope) Open(outer []byte, at ObjectRef) (Key, bool) {
 	return OpenKey(outer, objectKeyUse, e.sealed, e.bound(cmp.Or(e.sealedFor, at)))
 }
 
-// MoveFrom records that the envelope was made for the object at, so that Open works under any other
-// name. A restore needs this, because it cannot encrypt the key again: it has neither the keys of
-// customers nor those of a key management service.
+// MoveFrom records that the envelope was made for the object that the argument "at" identifies, so
+// that Open works under any other name. A restore needs this, because it cannot encrypt the key
+// again: it has neither the keys of customers nor those of a key management service.
 func (e *Envelope) MoveFrom(at ObjectRef) { e.sealedFor = cmp.Or(e.sealedFor, at) }
 
 // bound returns the data that the encryption of the key authenticates: the envelope's fields and
@@ -163,7 +165,7 @@ const MaxKMSText = 8 << 10
 // Encode returns the value of cluster.AttrSSE.
 func (e *Envelope) Encode() []byte {
 	b := make([]byte, 0, 128)
-	if e.sealedFor != (ObjectRef{}) { // a moved envelope begins with its former object
+	if e.sealedFor != (ObjectRef{}) { // the envelope of a moved object begins with its former name
 		b = binary.LittleEndian.AppendUint64(append(b, movedVersion), uint64(e.sealedFor.Bucket))
 		b = append(binary.LittleEndian.AppendUint16(b, uint16(len(e.sealedFor.Key))), e.sealedFor.Key...)
 	}
@@ -228,8 +230,9 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 	return e, nil
 }
 
-// cutSealedFor splits off the former object with which a moved envelope (version 2) begins. It
-// returns any other bytes as they are, also malformed ones.
+// cutSealedFor splits an encoded envelope of version 2, which is that of a moved object, into the
+// object's former name and the rest. For any other input, even a malformed one, it returns all of b
+// as the rest.
 func cutSealedFor(b []byte) (sealedFor ObjectRef, rest []byte) {
 	const keyOffset = 1 + 8 + 2 // the version, the bucket id, and the length of the key
 	if len(b) < keyOffset || b[0] != movedVersion {

@@ -93,8 +93,8 @@ func TestContent(t *testing.T) {
 	}
 }
 
-// TestWrongContent: chunks that were changed, swapped, cut or moved are errors, and nothing of them
-// is written.
+// TestWrongContent checks that decryption fails for chunks that were changed, swapped, truncated or
+// moved, and that it writes no byte of such a chunk.
 func TestWrongContent(t *testing.T) {
 	t.Parallel()
 	c := Content{Key: Key{1}, Part: 1, Size: 3*contentBytes + 100}
@@ -335,8 +335,8 @@ func BenchmarkEnvelope(b *testing.B) {
 	}
 }
 
-// TestMovedEnvelope checks that an envelope that a restore has moved opens under any name, and that
-// SealAgain binds it to one object again.
+// TestMovedEnvelope checks an envelope whose object a restore has moved to another name. The
+// envelope must open under any name, and SealAgain must bind it to one object again.
 func TestMovedEnvelope(t *testing.T) {
 	t.Parallel()
 	outer := text(32)
@@ -355,7 +355,8 @@ func TestMovedEnvelope(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// A second move must keep the first object, for which the key is encrypted.
+	// After a second move, the envelope must still name the first object, because its key is
+	// encrypted for that object.
 	e.MoveFrom(second)
 	if got, ok := e.Open(outer, third); !ok || got != key || !bytes.Equal(e.Encode(), stored) {
 		t.Error("an envelope that has moved twice does not open, or has changed")

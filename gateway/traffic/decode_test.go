@@ -7,7 +7,8 @@ import (
 	"ostor/internal/base/checksum"
 )
 
-// TestDecodeSkipsShortDamagedLine has a line that damage has cut short, between two valid lines.
+// TestDecodeSkipsShortDamagedLine checks that decode skips a line that damage has cut short, and
+// still counts the valid lines before and after it.
 func TestDecodeSkipsShortDamagedLine(t *testing.T) {
 	t.Parallel()
 	const items = `[{"bucket":"box","get":1}]`

@@ -7,8 +7,8 @@ import (
 	"ostor/internal/testkit/goldentest"
 )
 
-// TestGolden checks that the format of a line does not change, both with owners and without, as
-// release 0.5.0 wrote it.
+// TestGolden checks that the format of a line does not change. It checks a line with the owners of
+// buckets, and a line without them, as release 0.5.0 wrote it.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	full := *goldentest.Full[map[Key]Counts]()

@@ -47,8 +47,8 @@ func (l *Log) resume(now time.Time) bool {
 			continue
 		}
 
-		// Continue only a log that ends with a whole line, and has not been summed up. The claim
-		// must be durable first.
+		// Continue only a log that ends with a whole line, and has no .sum file yet. Before that,
+		// make the removal of the marker durable.
 		b, err := fsbackend.ReadFile(l.o.FS, p.file()+".log", maxLogBytes)
 		isComplete := err == nil && bytes.HasSuffix(b, []byte("\n"))
 		if !isComplete || exists(l.o.FS, p.file()+".sum") {

@@ -72,15 +72,17 @@ func (p *Period) file() string {
 	return path.Join(Dir, p.Gateway.String(), p.Start.UTC().Format(timeForm)+"-"+strconv.Itoa(int(p.Length.Seconds())))
 }
 
-// List returns up to limit periods (0: all) whose names are greater than after, ascending, and
-// whether there are more. If over is true, it leaves out the periods that still grow.
+// List returns the periods whose names sort after the argument "after", in ascending order, and
+// whether there are more. It returns at most limit periods, or all if limit is 0. If the argument
+// "over" is true, it leaves out the periods that still grow.
 func (s Periods) List(after string, limit int, over bool) (periods []Period, more bool, err error) {
 	gateways, err := list(s.FS, Dir)
 	if err != nil {
 		return nil, false, err
 	}
 	for _, gateway := range gateways {
-		// Skip a gateway if all its names sort before after. "~" sorts after the rest of any name.
+		// Skip a gateway if the names of all its periods sort before the argument "after". "~"
+		// sorts behind anything that can follow the gateway's id in a name.
 		if "s3-usage-"+gateway+"~" < after {
 			continue
 		}
@@ -125,7 +127,8 @@ func list(fsys fsbackend.FS, dir string) ([]string, error) {
 // maxFile bounds a file that is read. It leaves room for maxLogBytes and one more line.
 const maxFile = 256 << 20
 
-// Read returns the period with the given name, with one item for each bucket and sender.
+// Read returns the period with the given name. It has one item for each pair of a bucket and a user
+// who sent requests to it.
 func (s Periods) Read(name string) (Period, error) {
 	p, err := parseName(name)
 	if err != nil {
@@ -167,7 +170,7 @@ func (s Periods) readItems(p *Period, extensions ...string) (found bool, err err
 			return false, err
 		}
 		found = true
-		// Sums without a valid line may still be being written, so go on to the log. A log counts
+		// A .sum file without a valid line may be unfinished, so go on to the log. A log is used
 		// even if it is empty.
 		if decode(b, sum) > 0 || extension == ".log" {
 			p.Over = p.Over || extension == ".sum"
@@ -201,7 +204,8 @@ func (s Periods) Each(from, to time.Time, f func(*Period)) error {
 				continue
 			}
 			last = base
-			// The sums come twice, because they may replace the log between the reads.
+			// Try the .sum file twice, because the gateway may replace the log by the sums between
+			// the reads.
 			if _, err := s.readItems(&p, ".sum", ".log", deleted, ".sum"); err != nil {
 				return err
 			}
@@ -211,12 +215,12 @@ func (s Periods) Each(from, to time.Time, f func(*Period)) error {
 	return nil
 }
 
-// deleted is the extension of a period that was deleted. Its file stays for a day, because package
-// history may need it.
+// deleted is the extension that the file of a period gets when the period is deleted. The file
+// stays for a day, because package history may need it.
 const deleted = ".deleted"
 
-// Delete removes a period from List and Read, by renaming its file: see deleted. It returns
-// fault.Denied while the period's gateway still adds to it.
+// Delete hides a period from List and Read, by giving its file the extension ".deleted". It returns
+// fault.Denied while the period's gateway still adds counts to it.
 func (s Periods) Delete(name string) error {
 	p, err := parseName(name)
 	if err != nil {
@@ -241,10 +245,10 @@ func (s Periods) Delete(name string) error {
 	return s.FS.SyncDir(path.Dir(p.file()))
 }
 
-// removeOld removes files that are older than keep, and deleted periods that ended more than a day
-// ago. It checks the directory of the gateway self, and that of one random gateway, which may be
-// gone for good. So the work does not grow with the number of gateways. Errors do no harm: the next
-// gateway tries again.
+// removeOld removes the files that are older than keep, and the files of deleted periods that ended
+// more than a day ago. It checks two directories: that of the gateway whose id is in self, and that
+// of one random gateway, which may be gone for good. So the work does not grow with the number of
+// gateways. Errors do no harm: the next gateway tries again.
 func removeOld(fsys fsbackend.FS, self string, now time.Time, keep time.Duration) {
 	gateways, err := list(fsys, Dir)
 	if err != nil || len(gateways) == 0 {

@@ -27,8 +27,8 @@ import (
 // Dir has the files of all gateways.
 const Dir = "usage"
 
-// FlushEvery is the time between two writes. A gateway that dies loses the counts since the last
-// one.
+// FlushEvery is the time between two writes of the log. A gateway that dies loses the counts that
+// it has collected since its last write.
 const FlushEvery = 5 * time.Second
 
 // Key says whose requests to which bucket are counted together.
@@ -39,7 +39,8 @@ type Key struct {
 	Owner   cluster.UserID `json:"owner,omitzero"` // the bucket's owner; 0 in the files of release 0.5.0
 }
 
-// Counts are requests by kind, and bytes of bodies.
+// Counts has the number of requests of each kind, and the bytes of the bodies that were received
+// and sent.
 type Counts struct {
 	Get    int64 `json:"get,omitempty"`
 	Put    int64 `json:"put,omitempty"`
@@ -72,7 +73,8 @@ type Options struct {
 	FS      fsbackend.FS
 	Gateway cluster.ServiceID
 	Period  time.Duration
-	// On is asked before each write. While it returns false, nothing is counted.
+	// On reports whether counting is turned on. It is called before each write of the log. While it
+	// returns false, nothing is counted.
 	On func() bool
 	// Keep returns how long files are kept.
 	Keep   func() time.Duration
@@ -84,24 +86,26 @@ type Options struct {
 type Log struct {
 	o    Options
 	jobs worker.Group
-	wake chan struct{} // wakes the job for a first count, or for very many keys
+	wake chan struct{} // wakes the background job for a first count, or for very many keys
 	once sync.Once     // runs Close only once
 
 	mu    sync.Mutex
 	new   batch // the counts since the last write
 	ended batch // unwritten counts of a period that has ended
 
-	// Only the job uses these fields.
-	collecting bool           // the job is waiting for FlushEvery after the first count
-	name       string         // the current period's file without extension, or ""
-	end        time.Time      // the end of the current period
-	crowded    bool           // Close leaves the log to the next gateway: see pause.go
-	file       fsbackend.File // the log of the current period; nil if it must be opened again
-	size       int64          // the durable bytes in the log
-	total      map[Key]Counts // the sums of the period; nil if there are too many keys
-	line       []byte         // the line that is not durable yet; a retry writes it at the same offset
-	added      map[Key]Counts // the counts in line
-	counted    time.Time      // when the first request in line was counted
+	// Only the background job, which writes the log, uses these fields.
+	collecting bool      // the job is waiting for FlushEvery after the first count
+	name       string    // the current period's file without extension, or ""
+	end        time.Time // the end of the current period
+	// crowded is set if the period has many files. Close then pauses the log instead of ending it,
+	// so that the next gateway continues it: see pause.go.
+	crowded bool
+	file    fsbackend.File // the log of the current period; nil if it must be opened again
+	size    int64          // the durable bytes in the log
+	total   map[Key]Counts // the sums of the period; nil if there are too many keys
+	line    []byte         // the line that is not durable yet; a retry writes it at the same offset
+	added   map[Key]Counts // the counts that the field "line" encodes
+	counted time.Time      // when the first of the requests in the field "line" was counted
 }
 
 // batch has counts that wait for their write.
@@ -181,8 +185,9 @@ func (l *Log) Close() {
 	})
 }
 
-// round writes the counts FlushEvery after the first one, or sooner if they are very many. While
-// there are no requests it sleeps until the end of the period.
+// round is one run of the background job. It writes the waiting counts once FlushEvery has passed
+// since the first of them, or sooner if they have very many keys. While there are no requests, the
+// job sleeps until the end of the period.
 func (l *Log) round(context.Context) (time.Duration, error) {
 	l.mu.Lock()
 	keys := len(l.new.counts)
@@ -242,9 +247,9 @@ func (l *Log) take() batch {
 	return b
 }
 
-// bookedAt returns a time in the period to which l.line is added. That is normally the period of
-// the requests. If that period ended so long ago that readers may soon take it as complete, it is
-// the current period.
+// bookedAt returns a time that lies in the period to which the counts in l.line are added. That is
+// normally the period in which the requests were made. But if that period ended so long ago that
+// readers may soon take it as complete, the counts go into the current period.
 func (l *Log) bookedAt() time.Time {
 	if now := l.o.Now(); now.Sub(l.endOf(l.counted)) > overAfter/2 {
 		return now
@@ -328,8 +333,8 @@ func (l *Log) beginPeriod() error {
 		end := l.endOf(start)
 		name := fmt.Sprintf("%s/%s-%d", l.dir(), start.Format(timeForm), int(end.Sub(start).Seconds()))
 		f, err := l.o.FS.Create(name + ".log")
-		// Sums with this name mean that another gateway with this id has used it, and has ended its
-		// period.
+		// If a .sum file has this name, another gateway with the same id has already used the name,
+		// and has ended its period. So treat the name as taken.
 		if err == nil && exists(l.o.FS, name+".sum") {
 			err = errors.Join(f.Close(), l.o.FS.Remove(name+".log"), fs.ErrExist)
 		}
@@ -365,7 +370,8 @@ func (l *Log) makeDir() error {
 	return errors.Join(l.o.FS.SyncDir(""), l.o.FS.SyncDir(Dir))
 }
 
-// endPeriod replaces the log by its sums. If that fails, the log stays, which has the same counts.
+// endPeriod replaces the log of the current period by a file with its sums. If that fails, the log
+// stays, and readers get the same counts from it.
 func (l *Log) endPeriod() {
 	name := l.name
 	total := l.total
@@ -425,7 +431,8 @@ func encode(counts map[Key]Counts) []byte {
 	return fmt.Appendf(nil, "%08x %s\n", checksum.CRC32C(b), b)
 }
 
-// compare orders items by bucket name, creation time, sender and owner.
+// compare orders items by the bucket's name, its creation time, the user who sent the requests, and
+// the bucket's owner.
 func compare(a, b Item) int {
 	if c := strings.Compare(a.Bucket, b.Bucket); c != 0 {
 		return c

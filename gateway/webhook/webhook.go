@@ -24,7 +24,7 @@ type Client struct {
 func New(url, token string) *Client {
 	c := &Client{url: url, token: token}
 	c.http.Transport = http.DefaultTransport.(*http.Transport).Clone()
-	// A redirect would turn the request into a GET without the document.
+	// Follow no redirect, because it would turn the request into a GET without the document.
 	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return c
 }

@@ -15,7 +15,7 @@ import (
 func TestPost(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// The document chooses the status of the reply.
+		// The text of the posted document selects the status of the reply.
 		body, _ := io.ReadAll(r.Body)
 		status := map[string]int{"good": 204, "bad": 400, "moved": 302, "busy": 503, "locked": 403}[string(body)]
 		if r.Method != http.MethodPost || r.Header.Get("Authorization") != "Bearer t0ken" {

@@ -19,8 +19,8 @@ import (
 func (v *Verifier) fetch(ctx context.Context, issuerURL string) ([]crypto.PublicKey, error) {
 	p := &Private{Issuer: issuerURL}
 
-	// The private issuer is trusted to be anywhere. All others go through the guarded transport, if
-	// there is one.
+	// The private issuer is trusted, so it may have any network address. Requests to all other
+	// issuers use the transport v.guarded, which refuses private addresses, if that is set.
 	over := v.guarded
 	if SameIssuer(issuerURL, v.private.Issuer) {
 		p = &v.private
@@ -36,7 +36,8 @@ func (v *Verifier) fetch(ctx context.Context, issuerURL string) ([]crypto.Public
 	if !SameIssuer(configuration.Issuer, issuerURL) {
 		return nil, fmt.Errorf("its configuration belongs to issuer %q", configuration.Issuer)
 	}
-	// The keys must come with the issuer's scheme. Over plain HTTP they could be forged.
+	// The URL of the keys must have the same scheme as the issuer's URL, because keys that come
+	// over plain HTTP could be forged.
 	if scheme, _, _ := strings.Cut(issuerURL, ":"); !strings.HasPrefix(strings.ToLower(configuration.Keys),
 		strings.ToLower(scheme)+"://") {
 		return nil, fmt.Errorf("its jwks_uri is %q, want an %s URL", configuration.Keys, scheme)
@@ -87,8 +88,8 @@ func signingKeys(set []json.RawMessage) (keys []crypto.PublicKey) {
 	return keys
 }
 
-// get decodes the JSON document at address into to. over replaces the transport, unless it is nil.
-// Errors never quote the document.
+// get fetches the JSON document at the URL "address", and decodes it into the argument "to". The
+// argument "over" replaces the HTTP transport, unless it is nil. Errors never quote the document.
 func (p *Private) get(ctx context.Context, over http.RoundTripper, address string, to any) error {
 	how, err := p.request(address)
 	if err != nil {

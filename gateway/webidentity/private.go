@@ -35,16 +35,17 @@ func (p *Private) Check() error {
 	return err
 }
 
-// base returns the address below which the issuer has its configuration.
+// base returns the base URL of the issuer, below which it serves its OpenID configuration.
 func (p *Private) base() string { return canonical(cmp.Or(p.URL, p.Issuer)) }
 
-// kubernetesKeys is the path of the keys at each API server of Kubernetes. The server's
-// configuration gives this path with the address that the server has in the network of the nodes.
+// kubernetesKeys is the URL path at which each API server of Kubernetes serves its signing keys.
+// The server's OpenID configuration names this path in a URL with the address that the server has
+// in the network of the nodes.
 const kubernetesKeys = "/openid/v1/jwks"
 
-// keyURLs returns the addresses to try for the issuer's keys. named is the address in the issuer's
-// configuration. The same path at p.URL comes first, because only requests to that server carry the
-// token.
+// keyURLs returns the URLs at which to look for the issuer's keys. The argument "named" is the URL
+// that the issuer's configuration gives for them. If the same path can be tried at p.URL, that
+// comes first, because only requests to that server carry the bearer token.
 func (p *Private) keyURLs(named string) []string {
 	own := named
 	if path, ok := strings.CutPrefix(named, canonical(p.Issuer)+"/"); ok {
@@ -58,7 +59,7 @@ func (p *Private) keyURLs(named string) []string {
 	return []string{own, named}
 }
 
-// request has the client and the bearer token for one address.
+// request has the HTTP client and the bearer token with which one URL is fetched.
 type request struct {
 	client *http.Client
 	token  string // "" = none

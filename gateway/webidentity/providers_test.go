@@ -104,8 +104,8 @@ func TestPrivateIssuer(t *testing.T) {
 		}
 	}))
 	t.Cleanup(stranger.Close)
-	// keysAt is the address of the keys in the issuer's configuration, and wanted is the bearer
-	// token that it accepts.
+	// keysAt holds the URL that the issuer's configuration gives for its keys. The variable
+	// "wanted" holds the bearer token that the issuer accepts.
 	var keysAt, wanted atomic.Value
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -133,9 +133,9 @@ func TestPrivateIssuer(t *testing.T) {
 		CAFile: write("ca", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))}
 	token := sign(t, `"iss":"`+issuer+`","aud":"s3","exp":4000000000`)
 
-	// try verifies the token with a new Verifier, while the configuration names keys as the address
-	// of the keys. If logged is "", that must work. Otherwise it must fail, with this text in the
-	// log.
+	// try verifies the token with a new Verifier. The argument "keys" is the URL that the issuer's
+	// configuration gives for its keys. If the argument "logged" is empty, the verification must
+	// succeed. Otherwise it must fail, and the log must contain that text.
 	try := func(p Private, keys, logged string) {
 		t.Helper()
 		keysAt.Store(keys)

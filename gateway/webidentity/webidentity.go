@@ -39,7 +39,7 @@ import (
 const (
 	fetchEvery   = 5 * time.Second // the least time between two reads of an issuer's keys
 	fetchTimeout = 5 * time.Second
-	maxAge       = time.Hour // older keys of an issuer are read again
+	maxAge       = time.Hour // an issuer's keys are fetched again when they are older than this
 	maxReply     = 1 << 20
 	maxWaiting   = 16   // how many callers may wait for one issuer
 	maxIssuers   = 1024 // how many issuers have their keys cached
@@ -80,8 +80,9 @@ func NewWith(now func() time.Time, log *slog.Logger, private Private) *Verifier 
 	return &Verifier{now: now, log: log, private: private, issuers: map[string]issuer{}, waiting: map[string]int{}}
 }
 
-// NewGuarded is [NewWith] for issuers that customers name. It connects to addresses of private
-// networks only while local returns true. The issuer in private is exempt from this.
+// NewGuarded is like [NewWith], for issuers that customers name. The Verifier connects to addresses
+// of private networks only while the function "local" returns true. This does not apply to the
+// issuer that the argument "private" describes.
 func NewGuarded(now func() time.Time, log *slog.Logger, private Private, local func() bool) *Verifier {
 	v := NewWith(now, log, private)
 	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
@@ -212,8 +213,8 @@ func (v *Verifier) known(issuerURL string) issuer {
 	return v.issuers[issuerURL]
 }
 
-// ask reads the keys of an issuer, unless that was just done. Old keys are used while the issuer
-// does not answer.
+// ask fetches the keys of an issuer, unless that was just done. While the issuer does not answer,
+// the keys that were fetched earlier stay in use.
 func (v *Verifier) ask(ctx context.Context, issuerURL string) (issuer, error) {
 	// Count this caller as waiting until ask returns.
 	if !v.wait(issuerURL, 1) {

@@ -20,7 +20,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestSeldom sends many tokens with invented keys. The issuer must get few requests.
+// TestSeldom checks that many tokens with invented keys cause only a few requests to the issuer.
 // TestWebIdentity in integration/s3 uses the tokens of a real provider.
 func TestSeldom(t *testing.T) {
 	t.Parallel()
@@ -64,7 +64,8 @@ func TestSeldom(t *testing.T) {
 		t.Errorf("the issuer got %d requests, want 4: both again", asked)
 	}
 
-	// While the issuer is down, known keys are still used. Without any, it counts as unavailable.
+	// While the issuer is down, its cached keys are still used. A verifier without cached keys
+	// reports the issuer as unavailable.
 	server.Close()
 	now = now.Add(fetchEvery)
 	if _, err := v.Verify(t.Context(), token, server.URL, "a"); !errors.Is(err, fault.Denied) {

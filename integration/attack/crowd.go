@@ -81,8 +81,8 @@ var attacks = []attack{
 		return c.repeat(k, func() []byte { return bad })
 	}},
 	{name: "unknown keys", conns: 64, prepare: putSmall, connect: func(c *crowd, k *conn) error {
-		// Each request gets another random user id, which is the first 16 characters of the access
-		// key.
+		// The first 16 characters of an access key are the id of its user. Each request gets a new
+		// random id there.
 		own := bytes.Clone(c.request)
 		user := own[bytes.Index(own, []byte(c.User.AccessKey)):][:16]
 		return c.repeat(k, func() []byte {
@@ -165,8 +165,8 @@ func (c *crowd) repeat(k *conn, next func() []byte) error {
 	}
 }
 
-// trickle sends the beginning of a request. It then sends the bytes in piece at the interval every,
-// until the server replies or closes the connection.
+// trickle sends the beginning of a request. It then sends the bytes in "piece" again and again,
+// with the pause "every" between them, until the server replies or closes the connection.
 func (c *crowd) trickle(k *conn, begin, piece []byte, every time.Duration) error {
 	_, err := k.Write(begin)
 	for err == nil {
@@ -215,7 +215,7 @@ func askOnce(c *crowd, k *conn) error {
 	status, _, err := k.do(c.request)
 	if err == nil {
 		c.count(status)
-		// Remove the deadline. If the connection is broken, Peek reports that too.
+		// Remove the deadline, and ignore the error: if the connection is broken, Peek fails too.
 		_ = k.SetReadDeadline(time.Time{})
 		_, err = k.r.Peek(1)
 	}

@@ -118,8 +118,9 @@ func (s *server) peak() (sum int64, err error) {
 	return sum, nil
 }
 
-// healthy returns an error if a process has exited or panicked, if others may read the cluster key,
-// or if a secret key appears in the log, the arguments or the environment of a process.
+// healthy returns an error if a process has exited or panicked, if other users may read the file
+// with the cluster key, or if a secret key appears in the log, the arguments or the environment of
+// a process.
 func (s *server) healthy() error {
 	// Reading the peak memory fails if a process has exited.
 	if _, err := s.peak(); err != nil {

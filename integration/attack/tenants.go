@@ -52,8 +52,8 @@ func (n *notice) at(q float64) time.Duration {
 }
 
 // requests returns the signed request that creates the tenant's bucket, and the requests that the
-// tenant then repeats. These upload 16 objects. Each upload is followed by a read of the object, or
-// else by a listing and the object's deletion.
+// tenant then repeats. These upload 16 objects. Each upload is followed by a read of the object or,
+// if t.delete is set, by a listing and the object's deletion.
 func (t tenant) requests(c client) (bucket []byte, all [][]byte) {
 	name := fmt.Sprintf("/tenant-%x", t.size)
 	body := make([]byte, t.size)
@@ -93,7 +93,7 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 			k, err = c.dial(c.Endpoint)
 		}
 		if err == nil {
-			// If the connection is broken, the request reports that too.
+			// Ignore the error. If the connection is broken, the request below fails too.
 			_ = k.SetDeadline(now.Add(timeout))
 			status, ended, err = k.do(requests[i%len(requests)])
 		}
@@ -116,8 +116,9 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 	return n
 }
 
-// prepareTenants creates the buckets of all tenants, and returns a function that starts their work.
-// That function in turn returns one that stops the tenants, and returns what each has experienced.
+// prepareTenants creates the buckets of all tenants. It returns the function work, which starts the
+// tenants and returns the function stop. stop ends their work, and returns what each tenant has
+// experienced.
 func prepareTenants(s *server, proxied bool) (work func() (stop func() []notice), err error) {
 	clients := make([]client, len(tenants))
 	requests := make([][][]byte, len(tenants))

@@ -26,8 +26,8 @@ import (
 // new host. Then it backs up the restored store to the same repository, prunes, and restores once
 // more. It returns the host of that last restore.
 func roundTrip(t *testing.T, repo repository) *host {
-	// The first snapshot has an unfinished upload. The second has three changes, and the last write
-	// is in neither.
+	// Make two snapshots. The first has an unfinished upload, and the second follows three changes.
+	// One more write comes after both snapshots, so no restore may bring it back.
 	h := newHost(t).serve("--ns", "2", "--os", "2")
 	h.fill()
 	complete := h.upload("photos/unfinished", content("part", 300_000))

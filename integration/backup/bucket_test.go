@@ -59,8 +59,8 @@ func TestPrefixReturns(t *testing.T) {
 	h.wantContent("photos/holiday/small", "overwritten")
 	h.wantContent("photos/holiday/large", content("large", 1500_000))
 
-	// Without that flag, the overwritten object comes back too. An object that the snapshot lacks
-	// stays.
+	// Without --keep-newer, the overwritten object comes back too. An object that the snapshot
+	// lacks stays.
 	h.run(h.bucketCommand(repo, "photos/holiday/"))
 	h.wantContent("photos/holiday/new", "stays")
 	got := h.view()

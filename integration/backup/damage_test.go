@@ -104,8 +104,8 @@ func TestAnyFileHeals(t *testing.T) {
 				h.restores(want, repo)
 			}
 
-			// A missing copy does not count as damage, because a killed backup can also leave only
-			// one.
+			// A file that lacks one of its two copies does not count as damage, because a killed
+			// backup can also leave only one copy.
 			const incomplete = "lack their second copy"
 			if hasSecondCopy && way == "removed" {
 				h.exits(0, incomplete, h.verifyCommand(repo))

@@ -57,7 +57,8 @@ func TestFsckBesideEverything(t *testing.T) {
 	}
 	backups := repeat(func(int64) { h.backUp(repo) })
 	moves := repeat(func(n int64) {
-		// 30 moves of 64 slots leave the first name server a few of its 2048.
+		// Stop moving after 30 moves of 64 slots, so that the first name server keeps a few of its
+		// 2048 slots.
 		if n < 30 {
 			h.ctl("slots move", "--service", "0800000000000000", "--to", "0800000000000001", "--count", "64")
 		} else {

@@ -24,8 +24,8 @@ func recipe(t *testing.T) []string {
 }
 
 // TestRansomware checks that the manual's commands recover a store after a ransomware attack. The
-// simulated attacker destroys the store, and overwrites and deletes in the repository whatever the
-// store's keys can under a COMPLIANCE retention.
+// simulated attacker destroys the store. With the store's access keys, the attacker then overwrites
+// and deletes as much of the repository as its COMPLIANCE retention allows.
 func TestRansomware(t *testing.T) {
 	begin(t)
 	if _, err := os.Stat("/usr/bin/aws"); err != nil {
@@ -60,7 +60,7 @@ func TestRansomware(t *testing.T) {
 	h.lose()
 
 	// In the repository, the attacker cannot delete any version, not even a new one. But the
-	// attacker overwrites every file, hides every other one behind a delete marker, and adds a
+	// attacker overwrites every file, hides every second file behind a delete marker, and adds a
 	// false header.
 	const pageSize = 1000
 	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", pageSize)
@@ -78,7 +78,8 @@ func TestRansomware(t *testing.T) {
 	vault.put("vault/ostor/header/0123456789abcdef.7fffffffffff0123456789abcdef", "pay")
 
 	// The operator recovers on a new host. A plain restore fails, and points to --repository-at.
-	// The manual's commands need the variable from the first line of its backup block.
+	// The manual's restore commands need the variable that the first line of its backup commands
+	// sets.
 	next := newHost(t)
 	next.Keys = h.Keys
 	next.exits(1, "--repository-at", next.restoreCommand(repo))
@@ -87,7 +88,8 @@ func TestRansomware(t *testing.T) {
 	next.run(next.shell(repo, exports+"\n"+restore))
 	next.serve().shows(want)
 
-	// The damaged repository takes no more backups, so the manual starts a new one.
+	// The damaged repository takes no more backups, so the manual's commands start a new
+	// repository.
 	next.exits(1, "damaged", next.backupCommand(repo))
 	next.run(next.shell(repo, exports+"\n"+startNewRepository))
 	next.run(next.verifyCommand(vault.byProfile("s3://vault/ostor-2").withPassphrase(passphrase)))
@@ -133,7 +135,8 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	hide("points/")
 	h.exits(1, "(?s)behind delete markers.*--new-repository", h.backupCommand(repo))
 
-	// The same holds if all files are hidden, and the store has lost its record of the repository.
+	// A backup must also refuse to start afresh if all files are hidden, and the store has lost its
+	// record of the repository.
 	const allFiles = ""
 	hide(allFiles)
 	for name := range filesOf(t, h.Dir+"/control/backups") {
@@ -143,8 +146,9 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	}
 	h.exits(1, "(?s)behind delete markers.*--new-repository", h.backupCommand(repo))
 
-	// A restore with --at reads the repository as it was at that time, when it did not have all of
-	// the newest backup yet. The restore must fail, and not fall back to the snapshot before it.
+	// A restore with --at reads the repository as it was at that time. At the time of the newest
+	// snapshot, the backup had not written all of that snapshot's files yet. So the restore must
+	// fail, and must not fall back to the snapshot before it.
 	h.exits(1, "--repository-at", h.bucketCommand(repo, "photos", "--at", newest.Time))
 	h.backUp(repo, "--new-repository")
 	h.run(h.verifyCommand(repo))

@@ -46,11 +46,11 @@ func (h *host) repairDeletedFilm() repository {
 	return repo
 }
 
-// TestDeletedSourceOfACopyComesBack starts with an object that was deleted and damaged, and whose
-// name a name backup has brought back: see repairDeletedFilm. fsck --repair must restore its bytes
-// from the repository, although a copy of a range still uses its object id. fsck --rebuild must
-// refuse to bring it back. The programs of the working tree prepare that state, and so does each
-// release since 0.4.0.
+// TestDeletedSourceOfACopyComesBack starts from the state that repairDeletedFilm sets up: an object
+// was deleted and damaged, and then a name backup has brought its name back. fsck --repair must
+// restore the object's bytes from the repository, although a copy of a range still uses its object
+// id. fsck --rebuild must refuse to bring the object back. The state is set up once with the
+// programs of the working tree, and once with each release since 0.4.0.
 func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 	begin(t)
 	repairers := []string{"today"}

@@ -145,8 +145,8 @@ func TestEachKindIsRepaired(t *testing.T) {
 					h.shows(want)
 					h.Stop()
 
-					// No read has reached the unfinished upload, or the block of the clone
-					// photos/copy itself. So fsck repairs these.
+					// The reads have reached neither the unfinished upload, nor the block that the
+					// clone photos/copy has of its own. So fsck repairs these two.
 					h.run(h.at(repo, "fsck", h.Dir, "--payloads", "--repair"))
 				},
 				func() { // Let fsck repair everything.
@@ -201,8 +201,9 @@ func TestRepairIsNoChange(t *testing.T) {
 	h.Stop()
 	h.rotAll()
 
-	// With the scrub turned off, only the read repairs its object. A later write serves as a
-	// marker: once its copy and its event have arrived, those of the repair would have too.
+	// The scrub is turned off, so only the object that is read gets repaired. A later write serves
+	// as a marker: if the repair had caused a replica or an event, these would have arrived before
+	// the replica and the event of that write.
 	h.serveWith(repo, "--scrub-rate", "0").wantContent("source/read", content("read", 300_000))
 	h.awaitOutput("Repaired: 1 ", "status")
 	h.put("source/later", "text")
@@ -244,7 +245,7 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 	h.awaitOutput("(?s)All is well.*Repaired: 1 damaged object.*"+saved+" on host "+hostname, "status")
 	h.ctl("status")
 
-	// A read of the other object fails, and makes the status DOWN.
+	// A read of the object that is not in the backup fails, and makes the status DOWN.
 	h.do(500, "GET", "photos/new%1B%5B31m", "")
 	out := h.awaitOutput("(?s)DOWN.*Unrepairable:.*photos/new.*"+unsaved+" on host "+hostname+".*does not have it",
 		"status")
@@ -411,7 +412,8 @@ func TestServeMakesItsBackups(t *testing.T) {
 	h.exits(2, "1s or more", h.ServeCommand("--backup-every", "10ms", "--backup-dir", repo.name))
 	h.exits(2, "in the ostor directory", h.ServeCommand("--backup-every", "1m", "--backup-dir", h.Dir+"/backup"))
 
-	// Wait until all three jobs have done some work, and a snapshot has all objects.
+	// Wait until the jobs backup, backup-prune and backup-verify have all done some work, and a
+	// snapshot has all objects.
 	h.serveWith(repo.withEnv("OSTOR_BACKUP_EVERY=1s"), "--backup-keep", "3s").fill()
 	want := h.view()
 	h.awaitOutput(`(?s)backup +\w+ +snapshots: [1-9].*backup-prune +\w+ +snapshots removed: [1-9].*`+
@@ -443,8 +445,8 @@ func TestSnapshotsOfOthersStay(t *testing.T) {
 		h.Stop()
 		h.serveWith(repo, "--backup-every", "1s")
 
-		// The server logs the line about encryption right after it has said whether all snapshots
-		// stay.
+		// Wait for the log line about encryption. If the server logs that all snapshots stay, it
+		// does so just before that line.
 		rig.AwaitLog(t, h.Server.Process, "are not encrypted")
 		if log := h.Server.Log(); strings.Contains(log, stay) != begunByHand {
 			t.Errorf("begun by hand: %v, and the log has:\n%s", begunByHand, log)

@@ -106,10 +106,12 @@ type rotting struct {
 
 // savedObject is an object that is in a backup, so that no read of it may fail.
 type savedObject struct {
-	mu      sync.RWMutex
-	target  string
-	body    string
-	renames bool // rename may move the object, because its copy would have the bytes that are in the backup
+	mu     sync.RWMutex
+	target string
+	body   string
+	// renames says that the method rename may move the object. That is safe if a copy of the object
+	// has the same stored bytes, which the backup already has.
+	renames bool
 }
 
 // save writes the objects that must survive, and waits for their backup.
@@ -117,8 +119,9 @@ func (r *rotting) save() {
 	r.put("photos", "")
 	r.put("ledger", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
 
-	// The objects have sizes for many pools, and the last 50 repeat the seeds of the first. One in
-	// ten is encrypted, one is multipart, and one is a version under a legal hold.
+	// The objects have different sizes, so that they use many pools. The last 50 have the same
+	// seeds for their contents as the first 50. A tenth of the objects are encrypted, a tenth are
+	// multipart uploads, and a tenth are versions under a legal hold.
 	for i := range 500 {
 		size := []int{3000, 5000, 20_000, 70_000, 150_000, 600_000, 1<<20 + 5}[i%7]
 		if i%100 == 0 {

@@ -160,7 +160,8 @@ func (h *host) fillForSlowBackup() (bytes int) {
 // although objects are deleted and overwritten, and slots move or an object server is removed.
 func TestBackupDuringMaintenance(t *testing.T) {
 	begin(t)
-	// Each chore gets its own store, because a removal after a move would wait for 20 minutes.
+	// Each maintenance task gets its own store, because the removal of a service after a move of
+	// slots would wait for 20 minutes.
 	for _, chore := range []string{"move-slots", "remove-service"} {
 		t.Run(chore, func(t *testing.T) {
 			t.Parallel()
@@ -200,7 +201,8 @@ func TestKilledCommandsContinue(t *testing.T) {
 	repo := newDirectory(t)
 	size := h.fillForSlowBackup()
 
-	// A killed backup leaves no snapshot, but the next one reuses the contents that it has stored.
+	// A killed backup leaves no snapshot, but the next backup reuses the contents that the killed
+	// one has stored.
 	h.startSlowBackup(repo).Kill()
 	next := newHost(t)
 	next.exits(1, "no .*backup", next.restoreCommand(repo))

@@ -132,8 +132,8 @@ func ageSpace(c config, objects, least, most int) error {
 }
 
 // ageRate measures how fast space comes back after two thirds of some large objects are deleted at
-// random. It prints the rate from the deletion until nine tenths of the space are free, and which
-// share of their own rate the clients keep meanwhile.
+// random. It prints the MiB freed per second, from the deletion until nine tenths of the space are
+// free. It also prints which share of their normal request rate the clients keep meanwhile.
 func ageRate(c config) error {
 	out := newTable("objects\t    clients\tfreed MiB\tMiB/s\tclients keep")
 	for _, tc := range []struct {
@@ -201,7 +201,8 @@ func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 		if err != nil {
 			return err
 		}
-		// What the clients have uploaded meanwhile hides as much freed space.
+		// The clients' uploads have taken new space meanwhile, so add their bytes to get the space
+		// that was really freed.
 		freed = full.data + clients.stored - now.data
 	}
 	name := "none"
@@ -219,7 +220,8 @@ func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 // there are no clients.
 type sideLoad struct {
 	row
-	ops, stored int64         // the requests and the uploaded bytes since the caller has last reset them
+	// the number of requests and of uploaded bytes, since the caller last reset these fields
+	ops, stored int64
 	elapsed     time.Duration // the time that these requests took
 }
 
@@ -279,8 +281,9 @@ func ageRestarts(c config) error {
 	return nil
 }
 
-// restartRow prints one row of the table of restarts. It has the number of the store's files at
-// once and after an idle time, the store's space, and the median cost of five more starts.
+// restartRow prints one row of the table of restarts. The row has the number of the store's files,
+// counted once immediately and once after an idle time. It also has the store's space, and the
+// median cost of five more starts.
 func (s *agedStore) restartRow(out table, restarts int, stop syscall.Signal) error {
 	atOnce, err := s.use()
 	if err != nil {

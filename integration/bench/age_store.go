@@ -30,8 +30,8 @@ type agedStore struct {
 // objects, and checks their bytes.
 func withAgedStore(c config, keys int, f func(*agedStore) error) error {
 	return inScope(c, func(c config) error {
-		// Each object starts at the offset of its key's number, so content is that much longer than
-		// the largest object.
+		// The bytes of an object start in s.content at the offset that equals the number of its
+		// key. So s.content must be longer than the largest object by the number of keys.
 		const largestObject = 16 << 20
 		s := &agedStore{sizes: make([]int, keys), content: randomBytes(largestObject + keys)}
 		s.served = serve(c, c.tempDir(), c.t.TempDir())

@@ -91,7 +91,9 @@ func (s *backupStore) rates(n, size int) error {
 	}
 	const cp, download, upload = "cp -a", "rclone sync from S3", "rclone sync to S3"
 	steps := []struct {
-		name, rclone string // rclone names the step that copies in the same direction, for comparison
+		// The field rclone names the step with which this one is compared: the run of rclone that
+		// copies in the same direction.
+		name, rclone string
 		run          func() (cost, error)
 	}{
 		{cp, download, s.copyStore},
@@ -333,7 +335,7 @@ func (s *backupStore) clients(n, size int) error {
 	return nil
 }
 
-// duringBackups runs f, and meanwhile makes one first backup after the other, each into an empty
+// duringBackups runs f, and meanwhile makes full backups one after the other, each into an empty
 // backend. It returns the bytes that these backups have stored.
 func (s *backupStore) duringBackups(f func() error) (written int64, err error) {
 	if err := s.emptyBackend(); err != nil {
@@ -342,8 +344,8 @@ func (s *backupStore) duringBackups(f func() error) (written int64, err error) {
 	done := make(chan error, 1)
 	go func() { done <- f() }()
 
-	// working is true until f has returned. Each error waits for f too, so that f does not outlive
-	// this call.
+	// Make backups until f has returned, which sets working to false. After an error, wait for f
+	// too, so that f does not outlive this call.
 	for working := true; working; {
 		p, err := harness.Launch(s.backup(unencrypted))
 		if err != nil {
@@ -359,8 +361,8 @@ func (s *backupStore) duringBackups(f func() error) (written int64, err error) {
 			_ = p.Stop(syscall.SIGINT, stopTimeout) // an interrupted backup exits with an error
 		}
 
-		// Count what this backup has stored in the backend, which is the directory "place", and
-		// empty that again.
+		// Count the bytes that this backup has stored in the backend, which is the directory
+		// "place". Then empty the backend for the next backup.
 		used, usedErr := diskUse(s.path("place"))
 		err = errors.Join(err, usedErr, s.emptyBackend())
 		if err != nil {

@@ -55,9 +55,9 @@ func backupGrowth(c config) error {
 }
 
 // withRecords runs the store while it calls f. The store's repository stays for the next run of
-// this table. The store's records of its backups are in place only during the call. Otherwise they
-// are kept in another directory, because other tables use the same store and expect one without
-// backups.
+// this table. The store's records of its backups are in place only during the call. Between calls
+// they are kept in another directory, because other tables use the same store and expect one
+// without backups.
 func (g *grownBackups) withRecords(c config, k *keptStore, f func() error) error {
 	records := g.path("store/control/backups")
 	saved := g.path("backup-records")
@@ -74,7 +74,8 @@ func (g *grownBackups) withRecords(c config, k *keptStore, f func() error) error
 		return f()
 	})
 
-	// Remove the other trace of the backups too: the journals that the services have kept for them.
+	// Remove the journals that the services have kept for the backups. Like the store's records of
+	// its backups, they must not stay for other tables.
 	journals, _ := filepath.Glob(g.path("store/services/*/journal")) // the pattern is valid
 	for _, dir := range journals {
 		err = errors.Join(err, os.RemoveAll(dir))
@@ -114,8 +115,8 @@ func (g *grownBackups) rows() error {
 		}
 	}
 	if 2*g.objects > g.c.backup.distinct {
-		// Skip the restore. The disk has room for only -backup-distinct objects, and would have to
-		// hold these twice.
+		// Skip the restore. The disk has room for only -backup-distinct objects, and after a
+		// restore it would hold each object of this store twice.
 		return nil
 	}
 	const rounds, noPrefix = 1, ""
@@ -128,8 +129,8 @@ func (g *grownBackups) rows() error {
 	})
 }
 
-// change adds -backup-changed new objects. They are too large for a backup to store them together
-// with their names.
+// change adds as many new objects as the flag -backup-changed says. They are too large for a backup
+// to store their bytes together with their names.
 func (g *grownBackups) change() error {
 	const conns, size = 16, 600
 	return parallel(conns, g.c.backup.changed, func(int) error {
@@ -155,8 +156,7 @@ func (g *grownBackups) row(name string, rounds int, run func() (cost, error)) er
 		}
 		mean.took += c.took / time.Duration(rounds)
 		mean.cpu += c.cpu / time.Duration(rounds)
-		// The table has one column for all reads, so add those of the server to those of the
-		// command.
+		// The table has one column for all reads, so add the server's reads to the command's reads.
 		mean.command[callReads] += c.command.plus(c.server)[callReads] / int64(rounds)
 		mean.peak = max(mean.peak, c.peak)
 	}
@@ -204,8 +204,8 @@ func (g *grownBackups) scheduledRows() error {
 	return nil
 }
 
-// nextBackup measures one scheduled backup. While the process p is suspended, it changes some
-// objects and calls event. It then resumes p for one backup.
+// nextBackup measures one scheduled backup. While the process p is suspended, nextBackup changes
+// some objects and calls the function "event". It then resumes p for one backup.
 func (g *grownBackups) nextBackup(p *harness.Process, event func()) (c cost, err error) {
 	if err := g.change(); err != nil {
 		return c, err

@@ -182,7 +182,7 @@ func (cl *client) sign(req *http.Request, query string, body []byte) {
 	req.Header.Set("X-Amz-Date", stamp)
 	req.Header.Set("X-Amz-Content-Sha256", payload)
 
-	// Build the canonical request. Only a copy has one more signed header.
+	// Build the canonical request. A CopyObject signs one more header than other requests.
 	copyHeader := ""
 	names := "host;x-amz-content-sha256;x-amz-date"
 	if from := req.Header.Get("X-Amz-Copy-Source"); from != "" {

@@ -45,9 +45,9 @@ func measureSides(c config, sides [2]side, columns string) error {
 		if !wanted(c.only, r.name()) {
 			continue
 		}
-		// The first three have a value per request for each side and round: the server's CPU time
-		// in µs, that time together with the client's, and the wake-ups. rates has the requests per
-		// second.
+		// These have a value for each side and round. costs has the server's CPU time per request
+		// in µs, and totals adds the client's time to that. waits has the wake-ups per request, and
+		// rates has the requests per second.
 		var costs, totals, waits, rates [2][]float64
 		var ratios, totalRatios []float64 // the cost of the second side relative to the first, in each round
 		for r.round = range c.rounds {

@@ -16,7 +16,7 @@ func randomBytes(size int) []byte {
 // deduplicate the uploads, which it does in blocks of 1 MiB. Randomizing all bytes would cost the
 // client as much as the upload costs a server.
 func makeUnique(b []byte) []byte {
-	// The change is one random uint64 of 8 bytes.
+	// Overwrite the first 8 bytes of each MiB with a random uint64.
 	for i := 0; i+8 <= len(b); i += 1 << 20 {
 		binary.LittleEndian.PutUint64(b[i:], rand.Uint64())
 	}

@@ -75,8 +75,9 @@ func (t tally) since(before tally) (sum int64) {
 type hostsCount struct{ crossed, mountOps tally }
 
 func (c hostsCount) since(before hostsCount) hostsLoad {
-	// Ignore the series that the earlier count lacks. An agent leaves out the metrics of a process
-	// that is too busy to answer. The whole values of its counters would otherwise count as growth.
+	// Ignore the series of metrics that the earlier count lacks, because their whole values would
+	// count as growth. A series can be missing because an agent leaves out the metrics of a process
+	// that is too busy to answer.
 	known := maps.Clone(c.mountOps)
 	maps.DeleteFunc(known, func(series string, _ int64) bool {
 		_, wasSeen := before.mountOps[series]

@@ -29,8 +29,8 @@ import (
 // This file prints the table of idle clusters: what the processes of one host cost while no client
 // sends a request. The host runs an agent, a gateway, and at most as many servers as the flag -here
 // says. All other services of the volume only seem to run on other hosts, 20 on each. This program
-// publishes their owners and the heartbeats of these hosts, and answers connections and pings for
-// them.
+// fakes them: it publishes the owners of these services and the heartbeats of their hosts, and
+// answers their connections and pings.
 
 const (
 	perHost = 20               // the number of services on each of the other hosts
@@ -66,7 +66,7 @@ func runIdle(c config) error {
 // hostCost is what all processes of a host use together.
 type hostCost struct {
 	operations, lists float64 // operations and listings on the mount, per second
-	cpu               float64 // milliseconds per second
+	cpu               float64 // the CPU time, in milliseconds per second
 	sockets           int
 	memory            int64 // in bytes; shared pages count once
 }
@@ -134,8 +134,8 @@ func runOthers(ctx context.Context, fsys fsbackend.FS, dir string, v discovery.V
 	var all errgroup.Group
 	all.SetLimit(64)
 	for some := range slices.Chunk(ids, perHost) {
-		// A host that reports trouble is no candidate for free services, so the real host takes
-		// them all.
+		// The fake hosts report trouble in their heartbeats. That keeps them from being chosen for
+		// services without an owner, so the real host takes all of these.
 		beat := discovery.Heartbeat{Host: otherHost(len(beats)), Boot: 1, Since: 1, Trouble: "it is not real"}
 		if err := fsys.MkdirAll(discovery.HostsDir + "/" + beat.Host.String()); err != nil {
 			return nil, err
@@ -298,7 +298,8 @@ func usage(pid int) (sockets int, memory int64, err error) {
 // how many of these were listings.
 func mountOperations(socket string) (all, lists float64, err error) {
 	text, err := harness.Metrics(socket)
-	// After an error the text has no metrics, and the last line returns that error.
+	// If Metrics has failed, text has no metrics, and the return statement below passes the error
+	// on.
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 		name, _, _ = strings.Cut(name, "{")

@@ -246,7 +246,8 @@ func wanted(only, name string) bool {
 	if only == "" {
 		return true
 	}
-	// The name gets a "$" at its end, so a word that ends in "$" matches only there.
+	// Append "$" to the name, so that a word of -only that ends in "$" matches only at the end of
+	// the name.
 	return slices.ContainsFunc(strings.Split(only, ","), func(w string) bool { return strings.Contains(name+"$", w) })
 }
 

@@ -18,8 +18,8 @@ var pacedRows = []row{
 	{op: "GET", size: 1 << 20, conns: 8, objects: 1021, pace: 10},
 	{op: "PUT", size: 16 << 20, conns: 4, pace: 0.5},
 	{op: "GET", size: 16 << 20, conns: 4, objects: 67, pace: 1},
-	// These requests cost next to nothing. With one of them per second and host, the cost per
-	// request is what an idle host costs in a second.
+	// These requests cost next to nothing, and each host gets one per second. So the cost per
+	// request in this row is what an idle host costs in a second.
 	{op: "HEAD", size: 4 << 10, conns: 1, objects: 67, pace: 1},
 }
 

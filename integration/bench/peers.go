@@ -45,8 +45,10 @@ var peerRows = []row{
 }
 
 const (
-	trialSpace = 512 << 20        // the most bytes that one server gets in one round of a row
-	peersSpace = 16 << 30         // after all servers together have got this many bytes, empty ones replace them
+	trialSpace = 512 << 20 // the most bytes that one server gets in one round of a row
+	// peersSpace is how many bytes all servers together may receive before they are replaced by
+	// new, empty servers.
+	peersSpace = 16 << 30
 	restTime   = 20 * time.Second // how long servers are idle before their memory is measured again
 )
 
@@ -147,7 +149,7 @@ func measurePeers(c config, servers []*contestant, r row, from, to int) error {
 	}
 	for round := from; round < to; round++ {
 		r.round = round + 1 // the warm-up has used the names of round 0
-		// Each round starts with another server, because the order may matter.
+		// A different server goes first in each round, because the order may matter.
 		for trial := range servers {
 			s := servers[(trial+round)%len(servers)]
 			if err := s.measureTrial(r); err != nil {
@@ -329,7 +331,8 @@ func (s *contestant) fill(r row) error {
 		}
 		s.server.hasBucket = true
 	}
-	// A PUT needs no objects, and measure uploads those for a DELETE anew in each round.
+	// A row of PUTs needs no objects. For a row of DELETEs, the function measure uploads the
+	// objects anew in each round.
 	if r.op == "PUT" || r.op == "DELETE" {
 		return nil
 	}

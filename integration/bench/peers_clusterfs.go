@@ -100,7 +100,8 @@ func fsDaemons() (pids []int, err error) {
 func awaitQuiet(pids []int) error {
 	const step = 100 * time.Millisecond
 	var last time.Duration
-	// The first step compares with zero, so it normally only records the CPU time so far.
+	// The first iteration compares the CPU time with zero, so it normally only records the time
+	// that was used so far.
 	for range 100 {
 		cpu, err := cpuOf(pids)
 		if err != nil || cpu-last < step/3 {

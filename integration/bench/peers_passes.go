@@ -42,8 +42,8 @@ func measurePasses(c config, servers []*contestant, r row, done func(row)) error
 	for pass, keys := range keysOfPasses(r) {
 		r.pass = pass + 1
 		sums := make([]result, len(servers))
-		// All servers read one part of the keys before the next part, and each part starts with
-		// another server.
+		// All servers read one part of the keys before any server reads the next part. A different
+		// server goes first for each part.
 		for r.round = range passTrials {
 			part := keys[r.round*len(keys)/passTrials : (r.round+1)*len(keys)/passTrials]
 			for trial := range servers {

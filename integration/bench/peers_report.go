@@ -20,8 +20,10 @@ type peerReport struct {
 
 // score is the result of a server in a row. It is empty if the server did not take part.
 type score struct {
-	rate        []float64 // requests per second, in each round
-	cpu, client []float64 // CPU µs per request, in each round; cpu is the server's and its cluster file system's
+	rate []float64 // requests per second, in each round
+	// These are the CPU times per request in each round, in µs. cpu is the time of the server and
+	// its cluster file system together, and client is that of this process.
+	cpu, client []float64
 	requests    int64
 	fs          fsLoad // the work of the file system for all requests
 	hosts       hostsLoad
@@ -99,12 +101,14 @@ func (p *peerReport) add(r row, scores []score) {
 		if r.op == "PUT" || r.op == "GET" {
 			throughput = figure(median(s.rate) * float64(r.size) / (1 << 20))
 		}
-		// The CPU time is compared with that of the first server, if that has taken part.
+		// Compare the CPU time with that of the first server, if the first server has taken part in
+		// this row.
 		if scores[0].cpu != nil {
 			ratio = figure(medianRatio(s.cpu, scores[0].cpu))
 		}
 
-		// The last columns have the idle memory, or else the work of the cluster file system.
+		// The last columns have the memory of the idle server. On a cluster file system, they have
+		// the work of that file system instead.
 		last := mebibytes(s.rested)
 		if p.onFS {
 			n := float64(s.requests)
@@ -119,8 +123,8 @@ func (p *peerReport) add(r row, scores []score) {
 	}
 }
 
-// printMarkdown prints four tables: CPU time, rate, latency and memory. The last one gets two lines
-// with the highest values.
+// printMarkdown prints four tables: CPU time, rate, latency and memory. The table of memory ends
+// with two more lines: each server's highest peak, and its highest memory after an idle time.
 func (p *peerReport) printMarkdown(w io.Writer) {
 	p.markdown(w, "CPU µs per request", func(s score) string { return figure(median(s.cpu)) })
 	p.markdown(w, "requests per second", func(s score) string { return figure(median(s.rate)) })

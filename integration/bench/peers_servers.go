@@ -225,7 +225,8 @@ func (d *deployment) nginx() error {
 	site := d.site()
 	conf := fmt.Appendf(nil, nginxConfig, runtime.NumCPU(), site.Address, site.Dir)
 	if os.Geteuid() == 0 {
-		// Under root, the workers would run as another user, who can't read the directory.
+		// If root starts nginx, its workers would by default run as another user, who can't read
+		// the directory.
 		conf = append(conf, "user root;\n"...)
 	}
 	if err := os.WriteFile(d.host+"/nginx.conf", conf, 0o600); err != nil {

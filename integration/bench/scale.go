@@ -438,8 +438,8 @@ func (s *scale) each(bucket, what string, n int, f func(i int) error) error {
 	if err != nil {
 		return err
 	}
-	// The calls are not timed one by one. print takes their number from the slice of zeros, and
-	// shows no latency.
+	// The calls are not timed one by one, so print gets a slice of n zero latencies. It takes the
+	// number of calls from the length of that slice, and shows no latency.
 	const received = 0
 	s.print(bucket, what, make([]time.Duration, n), time.Since(begin), before, after, received, n)
 	return nil

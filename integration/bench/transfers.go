@@ -76,7 +76,8 @@ func runTransfers(c config) error {
 	}
 	body := randomBytes(largeTransfer)
 	titles := "  wiring\t            transfer\tostor\tms\tMiB/s"
-	// The first delay is the base, with which the column "share" of each further delay compares.
+	// The first delay is the baseline. Each further delay gets a column "share", which compares its
+	// rate with that of the baseline.
 	for _, d := range delays[1:] {
 		titles += fmt.Sprintf("\tms at %v\tshare", d)
 	}
@@ -171,7 +172,8 @@ func (r *transferRun) measureRounds(c config, from, to int) error {
 		}
 	}
 
-	// Each round measures every version with every delay, and starts with another of these pairs.
+	// Each round measures every version with every delay. A different pair of version and delay
+	// goes first in each round.
 	trials := len(r.sides) * len(r.delays)
 	for round := from; round < to; round++ {
 		for i := range trials {
@@ -280,8 +282,9 @@ func (r *transferRun) uploadUncached(cl *client) (path string, err error) {
 	return path, dropCachedPages(cl.c.dir)
 }
 
-// print prints a line for each version, the older one first. It has the time at the first delay,
-// and for each further delay the time and the share of the first rate that remains.
+// print prints a line for each version, the older one first. The line has the time with the first
+// delay. For each further delay it has the time, and the rate as a share of the rate with the first
+// delay.
 func (r *transferRun) print(out table) {
 	cells := func(name, side string, seconds float64) string {
 		return fmt.Sprintf("%s\t%s\t%s\t%.2f\t%.1f", r.wiring, name, side, seconds*1000,

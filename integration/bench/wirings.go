@@ -55,7 +55,8 @@ func (d *deployment) boot(run wiring) error {
 	return nil
 }
 
-// add records a process of the server. halt, or else the end of the scope, calls end to stop it.
+// add records a process of the server. The function "end" stops that process. It is called by halt,
+// or else at the end of the scope.
 func (d *deployment) add(p *harness.Process, end func(*harness.Process)) {
 	d.running = append(d.running, p)
 	stop := func() { end(p) }

@@ -47,9 +47,11 @@ func TestBackupModes(t *testing.T) {
 	)
 	for _, tc := range []struct {
 		values string
-		want   []string // each is "KIND/NAME: ARGUMENTS", and perhaps the pod whose node it must share
+		// Each entry is "KIND/NAME: ARGUMENTS". It ends with " beside POD" if the workload must run
+		// on the same node as that pod.
+		want []string
 	}{
-		// helm upgrade --reuse-values leaves values null that the old chart did not have.
+		// With helm upgrade --reuse-values, a value that the old chart did not have is null.
 		{"backup: null\nrestore: null", nil},
 		{toClaim + "}", []string{verify + " beside ostor", "statefulset/ostor" + every}},
 		{toS3 + ", verify: {schedule: ''}}", []string{"statefulset/ostor" + every}},

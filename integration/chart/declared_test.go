@@ -17,7 +17,7 @@ func TestDeclaredModes(t *testing.T) {
 	// want has the workload, followed by the Secrets that testdata/declared.yaml names. The chart
 	// mounts these as optional.
 	for values, want := range map[string][]string{
-		// helm upgrade --reuse-values leaves values null that the old chart did not have.
+		// With helm upgrade --reuse-values, a value that the old chart did not have is null.
 		"declared: null":                               nil,
 		"declared: {users: []}":                        nil,
 		"declared: {buckets: [photos]}":                {"statefulset/ostor"},

@@ -25,7 +25,8 @@ func connect(t rig.T, cluster *rig.Cluster) {
 			"-addext", "subjectAltName=IP:"+ip+",URI:ostor:host", "-addext", "basicConstraints=CA:FALSE",
 			"-keyout", dir+"key.pem", "-out", dir+"cert.pem")
 
-		// Copy the three files to the host through its shell, and name them in its settings.
+		// Copy the authority's certificate, the host's certificate and its key to the host through
+		// its shell, and name these files in the host's settings.
 		for _, name := range []string{"ca", "cert", "key"} {
 			text := harness.ReadFile(t, dir+name+".pem")
 			file := h.Plain.LocalDir + "/" + name + ".pem"

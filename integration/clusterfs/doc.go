@@ -7,17 +7,19 @@
 //
 // # The run
 //
-// It starts CephFS, GlusterFS or MooseFS with all its servers on this machine, and mounts it three
-// times. Each mount is a host: an agent runs there, with servers and a gateway. The clients of
-// package workload use all gateways, and retry no request. The hosts have the profile auto, unless
-// PROFILE names another. These rows of the table in integration/internal/faults run, in this order:
+// The program starts CephFS, GlusterFS or MooseFS with all its servers on this machine, and mounts
+// it three times. Each mount is a host: an agent runs there, with servers and a gateway. The
+// clients of package workload use all gateways, and retry no request. The hosts have the profile
+// auto, unless PROFILE names another. These rows of the table in integration/internal/faults run,
+// in this order:
 //
 //	service  Kill the name servers and object servers of a host.
 //	upgrade  Stop and start the agent of one host after the other.
 //	power    A host is lost: its processes and the client of its mount fall silent for good.
 //	fence    The same, after the hosts have got a key for fencing. Only on CephFS.
 //	stall    Stop the metadata server of CephFS or MooseFS for 60 s.
-//	kill     Kill ostor on a host that keeps its mount, and after the takeover on a successor.
+//	kill     Kill ostor on a host, which keeps its mount. Start it again after the takeover.
+//	         Then kill ostor on a host that has taken over the first host's servers.
 //	reader   As kill, while each host reads all files of all services until the end of the run.
 //	freeze   Stop a host for 60 s, with the client of its mount. Then stop only the processes of a
 //	         host, until they have lost their servers.
@@ -41,9 +43,10 @@
 //
 // # The table
 //
-// The run ends with a line for each step of a fault: the requests to gateways that the step has
-// spared, how many of them failed, and the longest time until a reply. The rows "power" and "fence"
-// have a further line, for the requests that do not depend on the lost host.
+// The run ends with a line for each step of a fault, such as the fault itself or its repair. The
+// line has the number of requests, how many of them failed, and the longest time until a reply. If
+// a step takes a host's gateway down, the requests to that gateway are not counted. The rows
+// "power" and "fence" have a further line, for the requests that do not depend on the lost host.
 //
 // The first row that fails ends the run with exit code 1. Requests may fail only in the rows
 // "storage" and "quota". On NFS, the status and the alerts are not checked.

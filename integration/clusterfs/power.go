@@ -25,14 +25,14 @@ type powerTest struct {
 	clients *rig.Load
 	rack    *rack
 	rng     *mathrand.Rand
-	cuts    int     // how many valid power cuts there have been, which have dropped all unsynced data
+	cuts    int     // the number of power cuts that count, because they have dropped all unsynced data
 	spoiled int     // how many power cuts did not count, because unsynced data survived them
 	audited bool    // all keys were read after the last load, so the field lost is up to date
 	lost    []error // has an error for each key that was lost when all keys were last read
 }
 
-// mostSpoiled is how many power cuts may fail to drop the unsynced data. Such a cut is repeated,
-// and with more of them the run fails.
+// mostSpoiled is how many power cuts may fail to drop the unsynced data. Each such cut is repeated.
+// If there are more than mostSpoiled of them, the run fails.
 const mostSpoiled = 3
 
 // errDamage says that the store has not survived a power cut whole. The test accepts that on a file
@@ -213,7 +213,8 @@ func (t *powerTest) load(clients, changes int) error {
 	var cutErr error
 	err := t.clients.Write(context.Background(), clients, changes, func() { cutErr = t.cut() })
 	if err != nil && t.cuts > 0 {
-		// After an earlier cut, a failed request shows that this cut has damaged the store.
+		// The power has been cut before, so a failed request shows that the earlier cut has damaged
+		// the store.
 		return damage("a request has failed", err)
 	}
 	return errors.Join(err, cutErr)

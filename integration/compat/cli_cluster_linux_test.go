@@ -185,7 +185,7 @@ func (s *cliSession) isolate() {
 // ends. The thread then returns to its old namespaces instead of exiting, because its exit would
 // kill the servers that it has started for other tests.
 func (s *cliSession) unshare() {
-	// Remember the working directory and the namespaces, for the return.
+	// Remember the working directory and the namespaces, so that the thread can return to them.
 	directory := must.Get(os.Getwd())
 	mounts := must.Get(os.Open("/proc/thread-self/ns/mnt"))
 	s.t.Cleanup(func() { mounts.Close() })

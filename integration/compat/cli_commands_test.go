@@ -269,8 +269,8 @@ func (c cliComparison) configuration(t *testing.T) {
 	maps.Copy(variables, c.oldSource.Variables)
 	mentioned := c.now.commands.variables()
 
-	// Each key of the release goes into a configuration file without a value, and also gives the
-	// name of a variable.
+	// Put each configuration key of the release into a configuration file, without a value. Also
+	// derive the name of the key's environment variable.
 	file := ""
 	for key, was := range c.oldSource.Keys {
 		if is, ok := c.source.Keys[key]; !ok {

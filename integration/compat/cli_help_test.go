@@ -265,7 +265,7 @@ var cliVariable = regexp.MustCompile(`\b(OSTOR|MINIO|AWS|SOURCE)_[A-Z_]+\b`)
 // commandOf returns the name of the command that a command line runs. It returns "" if the version
 // lacks that command or one of the line's flags.
 func (all cliCommands) commandOf(words []string) string {
-	// The command is the longest run of leading words that names one.
+	// The command's name is the longest sequence of leading words that is a known command.
 	name := words[0]
 	for _, word := range words[1:] {
 		if all[name+" "+word] == nil {
@@ -273,8 +273,8 @@ func (all cliCommands) commandOf(words []string) string {
 		}
 		name += " " + word
 	}
-	// A command with the usage "[command]" only groups subcommands, so the line's subcommand is
-	// unknown.
+	// A command with the usage "[command]" only groups subcommands. If the search has ended at such
+	// a command, this version lacks the subcommand that the line names.
 	c := all[name]
 	if c == nil || c.Usage == "[command]" {
 		return ""

@@ -123,7 +123,7 @@ func cliReadSource(t *testing.T, v *version) *cliSource {
 
 // read adds the environment variables, configuration keys and exported JSON types of one file.
 func (s *cliSource) read(name string, file *ast.File) {
-	// Variables that only packages for tests read are no part of the interface.
+	// An environment variable is no part of the interface if only test packages read it.
 	forTests := regexp.MustCompile(`test\w*/`).MatchString(name)
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {

@@ -7,8 +7,8 @@
 // It uses the methods that were the cheapest on ceph-fuse:
 //
 //   - All writes go through the mount's cache, with one sync at the end.
-//   - A large object has its own file, and is read in order. So all that the mount reads ahead is
-//     needed.
+//   - A large object has its own file, and is read in order. So none of the mount's read-ahead is
+//     wasted.
 //   - Smaller objects are appended to open files, which saves calls to the metadata server. They
 //     are read with O_DIRECT, which reads nothing ahead.
 package main
