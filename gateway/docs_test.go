@@ -60,8 +60,8 @@ func TestOperationsAreDocumented(t *testing.T) {
 	}
 }
 
-// TestAttributesAreDocumented: FORMAT.md has a row for each attribute that is stored with an object
-// or bucket.
+// TestAttributesAreDocumented checks that FORMAT.md has a row for each attribute that is stored
+// with an object or bucket.
 func TestAttributesAreDocumented(t *testing.T) {
 	t.Parallel()
 	source, err := parser.ParseFile(token.NewFileSet(), "../internal/cluster/object.go", nil, 0)

@@ -173,8 +173,8 @@ func TestExpectedBucketOwner(t *testing.T) {
 	})
 }
 
-// TestInvalidSignatures: every operation refuses invalid signatures, unknown keys, unknown schemes,
-// and anonymous requests when nothing is public.
+// TestInvalidSignatures checks that every operation refuses invalid signatures, unknown keys and
+// unknown schemes, and also anonymous requests when nothing is public.
 func TestInvalidSignatures(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

@@ -40,8 +40,8 @@ import (
 // Gateway answers S3 requests. It is an http.Handler, safe for concurrent use, and has no state
 // that another gateway would need.
 //
-// It extends the deadlines of its connections while data moves. The server must set them again for
-// the next request, as [Serve] does.
+// It extends the deadlines of its connections while data moves. The HTTP server must set the
+// deadlines again for the next request, as [Serve] does.
 type Gateway struct {
 	// These fields come from the Options.
 	topology cluster.Topology
@@ -101,7 +101,8 @@ func New(o Options) (*Gateway, error) {
 	// Set up the steps of a request, and the parts that handlers work with.
 	maxRequests := cmp.Or(o.Limits.Requests, defaultRequests)
 	memory := cmp.Or(o.Limits.Memory, defaultMemory)
-	const policyCost = 1 // a change of a policy counts as one whole change in the user's allowance
+	// a change of a policy uses up one unit of the user's allowance for changes
+	const policyCost = 1
 	g := &Gateway{
 		topology: o.Topology, accounts: o.Accounts, settings: live, clock: o.Clock,
 		log: slog.New(redact.Handler(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).Handler())),

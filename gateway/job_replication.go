@@ -226,7 +226,8 @@ func (g *Gateway) queueReplicationEvents(ctx context.Context, change *cluster.Ch
 }
 
 // resultContext returns the context for a call that records the result of a replication. Such a
-// call waits for a name server that moves, because the destination has the copy already.
+// call waits for a name server that moves, because the result must not be lost once the destination
+// has the copy.
 func resultContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return content.Committing(hold.With(ctx, hold.LongWait(ctx)))
 }

@@ -61,8 +61,8 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 // syncs of the name servers.
 const retryWorkers = 16
 
-// retryCopies implements [admin.Options.RetryCopies]. It queues the versions in found for
-// replication again. Different keys are queued in parallel.
+// retryCopies implements [admin.Options.RetryCopies]. It queues the given versions for replication
+// again. Different keys are queued in parallel.
 func (g *Gateway) retryCopies(ctx context.Context, b *cluster.Bucket, found []admin.FailedCopy) (
 	p admin.RetryPage, err error) {
 	conf, err := g.replicationOf(ctx, b)
@@ -111,8 +111,8 @@ func (g *Gateway) retryKey(
 			noRule++
 		}
 	}
-	// Wake the replication job only if it runs in this process. A short-lived command would exit in
-	// the middle of the copies.
+	// Wake the replication job only if it runs in this process. A short-lived command would exit
+	// while the versions are being copied.
 	if retried > 0 && g.jobs.replication.reader.Started() {
 		g.jobs.replication.reader.Add(b.ID, versions[0].Key)
 	}

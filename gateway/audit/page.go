@@ -53,8 +53,8 @@ const (
 )
 
 // ReadPage returns a page of entries, the newest first. It does not verify the hashes: see [Read].
-// A change appears once, with its second line. If the log lacks that line, the change appears with
-// its first line, whose state is Begun.
+// A change has two lines in the log, but appears once, with the line for its end. If the log lacks
+// that line, the change appears with the line for its beginning, whose state is Begun.
 func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 	c, err := decodeCursor(q.Next)
 	if err != nil {
@@ -233,9 +233,10 @@ type backwardReader struct {
 	host  string
 	files []string // the files that remain to be read, the oldest first
 	file  fsbackend.File
-	buf   []byte // the part of file that was read but not consumed; it ends with the next line
-	off   int64  // the offset of buf in file
-	read  int64  // the number of bytes read so far
+	// the bytes that were read but not consumed; the next line to return is at their end
+	buf  []byte
+	off  int64 // the offset of buf in file
+	read int64 // the number of bytes read so far
 
 	line  []byte   // the current line; nil if none is left
 	entry Entry    // the current line, decoded

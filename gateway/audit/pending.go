@@ -54,8 +54,8 @@ func (w *pendingWrite) writeTo(f fsbackend.File) error {
 }
 
 // finishPending repeats the failed writes that may still happen: the one that this process
-// remembers, and the one recorded in the file pending. That file alone is not enough, because an
-// earlier change of it may take effect late, and erase the record.
+// remembers, and the one recorded in the file "pending". That file alone is not enough, because an
+// earlier write to it may take effect late, and erase the record.
 func (l *Log) finishPending(pending fsbackend.File) error {
 	if err := l.repeat(l.unsettled); err != nil {
 		return err

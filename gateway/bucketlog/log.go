@@ -105,7 +105,7 @@ func (l *Log) report() worker.Report {
 }
 
 // Close delivers all lines. It returns when ctx ends at the latest. Lines that come later are lost,
-// such as the lines about the last log objects. Close may be called again.
+// such as the lines that log the writing of the last log objects. Close may be called again.
 func (l *Log) Close(ctx context.Context) {
 	defer l.cancel()
 	defer context.AfterFunc(ctx, l.cancel)()

@@ -26,7 +26,7 @@ const (
 	// UploadExpired is an event of other S3 servers. Amazon has none for aborted uploads.
 	UploadExpired = "ObjectLifecycle:Expiration:AbortMultipartUpload"
 
-	// Events of replication. The first one is used by other S3 servers.
+	// Events of replication. The name in Replicated comes from other S3 servers.
 	Replicated        = "Replication:OperationCompletedReplication"
 	ReplicationFailed = "Replication:OperationFailedReplication"
 	ReplicationLate   = "Replication:OperationMissedThreshold"

@@ -34,7 +34,8 @@ const (
 	// changes.
 	restAfterNothing = 50 * time.Millisecond
 	// renewEvery is the interval at which a slow handler's reservation is renewed. A name server
-	// that has moved waits for ReclaimFor, so several renewals can reach it in time.
+	// that has moved withholds its changes from other gateways for ReclaimFor, so several renewals
+	// can reach it in time.
 	renewEvery = cluster.ReclaimFor / 4
 	// againAfter is the pause between two calls to a name server that moves.
 	againAfter = time.Second
@@ -281,8 +282,8 @@ func (r *Reader) report(changes []cluster.Change) (done int, more bool, err erro
 	return done, more && !isStuck, err
 }
 
-// finish tells the name server which changes were reported. It retries for as long as the name
-// server is unreachable, because otherwise the changes would be reported again.
+// finish tells the name server which changes were delivered. It retries for as long as the name
+// server is unreachable, because otherwise the changes would be delivered again.
 func (r *Reader) finish(q cluster.FinishChangesRequest) (more bool, err error) {
 	for {
 		keys, err := r.o.Topology.KeysFor(q.Bucket, q.Key)
@@ -319,7 +320,8 @@ func (r *Reader) deliver(b *cluster.Bucket, changes []cluster.Change) (notes [][
 		case <-ended:
 			return notes, err
 		case <-timer.C:
-			r.warn(r.renew(&changes[0])) // after an error, the next tick is still early enough
+			// if the renewal fails, the one at the next tick is still in time
+			r.warn(r.renew(&changes[0]))
 		}
 	}
 }
@@ -349,9 +351,9 @@ func (r *Reader) search(busy chan struct{}) error {
 	err := r.o.Topology.EachNameServer(func(ns cluster.NameServer) error {
 		servers.Go(func() {
 			err := r.searchServer(ns, busy)
-			// Log an unreachable name server only if the previous search has missed one too. A
-			// server that moves is back by the next search. Until then ostor status reports the
-			// server itself, and must not blame the targets.
+			// Log an unreachable name server only if the previous search could not reach one
+			// either. A server that moves is back by the next search. Until then ostor status
+			// reports the server itself, and must not blame the targets.
 			if errors.Is(err, fault.Unavailable) {
 				missed.Store(true)
 				if !r.missed {

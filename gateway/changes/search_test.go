@@ -32,8 +32,8 @@ func TestSearchGoesOn(t *testing.T) {
 	})
 }
 
-// TestSearchMissesNameServer checks that an unreachable name server counts as trouble only in the
-// second search in a row. Otherwise ostor status would blame the targets for a takeover.
+// TestSearchMissesNameServer checks that an unreachable name server shows in the job's status only
+// if two searches in a row miss it. Otherwise ostor status would blame the targets for a takeover.
 func TestSearchMissesNameServer(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, r *Reader) {

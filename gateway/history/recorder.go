@@ -140,7 +140,8 @@ func (s *sums) of(id cluster.UserID) *userSum {
 	return s.users[id]
 }
 
-// add adds the size of a bucket to the sums of its owner id and of the volume.
+// add adds the size of a bucket to the sum of its owner, the user with this id, and to that of the
+// volume.
 func (s *sums) add(id cluster.UserID, bucket size) {
 	for _, u := range []*userSum{s.of(id), s.total} {
 		u.size = u.size.plus(bucket)
@@ -160,7 +161,8 @@ type bucketTraffic struct {
 	// byCreation has the traffic of each bucket, by its creation time in Unix seconds. This traffic
 	// is already added to the buckets' owners.
 	byCreation map[int64]hourly
-	// unowned is traffic that gateways of release 0.5.0 have counted, which name no owner.
+	// unowned is the traffic that gateways of release 0.5.0 have counted. Their records name no
+	// owner.
 	unowned hourly
 }
 
@@ -382,7 +384,8 @@ func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Cont
 func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.Usage, traffic bucketTraffic) error {
 	last := r.sum.last
 	end := size{used.Closing.Bytes, used.Closing.Objects} // the size at the end of the last hour
-	// grown is the hour of the pass in which the bucket got that size.
+	// Of the hours that the pass records, "grown" is the one in which the bucket got the size
+	// "end".
 	grown := min(max(used.Closing.Changed, r.sum.first), last)
 	owner := ownerAt(b, time.Unix((last+1)*3600, 0))
 
@@ -461,7 +464,8 @@ func (r *Recorder) findDeleted(ctx context.Context, s *state, used map[string]bu
 
 // users records all users whose sums have changed.
 func (r *Recorder) users(ctx context.Context, s *state) error {
-	// A full pass has found no buckets of some users, so look at all series of users.
+	// A user whose buckets are all gone has no sum yet. So after a full pass, look at the series of
+	// all users.
 	if r.sum.full {
 		err := r.each(ctx, usersDir, func(name string, had *Series) error {
 			id, err := cluster.ParseID(name[strings.LastIndexByte(name, '/')+1:])

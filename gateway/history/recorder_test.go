@@ -146,7 +146,8 @@ func TestRecorder(t *testing.T) {
 			count.Count(traffic.Key{Bucket: name, Created: 1, User: 7}, traffic.Counts{Put: 1, In: 10})
 		}
 		count.Close()
-		if r.IntN(3) == 0 { // a billing system has read the traffic
+		// simulate a billing system that has read and deleted the traffic records
+		if r.IntN(3) == 0 {
 			periods, _, err := traffic.Periods{FS: s.fs}.List("", 0, true)
 			must.Succeed(t, err)
 			for _, p := range periods {

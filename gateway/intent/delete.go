@@ -19,9 +19,9 @@ import (
 //
 // It returns fault.NotEmpty when the bucket has objects, and fault.NoBucket when the bucket was
 // deleted, even when another one has its name now. After any other error, the bucket is unchanged
-// or a [Finisher] opens it again, with all its uploads. A forced deletion is finished instead, and
-// the error is fault.Unavailable. It returns fault.Denied for a forced deletion if the bucket has
-// got object lock since b was read.
+// or a [Finisher] opens it again, with all its uploads. If a forced deletion fails, a Finisher
+// completes it instead, and the error is fault.Unavailable. DeleteBucket returns fault.Denied for a
+// forced deletion if the bucket has got object lock since b was read.
 //
 // If ctx belongs to a request that may wait while a name server moves (package hold), and an
 // attempt runs into [AttemptTimeout], DeleteBucket makes another attempt.

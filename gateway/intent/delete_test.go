@@ -69,8 +69,8 @@ func (m *moving) DeleteBucket(ctx context.Context, _ string, _ cluster.BucketID,
 }
 
 // TestHeldDeletion lets the first attempt to delete a bucket time out, in a request that may wait
-// for a name server. The request must succeed, and may get NoBucket only if another request has
-// deleted the bucket.
+// for a name server. The request must succeed. It may get NoBucket instead only if another request
+// has deleted the bucket.
 func TestHeldDeletion(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {

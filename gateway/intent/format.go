@@ -29,7 +29,7 @@ type record struct {
 	Bucket    cluster.BucketID `json:"bucket"`
 	Name      string           `json:"name"`      // the name of the bucket; 1 to maxBucketName bytes
 	Attempt   string           `json:"attempt"`   // random, so that the record's name is never used again
-	Begun     time.Time        `json:"begun"`     // UTC; for people
+	Begun     time.Time        `json:"begun"`     // in UTC; only for display
 	Takeovers int              `json:"takeovers"` // how often another gateway has taken the record over
 }
 

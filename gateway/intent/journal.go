@@ -75,9 +75,9 @@ func (j *Journal) end(ctx context.Context, r storedRecord) {
 	}
 }
 
-// list returns one page of the records whose names begin with prefix, starting behind the name
-// after. The result "next" is where the following page begins, or "" at the end. list logs and
-// skips records that it cannot read.
+// list returns one page of the records whose names begin with prefix, starting after the given
+// name. The result "next" is where the following page begins, or "" at the end. list logs and skips
+// records that it cannot read.
 func (j *Journal) list(ctx context.Context, prefix, after string) (all []listedRecord, next string, err error) {
 	ns, err := j.topology.NameServerOfRecord(directory)
 	if err != nil {

@@ -21,8 +21,8 @@ const fileBytes = 16 << 20
 
 // Writer stores the objects of an inventory.
 type Writer interface {
-	// Put stores an object in the bucket that a configuration of source names. It returns an error
-	// when the policy of that bucket does not allow it.
+	// Put stores a file of the inventory of the bucket "source" in the destination bucket that the
+	// configuration c names. It returns an error when the policy of that bucket does not allow it.
 	Put(ctx context.Context, source *cluster.Bucket, c *Configuration, key, contentType string, body []byte) error
 }
 

@@ -35,7 +35,7 @@ type state struct {
 type Options struct {
 	Topology cluster.Topology
 	Name     string // the name of this gateway; only for display
-	// Buckets returns an iterator over the buckets whose names sort after the name after. The
+	// Buckets returns an iterator over the buckets whose names sort after the given name. The
 	// iterator returns nil at the end. If Buckets is nil, the buckets of Topology are used.
 	Buckets func(after string) (next func(context.Context) (*cluster.Bucket, error), err error)
 	// Configurations returns the configurations of a bucket.
@@ -114,7 +114,7 @@ func (r *Runner) pass(ctx context.Context) error {
 	case s.Day > today, s.Day == today && s.Done:
 		return nil
 	case s.Day == today && unchanged < 2*r.interval():
-		return nil // another gateway works, or has just died
+		return nil // another gateway works on the inventories, or has died too recently to tell
 	case s.Day < today:
 		s = state{Day: today}
 	}

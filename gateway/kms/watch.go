@@ -158,7 +158,7 @@ func (w *Watch) report() (r worker.Report) {
 // token returns the token of the service, "" if it has none.
 func (w *Watch) token() (token string) {
 	if v, ok := w.service.(Vault); ok {
-		token, _ = v.token() // the check reports the error
+		token, _ = v.token() // Ignore the error here, because the next check reports it.
 	}
 	return token
 }

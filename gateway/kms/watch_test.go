@@ -104,7 +104,7 @@ func watch(t *testing.T, life time.Duration, test func(w *watched)) {
 }
 
 // after waits for d, and checks the state and the log. The log must have exactly one new line,
-// which contains line, or none if line is empty.
+// which contains the text in the parameter "line". If that is empty, the log must have no new line.
 func (w *watched) after(d time.Duration, want State, line string) {
 	w.Helper()
 	time.Sleep(d)

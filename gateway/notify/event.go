@@ -58,8 +58,8 @@ func namesOf(b *cluster.Bucket, c *Change) []string {
 	return []string{c.Event, expiration + kind}
 }
 
-// covers reports whether asked, which is an event or a group of events such as s3:ObjectCreated:*,
-// includes the event name.
+// covers reports whether the parameter "asked", which is an event or a group of events such as
+// s3:ObjectCreated:*, includes the named event.
 func covers(asked, name string) bool {
 	group, isGroup := strings.CutSuffix(asked, "*")
 	return asked == name || (isGroup && strings.HasPrefix(name, group))

@@ -123,8 +123,8 @@ func (c *mqttConnection) send(ctx context.Context, m *message) error {
 			(&packets.Puback{ReasonCode: reply.ReasonCode}).Reason())
 	}
 
-	// The connection has broken. Wait for the reason, which the library reports only after it has
-	// failed the calls.
+	// The connection has broken. Wait for the reason, which the library reports only after the
+	// running calls have returned their errors.
 	select {
 	case <-c.ended.Done():
 	case <-ctx.Done():

@@ -103,8 +103,8 @@ func (c *natsConnection) store(ctx context.Context, msg *nats.Msg) error {
 	case err != nil:
 		return cmp.Or(c.LastError(), err)
 	case ack.Sequence == 0:
-		// A cluster of NATS knows the message's id from an earlier attempt, but that attempt may
-		// still fail.
+		// A NATS cluster knows the message's id from an earlier attempt, but has not stored that
+		// message yet, and may still fail to. So report an error.
 		return errors.New("the stream has not stored the message")
 	}
 	return nil

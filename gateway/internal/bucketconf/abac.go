@@ -31,7 +31,7 @@ func (a *ABAC) Encode() ([]byte, error) {
 	return nil, s3.ErrMalformedXML
 }
 
-// ABACOf reports whether a bucket has ABAC enabled, as the document of GetBucketAbac.
+// ABACOf returns the document of GetBucketAbac, which says whether a bucket has ABAC enabled.
 func ABACOf(b *cluster.Bucket) *ABAC {
 	if cluster.GetAttribute(b.Attrs, cluster.AttrABAC) != nil {
 		return &ABAC{abacEnabled}

@@ -23,7 +23,8 @@ func (cs *connections) linger(c net.Conn, w http.ResponseWriter, r *http.Request
 	if r.ContentLength >= 0 && r.ContentLength <= ProgressBytes {
 		return
 	}
-	// Only a reply with a length is complete before the handler returns.
+	// Linger only if the reply closes the connection and has a Content-Length. A reply without a
+	// length is not complete until the handler returns.
 	if h := w.Header(); h.Get("Connection") != "close" || h["Content-Length"] == nil {
 		return
 	}

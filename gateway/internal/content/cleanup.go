@@ -54,7 +54,8 @@ func (c *cleanup) run(ctx context.Context, f func(context.Context)) {
 		within(detached, cleanupTimeout)
 	})
 	if !started {
-		// Too many cleanups run in the background, so give this one a short try here.
+		// Too many cleanups run in the background, so run this one in the calling goroutine, with a
+		// short timeout.
 		within(detached, cleanupWait)
 		return
 	}

@@ -206,7 +206,8 @@ func (s *Store) copyBytes(
 		return kept, nil
 	}
 
-	// Read the bytes: to store them, or after cloning only to pass them through wrap.
+	// Read the bytes. Without a clone they must be stored. With a clone they are read only because
+	// they must pass through the function "wrap".
 	read := func(ctx context.Context, w io.Writer) error { return s.Read(ctx, c.From, r.Offset, r.Length, w) }
 	watched := &progressReader{progress: c.Progress}
 	watch := func(body io.Reader) io.Reader {

@@ -13,7 +13,8 @@ import (
 // shrinking is a cluster whose object servers are removed one after the other.
 type shrinking struct{ *fakeCluster }
 
-// leavingServer is an object server with one object. It stops when a read reaches the offset until.
+// leavingServer is an object server with one object. It stops when a read reaches the offset in the
+// field "until".
 type leavingServer struct {
 	cluster.ObjectServer
 	bytes []byte
@@ -114,7 +115,7 @@ func TestRefusedGuard(t *testing.T) {
 	c := new(fakeCluster)
 	s := &removing{c, 0}
 	store := newStore(s)
-	// Guards are refused until the gateway has read the volume's descriptor again.
+	// Guards are refused until the gateway has refreshed its list of the volume's servers.
 	c.onGuard = func() error {
 		if s.refreshed == 0 {
 			return fault.New(fault.GuardGone, "the server is being removed")

@@ -41,7 +41,8 @@ func newPlacer(topology cluster.Topology, clock func() time.Time) *placer {
 
 // begin returns the server for an upload. Call end after the upload, and also after an error.
 func (p *placer) begin(class uint8, size int64) (cluster.ServiceID, error) {
-	// The upload joins both groups, so that end need not know where it went.
+	// The upload joins both groups, so that the method "end" need not know which group has chosen
+	// its server.
 	seedHere := p.join(&p.here, size)
 	seedElsewhere := p.join(&p.elsewhere, size)
 	if p.near != nil {

@@ -365,8 +365,9 @@ func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID
 	}()
 	err = store(ctx, os, link.Object)
 
-	// Wait for the guard. If the object server failed first, the guard has nothing to protect. Then
-	// wait only briefly for a Guard call that may be held.
+	// Wait for the guard. If the object server has failed first, the guard has nothing to protect.
+	// In that case, cancel the Guard call after a short time, because it might otherwise be held
+	// for long.
 	failedFirst := err != nil && ctx.Err() == nil
 	if failedFirst && canHold(ctx) {
 		timer := time.AfterFunc(cleanupWait, cancel)

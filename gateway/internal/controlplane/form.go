@@ -136,7 +136,8 @@ type element struct {
 	value any
 }
 
-// send sends an XML reply with the element root, in the namespace of the form's API.
+// send sends an XML reply in the namespace of the form's API. The parameter "root" is the name of
+// its root element.
 func (f *Form) send(r *Request, status int, root string, children ...element) error {
 	namespace := sts.Namespace
 	if f.IAM {

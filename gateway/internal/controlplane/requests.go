@@ -17,8 +17,8 @@ func AsksForRequests(r *http.Request) bool {
 	return r.Method == http.MethodPost && r.URL.EscapedPath() == admin.Prefix+admin.RequestsPath
 }
 
-// Scope returns whose requests the signer may see in a trace. Requests show the keys of objects. So
-// the signer sees no requests of callers with more rights, unless a policy allows it.
+// Scope returns whose requests the signer may see in a trace. A traced request reveals the keys of
+// objects. So the signer sees no requests of callers with more rights, unless a policy allows it.
 func (r *Request) Scope() (requests.Scope, error) {
 	if r.Sig == nil || r.Sig.Presigned {
 		return requests.Scope{}, s3.ErrAccessDenied

@@ -191,8 +191,9 @@ func (c *Cache) victim() (victim key) {
 	return victim
 }
 
-// sizeOf estimates the memory of a decoded value. Short rules take several times the size of their
-// text. But a document has a limited number of elements, so this overhead is limited too.
+// sizeOf estimates the memory of a decoded value. Once decoded, short rules take several times the
+// size of their text. But a document has a limited number of elements, so this overhead is limited
+// too.
 func sizeOf(k key) int {
 	const mostOverhead = 4 << 20
 	return min(4*k.ref.Bytes, k.ref.Bytes+mostOverhead)

@@ -31,12 +31,12 @@ func newSite(t *testing.T) *site {
 }
 
 // rules returns attributes with a lifecycle value that is too large for a bucket's record, and
-// consists of the byte fill.
+// repeats the given byte.
 func rules(fill byte) []cluster.Attribute {
 	return []cluster.Attribute{{ID: cluster.AttrLifecycle, Value: bytes.Repeat([]byte{fill}, valueBytes)}}
 }
 
-// bucket creates a bucket whose large lifecycle value consists of the byte fill.
+// bucket creates a bucket whose large lifecycle value repeats the given byte.
 func (s *site) bucket(owner cluster.UserID, fill byte) cluster.Bucket {
 	return must.Get(s.server.CreateBucket(s.t.Context(), cluster.Bucket{Name: fmt.Sprint("b", owner, fill),
 		ID: cluster.BucketID(cluster.RandomID()), Owner: owner, Attrs: rules(fill)}))

@@ -80,8 +80,8 @@ type list struct {
 }
 
 // New returns a table for a gateway that holds requests for holdFor. Name servers keep its lists
-// for longer than a request can be held, in case the gateway cannot repeat them meanwhile. New
-// returns nil if the topology does not implement cluster.DownloadKeepers.
+// for longer than a request can be held, in case the gateway cannot send the lists again during
+// that time. New returns nil if the topology does not implement cluster.DownloadKeepers.
 func New(t cluster.Topology, holdFor time.Duration) *Table {
 	keepers, ok := t.(cluster.DownloadKeepers)
 	if !ok {

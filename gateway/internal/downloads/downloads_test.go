@@ -20,7 +20,7 @@ type servers struct {
 	mu    sync.Mutex
 	moved cluster.ServiceID              // if set, all keys have moved to this server
 	hangs cluster.ServiceID              // calls to this server hang
-	isOld bool                           // the servers run a release that does not know the call
+	isOld bool                           // the servers run a release that does not know KeepDownloads
 	lists map[cluster.ServiceID][]uint64 // each server's list, as the sequence numbers of the versions
 	calls int
 }
@@ -64,7 +64,7 @@ func (s *servers) change(f func()) {
 
 type lists = map[cluster.ServiceID][]uint64
 
-// after sleeps for d, and then checks that the servers have the lists want.
+// after sleeps for d, and then checks that the servers have the wanted lists.
 func (s *servers) after(t *testing.T, d time.Duration, want lists) {
 	t.Helper()
 	time.Sleep(d)
@@ -168,8 +168,8 @@ func TestServerThatHangs(t *testing.T) {
 	})
 }
 
-// TestOlderServerIsAskedRarely checks that a name server that does not know the call is asked once
-// in repeatAfter, and not at each tick.
+// TestOlderServerIsAskedRarely checks that a name server that does not know the call KeepDownloads
+// is asked once in repeatAfter, and not at each tick.
 func TestOlderServerIsAskedRarely(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
 		s.isOld = true

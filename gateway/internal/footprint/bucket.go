@@ -47,7 +47,7 @@ func OfBucket(b *cluster.Bucket) Print {
 		var value any = overflow.Shown(a)
 		switch {
 		case a.ID == cluster.AttrOwners, a.ID == cluster.AttrPrincipals:
-			// These attributes change only together with the owner and the policy.
+			// Skip these attributes, because they change only when the owner or the policy does.
 			continue
 		case !named:
 			part = "attribute-" + strconv.Itoa(int(a.ID))

@@ -23,8 +23,8 @@ func ForMount(ctx context.Context, d time.Duration) (context.Context, context.Ca
 	}
 	since := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
-	// After slowWrite, hold the request. Cancel ctx when the request may be held no longer and d
-	// has passed, or when the client has left.
+	// After slowWrite, hold the request. Cancel ctx when the client has left, or when both the
+	// limit for holding the request and d have passed.
 	timer := time.AfterFunc(min(d, slowWrite), func() {
 		defer cancel()
 		r.awaitMount(ctx, since)

@@ -54,7 +54,7 @@ type wait struct {
 	held    bool // the request was held at least once
 	refused bool // the fair queue had no room to set the request aside
 	left    bool // the client was seen to leave
-	over    bool // the channel gone is closed
+	over    bool // the channel w.gone is closed
 }
 
 // end tells all calls of the request to stop waiting.

@@ -33,7 +33,7 @@ var carelessClients = []struct {
 	agent string                 // a part of the user agent
 	sees  func(e lateError) bool // reports whether the client notices this error
 }{
-	// minio-js, and minio-go in many releases, do not look at the name of the root element.
+	// minio-js and many releases of minio-go do not notice that the root element is an Error.
 	{"MinIO (", never},
 	// Many releases of OpenDAL look only at the status of a copy.
 	{"opendal", never},

@@ -85,7 +85,8 @@ func (r *Reply) sendKeepAlive() {
 		text = Declaration
 	}
 
-	// The work goes on if the client has left. The writer keeps its error for the end of the reply.
+	// Ignore errors, because the work goes on even if the client has left. The writer reports its
+	// error again at the end of the reply.
 	n, _ := io.WriteString(r.w, text)
 	_ = http.NewResponseController(r.w).Flush()
 	r.sent.Bytes += int64(n)

@@ -60,7 +60,8 @@ func TestSigns(t *testing.T) {
 // then.
 func TestOutlive(t *testing.T) {
 	t.Parallel()
-	// The reply begins after 10 s, so only the client that leaves after a minute has its status.
+	// The reply begins after 10 s, so only the client that leaves after a minute has got the status
+	// 200.
 	for leavesAfter, goesOn := range map[time.Duration]time.Duration{time.Second: 0, time.Minute: unattendedTime} {
 		synctest.Test(t, func(t *testing.T) {
 			client, leave := context.WithTimeout(t.Context(), leavesAfter)

@@ -152,7 +152,8 @@ func (t *Trail) add(e *audit.Entry) {
 			continue
 		}
 		if w, ok := opens(&effect); ok {
-			// The new access may seem to be used before this entry, if the clocks of hosts differ.
+			// Let the new means of access count from a little earlier. If the clocks of hosts
+			// differ, it may seem to be used before this entry created it.
 			t.open(w, e.Time.Add(-clockError))
 		}
 		known := t.spots[effect.Spot]
@@ -187,7 +188,7 @@ func opens(e *footprint.Effect) (way, bool) {
 	return way{user: e.ID}, isPrincipal && e.Part == ""
 }
 
-// Keys returns the access key, and then all keys that stem from it.
+// Keys returns the leaked access key, followed by all keys that the thief has gained through it.
 func (t *Trail) Keys() (keys []string) {
 	for w := range t.ways {
 		if w.key != "" && w.key != t.key {

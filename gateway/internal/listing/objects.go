@@ -251,8 +251,8 @@ func (s *stream) fill(ctx context.Context, r cluster.ListRequest, limit int) err
 	if s.empty() && page.More && r.KeyOf(page.Next) <= r.KeyOf(r.After) {
 		return errNoProgress(r.After)
 	}
-	// The merged page may point into many pages that have ended early among delete markers. Drop
-	// their unused capacity, so that they do not keep much memory.
+	// The merged page may point into many pages that have ended early among delete markers. So copy
+	// the entries of such a page into a slice without unused capacity, to save memory.
 	if s.stopped() {
 		s.page.Entries = slices.Clone(page.Entries)
 	}

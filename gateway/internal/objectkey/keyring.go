@@ -53,7 +53,7 @@ type Request struct {
 	ID        string // the request's id, for the log
 	Header    http.Header
 	TLS       bool
-	SigV4     bool // the request has a signature of version 4, or the gateway itself sends it on behalf of a service, such as access logging
+	SigV4     bool // the request has a signature of version 4, or is the gateway's own, for a log or an inventory
 	NoContent bool // the reply lacks the object's content, so the outer key is not needed
 
 	KMSTime *atomic.Int64 // sums up the nanoseconds spent in calls of the KMS; may be nil
@@ -94,8 +94,8 @@ func (e *Key) Cipher() *sse.Key {
 	return e.cipher
 }
 
-// New generates the key for the new object at, as the request's headers or else the bucket's
-// default ask. It returns nil if the object is not to be encrypted.
+// New generates the encryption key for a new object. The request's headers say how to encrypt it,
+// or else the bucket's default does. It returns nil if the object is not to be encrypted.
 func (k *Keyring) New(ctx context.Context, r *Request, at sse.ObjectRef, bucket Default) (*Key, error) {
 	method, err := r.askedMethod()
 	if err != nil {
@@ -155,7 +155,7 @@ var (
 )
 
 // Open returns the key of an existing object, or nil if the object is not encrypted. For an object
-// with SSE-C, the request must have the customer's key in the headers that names lists.
+// with SSE-C, the request must have the customer's key in the headers with the given names.
 func (k *Keyring) Open(
 	ctx context.Context, r *Request, bucket cluster.BucketID, e *cluster.Entry, names *CustomerHeaders,
 ) (*Key, error) {

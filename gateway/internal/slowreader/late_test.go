@@ -22,7 +22,7 @@ func (l onePipe) Accept() (net.Conn, error) { return l.end, nil }
 func TestDeadlineThatPassedUnnoticed(t *testing.T) {
 	const never = time.Hour
 	for name, test := range map[string]struct {
-		// An extension lasts for a twelfth of Limits.Time, which is 5 s here.
+		// An extension lasts for a twelfth of Limits.Time, so for 5 s in this test.
 		deadline   time.Duration // the read deadline, counted from the start of the test
 		read, send time.Duration // when the server begins to read, and when the client sends
 		want       time.Duration // when the read returns

@@ -67,7 +67,8 @@ func (s *Spool) newFile(size int64) (*file, error) {
 		return nil, errNoRoom
 	}
 
-	// Reuse a spare file, or create one. A timer closes it if it is spare when it gets too old.
+	// Reuse a spare file, or create one. When a file gets too old for reuse, a timer closes it,
+	// unless a body is using it.
 	sp := s.takeSpare()
 	if sp == nil {
 		f, err := hostdisk.CreateUnnamed(s.opts.Dir)

@@ -83,7 +83,7 @@ type Body struct {
 	read  int64 // bytes that src has returned
 	at    int64 // bytes that Read has returned since the last Rewind
 
-	// The copy consists of full, file and last, in this order.
+	// The copy consists of the fields "full", "file" and "last", in this order.
 	full [][]byte // filled buffers; all have frames.Size bytes, but the first may be smaller
 	file *file    // nil if no part of the copy is on the disk
 	last []byte   // the buffer that is being filled; nil before the first byte

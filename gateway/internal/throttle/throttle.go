@@ -60,8 +60,8 @@ type Reservation struct {
 	add limits.Quota
 }
 
-// Reserve reports whether a quota has room for add. If so, add counts as used until Release. The
-// result used is the usage without add.
+// Reserve reports whether a quota has room for the amount "add". If so, that amount counts as used
+// until Release. The result "used" is the usage without it.
 func (t *Throttle) Reserve(ctx context.Context, of Subject, quota, add limits.Quota) (
 	r Reservation, used limits.Quota, ok bool) {
 	q := &t.quotas
@@ -70,8 +70,8 @@ func (t *Throttle) Reserve(ctx context.Context, of Subject, quota, add limits.Qu
 	const cached, refreshed = false, true
 	used, ok = q.try(use, quota, add, now, cached)
 	if !ok {
-		// The cached usage is stale or too high. Somebody may have deleted objects since it was
-		// read.
+		// The cached usage is stale, or leaves no room. Ask the name servers before refusing,
+		// because somebody may have deleted objects since it was read.
 		q.refresh(ctx, of, use)
 		used, ok = q.try(use, quota, add, now, refreshed)
 	}

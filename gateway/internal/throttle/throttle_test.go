@@ -103,7 +103,7 @@ func TestQuota(t *testing.T) {
 		reserve(301, 700, false)
 		th.Release(running, failed)
 
-		// Requests that fit are counted without a call.
+		// Requests that fit into the quota are counted without a call to the name server.
 		asked := v.questions
 		th.Release(reserve(300, 100, true), stored)
 		th.Release(reserve(600, 400, true), stored)
@@ -123,7 +123,7 @@ func TestQuota(t *testing.T) {
 // gateway that has never had an answer allows a tenth of the limit.
 func TestRequestRate(t *testing.T) {
 	const rate, seconds = 100, 20
-	// Each case gives the divisor of the limit that is expected.
+	// In each case, the limit divided by "share" is the rate that must be allowed.
 	for name, share := range map[string]int{"name server up": 1, "name server down": 10} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, v *volume, th *Throttle) {

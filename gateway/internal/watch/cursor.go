@@ -52,7 +52,8 @@ func (c Cursor) Read(ctx context.Context, end Cursor, buckets []cluster.BucketID
 	}
 	slices.Sort(buckets)
 
-	// Prepare one stream for each name server. The id of a feed changes when its server restarts.
+	// Prepare one stream for each name server. A changed id of a feed means that its server has
+	// restarted.
 	streams := make([]stream, 0, len(end))
 	for id, to := range end {
 		if c[id].at.Feed != to.at.Feed {
