@@ -13,7 +13,7 @@ func TestTooManyChanges(t *testing.T) {
 	notes := 0
 	f := newFollower(&Migration{}, &Following{Every: time.Hour, Note: func(string) { notes++ }})
 	f.connect(true)
-	f.missed = false // as if a pass had followed the connection
+	f.missed = false // as if a pass had run since the follower connected
 	report := func(key string) {
 		e := event{EventName: "s3:ObjectCreated:Put"}
 		e.S3.Bucket.Name = "b"
@@ -45,7 +45,7 @@ func TestFailedKeys(t *testing.T) {
 	var told Behind
 	f := newFollower(&Migration{}, &Following{Every: time.Hour, Behind: func(b Behind) { told = b }})
 	f.connect(true)
-	f.missed = false // as if a pass had followed the connection
+	f.missed = false // as if a pass had run since the follower connected
 
 	// The key fails just after a round of retries, so it has to wait.
 	f.fail("b", "k", &version{ID: nullID}, errGone)

@@ -73,8 +73,8 @@ type entry struct {
 	version
 }
 
-// list starts to read the versions of all keys in a bucket that sort behind after, or of all keys
-// if after is "". page is the number of versions to request at a time.
+// list starts to read the versions of all keys in a bucket that are greater than the parameter
+// "after", which is "" for all keys. page is the number of versions to request at a time.
 func (s *Store) list(ctx context.Context, bucket, after string, page int) *listing {
 	return newListing(ctx, s.pager(bucket, ofVersions.query(after, page)), after)
 }
@@ -99,7 +99,7 @@ func nextPage(ctx context.Context, p *s3client.Pager) ([]entry, error) {
 }
 
 // newListing starts a goroutine that reads the pages of from ahead of the caller. The listing skips
-// all keys up to after, and must be closed.
+// all keys up to the key "after", and must be closed.
 func newListing(ctx context.Context, from *s3client.Pager, after string) *listing {
 	ctx, stop := context.WithCancel(ctx)
 	l := &listing{ctx: ctx, pages: make(chan versionsPage, 2), stop: stop, after: after}

@@ -22,8 +22,8 @@ const (
 	ofObjectsV1             // ListObjects
 )
 
-// query returns the query for a page with at most page entries that begins behind the key after, or
-// at the start if after is "".
+// query returns the query for one page of a listing. The parameter "page" limits the number of
+// entries. The page begins behind the key "after", or at the start if that is "".
 func (k listingKind) query(after string, page int) url.Values {
 	q := url.Values{"max-keys": {strconv.Itoa(page)}}
 	marker := "marker"
@@ -77,7 +77,8 @@ func (m *Migration) chooseListing(ctx context.Context, bucket string) (bucketLis
 		}
 	}
 
-	// One of the two listings is enough, but the user learns what the other's absence means.
+	// One of the two listings is enough. If the other one does not work, a finding tells the user
+	// about the consequences.
 	how.versions = err == nil
 	switch {
 	case how.versions && objectsErr != nil:

@@ -42,8 +42,9 @@ type sourceListing struct {
 // is compared twice.
 const maxAhead = 100_000
 
-// listSource starts to list the keys of a bucket at the source, beginning behind the key after.
-// page is copyPage or comparePage. The caller must close the listing.
+// listSource starts to list the keys of a bucket at the source, beginning with the first key that
+// is greater than the parameter "after". page is copyPage or comparePage. The caller must close the
+// listing.
 func (m *Migration) listSource(ctx context.Context, bucket, after string, page int) (*sourceListing, error) {
 	if m.From.drive != nil {
 		return &sourceListing{drive: m.listDrive(ctx, bucket, after)}, nil
@@ -53,8 +54,8 @@ func (m *Migration) listSource(ctx context.Context, bucket, after string, page i
 		return nil, err
 	}
 	l := &sourceListing{m: m, bucket: bucket, how: how, ahead: map[string]bool{}}
-	// The store may list objects in its own order, so only it knows which keys follow after. The
-	// listing therefore gets "" and skips no keys itself.
+	// The store may list objects in its own order, so only the store knows which keys follow the
+	// key "after". So newListing gets "" as its last argument, and skips no keys itself.
 	if !how.versions {
 		l.objects = newListing(ctx, m.From.pager(bucket, how.objects.query(after, page)), "")
 		return l, nil
@@ -91,9 +92,9 @@ func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
 		byVersions := l.version
 		byObjects := l.object
 
-		// Take the key of the listing of versions, unless the listing of objects has an earlier
-		// one. If the listing of objects has yet to show the key, remember it, so that it is not
-		// returned twice.
+		// Take the next key from the listing of versions, unless the listing of objects has an
+		// earlier key. If the listing of objects has yet to show the key that is taken, remember
+		// that key, so that it is not returned twice.
 		if byObjects == nil || (byVersions != nil && byVersions.name <= byObjects.name) {
 			l.version = nil
 			if byObjects != nil && byVersions.name == byObjects.name {
@@ -165,9 +166,10 @@ func (l *sourceListing) askFor(ctx context.Context, o *listedKey) (*listedKey, e
 		"repair the index of the bucket there", from, key)
 }
 
-// checkSkipped lists the versions of a versioned bucket again, and reports a difference if key is
-// missing again. A key that was merely new would appear this time. The listing of objects cannot
-// make up for such a store, because it does not show deleted keys and their old versions.
+// checkSkipped is called for a key that the source's listing of versions has lacked. If the bucket
+// has versioning, it lists the versions again, and reports a difference if the key is missing
+// again. A key that was merely new would appear this time. If a store does skip keys, the listing
+// of objects cannot make up for that, because it does not show deleted keys and their old versions.
 func (m *Migration) checkSkipped(ctx context.Context, bucket, key string, page int) error {
 	// In a bucket without versioning, the listing of objects shows everything.
 	if status, err := m.From.versioningOf(ctx, bucket); status == "" && !s3client.IsForbidden(err) {
@@ -188,7 +190,7 @@ func (m *Migration) checkSkipped(ctx context.Context, bucket, key string, page i
 		}
 	}
 
-	// The listing lacks the key again. That is the store's fault if the key still exists.
+	// The listing lacks the key again. If the key still exists, the source's listing is faulty.
 	k, err := m.From.lookup(ctx, bucket, key, true)
 	if k != nil {
 		m.differs(&object{bucket: bucket, key: key}, "the source skips this key when it lists versions. Deleted keys "+

@@ -62,7 +62,8 @@ func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		after = q.Get("continuation-token")
 	}
 
-	// rest has the keys that are still to be listed. The page shows only the first of them.
+	// rest has the keys that are still to be listed. The page shows only the first one of these
+	// keys.
 	rest := slices.DeleteFunc(slices.Clone(l.keys), func(k string) bool {
 		if k <= after || !strings.HasPrefix(k, q.Get("prefix")) {
 			return true
@@ -218,8 +219,9 @@ func TestSkippedKeys(t *testing.T) {
 // TestPagesOfBuckets lists a store that has its buckets on several pages.
 func TestPagesOfBuckets(t *testing.T) {
 	t.Parallel()
-	// The map leads from the elements that announce more pages to the expected buckets, or to nil
-	// for an error. Each page has one bucket, named after the request's token or marker.
+	// Each key of the map is the XML with which a reply announces more pages. Its value is the
+	// expected buckets, or nil for an error. Each page has one bucket, named after the request's
+	// token or marker.
 	for more, want := range map[string][]string{
 		"<ContinuationToken>t</ContinuationToken>":                  {"b", "bt"},
 		"<IsTruncated>true</IsTruncated><NextMarker>m</NextMarker>": {"b", "bm"},
@@ -229,7 +231,8 @@ func TestPagesOfBuckets(t *testing.T) {
 		got, err := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			at := r.FormValue("continuation-token") + r.FormValue("marker")
 			more := more
-			// The markers "t" and "m" lead to the last page. The others never do.
+			// The token "t" and the marker "m" lead to the last page. With any other token or
+			// marker, the reply announces more pages again.
 			if len(at) == 1 {
 				more = ""
 			}

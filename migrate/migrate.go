@@ -42,8 +42,8 @@ type Migration struct {
 	// Found is called, while Run works, for everything that the copy does not have. It may be nil.
 	Found func(Finding)
 	// Check is gateway.CheckConfiguration. With it, a dry run names the configurations that ostor
-	// refuses, and a refused lifecycle rule of a drive is left out alone, not with all other rules.
-	// It may be nil.
+	// refuses. And if ostor refuses one lifecycle rule from a drive, only that rule is left out,
+	// and not all rules. It may be nil.
 	Check func(bucket, name string, doc []byte) error
 
 	mu       sync.Mutex // serialises the calls of Found, and the callbacks of a Following
@@ -178,8 +178,8 @@ func (k *listedKey) bytes() (n int64) {
 	return n
 }
 
-// each calls fn for each key of a bucket at the source, beginning behind the key after, or with the
-// first key if after is "".
+// each calls fn for each key of a bucket at the source, beginning behind the key "after", or with
+// the first key if that is "".
 func (m *Migration) each(ctx context.Context, bucket, after string, fn func(*listedKey)) error {
 	l, err := m.listSource(ctx, bucket, after, copyPage)
 	if err != nil {
@@ -353,7 +353,7 @@ func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, st
 		})
 	}
 
-	// Feed the workers. They finish keys out of order, so order tracks up to which key all are
+	// Feed the workers. They finish keys in any order, so a window tracks up to which key all are
 	// done, for the state file.
 	order := state.begin(bucket)
 	err := m.pairs(ctx, bucket, state.after(bucket), kind, func(p pair) error {
@@ -370,8 +370,8 @@ func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, st
 		}
 	})
 
-	// A worker's error comes first, because it also cancels the listing.
 	close(jobs)
+	// Prefer a worker's error to the listing's, because a worker's error also cancels the listing.
 	if werr := workers.Wait(); werr != nil {
 		return werr
 	}
@@ -408,7 +408,8 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 		return true
 	}
 
-	// present ends up as the bytes that the target has already, which count as progress too.
+	// After the loop, "present" is the number of bytes that the target has already. These count as
+	// progress too.
 	present := j.from.bytes()
 	for o := range missing(bucket, j.pair) {
 		present -= o.Size
@@ -501,9 +502,9 @@ func (m *Migration) deleteCopy(ctx context.Context, bucket string, j *job, v *ve
 	}
 	o := object{bucket: bucket, key: j.to.name, version: *v, order: v.Modified,
 		single: j.from == nil && len(j.to.versions) == 1}
-	// Ask the source for the version before deleting its copy. The version can be missing from the
-	// listing because that has another order, shows only current objects, or is older than the
-	// version.
+	// Ask the source for the version before deleting its copy. The source's listing can lack a
+	// version that exists: the listing may have another order, may show only current objects, or
+	// may have been read before the version was written.
 	_, _, err := m.From.send(ctx, request{method: http.MethodHead, bucket: bucket, key: o.key, query: o.query()}, nil,
 		nil)
 	switch e, refused := errors.AsType[*s3client.Refusal](err); {

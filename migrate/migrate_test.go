@@ -20,7 +20,8 @@ func at(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 // current version.
 func TestOrderOfUploads(t *testing.T) {
 	t.Parallel()
-	// The listing goes from new to old, so "upload" is the current version despite its time.
+	// The listing goes from new to old, so the version with the id "upload" is the current one,
+	// although its time is not the latest.
 	p := pair{from: &listedKey{name: "k", versions: []version{
 		{ID: "upload", Modified: at(10)}, {ID: "between", Modified: at(15)}, {ID: "first", Modified: at(5)}}}}
 	var got []int64
@@ -31,7 +32,7 @@ func TestOrderOfUploads(t *testing.T) {
 		t.Errorf("the versions have the order %d, want %d", got, want)
 	}
 
-	// A version that the target has, with a more precise time, is not missing.
+	// A version does not count as missing if the target has it with a more precise time.
 	p.to = &listedKey{versions: []version{{ID: "first", Modified: at(5).Add(time.Millisecond)}}}
 	var ids []string
 	for o := range missing("b", p) {
@@ -75,7 +76,8 @@ func TestWindow(t *testing.T) {
 		done[k] = w.add(k)
 	}
 
-	// finish ends a key, and checks that the saved state says that all keys up to after are copied.
+	// finish ends a key, and checks that the saved state says that all keys up to the key "after"
+	// are copied.
 	finish := func(k string, failed bool, after string) {
 		t.Helper()
 		if err := done[k](failed); err != nil {

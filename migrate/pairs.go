@@ -17,8 +17,8 @@ func (p pair) name() string {
 }
 
 // pairs calls fn for each key that at least one of the stores has, in the order of the keys. If the
-// source lists a key out of order, fn gets it at that late point. fn may then have got the key
-// before, as one that only the target has.
+// source lists a key out of order, fn gets the key when the source's listing reaches it. In that
+// case fn may have got the same key earlier, as a key that only the target has.
 func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKind, fn func(pair) error) error {
 	page := copyPage
 	if kind == lastPass {

@@ -153,7 +153,7 @@ type window struct {
 	*state
 	bucket string
 	keys   []*running
-	failed bool // one key is not copied, so the next run must begin before it
+	failed bool // a key has failed, so the next run must begin before that key
 	full   bool // maxWindow keys wait behind a slow key, so later keys are not tracked
 }
 

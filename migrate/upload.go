@@ -74,8 +74,8 @@ func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, bod
 		return uploadedPart{p.number, s3.TrimETag(reply.Header.Get("ETag"))}, nil, reply.Body.Close()
 	}
 
-	// Hash each part of the source. If the piece joins several, the target's ETag is the MD5 of the
-	// whole piece.
+	// Hash each of the source's parts in this piece. If the piece joins several parts, hash it as a
+	// whole too, because the target's ETag is the MD5 of the whole piece.
 	sums := newPartSums(p.inner)
 	whole := md5.New()
 	body = io.TeeReader(c.counted(body), sums)

@@ -57,7 +57,7 @@ func (c *copier) verify(ctx context.Context, o *object) error {
 	})
 }
 
-// readAll reads all bytes of a version from the store s, and writes them to the writer to.
+// readAll reads all bytes of a version from the store s, and copies them to the given writer.
 func (c *copier) readAll(ctx context.Context, s *Store, o *object, to io.Writer) error {
 	from, err := s.open(ctx, o)
 	if err != nil {

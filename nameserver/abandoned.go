@@ -91,9 +91,9 @@ func (s *Server) uploadExpiry() time.Duration {
 	return 0
 }
 
-// abortAbandoned makes one round over all uploads of this server, and counts the aborted ones in
-// aborted. It reads the upload expiry before each step, so that an operator can stop a round by
-// turning the setting off.
+// abortAbandoned makes one round over all uploads of this server, and adds the number of uploads
+// that it aborts to the given counter. It reads the upload expiry before each step, so that an
+// operator can stop a round by turning the setting off.
 func (s *Server) abortAbandoned(ctx context.Context, aborted *atomic.Int64) error {
 	// Without uploads there is nothing to do, and no need to ask for the time.
 	noUploads := false

@@ -80,7 +80,8 @@ func (a *abandonedSearch) step(ctx context.Context, now time.Time, expiry time.D
 	return slices.DeleteFunc(found, a.isLeftToBucket), nil
 }
 
-// readIdle reads the next uploads, and returns the ones without any activity after since.
+// readIdle reads the next uploads, and returns those that have had no activity after the time
+// "since".
 func (a *abandonedSearch) readIdle(snap *store.Snapshot, since time.Time) (found []idleUpload, err error) {
 	it := snap.Iter(a.next, []byte{table.TagUpload + 1})
 	defer it.Close()
@@ -91,7 +92,8 @@ func (a *abandonedSearch) readIdle(snap *store.Snapshot, since time.Time) (found
 			return found, nil
 		}
 
-		// Skip uploads that are damaged, belong to another name server, or began after since.
+		// Skip uploads that are damaged, belong to another name server, or began after the time
+		// "since".
 		bucket, key, id, ok := table.SplitName(it.Key())
 		if !ok || len(id) != len(cluster.UploadID{}) || a.s.isAway(bucket, key) {
 			continue

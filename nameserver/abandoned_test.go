@@ -89,7 +89,7 @@ func TestAbandonedCountsFromLastPart(t *testing.T) {
 		u.part("slow", 2)
 		u.wantAfter(time.Hour-time.Millisecond, "empty", "idle", "slow")
 
-		// Each call names the uploads that must be left. Only "slow" gets another part in time.
+		// Only "slow" gets another part in time. wantAfter names the uploads that must be left.
 		u.part("slow", 1) // the newest part need not have the highest number
 		u.wantAfter(time.Millisecond, "slow")
 		u.wantAfter(time.Hour-2*time.Millisecond, "slow")
@@ -233,9 +233,9 @@ func TestAbandonedInMovedSlot(t *testing.T) {
 	u.wantAfter(0)
 }
 
-// TestAbandonedInManySteps aborts more uploads than one step of the search can find, in two
-// buckets. Only one bucket has an access log, and each of its aborted uploads must queue a change
-// for that log.
+// TestAbandonedInManySteps aborts the uploads of two buckets, which are more than one step of the
+// search can find. Only one bucket has an access log, and each of its aborted uploads must queue a
+// change for that log.
 func TestAbandonedInManySteps(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, time.Hour)

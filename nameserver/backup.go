@@ -261,7 +261,8 @@ func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, er
 		slots.versions = max(slots.versions, newest)
 	}
 
-	// Finally, store the states that do not come from the backup unchanged.
+	// Finally, store the three values that are not simply copied from the backup: the completeness
+	// of the names, the slot state and the replica state.
 	return slots.away, st.Update(ctx, func(tx *store.Tx) error {
 		tx.Put(table.CompletenessKey, c.encode())
 		tx.Put(table.SlotsKey, slots.encode())
@@ -275,7 +276,8 @@ func isRestored(k, v []byte) bool {
 	switch k[0] {
 	case table.TagCopy, table.TagReplica: // the copy of the partner's records and the replica states are out of date
 		return false
-	case table.TagRefused: // whoever is removing an object server will ask again to refuse its guards
+	// whoever is removing an object server will ask again that guards for it be refused
+	case table.TagRefused:
 		return false
 	case table.TagSeal: // leave out the state Closed, because the attempt to delete the bucket may have ended
 		seal, err := table.DecodeSeal(v)

@@ -52,8 +52,8 @@ const (
 // Backup, whose result no backup can continue.
 func (s *Server) BackupSince(ctx context.Context, service cluster.ServiceID, base BackupID, w io.Writer) (
 	r BackupReport, err error) {
-	// An incremental backup is the difference between two checkpoints, so write one first.
 	slots := s.assignment(service)
+	// An incremental backup is the difference between two checkpoints, so write one first.
 	err = s.store.Checkpoint(ctx)
 	if err == nil {
 		r, err = s.backupSince(ctx, service, base, slots, w)
@@ -116,8 +116,8 @@ func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, bas
 			if tag != table.TagSlots {
 				continue
 			}
-			// Every backup has the slot state, even if that has not changed. The difference to
-			// checkpoint 0 yields its value as of this backup's checkpoint.
+			// Every backup has the slot state, even if that has not changed. To read its value as
+			// of this backup's checkpoint, ask for the difference since checkpoint 0.
 			var stored []byte
 			err := snap.Diff(ctx, 0, table.SlotsKey, from, store.Diff{Keep: bw.Keep, Put: func(_, v []byte) error {
 				stored = bytes.Clone(v)
@@ -155,8 +155,8 @@ func (s *Server) noteBackup(ctx context.Context, n backupNote) (since uint64, er
 				since = old.checkpoint
 			}
 		}
-		// Forget the earlier backups that continue the same base. The caller would not ask for this
-		// base again if it had received one of them.
+		// Forget the earlier backups that continue the same base. If the caller had received one of
+		// these backups, it would not ask for this base again.
 		notes = slices.DeleteFunc(notes, func(old backupNote) bool { return since > 0 && old.base == n.base })
 		notes = append(notes, n)
 		// Keep only the newest maxBackupNotes backups.

@@ -168,7 +168,8 @@ func TestBackupChain(t *testing.T) {
 		}
 	}
 	t.Logf("%d of %d backups continue others; %v", incremental, len(all)-1, events)
-	// In a short run, few backups may be incremental by chance.
+	// Check the number only in a long run. In a short run, it can happen by chance that few backups
+	// are incremental.
 	if longtest.On(t) && incremental < 10 {
 		t.Errorf("only %d backups continue others", incremental)
 	}

@@ -112,7 +112,8 @@ func TestBackup(t *testing.T) {
 		put(t, st, s, bucket, fmt.Sprintf("dir0/key%d\x00", i*7), cluster.VersioningEnabled)
 	}
 	st.kill(s)
-	// The backup also has the record of completeness, which contents leaves out.
+	// The backup has one entry more than the function "contents" returns: the record that says
+	// whether names may be missing.
 	if r, err := st.restore(b); err != nil || r.Entries != int64(len(want)+1) || r.Generation != 1 {
 		t.Fatalf("%+v, %v", r, err)
 	}

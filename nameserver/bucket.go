@@ -125,7 +125,7 @@ func (r *records) GetBucketSince(ctx context.Context, name string, id cluster.Bu
 		if err != nil {
 			return err
 		}
-		// If the caller has this very record already, it gets only the flag same.
+		// If the caller has this very record already, it is only told that the record is the same.
 		same = b.ID == id && b.Epoch == epoch
 		if same {
 			return nil

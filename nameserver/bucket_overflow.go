@@ -250,7 +250,8 @@ func decodeRefList(b []byte) (refs []overflow.Ref, err error) {
 // refListKey returns the store key of the list of a bucket's large attribute values.
 func refListKey(name string) []byte { return table.StringKey(table.TagRecord, overflow.Directory+name) }
 
-// pieceKey returns the store key of piece i of a large attribute value of the bucket name.
+// pieceKey returns the store key of piece i of a large attribute value, in the bucket with the
+// given name.
 func pieceKey(name string, ref overflow.Ref, i int) []byte {
 	return table.StringKey(table.TagRecord, ref.PieceName(name, i))
 }

@@ -54,9 +54,9 @@ func overflowRecords(t *testing.T, ns cluster.Records) (n int) {
 	return n
 }
 
-// TestBucketThatFits checks that a bucket needs no further records for its attributes as long as it
-// fits into its own, where earlier releases can read it. The further records also go away when a
-// larger bucket shrinks to that size.
+// TestBucketThatFits checks that a bucket needs no further records for its attributes as long as
+// they fit into the bucket's own record, where earlier releases can read them. The further records
+// also go away when a larger bucket shrinks to that size.
 func TestBucketThatFits(t *testing.T) {
 	t.Parallel()
 	const noCleanStop = false

@@ -313,8 +313,8 @@ func (s *Server) TakeChanges(ctx context.Context, r cluster.TakeChangesRequest) 
 		}
 		changes, err := s.takeChanges(k)
 		if kind := fault.KindOf(err); kind == fault.Elsewhere || kind == fault.NoBucket || kind == fault.Busy {
-			// Go on with the next key. This one has just moved, its bucket was just closed, or its
-			// last reader may come back.
+			// Go on with the next key. This key has just moved, or its bucket was just closed, or
+			// the reader that had it before may still come back.
 			continue
 		}
 		if err != nil || len(changes) > 0 {
@@ -385,8 +385,9 @@ func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, 
 		return k, false, ctx.Err()
 	}
 
-	// Begin a new round if the last has ended, and began at least cluster.TakenFor ago. The first
-	// round is dated back, so that it is due at once.
+	// Begin a new round if the last round has ended, and began at least cluster.TakenFor ago.
+	// Before the first round, pretend that one began that long ago, so that the first is due at
+	// once.
 	round := s.changes.rounds[q]
 	now := s.now()
 	if round == nil {
@@ -456,8 +457,8 @@ func (s *Server) FinishChanges(ctx context.Context, r cluster.FinishChangesReque
 		return false, err
 	}
 
-	// A request without changes renews the reader's time with the key. Any other gives the key
-	// back.
+	// A request without changes extends the time for which the reader has the key. Any other
+	// request gives the key back.
 	k := takenKey{r.Queue, linkName{r.Bucket, r.Key}}
 	if len(r.Changes) == 0 {
 		s.changes.keep(k, s.now())

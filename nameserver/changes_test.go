@@ -249,7 +249,8 @@ func TestManyChangesOfKey(t *testing.T) {
 		if want == 0 {
 			break
 		}
-		// Only after the first call are there more changes.
+		// FinishChanges must report further changes after the first call, and not after the later
+		// ones.
 		if more, err := s.FinishChanges(t.Context(), finishRequest(all)); err != nil || more != (i == 0) {
 			t.Errorf("call %d: more: %t, %v", i, more, err)
 		}
@@ -271,7 +272,8 @@ func TestTakenChangesMove(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Move the key's slot from its server, which has the index source, to the other one.
+	// Move the key's slot to the other server. The variable "source" is the index of the server
+	// that has the slot now.
 	source := 0
 	slots := cluster.SlotSet{}
 	if from != v.servers[0].Load() {

@@ -106,8 +106,8 @@ type checker struct {
 	malformed atomic.Value
 	slots     *slotState // nil if all entries belong to this server
 
-	// next has, for each of the sums links, groups and embedded, the first cell that no exact pass
-	// has examined yet.
+	// next has the first cell that no exact pass has examined yet, for each of checker.links,
+	// checker.groups and checker.embedded.
 	next [3]int
 
 	// exact has what an exact pass collects. It is nil during the first pass, which only adds sums.
@@ -145,16 +145,17 @@ type exact struct {
 	queued    map[cluster.Link]bool     // links in the garbage queue, except the links of guards
 	referrers map[cluster.Link]string   // describes the version or part that refers to each link
 
-	// removing has the links that may be in the link index although they are in neither queued nor
-	// referrers: the links of ended guards, and the links of queued part tables, uploads and
-	// buckets.
+	// removing has the links that may be in the link index although neither exact.queued nor
+	// exact.referrers has them. These are the links of ended guards, and the links of queued part
+	// tables, uploads and buckets.
 	removing map[cluster.Link]bool
 
 	textBytes int // total length of the descriptions in referrers
 }
 
 func newChecker(ctx context.Context, s *Server, snap *store.Snapshot) *checker {
-	// Use one cell for every 8 entries to compare links. The other sets are much smaller.
+	// For the comparison of links, use one cell for every 8 entries of the store. The other sets
+	// that are compared are much smaller.
 	cells := min(max(snap.Entries()/8, minCheckCells), maxCheckCells)
 	return &checker{s: s, ctx: ctx, snap: snap, links: setsum.New(cells), groups: setsum.New(cells / 8),
 		embedded: setsum.New(cells / 8), used: setsum.New(cells / 8)}
@@ -212,9 +213,9 @@ func (c *checker) comparing() []func() error {
 	return []func() error{c.queue, c.heads, c.partTables, c.parts, c.linkIndex, c.embeddedObjects}
 }
 
-// examine makes an exact pass. It reads the tables again, and collects the elements of the next
-// cells whose sums of hashes differ, up to limit elements for each comparison. It returns false
-// when no such cells are left.
+// examine makes an exact pass. It chooses the next cells whose sums of hashes differ, reads the
+// tables again, and collects the elements of these cells. For each pair of tables that is compared,
+// it collects up to limit elements. It returns false when no such cells are left.
 func (c *checker) examine(limit int) (more bool, err error) {
 	x := &exact{known: map[string]bool{}, data: map[cluster.ObjectID]bool{}, queued: map[cluster.Link]bool{},
 		referrers: map[cluster.Link]string{}, removing: map[cluster.Link]bool{}}

@@ -55,8 +55,9 @@ func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 		return err
 	}
 
-	// In the first pass, the queue's entry cancels out the sum that the table or the upload adds.
-	// Nothing is added once the collector has removed a table's first chunk, or all parts.
+	// In the first pass, the part table or the upload adds its hash to the sums, and the queue's
+	// entry must subtract it again. But the table adds nothing once the collector has removed its
+	// first chunk, and the upload adds nothing once all its parts are gone. Then subtract nothing.
 	if c.exact == nil {
 		it := c.snap.Iter(prefix, table.Successor(prefix))
 		defer it.Close()

@@ -155,7 +155,8 @@ func (c *checker) part(u *partsOf, p *cluster.Part) error {
 	if u.running {
 		return c.addPartReferrer(u.name.bucket, p, u)
 	}
-	// The upload has ended. Its kept links are counted with the completed object's part table.
+	// The upload has ended. Skip the links that the completed object uses, because they are counted
+	// with its part table.
 	for l := range p.Objects {
 		if !u.kept[l] {
 			c.addStoredPartLink(l)

@@ -25,7 +25,8 @@ func (c *checker) eachRecordSet(fn func(prefix []byte) error) error {
 			return violated(10, "replica state %x", k)
 		}
 		complete := role != "none"
-		// The key of the own state is only the tag. That of a copy also has the partner's id.
+		// The key of the state of the server's own records is only the tag. The key of the state of
+		// a copy also has the partner's id.
 		if len(k) == len(table.OwnReplicaKey) {
 			ownComplete = complete
 		} else if complete {
@@ -123,8 +124,8 @@ func (c *checker) seals() error {
 	// wiped has the sealed buckets that still have content. The value is the tag of one table in
 	// which a bucket has content.
 	wiped := map[cluster.BucketID]byte{}
-	// compare removes from wiped the buckets that the garbage queue has, and fails if any remains.
-	// Entries for whole buckets are queued under server 0.
+	// compare deletes from the map "wiped" each bucket that has an entry in the garbage queue. It
+	// fails if any bucket remains in the map. Entries for whole buckets are queued under server 0.
 	compare := func() error {
 		if len(wiped) == 0 {
 			return nil

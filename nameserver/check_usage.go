@@ -133,8 +133,8 @@ func (c *checker) compareUsage(id cluster.BucketID) error {
 			if c.isAway(k, v) {
 				return nil
 			}
-			// Begin with an empty row for each stored one, so that counters without names are
-			// compared too.
+			// Create an empty row for each stored row of counters. That way, stored counters are
+			// compared even if no names belong to them.
 			if tag == table.TagUsage {
 				step.rows[string(k)] = &usageRow{}
 				return nil

@@ -102,7 +102,7 @@ func (c *checker) head(bucket cluster.BucketID, key string, h table.Head, peek f
 	return err
 }
 
-// nameOf is an object key, for messages.
+// nameOf describes an object key in error messages.
 type nameOf struct {
 	bucket cluster.BucketID
 	key    string
@@ -156,8 +156,8 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 		return violated(4, "%s has %d bytes, its parts have %d", name, e.Size, size)
 	}
 
-	// Record that the part table has a version. The first pass cancels out the sum that the table
-	// adds. An exact pass also checks that no other version has the table.
+	// Record that the part table has a version. The first pass subtracts the hash that the part
+	// table itself adds to the sums. An exact pass also checks that no other version has the table.
 	prefix := table.TablePrefix(name.bucket, name.key, e.Table)
 	if c.exact == nil {
 		c.groups.Remove(prefix, 0)
@@ -172,7 +172,7 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 	return nil
 }
 
-// partOf is a part, for messages.
+// partOf describes a part in error messages.
 type partOf struct {
 	number int32
 	of     fmt.Stringer
@@ -218,8 +218,8 @@ func (c *checker) embeddedObject(name nameOf, raw table.RawEntry) error {
 		return nil
 	}
 
-	// If this exact pass examines the object's cell, the object must exist and have only one
-	// version.
+	// If this exact pass examines the object's cell, the embedded object must exist, and only one
+	// version may refer to it.
 	if !c.embeddedCells[c.embedded.Cell(id[:])] {
 		return nil
 	}

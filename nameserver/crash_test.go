@@ -98,7 +98,7 @@ func TestCrashAtEverySync(t *testing.T) {
 	}
 	mem := memfs.New()
 	st := newSite(mem)
-	st.opts.GarbageDelay = 30 * time.Minute // the test moves the clock
+	st.opts.GarbageDelay = 30 * time.Minute // the test advances the clock past this delay
 	st.opts.SegmentBytes = 256 << 10
 	st.opts.LogBytes = 1 << 20
 	st.opts.MemtableBytes = 16 << 10
@@ -158,7 +158,7 @@ func TestCrashAtEverySync(t *testing.T) {
 	}
 	mem.BeforeSync(nil)
 	mem.OnSync(nil)
-	try := longtest.Sample(t, 3) // a quick run tries one cut in three
+	try := longtest.Sample(t, 3) // a quick run tries one power cut in three
 	for _, p := range points {
 		if !try() {
 			continue

@@ -79,7 +79,8 @@ func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.C
 		case cluster.CutTake:
 			reply.Taken, err = s.takeCut(c, r.Since)
 			if err == nil && !c.forCheck {
-				// Log this process's id, so that later processes trust the cut's position.
+				// Write this process's id to the store's log, so that later processes trust the
+				// cut's position.
 				s.journal.anchor(ctx, s.store)
 			}
 		case cluster.CutClose:

@@ -119,8 +119,9 @@ func (j *journal) start(ctx context.Context, st *store.Store) error {
 	if on, _, _ := j.state(); on {
 		return nil
 	}
-	// Record changes from here on. Until the real base is known, the highest possible base says
-	// that the journal reaches back to no cut.
+	// Record changes from here on. The journal's base, the position after which it has all changes,
+	// is not known yet. Set it to the highest possible position for now, so that the journal does
+	// not claim to reach back to any cut.
 	j.reset(true, store.Position{LSN: math.MaxUint64})
 	last, err := st.Follow(ctx, j.note)
 	if err != nil {
@@ -128,7 +129,8 @@ func (j *journal) start(ctx context.Context, st *store.Store) error {
 		return err
 	}
 
-	// The journal has all changes after the log record last, so that is its real base.
+	// The variable "last" is the number of the log record after which the journal has all changes.
+	// So that is the journal's real base.
 	j.filing.Lock()
 	j.warn(j.files.makeDir())
 	j.mu.Lock()
@@ -205,8 +207,8 @@ func (j *journal) file(upTo store.Position) {
 }
 
 // between returns the cut position of the log record lsn. It also returns the keys of the items
-// that have changed between the position since and that record. The result "known" is false if the
-// journal cannot tell these keys.
+// that have changed between the position "since" and that record. The result "known" is false if
+// the journal cannot tell these keys.
 func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 	position cluster.CutPosition, keys []string, known bool) {
 	position = cluster.CutPosition{Journal: j.id, LSN: lsn}
@@ -214,7 +216,7 @@ func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 	if parts == nil || since.LSN > lsn {
 		return position, nil, false
 	}
-	// The position since is trusted only if this process gave it out, or if the journal has an
+	// The position "since" is trusted only if this process gave it out, or if the journal has an
 	// anchor: a later log record with the id of the process that did (rule 2 of journal).
 	anchored := since.Journal == j.id
 	anchor := anchorKey(since.Journal)
@@ -247,7 +249,7 @@ func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 func (j *journal) changesSince(since cluster.CutPosition) []journalChanges {
 	j.filing.Lock()
 	defer j.filing.Unlock()
-	j.unread = 0 // a cut is using the journal, so it has not filled up in vain
+	j.unread = 0 // a cut is using the journal, so the journal must not turn itself off
 	on, base, tail := j.state()
 	switch {
 	case !on || since == cluster.CutPosition{}:

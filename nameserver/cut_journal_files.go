@@ -35,7 +35,8 @@ const (
 	journalName    = "%d.%d-%d.%d"
 	journalMagic   = "ostorJNL"
 	journalVersion = 1
-	// A file that is smaller than the limit divided by journalParts is merged with the next file.
+	// A journal file that is smaller than journalFiles.limit divided by journalParts is merged with
+	// the next file.
 	journalParts = 64
 )
 
@@ -46,8 +47,8 @@ func (s journalSpan) String() string {
 func (d journalFiles) path(s journalSpan) string { return path.Join(d.dir, s.String()) }
 
 // makeDir creates the journal's directory, which tells later owners that there is a journal. It
-// fails if the service's directory is lost. If it created that directory again, a restore would
-// mistake it for a store.
+// fails if the service's directory is lost. If it created the service's directory again, a restore
+// would mistake that directory for a store.
 func (d journalFiles) makeDir() error {
 	if _, err := d.fs.Stat(path.Dir(d.dir)); err != nil {
 		return err
@@ -105,9 +106,9 @@ func (d journalFiles) between(lsn uint64, end store.Position) (all []journalChan
 	return all, nil
 }
 
-// add writes a file with new changes, and removes the oldest files beyond the limit. If the
-// previous file is small, the new file includes its changes. The small file then stays until the
-// next call, because the checkpoint may still fail.
+// add writes a file with new changes, and removes the oldest files if the total size is above
+// d.limit. If the previous file is small, the new file includes its changes. The small file then
+// stays until the next call, because the checkpoint may still fail.
 func (d journalFiles) add(s journalSpan, changes journalChanges) error {
 	chain, needless, err := d.list(s.from)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -117,7 +118,8 @@ func (d journalFiles) add(s journalSpan, changes journalChanges) error {
 		return err
 	}
 
-	// Go from the newest file to the oldest. Once the limit is reached, the rest is needless.
+	// Add up the sizes of the files, from the newest to the oldest. Once the total reaches d.limit,
+	// the older files are not needed.
 	size := len(changes)
 	for i, old := range chain {
 		info, err := d.fs.Stat(d.path(old))
@@ -126,7 +128,7 @@ func (d journalFiles) add(s journalSpan, changes journalChanges) error {
 			break
 		}
 		size += int(info.Size)
-		// Merge the newest file into the new one if it is small.
+		// If the newest of the existing files is small, include its changes in the new file.
 		if i == 0 && int(info.Size) < d.limit/journalParts {
 			if before, err := d.read(old); err == nil {
 				s.from = old.from
@@ -157,7 +159,8 @@ func (d journalFiles) remove(files []journalSpan, home uint64) error {
 // removeAll removes the journal's files and its directory. It keeps the files that a later
 // generation than home has written.
 func (d journalFiles) removeAll(home uint64) error {
-	// No file ends at the zero position, so the chain is empty, and all files count as others.
+	// No file ends at the zero position. So d.list finds an empty chain, and returns all files in
+	// its second result.
 	_, files, err := d.list(store.Position{})
 	if err != nil {
 		return err

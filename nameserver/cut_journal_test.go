@@ -142,7 +142,8 @@ func TestJournalWithAGap(t *testing.T) {
 			j.s.journal.files.fs = faultfs.New(j.fs, 1, faultfs.Rule{Ops: faultfs.OpCreate})
 		},
 		"a move of slots": func(j *journalSite, _ *cluster.CutPosition) {
-			// A move writes the state of the slots. Any write to that key has the same effect.
+			// A move writes table.SlotsKey, the state of the slots. For the journal, any write to
+			// that key has the same effect.
 			must.Succeed(j, j.s.store.Update(ctxb, func(tx *store.Tx) error {
 				tx.Delete(table.SlotsKey)
 				return nil
@@ -192,7 +193,8 @@ func TestJournalForgets(t *testing.T) {
 		t.Errorf("a full journal must know its last changes, and no others; it has %q", j.files())
 	}
 
-	// More changes than fit, without a cut, turn the journal off.
+	// If the journal gets more changes than it can hold, and no cut comes meanwhile, it turns
+	// itself off.
 	for range 12 {
 		change()
 	}
@@ -232,8 +234,9 @@ func FuzzJournal(f *testing.F) {
 	})
 }
 
-// TestJournalOfLostStore checks that a server whose store is lost does not create its directory
-// again for the journal. A restore would refuse a directory that contains services/.
+// TestJournalOfLostStore checks that a server whose store is lost does not create the service's
+// directory again when it writes a journal file. A restore would refuse a directory that contains
+// services/.
 func TestJournalOfLostStore(t *testing.T) {
 	t.Parallel()
 	d := journalFiles{fs: memfs.New(), dir: "services/0800000000000000/" + journalDir, limit: 1 << 20}

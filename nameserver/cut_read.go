@@ -49,7 +49,8 @@ type cutPager struct {
 	page   cluster.CutPage // the page is full when its Next is set
 }
 
-// addChanged fills the page with the changed items whose keys are greater than after.
+// addChanged fills the page with the changed items whose keys are greater than the parameter
+// "after".
 func (p *cutPager) addChanged(changed []string, after []byte) error {
 	// Appending a zero byte gives the first possible key after the given one.
 	first, _ := slices.BinarySearch(changed, string(after)+"\x00")
@@ -89,8 +90,8 @@ func (c *tableCursor) advance() (err error) {
 	return err
 }
 
-// addAll fills the page with all items whose keys are greater than after. It merges the tables, so
-// that the items of one object key follow each other.
+// addAll fills the page with all items whose keys are greater than the parameter "after". It merges
+// the tables, so that the items of one object key follow each other.
 func (p *cutPager) addAll(after []byte) error {
 	// Open one cursor in each table.
 	var cursors [len(itemTables)]tableCursor

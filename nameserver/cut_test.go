@@ -41,7 +41,7 @@ func newCut(t *testing.T, s *Server, id cluster.CutID, since cluster.CutPosition
 // cutItems reads all pages of a cut, for all slots.
 func cutItems(t *testing.T, s *Server, r cluster.ReadCutRequest) (items []cluster.CutItem) {
 	t.Helper()
-	r.Slots = allSlotsBut(&cluster.SlotSet{}) // all slots but none
+	r.Slots = allSlotsBut(&cluster.SlotSet{}) // the complement of the empty set: all slots
 	for {
 		page, err := s.ReadCut(ctxb, r)
 		if err != nil {
@@ -116,7 +116,7 @@ func TestCutGoesOnAfterEachItem(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// A cut can tell the changes only since an earlier cut.
+	// Only a cut that is given the position of an earlier cut can tell what has changed.
 	if first.Continues || !newCut(t, s, 2, first.Mark).Continues {
 		t.Error("only the second cut can know the changes")
 	}

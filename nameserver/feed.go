@@ -26,7 +26,7 @@ const (
 type feed struct {
 	id atomic.Uint64 // random id of the feed, or 0 while it is off; written under mu
 
-	// settled says that all writes which the feed has missed, because it was off, are durable.
+	// mu guards the following fields.
 	mu      sync.Mutex
 	settled bool       // all writes that were made while the feed was off are durable
 	read    time.Time  // when a reader has last asked for changes
@@ -102,8 +102,9 @@ func (s *Server) ReadFeed(_ context.Context, r cluster.ReadFeedRequest) (cluster
 	return page, err
 }
 
-// between returns the changes from the position from up to the count until, and records that the
-// feed has a reader. It returns fault.NotFound if the feed has dropped them, or has been restarted.
+// between returns the changes that lie between the position "from" and the count "until", and
+// records that the feed has a reader. It returns fault.NotFound if the feed has dropped them, or
+// has been restarted.
 func (f *feed) between(from cluster.FeedPosition, until uint64, now time.Time) ([]feedItem, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -73,8 +73,10 @@ func (s *Server) collectDue(ctx context.Context, manual bool) (int, error) {
 		return 0, nil // delete nothing: a lost name may be found again, and may need a queued object
 	}
 	if s.opts.Tool || s.opts.KeepGarbage {
-		// A command may run the server with a shorter GarbageDelay than the services have. isDue
-		// would then take their entries for the result of a wrong clock, and delete too early.
+		// A command may run the server with a shorter GarbageDelay than the service has. The
+		// garbage entries that the service has queued would then seem due too far in the future.
+		// isDue would conclude that the clock was set back, and their objects would be deleted too
+		// early.
 		return 0, nil
 	}
 
@@ -123,7 +125,8 @@ func (s *Server) collectDue(ctx context.Context, manual bool) (int, error) {
 // each server.
 func (s *Server) garbageServers() (ids []cluster.ServiceID, err error) {
 	err = s.view(func(snap *store.Snapshot) error {
-		// Begin at server 1, because 0 is no object server: it has the entries for many links.
+		// Begin at server 1, because 0 is no object server: its entries are those that stand for
+		// many links.
 		it := snap.Iter(table.GarbagePrefix(1), []byte{table.TagGarbage + 1})
 		defer it.Close()
 		for ok := it.Next(); ok; {
@@ -154,8 +157,8 @@ func (q *queueEntry) link(server cluster.ServiceID) cluster.Link {
 // first. It leaves out the entries that a backup's cut still needs. Unless manual is set, it also
 // leaves out those that running downloads need.
 func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int, manual bool) (due []queueEntry, err error) {
-	downloads := func() downloadSet { return nil }
 	// downloads returns the running downloads that keep garbage. By default there are none.
+	downloads := func() downloadSet { return nil }
 	if !manual {
 		// Delete nothing while some gateways may not have reported their downloads yet.
 		if s.awaitsLists() {
@@ -315,7 +318,8 @@ func markInUse(r reader, server cluster.ServiceID, due []queueEntry) error {
 			continue
 		}
 
-		// The object of a version can only be in that version, or in the current one.
+		// If the garbage came from a version, only that version or the key's current version can
+		// still refer to the object.
 		if q.Source == table.FromVersion {
 			q.inUse, err = versionHas(r, &q.Garbage, func(e table.RawEntry) bool { return e.Content() == l })
 			if err != nil {

@@ -270,7 +270,7 @@ func TestGuardsSurviveRestart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		// Guards are not synced. This write makes all earlier ones durable.
+		// Guards are not synced. This put is synced, and so makes all the guards durable too.
 		put(t, st, s, bucket, "durable", unversioned)
 		if clean {
 			if err := s.Close(ctxb); err != nil {
@@ -284,14 +284,15 @@ func TestGuardsSurviveRestart(t *testing.T) {
 			t.Fatalf("%d guards after a restart, want 100", got)
 		}
 
-		// After a little more than 5 hours, half of them have expired.
+		// After a little more than 5 hours, half of the guards have expired.
 		st.clock.Advance(5*time.Hour + time.Minute)
 		collectNow(t, s)
 		if got := s.Stats(); got.Guards != 50 {
 			t.Fatalf("%d guards are left, want 50", got.Guards)
 		}
 
-		// Just before the next ten expire, the other half can still be used.
+		// Advance the clock until just before the next ten guards expire. The 50 guards that are
+		// left must still be usable.
 		st.clock.Advance(time.Hour - 2*time.Minute)
 		for i, l := range links {
 			_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket,

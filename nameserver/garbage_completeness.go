@@ -80,7 +80,8 @@ func (s *Server) loadCompleteness(ctx context.Context) error {
 		return err
 	}
 
-	// If an administrator has given up lost names, nothing is freed until they are confirmed.
+	// If an administrator has given up lost names, nothing is freed until the remaining names are
+	// confirmed.
 	alreadyUnconfirmed := found && c.state == namesUnconfirmed
 	if s.opts.NamesLost && !alreadyUnconfirmed {
 		return s.setCompleteness(ctx, completeness{state: namesUnconfirmed, sinceMs: s.now()})

@@ -33,8 +33,8 @@ func TestObjectsOlderThanNames(t *testing.T) {
 	st := newSite(memfs.New())
 	s := st.mustOpen(t, noCleanStop)
 	server := cluster.NewServiceID(cluster.TypeObject, 1)
-	// The store begins now. An id that is up to clockSkew newer may come from a clock that is
-	// ahead.
+	// The server's store was created just now. An object id with a time up to clockSkew later may
+	// still be older than the store, because it may come from a clock that is ahead.
 	older := madeAt(st.clock.Now().Add(clockSkew - time.Second))
 	newer := madeAt(st.clock.Now().Add(clockSkew + time.Second))
 	// ask checks which of the two objects are reported as orphans. It asks for one of them twice.
@@ -46,7 +46,7 @@ func TestObjectsOlderThanNames(t *testing.T) {
 		}
 	}
 	ask(newer)
-	// Unnamed is only for reports, and has no such caution.
+	// Unnamed is only for reports, so it also returns the object that may be older than the store.
 	if all, err := s.Unnamed(ctxb, server, []cluster.ObjectID{newer, older, newer}); err != nil || len(all) != 2 {
 		t.Errorf("Unnamed returned %v, %v, want both objects", all, err)
 	}

@@ -91,7 +91,8 @@ func (s *Server) awaitsLists() bool {
 		return false
 	}
 	wait := min(max(s.opts.GarbageDelay, minListWait), maxListWait)
-	// During a lapse of the lease, the server may have missed lists. Only some owners can tell.
+	// During a lapse of the lease, the server may have missed lists of downloads. Not every
+	// implementation of Options.Owner can report lapses.
 	if lease, ok := s.opts.Owner.(interface{ LapsedWithin(time.Duration) bool }); ok && lease.LapsedWithin(wait) {
 		return true
 	}

@@ -288,7 +288,7 @@ func TestLimitsOfDownloads(t *testing.T) {
 			t.Errorf("%d downloads for %v: %v", len(l.Downloads), l.Life, err)
 		}
 	}
-	// So many full lists fit. The one after them is refused.
+	// fit is how many lists of the greatest length the server accepts. One more is refused.
 	const fit = maxListed / cluster.MaxDownloads
 	for gateway := range uint64(fit + 1) {
 		err := s.KeepDownloads(ctxb, cluster.DownloadList{Gateway: gateway, Life: time.Hour, Downloads: full})

@@ -54,7 +54,8 @@ func (s *Server) expandDue(ctx context.Context, manual bool) (n int, err error) 
 }
 
 // repeat calls step in one transaction after the other until step reports that it is done. The
-// first call gets the position at, and each call returns the position for the next one.
+// first call gets the parameter "at" as its position, and each call returns the position for the
+// next one.
 func repeat[Position any](ctx context.Context, s *Server, at Position,
 	step func(tx *store.Tx, at Position) (next Position, done bool, err error)) error {
 	for done := false; !done; {
@@ -249,7 +250,8 @@ func (s *Server) removeRange(tx *store.Tx, tag byte, lo, hi []byte, limit int, k
 			}
 		})
 
-		// An embedded object goes with its version. A queued change must leave its queue's count.
+		// An embedded object is removed together with its version. For a queued change, the stored
+		// length of its queue must go down by one.
 		if c.version != nil && c.version.Embedded() {
 			keys = append(keys, table.DataKey(c.version.Content().Object))
 		}

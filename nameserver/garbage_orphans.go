@@ -23,7 +23,8 @@ func (s *Server) UnknownLinks(ctx context.Context, server cluster.ServiceID, ids
 	if err != nil {
 		return nil, err
 	}
-	// Older objects are never reported, because their names may have been lost.
+	// Objects that were created before completeness.sinceMs are never reported, because their names
+	// may have been lost.
 	ids = s.completeness.Load().covered(ids)
 	if len(ids) == 0 {
 		return nil, nil
@@ -70,7 +71,7 @@ func sortedObjectsOf(server cluster.ServiceID, ids []cluster.ObjectID) ([]cluste
 
 func compareIDs(a, b cluster.ObjectID) int { return bytes.Compare(a[:], b[:]) }
 
-// findOrphans returns the elements of ids, which are sorted, to which nothing refers.
+// findOrphans returns those of ids to which nothing refers. ids must be sorted.
 func (s *Server) findOrphans(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (
 	orphans []cluster.ObjectID, err error) {
 	// A view shows only durable changes, but Guard returns before its change is durable. This empty
@@ -120,8 +121,8 @@ type suspectedBatch struct {
 
 func (b *suspectedBatch) expired() bool { return !b.until.IsZero() && time.Now().After(b.until) }
 
-// start makes ids, which are sorted, the suspects of an object server, in place of any earlier
-// ones. Call finish with the orphans that were found: only they remain suspects, for
+// start records ids as the suspected orphans of an object server, in place of any earlier ones. ids
+// must be sorted. Call finish with the orphans that were found: only they remain suspects, for
 // cluster.UnknownFor. finish returns false if another call of start has replaced the batch
 // meanwhile.
 func (x *suspectedOrphans) start(server cluster.ServiceID, ids []cluster.ObjectID) (

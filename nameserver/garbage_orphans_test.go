@@ -13,8 +13,8 @@ func TestSuspectsExpire(t *testing.T) {
 	t.Parallel()
 	var x suspectedOrphans
 	l := cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 1), Object: cluster.NewObjectID()}
-	// start returns a function that ends the search with the orphans found, and reports whether the
-	// search still counts.
+	// start returns a function that ends the search. That function takes the orphans that were
+	// found, and reports whether the search still counts.
 	first := x.start(l.Server, []cluster.ObjectID{l.Object})
 	if !x.has(l) {
 		t.Error("not suspected during the search")

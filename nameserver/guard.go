@@ -144,7 +144,8 @@ const (
 )
 
 // endGuards ends the guards of links and adds the links to the garbage queue. It skips the guards
-// whose deadline is after latest, which is a time in milliseconds, allGuards or allGuardsHere.
+// whose deadline is after the parameter "latest". That is either a time in milliseconds, or one of
+// the constants allGuards and allGuardsHere.
 func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int64) error {
 	var ended []*guardItem // entries to remove from the index of deadlines after the commit
 	err := s.store.Update(ctx, func(tx *store.Tx) error {

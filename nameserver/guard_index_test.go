@@ -23,7 +23,7 @@ func TestGuardWakes(t *testing.T) {
 			return false
 		}
 	}
-	// plan gets the present time, and schedules the job's next round.
+	// The argument of plan is the present time. plan schedules the job's next round.
 	if wait := x.plan(0); wait != time.Hour {
 		t.Errorf("without guards the job waits %s", wait)
 	}
@@ -33,7 +33,7 @@ func TestGuardWakes(t *testing.T) {
 	if wait := x.plan(0); wait != time.Minute {
 		t.Errorf("the job waits %s for a guard of a minute", wait)
 	}
-	// The round at 60,000 stays planned when its guard is gone.
+	// The round that is planned for the time 60,000 ms stays planned after its guard was removed.
 	x.remove(x.get(cluster.Link{Server: 1}))
 	if wakes(2, 60_001) {
 		t.Error("the guard of the next upload woke the job")

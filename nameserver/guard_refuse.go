@@ -91,7 +91,7 @@ func (s *Server) endGuardsOf(ctx context.Context, server cluster.ServiceID) erro
 }
 
 // guardOrder is the value of table.TagRefused. It says whether guards for an object server are
-// allowed. epoch is the epoch of the volume's descriptor from which this instruction comes.
+// allowed. epoch is the epoch of the discovery.Volume on which this instruction is based.
 type guardOrder struct {
 	epoch cluster.Epoch
 	order cluster.GuardOrder

@@ -85,9 +85,9 @@ func DecodeItem(key, value []byte) (*Item, error) {
 	}
 }
 
-// decodeParts splits the encoded value of an item. It returns the value of the store entry, which
-// comes first. It sets Parts from the parts that follow. An empty string ends them, and the
-// remaining bytes become Data.
+// decodeParts splits the encoded value of an item. That begins with the value of the store entry,
+// which decodeParts returns. Then come the parts, which go into it.Parts. An empty string ends the
+// parts, and the remaining bytes go into it.Data.
 func (it *Item) decodeParts(b []byte) (v []byte, err error) {
 	v, b, ok := backupfile.CutBytes(b)
 	for ok {
@@ -134,7 +134,8 @@ func (it *Item) decodeName(k, v []byte) (err error) {
 
 // Version encodes an item that is a version, for RestoreItem.
 func (it *Item) Version() cluster.CutItem {
-	// The key is that of a current version: the object key, with room for the 1 byte of the tag.
+	// The item gets the key of a current version: the encoded object key, followed by
+	// table.TagHead. The argument 1 reserves room for that byte.
 	return cluster.CutItem{Key: append(table.NameKey(sectionKeys, it.In, it.Entry.Key, 1), table.TagHead),
 		Value: encodeItem(table.AppendEntry(nil, &it.Entry), it.Parts), Data: it.Data}
 }
@@ -214,7 +215,7 @@ func splitItemKey(item []byte) (name []byte, tag byte, rest []byte, err error) {
 }
 
 // firstStoreKey returns the store key at which to begin reading a table, in order to get the items
-// whose keys are greater than after.
+// whose keys are greater than the parameter "after".
 func firstStoreKey(tag byte, after []byte) ([]byte, error) {
 	// A section is the first byte of an item's key. Buckets and records have one section each, and
 	// all other tables share one.
@@ -227,13 +228,14 @@ func firstStoreKey(tag byte, after []byte) ([]byte, error) {
 		return []byte{tag}, nil
 	case after[0] > section: // the whole table was read, so begin at its end
 		return []byte{tag + 1}, nil
-	case section != sectionKeys: // after is a store key of this table, so begin just behind it
+	case section != sectionKeys: // "after" is a store key of this table, so begin just behind it
 		return append(slices.Clone(after), 0), nil
 	}
 
-	// after belongs to an object key, whose items are ordered by tag. With a lower tag, this
-	// table's entries of that object key were all read. With the same tag they were read in part,
-	// and with a higher tag they are still to come.
+	// The item key "after" belongs to an object key, and the items of one object key are ordered by
+	// tag. If this table's tag is lower than that item's, the table's entries of that object key
+	// were all read. If it is the same, they were read in part. If it is higher, they are still to
+	// come.
 	name, afterTag, rest, err := splitItemKey(after)
 	k := append([]byte{tag}, name...)
 	if tag < afterTag {

@@ -74,8 +74,9 @@ func checkItem(it *Item) (err error) {
 	if err := checkName(it.In, e.Key); err != nil {
 		return err
 	}
-	// Imports raise generations up to just above cluster.MaxVersionGeneration, so the bound for a
-	// restored id is higher. Running uploads cannot be restored.
+	// A restored id may have up to twice the generation cluster.MaxVersionGeneration, because
+	// imports can raise generations to just above that constant. Running uploads cannot be
+	// restored.
 	if e.Version.IsZero() || e.Version.Generation > 2*cluster.MaxVersionGeneration || it.Kind == ItemUpload {
 		return fault.New(fault.Invalid, "%q has no valid version id", e.Key)
 	}

@@ -163,8 +163,8 @@ func (s *Server) lifecyclePass(ctx context.Context, st *lifecycleState) error {
 // lifecycleClock gives the current time during a pass. It counts on from the pass's start with the
 // monotonic clock, so it does not jump if somebody sets the host's clock.
 type lifecycleClock struct {
-	start time.Time // the time of day when the pass began
-	begun time.Time // the same moment, by the clock of the host
+	start time.Time // when the pass began, according to Lifecycle.Now
+	begun time.Time // the same moment, by this host's monotonic clock
 }
 
 func (c lifecycleClock) now() time.Time { return c.start.Add(time.Since(c.begun)) }

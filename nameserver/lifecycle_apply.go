@@ -157,8 +157,8 @@ func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int,
 		return 0, err
 	}
 
-	// A rule may keep a number of newer versions. Of those that the search has counted, count only
-	// the ones that still exist.
+	// A rule may keep a number of newer versions. The search has counted the versions that are
+	// newer than the range. Count only those of them that still exist.
 	at.newer = nil
 	for _, v := range f.before.newer {
 		e, _, err := k.find(v, false)

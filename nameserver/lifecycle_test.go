@@ -316,7 +316,8 @@ func survivors(rules []lifecycle.Rule, key string, versions []version, versionin
 	current := versions[0]
 	switch {
 	case current.marker:
-		// A rule for expired delete markers has no delay. A time that is a day ago is always due.
+		// A rule for expired delete markers applies without a delay. So pass a time one day ago,
+		// for which a rule with 0 days is always due.
 		cleaned := applies(current, now.Add(-day), func(r lifecycle.Rule) (int, bool) {
 			return 0, r.Expiration != nil && r.Expiration.ExpiredMarker != nil
 		})
@@ -499,7 +500,8 @@ func TestLifecycleContinues(t *testing.T) {
 	}
 	l.clock.Advance(3 * day)
 
-	// Save a pass of day number 5 that has come as far as key5. The keys before that must stay.
+	// Save the state of a pass on day number 5 that has come as far as key5. The continued pass
+	// must not expire the keys before key5.
 	half := lifecycleState{day: 5, next: table.NameKey(table.TagHead, l.bucket.ID, "key5", 0)}
 	if err := l.s.saveLifecycle(t.Context(), &half); err != nil {
 		t.Fatal(err)

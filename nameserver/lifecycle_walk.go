@@ -72,7 +72,8 @@ type noncurrentCursor struct {
 	last    cluster.VersionID // the noncurrent version that was passed last; zero at the beginning
 
 	// since is the time from which the next version in the walk has been noncurrent. That is when
-	// its successor was created: the version passed last, or at first the current version.
+	// its successor was created. The successor is the version that the walk has passed last, or the
+	// current version at the start of the walk.
 	since time.Time
 
 	// newer has the most recently passed versions that have not expired, but at most
@@ -81,7 +82,8 @@ type noncurrentCursor struct {
 }
 
 // pass advances the position past the version e. If stays is set, e has not expired, and is added
-// to at.newer, which keeps only the last keep versions.
+// to at.newer, which holds the versions that were added last. The parameter "keep" limits their
+// number.
 func (at *noncurrentCursor) pass(e *cluster.Entry, stays bool, keep int) {
 	at.last = e.Version
 	at.since = e.Modified
@@ -169,7 +171,8 @@ func (w *lifecycleWalk) full() bool { return w.rows >= lifecycleRows || len(w.fo
 func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (next []byte, err error) {
 	it := snap.Iter(lo, hi)
 	defer it.Close()
-	// A second iterator follows over the noncurrent versions. more says that it is at an entry.
+	// A second iterator keeps pace in the table of noncurrent versions. The variable "more" is true
+	// while that iterator is at an entry.
 	versions := snap.Iter(tableKey(table.TagVersion, lo), tableKey(table.TagVersion, hi))
 	defer versions.Close()
 	more := tag == table.TagHead && versions.Next()
@@ -194,7 +197,8 @@ func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (nex
 			more = seekNext(versions, name)
 		}
 		// w.versions says where the last step stopped inside this key. Clear it even if the key is
-		// damaged, or the check below would end every later step at this key.
+		// damaged. Otherwise the test of w.versions.key below would end every later step at this
+		// key.
 		at := w.versions
 		w.versions = noncurrentCursor{}
 		if h, err := table.DecodeHead(it.Value()); err == nil {
@@ -329,8 +333,8 @@ func (w *lifecycleWalk) current(e *cluster.Entry, hasOthers bool) (expired bool,
 	return false, higherClass(e, w.rules.Class(&v, w.now, w.day))
 }
 
-// noncurrent applies the rules to a noncurrent version, and has the same results as current. The
-// parameter "at" is the position just before the version.
+// noncurrent applies the rules to a noncurrent version, and its results mean the same as those of
+// the method current. The parameter "at" is the position just before the version.
 func (w *lifecycleWalk) noncurrent(e *cluster.Entry, at *noncurrentCursor) (expired bool, class uint8) {
 	if w.lacksCopy(e) {
 		return false, 0

@@ -22,8 +22,8 @@ type reference struct {
 // referenceTables are the tags of the tables whose values eachReference decodes.
 var referenceTables = [...]byte{table.TagHead, table.TagVersion, table.TagTable, table.TagPart}
 
-// eachReference calls fn for every reference in one value of the table tag. For a table that is not
-// among referenceTables, it does nothing.
+// eachReference calls fn for every reference in one value of the table with the given tag. For a
+// table that is not among referenceTables, it does nothing.
 func eachReference(tag byte, value []byte, fn func(reference)) error {
 	c, err := decodeContent(tag, value)
 	if err == nil {
@@ -40,8 +40,8 @@ type content struct {
 	encrypted bool // the parts are encrypted
 }
 
-// decodeContent decodes the version or the parts in a value of the table tag. For tables that have
-// neither, the result is empty.
+// decodeContent decodes the version or the parts in a value of the table with the given tag. For
+// tables that have neither, the result is empty.
 func decodeContent(tag byte, value []byte) (c content, err error) {
 	switch tag {
 	case table.TagHead:
@@ -191,7 +191,8 @@ func (s *Server) EachLink(ctx context.Context,
 func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.Iter, next func() bool,
 	fn func(server cluster.ServiceID, h cluster.Referrer, size int64) error) error {
 	canceled := cancelCheck{ctx: ctx}
-	// These three variables cache what is known about the upload of the last part.
+	// These three variables cache what is known about the upload to which the previous part
+	// belongs.
 	var upload []byte // the store key of that upload
 	running := false
 	encrypted := false

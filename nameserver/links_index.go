@@ -154,7 +154,8 @@ func requireCompleteIndex(r getter) (number uint64, err error) {
 type indexer struct {
 	// pass is a lock of capacity 1. It is held during each step of building, and during a reset.
 	pass chan struct{}
-	// rows is how many rows a step reads: indexRows, or fewer in tests. It is guarded by pass.
+	// rows is how many rows a step reads: indexRows, or fewer in tests. It is guarded by the lock
+	// indexer.pass.
 	rows int
 	wake chan struct{} // wakes indexJob after a reset; capacity 1
 
@@ -214,7 +215,8 @@ func (s *Server) openIndex(ctx context.Context) error {
 		alreadyStored = sameIndex && bytes.Equal(usageBefore, usageAfter)
 		return err
 	})
-	// If the batch would have changed nothing, start even without room in the log. Reads need none.
+	// If the batch would have changed nothing, start even if the log has no room for it. The server
+	// can still answer reads.
 	harmless := alreadyStored && errors.Is(err, fault.NoSpace)
 	if err != nil && !harmless {
 		return err
@@ -319,8 +321,8 @@ func (s *Server) buildLinks(ctx context.Context) (done bool, err error) {
 			return err
 		}
 
-		// Read the next rows. Remove the entries of the old index among them, add entries for the
-		// links of the others, and store where the next step begins.
+		// Read the next rows. Remove those that are entries of the old link index. For the links in
+		// all other rows, add entries to the index. Then store where the next step begins.
 		step, err = readIndexStep(tx, st.next, s.indexer.rows)
 		if err != nil {
 			return err
@@ -419,7 +421,8 @@ func (s *Server) ListNamed(ctx context.Context, server cluster.ServiceID, after,
 		if err != nil || compareIDs(after, last) >= 0 {
 			return err
 		}
-		// Appending a zero byte to both bounds excludes after, and includes last.
+		// Appending a zero byte to both bounds excludes the id "after" from the range, and includes
+		// the id "last".
 		it := snap.Iter(append(table.LinkKey(cluster.Link{Server: server, Object: after}), 0),
 			append(table.LinkKey(cluster.Link{Server: server, Object: last}), 0))
 		defer it.Close()
@@ -441,8 +444,7 @@ func (s *Server) ListNamed(ctx context.Context, server cluster.ServiceID, after,
 	return p, nil
 }
 
-// unreferenced returns the elements of ids, which are sorted, to which nothing refers in a
-// snapshot.
+// unreferenced returns those of ids to which nothing refers in a snapshot. ids must be sorted.
 func unreferenced(ctx context.Context, snap *store.Snapshot, server cluster.ServiceID, ids []cluster.ObjectID) (
 	orphans []cluster.ObjectID, err error) {
 	if _, err := requireCompleteIndex(snap); err != nil || len(ids) == 0 {

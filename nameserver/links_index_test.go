@@ -148,7 +148,7 @@ func TestIndexAfterUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Generation 4 was this release, so the index is up to date.
+	// Generation 4 ran this release, so the link index is up to date.
 	st.opts.Served = 4
 	s = st.mustOpen(t, cleanStop)
 	if s.Stats().LinksIndexed != 0 {

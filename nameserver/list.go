@@ -19,7 +19,7 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 		return page, err
 	}
 	err = s.viewFor(ctx, func(snap *store.Snapshot) error {
-		// here filters out the keys of slots that this server is not to list.
+		// The filter "here" hides the keys of slots that this server is not to list.
 		here, err := s.listedKeys(snap, r.Bucket, r.Slots)
 		if err != nil {
 			return err
@@ -40,8 +40,8 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 				return err
 			}
 			deleted := h.Entry.DeleteMarker()
-			// Skip a delete marker without decoding its key. Only the marker at which the page ends
-			// needs the key.
+			// Skip a delete marker without decoding its key. The key is needed only if the page
+			// ends at this delete marker.
 			if deleted && l.skipped < maxSkipped-1 {
 				l.skipped++
 				ok = it.Next()

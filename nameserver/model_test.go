@@ -59,8 +59,8 @@ func (d *driver) next(m *clustertest.Names) step {
 	versioning := cluster.Versioning(d.r.IntN(3))
 	etag := fmt.Sprintf("etag-%d", d.count)
 	changesNoName := func(*clustertest.Names, cluster.VersionID) {}
-	// The first five kinds of requests change names. The others only stir the link index and the
-	// garbage.
+	// The first five kinds of requests change names. The other kinds affect only the link index and
+	// the garbage.
 	switch n := d.r.IntN(28); {
 	case n < 8:
 		return d.put(key, etag, versioning)

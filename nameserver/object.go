@@ -86,7 +86,8 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 	}
 	e.Modified = table.FromMillis(table.Millis(e.Modified)) // rounded as it will be stored
 	encoded := table.EncodeHead(&e)
-	// If the version is imported, no future version of this server may get its original id.
+	// If the version is imported, make sure that no future version on this server gets the id that
+	// it had in its original store.
 	if err := s.raiseVersions(ctx, &e); err != nil {
 		return cluster.Entry{}, err
 	}
@@ -112,16 +113,16 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 			tx.Frees() // a replicated delete marker works on a full disk, like any other deletion
 		}
 
-		// added is false for a replica that the key has already. That causes no event.
 		k.reserved = r.Reserved
+		// added is false for a replica that the key has already. That causes no event.
 		added, err := k.put(&e, encoded, r.Versioning, r.Notes)
 		if err != nil || !added {
 			return err
 		}
 		return k.announce(&e, r.Notes)
 	}, func() cluster.Receipt {
-		// The stored version of a replica can differ from the request, so the receipt has all of
-		// it.
+		// The stored version of a replica can differ from the request, so the receipt has the whole
+		// entry.
 		if cluster.IsReplica(e.Attrs) {
 			return receiptWith(&e)
 		}
@@ -484,7 +485,7 @@ func (k *keyEditor) addDeleteMarker(r *cluster.DeleteEntryRequest, kind cluster.
 	if err != nil {
 		return d, err
 	}
-	// The feed reports only that a visible object has disappeared.
+	// Add the change to the feed only if the delete marker hides an object that was visible.
 	if !alreadyHidden {
 		k.s.publish(k.tx, cluster.FeedHidden, k.bucket, &cluster.Entry{Key: k.key, Version: d.Version, Null: d.Null})
 	}

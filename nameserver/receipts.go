@@ -151,7 +151,8 @@ func settle(receipts replica.Editor, key []byte, number uint64) (cluster.Receipt
 		return cluster.Receipt{}, err
 	}
 	if ok {
-		// key has only the last receipt of the ticket's book, which may be for an earlier ticket.
+		// The record under key holds only the last receipt of the ticket's book. That receipt may
+		// be for an earlier ticket.
 		switch last, r, err := table.DecodeReceipt(v); {
 		case err != nil || last == number:
 			return r, err
@@ -193,7 +194,7 @@ type receiptRange struct {
 	update func(ctx context.Context, fn func(replica.Editor) error) error
 
 	seen   map[string][]byte // the first bytes of each receipt when they were last read, by key
-	seenAt time.Time         // when the receipts were last read
+	seenAt time.Time         // when the stored receipts were last read
 	old    []string          // keys of the receipts that were found unchanged, and are to be removed
 }
 
@@ -239,7 +240,8 @@ func (r *receiptRange) unchanged(key string, value []byte) bool {
 
 // findOld collects in r.old the receipts that have not changed for cluster.ReceiptsLast.
 func (r *receiptRange) findOld(ctx context.Context) error {
-	// If the last read was too recent, this call retries a failed removal. Then keep r.old.
+	// If the receipts were read less than cluster.ReceiptsLast ago, this call is the retry of a
+	// failed removal. Then keep r.old as it is.
 	if time.Since(r.seenAt) < cluster.ReceiptsLast {
 		return nil
 	}

@@ -194,7 +194,8 @@ func changeCases(v *farVolume) map[string]changeCase {
 		return e, err
 	}
 	type server = cluster.NameServer
-	// late creates a replica that is older than the current version. The server chooses its id.
+	// The request "late" creates a replica that is older than the current version. The server
+	// chooses the replica's version id.
 	late := create
 	late.Entry = replicaAt("late", now.Add(-time.Hour), replicaorder.Position{Time: now.Add(-time.Hour)})
 	// The numbers in the calls of DeleteBucket are the bucket's id and epoch.
@@ -326,7 +327,8 @@ func TestLateTryAfterRefusal(t *testing.T) {
 		_, err := ns.CreateEntry(v.ctx, r)
 		must.Succeed(t, err)
 
-		// The key exists, so the retry of a second write fails. Its first try is kept in late.
+		// The key exists, so the retry of a second write fails. The first try of that write is not
+		// delivered yet: the function "late" will send it.
 		var late func() error
 		v.accident = func(send func() error) { late = send }
 		if _, err := ns.CreateEntry(v.ctx, r); !errors.Is(err, fault.Precondition) {
@@ -369,9 +371,9 @@ func TestSupersededServer(t *testing.T) {
 	v.kill(id)
 }
 
-// TestPartnerSettles kills the name server that has some records for good, just before or after it
-// makes a change. The gateway must learn from the partner whether the change was made, so that it
-// happens exactly once.
+// TestPartnerSettles kills a name server for good, just before or after it changes one of its
+// records. The gateway must learn from the partner whether the change was made, so that it happens
+// exactly once.
 func TestPartnerSettles(t *testing.T) {
 	t.Parallel()
 	const nameServers = 2
@@ -461,8 +463,8 @@ func TestReceiptsGoAway(t *testing.T) {
 			t.Errorf("a snapshot has %d items, want 40", n)
 		}
 
-		// The job removes a receipt that it has seen unchanged for ReceiptsLast. That takes up to
-		// twice as long.
+		// The job removes a receipt that it has seen unchanged for ReceiptsLast. So a receipt can
+		// stay for up to twice that time.
 		time.Sleep(cluster.ReceiptsLast)
 		if count() != 2 {
 			t.Error("receipts were removed early")
@@ -478,8 +480,9 @@ func TestReceiptsGoAway(t *testing.T) {
 	})
 }
 
-// TestEarlySweep checks that the removal of old receipts takes none before its time, even if it
-// runs early. The job repeats it early if it has failed for another range of receipts.
+// TestEarlySweep checks that receiptRange.sweep removes no receipt before its time, even if it is
+// called early. receiptJob calls it early when the job retries after a failure in another range of
+// receipts.
 func TestEarlySweep(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -46,7 +46,7 @@ func (r *records) ListRecords(ctx context.Context, prefix, after string, limit i
 		return nil, false, err
 	}
 
-	// Find the range of names that have the prefix and are greater than after.
+	// Find the range of names that have the prefix and are greater than the parameter "after".
 	lo := table.StringKey(table.TagRecord, prefix)
 	hi := table.Successor(lo)
 	if after >= prefix && after != "" {

@@ -44,7 +44,8 @@ func newLargeServer(t *testing.T) *largeServer {
 	o.LogBytes = 64 << 20
 	o.SegmentBytes = 16 << 20
 	o.CacheBytes = 256 << 10
-	// With a delay, the collector polls only every few seconds, and adds little to the counts.
+	// With a garbage delay, the collector polls only every few seconds. So it adds little to the
+	// reads and visits that the tests count.
 	o.GarbageDelay = time.Minute
 	c.Server = c.st.mustOpen(t, noCleanStop)
 	return c
@@ -163,8 +164,8 @@ func TestListCost(t *testing.T) {
 		r.Bucket = 1
 		return func() { c.list(r, entries, prefixes) }
 	}
-	// The two numbers of each limit are the entries visited and the reads. Those behind a request
-	// are the entries and the common prefixes that it must return.
+	// The two numbers in each call of c.limit bound the entries visited and the reads. The two
+	// numbers that follow a request say how many entries and common prefixes it must return.
 	c.limit("a delimiter over all names", 12, 12, list(cluster.ListRequest{Delimiter: "/"}, 1, 1))
 	c.limit("a delimiter after a name in a common prefix", 12, 12,
 		list(cluster.ListRequest{Delimiter: "/", After: "logs/0020000"}, 1, 0))
@@ -235,8 +236,8 @@ func TestListMemory(t *testing.T) {
 		const smallBucket, largeBucket = 1, 2
 		small := testing.AllocsPerRun(5, func() { tc.list(smallBucket) })
 		large := testing.AllocsPerRun(5, func() { tc.list(largeBucket) })
-		// The large bucket may take hardly more, and at most 5 allocations for each of the 1000
-		// results.
+		// The listing of the large bucket may make hardly more allocations than that of the small
+		// one, and at most 5 for each of the 1000 results.
 		if large > small+100 || large > 5*1000 {
 			t.Errorf("%s made %.0f allocations with 60,000 names and %.0f with 3,000", tc.what, large, small)
 		}
@@ -291,7 +292,7 @@ func TestVersionCost(t *testing.T) {
 			t.Fatalf("delete version %s: %+v, %v", v, d, err)
 		}
 	}
-	// The two numbers of each limit are the entries visited and the reads.
+	// The two numbers in each call of c.limit bound the entries visited and the reads.
 	c.limit("the current version", 0, 4, func() { lookup(cluster.LookupRequest{}) })
 	c.limit("a version", 0, 6, func() { lookup(cluster.LookupRequest{Version: versions[n/3]}) })
 	c.limit("a new version", 0, 8, func() { put(t, c.st, c.Server, bucket, "k", cluster.VersioningEnabled) })
@@ -310,7 +311,8 @@ func TestVersionCost(t *testing.T) {
 	c.limit("the name", 8, 12, func() { c.list(cluster.ListRequest{Bucket: bucket}, 1, 0) })
 
 	// Deleting versions from the newest to the oldest leaves tombstones in the memtable, in front
-	// of the next current version. A deletion must not step over all of them again.
+	// of the next current version. Each further deletion must not have to step over all these
+	// tombstones.
 	remove(c.currentVersion("k"))
 	const deleted = 2000
 	c.limit("repeated deletion of the current version", 6*deleted, 4*deleted, func() {
@@ -361,8 +363,8 @@ func TestDeletedCost(t *testing.T) {
 	list := func(bucket cluster.BucketID, entries int) func() {
 		return func() { c.list(cluster.ListRequest{Bucket: bucket, Delimiter: "/"}, entries, 0) }
 	}
-	// The two numbers of each limit are the entries visited and the reads. At first each deleted
-	// name is visited twice: in the memtable, and in the tree.
+	// The two numbers in each call of c.limit bound the entries visited and the reads. At first
+	// each deleted name is visited twice: in the memtable, and in the tree.
 	c.limit("a delimiter over deleted names", 2*n+20, n/10, list(1, 1))
 	c.flush()
 	c.limit("a delimiter over names deleted before the checkpoint", 12, 12, list(1, 1))

@@ -265,8 +265,8 @@ func (s *Server) loadGuards() error {
 		})
 		if errors.Is(err, fault.Corrupt) {
 			// Start anyway. The guards that were not loaded are still valid, and a committed write
-			// still ends them. They only never expire. The object servers' search for orphans finds
-			// the bytes that they leave behind.
+			// still ends them. The only harm is that they never expire. The object servers' search
+			// for orphans finds the bytes that these guards leave behind.
 			s.log.Error("guards cannot be read and will not expire", logkey.Error, err)
 			return nil
 		}

@@ -20,7 +20,8 @@ func (s *Server) CountNames(ctx context.Context) (int64, error) {
 // The counters are read only at the first call, after slots have moved, and after the names were
 // counted again.
 func (s *Server) totalUsage(ctx context.Context) (cluster.ClassUsage, error) {
-	// The cached total is valid as long as this value stays the same.
+	// An epoch identifies the state for which the total was computed. The cached total is valid as
+	// long as the epoch stays the same.
 	type epoch struct {
 		slots  *slotState
 		resets uint64

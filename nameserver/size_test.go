@@ -19,8 +19,8 @@ func TestSizeWithoutCheckpoint(t *testing.T) {
 	// The collector would remove entries between the count and the checkpoint.
 	st.opts.KeepGarbage = true
 	s := st.mustOpen(t, noCleanStop)
-	// want checks the number of names. It also compares the reported number of the engine's entries
-	// with that in a checkpoint made afterwards.
+	// want checks the number of names. It also checks that the server reports the same number of
+	// store entries as a checkpoint has that is made right afterwards.
 	want := func(when string, names int64) {
 		t.Helper()
 		for range 2 { // the second answer comes from memory

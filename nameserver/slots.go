@@ -116,10 +116,10 @@ type slotTable struct {
 	moved  changedKeys
 
 	// sweeping is held while the entries of moved slots are removed. Take it before the lock
-	// change.
+	// slotTable.change.
 	sweeping sync.Mutex
 
-	// The remaining fields are guarded by the lock change.
+	// The remaining fields are guarded by the lock slotTable.change.
 	move     cluster.SlotStatus // progress and last error of the outgoing move
 	offering bool               // MoveSlots waits for the answer to its offer
 	accepted cluster.MoveID     // the offer that the receiver has just accepted
@@ -145,9 +145,9 @@ func (st *slotState) update() {
 		st.closed.AddAll(&st.out.slots)
 		st.moving.AddAll(&st.out.slots)
 	}
-	// A closed slot counts as gone unless this server has never served it. That is so for slots
-	// that are being received, and for those of a cancelled incoming move: they have entries to
-	// remove, but no link index to keep.
+	// A closed slot counts as gone, unless this server has never served it. It has never served the
+	// slots that are being received, or those of a cancelled incoming move. The latter can be
+	// recognized because they have entries to remove, but no link index to keep.
 	never := st.entries
 	never.RemoveAll(&st.links)
 	for i := range st.in {
@@ -194,7 +194,7 @@ type keyFilter struct {
 	bucket    cluster.BucketID
 
 	// All keys of a directory are in the same slot, so the last result is cached.
-	directory string // of the last key
+	directory string // the directory of the last key
 	known     bool   // directory and shown are valid
 	shown     bool   // the result for directory
 }
@@ -378,7 +378,8 @@ const (
 	maxSlotSources = discovery.MaxServers
 )
 
-// encode returns the stored form of the state (FORMAT.md). Its second byte is the flag restored.
+// encode returns the stored form of the state (FORMAT.md). The second byte holds the field
+// st.restored.
 func (st *slotState) encode() []byte {
 	b := []byte{formatSlots, 0}
 	if st.restored {

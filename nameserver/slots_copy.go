@@ -116,7 +116,8 @@ func (c *slotCopier) page(ctx context.Context) error {
 		return err
 	}
 
-	// The receiver has stored the page, so advance. Keep only the changes made since it was read.
+	// The receiver has stored the page, so advance to the next page. Of the changed keys, remember
+	// only those that have changed since this page was read.
 	c.busy = time.Time{}
 	c.changed = c.s.slots.moved.take()
 	c.table = tableIndex
@@ -124,9 +125,10 @@ func (c *slotCopier) page(ctx context.Context) error {
 	return nil
 }
 
-// waitForReceiver pauses after the receiver has refused a page with the error busy. The next call
-// of page reads the same entries again. After maxBusy it gives up and returns busy, unless this
-// server is still removing the content that the receiver refuses.
+// waitForReceiver pauses after the receiver has refused a page. The parameter "busy" is the
+// receiver's error. The next call of page reads the same entries again. After maxBusy,
+// waitForReceiver gives up and returns that error, unless this server is still removing the content
+// that the receiver refuses.
 func (c *slotCopier) waitForReceiver(ctx context.Context, busy error) error {
 	if c.busy.IsZero() {
 		c.busy = time.Now()
@@ -183,7 +185,8 @@ func (c *slotCopier) takeChanges(ctx context.Context) error {
 }
 
 // read returns the entries of the next page: the changed entries, and the next entries of the
-// tables. The following page begins in the table with the index table, at the store key next.
+// tables. The results "table" and "next" say where the following page begins: they are an index in
+// sentTables, and a store key.
 func (c *slotCopier) read(ctx context.Context) (entries []cluster.ReplicaEntry, table int, next []byte, err error) {
 	err = c.s.view(func(snap *store.Snapshot) error {
 		p := slotPage{c: c, snap: snap}
@@ -402,7 +405,8 @@ type bucketFilter struct {
 func (f *bucketFilter) skip(k []byte) (end []byte) {
 	id, _, ok := table.SplitBucketKey(k)
 	sortedByBucket := ok && (hasBucketKeys(k[0]) || k[0] == table.TagUsage)
-	// The check is needless if the table has another order, or if this bucket has just passed it.
+	// There is nothing to check if the table is not sorted by bucket, or if this bucket was just
+	// found to have some of the slots.
 	if !sortedByBucket || id == f.bucket {
 		return nil
 	}

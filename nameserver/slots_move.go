@@ -21,11 +21,11 @@ import (
 type Moves struct {
 	Self      cluster.ServiceID
 	Placement discovery.KeyPlacement
-	// Assigned returns the slots that the volume's descriptor gives to this server.
+	// Assigned returns the slots that the volume's slot table gives to this server.
 	Assigned func() cluster.SlotSet
 	// Send sends a message to another name server.
 	Send func(ctx context.Context, to cluster.ServiceID, m cluster.SlotMessage) (cluster.SlotReply, error)
-	// Publish gives slots to this server in the volume's descriptor. It calls check before it
+	// Publish gives slots to this server in the volume's slot table. It calls check before it
 	// writes, and stops if check returns an error.
 	Publish func(slots cluster.SlotSet, check func() error) error
 	// Others returns the other name servers that can get slots. Status asks one of them how full it
@@ -34,7 +34,7 @@ type Moves struct {
 	Status    func(ctx context.Context, id cluster.ServiceID) (cluster.SlotStatus, error)
 	Automatic func() bool
 	// Leaving reports whether this server is being removed, or was removed. It reads the newest
-	// descriptor.
+	// state of the volume, with Topology.NewestVolume.
 	Leaving func() (bool, error)
 	// Added reports whether the volume got name servers after it was made.
 	Added func() bool
@@ -69,11 +69,13 @@ func MovesOf(t *discovery.Topology, id cluster.ServiceID) *Moves {
 }
 
 const (
-	pageBytes   = 512 << 10 // approximate size of a message
-	pageRows    = 50_000    // rows that one page reads at most
-	lastChanges = 1000      // the source closes the slots when fewer keys have changed during a page
-	maxChanges  = 1 << 20   // if more keys change during a page, the move begins again
-	moveRest    = 1         // after each page, the source rests this many times as long as the page took
+	pageBytes = 512 << 10 // approximate size of a message
+	pageRows  = 50_000    // rows that one page reads at most
+	// The source closes the slots when fewer than this many keys have changed during a page.
+	lastChanges = 1000
+	// If more than this many keys change during a page, the move begins again.
+	maxChanges = 1 << 20
+	moveRest   = 1 // after each page, the source rests this many times as long as the page took
 
 	// The pause between two attempts grows from firstMoveWait to lastMoveWait. While clients wait
 	// for the slots, it is closedWait at most.
@@ -90,8 +92,9 @@ const (
 )
 
 // sentTables are the tables whose entries move, in the order in which they are sent. The garbage
-// queue comes late, because the receiver's collector must skip these entries until the slots are
-// taken. table.TagData is not sent as a table: each embedded object goes with its version.
+// queue comes late, because the receiver's collector has to skip the queue's new entries from their
+// arrival until the slots are taken. table.TagData is not sent as a table: each embedded object
+// goes with its version.
 var sentTables = [...]byte{table.TagHead, table.TagVersion, table.TagTable, table.TagUpload, table.TagPart,
 	table.TagChange, table.TagUsage, table.TagLink, table.TagGuard,
 	table.TagGarbage, table.TagData}

@@ -369,9 +369,9 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 		return err
 	}
 
-	// Take over the source's restrictions. Its names may be complete only since a later time, and
-	// gateways may have downloads and queued changes of its keys that this server does not know
-	// yet.
+	// Take over the source's restrictions. The source's names may be complete only since a later
+	// time than this server's. And gateways may be downloading the source's keys, or working on
+	// their queued changes, without this server knowing it yet.
 	names := *s.completeness.Load()
 	names.sinceMs = max(names.sinceMs, m.Since)
 	s.downloads.expectLists()

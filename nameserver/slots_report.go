@@ -93,8 +93,8 @@ func (s *Server) assignment(service cluster.ServiceID) *assignment {
 		return nil
 	}
 
-	// A tool has no topology, so read the slot table from the mount. After an error of CheckFiles
-	// the volume is unknown, and LoadVolume fails.
+	// A tool has no topology, so read the slot table from the mount. The error of CheckFiles can be
+	// ignored: the volume is then unknown, so LoadVolume fails.
 	past, _ := discovery.CheckFiles(s.opts.FS, service)
 	v, err := discovery.LoadVolume(s.opts.FS, past.Volume)
 	if err != nil {

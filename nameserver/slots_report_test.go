@@ -23,7 +23,7 @@ func TestUnpublishedMove(t *testing.T) {
 	const keys = 20
 	fill(t, a, bucket, keys, func(i int) string { return fmt.Sprintf("d%d/k", i) })
 
-	// The receiver fails to write the table until room is set.
+	// The receiver fails to write the slot table until the test sets the variable "room".
 	var room atomic.Bool
 	moves := v.sites[1].opts.Moves
 	publish := moves.Publish

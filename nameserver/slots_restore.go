@@ -93,7 +93,8 @@ func dropEntry(tx *store.Tx, k, v []byte) error {
 func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, from *SlotSource) (uint64, error) {
 	// 1. Find the deleted buckets. Their content is left out, as in a move.
 	deleted := map[cluster.BucketID]bool{}
-	// added is what the other server added to its owner's generation in the ids of new versions.
+	// The variable "added" is the other server's slotState.versions: the number that it added to
+	// its owner's generation to get the generation in the ids of new versions.
 	added := uint64(0)
 	h, err := openBackup(from.Open, func(k, v []byte) error {
 		if id, _, ok := table.SplitBucketKey(k); ok && k[0] == table.TagSeal {

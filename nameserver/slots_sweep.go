@@ -134,8 +134,8 @@ func (s *Server) sweepLinks(ctx context.Context, resting time.Duration) error {
 	})
 }
 
-// sweepTable removes the entries of slots from one table, in small transactions. After each one it
-// rests for resting times its duration.
+// sweepTable removes the entries of slots from one table, in small transactions. After each
+// transaction it rests for that transaction's duration, multiplied by the factor "resting".
 func (s *Server) sweepTable(ctx context.Context, tag byte, slots *cluster.SlotSet, resting time.Duration) error {
 	if slots.Empty() {
 		return nil
@@ -161,9 +161,9 @@ func (s *Server) sweepTable(ctx context.Context, tag byte, slots *cluster.SlotSe
 	return nil
 }
 
-// sweepStep removes one batch of entries from the table tag, beginning at the store key at. The
-// parameter "old" has the slots whose entries are to go. It returns the store key with which the
-// next step begins, or nil.
+// sweepStep removes one batch of entries from the table with the given tag, beginning at the store
+// key "at". The parameter "old" has the slots whose entries are to go. It returns the store key
+// with which the next step begins, or nil.
 func (s *Server) sweepStep(tx *store.Tx, tag byte, at []byte, old *cluster.SlotSet) (next []byte, err error) {
 	st := s.slots.state.Load()
 	// Use only the slots that are still marked for removal. Another removal may have finished
@@ -198,8 +198,9 @@ func (s *Server) sweepStep(tx *store.Tx, tag byte, at []byte, old *cluster.SlotS
 				remove = append(remove, table.DataKey(id))
 			}
 			if l, ok := table.LinkOfKey(k); ok && tag == table.TagGuard && st.links.Has(n.slot) {
-				// The write may go on at the receiver. Put its object into the link index in place
-				// of the guard, so that it does not look like an orphan.
+				// The entry is a guard, and its write may go on at the receiver. So replace the
+				// guard by an entry in the link index, so that the object does not look like an
+				// orphan.
 				putLink(tx, l, n.linkName)
 			}
 			if tag == table.TagChange {

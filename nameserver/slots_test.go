@@ -486,8 +486,8 @@ func TestBalance(t *testing.T) {
 		put(t, v.sites[0], v.servers[0].Load(), bucket, fmt.Sprintf("dir%d/k%d", i%100, i), cluster.Unversioned)
 	}
 
-	// Let both servers decide on a move. They count as large from the given number of entries: each
-	// key has one for its name, and one in the link index.
+	// Let both servers decide on a move. A server counts as large if it has 2*keys entries. Each
+	// key has two entries: one for its name, and one in the link index.
 	for i, s := range [...]*Server{v.servers[0].Load(), v.servers[1].Load()} {
 		if err := s.Flush(ctxb); err != nil {
 			t.Fatal(err)
@@ -595,7 +595,8 @@ func TestRefusedTake(t *testing.T) {
 		put(t, v.sites[0], a, bucket, fmt.Sprintf("dir%d/k", i), cluster.Unversioned)
 	}
 
-	// A receiver whose names are unconfirmed takes no slots. Make them so when it is about to.
+	// A receiver whose names are unconfirmed takes no slots. So mark its names as unconfirmed just
+	// before it would take the slots.
 	complete := b.completeness.Load()
 	refused := make(chan struct{})
 	var once sync.Once
@@ -613,7 +614,7 @@ func TestRefusedTake(t *testing.T) {
 	}
 	<-refused
 	r := cluster.LookupRequest{Bucket: bucket, Key: "dir0/k"}
-	// call retries until the source has opened the slots again.
+	// v.call retries until the source has opened the slots again.
 	err := v.call(bucket, r.Key, func(s *Server) error {
 		_, err := s.Lookup(ctxb, r)
 		return err
@@ -655,7 +656,7 @@ func TestCollectorLeavesClosedSlots(t *testing.T) {
 	})
 
 	// The source has closed the slots when it sends SlotsTake. Lose that message, and SlotsCancel,
-	// so that the slots stay closed until the test sets open.
+	// so that the slots stay closed until the test sets the variable "open".
 	var open atomic.Bool
 	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
 		last := m.Step == cluster.SlotsTake || m.Step == cluster.SlotsCancel
@@ -743,8 +744,8 @@ func TestLeftovers(t *testing.T) {
 		t.Errorf("a name server that stays: %v", err)
 	}
 
-	// The key counts twice: as an entry, and in the link index.
 	v.leaving[0].Store(true)
+	// The key counts twice: as an entry, and in the link index.
 	if l, err := a.Leftovers(ctxb); err != nil || l.Entries != 1 || l.Links != 1 {
 		t.Errorf("%+v, %v", l, err)
 	}

@@ -38,12 +38,13 @@ func (e *Export) Has(accessKey string) bool {
 	return (user || service) && !isRoot
 }
 
-// These types have the fields of an export that all releases of MinIO since 2022 write.
+// These types have those fields of an export that all releases of MinIO since 2022 write.
 type (
 	user struct {
 		SecretKey string `json:"secretKey"`
 		Disabled  status `json:"status"`
-		// Only a drive has the following fields.
+		// A zip file lacks the following fields. They come from a drive, and Accepted can set
+		// Doubt.
 		Expiration time.Time `json:"expiration"`
 		Doubt      string    `json:"doubt"` // why MinIO may have refused the key
 	}
@@ -56,12 +57,14 @@ type (
 		SecretKey     string          `json:"secretKey"`
 		SessionPolicy json.RawMessage `json:"sessionPolicy"` // null if it inherits the parent's policy
 		Disabled      status          `json:"status"`
-		Name          string          `json:"name"`        // since 2023
-		Description   *string         `json:"description"` // since 2023
-		Expiration    *time.Time      `json:"expiration"`  // since 2024; a time in 1970 means never
-		Groups        []string        `json:"groups"`
-		Claims        map[string]any  `json:"claims"` // the claims of its token; nil in some releases
-		Doubt         string          `json:"doubt"`  // why MinIO may have refused the key
+		Name          string          `json:"name"`        // exported by MinIO since 2023
+		Description   *string         `json:"description"` // exported by MinIO since 2023
+		// MinIO exports Expiration since 2024. A time in 1970 means never.
+		Expiration *time.Time `json:"expiration"`
+		Groups     []string   `json:"groups"`
+		// Claims has the claims of the account's token. Some releases of MinIO do not export them.
+		Claims map[string]any `json:"claims"`
+		Doubt  string         `json:"doubt"` // why MinIO may have refused the key
 	}
 	mapping struct {
 		Policy string `json:"policy"` // the names of policies, separated by commas
@@ -216,7 +219,7 @@ func withoutValue(err error) string {
 	return err.Error()
 }
 
-// names returns the names of the policies in a mapping, with any spaces around them.
+// names returns the names of the policies in a mapping. It does not trim the spaces around a name.
 func (m mapping) names() (all []string) {
 	for name := range strings.SplitSeq(m.Policy, ",") {
 		if strings.TrimSpace(name) != "" {

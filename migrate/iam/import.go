@@ -60,7 +60,8 @@ type Note struct {
 	Failed  bool   `json:"failed,omitempty"` // the subject was not imported
 }
 
-// Failed returns how many things were not imported because of what ostor has already.
+// Failed returns how many groups, users and service accounts could not be imported, for example
+// because they conflict with what ostor has already.
 func (r *Report) Failed() int { return r.Groups.Failed + r.Users.Failed + r.Accounts.Failed }
 
 // importer has the state of one Import.
@@ -168,9 +169,9 @@ func (i *importer) eachUser(ctx context.Context, filter, value string, f func(*a
 	}
 }
 
-// fail counts in c that the group, user or service account named what was not imported, and adds a
-// note to the report. If err does not concern only that one, fail returns err instead, which ends
-// the import.
+// fail records that a group, user or service account was not imported: it counts the failure in c,
+// and adds a note to the report. The parameter "what" is the subject of that note. If err concerns
+// more than this one subject, fail returns err instead, which ends the import.
 func (i *importer) fail(c *Count, what string, err error) error {
 	switch fault.KindOf(err) {
 	case fault.Invalid, fault.TooLarge, fault.Exists, fault.NotFound, fault.Precondition:
@@ -184,8 +185,8 @@ func (i *importer) fail(c *Count, what string, err error) error {
 const updateHint = "import-minio-users --update replaces it"
 
 // differs counts a difference between ostor and the export in c, and returns whether the caller
-// must change ostor. Without Update it only adds a note to the report, which says that what has
-// another field.
+// must change ostor. Without Update it only adds a note to the report. The parameter "what" is the
+// subject of that note, and field says in what it differs.
 func (i *importer) differs(c *Count, what, field string) bool {
 	if i.Update {
 		c.Changed++
@@ -208,7 +209,8 @@ func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 		return i.fail(c, what, err)
 	}
 	for n := 1; n < maxTries; n++ {
-		// Find a name that is free, or whose group has this policy or only users of the account.
+		// Find a name for the group. It must be free, or belong to a group that has this policy
+		// already, or to a group whose users are all in the account.
 		name := numbered(g.name, n)
 		if i.taken[name] {
 			continue
@@ -338,8 +340,8 @@ var errOtherSecret = fault.New(fault.Exists, "ostor has this access key with ano
 // user. That happens when ostor runs with the key of MinIO's root user. The key has access to all
 // buckets, and stays as it is.
 func (i *importer) keepOwner(ctx context.Context, m *wantedUser) error {
-	// Report a conflict if the user is disabled or has service accounts. These keys would get the
-	// rights of the root user.
+	// Report a conflict if the user is disabled or has service accounts. Otherwise the disabled
+	// key, or the keys of the service accounts, would get the rights of the root user.
 	if m.disabled || len(m.accounts) > 0 {
 		return i.checkKey(ctx, &m.key)
 	}
@@ -422,8 +424,9 @@ func (i *importer) checkRights(m *wantedUser, sets []account.NewKeySet) error {
 	return account.CheckFit(m.policy, groups, sets)
 }
 
-// noteDoubt reports that what is imported as disabled, and why. arguments completes the command
-// that enables it.
+// noteDoubt reports that a user or service account is imported as disabled. The parameter "what"
+// names it, and doubt is the reason. The parameter "arguments" completes the command that enables
+// it.
 func (i *importer) noteDoubt(what, doubt, arguments string) {
 	i.note(what, "it is imported as disabled: "+doubt+". To let it in, run: ostor admin enable-user -e "+arguments)
 }
@@ -545,9 +548,9 @@ func orNull(policy json.RawMessage) json.RawMessage {
 // isSamePolicy reports whether two policies are equal. nil and JSON's null both mean no policy.
 func isSamePolicy(a, b json.RawMessage) bool { return isEqual(orNull(a), orNull(b)) }
 
-// replaceKey gives the access key of k the secret key and expiry of k if Update is set, and reports
-// whether that changes anything. keys must contain that access key. Without Update, a different
-// secret key is an error. A dry run only compares the secret keys.
+// replaceKey handles an access key k that ostor has already. If Update is set, it stores k's secret
+// key and expiry, and reports whether that changes anything. keys must contain that access key.
+// Without Update, a different secret key is an error. A dry run only compares the secret keys.
 func (i *importer) replaceKey(ctx context.Context, u *admin.User, keys []admin.Key, k *account.NewKey) (
 	changed bool, err error) {
 	if !i.Update || i.DryRun {
@@ -599,8 +602,8 @@ func (i *importer) putAccount(ctx context.Context, a *wantedAccount, u *admin.Us
 		return err
 	}
 
-	// The key set is new. It is added to u also in a dry run, so that later ones see its name and
-	// key.
+	// The key set is new. Even a dry run adds it to u, so that the checks of later key sets see its
+	// name and its access key.
 	if err := i.checkKey(ctx, &a.key); err != nil {
 		return err
 	}

@@ -281,8 +281,8 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 	}
 }
 
-// mayBeRoot reports whether name could be that of the root user: the export comes from a drive, and
-// nothing on it shows that the name is somebody else's.
+// mayBeRoot reports whether name could be the name of MinIO's root user. That is so if the export
+// comes from a drive, and nothing on the drive shows that the name is somebody else's.
 func (e *Export) mayBeRoot(name string) bool {
 	_, isUser := e.users[name]
 	_, isKey := e.keys[name]

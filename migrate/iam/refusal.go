@@ -60,7 +60,8 @@ func (k *serviceAccount) claimedTime(name string) (t time.Time, ok bool) {
 func (p *plan) doubt(e *Export, key string, k *serviceAccount) string {
 	_, isUser := e.users[key]
 	_, parentIsUser := e.users[k.Parent]
-	// A foreign group has policies, but the service account's parent is not its member.
+	// isForeign reports whether a group has policies, and the service account's parent is not a
+	// member of it.
 	isForeign := func(group string) bool {
 		return len(e.groupPolicies[group].names()) > 0 && !slices.Contains(e.groups[group].Members, k.Parent)
 	}
@@ -108,8 +109,9 @@ func (k *serviceAccount) tokenDoubt(now time.Time) string {
 	return ""
 }
 
-// Accepted tells the export about a key that MinIO accepts today. An entry with this access key and
-// another secret key is outdated, or hidden by the root user, so it is imported as disabled.
+// Accepted tells the export about a key that MinIO accepts today. If the export has this access key
+// with another secret key, that entry is imported as disabled. It is either outdated, or without
+// effect because MinIO's root user has the same access key.
 func (e *Export) Accepted(accessKey, secretKey string) {
 	const reason = "the source accepts this access key with another secret key"
 	if u, ok := e.users[accessKey]; ok && u.SecretKey != secretKey {

@@ -21,7 +21,8 @@ func TestRefusedInExport(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The running MinIO accepts alice's secret key from the export, but another one for source.
+	// The running MinIO accepts the secret key that the export has for the user "alice". For the
+	// user "source", it accepts another secret key than the export has.
 	e.Accepted("alice", "some-secret")
 	e.Accepted("source", "another-secret")
 	r, err := Check(t.Context(), e, Options{Root: "admin"}, "owner@example.com")

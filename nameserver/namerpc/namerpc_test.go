@@ -283,8 +283,8 @@ func TestLiveBackup(t *testing.T) {
 					after = r.Name
 				}
 			}
-			// The number must fit a moment during the backup. One more record may have been durable
-			// without being acknowledged yet.
+			// The writer's number of records must be one that it had at some moment during the
+			// backup. One more record may have been durable without being acknowledged yet.
 			if got[w] < b.before[w] || got[w] > b.after[w]+1 {
 				t.Errorf("backup %d: writer %d has %d records, at the beginning %d were acknowledged, at the end %d", n,
 					w, got[w], b.before[w], b.after[w])

@@ -71,7 +71,8 @@ func TestTurns(t *testing.T) {
 			}
 		}
 
-		// User 1 fills all places. The cluster's own calls still start, but user 2 must wait.
+		// User 1 takes as many calls as the fair queue lets run at once. The cluster's own calls
+		// still start, but user 2 must wait.
 		begin(1, 100)
 		check(1, atOnce)
 		begin(0, 10)
@@ -79,7 +80,7 @@ func TestTurns(t *testing.T) {
 		begin(2, 1)
 		check(2, 0)
 
-		// When one call of user 1 ends, user 2 gets its place, ahead of user 1's waiting calls.
+		// When one call of user 1 ends, the call of user 2 starts, ahead of user 1's waiting calls.
 		workers[1].done <- true
 		synctest.Wait()
 		check(1, atOnce-1)

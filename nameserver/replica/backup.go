@@ -144,7 +144,8 @@ func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) 
 		return false, err
 	}
 
-	// Until the primary confirms that it has the change too, its keys must not be shown to readers.
+	// The keys of this change must not be shown to readers until the primary confirms that it has
+	// stored the change too.
 	keys := sortedKeys(msg.Entries)
 	m.mu.Lock()
 	m.state = s

@@ -223,7 +223,8 @@ func (m *Member) handBack(term uint64) error {
 func (m *Member) becomeBackup(term uint64) error {
 	m.busy <- struct{}{} // take the lock that keeps changes out
 	defer func() { <-m.busy }()
-	// Both members must have all changes, so first store one that only the backup has.
+	// Both members must have all changes. So if there is a change that only the backup has, store
+	// it here first.
 	if err := m.storeUnstoredLocked(); err != nil {
 		return err
 	}
@@ -234,7 +235,8 @@ func (m *Member) becomeBackup(term uint64) error {
 	if err != nil {
 		return err
 	}
-	// If the other member has won the term's end, give up the records as after any lost term.
+	// If the other member has ended the term first, this member's records are not valid any more.
+	// endTermLocked handles that.
 	if !won {
 		return m.endTermLocked(term)
 	}

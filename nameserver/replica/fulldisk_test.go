@@ -51,8 +51,8 @@ func TestReturnOnFullDisk(t *testing.T) {
 					}
 					p.settle()
 
-					// One side goes down, and misses a change. When it returns, only the first few
-					// files about terms can be created.
+					// One side goes down, and misses a change. When it returns, the disk lets only
+					// a few more of the files that mark terms be created.
 					p.sides[down].kill()
 					want := p.add()
 					disk.Add(faultfs.Rule{Ops: faultfs.OpCreate | faultfs.OpMkdir, Name: Dir + "/*/*", Skip: inodes,
@@ -68,7 +68,8 @@ func TestReturnOnFullDisk(t *testing.T) {
 						}
 					}
 
-					// With inodes, the returned side gets the records, and can serve them alone.
+					// Once the disk has free inodes again, the side that came back gets the
+					// records, and can serve them alone.
 					disk.Clear()
 					p.compare()
 					p.sides[1-down].destroy()

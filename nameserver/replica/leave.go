@@ -9,11 +9,12 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Before a planned stop, a member sends its partner the message Leave. The message changes only
-// when the partner ends the term, not how. So the invariants hold whenever it arrives, and also if
-// the sender does not stop after all.
+// Before a planned stop, a member sends its partner the message Leave. The message affects only the
+// time at which the partner ends the term, and not the way in which it does so. So the invariants
+// hold whenever it arrives, and also if the sender does not stop after all.
 
-// Each of these numbers stands for a time: the failover timeout (Options.Patience) divided by it.
+// Each of these constants is a divisor: it stands for the failover timeout (Options.Patience)
+// divided by the number.
 const (
 	leaveWithin = 8  // how long Leave waits for the partner's answer
 	stayFor     = 40 // how long Leave then waits for messages that are still on their way

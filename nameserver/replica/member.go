@@ -238,7 +238,8 @@ func (m *Member) setState(s state) error {
 }
 
 // checkLease returns an error unless this process owns the name server. It waits while the lease
-// has no renewal, as when the mount hangs. An empty view of the store does just that.
+// has no renewal, as when the mount hangs. Every view of the store makes this check, so checkLease
+// opens an empty one.
 func (m *Member) checkLease() error {
 	return m.opts.View(func(*store.Snapshot) error { return nil })
 }
@@ -278,8 +279,8 @@ func (m *Member) View(ctx context.Context, fn func(View) error) error {
 	}
 	return m.opts.View(func(sn *store.Snapshot) error {
 		err := fn(m.viewOf(sn))
-		// Confirm the role only after the read. Then the records were still current when they were
-		// read (invariant 2 in doc.go).
+		// Confirm the role only after the read. The confirmation then proves that the records were
+		// current when they were read (invariant 2 in doc.go).
 		if e := m.confirmRead(ctx); e != nil {
 			return e
 		}
@@ -408,7 +409,8 @@ func (m *Member) storeLocked(b *batch) error {
 	s := m.currentState()
 	invariant.Assert(s.role.answers(), "a %s makes a change", s.role)
 
-	// During a term, the number of the batch is stored with it. A member that is alone keeps none.
+	// During a term, the number of the batch is stored with it. A member that is alone stores no
+	// such number.
 	inTerm := s.role == primary
 	if inTerm {
 		invariant.Assert(b.seq == s.seq+1, "change %d after %d", b.seq, s.seq)
@@ -468,9 +470,10 @@ func (m *Member) put(tx *store.Tx, entries []cluster.ReplicaEntry) {
 	}
 }
 
-// steadyFor is how long a member must have had its role before it acts on it, in units of the
-// failover timeout. Only then does a partner return the role of primary to the name server to which
-// the records belong, or does that server report their loss.
+// steadyFor is how long a member must have had its role before it takes one of two actions, in
+// units of the failover timeout. A partner waits so long before it returns the role of primary to
+// the name server to which the records belong. And that name server waits so long before it reports
+// the loss of the records.
 const steadyFor = 4
 
 // checkTermEvery is how often a member checks the mount for an end of its term, in units of the
@@ -550,7 +553,8 @@ func (m *Member) maintainOnce(c *copier, now time.Time) error {
 		// Give the partner a copy, so that a new term can begin.
 		return c.copyIfDue(m, now)
 	case s.role == primary && steady && confirmed && !m.isHome():
-		// Both members have the same records, so the server to which they belong can lead again.
+		// Both members have the same records, so the server to which the records belong can be the
+		// primary again.
 		return m.handBack(s.term)
 	case s.role == primary && silence >= m.opts.Patience/4:
 		// Ask the backup whether it follows. That also keeps it from taking over.

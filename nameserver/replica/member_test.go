@@ -766,8 +766,8 @@ func TestNoHandBackBeforeAgreement(t *testing.T) {
 			t.Fatalf("the backup refuses a change: %v, %v", r, err)
 		}
 		other := p.sides[1].start()
-		// Make its role look old enough to be handed back, as if it had long been unable to end its
-		// term.
+		// Make the restarted primary's role look old enough to be handed back, as if that primary
+		// had long been unable to end its term.
 		other.Member.mu.Lock()
 		other.roleSince = time.Now().Add(-2 * steadyFor * failoverTimeout)
 		other.Member.mu.Unlock()
@@ -893,7 +893,8 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 	over.Store(true)
 	work.Wait()
 
-	// Without faults, both sides must get the same records, with every value that was seen.
+	// Once the faults have stopped, both sides must get the same records. The counter must be at
+	// least the highest value that a client has seen.
 	p.faulty.Store(false)
 	p.compare()
 	if n := p.get(); n < seen.highest {

@@ -132,14 +132,16 @@ func (m *Member) backupFollows(s state) bool {
 		m.mu.Unlock()
 		return true
 	}
-	// The backup has refused or not answered. If another question has got its first agreement
-	// meanwhile, a change may have followed, and made this question out of date. Then ask again.
+	// The backup has refused or not answered. Meanwhile the backup may have agreed for the first
+	// time, in answer to another question. A change may have followed, and made this question out
+	// of date. In that case, ask again.
 	if !confirmed && m.confirmed {
 		s = m.state
 		m.mu.Unlock()
 		return s.role == primary && m.backupFollows(s)
 	}
-	// If a starting primary lacks changes, remember how many: decide then lets the backup win.
+	// If a starting primary lacks changes that its backup has, remember how many. The method decide
+	// then ends the term in favour of the backup.
 	backupIsAhead := err == nil && role(r.Role) == backup && r.Term == s.term && r.Seq > s.seq
 	if !confirmed && backupIsAhead && m.state == s {
 		m.missing = r.Seq - s.seq
@@ -158,8 +160,8 @@ func (m *Member) endTerm(term uint64) error {
 
 // endTermLocked is endTerm for a caller that holds the lock m.busy.
 func (m *Member) endTermLocked(term uint64) error {
-	// Close cancels the question to the backup. The missing answer is then no reason to end the
-	// term.
+	// If this member is closing, do not end the term. Close cancels the question to the backup, so
+	// a missing answer proves nothing.
 	if m.run.Err() != nil {
 		return errClosed
 	}
@@ -208,8 +210,9 @@ func (m *Member) decide(term uint64) (won bool, err error) {
 	m.ending = true // stays set until the result is stored, because even a failed call may take effect
 	m.mu.Unlock()
 	defer func() {
-		// If the disk is full and the file does not exist, the term has certainly not ended. The
-		// partner cannot end it either, so the term can go on when the partner comes back.
+		// If the disk is full, and the file that ends the term does not exist, the term has
+		// certainly not ended. The partner cannot end it either, so the term can go on when the
+		// partner comes back.
 		if errors.Is(err, fault.NoSpace) && errors.Is(err, fs.ErrNotExist) {
 			m.mu.Lock()
 			m.ending = wasEnding

@@ -84,7 +84,8 @@ func (m *Member) viewAsBackup(fn func(View) error) error {
 			return m.errElsewhere()
 		}
 
-		// Run the read, and refuse its result if it has asked for a key of the unconfirmed change.
+		// Run the read. Refuse its result if it has asked for a key of the last change, and the
+		// primary has not confirmed that change.
 		inDoubt := &doubt{keys: readable.keysInDoubt}
 		view := m.viewOf(sn)
 		view.doubt = inDoubt
@@ -93,8 +94,8 @@ func (m *Member) viewAsBackup(fn func(View) error) error {
 			return m.errElsewhere()
 		}
 		// While the term goes on, this backup has every acknowledged change. A live primary may
-		// have made another since the snapshot. That was not acknowledged before this call began,
-		// so the read may count as the earlier of the two.
+		// have made another change since the snapshot. That change was not acknowledged before this
+		// call began, so the read may be ordered before it.
 		if !m.termGoesOn(s.term) {
 			return m.errElsewhere()
 		}
@@ -156,8 +157,8 @@ func (m *Member) unlessClosed(do func() error) error {
 
 // capabilityJob keeps the CephFS capability of this host for the directory in which awaitDirectory
 // waits. The end of a term takes the capability away, so the job runs at once when the next term
-// begins. Without the capability, the partner would not wait there after the loss of this host, and
-// its reads would stop.
+// begins. If this host were lost without the capability, the partner would not wait in that
+// directory. It would go on to create the file that ends the term, and that would block its reads.
 func (m *Member) capabilityJob() worker.Job {
 	renew := func(context.Context) (time.Duration, error) {
 		if s := m.currentState(); s.role != primary && s.role != backup {

@@ -100,7 +100,8 @@ func DecodeSeal(b []byte) (Seal, error) {
 	if len(b) == 2 && b[0] == 1 && b[1] <= byte(SealedForced) { // format 1 has no epoch, which counts as 0
 		return Seal{State: SealState(b[1])}, nil
 	}
-	// The later formats have the format, the state, and the epoch in 8 bytes.
+	// In the later formats, the value has one byte for the format, one for the state, and 8 for the
+	// epoch.
 	if len(b) == 10 {
 		state := SealState(b[1])
 		isSeal := b[0] == formatSeal && state <= Unsealed

@@ -215,7 +215,8 @@ func (d *Decoder) attrs(detail Detail) []cluster.Attribute {
 	if n == 0 {
 		return nil
 	}
-	// Each attribute has at least three bytes, and an id of its own with 16 bits.
+	// Each attribute takes at least three bytes. And each has a different 16-bit id, which bounds
+	// their number too.
 	if 3*n > uint64(len(d.b)-d.off) || n > math.MaxUint16+1 {
 		d.bad = true
 		return nil

@@ -193,7 +193,8 @@ func (r RawEntry) Table() (id cluster.ObjectID) {
 	return id
 }
 
-// SetVersion sets the fields that the server assigns. It is called only before the entry is stored.
+// SetVersion sets the fields that the server assigns. It must not be called once the entry is
+// stored.
 func (r RawEntry) SetVersion(v cluster.VersionID, null bool) {
 	binary.LittleEndian.PutUint64(r[entryVersionOffset:], v.Generation)
 	binary.LittleEndian.PutUint64(r[entryVersionOffset+8:], v.Sequence)
@@ -236,7 +237,7 @@ func DecodeEntry(b []byte, key string, detail Detail) (e cluster.Entry, err erro
 		return cluster.Entry{}, fault.New(fault.Corrupt, "the size, part count and flags of an entry do not match")
 	}
 
-	// Decode the fields of variable length. A listing skips both headers and user metadata.
+	// Decode the fields of variable length. A listing skips the headers and the user metadata.
 	d := Decoder{b: b[entryFixedBytes:]}
 	e.ETag = d.etag(r[entryFormOffset])
 	e.Checksum = d.checksum(detail)

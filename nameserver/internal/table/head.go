@@ -21,7 +21,7 @@ func EncodeHead(e *cluster.Entry) []byte {
 	return AppendEntry(b, e)
 }
 
-// SetHeadNull sets the field Head.Null in an encoded head. It is called only before the head is
+// SetHeadNull sets the field Head.Null in an encoded head. It must not be called once the head is
 // stored.
 func SetHeadNull(b []byte, null cluster.VersionID) {
 	binary.LittleEndian.PutUint64(b[1:], null.Generation)
