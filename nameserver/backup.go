@@ -276,7 +276,7 @@ func isRestored(k, v []byte) bool {
 	switch k[0] {
 	case table.TagCopy, table.TagReplica: // the copy of the partner's records and the replica states are out of date
 		return false
-	// whoever is removing an object server will ask again that guards for it be refused
+	// Whoever is removing an object server will ask again that guards for it be refused.
 	case table.TagRefused:
 		return false
 	case table.TagSeal: // leave out the state Closed, because the attempt to delete the bucket may have ended
