@@ -113,7 +113,8 @@ func (h *host) freeze(d time.Duration) {
 	if !until.After(h.frozen) {
 		return
 	}
-	// For this mutant, the host's clock misses the time by which the freeze gets longer.
+	// With this mutant, the host's clock stands still during a freeze. So it misses the time that
+	// this call adds to the freeze.
 	if h.w.is(clockStops) {
 		h.stolen += time.Duration(float64(d-max(time.Until(h.frozen), 0)) * h.rate)
 	}
@@ -305,7 +306,8 @@ func (h *host) start(ctx context.Context, s *service, silent time.Duration) {
 }
 
 // pauseAll freezes all hosts, or stalls the mount on all of them, so that nobody takes over. The
-// pause is shorter than a renewal, about as long as a lease or a successor's wait, or much longer.
+// length of the pause varies: it can be shorter than the interval between renewals, about as long
+// as a lease or a successor's wait, or much longer.
 func (w *world) pauseAll() {
 	// Choose a range between two neighbouring limits, and a length within it.
 	limits := [...]time.Duration{0, 2 * unit, 6 * unit, 9 * unit, 12 * unit, 50 * unit}

@@ -33,7 +33,8 @@ func (p *process) moves() *nameserver.Moves {
 			// The source believes that it has cancelled the move, although it has sent nothing.
 			return cluster.SlotReply{}, nil
 		case p.w.is(lastLost) && msg.Step == cluster.SlotsFill && len(msg.Entries) < 10:
-			// The last changes before a move come in small batches, so drop those.
+			// This mutant loses the last changes before a move. They come in small batches, so drop
+			// the entries of small batches.
 			msg.Entries = nil
 		}
 		return send(ctx, to, msg)

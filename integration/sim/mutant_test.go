@@ -151,8 +151,8 @@ func (o owner) Inherits() (uint64, bool) {
 	prior := p.s.ended[newest]
 	p.s.mu.Unlock()
 
-	// The death of that process is proven if it was the previous owner, ran on this host, and ended
-	// without a release, and if the lease was acquired without a wait.
+	// The death of the process "prior" is proven if it was the previous owner, ran on this host,
+	// and ended without a release. This owner must also have acquired its lease without a wait.
 	isPrevious := newest == p.gen.Load()-1
 	diedHere := prior != nil && prior.h == p.h && !prior.released.Load()
 	deathIsProven := isPrevious && diedHere && !p.waited

@@ -157,7 +157,7 @@ func (p *process) live() {
 		p.kill("acquire: " + err.Error())
 		return
 	}
-	// If that took more than 8N, it counts as a wait for a former owner.
+	// If acquiring the lease took more than 8N, it counts as a wait for a former owner.
 	p.waited = time.Since(began) > 8*unit
 	if p.waited {
 		w.n.waits.Add(1)

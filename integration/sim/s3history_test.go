@@ -116,7 +116,7 @@ func (h *s3history) addBlob(content int64, b *blob) int64 {
 	return h.keepBlob(content, b)
 }
 
-// keepBlob is addBlob for a blob that already has its ETag.
+// keepBlob is like addBlob, but for a blob that already has its ETag.
 func (h *s3history) keepBlob(content int64, b *blob) int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -410,8 +410,9 @@ func (h *s3history) relevant(ops []*s3op) (some []*s3op) {
 	return some
 }
 
-// explain describes a violation for people. It lists the last operations up to culprit, at whose
-// return nothing fits, and the write that culprit has seen.
+// explain describes a violation for people. culprit is the operation at whose return the history
+// stops fitting the model. The text lists the last operations up to culprit, and the write that
+// culprit has seen.
 func (h *s3history) explain(ops []*s3op, culprit *s3op) string {
 	var b strings.Builder
 	var before []*s3op

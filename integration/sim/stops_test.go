@@ -21,8 +21,9 @@ const claimSuffix = ".claim"
 
 // stopBeforeRoot may freeze an owner in a checkpoint, just before it writes the root of its tree.
 // The second owner starts from the previous root, and so needs all pages that this checkpoint would
-// free. The first owner continues once the second one serves. The second one is then mostly killed
-// before it has written a root. So the third owner reads pages that the first one may have damaged.
+// free. The first owner continues once the second one serves. In most cases, the second one is then
+// killed before it has written a root. So the third owner reads pages that the first one may have
+// damaged.
 func (p *process) stopBeforeRoot() {
 	w := p.w
 	if w.hint != hintThaws || !w.faulty() || !p.serving.Load() || !w.chance(0.5) {
@@ -158,7 +159,7 @@ func (l *lateNames) Guard(ctx context.Context, g cluster.Guard) error {
 func (l *lateNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
 	w := l.p.w
 	// The mutant guardMadeAgain does harm only if the bytes are gone while the gateway still waits.
-	// That is rare, so its runs delay more calls, by a more exact time.
+	// That is rare, so the runs with this mutant delay more calls, and vary the delay less.
 	share := 0.15
 	spread := 6 * unit
 	aimed := w.is(guardMadeAgain)

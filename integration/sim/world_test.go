@@ -205,8 +205,8 @@ func (w *world) below(n int) int {
 	return w.rnd.IntN(n)
 }
 
-// duration returns a random duration below limit. Half of the time it uses a sixth of the limit, so
-// most durations are short.
+// duration returns a random duration below limit. Half of the time it stays below a sixth of the
+// limit, so most durations are short.
 func (w *world) duration(limit time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

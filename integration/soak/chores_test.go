@@ -118,8 +118,9 @@ var removeServer = chore{"remove-server", false, func(u *run) (steps []step) {
 	}
 	id := pick(u.r, servers...)
 
-	// Cancel a removal that takes more than 45 s. By then it has moved the objects, and only waits:
-	// for 20 minutes after a move of slots, or for an hour after a gateway was killed in a write.
+	// Cancel a removal that takes more than 45 s. By then it has moved the objects, and is only
+	// waiting. It waits for 20 minutes after a move of slots, and for an hour after a gateway was
+	// killed during a write.
 	return append(steps, func(ctx context.Context) error {
 		short, cancel := context.WithTimeout(ctx, 45*time.Second)
 		defer cancel()

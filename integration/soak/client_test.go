@@ -139,7 +139,8 @@ func (c *client) chooseKey() *key {
 		from = c.keys
 	}
 	if len(from) > 0 && c.r.IntN(4) > 0 {
-		// Use a key again only if its state is certain, and it is not meant to stay as it is.
+		// Use a key again only if its state is certain. Never change c.keeper, or a key in a bucket
+		// that expires.
 		k := pick(c.r, from...)
 		if _, ok := k.certain(); ok && k != c.keeper && !k.bucket.expires {
 			return k

@@ -110,7 +110,8 @@ func (k *key) become(s state, from, now tick) {
 }
 
 // settle records that a check has found the key in the state k.possible()[i], and ends the other
-// possible states at now. The parameter "found" is that state with all its ids filled in.
+// possible states at the tick "now". The parameter "found" is that state with all its ids filled
+// in.
 func (k *key) settle(i int, found state, now tick) {
 	n := 0 // counts the possible states
 	for j := range k.past {
@@ -127,8 +128,8 @@ func (k *key) settle(i int, found state, now tick) {
 	}
 }
 
-// mayBecome records that a request without an answer, which began at from, may have left the key in
-// the state s.
+// mayBecome records that a request without an answer, which began at the tick "from", may have left
+// the key in the state s.
 func (k *key) mayBecome(s state, from tick) {
 	k.past = append(k.past, timedState{s, period{from, forEver}})
 }
@@ -150,7 +151,7 @@ func (k *key) returnTo(backup period, which extent) {
 		k.safe[v.serial] = true
 	}
 
-	// The key is touched if a state has begun or ended since the backup began.
+	// Set k.touched if the key has entered or left a state since the backup began.
 	k.touched = k.past[len(k.past)-1].from > backup.from
 	for _, s := range k.past {
 		replacedSinceBackup := s.until != forEver && s.until > backup.from

@@ -76,9 +76,9 @@ func (w *wholeBackups) takeUnderKills(t *testing.T) {
 	t.Logf("a backup with contents after %d attempts", attempts)
 }
 
-// take runs a backup, and kills it if it takes longer than life. Unless keep is zero, the backup
-// may prune the snapshots that are older than keep. The error is final if the repository is not as
-// it should be afterwards.
+// take runs a backup, and kills it if it takes longer than the parameter "life". Unless the time
+// "keep" is zero, the backup may prune the snapshots from before that time. If the repository is
+// not as it should be afterwards, the error is marked with harness.Final.
 func (w *wholeBackups) take(ctx context.Context, life time.Duration, keep time.Time, flags ...string) error {
 	args := append([]string{"backup", "--all", "--contents", "--backup-dir", w.u.path("whole")}, flags...)
 	if !keep.IsZero() {
@@ -100,7 +100,7 @@ func (w *wholeBackups) take(ctx context.Context, life time.Duration, keep time.T
 }
 
 // update lists the repository after a backup command, and returns how many snapshots are new. It
-// returns an error if a snapshot is gone that is not older than keep.
+// returns an error if a snapshot has disappeared that is not older than the time "keep".
 func (w *wholeBackups) update(ctx context.Context, command period, keep time.Time) (added int, err error) {
 	out, err := w.u.output(ctx, "ostor-ctl", "backup", "--list", "--json", "--backup-dir", w.u.path("whole"))
 	if err != nil {
@@ -178,7 +178,8 @@ func (w *wholeBackups) restore(t *testing.T, p *snapshot) {
 	store.Run("ostor-ctl", "fsck", "--payloads")
 	store.Serve("--trusted-proxy", "127.0.0.0/8")
 
-	// Point the clients at the restored store, and let them remember the keys as they were then.
+	// Point the clients at the restored store, and let them remember the keys as they were at the
+	// snapshot.
 	u.s3 = dial(store.Endpoint, store.Keys)
 	for i, c := range u.clients {
 		c.s3 = u.s3

@@ -162,8 +162,8 @@ func (c *client) chooseSource(k *key) (*key, version) {
 // asSource returns the header x-amz-copy-source that names the key.
 func (k *key) asSource() *string { return aws.String(k.bucket.name + "/" + escape(k.name)) }
 
-// copyOf returns a write that copies the version original, the newest of the key source, to the key
-// k. The copy gets its own metadata and tag.
+// copyOf returns a write that copies the version "original" to the key k. That is the newest
+// version of the key "source". The copy gets its own metadata and tag.
 func (c *client) copyOf(ctx context.Context, k *key, s state, source *key, original version) change {
 	v := c.newVersion(original.body)
 	return change{s.with(k.bucket, v), func(next *state) error {
@@ -236,8 +236,8 @@ func (c *client) beginUpload(ctx context.Context, k *key, s state) change {
 func (c *client) continueUpload(ctx context.Context, k *key, s state) change {
 	parts := s.upload.parts
 
-	// Add a part only behind one that has S3's minimum size. Otherwise the last part can be
-	// replaced.
+	// Add a part only if the last part has S3's minimum size. If the last part is smaller, replace
+	// it, or end the upload.
 	switch n := c.r.IntN(6); {
 	case len(parts) == 0 || parts[len(parts)-1].body.size() >= minPart:
 		return c.putPart(ctx, k, s, len(parts))

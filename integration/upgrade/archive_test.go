@@ -219,7 +219,7 @@ func (a archive) hasFormat(version int) {
 	}
 }
 
-// decode runs ostor-ctl with --json on the repository, and decodes its output into the value into.
+// decode runs ostor-ctl with --json on the repository, and decodes its output into the given value.
 func (a archive) decode(into any, args ...string) {
 	a.store.Helper()
 	must.Succeed(a.store.T, json.Unmarshal([]byte(a.run(with(args, "--json")...)), into))

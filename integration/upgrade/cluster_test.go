@@ -50,9 +50,9 @@ type cluster struct {
 	ip          string
 	cfgd, agent *rig.Service
 
-	// first runs the store with ostor serve until the release is first stopped, in place of the
-	// agent. An agent is slow to start, and under an agent the lifecycle rules wait for the clocks
-	// of other hosts.
+	// first runs the store with ostor serve instead of the agent, until the release is stopped for
+	// the first time. An agent is slow to start, and under an agent the lifecycle rules wait for
+	// the clocks of other hosts.
 	first serve
 }
 
@@ -120,7 +120,7 @@ var loginEnded = regexp.MustCompile(`log in to \S+: the configuration service at
 func (h *cluster) start(s *store) {
 	c := s.client("cluster")
 	switch {
-	// Only before the first start is there no administrator.
+	// There is no administrator yet, so this is the first start.
 	case s.admin.id == "":
 		h.first.start(s)
 		s.admin = c.newUser("admin", "--system")

@@ -118,7 +118,7 @@ func (s *store) importAndDamage(args []string, damage func()) error {
 	}()
 
 	for moves := false; !moves; {
-		// Without blocking, a pipe can be opened for writing only once the import has opened it for
+		// With O_NONBLOCK, opening the pipe for writing fails until the import has opened it for
 		// reading.
 		var pipe *os.File
 		rig.Wait.For(s.T, "a reader of the progress", func() (err error) {
@@ -200,7 +200,7 @@ func (s *store) notes() string {
 }
 
 // hasNotes checks that the file notes.json, in which the import of a drive records its state,
-// contains the text part.
+// contains the given text.
 func (s *store) hasNotes(part string) {
 	s.Helper()
 	if notes := s.notes(); !strings.Contains(notes, part) {

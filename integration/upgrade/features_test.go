@@ -18,8 +18,8 @@ type feature struct {
 	// with today's programs.
 	fill func(client) (goOn func())
 
-	// alone says that the feature affects the whole store. It is then filled only once, after the
-	// other features have been filled for the first time, and while none of them runs.
+	// alone says that the feature affects the whole store. Its function fill then runs only in the
+	// first round, after those of the other features, and while none of them runs.
 	alone bool
 }
 

@@ -314,8 +314,8 @@ func minioSharing(c client) func() {
 		app.put("new", "x", "X-Amz-Acl: public-read")
 		c.anonymous().do(403, "GET new", "")
 
-		// The text of the policy must be marked as a translation, so that it is still corrected
-		// after a client writes it back.
+		// The text of the policy must be marked as a translation from MinIO. Only with that mark
+		// does ostor still correct the policy after a client has read it and written it back.
 		arn := c.iam(200, "ListPolicies&Scope=Local").element("Arn")
 		text := c.iam(200, "GetPolicyVersion&VersionId=v1&PolicyArn="+arn).element("Document")
 		if !strings.Contains(text, "TranslatedFromMinIO") {

@@ -66,7 +66,8 @@ func quotas(c client) func() {
 		c.manager().ask(200, "GET "+target).settles = true
 	}
 	return func() {
-		// The old objects still count, so 9000 more bytes exceed the quota until it is removed.
+		// The old objects still count, so 9000 more bytes exceed the quota until the quota is
+		// removed.
 		c.do(403, "PUT large", content("large", 9000))
 		c.put("small", content("small", 1000))
 		c.manager().await(200, "GET "+bucket, `"totalBytes":13000`)

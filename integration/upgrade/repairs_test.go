@@ -27,8 +27,8 @@ func TestRepairsOfReleases(t *testing.T) {
 		server.create(s)
 		server.start(s)
 		c := s.client("repairs").manager().create()
-		// The release will repair the object early, and today's programs the object late. early has
-		// two blocks, of which only the first gets damaged.
+		// The release will repair the object "early", and today's programs will repair the object
+		// "late". "early" has two blocks, of which only the first gets damaged.
 		early := content("early", 9<<20)
 		late := content("late", 300_000)
 		c.put("early", early)

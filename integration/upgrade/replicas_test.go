@@ -95,7 +95,7 @@ func startReplicating(s *store) client {
 	return s.client("replicas").manager().versioned()
 }
 
-// hasVersions checks that the object "key" has the content current, and that the bucket has n
+// hasVersions checks that the object "key" has the given content, and that the bucket has n
 // versions, including delete markers.
 func (c client) hasVersions(current string, n int) {
 	c.Helper()

@@ -232,8 +232,8 @@ func newProvider(s *store) *provider {
 	}))
 	s.Cleanup(p.Close)
 
-	// The test of single sign-on runs in two rounds, each with its own account. A rule for each
-	// admits the team of that name.
+	// The test of single sign-on runs in two rounds, each with its own account. For each round, a
+	// rule admits the team "sign-on-ROUND" to that account.
 	config := fmt.Sprintf("issuer: %s\nclient-id: ostor\nconsole-url: http://%s\ncreate-users: true\nrules:\n",
 		p.URL, consoleHost)
 	for _, r := range []round{inTree, inLog} {

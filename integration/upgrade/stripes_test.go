@@ -70,7 +70,7 @@ func stripes(c client) func() {
 // its record in a dump.
 func (c client) putStriped(key string, size int) string {
 	c.Helper()
-	// The names of the two rounds differ in length.
+	// The names of the two rounds differ in length, so len(c.round) gives each round its own size.
 	body := content(c.name()+key, size+1000+len(c.round))
 	record := regexp.MustCompile(fmt.Sprintf(`: %d bytes, .* extents, striped`, len(body)))
 	wait.Until(c.T, "a record like "+record.String(), func() bool {

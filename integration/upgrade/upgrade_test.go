@@ -89,7 +89,7 @@ func eachRelease(t *testing.T, since string, test func(*store)) {
 	}
 }
 
-// fill lets the release use its features, records its answers, and stops it with the signal stop
+// fill lets the release use its features, records its answers, and stops it with the given signal
 // while clients write. Afterwards, all commands run today's programs.
 //
 // It uses each feature in two rounds. A clean stop between them writes the data of the first round

@@ -77,7 +77,8 @@ func users(c client) func() {
 	removed := c.newUser("removed")
 	system := c.newUser("system", "--system")
 
-	// The user "keys" loses their first key. second and third are that user with other keys.
+	// The user named "keys" loses their first access key. The variables "second" and "third" are
+	// that user with two further keys.
 	second := c.newKey(revoked)
 	c.manage("revoke-access-key", "-e", revoked.email, "-k", revoked.accessKey)
 	third := c.newKey(revoked)
@@ -95,8 +96,8 @@ func users(c client) func() {
 		c.do(403, "GET "+api+"/users", "")
 		c.as(system).do(200, "GET "+api+"/users", "")
 
-		// Keys and users of the release can be revoked and enabled. The client c signs with the
-		// second key.
+		// Access keys that the release has created can be revoked, and a user that it has disabled
+		// can be enabled. The client c signs with the key of "second".
 		c.manage("revoke-access-key", "-e", second.email, "-k", second.accessKey)
 		c.manage("enable-user", "-e", disabled.email)
 		c.as(c.newKey(third)).await(200, "PUT new", "")
@@ -162,8 +163,9 @@ func teams(c client) func() {
 		iamUser.await(403, "GET key", "")
 		c.manager().delete(group)
 
-		// The IAM API knows the old user too. They may not create keys, but their account can put
-		// them into a group. The second call runs the returned checks at once.
+		// The IAM API also works with the user that the release has created. The user may not
+		// create keys, but the account can put the user into a group. readThroughGroup returns its
+		// checks as a function, which runs at once here.
 		iamUser.iam(403, "CreateAccessKey")
 		readThroughGroup(c, iamUser, iamUser.user.email)()
 		iamUser.put("inbox/last", "x")

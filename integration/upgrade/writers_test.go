@@ -25,7 +25,8 @@ func (s *store) writers() client { return s.client("busy").as(s.writer) }
 // each of them has written some objects, and returns the writes that the store has acknowledged.
 // Each writer ends at its first error.
 func (s *store) writeUntil(prefix string, stop func()) acknowledged {
-	// Each writer must have written the objects 0 to enough before the stop.
+	// Before stop is called, each writer must have written its objects up to this number, counted
+	// from 0.
 	const enough = 8
 	writer := s.writers()
 	confirmed := acknowledged{}

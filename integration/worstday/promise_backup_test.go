@@ -27,7 +27,7 @@ const (
 )
 
 // failing returns the row for a fault that makes backups fail: within the given time, the status
-// must be degraded, and must contain says.
+// must be degraded, and must contain the text "says".
 func failing(name, says string, within time.Duration) promise.Row {
 	return promise.Row{Fault: name, State: promise.Degraded, Says: says, Within: within, Alert: "OstorBackupFailing",
 		Check: "backup-fails"}
@@ -262,8 +262,8 @@ func TestBackupAdvice(t *testing.T) {
 }
 
 // bucketFault returns a fault of a repository in an S3 bucket. Scheduled backups go to a second
-// store through a proxy, which answers with fail while the fault lasts. The status must contain
-// says, and its advice must contain advice.
+// store through a proxy, which answers with fail while the fault lasts. The status must contain the
+// text "says", and its advice must contain the text "advice".
 func bucketFault(name, says, advice string, fail func(http.ResponseWriter)) fault {
 	var broken atomic.Bool
 	return fault{

@@ -363,7 +363,8 @@ func (s *store) certificate(days int) {
 		mv new.pem cert.pem`, days), exitOK)
 }
 
-// ageCertificate moves the validity of the certificate the given days into the past.
+// ageCertificate moves the certificate's period of validity into the past by the given number of
+// days.
 func (s *store) ageCertificate(days int) {
 	pair, err := tls.LoadX509KeyPair(s.Path("cert.pem"), s.Path("key.pem"))
 	must.Succeed(s, err)

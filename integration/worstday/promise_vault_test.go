@@ -28,7 +28,7 @@ var vaultFaults = []fault{
 }
 
 // vaultFault returns a fault during which a mock of Vault answers with fail. The status must
-// contain says, and its advice must contain advice.
+// contain the text "says", and its advice must contain the text "advice".
 func vaultFault(name, says, advice string, fail func(http.ResponseWriter)) fault {
 	return fault{
 		Row: promise.Row{Fault: name, State: promise.Down, Says: says, Within: soon, Alert: "OstorKMSProblem",

@@ -149,9 +149,9 @@ func (v *volume) lists(ctx context.Context, p Path) bool {
 	return false
 }
 
-// checkKeys makes sure that the cluster keys of this command open the secrets of some accounts. A
-// backup that was started with another key would save that one. Its snapshots would restore without
-// an error, and no user could sign in.
+// checkKeys makes sure that the cluster keys of this command decrypt the secrets of some accounts.
+// A backup that was started with a wrong key would save that wrong key. Its snapshots would restore
+// without an error, and no user could sign in.
 func (r *run) checkKeys(ctx context.Context) error {
 	for _, v := range r.volumes {
 		if err := v.withRetries(ctx, func() error { return v.openUsers(ctx, r.Env) }); err != nil {

@@ -207,8 +207,9 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 		return err
 	}
 
-	// Try to read all missing chunks with one call. filled counts down the bytes that this call has
-	// delivered, so it is negative for the tasks that store must read itself.
+	// Try to read all missing chunks with one call. The variable "filled" starts at the number of
+	// bytes that this call has delivered, and each task subtracts its size. So it is negative for
+	// the tasks that c.store must read itself.
 	*buffer = slices.Grow(*buffer, size)
 	rest := (*buffer)[:size]
 	filled := c.readTogether(missing, rest)

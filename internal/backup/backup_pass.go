@@ -18,15 +18,15 @@ import (
 // An open cut keeps garbage and old pages of the name servers' trees from being freed. So a long
 // pass replaces its cut now and then, as it also must after the restart of a server. The names of
 // that pass are then from several moments, and another pass saves what has changed since the first
-// of them. The backup is complete when one cut has lasted for a whole pass.
+// of these moments. The backup is complete when one cut has lasted for a whole pass.
 const (
 	firstCutAge = 5 * time.Minute // how long the first pass keeps a cut; doubles with each pass
 	maxPasses   = 20
 	maxLost     = 100 // how many lost objects a report names
 )
 
-// saveVolume makes passes until the tree and the cut positions of v show one cut, and returns the
-// time of that cut.
+// saveVolume makes passes over the volume until the tree and the cut positions in v have the state
+// of one single cut. It returns the time of that cut.
 func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 	v *repository.Volume) (at time.Time, err error) {
 	var changes []repository.Run
@@ -89,7 +89,9 @@ type pass struct {
 
 	after []byte // the pass has handled all keys up to this one
 	first *cut   // the cut with which the pass began
-	exact bool   // the whole result shows the first cut, so no further pass is needed
+	// exact says that all saved names have their state at the first cut, so no further pass is
+	// needed.
+	exact bool
 
 	namer              namer
 	changed, lostCount int64
@@ -138,8 +140,8 @@ func (p *pass) isExact(ctx context.Context, c *cut) bool {
 	if p.lostCount == 0 {
 		return true
 	}
-	// A pass that has read only the changes must be repeated. The report of lost objects needs the
-	// names of their buckets, which only a pass over all names sees.
+	// Objects were lost, so a pass that has read only the changes must be repeated. The report of
+	// lost objects needs the names of their buckets, which only a pass over all names sees.
 	if c.continues() {
 		return false
 	}

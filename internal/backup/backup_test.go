@@ -178,8 +178,9 @@ func TestOneMoment(t *testing.T) {
 		}
 	})
 
-	// Make backups beside the writer. Every other backup begins with very short-lived cuts. begun
-	// has the last acknowledged number at the start of each backup, by the time of its snapshot.
+	// Make backups while the writer runs. Every other backup begins with very short-lived cuts. The
+	// map "begun" maps the time of each snapshot to the last number that was acknowledged when its
+	// backup started.
 	begun := map[time.Time]int{}
 	for _, s.cutAge = range slices.Repeat([]time.Duration{20 * time.Microsecond, 0}, longtest.Size(t, 1, 2)) {
 		before := int(acknowledged.Load())

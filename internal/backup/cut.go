@@ -244,8 +244,8 @@ func (c *cut) positions() cutPositions {
 	return all
 }
 
-// entries returns the cut's items whose keys are greater than after. If the cut continues the
-// previous one, it returns only the changed items.
+// entries returns the cut's items whose keys are greater than the parameter "after". If the cut
+// continues the previous one, it returns only the changed items.
 func (c *cut) entries(ctx context.Context, after []byte) repository.Cursor {
 	cursors := make([]repository.Cursor, len(c.servers))
 	for i, s := range c.servers {

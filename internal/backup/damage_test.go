@@ -86,7 +86,7 @@ func TestHealingTakesNoWrongBytes(t *testing.T) {
 	restored(t, r).has(want)
 }
 
-// healWithZeros fills the last blob of each entry with zeros, in a repository of format version 1.
+// healWithZeros writes zeros into the last blob of each entry, in a repository of format version 1.
 // Release 0.3.0 did that when it healed a blob and the read from the store failed.
 func healWithZeros(t *testing.T, dir string) {
 	ctx := t.Context()

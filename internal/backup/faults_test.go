@@ -177,7 +177,8 @@ func (w *world) List(_ context.Context, dir string) (files []backend.File, _ err
 	return files, nil
 }
 
-// below returns the sorted names of the files that begin with dir, without empty files.
+// below returns the sorted names of the files whose names begin with dir. It leaves out empty
+// files.
 func (w *world) below(dir string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.files)), func(name string) bool {
 		return !strings.HasPrefix(name, dir) || len(w.files[name].data) == 0
@@ -269,8 +270,9 @@ const (
 
 var errDown = fault.New(fault.Unavailable, "the object server does not answer")
 
-// request decides how a request for an object ends: way is works or one of the three failures.
-// rotten reports whether the object is unreadable for good. err is errDown if no server answers.
+// request decides how a request for an object ends. The result "way" is the constant "works" or one
+// of the three failures. rotten reports whether the object is unreadable for good. err is errDown
+// if no server answers.
 func (s faultyServer) request(id cluster.ObjectID) (way int, rotten bool, err error) {
 	w := s.world
 	w.mu.Lock()

@@ -33,8 +33,8 @@ type Finder struct {
 	expiry  *time.Timer      // drops the view after viewAge
 
 	// failure is the error of the last attempt to make a view, and failed is the time of that
-	// attempt. A search for damage that was found before that time gets this error without a new
-	// attempt.
+	// attempt. If an object's damage was found before that time, the search for that object gets
+	// this error without a new attempt.
 	failure error
 	failed  time.Time
 
@@ -62,8 +62,9 @@ const (
 	// viewAge is how long a view is kept. A view takes memory, and a prune may remove its snapshot.
 	viewAge = 10 * time.Minute
 
-	// keepRefusal is how long a search gets the last fault.Denied without a new attempt to open the
-	// repository. Each try of a wrong passphrase takes 128 MiB.
+	// keepRefusal is how long searches get the cached error after the repository has refused access
+	// (fault.Denied). Only then is it opened again, because each try of a wrong passphrase takes
+	// 128 MiB.
 	keepRefusal = 10 * time.Second
 
 	// maxListings limits how often one search lists the repository. A search lists it again if a
@@ -131,8 +132,8 @@ func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 	}
 }
 
-// viewAfter returns a view that was listed after since. It makes a new view if the current one is
-// older.
+// viewAfter returns a view that was listed after the given time. It makes a new view if the current
+// one is older.
 func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) {
 	// Take the lock, unless ctx ends first.
 	select {
@@ -144,7 +145,7 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	if v := f.view.Load(); v != nil && v.listed.After(since) {
 		return v, nil
 	}
-	// Do not repeat an attempt that has failed since then.
+	// Do not try again if an attempt has already failed after the time "since".
 	if f.failed.After(since) {
 		return nil, f.failure
 	}
@@ -152,7 +153,8 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	if err != nil && ctx.Err() == nil {
 		f.failure = err
 		f.failed = time.Now()
-		// Date a refusal into the future, so that it is not retried for keepRefusal.
+		// If access was refused, put the time of the failure into the future, so that there is no
+		// new attempt for the time keepRefusal.
 		if fault.KindOf(err) == fault.Denied {
 			f.failed = f.failed.Add(keepRefusal)
 		}

@@ -98,8 +98,9 @@ func (b *boundedBackend) ReadAt(ctx context.Context, name string, p []byte, offs
 	return err
 }
 
-// failureSince returns the error of the last request if the backend was unreachable after since. So
-// many repairs fail together, instead of each waiting for its own timeout.
+// failureSince returns the error of the last request, if that request found the backend unreachable
+// after the given time. This lets many repairs fail together, instead of each waiting for its own
+// timeout.
 func (b *boundedBackend) failureSince(since time.Time) error {
 	if f := b.failure.Load(); f != nil && f.at.After(since) {
 		return f.err

@@ -53,8 +53,9 @@ type searchKey struct {
 const (
 	maxAbsent = 8192
 
-	// After a search for a new object has found nothing, such searches pause for pauseFactor times
-	// as long as it took, and for at least leastPause.
+	// If the search for an object that is newer than the backups finds nothing, further such
+	// searches pause. The pause is pauseFactor times the duration of that search, and at least
+	// leastPause.
 	pauseFactor = 10
 	leastPause  = time.Minute
 )

@@ -108,7 +108,8 @@ func (v *sieve) learn(r *sievedRun, next repository.Cursor) error {
 		return err
 	}
 
-	// e is the first entry of the next section, or nil at the end of the run.
+	// Add the section. At this point, e is the first entry of the next section, or nil at the end
+	// of the run.
 	slices.Sort(prints)
 	r.sections = append(r.sections, section{r.next, slices.Clone(prints)})
 	r.whole = e == nil

@@ -41,8 +41,8 @@ func noise(seed byte, size int) string {
 	return string(b)
 }
 
-// rot restarts the store, and meanwhile changes a byte wherever a pool file has the first 32 bytes
-// of data.
+// rot stops the store, damages it, and starts it again. It changes one byte wherever a pool file
+// contains the first 32 bytes of the given data.
 func (s *store) rot(data string) {
 	s.Helper()
 	must.Do(s.server.Close())
@@ -126,8 +126,8 @@ func TestFindAfterChanges(t *testing.T) {
 	}
 }
 
-// copyRange creates the object to by a multipart upload, whose only part is a copy of a range of
-// the object from.
+// copyRange creates the object "to" by a multipart upload, whose only part is a copy of a range of
+// the object "from".
 func (s *store) copyRange(from, to string, offset, size int) {
 	id := between(s.do("POST "+to+"?uploads", ""), "<UploadId>", "<")
 	s.do("PUT "+to+"?partNumber=1&uploadId="+id, "", "X-Amz-Copy-Source", from,
@@ -256,7 +256,7 @@ func TestFindAfterARestore(t *testing.T) {
 			s.do("PUT bucket/secret", "plain"+noise(5, 9000), "X-Amz-Server-Side-Encryption", "AES256")
 			at := s.backup().Snapshot.Name.Time
 
-			// Delete them and abort the upload, so that the later snapshots lack them.
+			// Delete the objects and abort the upload, so that the later snapshots lack them.
 			for _, key := range []string{"whole", "parts", "secret"} {
 				s.do("DELETE bucket/"+key, "")
 			}

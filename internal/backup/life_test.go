@@ -433,8 +433,8 @@ func (l *life) checkKept(before, after, saved bucketState, keepNewer bool, begun
 			if at < 0 {
 				l.Fatalf("rule 5: %s has lost %v: %v", key, v, has)
 			}
-			// Lifecycle rules count how long a version has been noncurrent from the time of the
-			// version in front of it. So that time must not become earlier.
+			// Lifecycle rules count a version as noncurrent since the time of the next newer
+			// version. So a restore must not make that time earlier.
 			since := begun.UnixMilli()
 			if i > 0 {
 				since = had[i-1].modified

@@ -176,9 +176,9 @@ func (m *model) deleteBucket(name string) {
 }
 
 // giveAway gives a bucket to another user in the middle of an upload of key. It finishes the upload
-// as a gateway of release 0.3.0 would, which writes the former owner into the entry. So only the
-// time in the object's id shows that the upload began before the change, so that the object has
-// passed to the new owner.
+// as a gateway of release 0.3.0 would, which writes the former owner into the entry. The object
+// belongs to the new owner all the same, because its upload began before the change. Only the time
+// in the object's id shows that.
 func (m *model) giveAway(b cluster.Bucket, key string) {
 	ctx := m.Context()
 	body := m.newBody(3000)

@@ -25,9 +25,9 @@ func UseStore(repo *repository.Repository, storeDir string) {
 	repo.StorePins = backend.Dir(filepath.Join(storeDir, discovery.BackupsDir))
 }
 
-// pin protects the snapshot from and all later ones until unpin, and lists the repository again. A
-// zero name protects all snapshots. If the pin cannot be written, pin tells r.Unprotected and goes
-// on.
+// pin protects the snapshot named by "from" and all later ones until unpin is called, and lists the
+// repository again. A zero name protects all snapshots. If the pin cannot be written, pin tells
+// r.Unprotected and goes on.
 func (r *Reader) pin(ctx context.Context, repo *repository.Repository, from repository.SnapshotName) error {
 	if pin, err := repo.Pin(ctx, from); err == nil {
 		r.pins = append(r.pins, pin)

@@ -91,8 +91,9 @@ func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
 	}
 }
 
-// TestRecordOfAPathPrunesNothing checks that a schedule ignores and removes the record by which
-// release 0.4.0 prunes whichever repository is at a path.
+// TestRecordOfAPathPrunesNothing checks that a schedule ignores and removes a record with
+// begunAtPrefix. With that record, release 0.4.0 prunes whichever repository is at the recorded
+// path.
 func TestRecordOfAPathPrunesNothing(t *testing.T) {
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, at, old := withOldDisk(t)
@@ -120,8 +121,8 @@ func TestRefusedRepositoryIsForgotten(t *testing.T) {
 	s.backUpTwice()
 }
 
-// reading is a backend that calls its function first before each read of contents. With readOnly,
-// it refuses all writes.
+// reading is a backend that calls the function in its field "first" before each read of contents.
+// If readOnly is set, it refuses all writes.
 type reading struct {
 	backend.Backend
 	first    func()

@@ -171,8 +171,8 @@ func (t *trouble) worked() {
 	t.slowUntil = time.Time{}
 }
 
-// hangs reports whether all reads have timed out for longer than limit. The caller then skips the
-// server's other objects, because trying each would take days.
+// hangs reports whether the server's reads have done nothing but time out for longer than limit.
+// The caller then skips the server's other objects, because trying each would take days.
 func (t *trouble) hangs(limit time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -66,8 +66,8 @@ func (rec *Recorder) command() string {
 }
 
 // forgetCommand returns the command that makes the store forget the repository. That command needs
-// only the store, so it works in any pod. It names this pod only in a StatefulSet, because other
-// pods do not keep their names.
+// only the store, so it works in any pod. The command names this pod only if the pod belongs to a
+// StatefulSet, because other pods do not keep their names.
 func (rec *Recorder) forgetCommand() string {
 	command := rec.command() + " --forget"
 	switch {

@@ -35,9 +35,9 @@ const (
 	baseTimeout = 30 * time.Second
 	slowestRate = 16 << 10
 
-	// A request is sent up to attempts times. If the server asks to slow down, the request is
-	// retried further, until the pauses add up to throttledWait. That is as long as a backup waits
-	// for the services of the store.
+	// The constant "attempts" limits how often a request is sent. If the server asks to slow down,
+	// the request is retried further, until the pauses add up to throttledWait. That is as long as
+	// a backup waits for the services of the store.
 	attempts      = 6
 	throttledWait = 75 * time.Second
 
@@ -46,7 +46,7 @@ const (
 	expectBytes = 2 << 20
 )
 
-// openBucket returns the backend for a prefix in the bucket name. It takes the endpoint and the
+// openBucket returns the backend for a prefix in the named bucket. It takes the endpoint and the
 // keys from an AWS profile, and fails if it finds no keys.
 func openBucket(ctx context.Context, name, prefix, profileName string) (Backend, error) {
 	p, err := profile.Load(ctx, profileName)

@@ -209,7 +209,8 @@ func TestBehindProxies(t *testing.T) {
 	s.change.Store(nil)
 	check("without ranges")
 
-	// A read past the end of a file is damage, first without ranges and then with them.
+	// A read past the end of a file must count as damage. The proxy drops the Range header in the
+	// first round, and passes it on in the second.
 	for range 2 {
 		if err := s.ReadAt(t.Context(), "d/1", make([]byte, 3), 0); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("a short file gives %v", err)

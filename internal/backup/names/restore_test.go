@@ -165,8 +165,8 @@ func TestRestoreCutOff(t *testing.T) {
 	// During one restore, collect what the storage would have after a power cut before a sync.
 	var cuts []*memfs.FS
 	fsys.BeforeSync(func(_, name string) {
-		// Take each sync of the volume's descriptor. Most other syncs come from the name servers'
-		// engines, and a sample of these is enough.
+		// Simulate a power cut at each sync of the volume's descriptor. Most other syncs come from
+		// the name servers' engines, and a sample of these is enough.
 		isDescriptor := strings.HasPrefix(name, "volumes")
 		if isDescriptor || rng.IntN(40) == 0 {
 			cuts = append(cuts, fsys.CrashClone(memfs.Some(rng.Uint64())))

@@ -132,8 +132,8 @@ func endRestore(e *daemon.Env, volume cluster.ServiceID) error {
 	return discovery.EndRestore(e.FS, volume)
 }
 
-// restore restores one name server after the other. Each server gets its former slots back right
-// after its names. So at any time, each name that some server has stays reachable.
+// restore restores one name server after the other. Each server gets its former slots back as soon
+// as its names are restored. So each name that some server has stays reachable at all times.
 func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeader) error {
 	r.result = Result{Time: r.time, lacks: make(map[cluster.ServiceID]cluster.SlotSet)}
 	for i, s := range r.states {

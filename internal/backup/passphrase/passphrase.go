@@ -223,9 +223,9 @@ func isFileName(text string) bool {
 // Opener is repository.Open or repository.OpenSparse.
 type Opener func(context.Context, backend.Backend, string) (*repository.Repository, error)
 
-// Open opens the repository in the backend p with the function open. A key with a flaw can stand
-// for several passphrases. Open tries each, and returns the first that fits. If none fits, it
-// returns the error of the first.
+// Open opens the repository in the backend p with the given Opener. A key with a flaw can stand for
+// several passphrases. Open tries each, and returns the first that fits. If none fits, it returns
+// the error of the first.
 func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func(string)) (
 	a *repository.Repository, passphrase string, err error) {
 	readings := append(slices.Clone(k.others), k.passphrase)

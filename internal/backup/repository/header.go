@@ -238,7 +238,8 @@ func (r *Repository) findHeaders(ctx context.Context) (headers []header, err err
 	return headers, nil
 }
 
-// CheckHeaders returns ErrGone if another repository has replaced or joined this one.
+// CheckHeaders returns ErrGone if another repository has replaced this one in the backend, or has
+// been added beside it.
 func (r *Repository) CheckHeaders(ctx context.Context) error {
 	_, err := r.listHeaders(ctx)
 	return err

@@ -100,8 +100,8 @@ func (r *Repository) readHealth(ctx context.Context) (h *health, err error) {
 			last = f
 		}
 	}
-	// The inventories of format version 1 are empty, and so count as damaged. The same goes for the
-	// zero file, if there is no inventory.
+	// The inventories of format version 1 are empty, and so count as damaged. If there is no
+	// inventory, the variable "last" is the zero file, which counts as damaged too.
 	text, err := r.readSealed(ctx, last)
 	if unlessDamage(err) != nil {
 		return nil, err

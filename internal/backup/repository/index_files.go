@@ -12,8 +12,8 @@ import (
 // files that the saved table does not cover. Then it reads the labels of the packs that are in no
 // index file. Such packs come from an interrupted backup, or from a repair.
 func (x *index) load(ctx context.Context) error {
-	// Start each backup with an empty cache of labels, so that it must read them again. That shows
-	// whether their packs are still there.
+	// Start each backup with an empty cache of labels, so that the backup must read the labels
+	// again. That shows whether their packs are still there.
 	x.pages = &cache.Cache[labelPage, []label]{Limit: 1024, Lasts: isDamage}
 	if err := x.repo.needPacks(ctx); err != nil || x.listed == x.repo.packs.Load() {
 		return err
@@ -135,8 +135,8 @@ func decodeIndex(b []byte) (records []indexRecord) {
 	return records
 }
 
-// write adds records to the next index file. It writes that file as soon as its size in bytes has
-// reached the limit enough.
+// write adds records to the next index file. It writes that file as soon as its size in bytes is at
+// least the parameter "enough".
 func (x *index) write(ctx context.Context, enough int, records ...indexRecord) error {
 	x.mu.Lock()
 	b := x.unsaved
@@ -197,8 +197,8 @@ func (x *index) save(ctx context.Context) (obsolete []file, err error) {
 	obsolete = slices.Concat(x.stale, small)
 	x.stale = nil
 	x.files = slices.DeleteFunc(x.files, func(f file) bool { return slices.Contains(obsolete, f) })
-	// If a small file was damaged, the table has records that are in no index file. Do not save it
-	// then.
+	// If a small index file was damaged, the table has records that are in no index file. In that
+	// case, do not save the table.
 	if intact {
 		x.saveTable()
 	} else {

@@ -100,10 +100,10 @@ func TestFailedChangesLandLate(t *testing.T) {
 	}
 }
 
-// goOnUntilLanded puts all earlier contents into the store again, and makes as many backups as
-// delay says. The third of these prunes. It then lets the failed writes and removals take effect.
-// It checks that the snapshots can be restored, and that a final prune leaves no file that
-// announces removals.
+// goOnUntilLanded puts all earlier contents into the store again, and makes as many backups as the
+// parameter "delay" says. The third backup, if there is one, prunes. goOnUntilLanded then lets the
+// failed writes and removals take effect. It checks that the snapshots can be restored, and that a
+// final prune leaves no file that announces removals.
 func (s *site) goOnUntilLanded(delay int, when string) {
 	for i, old := range s.states {
 		for key, content := range old {

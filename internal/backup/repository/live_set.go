@@ -85,8 +85,8 @@ type liveSet struct {
 func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*Entry) error) (*liveSet, error) {
 	set := &liveSet{live: r.newRefSet()}
 	broken := make([]bool, len(names))
-	// markOne marks the snapshot names[i]. If known is the id of its parent, it walks only its
-	// changes.
+	// markOne marks the snapshot names[i]. If the parameter "known" is the id of that snapshot's
+	// parent, markOne walks only the changes since the parent.
 	markOne := func(i int, known string) error {
 		snap, err := r.Snapshot(ctx, names[i])
 		if err == nil {

@@ -16,9 +16,9 @@ import (
 	"ostor/internal/backup/spill"
 )
 
-// packList has the packs of one listing, and those that were written since. Their ranges can
-// overlap. They do after a repair has put lost blobs back, after a rewrite was killed, and for the
-// two copies of names. Any intact copy of a blob will do.
+// packList has the packs of one listing, and those that were written since. Their ranges of blob
+// numbers can overlap. That happens after a repair has put lost blobs back, after a rewrite was
+// killed, and for the two copies of names. Any intact copy of a blob will do.
 type packList struct {
 	number  int64          // 1 for the first listing, and so on; 0 if the packs were never listed
 	byFirst *spill.Records // all packs, by the number of their first blob
@@ -57,8 +57,8 @@ func (r *Repository) needPacks(ctx context.Context) error {
 	return r.listPacks(ctx, 0)
 }
 
-// listPacks lists the packs, unless the current list comes from a listing with a higher number than
-// after.
+// listPacks lists the packs, unless the number of the current listing is already higher than the
+// parameter "after".
 func (r *Repository) listPacks(ctx context.Context, after int64) error {
 	// The channel is a lock, which allows one listing at a time.
 	r.listing <- struct{}{}

@@ -48,9 +48,9 @@ type Pin struct {
 // longer than the name of a lock, so no release mistakes a pin for a lock.
 const pinPrefix = locksDir + "/pin-"
 
-// Pin pins the snapshot from and all later ones. A zero name pins all snapshots. The caller must
-// then call Refresh, because a prune may just have removed the snapshot (rule 1 of the type Pin).
-// After an error nothing is pinned, but the repository can still be read.
+// Pin pins the snapshot named by "from" and all later ones. A zero name pins all snapshots. The
+// caller must then call Refresh, because a prune may just have removed the snapshot (rule 1 of the
+// type Pin). After an error nothing is pinned, but the repository can still be read.
 func (r *Repository) Pin(ctx context.Context, from SnapshotName) (p *Pin, err error) {
 	// The ID of a snapshot begins with its serial. Write the pin to the first backend that takes
 	// it.

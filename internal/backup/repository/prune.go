@@ -72,8 +72,8 @@ func expired(snapshots []SnapshotName, limit, now time.Time) []SnapshotName {
 	}
 	n := countBefore(limit)
 
-	// If a long gap follows the expired snapshots, count back from the beginning of the gap
-	// instead.
+	// If a long gap follows the expired snapshots, count the retention period back from the
+	// beginning of the gap, and not from now.
 	period := now.Sub(limit)
 	next := now
 	if n < len(snapshots) {
@@ -196,7 +196,7 @@ func (w *Writer) chooseExpired(ctx context.Context, limit time.Time) (snapshots,
 // snapshot, and then a few snapshots from index n downwards.
 func (w *Writer) removable(ctx context.Context, snapshots []SnapshotName, n int) ([]SnapshotName, error) {
 	const tries = 8
-	// The index i goes from the newest snapshot to n, and then down by one.
+	// The index i begins at the newest snapshot, jumps to n, and then goes down one by one.
 	for try, i := 0, len(snapshots)-1; try < tries && i >= 0; try, i = try+1, min(i-1, n) {
 		snap, err := w.repo.Snapshot(ctx, snapshots[i])
 		if isDamage(err) {
@@ -286,7 +286,8 @@ func (w *Writer) compact(ctx context.Context, plan *rewritePlan, set *liveSet) e
 		if !copied {
 			continue
 		}
-		// Look for pins only now. A reader that comes later will list the new pack.
+		// Look for pins only after the new pack is written. A reader that comes later will find the
+		// new pack in its listing.
 		if pins, err := w.repo.readPins(ctx); err != nil || len(pins) > 0 {
 			return err
 		}

@@ -10,8 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Blobs of one pack are read in one request if they are at most maxGap bytes apart, and begin
-// within maxSpan bytes.
+// Blobs of one pack are read in one request if they are at most maxGap bytes apart, and all begin
+// within maxSpan bytes of the first one.
 const (
 	maxGap  = 8 << 10
 	maxSpan = 8 << 20
@@ -136,8 +136,8 @@ func (r *reading) blob(ref Ref) *[]byte {
 }
 
 // plan returns the spans to read for the blobs that are still missing. Among the packs that cover a
-// blob, it uses the pack with the index choice, where 0 is the newest. The result "more" reports
-// whether some blob has a further pack to try.
+// blob, it uses the one whose index is the parameter "choice", where 0 is the newest. The result
+// "more" reports whether some blob has a further pack to try.
 func (r *reading) plan(ctx context.Context, choice int) (spans []*span, more bool, err error) {
 	for i, ref := range r.refs {
 		packs := r.repo.covering(ref)

@@ -58,7 +58,7 @@ func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 		return p.first.serial() >= keepBefore && isEmpty(set.live.between(p.first, p.last, nil))
 	}
 
-	// Remove the other packs, in batches that bound the memory.
+	// Remove the needless packs, in batches that bound the memory.
 	for packs := range chunks(filter(repo.packs.Load().all(contents, names), needless), 1024) {
 		if err := w.removePacks(ctx, packs); err != nil {
 			return earlier, err

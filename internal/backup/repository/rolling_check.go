@@ -110,8 +110,9 @@ func (w *Writer) checkNextDirs(ctx context.Context) (same bool, _ error) {
 	expected := w.repo.tallies()
 	dirs := slices.Sorted(maps.Keys(expected))
 
-	// Earn credit for listing files: the share of a whole round that corresponds to the time since
-	// the last call. Unused credit expires, but a debt stays.
+	// Add to the credit, which is how many files may be listed. A whole round of listings is spread
+	// over roundTime, so add the share for the time since the last call. Unused credit expires, but
+	// a debt stays.
 	round := float64(total(expected).files + dirFiles*len(dirs))
 	// Ask the wall clock too, because the monotonic clock stops while a machine sleeps.
 	passed := max(time.Since(check.last), time.Since(check.last.Round(0)))

@@ -13,7 +13,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// scheduled sleeps for the duration after, and then makes a backup with one new content. It reuses
+// scheduled sleeps for the given duration, and then makes a backup with one new content. It reuses
 // repo, as a server with a schedule does. It returns how many files the backup has listed.
 func (s *site) scheduled(repo *Repository, after time.Duration) (listed int) {
 	s.Helper()
@@ -84,7 +84,7 @@ func TestRollingCheckFindsEachLoss(t *testing.T) {
 			if i%2 == 0 {
 				delete(s.backend.files, name)
 			}
-			backups := 1 // during the next day
+			backups := 1 // how many backups run during the next day
 			if i >= 6 {
 				backups = 5
 			}
@@ -103,7 +103,8 @@ func TestRollingCheckFindsEachLoss(t *testing.T) {
 // not rely on the removed packs.
 func TestRollingCheckAfterAnotherPrune(t *testing.T) {
 	withRollingCheck(t, func(s *site, repo *Repository) {
-		// The backend fails after 150 changes, which kills the prune, or never (-1).
+		// In the first case the backend fails after 150 changes, which kills the prune. With -1 it
+		// never fails.
 		for _, changes := range []int{150, -1} {
 			all := maps.Clone(s.now)
 			clear(s.now)

@@ -48,9 +48,9 @@ const (
 	maxWorkFactor = 20
 )
 
-// newMasterKey creates a master key. sealed is the key as a file of the tool age, encrypted with
-// the passphrase. bound has the ids from the header. It is encrypted together with the key, so that
-// nobody can change these ids unnoticed.
+// newMasterKey creates a master key. The result "sealed" is the key, encrypted with the passphrase
+// in the file format of the tool age. The parameter "bound" has the ids from the header. It is
+// encrypted together with the key, so that nobody can change these ids unnoticed.
 func newMasterKey(passphrase, bound string) (key masterKey, sealed []byte, err error) {
 	to, err := age.NewScryptRecipient(passphrase)
 	if err != nil {

@@ -44,8 +44,8 @@ var errKilled = fault.New(fault.Unavailable, "killed")
 
 func (m *memory) String() string { return "memory" }
 
-// change carries out a write or a removal, unless the backend has stopped working. Then it returns
-// errKilled, and keeps the change in m.failed.
+// change carries out a write or a removal, unless the backend has stopped working. If it has,
+// change returns errKilled, and keeps the change in m.failed.
 func (m *memory) change(do func()) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
