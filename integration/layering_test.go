@@ -23,7 +23,7 @@ var arrows = map[string]string{
 	"internal/text/...":        "internal/text/parse internal/fault",
 	"internal/observe/...":     "internal/observe/... internal/text/... internal/fault",
 	"internal/base/...":        "base",
-	"internal/base/atomicfile": "fsbackend", // It sets the owners of files, and syncs directories.
+	"internal/base/atomicfile": "fsbackend", // This package sets the owners of files, and syncs directories.
 	"internal/cli/...":         "base",
 	"internal/mounts":          "base",
 	"internal/settings":        "base",
@@ -33,16 +33,17 @@ var arrows = map[string]string{
 	"internal/observe/metrics":   "internal/cluster base",
 
 	// These packages define the shared types, the formats and the remote calls.
-	"internal/cluster/...":  "internal/cluster internal/cluster/overflow internal/testkit/longtest base",
-	"internal/control/...":  "internal/control base",
-	"internal/rpc/...":      "internal/rpc/role internal/rpc/unauthenticated base", // It only carries bytes.
-	"internal/rpc/wire":     "internal/cluster internal/cluster/overflow base",     // It encodes the messages.
+	"internal/cluster/...": "internal/cluster internal/cluster/overflow internal/testkit/longtest base",
+	"internal/control/...": "internal/control base",
+	"internal/rpc/...":     "internal/rpc/role internal/rpc/unauthenticated base", // Package rpc only carries bytes.
+	// Package wire encodes the messages.
+	"internal/rpc/wire":     "internal/cluster internal/cluster/overflow base",
 	"internal/s3client/...": "internal/s3client gateway/s3 gateway/sigv4 base",
 	"internal/s3client/s3api": "internal/s3client gateway/s3 gateway/sigv4 gateway/replication " +
 		"internal/cluster/lifecycle base",
 
-	// Package health has only pure functions and does not import discovery. That lets discovery
-	// import health, and forward its released names to it.
+	// Package health has only pure functions and does not import discovery. So discovery can import
+	// health, and define its own released names in terms of those in health.
 	"internal/health":             "internal/cluster internal/mounts internal/settings base",
 	"internal/health/maintenance": "fsbackend internal/cluster base",
 	"internal/health/survey": "internal/ops/move " +
@@ -84,7 +85,7 @@ var arrows = map[string]string{
 	// below gateway/ do not import package gateway itself.
 	"gateway":     "gateway/... discovery internal/iam/... internal/cluster/... base",
 	"gateway/...": "gateway/*/... fsbackend internal/control/... internal/s3client internal/cluster/... base",
-	// Protocol and access decisions are pure functions.
+	// The packages that parse the protocol and decide on access have only pure functions.
 	"gateway/s3":     "gateway/policy base",
 	"gateway/sigv2":  "gateway/s3",
 	"gateway/sigv4":  "gateway/s3",
@@ -100,8 +101,8 @@ var arrows = map[string]string{
 		"internal/health internal/health/maintenance internal/cluster/... base",
 	"gateway/internal/controlplane": "gateway/*/... internal/iam/... internal/cluster base",
 
-	// The rest are features. The packages for IAM's protocols only translate requests, and package
-	// iam decides.
+	// The remaining packages implement features. The packages for IAM's protocols only translate
+	// requests, and package iam makes the decisions.
 	"internal/iam/...": "internal/iam/... gateway/*/... internal/control/... internal/cluster base",
 	"internal/iam": "internal/iam/entity internal/iam/miniopolicy gateway/access gateway/account gateway/audit " +
 		"internal/iam/adminpolicy gateway/policy gateway/s3 discovery internal/cluster base",
@@ -156,7 +157,7 @@ var arrows = map[string]string{
 	// The empty name is the root package of the module.
 	"": "daemon discovery fsbackend gateway/account internal/backup/... " +
 		"internal/cluster base",
-	"daemon":                     "all", // It starts the servers of one process.
+	"daemon":                     "all", // This package starts the servers of one process.
 	"cmd/...":                    "all",
 	"integration/...":            "all",
 	"internal/testkit/...":       "",
@@ -259,7 +260,8 @@ func covers(name, pkg string) bool {
 	return pkg == dir || (recursive && strings.HasPrefix(pkg, dir+"/"))
 }
 
-// permits reports whether a row of the table arrows allows the import of the package to.
+// permits reports whether a row of the table arrows allows an import. The argument "allowed" is the
+// row, and "to" is the imported package.
 func permits(allowed, to string) bool {
 	return slices.ContainsFunc(strings.Fields(allowed), func(name string) bool {
 		switch name {

@@ -70,7 +70,7 @@ func killUnderLoad(t testing.TB, rounds int) (slowest time.Duration) {
 		s.Kill()
 		l.endAfterFault()
 
-		// Restart it, and compare its objects and counters with what the workers know.
+		// Restart the server, and compare its objects and counters with what the workers know.
 		begun := time.Now()
 		s.Serve()
 		slowest = max(slowest, time.Since(begun))

@@ -77,7 +77,8 @@ func (l *load) awaitProgress() {
 		before = append(before, w.steps.Load())
 	}
 
-	// The first step that ends may have begun earlier, so wait for two.
+	// The first request that a worker finishes may have begun before this call, so wait for two
+	// requests.
 	for i, w := range l.workers {
 		rig.Wait.Every(5*time.Millisecond).Until(l.t, "the progress of a worker", func() bool {
 			return w.steps.Load() >= before[i]+2 || len(l.errs) > 0

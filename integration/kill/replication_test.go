@@ -92,7 +92,8 @@ func TestKilledWhileReplicating(t *testing.T) {
 		return string(b), got.ReplicationStatus
 	}
 
-	// Within five minutes in all, each key must have the same content in both buckets.
+	// Each key must get the same content in both buckets. All keys together have five minutes for
+	// that.
 	begun := time.Now()
 	keys := 0
 	for w := range contents {

@@ -76,8 +76,8 @@ func newPod(s *operator) {
 	s.checkObjects()
 	s.exchangeToken()
 
-	// A mistake in the declared users and groups must appear in the log of the container apply.
-	// That container, the first in the list, must not restart.
+	// A mistake in the declared users and groups must appear in the log of the container "apply".
+	// That container, which is the first in the pod's status, must not restart.
 	for _, mistake := range []string{"groups: [{name: staff, policies: [misspelt]}]",
 		"ownerKeys: [{accessKey: boss, secretFile: s3-keys/misspelt}]"} {
 		s.set("declared: {" + mistake + "}")
@@ -108,8 +108,8 @@ func oldPod(s *operator) {
 	s.declare()
 	s.installOld(firstRelease(s.T))
 
-	// The chart must refuse upgrades that would lose the store or the image. The last lacks -f
-	// values.yaml.
+	// The chart must refuse upgrades that would lose the store or the image. The third upgrade
+	// would lose the image because it lacks "-f values.yaml".
 	s.refuse("-f values.yaml --set cluster.enabled=true", "one pod into a cluster")
 	s.refuse("-f values.yaml --set storage.storageClass=other", "storage.storageClass")
 	s.refuse("--set image.tag=next", "image.repository")

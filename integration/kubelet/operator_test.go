@@ -94,22 +94,22 @@ func (s *operator) typeStep(step transcript.Step) (string, error) {
 	return strings.ReplaceAll(out, s.namespace, "default"), err
 }
 
-// steps returns the commands of a code block in the manual. It takes the first block below the
-// heading that contains the text in words.
+// steps returns the commands of a code block in the manual. Among the blocks below the heading, it
+// takes the first that contains the given words.
 func (s *operator) steps(page, heading, words string) []transcript.Step {
 	s.Helper()
 	return transcript.Parse(s.manual.find(s.T, page, heading, words).text)
 }
 
-// run runs the commands of a code block in the manual, and compares their output with the page. It
-// takes the first block below the heading that contains the text in words.
+// run runs the commands of a code block in the manual, and compares their output with the page.
+// Among the blocks below the heading, it takes the first that contains the given words.
 func (s *operator) run(page, heading, words string) string {
 	s.Helper()
 	return s.reader.Type(s.steps(page, heading, words)...)
 }
 
-// await runs a script again and again until its output contains words. The exit code does not
-// matter.
+// await runs a script again and again until its output contains the given words. The exit code does
+// not matter.
 func (s *operator) await(script, words string) (out string) {
 	s.Helper()
 	wait.For(s, words, func() error {
@@ -122,8 +122,8 @@ func (s *operator) await(script, words string) (out string) {
 	return out
 }
 
-// add merges a YAML block of the manual into values.yaml. It takes the first block below the
-// heading that contains the text in words.
+// add merges a YAML block of the manual into values.yaml. Among the blocks below the heading, it
+// takes the first that contains the given words.
 func (s *operator) add(page, heading, words string) {
 	s.Helper()
 	s.set(s.manual.find(s.T, page, heading, words).text)

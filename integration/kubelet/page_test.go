@@ -31,8 +31,8 @@ func readManual(t *testing.T) (m manual) {
 	return m
 }
 
-// find returns the first code block below a heading that contains the text in words, and marks that
-// block as used.
+// find searches the code blocks below a heading. It returns the first block that contains the given
+// words, and marks it as used.
 func (m manual) find(t *testing.T, page, heading, words string) *block {
 	t.Helper()
 	i := slices.IndexFunc(m, func(b *block) bool {

@@ -79,8 +79,8 @@ func (s *operator) awaitWell() {
 	s.run("kubernetes.md", "Install", "ostor status")
 }
 
-// checkNoLeaseExpired checks in the log of the pod ostor-0 that it has started only services whose
-// last owner had stopped cleanly, so that no lease had to expire.
+// checkNoLeaseExpired reads the log of the pod ostor-0. The pod must have started only services
+// whose last owner had stopped cleanly, so that no lease had to expire.
 func (s *operator) checkNoLeaseExpired() {
 	starts := s.sh("kubectl logs ostor-0 | grep 'starting a service'")
 	if strings.Contains(starts, "released=false") || !strings.Contains(starts, "released=true") {

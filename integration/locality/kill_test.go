@@ -44,10 +44,10 @@ func TestServerDiesDuringUpload(t *testing.T) {
 		before, err := harness.IOOf(server)
 		must.Succeed(t, err)
 
+		killed := make(chan error, 1)
 		// freezeAndKill runs when half of the body is sent. It waits until the server has read a
 		// quarter of the body. It then freezes the server, so that unread bytes pile up in its
 		// socket, and kills it a little later.
-		killed := make(chan error, 1)
 		freezeAndKill := func() {
 			err := awaitReads(t.Context(), server, before.Read+int64(size/4))
 			if err != nil {

@@ -139,9 +139,10 @@ func TestOneGatewayFillsOtherServers(t *testing.T) {
 	// A client of another host keeps reading an object that was uploaded through the busy host.
 	stopReading := keepReading(t, s.Hosts[1].Client(), "/bucket/read", body[:1<<20])
 
-	// Upload until the host has exactly one server, and that is another one. trade.LeastLead is the
-	// least excess of bytes at which a host trades. The test may need more, because the bytes from
-	// before the agent first compares the hosts do not count.
+	// Upload until the host has exactly one object server, and that is not the server with which it
+	// began. A host trades when it has an excess of at least trade.LeastLead bytes. The test may
+	// need to upload more, because the bytes that arrive before the agent first compares the hosts
+	// do not count.
 	uploads := 0
 	for s.serverOf(busy) == first || s.serverOf(busy) == "" {
 		if uploads*len(body) > 4*trade.LeastLead {
@@ -153,7 +154,7 @@ func TestOneGatewayFillsOtherServers(t *testing.T) {
 			busy.Client().Put(fmt.Sprint("/bucket/", uploads), body)
 			uploads++
 		}
-		// Run fails the test unless the status is well.
+		// Run fails the test unless ostor status reports that all is well.
 		s.Hosts[2].Run("ostor status")
 		time.Sleep(time.Second)
 	}

@@ -150,8 +150,8 @@ func (p *Process) move(key int, e entry) bool {
 		return false
 	}
 	p.moving[key] = true
-	// Pin the old block, so that it is not reused during the read. The read sets ok to whether the
-	// block has the expected content.
+	// Pin the old block, so that it is not reused during the read. The read stores in the variable
+	// ok whether the block has the expected content.
 	p.pins[e.block]++
 	p.io(func(bool) { ok = p.readBlock(e) }, func() {
 		p.unpin(e.block)

@@ -27,8 +27,9 @@ var faultNames = []string{
 // mayFail reports whether faults of a class are possible now.
 func (w *World) mayFail(class int) bool { return w.faults&class != 0 && w.now < faultsEnd }
 
-// every calls fault at random intervals, if the run allows its class, until the time faultsEnd. The
-// mean interval is the argument mean, in ms, divided by the run's intensity.
+// every calls the function fault at random intervals until the time faultsEnd, if the run allows
+// faults of this class. The mean interval is the argument mean, in ms, divided by the run's
+// intensity.
 func (w *World) every(class int, mean int64, fault func()) {
 	var again func()
 	again = func() {

@@ -12,11 +12,13 @@ import (
 type operation struct {
 	service, key int
 
-	// firstSeen is the earliest end of the write, or of a read that returned its value. It is the
-	// constant never if the write was neither acknowledged nor read.
+	// firstSeen is the earliest time at which the write ended, or a read that returned its value
+	// ended. If the write was neither acknowledged nor read, firstSeen has the value of the
+	// constant never.
 	firstSeen int64
 
-	// lastAsked is the latest start of the write or of a read that returned its value.
+	// lastAsked is the latest time at which the write began, or a read that returned its value
+	// began.
 	lastAsked int64
 }
 
@@ -101,7 +103,8 @@ func (w *World) checkRegister(register int, forward, backward []zone) {
 	for i := 1; i < len(forward); i++ {
 		if forward[i].from < forward[i-1].to {
 			conflict(forward[i-1], forward[i])
-			if forward[i-1].to > forward[i].to { // compare the next zone with the longer one
+			// Keep the zone that ends later, for the comparison with the next zone.
+			if forward[i-1].to > forward[i].to {
 				forward[i] = forward[i-1]
 			}
 		}

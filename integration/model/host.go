@@ -10,7 +10,7 @@ type Host struct {
 	stolen    int64   // how many ms the host's clock has missed, in the mutant whose clock stops during a freeze
 
 	endsAtDeadline bool // the host runs release 0.3.0, whose owners exit at the deadline of their lease
-	short          bool // the host takes short leases
+	short          bool // the host's processes use short leases
 
 	up          bool
 	boot        int // the boot number, which grows with each crash
@@ -57,7 +57,7 @@ func (h *Host) mountAway() bool { return h.w.now < h.noMount }
 // sent newer ones, which h sees late.
 func (h *Host) lastHeartbeat(other int) (heartbeat, bool) {
 	t := h.w.now
-	// After the time of faults, all heartbeats are seen at once.
+	// Heartbeats are seen late only while faults can happen, that is, before faultsEnd.
 	if h.w.now < faultsEnd {
 		t -= h.lag[other]
 	}
@@ -159,8 +159,8 @@ func (h *Host) ownerSeemsGone(s *Service, last int64) (gone bool, silentSince in
 		// The claim is empty. Give its process some time to write it.
 		return h.w.now-c.at > 5*N, now
 	case c.host == h.id, s.releases[last] == c, s.exits[last] == c:
-		// The claim is from this host, which has no process for it, or its owner is known to have
-		// ended.
+		// The owner is gone if it has released its claim, or an agent has seen it exit. It is also
+		// gone if the claim is from this host, because this host runs no process of the service.
 		return true, now
 	case h.suspects(c.host):
 		if seen, ok := h.lastHeartbeat(c.host); ok {

@@ -52,7 +52,8 @@ func (p *Process) unblock() {
 		p.w.count[countLapses]++
 		p.w.logf("%s goes on", p.name())
 	}
-	// Mutants skip that check, either always or when the lease has not lapsed.
+	// Each step checks the lease again before it runs. Mutants skip this check, either always or
+	// when the lease has not lapsed.
 	rules := &p.w.rules
 	checksAgain := rules.checkAfterLapse && (rules.checkAfterRenewal || p.lapsed())
 	for _, step := range steps {
@@ -66,8 +67,8 @@ func (p *Process) unblock() {
 
 // confirmClaim is the first step of a renewal that begins after a lapse. It checks that the claim
 // on the mount is still the one of this process, and exits otherwise. It makes a durable change to
-// the directory, so that the listing which follows does not come from a cache. Finally it calls
-// then.
+// the directory, so that the listing which follows does not come from a cache. Finally it calls the
+// callback "then".
 func (p *Process) confirmClaim(then func()) {
 	rules := &p.w.rules
 	var found *Claim
@@ -144,8 +145,8 @@ func (h *Host) sleep() {
 		// A process can notice a sleep that is longer than one unit of a short lease.
 		p.slept = p.slept || d > shortUnit
 		if p.serving && d > 9*shortUnit {
-			// The sleep outlasts a short lease. Keep the present listing in the cache until just
-			// after the host wakes.
+			// The sleep outlasts a short lease. Keep the present listing of the claims in the cache
+			// until just after the host wakes.
 			p.cachedHigher = p.seesHigherClaim()
 			p.cachedUntil = h.frozenUntil + N/2
 		}
@@ -162,8 +163,8 @@ func (w *World) stall() {
 }
 
 // replaceDirectory replaces the files that a paused owner has open with other files that have the
-// same names and data. The new files are either a copy, or a tool has created them anew, with
-// claims up to the same generation but with another nonce.
+// same names and data. The new files are either a copy, or a tool has created them anew. In the
+// second case the claims reach the same generation, but have another nonce.
 func (p *Process) replaceDirectory() {
 	s := p.service
 	w := p.w
@@ -171,8 +172,8 @@ func (p *Process) replaceDirectory() {
 		return
 	}
 
-	// The claim on the mount becomes another file, with the same nonce or a new one. The process
-	// keeps its old files open, so its I/O has no effect on the mount any more.
+	// Replace the claim on the mount with another file, which has the same nonce or a new one. The
+	// process keeps its old files open, so its I/O has no effect on the mount any more.
 	c := *p.claimed
 	if w.chance(0.5) {
 		c.nonce = w.rand.Int63()

@@ -68,7 +68,9 @@ type File struct {
 	kept    [hostCount][]keptCell // what each host has of the file in its page cache
 
 	// Only logs use these fields.
-	highWater int64 // the LSN up to which the owner has announced the log as durable, in the name of a file; or 0
+	// highWater is the LSN up to which the log is durable, as the owner has announced in the name
+	// of a file. It is 0 if the owner has announced nothing.
+	highWater int64
 	synced    int64 // the highest LSN that was synced; only the counters use it
 }
 

@@ -60,7 +60,7 @@ func (p *Process) syncClaim() {
 }
 
 // beginWait starts the wait for the older owners, after the claim was synced. The process exits if
-// a power cut has cost it the claim.
+// a power cut has lost its claim.
 func (p *Process) beginWait() {
 	if !p.claimed.durable {
 		p.exit("claim lost")
@@ -134,8 +134,9 @@ func (p *Process) proofOfDeath() string {
 }
 
 // renew starts a renewal of the lease, unless one is running. If the renewal finds no newer claim,
-// it sets the deadlines, counted from its start, and schedules the next renewal after 2N. The
-// callback then is nil except for the process's first renewal, which calls it after its success.
+// it sets the deadlines, counted from the renewal's start, and schedules the next renewal after 2N.
+// The argument "then" is a callback that the process's first renewal calls after its success. It is
+// nil for all later renewals.
 func (p *Process) renew(then func()) {
 	if p.renewing {
 		return
@@ -155,8 +156,8 @@ func (p *Process) renew(then func()) {
 }
 
 // list is the main step of a renewal that started at the time begin. It lists the claims, and exits
-// if there is a newer one. Otherwise it extends the lease. The callback then is nil except for the
-// process's first renewal.
+// if there is a newer one. Otherwise it extends the lease. The argument "then" is a callback for
+// the process's first renewal, and is nil for all later ones.
 func (p *Process) list(begin int64, then func()) {
 	w := p.w
 	// Now and then, the process is slow to act on the listing.

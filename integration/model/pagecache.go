@@ -93,9 +93,9 @@ func (f *File) drop(h *Host, cell int) {
 	}
 }
 
-// late returns the content of a cell, as a mount with delayed updates shows it. If another host has
-// changed the cell in the last 6N, since this host last used the file, it sometimes returns the
-// previous content.
+// late returns the content of a cell, as a mount with delayed updates shows it. It sometimes
+// returns the previous content if another host has changed the cell within the last 6N, and after
+// this host last used the file.
 func (f *File) late(h *Host, cell int) *Record {
 	c := &f.cells[cell]
 	changedSinceUse := f.touched[h.id] > 0 && c.since > f.touched[h.id]

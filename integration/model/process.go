@@ -75,8 +75,8 @@ func (p *Process) name() string {
 // valid reports whether the process may still reply.
 func (p *Process) valid() bool { return p.host.clock() < p.deadline }
 
-// run calls do in the process, unless the process is dead. While the process is frozen, the calls
-// wait, and then run in random order.
+// run calls the function do in the process, unless the process is dead. While the process is
+// frozen, the calls wait, and then run in random order.
 func (p *Process) run(do func()) {
 	if !p.alive {
 		return
@@ -88,14 +88,14 @@ func (p *Process) run(do func()) {
 	do()
 }
 
-// after calls do in the process after d ms of the host's clock.
+// after calls the function do in the process, once d ms have passed on the host's clock.
 func (p *Process) after(d int64, do func()) {
 	p.w.after(p.host.trueTime(d), func() { p.run(do) })
 }
 
-// io issues an I/O operation. It calls land when the operation reaches the storage, even if the
-// process is dead by then. torn means that only a part arrives. It calls returned in the process
-// when the operation has succeeded.
+// io issues an I/O operation, and has two callbacks. The callback land runs when the operation
+// reaches the storage, even if the process is dead by then. Its argument torn is true if only a
+// part arrives. The other callback, returned, runs in the process when the operation has succeeded.
 func (p *Process) io(land func(torn bool), returned func()) {
 	p.ioByName(func(torn bool) {
 		if !p.detached {
@@ -171,7 +171,8 @@ func (o *operationIO) arrive() {
 	}
 	o.land(torn)
 	if !o.waiting {
-		return // the process gets an error for this operation, and no second answer
+		// The process has already got an error for this operation, so it gets no second answer.
+		return
 	}
 	const failed = false
 	if w.faults&faultSlow != 0 && w.chance(0.001) && w.now < faultsEnd {
@@ -231,8 +232,8 @@ func (p *Process) exit(why string) {
 		return
 	}
 
-	// recordExit tries again until the agent runs and can reach the mount.
 	boot := h.boot
+	// recordExit tries again until the agent runs and can reach the mount.
 	var recordExit func()
 	recordExit = func() {
 		switch {

@@ -45,8 +45,8 @@ func (p *Process) seal() {
 		case first.short:
 			p.readLater()
 		case base == nil || !p.w.rules.syncBeforeSeal || first.damage != "":
-			// There is nothing to sync, a mutant skips the sync, or load only has to report the
-			// damage.
+			// Skip the sync in three cases: there is nothing to sync, a mutant leaves the sync out,
+			// or the files are damaged, which p.load only has to report.
 			p.load(base, first)
 		default:
 			issued := p.w.now
@@ -150,8 +150,8 @@ func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 	from := m.logStart
 	root := p.newestRoot(m.tree)
 	if root != nil {
-		// If the old owner has made a checkpoint, start from its root. That root includes all that
-		// the manifest's own root and older logs have.
+		// If the old owner has made a checkpoint, start from the root of that checkpoint. It
+		// includes everything from the root and the older logs that the manifest names.
 		isNewer := r.root == nil || root.number > r.root.number
 		reachesLog := root.lsn+1 >= from
 		if isNewer && reachesLog {
@@ -173,9 +173,9 @@ func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 	return r
 }
 
-// newestRoot returns the root with the highest number in a tree file, or nil. It reads each cell
-// for a root both past the cache and through it, if the rules say so, because a stale root looks
-// just as valid as the newest.
+// newestRoot returns the root with the highest number in a tree file, or nil. If the rules say so,
+// it reads each cell that can hold a root twice: past the cache and through it. One read is not
+// enough, because a stale root looks just as valid as the newest.
 func (p *Process) newestRoot(tree *File) (newest *Root) {
 	for i := range rootSlots {
 		for _, read := range p.w.rules.reads() {
@@ -191,9 +191,9 @@ func (p *Process) newestRoot(tree *File) (newest *Root) {
 	return newest
 }
 
-// readLog returns the valid log records, starting at the LSN from. It stops after the LSN limit,
-// unless that is 0. Where the records end, it reads the log again with the next function of
-// Rules.reads, which may show more of them.
+// readLog returns the valid log records, starting at the LSN in the argument from. It stops after
+// the LSN in limit, unless limit is 0. When it finds no further record, it reads the log again with
+// the next function of Rules.reads, which may show more records.
 func (p *Process) readLog(log *File, from, limit int64) Segment {
 	tail := Segment{log: log, from: from, to: from - 1}
 	for _, read := range p.w.rules.reads() {
@@ -264,8 +264,8 @@ func (p *Process) load(base *Manifest, r recovered) {
 		}
 		p.prepare(r)
 
-		// Find out which log records may be overwritten. Without a root in the tree file that this
-		// process writes, all records of its log are still needed.
+		// Find out which log records may be overwritten. As long as the tree file that this process
+		// writes has no root, all records of the process's log are still needed.
 		if inherits {
 			p.ownRoot = r.root != nil && r.root != base.base
 		}
@@ -414,7 +414,8 @@ func (p *Process) writeManifest() {
 		issued := p.w.now
 		p.io(func(bool) {
 			f.sync(p, issued)
-			// Enter the name again, in case a power cut has removed it since its creation.
+			// Add the manifest's file to the directory again, in case a power cut has removed it
+			// since its creation.
 			s.manifests[p.generation] = f
 			s.durable[p.generation] = true
 		}, then)
@@ -429,8 +430,8 @@ func (p *Process) writeManifest() {
 		p.io(write, func() {
 			sync(func() {
 				p.whenValid(func() {
-					// If this generation has a log of its own, later owners can tell from it that
-					// the manifest was durable.
+					// If this generation has a log of its own, the existence of that log shows
+					// later owners that the manifest was durable.
 					s.began[p.generation] = p.manifest.log.generation == p.generation
 					p.serve()
 				})

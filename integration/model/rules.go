@@ -12,7 +12,7 @@ type Rules struct {
 	lookUpAll          bool    // a renewal looks for all higher claims, not only for the next generation
 	deadlineFromBegin  bool    // the deadline counts from the start of the renewal
 	bootOrdered        bool    // only a higher boot number proves an owner's death, not any other number
-	proofOfAll         bool    // every generation since the newest manifest needs a proof, not only the last one
+	proofOfAll         bool    // all owners since the newest manifest need a proof of death, not only the last one
 	drainBeforeRelease bool    // write the release after all I/O has returned
 	clockDrift         float64 // clocks run up to this share too fast or too slow
 	clockStops         bool    // the clock stops while a host is frozen, as in a paused virtual machine
@@ -21,12 +21,12 @@ type Rules struct {
 	listAfterLapse      bool // the owner looks for higher claims
 	checkAfterLapse     bool // a step that has waited for a renewal checks the new deadline
 	sameNonce           bool // the claim of the owner's generation must have the owner's nonce
-	sameFile            bool // that claim must be the very file that the owner has open
-	changeBeforeListing bool // the owner changes the directory first, so that the listing is not from a cache
+	sameFile            bool // the claim of the owner's generation must be the very file that the owner has open
+	changeBeforeListing bool // the owner changes the directory before it lists it, to avoid a cached listing
 
 	// Rules of short leases and fences.
 	shortLeases       bool // the run has short leases and fences; the other rules of this group matter only then
-	repliesEndEarly   bool // an owner with a short lease stops replying as early as its claim has announced
+	repliesEndEarly   bool // an owner with a short lease stops replying at the deadline that its claim announces
 	waitForLongest    bool // a claimer waits for the longest lease of the former owners
 	checkAfterRenewal bool // a step that has waited for a renewal without a lapse checks the new deadline
 	noticeShortSleeps bool // after a sleep without a lapse, an owner checks its claim as it does after a lapse
@@ -39,12 +39,12 @@ type Rules struct {
 	inheritExit    bool // inherit the old files after an exit that the agent saw
 	inheritOthers  bool // inherit the old files after a clean release on another host
 	syncBeforeSeal bool // read the old log, sync it, read it again, and only then write the manifest
-	manifestFirst  bool // serve when the manifest is durable and the deadline was checked
+	manifestFirst  bool // serve only after the manifest is durable and the deadline was checked
 
 	// Rules of caches. Another process of the host may have read any file at any time.
 	readPastCache bool    // recovery reads logs, roots and manifests past the cache of the host
 	dropCache     bool    // a read past the cache also drops the cell from the cache
-	secondView    bool    // after reading a log or the roots past the cache, recovery also reads them through it
+	secondView    bool    // recovery reads a log or the roots twice: past the cache, and then through the cache
 	readDropped   bool    // instead of reading past the cache, recovery drops the cache and reads as usual
 	pagesInUse    float64 // the share of cached pages that are in use, and so can't be dropped
 	secondLook    bool    // pages and blocks with a wrong checksum are read again past the cache
@@ -65,8 +65,8 @@ func corrected() Rules {
 	}
 }
 
-// asWritten returns the rules with six errors together. They are the rules of the first design, in
-// which the model found these errors.
+// asWritten returns the rules of the first design, in which the model found six errors. These rules
+// have all six errors at once.
 func asWritten() Rules {
 	r := corrected()
 	r.inheritExit = true

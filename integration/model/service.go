@@ -49,7 +49,7 @@ type Manifest struct {
 	host       *Host
 
 	base   *Root     // the tree that earlier generations have left; nil if they have none
-	sealed []Segment // the parts of their logs that must be replayed on top of base
+	sealed []Segment // the parts of earlier generations' logs that must be replayed on top of base
 
 	log, tree, pool *File
 	logStart        int64 // the LSN at which the log file begins
@@ -102,9 +102,9 @@ func (s *Service) readable(c *Claim, h *Host) bool {
 }
 
 // base returns the newest manifest below a generation as host h reads it, or nil if there is none.
-// It skips an unreadable manifest, whose owner has died while writing it. But if that owner has
-// created further files, its manifest was durable, and this host only sees stale content. In that
-// case ok is false.
+// It skips an unreadable manifest, because its owner has died while writing it. The exception is a
+// manifest whose owner has created further files. That manifest was durable, so this host only sees
+// stale content, and ok is false.
 func (s *Service) base(generation int64, h *Host) (m *Manifest, ok bool) {
 	for g := generation - 1; g > 0; g-- {
 		f := s.manifests[g]

@@ -191,7 +191,7 @@ func (p *Process) unpin(block Address) {
 	}
 }
 
-// writeBlock writes the block of an object, syncs it, and calls then.
+// writeBlock writes the block of an object, syncs it, and calls the callback "then".
 func (p *Process) writeBlock(block Address, key int, version int64, then func()) {
 	f := p.service.files[block.file]
 	p.io(func(torn bool) {

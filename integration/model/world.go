@@ -51,8 +51,8 @@ func run(seed int64, rules Rules, faults int, tracing bool) *World {
 	w := &World{rand: rand.New(rand.NewSource(seed)), rules: rules, faults: faults, tracing: tracing}
 	w.intensity = []float64{0.5, 1, 2, 4}[w.random(4)]
 	if w.chance(0.25) {
-		// Allow only these classes in a quarter of the runs, because with all faults few owners
-		// survive a long pause.
+		// In a quarter of the runs, allow only these classes of faults, because few owners survive
+		// a long pause if all faults can happen.
 		w.faults &= faultPause | faultRestore | faultPower | faultCache | faultSlow | faultStuck
 	}
 	w.chooseMount()
@@ -124,7 +124,7 @@ type event struct {
 	do         func()
 }
 
-// after calls do in d ms of true time.
+// after calls the function do once d ms of true time have passed.
 func (w *World) after(d int64, do func()) {
 	w.issued++
 	heap.Push(&w.events, event{w.now + d, w.issued, do})
@@ -168,7 +168,7 @@ const (
 	countStaleReads  // ordinary reads that returned old content
 	countSecondLooks // direct reads that found the right content after a wrong checksum
 	countShortViews  // takeovers that first saw less of the log than was synced
-	countWarned      // takeovers that noticed a short log, because more was announced as durable
+	countWarned      // takeovers that noticed a short log, because its owner had announced more as durable
 	countRefusals    // takeovers that gave up because of a short log or an unreadable manifest
 	countLapses      // lapses after which the owner went on
 	countReplaced    // directories that were replaced under a paused owner

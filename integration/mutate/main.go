@@ -65,8 +65,8 @@ func main() {
 	}
 }
 
-// choose returns the parts to mutate for the flags -only and -tests. A path in only also gets the
-// tests of each default part that it overlaps.
+// choose returns the parts to mutate for the flags -only and -tests. A path that is given with
+// -only also gets the tests of each default part that it overlaps.
 func choose(only, tests string) []part {
 	more := part{tests: strings.Fields(tests)}
 	if only == "" {
@@ -87,7 +87,7 @@ func choose(only, tests string) []part {
 func within(file, dir string) bool { return file == dir || strings.HasPrefix(file, dir+"/") }
 
 // mutate tries all mutations of parts, and writes those that survive to w. It skips the mutations
-// in known, which has the format of equivalent.txt.
+// that are listed in the argument known, which has the format of equivalent.txt.
 func mutate(ctx context.Context, root string, parts []part, budget time.Duration, known string, w io.Writer) error {
 	work, err := os.MkdirTemp("", "mutate")
 	if err != nil {
@@ -99,8 +99,8 @@ func mutate(ctx context.Context, root string, parts []part, budget time.Duration
 		return err
 	}
 
-	// Drop the known mutations, and report each line of known that is about a mutated file but
-	// matches no mutation.
+	// Drop the mutations that the text in the variable known lists. Report each of its lines that
+	// is about a mutated file, but matches no mutation.
 	for line := range strings.Lines(known) {
 		line = strings.TrimSuffix(line, "\n")
 		before := len(r.mutations)
@@ -167,8 +167,8 @@ func prepare(ctx context.Context, root, work string, parts []part) (*rewriter, [
 	return r, tests, err
 }
 
-// progress returns a function that counts one finished item of all, and shows the count if stderr
-// is a terminal.
+// progress returns a function to call for each finished item. The function counts the item, and
+// shows the count if stderr is a terminal. The argument all is the total number of items.
 func progress(what string, all int) func() {
 	if !term.IsTerminal(int(os.Stderr.Fd())) {
 		return func() {}

@@ -34,8 +34,8 @@ FILE:29: a == 4 is always false (no test tries it)
 	}
 }
 
-// TestChoose checks that a path given with -only gets the tests of the default part that has it, if
-// any, and those given with -tests.
+// TestChoose checks which tests run for a path that is given with -only: the tests given with
+// -tests, and those of the default part that contains the path, if there is one.
 func TestChoose(t *testing.T) {
 	t.Parallel()
 	for only, want := range map[string]string{

@@ -39,7 +39,8 @@ func (r *rewriter) visitStatement(n ast.Stmt, stack []ast.Node) bool {
 		}
 		r.deleteStatement(n, stack)
 	case *ast.AssignStmt:
-		// A declaration cannot be skipped, and an assignment to _ has no effect to miss.
+		// Add no mutation that skips a declaration, because the code would not compile. Skipping an
+		// assignment to _ would have no effect.
 		onlyBlank := !slices.ContainsFunc(n.Lhs, func(e ast.Expr) bool {
 			id, ok := e.(*ast.Ident)
 			return !ok || id.Name != "_"
@@ -244,10 +245,10 @@ func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 		inner = parent
 	}
 
+	whole, isBinary := n.(*ast.BinaryExpr)
 	// toTrue and toFalse say whether n gets the mutation that makes it always true, or always
 	// false. Leave out those that have the same effect as a mutation of an operand, or of the
 	// enclosing expression.
-	whole, isBinary := n.(*ast.BinaryExpr)
 	toTrue := !isBinary || whole.Op != token.LAND
 	toFalse := !isBinary || whole.Op != token.LOR
 	switch p := parent.(type) {

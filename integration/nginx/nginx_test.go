@@ -283,7 +283,7 @@ func TestCutRead(t *testing.T) {
 		l := harness.Listen(t, "127.0.0.1")
 		dying := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Dying", "1")
-			if r.URL.Path == "/box/k" { // The reply for the other path has no Content-Length.
+			if r.URL.Path == "/box/k" { // The reply for the path /box has no Content-Length.
 				w.Header().Set("Content-Length", "1000000")
 			}
 			_, _ = w.Write(make([]byte, 100_000))
@@ -295,8 +295,8 @@ func TestCutRead(t *testing.T) {
 		const withTLS = false
 		p := startProxy(t, withTLS, flags, l.Addr().String())
 
-		// The timeout must be below 75 s, because then nginx would close the idle connection
-		// anyway. nginx uses the two gateways in turn, so each path is requested twice.
+		// The timeout must be below 75 s, because after that time nginx would close the idle
+		// connection anyway. nginx uses the two gateways in turn, so each path is requested twice.
 		client := &http.Client{Transport: p.transport(), Timeout: time.Minute}
 		cut := 0
 		for _, path := range []string{"/box/k", "/box/k", "/box", "/box"} {

@@ -41,7 +41,9 @@ func beginHTTPS(t *testing.T) {
 // BIND.
 type internet struct {
 	secret string // the TSIG key that allows updates of the zone
-	roots  string // in PEM: the certificate of Pebble's own port, and the root of those that it issues
+	// roots has two certificates in PEM: the certificate of Pebble's own port, and the root of the
+	// certificates that Pebble issues.
+	roots string
 }
 
 // pebbleSettings configures Pebble, the test server for ACME. Its certificates last only 20 days,

@@ -212,8 +212,8 @@ func TestSingleHostBecomesCluster(t *testing.T) {
 }
 
 // TestBothWays makes one cluster by hand, with ostor ctl, and one with ostor cluster create and
-// join. It adds a fourth host to each in the other way. Both clusters must end up with the same
-// configuration.
+// join. Each cluster then gets a fourth host by the method that has made the other cluster. Both
+// clusters must end up with the same configuration.
 func TestBothWays(t *testing.T) {
 	begin(t)
 
@@ -256,7 +256,8 @@ func TestBothWays(t *testing.T) {
 		t.Errorf("ostor cluster has made\n%s\nand the steps by hand\n%s", got, want)
 	}
 
-	// When a host with a replica leaves, it must advise how the fourth host can get one instead.
+	// When a host with a replica of the configuration service leaves, the command must advise how
+	// to start a new replica on the fourth host.
 	contains(t, short.hosts[0].Run("ostor cluster leave"), "run this on host4")
 	four.Run(joinCommand)
 	four.awaitHosts("host2 up replica, host3 up replica, host4 up replica")

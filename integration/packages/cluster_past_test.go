@@ -27,9 +27,10 @@ func TestReplicaStaysWhileNeeded(t *testing.T) {
 		h.Run("ostor cluster leave --lost", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
 
-		// A stopped replica whose only store has lost its configuration does not prevent a new
-		// cluster. create deletes that replica, and also the directory .ostor-replica-1, which
-		// stands for what a killed command has left of it.
+		// A stopped replica of the configuration service does not prevent a new cluster if its only
+		// store has lost its configuration. create deletes that replica. It also deletes the
+		// directory .ostor-replica-1, which stands for the remains of a replica that a killed
+		// command has left.
 		h.Run("mkdir /var/lib/.ostor-replica-1")
 		h.Run(stop, "rm -r /mnt/cluster/other/control/configuration", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
@@ -51,8 +52,8 @@ func TestReplicaStaysWhileNeeded(t *testing.T) {
 			t.Fatalf("the replica had\n%s\nand has\n%s", before, after)
 		}
 
-		// With the replica running, create must advise a command that gives the restored store back
-		// to the old cluster.
+		// While the replica of the configuration service runs, create must advise a command that
+		// gives the restored store back to the old cluster.
 		h.Run("systemctl start ostor-cfgd")
 		const giveBack = "ostor ctl init-storage -n 10.0.0.1 -s /mnt/cluster --directory ostor"
 		h.Refuses(createCommand, giveBack)
@@ -73,7 +74,8 @@ func TestJoinAgain(t *testing.T) {
 	}
 	one.Run(smallCluster)
 
-	// join must refuse flags that contradict the operator's own file, and invalid host names.
+	// join must refuse flags that contradict a settings file that the operator has written, and
+	// invalid host names.
 	one.Refuses(joinCommand+" --listen 8000", "change it in /etc/ostor/conf.d/own.yaml, line 1")
 	one.Refuses(joinCommand+" --console 8001", "change it in /etc/ostor/conf.d/own.yaml, line 2")
 	for _, name := range []string{"-", "'rack1;node(2)'"} {

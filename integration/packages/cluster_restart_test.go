@@ -112,8 +112,8 @@ func (m *machine) watchStatus(ctx context.Context, during string) {
 	}
 }
 
-// awaitTargets waits until the Prometheus on this machine has the number of targets in all, of
-// which the number in up answer.
+// awaitTargets waits until the Prometheus on this machine has the given numbers of targets. The
+// argument "all" counts all targets, and "up" counts those that answer.
 func (m *machine) awaitTargets(up, all int) {
 	m.t.Helper()
 	await(m.t, "the targets of Prometheus", func() (string, bool) {
@@ -142,8 +142,8 @@ func TestFailedRestarts(t *testing.T) {
 	one.Refuses("ostor cluster restart", `host2: cache in `+settings)
 	one.WantUnit("ostor-agentd", "NRestarts=0")
 
-	// Without that check, the command reports the error of the restarted agent, and leaves the
-	// other hosts alone.
+	// With --skip-check, the command reports the error of the restarted agent, and leaves the other
+	// hosts alone.
 	one.Refuses("ostor cluster restart --skip-check host2 host1", `cannot start: cache in `+settings)
 	one.Refuses("ostor cluster restart", "host2 does not serve")
 	one.WantUnit("ostor-agentd", "NRestarts=0")

@@ -27,8 +27,9 @@ func TestSettingsOfNewHost(t *testing.T) {
 	one.Refuses(set, "/etc/ostor/backup.key")
 	one.Refuses("ostor config set metrics=9000", "in use for S3")
 
-	// With the key file, the settings are accepted, and wait for a restart. Restart without the
-	// audit webhook, which does not exist, and then set it again.
+	// With the key file, the settings are accepted, and wait for a restart. They name an audit
+	// webhook that does not exist, so unset the webhook for the restart, and set it again
+	// afterwards.
 	one.Run(writeKey, set)
 	one.awaitStatus("waits for a restart of host host1")
 	one.Run("ostor config unset audit-webhook", "ostor cluster restart", set)
@@ -39,8 +40,8 @@ func TestSettingsOfNewHost(t *testing.T) {
 	contains(t, refusal, "the secret audit-token")
 	one.awaitHosts("host1 up replica")
 
-	// With both files, the second host can join. join must advise how to remove the difference
-	// between the hosts.
+	// With the files of the backup key and the audit token, the second host can join. The command
+	// must advise how to remove the difference between the settings of the hosts.
 	one.Run("ostor config unset audit-webhook")
 	contains(t, two.Run(writeKey, writeToken, joinCommand), "ostor config set website-domain=web.example.com")
 	contains(t, two.Run("ostor config | tr -s ' '"), "metrics 10.0.0.2:9110 cluster")

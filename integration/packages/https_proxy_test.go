@@ -128,7 +128,8 @@ func startProxy(t *testing.T, r recipe) proxied {
 	m.Run("chown ostor /etc/ostor/kms.keys; chmod 600 /etc/ostor/kms.keys")
 	k := parseKeys(t, m.Run(install[1:]...))
 
-	// Get a certificate, and set up the proxy. The manual's commands are written for a cluster.
+	// Get a certificate, and set up the proxy. The manual's commands are written for a cluster, so
+	// adapt them to a single host.
 	i := startInternet(m)
 	i.certify(m)
 	reader := m.reader().Fill("ostor cluster restart", "systemctl restart ostor").Fill("10.0.0.5", "10.0.0.0/24")

@@ -49,13 +49,15 @@ func TestHTTPSOnOneHost(t *testing.T) {
 	u.awaitCertificate(m, "https://console.example.com:9001")
 	m.WantUnit("ostor", "InvocationID="+started)
 
-	// HTTPS must work after a reboot too, which has removed the machine's public address.
+	// HTTPS must work after a reboot too. The reboot removes the machine's public address, so the
+	// client connects to 127.0.0.1.
 	m.Reboot()
 	u.network = i.client(m, "127.0.0.1")
 	u.awaitCertificate(m, secureS3)
 }
 
-// TestHTTPSInCluster moves a running host to HTTPS, and adds a host that has it from the start.
+// TestHTTPSInCluster switches a running host to HTTPS, and adds a host that uses HTTPS from the
+// start.
 func TestHTTPSInCluster(t *testing.T) {
 	beginHTTPS(t)
 	s := newFleet(t, 2)

@@ -17,8 +17,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// composeStyle is one way in which a compose file starts MinIO. In run, $DIR stands for a directory
-// of the host that belongs to root. After the start and the set-up, the bucket "box" exists.
+// composeStyle is one way in which a compose file starts MinIO. In the field run, $DIR stands for a
+// directory on the host whose owner is root. After the start and the set-up, the bucket "box"
+// exists.
 type composeStyle struct {
 	like   string // the project whose compose file has this style
 	run    string // the arguments of docker run
@@ -139,8 +140,8 @@ func TestImageForMinIO(t *testing.T) {
 			}
 			await(t, "the bucket", func() (string, bool) { return "", u.status("HEAD", "/box") != http.StatusNotFound })
 
-			// The bucket must work, and so must the health check. MinIO's drive has a public
-			// object.
+			// The bucket must work, and so must the health check. On the drive that MinIO has
+			// written, an old object must be public.
 			if !isRestart {
 				u.put("box", "one")
 			}
@@ -156,7 +157,8 @@ func TestImageForMinIO(t *testing.T) {
 		}
 	}
 
-	// Look at the drive of one style: ostor must have added only the directory .ostor.sys.
+	// Check the MinIO drive that the compose style "Supabase" has used: ostor must have added only
+	// the directory .ostor.sys.
 	contains(t, onHost(t, "ls", "-A", e.dir+"/Supabasedrive"), ".minio.sys\n.ostor.sys\naudit\nhistory\n")
 }
 
@@ -176,8 +178,8 @@ func TestImageForMinIOAsAnyUser(t *testing.T) {
 		other = "-e MINIO_ROOT_USER=other -e MINIO_ROOT_PASSWORD=other-secret "
 	)
 
-	// The keys come from variables, from a file of variables, or from secret files. The files must
-	// win over the variables in other.
+	// The keys come from variables, from a file of variables, or from secret files. Both kinds of
+	// files must win over the variables that the constant "other" sets.
 	for _, run := range []string{
 		minioRoot + "-v one:/export --entrypoint /bin/sh ostor:minio -ce '/usr/bin/docker-entrypoint.sh minio server " +
 			"/export -S /etc/minio/certs/ --address :9000 --console-address :9001'",
@@ -198,7 +200,7 @@ func TestImageForMinIOAsAnyUser(t *testing.T) {
 		}
 	}
 
-	// The image must not ignore certificates that its user cannot read.
+	// The image must report certificates that its user cannot read, instead of ignoring them.
 	certs := e.dir + "/certs"
 	must.Succeed(t, os.Mkdir(certs, 0o700))
 	must.Succeed(t, harness.SelfSigned(certs+"/public.crt", certs+"/private.key", "DNS:localhost"))

@@ -40,7 +40,8 @@ func TestImageAsMinIO(t *testing.T) {
 	const box = "-e MINIO_DEFAULT_BUCKETS=box:public "
 	chosen := keys{"minio", "minio123"}
 	for _, c := range []struct {
-		// run has the arguments of docker run, health is the health check, and port is that of S3.
+		// The field run has the arguments of docker run, health is the command of the health check,
+		// and port is the port of S3.
 		run, health, port string
 		keys              keys
 	}{

@@ -41,7 +41,8 @@ func TestImage(t *testing.T) {
 		t.Errorf("the volume has sockets:\n%s", sockets)
 	}
 
-	// change is a script that runs in the volume, and options are added to docker run.
+	// The field change is a script that runs in the volume, and the field options is added to
+	// docker run.
 	for _, c := range []struct{ name, change, options string }{
 		{"fsGroup", "chgrp -R 2000 . && chmod -R g+rwX . && find . -type d -exec chmod g+s {} +", "--group-add 2000"},
 		{"all rights", "chmod -R 777 .", ""},
@@ -148,7 +149,8 @@ func (e *engine) followGuide() (u user) {
 		if !strings.HasPrefix(s.Command, "docker run ") {
 			return e.try("cd " + filepath.Dir(built(e.T, imageFile)) + " && " + s.Command)
 		}
-		// docker run must be adapted, and the next command needs a healthy container.
+		// Adapt docker run to the test's sandbox. Then wait until the container is healthy, because
+		// the manual's next command needs that.
 		out := e.run(e.inSandbox(s.Command, ""))
 		u = e.awaitHealth()
 		return out, nil

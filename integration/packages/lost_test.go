@@ -36,8 +36,8 @@ func TestLostStore(t *testing.T) {
 	d.sh(0, "touch /run/ostor/command.sock")
 	d.empty()
 	d.restoreOneHost()
-	// rm fails unless that socket is still there. The unit of the lost store must not have removed
-	// it when it failed.
+	// rm fails unless command.sock is still there. When the systemd unit of the lost store failed,
+	// it must not have removed this socket.
 	d.sh(0, "rm /run/ostor/command.sock")
 
 	// The store loses its disk: an empty directory is mounted in its place.
@@ -247,15 +247,16 @@ func (d *guidedDrill) restoreOneHost() {
 }
 
 // restoreCluster restores the store of three hosts from its backup, and makes it a cluster again.
-// The output of the manual's commands must contain advice.
+// The output of the manual's commands must contain the text in the argument advice.
 func (d *guidedDrill) restoreCluster(advice string) {
 	d.Helper()
 	contains(d.T, d.restore(transcript.Read(d.T, "recovery.md", "Step 2 in a cluster: Restore and join")), advice)
 	contains(d.T, d.sh(0, "ostor status"), "3 of 3 work")
 }
 
-// restore runs the steps of a restore in the first block, and then the checks in the second block.
-// The restored server must make backups again. restore returns the output of the first block.
+// restore runs two code blocks of the manual: the first has the steps of a restore, and the second
+// has the checks. The restored server must make backups again. restore returns the output of the
+// first block.
 func (d *guidedDrill) restore(blocks [][]transcript.Step) (out string) {
 	d.Helper()
 	begun := time.Now()

@@ -80,7 +80,8 @@ func TestMinIOGuides(t *testing.T) {
 	r.Follow("migration.md", "Switch over")
 	checkAll(localS3)
 
-	// After this way of migration, the old root user's keys must not be able to manage users.
+	// After a migration that copies from the running MinIO, the keys of MinIO's root user must not
+	// be able to manage users.
 	out, _ := m.Try("MC_HOST_s=http://admin:minio-password@" + localS3 + " mc admin user list s")
 	contains(t, out, "Access Denied")
 }

@@ -71,9 +71,9 @@ func followMonitoring(m *machine) {
 	r.Follow("monitoring.md", "Read the log")
 }
 
-// asOnOldStore changes the command trace of the manual, so that its output lacks the remark that
-// the access log does not reach back far enough. The manual has no such remark, because it shows a
-// store that has run for more than an hour.
+// asOnOldStore changes the manual's `ostor trace` command that is given in trace. The changed
+// command drops the remark that the access log does not reach back far enough. The manual has no
+// such remark, because it shows a store that has run for more than an hour.
 func asOnOldStore(r *transcript.Reader, trace string) *transcript.Reader {
 	return r.Fill(trace, trace+" 2>&1 | sed '/^The access log of .* reaches back only to/d'")
 }
@@ -113,7 +113,8 @@ func followSlow(m *machine, r *transcript.Reader) {
 		`-H x-amz-content-sha256:UNSIGNED-PAYLOAD `
 	r.Type(onPC(get + "http://127.0.0.1:9000/photos/film.mp4"))
 	r.Follow("slow.md", "Rule out a fault")
-	// On a busy machine, the trace may list further causes of the delay behind the limit.
+	// On a busy machine, the trace may list further causes of the delay after the bandwidth limit,
+	// so allow for them.
 	asOnOldStore(m.reader(), "ostor trace --slow --since 1h").Vary(`of 1MB/s(?:, .*)?`).
 		Await(transcript.Read(m.t, "slow.md", "See where the time goes")[0]...)
 	r.Follow("slow.md", "Raise a limit")

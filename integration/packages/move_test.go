@@ -89,7 +89,7 @@ func TestMove(t *testing.T) {
 	// a large store, with the same few writes before the last step.
 	var stored, offline [2]int64
 	for i, dir := range []string{"/mnt/cluster/small", "/mnt/cluster/large"} {
-		// Only the second round adds 400 objects.
+		// The first round adds no objects here, and the second adds 400.
 		w.fill(i * 400)
 		one.Run("ostor cluster move " + dir)
 		w.fill(2)
@@ -153,7 +153,8 @@ func (s *fleet) moveWithRedundancy(mount string) {
 	one.awaitStatus("All is well.")
 	one.Run("ostor cluster move /mnt/cluster/pooled --finish")
 
-	// The one server that has a storage attribute must have its record in the copy too.
+	// One server has a storage attribute. The file that records this attribute must be in the copy
+	// of the store too.
 	records, err := filepath.Glob(filepath.Join(mount, "*/pooled/services/*/attributes"))
 	if err != nil || len(records) != 1 {
 		s.Fatalf("the copy has the records %q of attributes: %v", records, err)
@@ -182,8 +183,8 @@ func TestMoveIsInterrupted(t *testing.T) {
 	w.makeBucket("moved")
 	w.fill(10)
 
-	// A move must be cancelled before another one can begin. A copy that was made by hand must not
-	// be joined.
+	// A move must be cancelled before another one can begin. A host must refuse to join a copy of
+	// the store that was made by hand.
 	one.Run("ostor cluster move /mnt/new/other")
 	one.Refuses("ostor cluster move "+newStore, "ostor cluster move --cancel")
 	one.Run("ostor cluster move --cancel", `test -z "$(ls -A /mnt/new/other)"`)
@@ -212,7 +213,8 @@ func TestMoveIsInterrupted(t *testing.T) {
 	two.awaitHosts("host1 up replica, host2 up replica")
 	contains(t, two.Run("cat /var/lib/ostor/local/member.json"), newStore)
 
-	// A renamed directory needs no copy.
+	// After the store's directory was renamed, nothing needs to be copied. The hosts only join
+	// again.
 	two.Run("systemctl stop ostor-agentd")
 	one.Run("systemctl stop ostor-agentd", "mv "+newStore+" /mnt/new/renamed")
 	for _, h := range s.hosts {

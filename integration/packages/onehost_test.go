@@ -282,7 +282,8 @@ func (m *machine) backUpByTimer(contents bool) {
 	m.Run("mkdir -p /var/lib/systemd/timers",
 		"touch --date '2 days ago' /var/lib/systemd/timers/stamp-ostor-backup.timer")
 	lines := everyDay[1]
-	// The page's last command starts a backup by hand, so it runs only after the timer's backup.
+	// The page's last command starts a backup by hand, so the test runs that command only after the
+	// timer's backup.
 	m.Run(lines[:len(lines)-1]...)
 	m.AwaitJournal("ostor-backup", done)
 	m.AwaitUnit("ostor-backup", "ActiveState=inactive", "Result=success")

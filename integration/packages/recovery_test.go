@@ -268,7 +268,8 @@ func (d *drill) damageLogAndVersion() {
 	d.replacements = []string{"FILE", manifest}
 	d.follow("A version number is damaged", 0)
 
-	// This file claims that the log was durable up to a record far beyond its end.
+	// Create a file whose name claims that the log was durable up to a record far beyond the log's
+	// end.
 	d.sh(0, "cd $(dirname $(ls "+services+"0800000000000000/gen/*/roots | tail -1))",
 		"install -o ostor /dev/null durable-00000000000000999999")
 	d.follow("The end of a log is missing", 0)

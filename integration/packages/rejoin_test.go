@@ -37,8 +37,8 @@ func TestNewAddresses(t *testing.T) {
 	one.s3(k).makeBucket("first")
 	one.s3(k).put("first", "one")
 
-	// Give the second host a new address. join must refuse while a setting has the old address, and
-	// must keep the console's port.
+	// Give the second host a new address. ostor cluster join must refuse while a setting has the
+	// old address. Once it succeeds, the console must have kept its port.
 	two.Append(settings, "metrics: 10.0.0.2:9110")
 	two.renumber(12)
 	two.Reboot()
@@ -103,7 +103,7 @@ func TestJoinNamesTheCause(t *testing.T) {
 		{"metrics: 10.0.0.1:9110", "this host does not have that address"},
 		{`access-log: /srv/none/access.log\naccess-log-size: 0`, "/srv/none/access.log: no such file"},
 		// join checks the settings before it starts anything, but that check cannot find the
-		// following mistakes. Only the started processes do.
+		// following mistakes. They show only when the processes start.
 		{"metrics: 10.0.0.2:2531", "the agent cannot start: listen for metrics"},
 		{`access-log: /srv/logs/access.log\naccess-log-size: 0`, "cannot start: open the access log"},
 	} {

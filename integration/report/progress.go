@@ -42,7 +42,7 @@ type progress struct {
 
 	ended        int       // the number of packages that have passed or failed
 	lastEnd      time.Time // when the most recent package finished
-	lastActivity string    // what the heartbeat has printed since lastEnd
+	lastActivity string    // the last line that the heartbeat has printed, or "" if it has printed none since lastEnd
 }
 
 func newProgress(out io.Writer, verbose bool) *progress {

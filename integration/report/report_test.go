@@ -89,8 +89,8 @@ FAILED: m/broken
 	}
 }
 
-// TestSlowRunShowsProgress checks that a silent run prints what it is doing, once for each change,
-// and that the packages are counted as they end.
+// TestSlowRunShowsProgress checks that a run without output prints which tests are running, once
+// each time that they change. It also checks that the packages are counted as they end.
 func TestSlowRunShowsProgress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -184,7 +184,8 @@ var partsOfRequests = []struct{ request, actions string }{
 	{`PUT /?ostor-quotas&default=user&quota-size=1`, "SetDefaultLimits"},
 }
 
-// TestActionsOfRequests checks that a request needs each of its actions, and no others.
+// TestActionsOfRequests checks that a management request needs each of the admin actions that are
+// listed for it, and no others.
 func TestActionsOfRequests(t *testing.T) {
 	t.Parallel()
 	m := newManaged(t)
@@ -201,7 +202,7 @@ func TestActionsOfRequests(t *testing.T) {
 			}
 		}
 
-		// It must succeed with a policy that allows exactly these actions.
+		// The request must succeed with a policy that allows exactly the listed actions.
 		m.allow("/users/"+who.ID.String(), `["admin:`+strings.Join(actions, `","admin:`)+`"]`, "*")
 		if got := m.as(who, test.request); got.status >= http.StatusMultipleChoices {
 			t.Errorf("%s with %s: got %d\n%s", test.request, test.actions, got.status, got.body)
@@ -239,8 +240,8 @@ func TestDenyOfOneTarget(t *testing.T) {
 		{"Effect":"Allow","Action":"*","Resource":"*"},
 		{"Effect":"Deny","Action":"admin:CreateKey","Resource":"arn:aws:iam::{user}:user/till"}]}`))
 
-	// The administrator can give till a key neither directly nor through /apply, but can give one
-	// to another user.
+	// The administrator cannot give a key to the user "till", either directly or through /apply,
+	// but can give one to another user.
 	const withKey = `"adopt":true,"keys":[{"name":"mine","secretKey":"12345678"}]}]}}`
 	m.refuses(who, "POST /users/{till}/keys {}",
 		`POST /apply {"account":{"email":"alice@example.com","users":[{"name":"till",`+withKey)
@@ -317,7 +318,8 @@ func TestRolesLeadNowhere(t *testing.T) {
 		// The administrator can use neither S3 nor IAM.
 		m.want(403, "AccessDenied", ask{method: "GET", target: "/invoices/a", who: who})
 		m.want(403, "AccessDenied", ask{method: "PUT", target: "/own-bucket", who: who})
-		// signedFor signs as alice, so the administrator takes her place in a copy of the site.
+		// The method signedFor always signs as alice, so make a copy of the site in which the
+		// administrator takes her place.
 		asRole := *m.site
 		asRole.alice = *who
 		if got := m.do(asRole.signedFor("iam", "Action=CreateAccessKey&Version=2010-05-08")); got.status != 403 {

@@ -334,8 +334,8 @@ func (s *site) refused(what string, got answer, method string, codes []string) {
 		s.t.Errorf("%s: got %d %s, want %s", what, got.status, got.body, codes)
 	}
 
-	// The first two strings are the contents of the objects that setUp has stored.
 	shown := got.body + fmt.Sprint(got.header)
+	// The first two strings are the contents of the objects that setUp has stored.
 	for _, secret := range []string{"c0ntent", "s3cr3t", s.alice.Keys[0].Secret, s.bob.Keys[0].Secret, "alice@"} {
 		if strings.Contains(shown, secret) {
 			s.t.Errorf("%s: the reply contains %q: %s", what, secret, shown)
@@ -444,7 +444,7 @@ func (s *site) notServed(samples []sample) (problems []string) {
 	}
 	for op, n := range served {
 		if op == "Management" && !sampled[op] {
-			continue // only one type of signature has a sample of the management API
+			continue // the management API has a sample for only one type of signature
 		}
 		if n == 0 || !sampled[op] {
 			problems = append(problems, "operation "+op+" has no sample that succeeds")
@@ -509,7 +509,8 @@ func replaceAuth(r *http.Request, from, to string) {
 	r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), from, to, 1))
 }
 
-// replaceKey replaces the access key of alice or root in a signed request with key.
+// replaceKey puts the given access key into a signed request, in place of the access key of alice
+// or root.
 func replaceKey(s *site, r *http.Request, key string) {
 	for _, who := range [...]*account.User{&s.alice, &s.root} {
 		old := who.Keys[0].AccessKey

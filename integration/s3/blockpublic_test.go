@@ -70,15 +70,16 @@ func TestNothingIsPublic(t *testing.T) {
 	}
 	wantPublicAccess(true)
 
-	// The block ends the existing public access, and refuses to grant more.
+	// The public access block ends the existing public access, and requests that would grant more
+	// are refused.
 	blocked.Store(true)
 	wantPublicAccess(false)
 	for _, a := range publish {
 		s.want(403, "AccessDenied", a)
 	}
 	s.want(403, "AccessDenied", put("/new", "", "X-Amz-Acl: public-read"))
-	// Owners keep their access. A bucket does not report the cluster's block as its own
-	// configuration.
+	// Owners keep their access. A bucket does not report the cluster's public access block as its
+	// own configuration.
 	s.want(200, "", put("/acl?acl", "", "X-Amz-Acl: private"))
 	s.want(200, "", put("/acl/k2", "", "X-Amz-Acl: private"))
 	s.want(200, "", ask{method: "GET", target: "/acl/k"})

@@ -88,9 +88,9 @@ func TestChunkAttacks(t *testing.T) {
 	s.bucket("box")
 	upload := s.want(200, "", ask{method: "POST", target: "/box/parts?uploads"}).between("UploadId")
 
-	// An attack gets the pieces of a valid body: one for each chunk, of which the last is the empty
-	// chunk. firstLine makes an attack that changes the first chunk. Its argument gets the chunk's
-	// size in hex, and the rest of the chunk from the ";" on.
+	// An attack gets the pieces of a valid body, one for each chunk. The last piece is the empty
+	// chunk. firstLine makes an attack that changes the first chunk with the function change. That
+	// function gets the chunk's size in hex, and the rest of the chunk from the ";" on.
 	firstLine := func(change func(size, rest string) string) func([]string) []string {
 		return func(p []string) []string {
 			size, rest, _ := strings.Cut(p[0], ";")

@@ -56,7 +56,7 @@ func TestCopyOutlivesItsSource(t *testing.T) {
 			etag := s.want(200, "", ask{method: "PUT", target: upload + "&partNumber=1",
 				header: []string{"X-Amz-Copy-Source: /box/" + key}}).between("ETag")
 
-			// The source's old entry goes away before the upload is completed.
+			// Delete or overwrite the source before the upload is completed.
 			end.do(key)
 			s.collect()
 			s.want(200, "", ask{method: "POST", target: upload, body: completeXML(etag)})

@@ -101,7 +101,7 @@ func TestSTSForPages(t *testing.T) {
 	} {
 		trust := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"sts:AssumeRole",` +
 			`"Principal":{"AWS":"arn:aws:iam::` + s.bob.ID.String() + `:root"}` + tc.condition + `}]}`
-		// Alice creates a role that bob may assume. The replies of IAM are never open to pages.
+		// Alice creates a role that bob may assume. CORS never lets a web page read a reply of IAM.
 		made := fromPage("iam", &s.alice, "Action=CreateRole&Version=2010-05-08&RoleName="+role+
 			"&AssumeRolePolicyDocument="+url.QueryEscape(trust))
 		if made.status != 200 || made.header.Get(header) != "" {

@@ -178,7 +178,7 @@ func (m *memory) passed(n int) {
 	}
 }
 
-// now makes a measurement due. The method passed takes it, when it is next called.
+// now makes a measurement due, so that the next call of memory.passed measures the memory.
 func (m *memory) now() {
 	if m != nil {
 		m.left = 0

@@ -51,11 +51,13 @@ func TestChangesAreEffective(t *testing.T) {
 		return &u
 	}
 	for i, tc := range []struct {
-		name    string
-		before  func(b, _ string) ask       // returns the request that grants the access
-		who     *account.User               // nil means anonymous
-		change  func(b, _ string) ask       // returns the request that takes the access away
-		account func(u *account.User) error // if set, changes the user and replaces change
+		name   string
+		before func(b, _ string) ask // returns the request that grants the access
+		who    *account.User         // nil means anonymous
+		change func(b, _ string) ask // returns the request that takes the access away
+		// account, if set, is called instead of the field change. It takes the access away by
+		// changing the user.
+		account func(u *account.User) error
 	}{
 		{"a policy is deleted", policy("Allow", fmt.Sprintf(`{"AWS":"arn:aws:iam::%s:root"}`, s.bob.ID)), &s.bob,
 			request("DELETE", "/{b}?policy", ""), nil},

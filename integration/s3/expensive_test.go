@@ -165,7 +165,8 @@ func (s *site) expensivePolicies() []expensive {
 			header: []string{"X-Amz-Tagging: a=1&b=2&c=3&d=4&e=5&f=6&g=7&h=8&i=9&j=0"}})
 	}
 	// deletes returns a case that sends DeleteObjects for 1,000 keys under the policy. Each key is
-	// a number followed by key. The reply must contain shows.
+	// a number, followed by the argument key. The argument shows is a text that the reply must
+	// contain.
 	deletes := func(name, key, policy, shows string) expensive {
 		var b strings.Builder
 		for i := range 1000 {
@@ -175,7 +176,8 @@ func (s *site) expensivePolicies() []expensive {
 		return expensive{name: "DeleteObjects: " + name, policy: policy, status: 200, shows: shows,
 			ask: ask{method: "POST", target: "/ruled?delete", body: body, header: []string{md5Header(body)}}}
 	}
-	// keys, tags, readers and writers each begin a statement, up to the list that longPolicy fills.
+	// The constants keys, tags, readers and writers are the beginnings of statements. Each ends
+	// where longPolicy inserts its list.
 	const (
 		denied  = "<Code>AccessDenied</Code>"
 		keys    = `"Action":"s3:DeleteObject","Resource":[`

@@ -146,8 +146,8 @@ func TestMigrateListens(t *testing.T) {
 		}
 	}
 
-	// Each step changes the source, and reports the change. It must reach the target without a
-	// listing of a whole bucket.
+	// Each step changes the source, and reports the change as an event. The change must reach the
+	// target without a listing of a whole bucket.
 	listingsBefore := from.listings.Load()
 	const oddKey = "a+b c/ü%41"
 	id := "" // the version that the step "a version" creates

@@ -39,8 +39,8 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 	c := console.New(console.Options{Gateway: s.gateway.Gateway, Accounts: s.accounts, Region: "us-east-1",
 		Endpoint: func(*http.Request) string { return s.gateway.URL }, Logger: testcluster.Logger()})
 
-	// The console's source code tells its routes, and the names of the query parameters, form
-	// fields and JSON members that it reads.
+	// Search the console's source code for its routes, and for the names of the query parameters,
+	// form fields and JSON members that it reads.
 	patterns := s.inSource("console/*.go", `"((?:GET|POST) /[^"]*)"[:,]`)
 	patterns = append(patterns, "PUT /upload?path=/box/k&X-Amz-Signature=a")
 	parameters := s.inSource("console/*.go", `(?:q|Query\(\))\.(?:Get|Has)\("([\w-]+)"`)
@@ -126,8 +126,8 @@ func (v *consoleUser) route(name string, valid ask, in *inputs) *route {
 	return r
 }
 
-// request returns a as this user's browser would send it: without a signature, but with the cookie
-// of the session.
+// request returns the request a as this user's browser would send it: without a signature, but with
+// the cookie of the session.
 func (v *consoleUser) request(a ask) *http.Request {
 	a.anonymous = true
 	a.header = append(slices.Clone(a.header), "Sec-Fetch-Site: same-origin", "Cookie: "+v.cookie)

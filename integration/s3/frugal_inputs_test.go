@@ -192,7 +192,8 @@ func (in *inputs) headers(names ...string) *inputs {
 		lines[name+" is a list"] = name + ": " + repeatTo(`id="a",a=b&`, headSize)
 	}
 	return in.add(maps.All(lines), func(a *ask, line string) {
-		// Replace the valid request's header of this name. name includes the colon.
+		// Replace the valid request's header that has the same name. The variable name includes the
+		// colon.
 		name, _, _ := strings.Cut(strings.ToLower(line), " ")
 		isReplaced := func(h string) bool { return strings.HasPrefix(strings.ToLower(h), name) }
 		a.header = slices.DeleteFunc(a.header, isReplaced)
@@ -259,9 +260,9 @@ func hostileJSON(templates []string, sizes ...int) iter.Seq2[string, string] {
 	}
 }
 
-// templatesOf returns one template for hostileJSON for each name. The template is a JSON object. It
-// begins with the text members, which must end in a comma, and ends with a member that has the name
-// and the placeholder % as its value.
+// templatesOf returns a template for hostileJSON for each name. Each template is a JSON object. It
+// begins with the text in the argument members, which must end in a comma. Its last member has the
+// name, and the placeholder % as its value.
 func templatesOf(names []string, members string) (templates []string) {
 	for _, name := range names {
 		templates = append(templates, `{`+members+`"`+name+`":%}`)

@@ -107,8 +107,9 @@ func (s *frugalSite) managementRoutes() (routes []*route) {
 		s.searchOfAccessLog())
 }
 
-// traceOfFullLog returns a route on which a customer asks for up to limit of their failed requests.
-// The gateway's request log, which is in memory, is filled with such requests first.
+// traceOfFullLog returns a route on which a customer asks for their failed requests. limit is the
+// most requests that they ask for. The gateway's request log, which is in memory, is filled with
+// such requests first.
 func (s *frugalSite) traceOfFullLog(limit int, most budget) *route {
 	query := map[string]string{"all requests": fmt.Sprintf(`{"limit":%d}`, limit)}
 	valid := ask{method: "POST", target: admin.Prefix + admin.RequestsPath, who: &s.carol}

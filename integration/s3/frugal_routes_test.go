@@ -194,8 +194,9 @@ func (s *frugalSite) healthRoutes() (routes []*route) {
 	return routes
 }
 
-// formRoute returns a route that posts a form to the service "iam" or "sts". more names further
-// fields that get hostile values, and lists names the fields that get very long lists.
+// formRoute returns a route that posts a form to the service "iam" or "sts". The argument "more"
+// has the names of further fields that get hostile values. The argument "lists" has the names of
+// the fields that get very long lists.
 func (s *frugalSite) formRoute(service string, form url.Values, more, lists []string) *route {
 	valid := ask{method: "POST", target: "/", body: form.Encode(), anonymous: true, header: []string{formType}}
 	long := map[string]string{}

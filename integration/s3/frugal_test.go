@@ -54,7 +54,7 @@ const memoryCap = 512 << 20
 func TestFrugal(t *testing.T) {
 	longtest.Only(t, "sends tens of thousands of large requests")
 	const exact = "gcstoptheworld=1"
-	// The first call starts the test again in a child process with that setting.
+	// The first run of the test starts it again in a child process with gcstoptheworld=1.
 	if os.Getenv("GODEBUG") != exact {
 		t.Parallel()
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFrugal$", "-test.v")
@@ -66,7 +66,8 @@ func TestFrugal(t *testing.T) {
 		return
 	}
 
-	// This is the child. Most of its time goes into collections, so it makes them rarer.
+	// This part runs in the child process. Most of its time goes into garbage collections, so make
+	// them rarer.
 	debug.SetGCPercent(400)
 	watchHeap(new(gcSentinel))
 	for _, api := range frugalAPIs {
@@ -154,7 +155,8 @@ func (r *route) excess(in *input) string {
 		return ""
 	}
 
-	// The total was too high to tell. Send the request again, and measure the peak, which is slow.
+	// The total of allocated bytes is above the limit of memory in use, so it does not show whether
+	// the peak was too. Send the request again, and measure the peak, which is slow.
 	request = r.request(in.ask)
 	if used := peakOf(most.memory/8, func() { r.serve(request) }); used > most.memory+body {
 		return fmt.Sprintf("status %d after using %d KiB besides the body", got.status, (used-body)>>10)

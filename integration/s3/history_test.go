@@ -106,7 +106,8 @@ func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 	longtest.OrRace(t, "creates 10,000 buckets")
 	const many, owners = 10_000, 50
 	s := newSite(t, 1, 1)
-	// record runs the job that records the history, with a clock that is ahead by later.
+	// record runs the job that records the history. The argument later says how far the job's clock
+	// is ahead.
 	record := func(later time.Duration) {
 		must.Succeed(t, history.New(history.Options{Topology: s.topology, Traffic: traffic.Periods{FS: s.cluster.FS},
 			Logger: slog.New(slog.DiscardHandler), Clock: func() time.Time { return time.Now().Add(later) },

@@ -204,7 +204,8 @@ func TestOthersUploads(t *testing.T) {
 		}
 	}
 
-	// f.upload belongs to /box/parts, and f.aborted to /box/aborted. No pair below matches.
+	// f.upload belongs to /box/parts, and f.aborted to /box/aborted. In each case below, the upload
+	// id does not belong to the target.
 	flipped := []byte(f.upload)
 	flipped[len(flipped)-1] ^= 1
 	for _, tc := range []struct{ target, id string }{
@@ -230,7 +231,7 @@ func TestOthersUploads(t *testing.T) {
 		}
 	}
 
-	// The right pair does not help bob or an anonymous client.
+	// Even with the right path and upload id, bob and an anonymous client are refused.
 	for _, a := range requests("/box/parts", f.upload) {
 		a.who = &s.bob
 		s.want(403, "AccessDenied", a)

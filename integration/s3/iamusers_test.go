@@ -215,7 +215,8 @@ func TestUsersAreLimited(t *testing.T) {
 	manage[problem](s, 400, "PUT", "/groups/g", `{"policy":null}`)
 	manage[problem](s, 400, "PUT", "/groups/a%3Ab",
 		`{"policy":{"Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}}`)
-	// A policy may name actions of other AWS services, because policies from other systems do.
+	// A policy may name actions of other AWS services, because policies that people bring from
+	// other systems name them.
 	s.allow("/groups/full", `["s3:*","s3-object-lambda:*"]`, "*")
 
 	// A change of a group with If-Match needs the current ETag.

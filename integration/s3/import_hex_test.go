@@ -24,8 +24,8 @@ func TestImportHexIDs(t *testing.T) {
 		s.want(200, "", s.imported("PUT", "/box/key", newer, "06", "newer"))
 	}
 
-	// A version that is written here must come first, although its id is lower: it begins with
-	// zeros.
+	// A version that a client writes to ostor must come first in the listing. Its id begins with
+	// zeros, and so is lower than the imported ids.
 	send(200, "PUT", "/box/key", "here")
 	if ids := s.versionsOf("box", "key"); len(ids) != 3 || !strings.HasPrefix(ids[0], "000000") ||
 		!slices.Equal(ids[1:], []string{newer, older}) {

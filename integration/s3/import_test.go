@@ -108,8 +108,8 @@ func TestImport(t *testing.T) {
 	if etag := head.header.Get("ETag"); etag != `"`+hex.EncodeToString(sum[:])+`"` {
 		t.Errorf("got the ETag %s", etag)
 	}
-	// The retention of minioID still runs, so not even an import can delete it. That of minioID2
-	// has ended.
+	// The retention of the version minioID still runs, so not even an import can delete that
+	// version. The retention of the version minioID2 has ended.
 	s.want(403, "AccessDenied", ask{method: "DELETE", target: "/box/locked?versionId=" + minioID, who: &s.root})
 	s.want(403, "AccessDenied", s.imported("DELETE", "/box/locked?versionId="+minioID, minioID, "01", ""))
 	deleted := s.want(204, "", ask{method: "DELETE", target: "/box/locked?versionId=" + minioID2, who: &s.root})
@@ -167,7 +167,8 @@ func TestImportIsNoUpload(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box", who: &s.root})
 	long := strings.Repeat("x", 5000)
-	// The map has each header, and the error that a normal upload with it gets, if any.
+	// Each key of the map is a header, and its value is the error that a normal upload with this
+	// header gets, if any.
 	for header, code := range map[string]string{"X-Amz-Tagging: aws%3Aa=%3F": "InvalidTag",
 		"Content-Disposition: " + long: "MetadataTooLarge", "X-Amz-Meta-A: " + long: "MetadataTooLarge",
 		"X-Amz-Website-Redirect-Location: near": "InvalidRedirectLocation", "X-Minio-Meta-A: b": ""} {
@@ -177,7 +178,8 @@ func TestImportIsNoUpload(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: "/box/copy", who: &s.root,
 			header: []string{"X-Amz-Copy-Source: " + upload.target}})
 		got := s.want(200, "", ask{method: "GET", target: upload.target, who: &s.root}).header.Get(name)
-		// A GET does not return tags in a header, so they are read from the copied object.
+		// A GET does not return tags in a header, so read them with GetObjectTagging, from the copy
+		// of the object.
 		tags := s.want(200, "", ask{method: "GET", target: "/box/copy?tagging", who: &s.root})
 		hasTag := tags.between("Key")+"="+tags.between("Value") == "aws:a=?"
 		if got != value && !hasTag {

@@ -252,7 +252,7 @@ func TestDeletionsInterleave(t *testing.T) {
 		name     string
 		finisher bool // the second actor is a finisher, which assumes that the first gateway is dead
 		object   bool // the bucket has an object, which is deleted before the second actor starts
-		late     bool // the object is deleted only after the second actor has paused, so both may find it
+		late     bool // the object is deleted only after the second actor has paused, so both actors may find it
 	}{
 		{"a deletion", false, true, false},
 		{"a deletion that meets an object", false, true, true},
@@ -471,8 +471,8 @@ func TestFinisherWaits(t *testing.T) {
 	view := &steps{Topology: s.topology}
 	clock := fake.ClockAt(time.Unix(1e9, 0))
 	f := intent.NewFinisher(intent.New(view, nil), clock.Now)
-	// pass runs the finisher once. want is the number of intents that must be left.
 	const succeeds, fails = false, true
+	// pass runs the finisher once. want is the number of intents that must be left.
 	pass := func(want int, failing bool) {
 		t.Helper()
 		if left, err := f.Pass(t.Context()); left != want || (err != nil) != failing {
@@ -485,7 +485,8 @@ func TestFinisherWaits(t *testing.T) {
 	clock.Advance(intent.TakeoverDelay - 1)
 	pass(1, succeeds)
 
-	// Then its first call takes the intent over, and all further calls fail.
+	// When the delay has passed, the finisher's first call takes the intent over. The test makes
+	// all its further calls fail.
 	begun := view.taken()
 	view.before = func(n int) error {
 		if n > begun+1 {
@@ -496,8 +497,8 @@ func TestFinisherWaits(t *testing.T) {
 	clock.Advance(1)
 	pass(1, fails)
 
-	// Taking the intent over has changed its record, so the delay begins again. After it, the
-	// finisher undoes the deletion.
+	// Taking the intent over has changed the intent's record, so the takeover delay begins again.
+	// After that delay, the finisher undoes the deletion.
 	view.before = nil
 	pass(1, succeeds)
 	clock.Advance(intent.TakeoverDelay)

@@ -14,8 +14,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// thousandRules returns 1,000 lifecycle rules, which do not fit into the record of a bucket. Rule i
-// has the id name followed by i. It expires the keys that begin with i, written with four digits.
+// thousandRules returns 1,000 lifecycle rules, which do not fit into the record of a bucket. The id
+// of rule i is the argument name, followed by i. It expires the keys that begin with i, written
+// with four digits.
 func thousandRules(name string) string {
 	return element("LifecycleConfiguration", times(1000, func(i int) string {
 		return "<Rule><ID>" + name + strconv.Itoa(i) + "</ID><Filter><Prefix>" + filled(i, "", 4) +
@@ -81,8 +82,8 @@ func TestLargeLifecycle(t *testing.T) {
 func TestManyDestinations(t *testing.T) {
 	t.Parallel()
 	s := newLargeSite(t)
-	// None of the destinations exists. With 201 of them, the gateway must not get as far as to
-	// notice that.
+	// None of the destinations exists. With 201 of them, the gateway must refuse the request before
+	// it finds that out.
 	for n, want := range map[int]string{200: "Destination bucket must exist", 201: "cannot exceed 200"} {
 		got := s.want(400, "InvalidRequest", ask{method: "PUT", target: "/big?replication",
 			body: element("ReplicationConfiguration", "<Role>r</Role>"+times(n, func(i int) string {

@@ -32,8 +32,8 @@ type limit struct {
 	// large as they can be.
 	send func(s *site, n int) answer
 
-	// has returns the number or size that the store has kept. taken is the reply to the request
-	// that send made.
+	// has returns the number or size that the store has kept. Its argument taken is the reply to
+	// the request that send has made.
 	has func(s *site, taken answer) int
 
 	beyond string // the error code for a request of size most+1; "" skips that check
@@ -302,9 +302,9 @@ func configurationLimits() (limits []limit) {
 	return limits
 }
 
-// pages reads all pages of the list at target, and returns its items. It splits each page at the
-// text start, so an item is what follows one occurrence, up to the next. tokenElement names the XML
-// element that has the token for the next page.
+// pages reads all pages of the list at target, and returns its items. The argument start is the
+// text that comes before each item. An item reaches from one occurrence of it to the next.
+// tokenElement names the XML element that has the token for the next page.
 func (s *site) pages(target, tokenElement, start string) (items []string) {
 	s.t.Helper()
 	for query := ""; ; {
@@ -397,7 +397,8 @@ var objectLimits = []limit{
 		has: func(s *site, _ answer) int { return s.count("/big/key?tagging", strings.Repeat("/", 252)) }},
 	{name: "object tags in a document", most: 10, beyond: "InvalidTag",
 		send: func(s *site, n int) answer {
-			// Create a version. The condition always holds, because the versions are empty.
+			// Create a version. The condition If-None-Match always holds, because all versions are
+			// empty, and so never have the ETag of "x".
 			s.want(200, "", ask{method: "PUT", target: "/big/key", header: []string{"If-None-Match: " + etagOf("x")}})
 			got := s.do(ask{method: "PUT", target: "/big/key?tagging",
 				body: element("Tagging", element("TagSet", longestTags(n, "鍵")))})

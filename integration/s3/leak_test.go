@@ -126,8 +126,8 @@ func TestDisabledKeyStopsEverywhere(t *testing.T) {
 			return reply.StatusCode
 		},
 	}
-	// onlyWorks lets the second gateway's cache expire. Then it checks that the named ways work,
-	// and that all others are refused.
+	// onlyWorks lets the second gateway's cache expire. Then it tries each way to use the key. The
+	// ways that are named in working must succeed, and all others must be refused.
 	onlyWorks := func(when string, working ...string) {
 		t.Helper()
 		ahead.Add(int64(account.MaxTTL))
@@ -366,8 +366,8 @@ func TestLeftoversOfOperatorsKey(t *testing.T) {
 	s.bucket("box")
 	bob := "/users/" + s.bob.ID.String()
 	manage[any](s, 201, "POST", bob+"/keys", `{"accessKey":"bobs-key","secretKey":"first-secret"}`)
-	// manage signs as the site's root, so the thief gets a copy of the site with the leaked account
-	// as root.
+	// The function manage always signs as the site's root. So the thief gets a copy of the site,
+	// whose root is the account with the leaked key.
 	thief := *s
 	thief.root = *s.newUser("stolen@example.com", `,"system":true`)
 	key := thief.root.Keys[0].AccessKey

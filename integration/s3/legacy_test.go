@@ -35,7 +35,7 @@ func TestLegacyManagement(t *testing.T) {
 	for _, tc := range []struct {
 		method, target string
 		status         int
-		form           string // the expression for the body, or the code of an error
+		form           string // a regular expression for the reply's body, or the code of an error
 	}{
 		{"PUT", "ostor-users&emailAddress=new@email.com", 200,
 			`\{"UserEmail":"new@email.com","UserId":"([0-9a-f]{16})","AWSAccessKeys":\[` + key + `\]\}`},
@@ -164,11 +164,12 @@ func TestLegacyManagementV2(t *testing.T) {
 	if got := s.send(legacyV2(s, "GET", list, &s.alice)); got.status != 403 {
 		t.Errorf("a customer: %d %s", got.status, got.body)
 	}
-	// The API's parameter must come first, because the signature covers no other parameter.
+	// The parameter ostor-users must come first, because the signature covers no other parameter.
 	if got := s.send(legacyV2(s, "GET", "/?x&ostor-users", &s.root)); got.status != 403 {
 		t.Errorf("the second parameter: %d %s", got.status, got.body)
 	}
-	// Adding the parameter must not turn another signed request into a management request.
+	// Adding the parameter ostor-users must not turn another signed request into a management
+	// request.
 	req := legacyV2(s, "GET", "/", &s.root)
 	req.URL.RawQuery = "ostor-users"
 	if got := s.send(req); got.status != 403 {

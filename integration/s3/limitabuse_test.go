@@ -54,8 +54,8 @@ func TestSlowTransfers(t *testing.T) {
 	manage[admin.Bucket](s, 200, "PATCH", "/buckets/box", `{"limits":{"bytesOut":100000}}`)
 	time.Sleep(1100 * time.Millisecond) // The gateway caches a bucket's record for a second.
 
-	// A gateway runs 1024 requests at a time. The slowed transfers of one bucket may be an eighth
-	// of them. Start 20 more than that, and wait until 20 are refused.
+	// A gateway runs 1024 requests at a time. At most an eighth of them may be transfers that one
+	// bucket's limit slows down. Start 20 more transfers than that, and wait until 20 are refused.
 	const most = 1024 / 8
 	var served, refused atomic.Int64
 	ctx, stop := context.WithCancel(t.Context())

@@ -55,8 +55,9 @@ func TestListenShowsNoMoreThanListing(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: "/box/" + key,
 			header: []string{"X-Amz-Meta-Color: red", "X-Amz-Tagging: name=" + key}})
 	}
-	// The lister's event has no metadata, because that needs the right to read the object. The
-	// lister's policy depends on s3:prefix, which the read of an object does not have.
+	// The lister's event has no metadata, because metadata needs the right to read the object. The
+	// lister lacks that right: their policy demands an s3:prefix, and the read of an object has
+	// none.
 	lister.want("Put box/a map[]")
 	reader.want("Put box/b map[]", "Put box/a map[X-Amz-Meta-Color:red")
 
@@ -75,14 +76,15 @@ func TestListenShowsNoMoreThanListing(t *testing.T) {
 	}
 }
 
-// TestListenEndsWithSecretOrBucket checks that a stream of events ends with an error when its
-// bucket is deleted, when its key gets another secret, and when its key passes to another user.
+// TestListenEndsWithSecretOrBucket checks that a stream of events ends with an error in three
+// cases: its bucket is deleted, the access key that has opened it gets another secret, or that
+// access key passes to another user.
 func TestListenEndsWithSecretOrBucket(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
-	// keyOf sets the key pair that a user has chosen. It returns a copy of the user who signs with
-	// it.
+	// keyOf gives a user the key pair that they have chosen. It returns a copy of the user that
+	// signs with this key pair.
 	keyOf := func(u account.User, accessKey, secret string) *account.User {
 		err := s.accounts.SetChosenKey(t.Context(), u.ID, account.NewKey{AccessKey: accessKey, Secret: secret})
 		must.Succeed(t, err)
@@ -163,8 +165,9 @@ func TestListenOfSlowClient(t *testing.T) {
 	}}, s.direct(&ask{method: "GET", target: "/box" + putEvents, who: m}))
 }
 
-// TestListenAfterRemoval deletes buckets whose policy has hidden their keys from an IAM user. The
-// user must get no events with these keys after the policy is gone with its bucket.
+// TestListenAfterRemoval deletes buckets whose policy has hidden their object keys from an IAM
+// user. The user must get no events with these keys, even after the policy has been deleted with
+// its bucket.
 func TestListenAfterRemoval(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -229,8 +232,8 @@ func TestListedDetailsOfStrangers(t *testing.T) {
 	check(s.do(ask{method: "GET", target: "/box?metadata=true"}), "of-private of-public of-sse-s3 >ON<")
 	check(s.do(ask{method: "GET", target: "/box?metadata=true", anonymous: true}), "of-public of-sse-s3")
 	check(s.want(200, "", ask{method: "GET", target: "/box"}), "")
-	// A version 2 signature does not cover the parameter, so anybody could add it to a presigned
-	// URL.
+	// A version 2 signature does not cover the parameter "metadata", so anybody could add it to a
+	// presigned URL.
 	link := way{version: 2, presigned: true}.sign(s, ask{method: "GET", target: "/box/"}, &s.alice, time.Now())
 	addQuery(link, "metadata=true")
 	check(s.send(link), "InvalidRequest")

@@ -103,8 +103,8 @@ func TestListenInCluster(t *testing.T) {
 		}
 		other.want(200, "", ask{method: "PUT", target: "/box/in/a.txt"})
 		want = append(want, "Put box/in/a.txt")
-		// Move the original slots of one name server to the other. After two rounds they have
-		// swapped their slots.
+		// Move the original slots of one name server to the other. After two rounds the servers
+		// have swapped their slots.
 		if round < 2 {
 			slots := volume.KeySlotsOf(volume.Names[round])
 			err := s.cluster.Names[round].MoveSlots(t.Context(), slots, volume.Names[1-round])

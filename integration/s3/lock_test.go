@@ -47,9 +47,9 @@ func TestDefaultRetention(t *testing.T) {
 	}
 }
 
-// interposed is a topology with a hook. The hook, its field before, runs ahead of each call of
-// UpdateEntry, ApplyRecords and SealBucket, and gets the name of the call. If it returns an error,
-// the call fails.
+// interposed is a topology with a hook. The hook is its field "before". It runs ahead of each call
+// of UpdateEntry, ApplyRecords and SealBucket, and gets the name of the call. If it returns an
+// error, the call fails.
 type interposed struct {
 	cluster.Topology
 	before func(call string) error
@@ -111,7 +111,8 @@ func TestLockDuringChangeOfKey(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x",
 		header: []string{"X-Amz-Server-Side-Encryption: AES256"}})
 
-	// This gateway has the legal hold set just before it updates the entry.
+	// A hook in this gateway's topology sets the legal hold just before the gateway updates the
+	// entry.
 	var updates atomic.Int32
 	slow := s.with(gateway.Options{KMS: s.kms,
 		Topology: interposed{s.topology, func(string) error {
@@ -143,7 +144,8 @@ func TestLockDuringForcedDeletion(t *testing.T) {
 		return ask{method: "PUT", target: "/" + bucket + "?object-lock",
 			body: "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"}
 	}
-	// remove deletes a bucket with its objects. The hook before runs ahead of the deletion's calls.
+	// remove deletes a bucket with its objects. Its argument before is a hook that runs ahead of
+	// the deletion's calls to servers.
 	remove := func(bucket string, before func(call string) error) error {
 		ns, err := s.topology.NameServerOfBucket(bucket)
 		must.Succeed(t, err)

@@ -91,7 +91,8 @@ func TestAccessLogs(t *testing.T) {
 	for _, name := range []string{"source", "other", "logs"} {
 		s.bucket(name)
 	}
-	// The logging service may write into "logs". The Deny checks that its writes count as secure.
+	// The logging service may write into "logs". The Deny statement makes its writes fail unless
+	// they count as secure transport.
 	_, err := client.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: aws.String("logs"), Policy: aws.String(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"Service":"logging.s3.amazonaws.com"},
 		"Action":"s3:PutObject","Resource":"arn:aws:s3:::logs/access/*",
@@ -148,7 +149,8 @@ func TestAccessLogs(t *testing.T) {
 	}
 
 	// Each request must have a line. As at Amazon, keys are URL-encoded twice, except in the lines
-	// of BATCH.DELETE.OBJECT. If sent is empty, the test ignores that field.
+	// of BATCH.DELETE.OBJECT. If a row's field "sent" is empty, the test does not check the bytes
+	// sent.
 	const encoded = "dir/a%2Bb%252B%25C3%25BC"
 	for _, want := range []struct {
 		operation, key, requester, status, code, sent, size, auth string
@@ -232,7 +234,8 @@ func TestLogsOfLogs(t *testing.T) {
 		return slices.ContainsFunc(lines, byService)
 	})
 
-	// Forbid the delivery, and cause another line. The gateway tries to deliver it when it stops.
+	// Forbid the delivery of logs, and send a request that causes another log line. The gateway
+	// tries to deliver that line when it stops.
 	s.want(200, "", ask{method: "PUT", target: "/box?acl", header: []string{"X-Amz-Acl: private"}})
 	s.want(200, "", ask{method: "GET", target: "/box"})
 	stop()

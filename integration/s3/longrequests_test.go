@@ -270,7 +270,7 @@ func TestLateErrors(t *testing.T) {
 			s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/copy"})
 		},
 		"a client that would miss the error": func(t *testing.T, s *site) {
-			// This library ignores most errors that follow a status 200.
+			// The client library object_store ignores most errors that follow a status 200.
 			got := s.beginLong(longCopy("copy", "X-Amz-User-Agent: object_store/0.12")).finish(full)
 			if !strings.HasPrefix(got.body, "cut off") {
 				t.Errorf("got %s, want the connection to break", got.body)
@@ -282,8 +282,9 @@ func TestLateErrors(t *testing.T) {
 			wantCode(t, l.finish(nil), "PreconditionFailed")
 		},
 		"a wrong version id": func(t *testing.T, s *site) {
-			// The headers of the copy's reply have a version id, which the other write makes wrong.
-			// SlowDown makes the client send the request again.
+			// The headers of the copy's reply have already announced a version id, which the
+			// concurrent write makes wrong. The gateway must answer SlowDown, so that the client
+			// sends the request again.
 			l := s.beginLong(longCopy("copy"))
 			s.want(200, "", other)
 			wantCode(t, l.finish(nil), "SlowDown")
@@ -299,8 +300,9 @@ func TestLateErrors(t *testing.T) {
 // status 200, but does not overwrite a later write.
 func TestCopyOutlivesItsClient(t *testing.T) {
 	t.Parallel()
-	// leave starts a copy, disconnects, and sends the request meanwhile while the copy is blocked.
-	// When the gateway is done with the copy, leave returns what box/copy contains.
+	// leave starts a copy and disconnects. While the copy is blocked, it sends the request in its
+	// argument "meanwhile". When the gateway is done with the copy, leave returns what box/copy
+	// contains.
 	leave := func(s *site, meanwhile ask) string {
 		l := s.beginLong(longCopy("copy"))
 		must.Succeed(s.t, l.body.Close())

@@ -261,8 +261,8 @@ func TestManagementIsClosed(t *testing.T) {
 		s.want(403, "AccessDenied", ask{method: "GET", target: target, anonymous: true})
 	}
 
-	// Even the system account cannot combine two resources, misspell one, or add one to a bucket's
-	// path.
+	// Even the system account is refused if it combines two query parameters of the older API,
+	// misspells one, or adds one to a bucket's path.
 	for _, target := range []string{"/?ostor-buckets&ostor-users", "/?Ostor-users=",
 		"/box?ostor-users", "/box/key?ostor-users"} {
 		s.want(400, "InvalidArgument", ask{method: "GET", target: target, who: &s.root})

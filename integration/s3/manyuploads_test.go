@@ -71,7 +71,8 @@ func TestManyLongUploads(t *testing.T) {
 			target = first + "&key-marker=" + got.between("NextKeyMarker") +
 				"&upload-id-marker=" + got.between("NextUploadIdMarker")
 		}
-		// Short pages are allowed, but not many more than a limit of 300 needs.
+		// A page may be shorter than the limit. But there must be hardly more pages than if each
+		// had 300 uploads.
 		if len(seen) != total || pages > total/300+3 {
 			t.Errorf("%d uploads are listed on %d pages of %d, want %d", len(seen), pages, limit, total)
 		}

@@ -79,8 +79,8 @@ func (f *foreignStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	key, isObject := strings.CutPrefix(r.URL.Path, "/box/")
 	i := slices.IndexFunc(objects, func(o *foreignObject) bool { return o.key == key })
 	isSubresource := q.Has("versions") || q.Has("tagging") || q.Has("acl")
-	// The migration's listings always have max-keys, so other requests for the bucket ask for a
-	// setting.
+	// The migration's listings always have max-keys. So a request for the bucket without max-keys
+	// asks for a setting.
 	isBucketSetting := !isObject && !q.Has("max-keys")
 	switch {
 	case r.URL.Path == "/":
@@ -116,8 +116,8 @@ func listForeign(w http.ResponseWriter, q url.Values, objects []*foreignObject) 
 		}
 	}
 
-	// Skip the objects up to the key after. If there is no such key, IndexFunc returns -1, and none
-	// are skipped.
+	// Skip the objects up to and including the key in the variable after. If there is no such key,
+	// IndexFunc returns -1, and none are skipped.
 	objects = objects[1+slices.IndexFunc(objects, func(o *foreignObject) bool { return o.key == after }):]
 	objects = slices.DeleteFunc(slices.Clone(objects), func(o *foreignObject) bool {
 		return !strings.HasPrefix(o.key, q.Get("prefix"))
@@ -192,8 +192,8 @@ func newForeignMigration(t *testing.T, to *site, f *foreignStore) *foreignMigrat
 	return &foreignMigration{site: to, from: from}
 }
 
-// migration returns a new migration from the foreign store into the site. It empties m.findings,
-// where that migration then collects its findings.
+// migration returns a new migration from the foreign store into the site. It empties m.findings, in
+// which the new migration collects its findings.
 func (m *foreignMigration) migration() *migrate.Migration {
 	m.findings = ""
 	return &migrate.Migration{From: m.from, To: m.store(m.target),

@@ -48,7 +48,7 @@ func TestMigrateFailsForLosses(t *testing.T) {
 		{tagged, func(w http.ResponseWriter, r *http.Request) bool {
 			return r.URL.Query().Has("tagging") && refuseWith(w, 403, "AccessDenied")
 		}, false, "s3:GetObjectTagging"},
-		// The source sends other bytes each time.
+		// The source sends different bytes for each request.
 		{foreignPut("damaged", []byte("0")), func(w http.ResponseWriter, _ *http.Request) bool {
 			fmt.Fprint(w, reads.Add(1))
 			return true
@@ -134,7 +134,8 @@ func TestMigrateFollowsHiddenVersions(t *testing.T) {
 	o := foreignPut("replaced", []byte("new"))
 	o.header.Set("X-Amz-Version-Id", amazonID)
 
-	// The source has versioning, and lists no object at first. It lists o after the first copy.
+	// The source has versioning, and lists no object at first. After the migration's first pass, it
+	// lists the object o.
 	var passes atomic.Int64
 	f := &foreignStore{}
 	f.quirk = func(w http.ResponseWriter, r *http.Request) bool {
@@ -142,7 +143,8 @@ func TestMigrateFollowsHiddenVersions(t *testing.T) {
 		case q.Has("versioning"):
 			fmt.Fprint(w, versioningXML("Enabled"))
 		case q.Has("lifecycle") && passes.Add(1) == 1:
-			// The first request for the lifecycle rules shows that the first copy has ended.
+			// The first request for the lifecycle rules shows that the migration has finished its
+			// first copy of the objects.
 			f.set(o)
 			return false
 		case q.Has("versions"), q.Get("versionId") == minioID2:

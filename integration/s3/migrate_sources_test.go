@@ -89,8 +89,8 @@ func TestMigrateWithoutVersions(t *testing.T) {
 		objects := unsortedObjects()
 		m := newForeignMigration(t, to, &foreignStore{objects: objects, quirk: q})
 		found := m.copies(objects...)
-		// Only if the listing of versions is denied may old versions be missing, and a finding must
-		// say so.
+		// A finding must warn of missing old versions if the source denies the listing of versions,
+		// and in no other case.
 		if strings.Contains(found, "old versions") != (name == "only ListBucket") {
 			t.Errorf("%s: the findings are %q", name, found)
 		}
@@ -127,9 +127,9 @@ func TestMigrateResumesAndFollowsObjects(t *testing.T) {
 	changed := foreignPut("a.txt", []byte("changed"))
 	failed := false
 	run = m.migration()
-	// A failed listing is reported as a finding. The copies must still be there, because the
-	// migration must not take the source for empty. Then the source recovers with changed contents,
-	// which the last pass must copy.
+	// A failed listing is reported as a finding. The copied objects must still be at the target,
+	// because the migration must not take the source for empty. Then the source recovers with
+	// changed contents, which the last pass must copy.
 	run.Found = func(migrate.Finding) {
 		if broken.Swap(false) {
 			failed = true
@@ -191,8 +191,8 @@ func TestMigrateOddETags(t *testing.T) {
 		foreignUpload("small parts", []byte("abcdefg"), map[int]int{1: 3, 2: 4}), odd("too many", hex+"-20000", "x"),
 		foreignPut("wrongly listed", []byte("x")), foreignPut("xlisted without ETag", []byte("x")),
 	}
-	// Two objects are listed with a wrong or an empty ETag. One has a checksum, and one claims to
-	// have a tag.
+	// Two objects are listed with a wrong or an empty ETag. A third object has a checksum, and a
+	// fourth claims to have a tag.
 	objects[9].listed = &hex
 	objects[10].listed = new(string)
 	objects[6].header.Set("X-Amz-Checksum-Sha256", base64.StdEncoding.EncodeToString(sum[:]))
@@ -269,9 +269,10 @@ func TestMigrateRanges(t *testing.T) {
 	data := make([]byte, 2*part+100)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 
-	// gaps has part numbers that are not consecutive. In even, the first part has the usual size of
-	// 5 MiB, and in uneven it does not. random has an ETag that does not come from its parts.
-	// single was written with one PUT.
+	// The source has five kinds of objects. The object "gaps" has part numbers that are not
+	// consecutive. In "even", the first part has the usual size of 5 MiB, and in "uneven" it does
+	// not. The object "random" has an ETag that does not come from its parts, and "single" was
+	// written with one PUT.
 	gaps := foreignUpload("key", data, map[int]int{2: part + 1, 5: part, 90: 99})
 	even := foreignUpload("key", data, map[int]int{1: part, 2: 100})
 	uneven := foreignUpload("key", data, map[int]int{1: part + 7, 2: 100})
@@ -336,8 +337,9 @@ func TestMigrateRanges(t *testing.T) {
 			t.Errorf("%s: the findings are %q", tc.name, found)
 		}
 
-		// The part numbers of gaps must be kept. single had to be uploaded in parts, but must keep
-		// its ETag and checksum, and work as the source of a copy.
+		// The copy of the object "gaps" must keep its part numbers. The object "single" had to be
+		// uploaded in parts, but its copy must keep the ETag and the checksum, and work as the
+		// source of a further copy.
 		switch tc.object {
 		case gaps:
 			got := m.want(206, "", ask{method: "GET", target: "/box/key?partNumber=90", who: &m.root})

@@ -48,8 +48,8 @@ func newModelTour(s *site, option func(*middleware.Stack) error) *modelTour {
 type members map[string]any
 
 // call calls the SDK's operation with this name, and returns its output struct. It builds the input
-// from all, and ignores the members that the operation's input does not have. A later value for a
-// member replaces an earlier one.
+// from the maps in the argument all, and ignores the members that the operation's input does not
+// have. A later value for a member replaces an earlier one.
 func (m *modelTour) call(client *awss3.Client, operation string, all ...members) reflect.Value {
 	m.t.Helper()
 	method := reflect.ValueOf(client).MethodByName(operation)
@@ -241,8 +241,8 @@ func (m *modelTour) objects() {
 }
 
 // writeAndRead creates an object with a PUT, a copy and a multipart upload, and reads it. The input
-// of every request has the members in the argument always. PutObject, CopyObject and
-// CreateMultipartUpload also get those in the argument creating.
+// of every request has the members in the argument "always". PutObject, CopyObject and
+// CreateMultipartUpload also get those in the argument "creating".
 func (m *modelTour) writeAndRead(client *awss3.Client, always, creating members) {
 	m.t.Helper()
 	call := func(operation string, more ...members) reflect.Value {

@@ -25,8 +25,8 @@ func TestPoliciesAboutTemporaryKeys(t *testing.T) {
 	issuedBefore := func(d time.Duration) string {
 		return `"DateLessThan":{"aws:TokenIssueTime":"` + time.Now().Add(d).UTC().Format(time.RFC3339) + `"}`
 	}
-	// The map has the condition of a Deny statement, and the error that the temporary key must get.
-	// Alice's permanent key must never be denied.
+	// Each key of the map is the condition of a Deny statement, and its value is the error that the
+	// temporary key must get. Alice's permanent key must never be denied.
 	for condition, code := range map[string]string{
 		issuedBefore(time.Hour):                       "AccessDenied",
 		issuedBefore(-time.Hour):                      "",

@@ -51,7 +51,7 @@ func (f form) ask(target string) ask {
 }
 
 // policy returns the base64-encoded policy of a POST form. It has these conditions, and expires
-// after the duration life.
+// after the given lifetime.
 func policy(life time.Duration, conditions ...string) string {
 	doc := fmt.Sprintf(`{"expiration": %q, "conditions": [%s]}`,
 		time.Now().Add(life).UTC().Format("2006-01-02T15:04:05.000Z"), strings.Join(conditions, ","))

@@ -19,7 +19,8 @@ func TestQuotas(t *testing.T) {
 	}
 	data := strings.Repeat("x", 40_000)
 	s.want(200, "", ask{method: "PUT", target: "/source/a", body: data})
-	// set sets the quota of a bucket, in which zero means no limit, and waits until it applies.
+	// set sets the quota of a bucket, and waits until it applies. A zero in the quota means no
+	// limit.
 	set := func(path string, q limits.Quota) {
 		t.Helper()
 		manage[any](s, 200, "PATCH", path, fmt.Sprintf(`{"limits":{"quotaBytes":%d,"quotaObjects":%d}}`, q.Bytes,

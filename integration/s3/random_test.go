@@ -143,13 +143,13 @@ func (g *generator) mutate(doc string) string {
 		switch g.rng.IntN(5) {
 		case 0: // Replace the part.
 			parts[i] = pick(g, oddText)
-		case 1: // Remove it.
+		case 1: // Remove the part.
 			parts = append(parts[:i:i], parts[i+1:]...)
-		case 2: // Double it.
+		case 2: // Double the part.
 			parts = append(parts[:i:i], append([]string{parts[i]}, parts[i:]...)...)
-		case 3: // Append text to it.
+		case 3: // Append text to the part.
 			parts[i] += html.EscapeString(pick(g, oddText))
-		case 4: // Repeat it up to 39 times.
+		case 4: // Repeat the part up to 39 times.
 			parts[i] = strings.Repeat(parts[i], g.rng.IntN(40))
 		}
 	}

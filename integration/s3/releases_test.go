@@ -133,9 +133,9 @@ func tableEdits(t *testing.T, r releases.Release) *strings.Replacer {
 }
 
 // runTableOf runs the conformance table of a release against a new site, and returns the failures
-// by case. It creates a file for each case in the directory cases. The parameter "next" is the run
-// of the following release. A case that is unchanged there is skipped, and gets its result from
-// next.
+// by case. It creates a file for each case in the directory that the argument cases names. The
+// parameter "next" is the run of the following release. A case that is unchanged there is skipped,
+// and gets its result from next.
 func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) map[string][]string {
 	s := newSite(t, 1, 1)
 	sources, err := filepath.Glob(filepath.Join(r.Source(t), "integration/conform/*.go"))

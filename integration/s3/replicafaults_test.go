@@ -125,12 +125,14 @@ func TestRetryFailedCopies(t *testing.T) {
 	old := s.want(200, "", ask{method: "PUT", target: "/box/k", body: "old"}).header.Get("X-Amz-Version-Id")
 	s.wait("/box/k", "FAILED")
 
-	// Without the policy, a newer version is replicated. The two failed ones stay FAILED.
+	// Delete the destination's policy, so that a newer version is replicated. The two failed
+	// versions stay FAILED.
 	s.want(204, "", ask{method: "DELETE", target: "/copies?policy"})
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "new"})
 	s.wait("/box/k", "COMPLETED")
 
-	// The management API lists them. It refuses an invalid value of after.
+	// The management API lists the two failed versions. It refuses an invalid value of the query
+	// parameter "after".
 	const failed = "/buckets/box/failed-copies"
 	manage[problem](s.site, 400, "GET", failed+"?after=k", "")
 	page, _ := manage[admin.FailedCopyPage](s.site, 200, "GET", failed, "")
@@ -152,8 +154,8 @@ func TestRetryFailedCopies(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 
-	// The old version must arrive behind the newer one, and the locked one with its expired
-	// retention.
+	// The old version must arrive without becoming current. The locked version must arrive with its
+	// expired retention.
 	s.wait("/box/k?versionId="+old, "COMPLETED")
 	if got := s.versions("copies", "k"); !slices.Equal(got, []string{etagOf("new"), etagOf("old")}) {
 		t.Errorf("the destination has %q", got)
@@ -183,7 +185,7 @@ func TestFailedCopiesInPages(t *testing.T) {
 	must.Succeed(t, err)
 
 	// Create the versions directly at the name servers. The attribute is the stored form of the
-	// status FAILED: a format byte, the status, and the destination that lacks a copy.
+	// status FAILED: a format byte, the status, and the destination that lacks a replica.
 	for key, n := range map[string]int{"a": 2, "b": 1001, "c": 1} {
 		ns, err := s.topology.KeysFor(b.ID, key)
 		must.Succeed(t, err)

@@ -33,8 +33,8 @@ func (t moving) KeysFor(b cluster.BucketID, key string) (cluster.Keys, error) {
 type movingKeys struct{ cluster.Keys }
 
 // answered returns what the caller gets from a call that the name server has executed just before
-// it moves to another host. If the caller's context lets it wait for moveTime, that is result and
-// err. Otherwise the result is lost, and the call fails as unavailable.
+// it moves to another host. If the caller's context lets it wait for moveTime, the caller gets the
+// arguments result and err. Otherwise the result is lost, and the call fails as unavailable.
 func answered[T any](ctx context.Context, result T, err error) (T, error) {
 	if r := hold.Of(ctx); r == nil || hold.SettleLimit(r) < moveTime {
 		return *new(T), fault.Unavailable
@@ -106,8 +106,8 @@ func TestReplicasOnceDuringMoves(t *testing.T) {
 	}
 }
 
-// TestLogOnceDuringMoves checks that an object with a bucket's access log is stored only once,
-// although the name server moves to another host before it has answered the write.
+// TestLogOnceDuringMoves checks that an object with the lines of a bucket's access log is stored
+// only once, although the name server moves to another host before it has answered the write.
 func TestLogOnceDuringMoves(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

@@ -11,8 +11,8 @@ import (
 	"ostor/gateway/changes"
 )
 
-// replicaRule returns a replication configuration with one rule for all objects. The arguments rule
-// and destination have further XML elements for <Rule> and <Destination>.
+// replicaRule returns a replication configuration with one rule for all objects. The arguments
+// "rule" and "destination" have further XML elements for <Rule> and <Destination>.
 func replicaRule(bucket, rule, destination string) string {
 	return "<ReplicationConfiguration><Role>r</Role><Rule><ID>all</ID><Priority>1</Priority><Filter/>" +
 		"<Status>Enabled</Status><DeleteMarkerReplication><Status>Enabled</Status></DeleteMarkerReplication>" + rule +
@@ -41,11 +41,12 @@ func TestReplicaModifications(t *testing.T) {
 	a.want(200, "", ask{method: "PUT", target: "/photos/k", body: "x"})
 	a.wait("/photos/k", "COMPLETED")
 
-	// Without ReplicaModifications, the replica's change stays where it is. A later change of the
-	// original overwrites it.
 	tags := func(s *replicatingSite) string {
 		return s.want(200, "", ask{method: "GET", target: "/photos/k?tagging"}).between("Value")
 	}
+
+	// Without ReplicaModifications, a change of the replica does not reach the original. A later
+	// change of the original overwrites it.
 	b.want(200, "", ask{method: "PUT", target: "/photos/k?tagging", body: tagXML("a", "ignored")})
 	nextMillisecond()
 	a.want(200, "", ask{method: "PUT", target: "/photos/k?tagging", body: tagXML("a", "original")})

@@ -51,12 +51,13 @@ func (s *replicatingSite) deliver() {
 	must.Succeed(s.t, err)
 	const replicationReader = 1
 	s.current.Load().Changes()[replicationReader].Add(b.ID, "k")
-	// Closing the reader delivers the key that was just added, and waits for that.
+	// Closing the gateway's reader of changes makes it replicate the key that was just added, and
+	// waits until that is done.
 	testgateway.CloseReaders(s.current.Load())
 }
 
-// deliverUnheard replicates the queued changes of /box/k to the site to, as deliver does. The
-// destination stores them, but its replies are lost.
+// deliverUnheard replicates the queued changes of /box/k to the given destination site, as deliver
+// does. The destination stores them, but its replies are lost.
 func (s *replicatingSite) deliverUnheard(to *replicatingSite) {
 	to.losesReplies.Store(true)
 	s.deliver()
@@ -120,7 +121,7 @@ func TestRepeatedReplicaHidesNothing(t *testing.T) {
 			t.Parallel()
 			a, b := newTwoWaySites(t)
 			a.clock = func() time.Time { return time.Now().Add(5 * time.Minute) }
-			a.deliver() // This restarts the gateway, so that it uses the clock.
+			a.deliver() // This restarts the gateway, so that it uses a.clock.
 			old := write(a, "old")
 			for range 2 {
 				a.deliverUnheard(b)
@@ -178,7 +179,7 @@ func TestLateReplicaIsAVersion(t *testing.T) {
 	t.Parallel()
 	a, b := newTwoWaySites(t)
 	a.clock = func() time.Time { return time.Now().Add(-time.Minute) }
-	a.deliver() // This restarts the gateway, so that it uses the clock.
+	a.deliver() // This restarts the gateway, so that it uses a.clock.
 	a.write("late")
 	b.write("new")
 	a.deliver()
@@ -261,7 +262,8 @@ func TestChangesOnBothSides(t *testing.T) {
 			a.deliverUnheard(b)
 			agree(set(b, 1))
 
-			// Both sites make a change before they hear of the other's. The later one wins.
+			// Each site makes a change before it hears of the other site's change. The later change
+			// wins.
 			set(a, 2)
 			nextMillisecond()
 			agree(set(b, 3))
@@ -283,9 +285,10 @@ func TestRepeatKeepsNewerTags(t *testing.T) {
 	b.hasTag("", "new")
 }
 
-// TestChangeWaitsForItsCopy changes the tags or the lock of a version that has been replicated, but
-// whose sender does not know that because the reply was lost. When the sender repeats the upload,
-// the destination ignores it. So the sender must also send the change on its own.
+// TestChangeWaitsForItsCopy changes the tags or the lock of a version that has been replicated. The
+// sender does not know that the replica has arrived, because the reply was lost. When the sender
+// repeats the upload, the destination ignores it. So the sender must also send the change in a
+// separate request.
 func TestChangeWaitsForItsCopy(t *testing.T) {
 	t.Parallel()
 	for subresource, document := range replicatedChanges {
@@ -390,7 +393,8 @@ func TestForgedReplicas(t *testing.T) {
 		{"Effect":"Allow","Principal":{"AWS":"%s"},"Action":"s3:ReplicateObject","Resource":"arn:aws:s3:::box/*"},
 		{"Effect":"Allow","Principal":{"AWS":"%s"},"Action":["s3:PutObject","s3:PutObjectTagging"],
 			"Resource":"arn:aws:s3:::box/*"}]}`, s.bob.ID, s.carol.ID)})
-	// put stores /box/k with the signer of the request sender, and returns the version id.
+	// put stores /box/k, and returns the version id. The argument sender only says who signs the
+	// request.
 	put := func(sender ask, body string, header ...string) string {
 		t.Helper()
 		sender.method = "PUT"

@@ -8,9 +8,9 @@ import (
 )
 
 // TestHeadersOfReplicasGiveNoRights sends the headers of replication by hand. With these headers
-// and s3:ReplicateObject, a user can change the tags of replicas, but not of originals. The header
-// with a replica's expired retention must not satisfy a policy's condition on the lock mode, if the
-// request does not set that retention.
+// and s3:ReplicateObject, a user can change the tags of replicas, but not of originals. One of the
+// headers carries the expired retention of a replica. It must not satisfy a policy's condition on
+// the lock mode, unless the request really sets that retention.
 func TestHeadersOfReplicasGiveNoRights(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

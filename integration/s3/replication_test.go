@@ -84,8 +84,8 @@ func (s *replicatingSite) versionedBucket(name string) {
 	s.want(200, "", ask{method: "PUT", target: "/" + name + "?versioning", body: versioningXML("Enabled")})
 }
 
-// replicate gives bucket a rule that replicates all its objects to the bucket target. The target is
-// on the site to, or in the same cluster if to is nil.
+// replicate gives a bucket a rule that replicates all its objects to the bucket named target. The
+// argument "to" is the site of that bucket, or nil if it is in the same cluster.
 func (s *replicatingSite) replicate(bucket, target string, to *replicatingSite) {
 	s.t.Helper()
 	var h []string
@@ -194,7 +194,7 @@ func TestReplication(t *testing.T) {
 		}
 	}
 
-	// Copies in the same cluster have the same ACL.
+	// A replica in the same cluster has the same ACL as its original.
 	a.want(200, "", ask{method: "PUT", target: "/near?ownershipControls", header: []string{md5Header(ownedByWriter)},
 		body: ownedByWriter})
 	a.want(200, "", ask{method: "PUT", target: "/copies?ownershipControls", header: []string{md5Header(ownedByWriter)},
@@ -273,7 +273,7 @@ func TestReplication(t *testing.T) {
 	a.want(204, "", ask{method: "DELETE", target: "/photos/late"})
 	a.restart()
 	b.unreachable.Store(false)
-	// The new gateway replicates the key only when it changes again.
+	// The new gateway replicates the key only when the key changes again.
 	if n := len(b.versions("photos", "late")); n != 0 {
 		t.Errorf("the destination has %d versions already", n)
 	}
@@ -290,8 +290,8 @@ func TestReplication(t *testing.T) {
 		t.Errorf("a replica came back: it has %d versions", n)
 	}
 
-	// Objects that are older than the rule are copied on request. An administrator sets the
-	// destination's server and keys, which must be valid.
+	// Objects that are older than the replication rule are replicated only on request. An
+	// administrator sets the destination's server and keys, which must be valid.
 	a.versionedBucket("old")
 	b.versionedBucket("new")
 	a.want(200, "", ask{method: "PUT", target: "/old/k", body: "first"})
@@ -312,8 +312,8 @@ func TestReplication(t *testing.T) {
 	set(204)
 	a.want(404, "ReplicationConfigurationNotFoundError", ask{method: "GET", target: "/old?replication"})
 	a.replicate("old", "new", nil)
-	// The second request queues only the current version of "k" again, because its change could
-	// have been dropped from the queue.
+	// The second request queues only one version again, the current version of "k", because the
+	// change of that version could have been dropped from the queue.
 	for _, want := range []admin.ReplicationPage{{Objects: 4, Copied: 4}, {Objects: 4, Copied: 1}} {
 		if got, _ := manage[admin.ReplicationPage](a.site, 200, "POST", "/buckets/old/replicate", ""); got != want {
 			t.Errorf("got %+v, want %+v", got, want)

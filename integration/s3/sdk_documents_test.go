@@ -88,8 +88,8 @@ func TestRecordedDocuments(t *testing.T) {
 	}
 }
 
-// sender calls an operation of the SDK with a document in which every field is set. member is the
-// index of the member to choose in each union.
+// sender calls an operation of the SDK with a document in which every field is set. The argument
+// member is the index of the member to choose in each union.
 type sender func(ctx context.Context, member int) error
 
 // senderOf returns a sender for a method of the SDK's client. The sender fills the input's

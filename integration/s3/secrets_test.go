@@ -131,7 +131,7 @@ func TestRevokedKeys(t *testing.T) {
 	list(403, "InvalidAccessKeyId", &s.bob)
 	list(200, "", &secondKey)
 
-	// The second key is refused only while bob is disabled.
+	// The second key is refused while bob is disabled, and works again when he is enabled.
 	must.Succeed(t, s.accounts.SetDisabled(ctx, s.bob.ID, true))
 	list(403, "InvalidAccessKeyId", &secondKey)
 	must.Succeed(t, s.accounts.SetDisabled(ctx, s.bob.ID, false))

@@ -213,7 +213,8 @@ func (a answer) code() string {
 		// MinIO's admin API answers in JSON.
 		return e.Code
 	case !strings.Contains(a.body, "<Error"), xml.Unmarshal([]byte(a.body), &e) != nil:
-		// The body is no XML error. If it is one, this case has decoded it into e.
+		// The body is no XML error, so it has no code. The following cases use e, into which this
+		// case's condition has decoded the body.
 	case e.XMLName.Local == "Error":
 		return e.Code
 	case e.XMLName == xml.Name{Local: "ErrorResponse"}:

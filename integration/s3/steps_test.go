@@ -17,12 +17,12 @@ type steps struct {
 	mu sync.Mutex
 	n  int
 
-	// before, if set, runs ahead of step n, counted from 1. If it returns an error, the call fails
-	// with that error and never reaches the server.
+	// before, if set, is a hook that runs ahead of step n, counted from 1. If the hook returns an
+	// error, the call fails with that error and never reaches the server.
 	before func(n int) error
 
-	// after, if set, runs when the server has executed step n. If it returns an error, the caller
-	// gets that error instead of the result.
+	// after, if set, is a hook that runs when the server has executed step n. If the hook returns
+	// an error, the caller gets that error instead of the result.
 	after func(n int) error
 }
 
@@ -39,7 +39,8 @@ func killed(t cluster.Topology, n int, after bool) *steps {
 			return nil
 		}
 	}
-	// The result of step n never arrives. With after, the step still reaches the server.
+	// The result of step n never arrives. If the argument after is true, that step still reaches
+	// the server.
 	s.before = failsBeyond(n - 1)
 	s.after = failsBeyond(n - 1)
 	if after {
@@ -102,8 +103,9 @@ type keysOnly struct {
 	others
 }
 
-// others gives keysOnly the remaining methods of a name server, from an interface that stays nil.
-// They are embedded one level deeper than those of Keys, so the methods of Keys take precedence.
+// others supplies the methods of a name server that keysOnly does not get from Keys. They come from
+// an interface that stays nil. They are embedded one level deeper than the methods of Keys, so the
+// methods of Keys take precedence.
 type others struct{ cluster.NameServer }
 
 func (s *steps) Shares(b cluster.BucketID) ([]cluster.Share, error) {

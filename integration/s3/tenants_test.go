@@ -134,7 +134,8 @@ func (s *site) administration(name string, victim *account.User) (all []ask) {
 		s.t.Errorf("the API has only %d operations", len(all))
 	}
 
-	// These are the requests of the older API, each as its method and what follows "/?ostor-".
+	// These are the requests of the older management API. Each string has the method, and the part
+	// of the target that follows "/?ostor-".
 	user := "&id=" + victim.ID.String()
 	for _, r := range []string{
 		"GET users", "GET users" + user + "&space", "PUT users&emailAddress=more@example.com",

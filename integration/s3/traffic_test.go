@@ -71,7 +71,8 @@ func TestTraffic(t *testing.T) {
 		t.Errorf("got %s\nwant %s", got.body, want)
 	}
 
-	// Only when a period is over does the older API list it, and can it be deleted.
+	// The older API lists a traffic period only when the period is over. Only then can the period
+	// be deleted.
 	listPeriods := ask{method: "GET", target: "/?ostor-usage", who: &s.root}
 	if got := s.want(200, "", listPeriods); p.Over || !strings.Contains(got.body, `"nr_items":0`) {
 		t.Errorf("%t %s", p.Over, got.body)

@@ -25,8 +25,8 @@ import (
 )
 
 // mountDelay is the simulated time that each read, write and sync takes in the tests of this file.
-// Nothing else takes any time, so the duration of a request shows for how many operations of the
-// mount it has waited in a row.
+// Nothing else takes any time, so the duration of a request shows how many operations of the mount
+// it has waited for, one after the other.
 const mountDelay = 5 * time.Millisecond
 
 // waitCase says how often a PUT and a GET of an object of some size may wait for the mount, one
@@ -37,22 +37,22 @@ type waitCase struct {
 	get            int
 }
 
-// TestWaits checks for how many consecutive operations of the mount a PUT and a GET wait. That
-// number decides their latency on a slow file system.
+// TestWaits checks how many operations of the mount a PUT and a GET must wait for, one after the
+// other. That number decides their latency on a slow file system.
 func TestWaits(t *testing.T) {
 	t.Parallel()
 	testWaits(t, []waitCase{
 		// The smallest objects need only one durable step, which stores the name.
 		{0, 2, 2, 0}, {2 << 10, 2, 2, 0},
-		// Small objects first need a step that stores the object's record.
+		// Small objects need a second step, which stores the object's record before the name.
 		{16 << 10, 4, 4, 0}, {64 << 10, 4, 4, 0},
-		// Larger objects need a further step before that, which writes their blocks.
+		// Larger objects need a third step, which writes their blocks before the record is stored.
 		{100 << 10, 6, 7, 2}, {1 << 20, 6, 7, 1}, {3<<20 + 5, 6, 6, 1},
 	})
 }
 
-// TestWaitsOfLargeObjects checks for how many consecutive operations of the mount the requests for
-// large objects and for multipart uploads wait.
+// TestWaitsOfLargeObjects checks how many operations of the mount a request must wait for, one
+// after the other. It covers large objects and multipart uploads.
 func TestWaitsOfLargeObjects(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "moves a gigabyte")
@@ -151,7 +151,7 @@ func newSlowSite(t *testing.T, fuse bool) slowSite {
 }
 
 // count waits until the site is idle, and sends a request that must succeed. It returns the reply,
-// and for how many operations of the mount the request has waited in a row.
+// and the number of operations of the mount that the request has waited for, one after the other.
 func (s slowSite) count(method, target, body string, header ...string) (answer, int) {
 	s.t.Helper()
 	// A simulated minute lets the background work of earlier requests end.
@@ -192,14 +192,16 @@ func (fs lockingFS) Create(name string) (fsbackend.File, error) {
 	return lockingFile{f, make(chan struct{}, 1)}, err
 }
 
-// WriteAt writes while it holds the file's lock, which is the one place in the channel inode.
+// WriteAt writes while it holds the file's lock. The lock is the channel f.inode, which has room
+// for one value.
 func (f lockingFile) WriteAt(p []byte, off int64) (int, error) {
 	f.inode <- struct{}{}
 	defer func() { <-f.inode }()
 	return f.File.WriteAt(p, off)
 }
 
-// Datasync syncs while it holds the file's lock, which is the one place in the channel inode.
+// Datasync syncs while it holds the file's lock. The lock is the channel f.inode, which has room
+// for one value.
 func (f lockingFile) Datasync() error {
 	f.inode <- struct{}{}
 	defer func() { <-f.inode }()

@@ -119,7 +119,9 @@ func describe(t *testing.T, r *http.Request) string {
 			h.Set(name, fmt.Sprint(len(h.Get(name)), " characters"))
 		}
 	}
-	if r.URL.Query().Has("notification") { // Here the checksum is optional, and only our client sends it.
+	// For a bucket's notification configuration the checksum is optional, and only our client sends
+	// it.
+	if r.URL.Query().Has("notification") {
 		h.Del("X-Amz-Checksum-Crc32")
 	}
 	var lines []string

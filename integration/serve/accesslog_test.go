@@ -118,8 +118,8 @@ func TestWhatAKeyDid(t *testing.T) {
 			did = append(did, "200 SecurityToken GetSessionToken", "200 PutObject temporary")
 			awaitPast(t, s, did, "--access-key", leaked.AccessKey)
 
-			// After the deletion and a crash, the trace must also list the refused attempts with
-			// the key, but not those with an unknown key.
+			// After the deletion of the leaked key and a crash, the trace must also list the
+			// refused attempts with that key, but not those with an unknown key.
 			s.Run("ostor", "key", "delete", leaked.AccessKey)
 			s.Kill()
 			s.Serve()
@@ -136,8 +136,8 @@ func TestWhatAKeyDid(t *testing.T) {
 			}
 
 			// The same search through the endpoint must show each caller only what they may see.
-			// The operator sees all. The key's account misses one of the two late attempts, and
-			// another account sees nothing.
+			// The operator sees all. The leaked key's account sees only one of the two refused GETs
+			// that came after the key's deletion, and another account sees nothing.
 			for keys, want := range map[harness.Keys][]string{s.Keys: all, good: append(did, "403 GetObject late"),
 				s.CreateUser("other@example.com").Keys: nil} {
 				remote := s.For(t)

@@ -207,8 +207,8 @@ func sendSecrets(t *testing.T, s *rig.Store) []string {
 	return []string{signed.Query().Get("X-Amz-Signature"), temporary.SessionToken[:30], temporary.SecretKey}
 }
 
-// sendMisplacedToManagement sends the secret in the constant misplaced to management requests and
-// commands that expect the id of an access key.
+// sendMisplacedToManagement sends the test's secret (the constant misplaced) in management requests
+// and commands, where they expect the id of an access key.
 func sendMisplacedToManagement(t *testing.T, s *rig.Store) {
 	t.Helper()
 	customer := s.CreateUser("ada@example.com")

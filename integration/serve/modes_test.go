@@ -60,7 +60,7 @@ func TestStartAfterModesWereLost(t *testing.T) {
 	must.Succeed(t, errors.Join(os.Mkdir(c.Local, 0o700), os.WriteFile(c.MetricsToken, []byte("t"), 0o600)))
 	first, err := startOnce(t, c, dir)
 	must.Succeed(t, err)
-	// The last of these modes are those that a plain copy leaves.
+	// The last entry sets the permissions that a plain copy of the files would have.
 	for _, modes := range []string{"g+rwX", "777", "u=rwX,go=rX"} {
 		harness.Run(t, exec.Command("chmod", "-R", modes, dir))
 		again, err := startOnce(t, c, dir)
@@ -70,7 +70,7 @@ func TestStartAfterModesWereLost(t *testing.T) {
 		if again.SecretKey != first.SecretKey {
 			t.Errorf("after chmod -R %s: the first user has another key", modes)
 		}
-		// closed has the permission bits that must be off.
+		// For each path, the map has the permission bits that must be off.
 		for path, closed := range map[string]fs.FileMode{
 			c.Run: 0o077, c.MetricsToken: 0o007, filepath.Join(dir, daemon.KeyFile): 0o007,
 		} {
@@ -112,8 +112,9 @@ func TestStartInClutter(t *testing.T) {
 	}
 }
 
-// TestMinIOStaysUntouched gives ostor the drive of a MinIO in each role that a directory can have.
-// ostor must refuse, advise `ostor migrate`, and change nothing.
+// TestMinIOStaysUntouched gives ostor the drive of a MinIO in each way in which it can be given a
+// directory, such as the store or the image's volume. ostor must refuse, advise `ostor migrate`,
+// and change nothing.
 func TestMinIOStaysUntouched(t *testing.T) {
 	t.Parallel()
 	top := t.TempDir()
@@ -122,8 +123,8 @@ func TestMinIOStaysUntouched(t *testing.T) {
 		must.Succeed(t, os.MkdirAll(filepath.Join(drive, name), 0o700))
 	}
 	before := allPaths(t, top)
-	// The settings in apart keep the host's own directories out of the drive. elsewhere is a
-	// directory for a store.
+	// The variable apart has settings that keep the host's own directories out of the drive. The
+	// variable elsewhere has a directory for a store.
 	apart, elsewhere := smallStore(t)
 	serve := func(c daemon.Config, dir string) error {
 		_, err := startOnce(t, c, dir)
@@ -149,14 +150,15 @@ func TestMinIOStaysUntouched(t *testing.T) {
 }
 
 // TestVolumeOfAnotherOwner starts a store as a user who may not write to its directory, and checks
-// the advice in the error. Under root, the test makes such a directory, and runs itself again as
-// the user nobody. Any other user cannot make a directory of another owner, and so tries to create
-// the store directly below "/".
+// the advice in the error. If root runs the test, it makes such a directory, and runs itself again
+// as the user nobody. Other users cannot make a directory that belongs to somebody else, so for
+// them the test tries to create the store directly below "/".
 func TestVolumeOfAnotherOwner(t *testing.T) {
 	const nobody, variable = 65534, "OSTOR_TEST_VOLUME"
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		// The variable is set if root has started this run of the test.
+		// The environment variable is set if this run of the test was started by the same test
+		// running as root.
 		dir := os.Getenv(variable)
 		want := "chown -R %d:%d "
 		if dir == "" {

@@ -23,8 +23,8 @@ const (
 	// unsafe.
 	acceptUnsafe = "--accept-unsafe-mount"
 
-	// unknownType is a mount option that makes sshfs report another type of file system. It then
-	// stands for a file system that caches listings, and that ostor does not know.
+	// unknownType is a mount option that makes sshfs report another type of file system. The mount
+	// then stands for a file system that caches listings, and whose type ostor does not know.
 	unknownType = "subtype=unheardof"
 )
 
@@ -148,7 +148,7 @@ func TestUnsafeMountUntilAccepted(t *testing.T) {
 func TestTakeoverOnCachedListings(t *testing.T) {
 	t.Parallel()
 	// A takeover is allowed if the operator accepts the mount, or if ostor does not know its type.
-	// options are for sshfs, and flags for ostor.
+	// The field options has mount options for sshfs, and flags has flags for ostor.
 	for name, c := range map[string]struct {
 		options, flags []string
 		warning        string

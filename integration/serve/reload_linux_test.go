@@ -79,7 +79,7 @@ func TestHangupAtStart(t *testing.T) {
 	p := harness.Start(t, s.ServeCommand(), syscall.SIGKILL)
 	var pipe *os.File
 	rig.Wait.For(t, "the program to open the pipe", func() (err error) {
-		// Without a reader, this call fails at once.
+		// This open fails at once as long as the program has not opened the pipe for reading.
 		pipe, err = os.OpenFile(s.Path(settingsFile), os.O_WRONLY|syscall.O_NONBLOCK, 0)
 		return err
 	})
@@ -119,7 +119,7 @@ func TestHangupReloadsAgent(t *testing.T) {
 }
 
 // awaitChild waits until an agent has a child process that runs program, and returns its process
-// id. It ignores the process with the id former.
+// id. It ignores the process whose id is in the argument former.
 func awaitChild(t *testing.T, agent *rig.Service, program string, former int) (pid int) {
 	t.Helper()
 	rig.Wait.Until(t, program, func() bool {

@@ -65,7 +65,8 @@ func TestRotateClusterKey(t *testing.T) {
 	}
 	must.Succeed(t, put(permanent, "first"))
 
-	// Keep one client with each kind of keys writing encrypted objects in the background.
+	// Start two clients that keep writing encrypted objects in the background, one with permanent
+	// keys and one with temporary keys.
 	var clients sync.WaitGroup
 	working, stop := context.WithCancel(ctx)
 	defer stop()
@@ -83,7 +84,8 @@ func TestRotateClusterKey(t *testing.T) {
 		})
 	}
 
-	// rotate replaces the cluster key. While the clients work, it then waits for one more request.
+	// rotate replaces the cluster key. If the clients are still working, it then waits until they
+	// have finished one more request.
 	rotate := func(endSessions bool) {
 		t.Helper()
 		before := requests.Load()
@@ -220,7 +222,7 @@ func TestLostNewestKey(t *testing.T) {
 	c, dir := smallStore(t)
 	key := filepath.Join(dir, daemon.KeyFile)
 	// serve starts and stops the store, and returns the access key of the first user. If there is
-	// no second cluster key, it rotates the key in between.
+	// no second cluster key, it rotates the cluster key while the store runs.
 	serve := func() (string, error) {
 		t.Helper()
 		s3, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})

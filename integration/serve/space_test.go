@@ -43,8 +43,8 @@ func TestUsedSpace(t *testing.T) {
 	fsys, err := fsbackend.NewOS(dir)
 	must.Succeed(t, err)
 
-	// figures are bytes of current versions, old versions, unfinished uploads, deleted contents
-	// that wait to be freed, and what copies save by sharing blocks.
+	// figures has five counts of bytes: current versions, old versions, unfinished uploads, deleted
+	// contents that wait to be freed, and the bytes that copies save by sharing blocks.
 	type figures struct{ current, old, uploads, waiting, shared int64 }
 	var want figures
 	// check waits until the store reports the figures in want, and a total that equals du's.
@@ -107,8 +107,8 @@ func TestUsedSpace(t *testing.T) {
 	want.waiting += large
 	check("an aborted upload")
 
-	// Pause a PUT just after the middle of its body. The body waits for the pipe gate, until its
-	// other end, opener, is closed.
+	// Pause a PUT just after the middle of its body. There the body reads from the pipe "gate",
+	// which blocks until the test closes its other end, "opener".
 	const half = 4 << 20
 	slow, err := request("PUT", "/box/slow", 2*half).Signed(t.Context())
 	must.Succeed(t, err)

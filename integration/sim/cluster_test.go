@@ -232,7 +232,7 @@ type nameEngine struct{ *nameserver.Server }
 func (e nameEngine) Checkpoint(ctx context.Context) error { return e.Flush(ctx) }
 
 // keepGateway runs a gateway on the host, and starts it again whenever it has died. While a gateway
-// runs, it is stored in the parameter at.
+// runs, it is stored in the pointer "at".
 func (h *host) keepGateway(ctx context.Context, at *atomic.Pointer[liveGateway]) {
 	w := h.w
 	for w.sleep(unit / 4) {
@@ -255,8 +255,8 @@ func (h *host) keepGateway(ctx context.Context, at *atomic.Pointer[liveGateway])
 	}
 }
 
-// runGateway runs a gateway in process p, until p dies or the run ends. Meanwhile, clients find the
-// gateway in the parameter at.
+// runGateway runs a gateway in process p, until p dies or the run ends. Meanwhile the gateway is
+// stored in the pointer "at", where clients find it.
 func (h *host) runGateway(p *process, at *atomic.Pointer[liveGateway]) {
 	w := h.w
 	topo, err := p.topology()
@@ -314,16 +314,16 @@ func simulateCluster(t *testing.T, s settings) *world {
 		// first, which can outlive their requests.
 		time.Sleep(time.Minute)
 	})
-	// Check the history, unless the run has a mutant and has noticed it already.
+	// Check the history, unless the run has a mutant and has already found a violation.
 	if len(w.bad) == 0 || s.mutant == "" {
 		began := time.Now()
 		bad, unchecked := w.site.s3.check()
 		w.logf("the history was checked in %v", time.Since(began))
 		w.bad = append(w.bad, bad...)
 		w.n.unchecked.Add(int64(unchecked))
-
-		// Count the checked operations by kind, for the report.
 	}
+
+	// Count the checked operations by kind, for the report.
 	w.kinds = make(map[string]int)
 	for i := range w.site.s3.ops {
 		if o := &w.site.s3.ops[i]; !o.void {
@@ -392,7 +392,8 @@ func (w *world) pickGateway() *liveGateway {
 		first = woken
 	}
 
-	// Take the first running gateway from there on. Runs with hintSleeps skip frozen gateways.
+	// Take the first running gateway in the list, starting at the chosen host. Runs with hintSleeps
+	// skip frozen gateways.
 	for i := range w.site.gateways {
 		d := w.site.gateways[(first+i)%len(w.site.gateways)].Load()
 		if d == nil {

@@ -74,8 +74,8 @@ func (p *process) mutateObjectServer(os *objserver.Server) cluster.ObjectServer 
 	return os
 }
 
-// CloneObject makes a clone, and records its origin. ReadObject then reads the origin instead,
-// which fails once the origin is deleted.
+// CloneObject makes a clone, and records its origin. The mutant's ReadObject then reads the origin
+// instead of the clone, which fails once the origin is deleted.
 func (m *mutantObjects) CloneObject(ctx context.Context, id, from cluster.ObjectID, offset, length int64) (
 	cluster.ObjectInfo, error) {
 	info, err := m.Server.CloneObject(ctx, id, from, offset, length)
@@ -112,7 +112,8 @@ func (p *process) partners() *nameserver.Partners {
 	// Most mounts show the new file names of other hosts at once, so most runs rely on that.
 	all.FreshNames = p.w.seed%4 != 3
 	if send := all.Replicate; p.w.is(backupNotAsked) {
-		// The mutant does not ask its partner whether that is still its backup, and assumes a yes.
+		// The mutant does not ask whether its partner is still its backup. It assumes that the
+		// answer is yes.
 		type reply = cluster.ReplicaReply
 		all.Replicate = func(ctx context.Context, to cluster.ServiceID, m cluster.ReplicaMessage) (reply, error) {
 			if m.Kind == cluster.ReplicaFollow {
@@ -217,7 +218,7 @@ var clusterMutants = []struct {
 	name  string
 	hint  hint   // the hint that helps to notice the mutant
 	seed  uint64 // the seed of the first run
-	runs  int    // the mutant must be noticed within this many runs; 0 = too rare for a limit
+	runs  int    // the mutant must be noticed within this many runs; 0 if it is noticed too rarely for a limit
 	quick bool   // the mutant is tried even without OSTOR_CRASH=long
 }{
 	{replyBeforeDurable, hintWrites, 1, 20, false},
@@ -261,14 +262,15 @@ func TestClusterMutants(t *testing.T) {
 }
 
 // TestLostWriteIsNotExcused covers the runs in which a held write may fail because its guard has
-// expired. They must still notice a name server that acknowledges such a write.
+// expired. These runs must still notice a mutant name server that acknowledges such a write.
 func TestLostWriteIsNotExcused(t *testing.T) {
 	longtest.Only(t, "simulates clusters")
 	if *seedFlag+*clusterFlag != 0 {
 		t.Skip("replaying one seed")
 	}
 	s := settings{hosts: 3, faults: clusterUnits * unit, mutant: guardMadeAgain, hint: hintLate}
-	// Try the seeds whose gateways hold requests, until one run reports a name for freed bytes.
+	// Try the seeds whose gateways hold requests, until one run reports that a name refers to freed
+	// bytes.
 	for s.seed = 1; s.seed <= 60; s.seed++ {
 		if !s.holds() {
 			continue

@@ -151,7 +151,8 @@ func (h *history) check() (bad []string, unchecked int) {
 			// values are unique.
 			if ret == noReply {
 				at, counts := seen[h.value(i)]
-				if o.kind == opErase { // it leaves no value to see, so it always counts
+				// An erase leaves no value that a read could see, so it always counts.
+				if o.kind == opErase {
 					at = noReply
 					counts = true
 				}
@@ -168,8 +169,8 @@ func (h *history) check() (bad []string, unchecked int) {
 				Output: found, Return: ret})
 		}
 
-		// The function zones needs unique values. The keys of objects lack them, because an erase
-		// restores the initial value.
+		// The function zones needs unique values. The keys on object servers do not have unique
+		// values, because an erase restores the initial value.
 		if key < firstObjectKey {
 			if v := zones(list); v != "" {
 				bad = append(bad, fmt.Sprintf("key %d is not linearizable: %s", key, v))

@@ -79,8 +79,8 @@ func Err(id int, err error) error {
 	return err
 }
 
-// Number returns ten times x if the mutation with the id larger is on, a tenth of x if the mutation
-// smaller is on, and otherwise x.
+// Number returns x, unless one of two mutations is on. The arguments larger and smaller are their
+// ids. The first mutation returns ten times x, and the second a tenth of x.
 func Number[T ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64](
 	larger, smaller int, x T,
 ) T {
