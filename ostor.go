@@ -68,8 +68,8 @@ type Options struct {
 	// get 200 and other requests get 503. If it fails, the start fails. Fill may be nil.
 	Fill func(context.Context, *Server, http.Handler) error
 	// Announce is called as the last step of the start, for a program that shows the keys of a new
-	// user once. If it fails, the start fails. The exception is a failure from a full disk while no
-	// user is new. Announce may be nil.
+	// user once. If it fails, the start fails. But if it fails because a disk is full, and there
+	// are no new keys to show, the start goes on. Announce may be nil.
 	Announce func(*Server) error
 }
 
@@ -99,7 +99,7 @@ type Server struct {
 
 	hurry     context.CancelFunc // makes the leases end instead of waiting for a mount that hangs
 	running   context.Context    // ends when Shutdown has stopped the gateway
-	stop      context.CancelFunc // cancels running
+	stop      context.CancelFunc // cancels the context in the field running
 	mu        sync.Mutex         // guards services after Start
 	followers sync.WaitGroup     // the goroutines that stop services which are removed from the volume
 }
@@ -148,8 +148,8 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	// From here on, a failure must stop what has been started.
 	s = &Server{env: env, untune: func() {}, untrace: func() {}, unschedule: func() {}, unwatch: func() {}}
 	s.running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
-	// Leases survive a pause of the mount until hurry is called: by Shutdown, after a remount, or
-	// if ctx ends during the start.
+	// Leases survive a pause of the mount until hurry is called. That happens in Shutdown, after
+	// the file system was mounted again, and if ctx ends during the start.
 	graceful, hurry := context.WithCancel(s.running)
 	s.hurry = hurry
 	env.SurvivePauses(graceful)
@@ -283,7 +283,8 @@ func (s *Server) startServices(ctx context.Context) error {
 		return err
 	}
 
-	// The settings ns and os apply only to a new volume, so warn if they ask for something else.
+	// The settings ns and os apply only to a new volume, so warn if they do not match the servers
+	// that the volume has.
 	c := &e.Config
 	wantsOtherNames := c.Names > 1 && c.Names != len(v.Names)
 	wantsMoreObjects := c.Objects > 1 && c.Objects > len(v.Objects())
@@ -345,8 +346,8 @@ func (s *Server) startGateway(ctx context.Context, l net.Listener, registry prom
 		return err
 	}
 
-	// The buckets must exist before clients are let in. With Fill, they are made after it, while
-	// the gateway is still closed.
+	// The default buckets must exist before clients are let in. If Options.Fill is set, they are
+	// made after Fill has run, while the gateway is still closed.
 	firstBuckets := func() error {
 		err := makeBuckets()
 		if err == nil && o.BucketDirs {
@@ -387,8 +388,8 @@ func (s *Server) findKeys(ctx context.Context, accounts *account.Accounts) error
 		const fromStart, limit, withSecrets = 0, 1, false
 		others, _, err = accounts.Page(ctx, fromStart, limit, withSecrets)
 		if err != nil || len(others) > 0 {
-			// If there are other users, an administrator has deleted the first one. Do not create
-			// it again.
+			// If there are other users, an administrator has deleted FirstUser. Do not create it
+			// again.
 			return err
 		}
 		u, err = s.makeFirstUser(ctx, accounts)
@@ -423,7 +424,7 @@ func (s *Server) Close() error {
 
 // Shutdown is like Close, but gives up when ctx ends.
 func (s *Server) Shutdown(ctx context.Context) (err error) {
-	// Stop the gateway first, because its running requests need the servers.
+	// Stop the gateway before the servers, because its running requests need them.
 	s.hurry()
 	s.unschedule()
 	s.unwatch()

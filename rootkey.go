@@ -49,7 +49,7 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) (
 		if err != nil {
 			return nil, fmt.Errorf("set the key of the first user: %w", err)
 		}
-		// A new user has got a generated key too. Revoke it, because nobody knows it.
+		// Creating the user has also generated a key. Revoke that key, because nobody knows it.
 		if made {
 			if err := accounts.RevokeKey(ctx, u.ID, u.Keys[0].AccessKey); err != nil {
 				return nil, err

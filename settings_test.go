@@ -45,8 +45,9 @@ func TestMistakesInFiles(t *testing.T) {
 			c := storetest.Config(t)
 			c.Console = "127.0.0.1:0"
 			set(&c, file)
-			// A start goes on without some files if they take 2 s to read. Simulated time does not
-			// advance during a read, so that cannot happen here, however busy the machine is.
+			// A start ignores some of these files if reading them takes 2 s. Simulated time does
+			// not advance during a read, so that timeout cannot occur here, however busy the
+			// machine is.
 			var err error
 			synctest.Test(t, func(t *testing.T) {
 				_, err = ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir(), Config: &c})

@@ -133,14 +133,15 @@ func (l *garbageList) addEntry(ctx context.Context, r reader, server cluster.Ser
 	case table.GarbageTable:
 		return l.eachLink(ctx, r, table.TablePrefix(g.Bucket, g.Key, g.ID), add)
 	case table.GarbageUpload:
-		// If the upload was completed, the objects in the part table with its id are not garbage.
+		// If the upload was completed, there is a part table with the upload's id. The objects in
+		// that table are not garbage.
 		completed := table.TablePrefix(g.Bucket, g.Key, g.ID)
 		if err := l.eachLink(ctx, r, completed, func(link cluster.Link) { keep[link] = true }); err != nil {
 			return err
 		}
 		return l.eachLink(ctx, r, table.PartsPrefix(g.Bucket, g.Key, cluster.UploadID(g.ID)), add)
 	case table.GarbageBucket:
-		// A bucket that is not sealed any more has no garbage content.
+		// If the bucket is not sealed any more, its content is not garbage.
 		if seal, err := getSeal(r, g.Bucket); err != nil || !seal.Sealed() {
 			return err
 		}

@@ -53,7 +53,8 @@ func TestTotalUnderWrites(t *testing.T) {
 		}
 		writers.Wait()
 
-		// A second count would fail, so the 160 names must come from the total in memory.
+		// Make any further reading of the counters fail, so that the 160 names must come from the
+		// total in memory.
 		s.space.usage.Count = func(*store.Snapshot) (cluster.ClassUsage, error) {
 			return cluster.ClassUsage{}, errors.New("the counters were read again")
 		}
@@ -128,7 +129,8 @@ func TestGarbageList(t *testing.T) {
 			deleted[l] = true
 		}
 	}
-	// Two are from the keys. The uploads 0 to 3 give 1, 3, 2 and 3.
+	// The deleted objects are two from the overwritten key and the deleted bucket, and 1, 3, 2 and
+	// 3 from the uploads 0 to 3.
 	if len(deleted) != 11 || !maps.Equal(listed, deleted) {
 		t.Errorf("listed %v, deleted %v, want the same 11", listed, deleted)
 	}

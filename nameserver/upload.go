@@ -325,8 +325,8 @@ func (s *Server) AbortUpload(ctx context.Context, bucket cluster.BucketID, key s
 	return s.abortUpload(ctx, bucket, key, id, nil)
 }
 
-// abortUpload aborts an upload for a client or for a lifecycle rule. notes ask to queue an event
-// for the abort. Only lifecycle rules pass any.
+// abortUpload aborts an upload for a client or for a lifecycle rule. The parameter "notes" says
+// which events to queue for the abort. Only lifecycle rules pass notes.
 func (s *Server) abortUpload(ctx context.Context, bucket cluster.BucketID, key string, id cluster.UploadID,
 	notes []cluster.Note) error {
 	if err := checkUpload(bucket, key, id); err != nil {

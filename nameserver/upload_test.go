@@ -166,8 +166,8 @@ func TestLargestPieces(t *testing.T) {
 	if _, err := s.CompleteUpload(ctxb, r); err != nil {
 		t.Fatalf("complete an upload with %d objects: %v", objects, err)
 	}
-	// While the link index is being built, the collector adds entries to it, so its batches are
-	// larger.
+	// While the link index is being built, the garbage collector also adds entries to that index,
+	// which makes the collector's batches larger.
 	s.indexer.active.Store(true)
 	remove(t, s, bucket, key)
 	collectNow(t, s)

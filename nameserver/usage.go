@@ -29,7 +29,8 @@ import (
 // usageRow is the value of table.TagUsage: what the names in one slot of a bucket use.
 type usageRow struct {
 	changed int64 // time of the last change, in milliseconds since 1970
-	// hour is the use during the hour of the last change, and last the use during the hour before.
+	// The field "hour" is the use during the hour of the last change. The field "last" is the use
+	// during the hour before that.
 	hour, last hourUse
 	classes    [cluster.MaxStorageClass + 1]cluster.ClassUsage
 }
@@ -240,7 +241,9 @@ func (u *usageEditor) open() {
 	case u.err != nil:
 	case u.s.usage.counting.Load() != 0: // a recount is running, so find out how far it has got
 		u.passed, u.err = getUsageState(u.tx)
-	default: // before its first change in an hour, remember what the row had at the end of the last
+	// Before the row's first change in an hour, remember what it had at the end of the previous
+	// hour.
+	default:
 		u.s.usage.closings.note(u.rowKey, &u.row, now)
 	}
 	u.row.advance(now)
@@ -322,7 +325,8 @@ func (s *Server) dropUsage(tx *store.Tx, bucket cluster.BucketID) error {
 		var row usageRow
 		slot, ok := table.SlotOfUsageKey(k)
 		served := ok && (slots == nil || !slots.closed.Has(slot))
-		if served && row.decode(v) == nil { // the server's total in memory includes only such rows
+		// The server's total in memory includes only the rows of served slots that can be decoded.
+		if served && row.decode(v) == nil {
 			s.space.usage.Change(tx, usageChange(row.total(), cluster.ClassUsage{}))
 		}
 		tx.Delete(append([]byte(nil), k...))

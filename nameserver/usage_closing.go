@@ -16,8 +16,9 @@ const (
 	maxClosings = 100_000 // rows that are remembered for each hour
 )
 
-// closings remembers what rows of counters had before their first change in each of the last hours.
-// No other lock is taken while mu is held.
+// closings remembers the values that the rows of counters had at the start of the current hour and
+// of the previous one. It notes a row before the row's first change in an hour. No other lock is
+// taken while mu is held.
 type closings struct {
 	mu    sync.Mutex
 	hours [closedHours]closedRows
@@ -25,7 +26,7 @@ type closings struct {
 
 // closedRows has the values that rows of counters had before their first change in one hour.
 type closedRows struct {
-	before int64                      // that hour, counted from 1970
+	before int64                      // the hour in which the rows changed, counted from 1970
 	rows   map[string]cluster.Closing // by the key of the row
 }
 
@@ -51,12 +52,14 @@ func (c *closings) note(key []byte, row *usageRow, now int64) {
 // returns an estimate from the current value. hour counts from 1970, and now is in milliseconds.
 func (c *closings) at(key []byte, row *usageRow, hour, now int64) cluster.Closing {
 	present := row.closing()
-	// A row that has not changed since that hour still has the value.
+	// A row that has not changed since the requested hour still has its value from the end of that
+	// hour.
 	if present.Changed <= hour {
 		return present
 	}
-	// For a recent hour, the value may be remembered. If not, and if the row last changed in the
-	// following hour, the peak of the wanted hour bounds the estimate.
+	// The value at the end of a recent hour may be remembered. If it is not, the current value
+	// serves as an estimate. If the row last changed in the hour after the wanted one, the row
+	// still has the wanted hour's peak, and the estimate must not exceed that peak.
 	if now/hourMs <= hour+closedHours {
 		if noted, ok := c.find(key, hour); ok {
 			return noted

@@ -70,7 +70,8 @@ func getUsageState(r getter) (usageState, error) {
 // openUsage stores that this owner keeps the counters up to date, and starts a recount if they are
 // not up to date yet. tx must be durable before the server answers a request.
 func (s *Server) openUsage(tx *store.Tx) error {
-	// Assume a recount. Its first step ends it at once if the stored counters are complete.
+	// Assume at first that a recount is needed. If the stored counters are complete, the recount
+	// ends with its first step.
 	s.usage.counting.Store(s.usage.resets.Add(1))
 	st, err := getUsageState(tx)
 	if err != nil {
@@ -83,7 +84,8 @@ func (s *Server) openUsage(tx *store.Tx) error {
 		return nil
 	}
 
-	// Count again if an owner has served without keeping the counters, or if the slots differ.
+	// Count again if an owner has served without keeping the counters, or if the names are divided
+	// into slots in another way than when they were counted.
 	placementChanged := s.opts.Moves != nil && st.placement != s.opts.Moves.Placement
 	if s.opts.Served > st.generation || st.generation == 0 || placementChanged {
 		st.next = countStart
@@ -285,7 +287,8 @@ func (c *countStep) entry(k, v []byte) (skip []byte, parts int, err error) {
 	// An old row of counters is to be removed.
 	if k[0] == table.TagUsage {
 		slot, ok := table.SlotOfUsageKey(k)
-		// Keep the counters of a slot that is being received. They come from the source.
+		// Keep the counters of a slot that is being received. They come from the name server that
+		// sends the slot.
 		beingReceived := ok && st != nil && st.away.Has(slot) && st.moving.Has(slot)
 		if !beingReceived {
 			c.old = append(c.old, bytes.Clone(k))

@@ -13,9 +13,9 @@ import (
 )
 
 // TestRandomCounts checks the usage counters while slots move to and fro and a client writes.
-// Meanwhile messages are lost, counters are rebuilt, servers are killed, and commands open them.
-// Sometimes a server finds that release 0.1.0, which keeps no counters, has served before it. In
-// the end the counters must equal a new count, and no name may be lost.
+// Meanwhile messages are lost, counters are rebuilt, servers are killed, and tools such as fsck
+// open the stopped servers. Sometimes a server finds that release 0.1.0, which keeps no counters,
+// has served before it. In the end the counters must equal a new count, and no name may be lost.
 func TestRandomCounts(t *testing.T) {
 	t.Parallel()
 	const slotsPerBucket, noCleanStop = 64, false
@@ -136,8 +136,8 @@ func disturbCounts(v *slotVolume, bucket cluster.BucketID, intn func(int) int, s
 		}
 		s := v.servers[intn(2)].Load()
 		action := intn(4)
-		// A server refuses moves while it rebuilds its counters. So start no more rebuilds once a
-		// move has taken long.
+		// A server refuses moves while it rebuilds its counters. So start no more rebuilds once
+		// faultsOff says that a move has taken long.
 		rebuilds := action < 2
 		if rebuilds && v.faultsOff.Load() {
 			continue

@@ -133,7 +133,8 @@ func TestHours(t *testing.T) {
 	st.clock.Advance(30 * time.Minute)
 	hour("half an hour", 500, 1000)
 
-	// 2000 bytes exist from 4:00 to 4:15, and nothing afterwards. That shows at 5:00.
+	// 2000 bytes exist from 4:00 to 4:15, and nothing afterwards. The figures of the last full hour
+	// show that only from 5:00 on.
 	embed("b", 1000)
 	st.clock.Advance(15 * time.Minute)
 	remove(t, s, bucket, "a")
@@ -291,8 +292,8 @@ func TestClosing(t *testing.T) {
 		}
 	}
 
-	// Write one byte in each of the hours first, first+5 and first+6. Changed is the hour of the
-	// last change before the end that is asked for.
+	// Write one byte in each of the hours first, first+5 and first+6. In each result, Changed is
+	// the last hour with a change, up to and including the requested hour.
 	put(t, st, s, bucket, "a", cluster.Unversioned)
 	want(first-1, cluster.Closing{})
 	st.clock.Advance(5 * time.Hour)

@@ -19,8 +19,8 @@ const (
 	defaultLimit = 1000
 	maxLimit     = 10000   // a request with a larger limit gets this one
 	maxPageBytes = 2 << 20 // a page ends after the entry that exceeds it
-	// maxSkipped is after how many hidden keys, such as delete markers, a page ends. Skipping so
-	// many takes 10 ms.
+	// maxSkipped is the most hidden keys, such as delete markers, that a listing skips before it
+	// ends the page. Skipping so many takes 10 ms.
 	maxSkipped   = 50_000
 	maxGuardTime = 7 * 24 * time.Hour
 )
@@ -144,8 +144,9 @@ func checkMetadata(e *cluster.Entry) (err error) {
 	if err != nil {
 		return err
 	}
-	// Check that the attributes of object lock can be decoded. CheckRetention does only that when
-	// it gets no old attributes, so the time and the bypass do not matter.
+	// Check that the attributes of object lock can be decoded. Without old attributes,
+	// CheckRetention checks nothing else, so its arguments for the time and the bypass do not
+	// matter.
 	return cluster.CheckRetention(nil, e.Attrs, time.Time{}, false)
 }
 

@@ -126,7 +126,8 @@ func (k *keyEditor) displaceCurrent(newIsNull bool) (noncurrentNull cluster.Vers
 	}
 	k.usage.version(cur, true, -1) // one current version less
 
-	// A new null version replaces a current one for good, unless object lock protects that.
+	// If the current version is the null version, a new null version deletes it for good, unless
+	// object lock protects it.
 	if newIsNull && cur.Null() {
 		if err := k.checkRemoval(cur, false); err != nil {
 			return cluster.VersionID{}, err
@@ -228,8 +229,9 @@ func (k *keyEditor) remove(e table.RawEntry, current bool) error {
 	if next.Null() {
 		noncurrentNull = cluster.VersionID{}
 	}
-	// While the link index is being built, the builder may have passed the table of heads, and
-	// would miss an object that moves there. So add the object to the index here.
+	// While the link index is being built, the builder may have passed the table of heads already,
+	// and would miss a version that moves into that table. So add the version's link to the index
+	// here.
 	if l := next.Content(); l.Server != 0 && k.s.indexer.active.Load() {
 		putLink(k.tx, l, linkName{k.bucket, k.key})
 	}

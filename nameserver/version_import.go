@@ -21,7 +21,9 @@ import (
 //   - Among themselves they are ordered by Imported.Order. Versions of the same millisecond are
 //     ordered by their arrival.
 const (
-	importNumberBits = 20 // low bits of the sequence that hold the number; the others hold the time
+	// The low importNumberBits bits of a sequence tell versions of the same millisecond apart. The
+	// other bits hold the time.
+	importNumberBits = 20
 	importNumberMask = 1<<importNumberBits - 1
 )
 
@@ -54,15 +56,15 @@ func (k *keyEditor) insert(e *cluster.Entry, encoded []byte) error {
 	raw.SetVersion(e.Version, e.Null)
 	k.tx.Put(table.VersionKey(k.bucket, k.key, e.Version), raw)
 	k.usage.version(raw, false, 1)
-	// The head names the null version if that is noncurrent.
+	// If the null version is noncurrent, the head records its id.
 	if e.Null {
 		k.tx.Put(k.headKey, table.HeadOf(k.head.Entry, e.Version))
 	}
 	return k.usage.store()
 }
 
-// checkNewImport returns fault.Exists if the key already has a version that clients know by id,
-// which is the id of an imported version in its original store.
+// checkNewImport returns fault.Exists if the key already has a version with the given id. That is
+// the id which an imported version had in its original store, and by which clients know it.
 func (k *keyEditor) checkNewImport(id string) error {
 	q := cluster.LookupRequest{Bucket: k.bucket, Key: k.key, Version: cluster.NoVersion, Imported: id}
 	// An id in ostor's own format could also be that of a version written here. A lookup by Version
@@ -78,9 +80,9 @@ func (k *keyEditor) checkNewImport(id string) error {
 	return err
 }
 
-// replaceImportedNull makes room for e, an imported null version that is ordered by the time order.
-// It returns fault.Exists if the key's present null version was written here, is newer than e, or
-// is the same as e.
+// replaceImportedNull makes room for e, an imported null version whose position among the imported
+// versions is the time in the parameter "order". It returns fault.Exists if the key's present null
+// version was written here, is newer than e, or is the same as e.
 func (k *keyEditor) replaceImportedNull(e *cluster.Entry, order time.Time) error {
 	const nullVersion = true
 	old, current, err := k.find(cluster.VersionID{}, nullVersion)

@@ -17,7 +17,7 @@ import (
 // versions that have been current here (version_import.go). Clients know it by an ordinary id.
 
 // A replica can arrive twice. The search for its first copy holds the write lock, so it reads only
-// the newest versions of the key. If it misses the first copy, the key gets a second one.
+// the newest versions of the key. If the search misses the first copy, the replica is stored twice.
 const (
 	// searchedForLate is how many versions are read for a replica that is not newer than the
 	// current version.
@@ -55,8 +55,8 @@ func (k *keyEditor) putReplica(e *cluster.Entry, null bool) (added bool, err err
 		return false, err
 	}
 	// A replica that the key has already is dropped, with one exception. A release before 0.6.0 may
-	// have made an older replica current, and so covered the first copy. The sender then repeats
-	// the newer replica on purpose, to make it the current version again.
+	// have made an older replica current, so that the first copy of this replica became noncurrent.
+	// The sender then repeats the newer replica on purpose, to make it the current version again.
 	covered := first != nil && !first.Latest && order > 0 && cluster.IsReplica(current.Attrs)
 	if first != nil && !covered {
 		k.discardRepeat(e)
@@ -128,12 +128,13 @@ func (k *keyEditor) discardRepeat(e *cluster.Entry) {
 	k.discard(raw)
 }
 
-// putBehind adds a replica that is older than the current version, as a noncurrent version. No
-// ordinary id sorts there, so the replica is stored like an imported version, with an internal id
-// of generation 0.
+// putBehind adds a replica that is older than the current version, as a noncurrent version. Every
+// new ordinary id would sort in front of the current version, so the replica is stored like an
+// imported version, with an internal id of generation 0.
 func (k *keyEditor) putBehind(e, current *cluster.Entry) (err error) {
 	r, _ := replicaorder.RecordOf(e.Attrs)
-	r.Hidden = current.Modified // lifecycle rules count the time as a noncurrent version from here
+	// for lifecycle rules, the replica has been noncurrent since this time
+	r.Hidden = current.Modified
 	ms := table.Millis(r.Time)
 	// If the current version has an id of generation 0 too, the replica's id must be lower.
 	if current.Version.Generation == 0 {
@@ -159,7 +160,8 @@ func (k *keyEditor) putBehind(e, current *cluster.Entry) (err error) {
 // that replicating stores agree on (package replicaorder). That matters only if either version
 // takes part in replication. It reports whether it has changed the attributes of e.
 func (k *keyEditor) orderAfterCurrent(e *cluster.Entry, notes []cluster.Note) (changed bool, err error) {
-	// Drop a position that e has brought along, as when a restore copies an old version.
+	// Remove a position in that order if e already has one, as when a restore copies an old
+	// version.
 	if cluster.GetAttribute(e.Attrs, cluster.AttrOrder) != nil {
 		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, nil)
 		changed = true
@@ -175,7 +177,8 @@ func (k *keyEditor) orderAfterCurrent(e *cluster.Entry, notes []cluster.Note) (c
 }
 
 // orderLikeCurrent gives the delete marker of a lifecycle rule the time of the version that it
-// hides. Such a marker is not replicated, so it must not hide a newer replica that is on its way.
+// hides. Such a marker is not replicated, and therefore must not hide a newer replica that is on
+// its way.
 func (k *keyEditor) orderLikeCurrent(marker *cluster.Entry) error {
 	const markerIsReplicated = false
 	last, ok, err := k.timeOfCurrent(markerIsReplicated)
@@ -252,8 +255,9 @@ func stampUpdate(e *cluster.Entry, set []cluster.Attribute, now time.Time) (
 }
 
 // strengthensCompliance reports whether an attribute is a retention in compliance mode that the
-// version can take without a bypass. Such a change is never outdated: the store that it comes from
-// cannot take it back, and will refuse the later change.
+// version can take without a bypass. Such a change applies even if this store has made a later one.
+// The store that it comes from cannot take the retention back, and will refuse this store's later
+// change.
 func strengthensCompliance(e *cluster.Entry, changed cluster.Attribute, now time.Time) bool {
 	if changed.ID != cluster.AttrRetention {
 		return false

@@ -310,7 +310,7 @@ func TestReplicasAndWrongClocks(t *testing.T) {
 	r.write(deleteMarker, rightClock)
 	r.write("mine", rightClock)
 
-	// The replica is deleted and sent again, so that it is not dropped as a repeat. It must go
+	// Delete the replica, so that it is not dropped as a repeat, and send it again. It must go
 	// behind the local writes.
 	r.removeVersion(first)
 	r.create(r.replica("ahead", firstOriginal, 10*time.Minute))
@@ -361,8 +361,9 @@ func TestReplicaBehindExpiry(t *testing.T) {
 	r.wantVersions("new", deleteMarker, "old")
 }
 
-// TestLateReplicaDoesNotExpireEarly stores a late replica behind a version that is 100 days old.
-// The replica must not count as noncurrent since that version's time, or it would expire at once.
+// TestLateReplicaDoesNotExpireEarly stores a late replica, which goes behind a noncurrent version
+// that is 100 days old. The replica must not count as having been noncurrent for 100 days, or it
+// would expire at once.
 func TestLateReplicaDoesNotExpireEarly(t *testing.T) {
 	t.Parallel()
 	const allKeys, rightClock = "", 0
@@ -392,7 +393,8 @@ func TestOutdatedUpdates(t *testing.T) {
 	retention := func(compliance bool, days time.Duration) string {
 		return string(cluster.Retention{Compliance: compliance, Until: now.Add(days * day)}.Encode())
 	}
-	const local = 0 // as a delay: a client of this store makes the change
+	// in the field delay, this value means that a client of this store makes the change
+	const local = 0
 	on := string(cluster.EncodeLegalHold(true))
 	off := string(cluster.EncodeLegalHold(false))
 	for i, step := range []struct {
@@ -406,7 +408,7 @@ func TestOutdatedUpdates(t *testing.T) {
 		{cluster.AttrACL, "another attribute", -time.Second, true},
 		{cluster.AttrTags, "ahead", time.Minute, true},
 		{cluster.AttrTags, "mine again", local, true},
-		// The local change counts as later than the one before, so a repeat of that is outdated.
+		// "mine again" counts as later than "ahead", so a repeat of "ahead" is outdated.
 		{cluster.AttrTags, "ahead", time.Minute, false},
 		// A time that is 100 days ahead is not believed, and blocks no later change.
 		{cluster.AttrTags, "far off", 100 * day, true},
@@ -475,7 +477,7 @@ func replicateAtRandom(t *testing.T, rng *rand.Rand) {
 		if rng.IntN(4) == 0 {
 			name = "" // a delete marker
 		}
-		// The skews are small, so that many versions have equal times.
+		// The clocks differ by only a few milliseconds, so that many versions have equal times.
 		skew := time.Duration(rng.IntN(8)) * time.Millisecond
 		e := from.write(name, skew, cluster.Note{Queue: cluster.QueueReplication, Bucket: "box"})
 		replica := replicaAt(name, e.Modified, replicaorder.PositionOf(from.bucket.ID, &e))

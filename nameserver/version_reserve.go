@@ -39,7 +39,7 @@ func (k *keyEditor) canUseReserved() bool {
 	if k.head.Entry != nil && k.head.Entry.Version().Compare(k.reserved) >= 0 {
 		return false
 	}
-	// A newly drawn id shows where the future ids begin. It is not used otherwise.
+	// Draw a new id only to find out where the future ids begin. No version gets that id.
 	return k.reserved.Compare(k.s.nextVersion()) < 0
 }
 

@@ -22,8 +22,9 @@ type buffers struct {
 	small    sync.Pool
 }
 
-// newBuffers returns buffers whose 1 MiB buffers take at most budget bytes, but at least one of
-// them is allowed. A quarter of them is reserved for calls that have no buffer yet.
+// newBuffers returns a provider of buffers. Its big buffers of 1 MiB take at most budget bytes in
+// total, but one of them is always allowed. A quarter of the big buffers is reserved for calls that
+// have no buffer yet.
 func newBuffers(budget int64) *buffers {
 	b := &buffers{reserved: budget / bigBuffer / 4}
 	b.left.Store(max(1, budget/bigBuffer))

@@ -89,8 +89,8 @@ func (s *Server) check(ctx context.Context, c *checker) error {
 		return err
 	}
 	defer s.leave()
-	// Postpone the freeing of blocks before taking the snapshot, so that no block that it shows in
-	// use is reused during the check.
+	// Postpone the freeing of blocks before taking the snapshot. So a block that is in use
+	// according to the snapshot is not reused during the check.
 	release := s.pools.DeferFrees()
 	defer release()
 	ctx, cancel := context.WithCancel(ctx)
@@ -269,7 +269,8 @@ func (c *checker) interrupted(ctx context.Context) error {
 		return fault.New(fault.Unavailable,
 			"objserver: check: clients have deleted %d blocks meanwhile, which must be reused now: try again later", n)
 	}
-	// Count one unit of work.
+	// Count one unit of work against the time slice, and wait for the next slice if this one is
+	// over.
 	if err := timeslice.Wait(ctx, 1); err != nil {
 		return err
 	}
@@ -412,7 +413,7 @@ func (c *checker) checkSharing(o *objectRecord, list []extent) error {
 		c.reportf(fault.Corrupt, "the clones record of object %v is %+v, but should be %+v", o.id, got, want)
 	}
 
-	// A block must be freed exactly if the origin was deleted and no clone needs the block.
+	// A block must be freed if, and only if, the origin was deleted and no clone needs the block.
 	for i, e := range list {
 		shouldBeFreed := o.head.Sharing == isDeleted && want.needs[i] == 0
 		if e.isFreed() != shouldBeFreed {
@@ -655,7 +656,7 @@ func (c *checker) checkTrash() error {
 	err := eachTrashed(c.sn, cluster.ObjectID{}, lastObject, func(t cluster.TrashedObject) bool {
 		h, _, ok, err := loadExisting(c.sn, t.Object)
 		switch {
-		case err != nil: // checkObjects has reported it
+		case err != nil: // checkObjects has reported this error already
 		case !ok:
 			c.reportf(fault.Corrupt, "object %v is in the trash, but does not exist", t.Object)
 		case h.info().Size != t.Size:

@@ -250,8 +250,8 @@ func (c *blockChecker) checkLargeObject(ctx context.Context) error {
 	at := &c.reply.Next
 	n, err := c.scrubBlocks(ctx, at.Object, int(at.Block))
 	at.Block += int32(n)
-	// The object is finished if no block was left, or if one has failed. Block 0 lets the check go
-	// on with the next object.
+	// The object is finished if no block was left, or if one has failed. Setting the cursor's Block
+	// to 0 makes the check go on with the next object.
 	if n == 0 || err != nil {
 		at.Block = 0
 	}
@@ -297,8 +297,9 @@ func (c *blockChecker) checkGaps(ctx context.Context, blocks []scrubbedBlock, er
 	return nil
 }
 
-// note adds the error that the check of an object has found to the reply, as damage. If the error
-// is not damage, for example because the server is closing, note returns an error instead.
+// note adds an object to the reply as damaged. The parameter "found" is the error of the object's
+// check. If the error is not damage, for example because the server is closing, note returns an
+// error instead.
 func (c *blockChecker) note(ctx context.Context, id cluster.ObjectID, found error) error {
 	if found == nil || fault.IsNewer(found) {
 		return found
@@ -306,8 +307,8 @@ func (c *blockChecker) note(ctx context.Context, id cluster.ObjectID, found erro
 	if err := c.s.interrupted(ctx); err != nil {
 		return err
 	}
-	// clonesOf also fails if the lease is lost. A new owner may then have removed the file, which
-	// is not damage.
+	// clonesOf also fails if the lease is lost. In that case the error that was found must not
+	// count as damage, because a new owner may have removed the pool file.
 	clones, err := c.s.clonesOf(id)
 	if err != nil {
 		return err

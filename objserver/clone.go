@@ -135,8 +135,8 @@ func decodeClones(v []byte) (c clones, err error) {
 	return c, nil
 }
 
-// add counts one clone more (n = 1) or less (n = -1), which needs the blocks [first, end). If the
-// record does not allow that, add changes nothing and returns fault.Corrupt.
+// add counts one clone more (n = 1) or one less (n = -1). That clone needs the blocks [first, end).
+// If the record does not allow that, add changes nothing and returns fault.Corrupt.
 func (c *clones) add(first, end int, n int32) error {
 	total := int64(c.total) + int64(n)
 	totalFits := 0 <= total && total <= math.MaxUint32
@@ -190,8 +190,8 @@ func (s *Server) CloneObject(ctx context.Context, id, from cluster.ObjectID, off
 		return cluster.ObjectInfo{}, fault.New(fault.Invalid, "objserver: a clone of object %v has no id", from)
 	}
 
-	// 1. Find the bytes. Copy them if there are few, or if their object is small, so that they may
-	//    not be in its blocks yet.
+	// 1. Find the bytes. Copy them instead of sharing blocks if there are few. Also copy the bytes
+	//    of a small object, because they may not be in its blocks yet.
 	var loc location
 	pin, err := s.locate(ctx, &loc, from, offset, length)
 	defer s.unpin(pin)
@@ -223,8 +223,9 @@ func (s *Server) CloneObject(ctx context.Context, id, from cluster.ObjectID, off
 	return info, err
 }
 
-// commitClone creates the clone id with the bytes that o describes. It fails if its source, the
-// object from, does not exist. A rebuild passes a zero from, which skips that check.
+// commitClone creates the clone id with the bytes that o describes. The parameter "from" is the
+// clone's source, and commitClone fails if that object does not exist. A rebuild passes a zero id
+// as the source, which skips that check.
 func (s *Server) commitClone(ctx context.Context, id, from cluster.ObjectID, o origin, created time.Time) (
 	cluster.ObjectInfo, error) {
 	// The clone is stored as a small object, whose payload is the encoded description o.
@@ -287,7 +288,8 @@ func addClone(tx putter, id, from cluster.ObjectID, o origin) error {
 		return err
 	}
 	first, end := o.blocks(h)
-	// A deleted origin has freed each block that no clone needed.
+	// If the origin was deleted, each block that no clone needed is freed, so a new clone cannot
+	// share it.
 	if h.Sharing == isDeleted && slices.Contains(c.needs[first:end], 0) {
 		return errNotFound(o.Object)
 	}
@@ -341,8 +343,8 @@ func removeClone(tx putter, batch *regionBatch, id cluster.ObjectID, o origin) (
 		}
 	}
 
-	// The changes begin here. No later error is fault.Corrupt, which promises that nothing has
-	// changed.
+	// The changes begin here. No later error may be fault.Corrupt, because that error tells the
+	// caller that nothing has changed.
 	tx.Delete(appendCloneKey(nil, o.Object, id))
 	if c.total > 0 {
 		tx.Put(appendClonesKey(nil, o.Object), c.encode())
@@ -352,7 +354,8 @@ func removeClone(tx putter, batch *regionBatch, id cluster.ObjectID, o origin) (
 	if frees {
 		return record.free(tx, batch, list, c)
 	}
-	// If the last clone is gone and no block was freed, the origin has not been deleted.
+	// If the last clone is gone, mark the origin as not shared. The origin still exists, because a
+	// deleted one would have had blocks to free above.
 	if c.total == 0 {
 		record.head.Sharing = notShared
 		record.putHead(tx)

@@ -5,10 +5,10 @@ import (
 	"ostor/internal/fault"
 )
 
-// Clients rename a large object by copying it in parts, and deleting it. If the deleted object was
-// a clone, the backups know its bytes only under its id and range, but its record is gone. So the
-// clone of a clone has a sources record with the id and range of its source. Only repairs read that
-// record, and a rebuild drops it.
+// Clients rename a large object by copying it in parts, which makes clones, and then deleting the
+// original. If the original was itself a clone, the backups know the bytes only under that clone's
+// id and range, but the record with these is gone. So the clone of a clone has a sources record
+// with the id and range of its source. Only repairs read that record, and a rebuild drops it.
 
 // formerSource is a clone from which another clone was made. It may have been deleted since.
 type formerSource struct {
@@ -22,10 +22,10 @@ const (
 	maxSources     = 4 // a sources record keeps only this many of the newest sources
 )
 
-// sourcesOf returns the sources record for a new clone of the object from: from itself, followed by
-// the clones from which it was made. The record is empty if from is zero, or is not a clone itself.
-// sourcesOf returns fault.NotFound if the object does not exist, because no clone may be made of a
-// deleted object.
+// sourcesOf returns the sources record for a new clone. The parameter "from" is the object that is
+// cloned. The record lists that object, followed by the clones from which it was made. The record
+// is empty if that object's id is zero, or if the object is not a clone itself. sourcesOf returns
+// fault.NotFound if the object does not exist, because no clone may be made of a deleted object.
 func sourcesOf(g getter, from cluster.ObjectID) ([]byte, error) {
 	if from.IsZero() {
 		return nil, nil

@@ -89,7 +89,8 @@ func TestLargeClones(t *testing.T) {
 		}
 		left -= n
 	}
-	// DeleteObjects sorts the ids, so they must come from the seed too for a repeatable run.
+	// DeleteObjects sorts the ids. So the ids must come from the seed too, or a run could not be
+	// repeated.
 	newID := func() (id cluster.ObjectID) {
 		binary.BigEndian.PutUint64(id[:], rng.Uint64())
 		return id
@@ -101,8 +102,7 @@ func TestLargeClones(t *testing.T) {
 
 	ids := []cluster.ObjectID{from}
 	// checkShared verifies the running sum of the shared bytes, and also a fresh count of them.
-	// Both must equal the sizes of all objects, less the bytes in blocks other than the clones'
-	// own.
+	// Both must equal the total size of all objects, less the payload in the origin's blocks.
 	checkShared := func() {
 		t.Helper()
 		sn := s.store.Snapshot()
@@ -125,7 +125,9 @@ func TestLargeClones(t *testing.T) {
 	// Make 60 clones of random ranges of whole chunks. The first one covers the whole object.
 	for i := range 60 {
 		id := newID()
-		offset := rng.Int64N(size/pools.ChunkBytes-1) * pools.ChunkBytes // CloneObject does not read whole chunks
+		// The payload was never written, so the range must consist of whole chunks, which
+		// CloneObject does not read.
+		offset := rng.Int64N(size/pools.ChunkBytes-1) * pools.ChunkBytes
 		length := min(size-offset, (1+rng.Int64N(1<<rng.IntN(17)))*pools.ChunkBytes)
 		if i == 0 {
 			offset, length = 0, size
@@ -202,8 +204,8 @@ func TestDeleteCloneInDamagedTree(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// try deletes one clone twice on a copy with a damaged page, and then reads the other clone.
 	refused := 0
+	// try deletes one clone twice on a copy with a damaged page, and then reads the other clone.
 	try := func(fs *memfs.FS, page int64) {
 		s, err := Open(t.Context(), testOptions(fs, &fake.Owner{Gen: 3}))
 		if err != nil {

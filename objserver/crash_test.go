@@ -207,9 +207,9 @@ func TestCrashEverywhere(t *testing.T) {
 		fs      = newFS(t)
 		h       = newHistory()
 	)
-	// hook returns a callback for syncs, which records a crash at that moment. The crashes take
-	// turns in which unsynced writes they keep. Each also gets a pseudo-random earlier state for
-	// the cache.
+	// hook returns a callback for syncs, which records a crash at that moment. In turn, the crashes
+	// keep none, all or some of the unsynced writes. Each crash also gets a pseudo-random earlier
+	// state of the file system, which the recovering host has in its cache.
 	hook := func(when string) func(op, name string) {
 		return func(op, name string) {
 			mu.Lock()

@@ -76,7 +76,8 @@ func (s stripedSite) headOf(t *testing.T, id cluster.ObjectID) (h head) {
 	return h
 }
 
-// TestStripes stores objects in stripes, and rebuilds them from what was durable at each reply.
+// TestStripes stores objects in stripes. A rebuild must find each object in what was durable when
+// its upload returned.
 func TestStripes(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		for i, size := range []int{minStriped, 3<<20 - 1, 8 << 20, 25<<20 + 4097} {
@@ -109,7 +110,8 @@ func TestStripes(t *testing.T) {
 }
 
 // TestWaitsOfStripes counts the round trips of a striped upload. The janitor must not remove the
-// empty files that the first slow upload has created for stripes, or this upload would wait longer.
+// empty files that the first slow upload has created for stripes, or the measured upload would have
+// to wait for new files.
 func TestWaitsOfStripes(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		for range 3 {
@@ -160,8 +162,9 @@ func TestCloneOfStripes(t *testing.T) {
 	})
 }
 
-// TestCrashInStripes cuts the power during each wait of an upload whose headers are slower than
-// its record. The object is whole or missing, and no check finds damage.
+// TestCrashInStripes cuts the power during each round trip of a striped upload whose headers take
+// longer to write than its record. The object must be whole or missing, and no check may find
+// damage.
 func TestCrashInStripes(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		s.inject(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Delay: 3 * roundTrip})
@@ -236,9 +239,9 @@ func TestStripesWithoutRoom(t *testing.T) {
 	})
 }
 
-// TestStripesOnFullDisk has no room for stripes, but a free block from a deleted object without
-// stripes. After one upload has failed, the next must use that block. Stripes must return when
-// there is room again.
+// TestStripesOnFullDisk leaves no room for stripes, but the deletion of an object without stripes
+// has left a free block. After one upload has failed, the next must use that block. Stripes must
+// return when there is room again.
 func TestStripesOnFullDisk(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		// Writes to pool 8, which has the stripes, fail for lack of space.

@@ -71,9 +71,9 @@ func (s *Server) emptyHomeRegion(ctx context.Context) (found bool, err error) {
 	return false, nil
 }
 
-// sweepForMove makes a checkpoint, which writes the pending payloads to their blocks, unless it has
-// made one recently. Until then these blocks have no header that names their object. So the janitor
-// cannot move them, and one such block can keep a whole file from shrinking.
+// sweepForMove makes a checkpoint, unless it has made one recently. The checkpoint writes the
+// pending payloads to their blocks. Before that, these blocks have no header that names their
+// object. So the janitor cannot move them, and one such block can keep a whole file from shrinking.
 func (s *Server) sweepForMove(ctx context.Context) error {
 	if time.Since(s.janitor.swept) < 2*minStuck {
 		return nil
@@ -145,7 +145,8 @@ func (s *Server) isStuck(id pools.RegionID) bool {
 
 // forgetStuck looks at the regions that the janitor could not empty, and reports whether one of
 // them has become due for another attempt since the last call. It also forgets those that became
-// due more than maxStuck ago. No new attempt has failed on them, so they have changed.
+// due more than maxStuck ago. No further attempt has failed on those regions, so whatever blocked
+// them is gone.
 func (s *Server) forgetStuck(now time.Time) (due bool) {
 	for id, r := range s.janitor.stuck {
 		if !r.due && now.After(r.until) {

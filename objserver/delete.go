@@ -182,7 +182,8 @@ func (s *Server) deleteOne(tx *store.Tx, batch *regionBatch,
 	shared := o.head.Sharing // o.free may change this field
 	r.freed[ownBlocks], err = o.free(tx, batch, list, c)
 
-	// The space that clones save shrinks by those bytes of the object whose blocks stay in use.
+	// Clones save less space after this deletion. Subtract the object's size, less the bytes in the
+	// shared blocks that the deletion has freed.
 	switch shared {
 	case isClone:
 		s.space.shared.Change(tx, r.freed[originBlocks].bytes-r.size)

@@ -73,7 +73,8 @@ func TestDecoderFollowsContinuations(t *testing.T) {
 		}
 	}
 
-	// A decoder that has not seen the head can only describe a continuation.
+	// Without the head, a decoder can describe a continuation in words, but cannot return its
+	// blocks.
 	var alone Decoder
 	if r, err := alone.Decode(k.keys[2], k.values[2]); err != nil ||
 		!strings.Contains(r.Text, "head was not read before") || r.Blocks != nil {

@@ -139,7 +139,8 @@ func TestCacheYieldsToUploads(t *testing.T) {
 	s := newFarServer(size)
 	cache := NewReadCache(size)
 	d := NewDistant(s, cache)
-	// In each step, the cache gives up yield more bytes, and must hold kept bytes after two reads.
+	// In each step, the cache gives up step.yield further bytes. After two reads it must hold
+	// step.kept bytes.
 	for _, step := range []struct{ yield, kept int64 }{
 		{0, size}, {3 * frameBytes, frameBytes}, {3 * frameBytes, 0}, {-6 * frameBytes, size},
 	} {

@@ -10,8 +10,8 @@ import (
 )
 
 // TestRebuildAfterTool kills a server whose small objects are only in the log. Processes without a
-// janitor, such as tools, then move the payloads to the tree. A rebuild must still find them
-// when the tree is lost. The old log must go once they have their blocks.
+// janitor, such as tools, then move the payloads to the tree. A rebuild must still find them when
+// the tree is lost. The old log must be removed once the payloads are in blocks.
 func TestRebuildAfterTool(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)

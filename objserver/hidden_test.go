@@ -23,8 +23,8 @@ func TestHiddenBlocksSurvive(t *testing.T) {
 		ctx := t.Context()
 		fs := newFS(t)
 
-		// Create an object in the block of a deleted one. The copy named earlier still has the
-		// deleted object's bytes.
+		// Create an object in the block of a deleted one. The copy of the file system in the
+		// variable "earlier" still has the deleted object's bytes.
 		s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 		deleted := create(t, s, content(1, size))
 		earlier := fs.CrashClone(memfs.Everything)

@@ -121,7 +121,8 @@ func (s *Server) Collect(ctx context.Context) error {
 	}
 	defer s.leave()
 	for {
-		const idle = 1 // unlink files as soon as they are empty, and spare no region
+		// unlink files as soon as they are empty, and do not skip recently used regions
+		const idle = 1
 		if more, err := s.janitorRound(ctx, idle); !more || err != nil {
 			return err
 		}
@@ -130,7 +131,7 @@ func (s *Server) Collect(ctx context.Context) error {
 
 // janitorRound frees some space. The result "more" says that there may be more to do. idle is the
 // number of rounds after which an empty file is unlinked. Collect passes 1, and then recently used
-// regions are not spared either.
+// regions are not skipped either.
 //
 // A round does nothing if the last rounds found nothing to do, and nothing has changed since then.
 func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err error) {
@@ -178,13 +179,13 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 		defer func(full error) { err = cmp.Or(err, full) }(err)
 	}
 
-	// 2. Age the pools. The next steps spare regions that were used within the last two calls of
+	// 2. Age the pools. The next steps skip regions that were used within the last two calls of
 	//    Age, which is two to four seconds by default.
 	if now := time.Now(); now.Sub(j.aged) >= s.opts.JanitorEvery {
 		s.pools.Age()
 		j.aged = now
 	}
-	if idle == 1 { // Collect spares no region
+	if idle == 1 { // Collect does not skip recently used regions
 		s.pools.Age()
 		s.pools.Age()
 	}
@@ -205,7 +206,7 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 		return false, err
 	}
 
-	// 4. Move objects where that is not enough.
+	// 4. Move objects where unlinking, punching and truncating cannot give the space back.
 	moved, err := s.defragment(ctx)
 	j.onlyHoles = moreHoles && !moved
 	return moreHoles || cut == roundFiles || moved, err
@@ -240,7 +241,8 @@ func (s *Server) punchSpare(ctx context.Context) (more bool, _ error) {
 
 // relieveFullDisk gives the space of free blocks back if the file system is full, or nearly so. It
 // returns the number of holes that it has punched. freed is the number of blocks freed so far
-// (Pools.Freed). After idle rounds without work, it looks at the free space only now and then.
+// (Pools.Freed). When the janitor has had no work for more rounds than the parameter "idle" says,
+// relieveFullDisk looks at the free space only now and then.
 func (s *Server) relieveFullDisk(ctx context.Context, freed int64, idle int) (holes int, err error) {
 	j := &s.janitor
 	nothingToPunch := j.punchedAll && j.punchedAt == freed

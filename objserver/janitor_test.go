@@ -98,8 +98,8 @@ func testIdleSpace(t *testing.T, kind holeKind, killed bool, percent int) {
 	// bytes.
 	shown := float64(poolBytes(t, kind.mount(fs))) / float64(live)
 	stored := float64(poolBytes(t, fs)) / float64(live)
-	// The limits are factors of the live bytes: first for the shown space, and then for the used
-	// one.
+	// The limits are multiples of the live bytes: first for the space that the mount shows, and
+	// then for the space that is really used.
 	most := map[holeKind][2]float64{shownHoles: {1.1, 1.1}, hiddenHoles: {2.2, 1.1}, noHoles: {1.25, 1.25}}[kind]
 	if shown > most[0] || stored > most[1] {
 		t.Errorf("the files show %.2f and take %.2f of the live bytes, want at most %v", shown, stored, most)

@@ -88,8 +88,8 @@ func (l *lateServer) Work(int) error {
 			return err
 		}
 	}
-	// This object is alone in its file. It comes after the random steps, because a clone would keep
-	// that file in use.
+	// This object is alone in its file. It is created after the random steps, because they might
+	// clone it, and the clone would keep that file in use.
 	alone, err := l.create(512 << 10)
 	if err != nil {
 		return err

@@ -15,10 +15,11 @@ import (
 	"ostor/pools"
 )
 
-// Sending a large object from one process to another costs more than to read it. So a gateway asks
-// an object server of its host only where the bytes are (Server.Locate), and reads them from the
-// files itself (Neighbour). It verifies them against the checksums of the object's record, as the
-// server does. On some file systems it does the same with the servers of other hosts.
+// Sending a large object from one process to another costs more than reading it from the files. So
+// a gateway asks an object server of its host only where the bytes are (Server.Locate), and reads
+// them from the files itself (Neighbour). It verifies them against the checksums of the object's
+// record, as the server does. On some file systems it does the same with the servers of other
+// hosts.
 //
 // The server pins the blocks for some seconds, so it does not reuse them even if the object is
 // deleted. A restart drops the pins, and the server may then write other bytes to the blocks of a
@@ -88,8 +89,9 @@ func (s *Server) lend(ctx context.Context, id cluster.ObjectID, offset, length i
 	if fault.KindOf(err) == fault.Corrupt {
 		s.n.corrupt.Add(1)
 	}
-	// Count the pin, which release undoes. Check err even though there may be a location: the
-	// lookup can fill it in and fail afterwards, because the lease has ended.
+	// Count the pin in s.located. The function release subtracts it again. Check err even though
+	// there may be a location: the lookup can fill it in and fail afterwards, because the lease has
+	// ended.
 	if s.located.Add(1) > maxLocated || record == nil || err != nil {
 		release()
 		return nil, err
@@ -189,8 +191,8 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 		if err == nil || client.Err != nil || ctx.Err() != nil {
 			return err
 		}
-		// Stop reading the files for a while, unless only the pin has expired, or one block is
-		// damaged.
+		// After a failure, avoid the files for tryAgainAfter. That is not needed if the error is
+		// merely an expired pin or a damaged block.
 		if !errors.Is(err, errLoanEnded) && fault.KindOf(err) != fault.Corrupt {
 			n.failed.Store(time.Now().UnixNano())
 		}

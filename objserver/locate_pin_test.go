@@ -36,7 +36,8 @@ func TestPin(t *testing.T) {
 		}
 
 		// The pin expires after a second, before its first renewal, as it would after a restart of
-		// the server. The Neighbour reads only from the first MiB itself.
+		// the server. So the Neighbour reads only the part of the range in the first MiB from the
+		// files, and the server sends the rest.
 		s.pinLonger = time.Second - pinFor
 		if n := read(func() { time.Sleep(2 * pinFor) }); n != 3<<20 {
 			t.Errorf("after the pin had expired, the server sent %d bytes", n)
@@ -66,8 +67,8 @@ func TestLocationOfHugeObject(t *testing.T) {
 	const continuationBytes = continuationExtents * pools.MaxBlockBytes
 	const size, offset = 3 * continuationBytes, 2*continuationBytes - 1
 
-	// The object has three continuations. The location has the extents of the last two, and begins
-	// at the last byte of the first of these.
+	// The object has three continuations, numbered from 0. The location has the extents of
+	// continuations 1 and 2, and begins at the last byte of continuation 1.
 	from := location{id: cluster.NewObjectID(), offset: offset, head: head{Size: size, CRC: 7, CreatedMs: 9},
 		extents: extentIterator{size: size, offset: continuationBytes, more: make([][]byte, 2)}}
 	for i := range uint32(2 * continuationExtents) {

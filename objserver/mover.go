@@ -260,8 +260,8 @@ func (s *Server) copyLarge(ctx context.Context, b movedBlock, buf []byte, out *p
 }
 
 // commitMoves writes the new addresses to the records of objects. It skips the objects whose
-// records have changed since they were read. After an error the reserved blocks are free, unless
-// the batch may be in the log.
+// records have changed since they were read. After an error it frees the reserved blocks, unless
+// the transaction may have reached the log.
 func (s *Server) commitMoves(ctx context.Context, objects []*movedObject, reserved []pools.Addr) error {
 	copied := slices.DeleteFunc(slices.Clone(objects), func(o *movedObject) bool { return o.skip || !o.moves() })
 	return s.commitBlocks(ctx, func() { s.pools.Free(reserved...) }, func(tx *store.Tx) error {
@@ -278,8 +278,8 @@ func (s *Server) commitMoves(ctx context.Context, objects []*movedObject, reserv
 				continue
 			}
 
-			// Skip it too unless each block that moves is in use. A zero o.to[i] means that block i
-			// stays.
+			// Also skip the object unless its region records show each block that moves as in use.
+			// A zero o.to[i] means that block i stays.
 			for i, e := range o.list {
 				if o.to[i] != (pools.Addr{}) && !batch.inUse(e.Addr) {
 					// The region record is damaged, which Check reports, or it cannot be read now.

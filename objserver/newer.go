@@ -24,7 +24,8 @@ func FindNewer(ctx context.Context, fsys fsbackend.FS, dir string) error {
 	}
 
 	// Look at the headers in the pool files of all generations.
-	generations, _ := fsys.List(path.Join(dir, fsbackend.GenDir)) // ignore the error, as all damage
+	// ignore the error, because FindNewer ignores all damage
+	generations, _ := fsys.List(path.Join(dir, fsbackend.GenDir))
 	for _, g := range generations {
 		gen := path.Join(dir, fsbackend.GenDir, g)
 		if strings.Contains(g, ".") { // a claim file or release file of the lease, not a directory

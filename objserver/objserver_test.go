@@ -476,8 +476,9 @@ func TestPins(t *testing.T) {
 		t.Error("not freed immediately, although there are no readers")
 	}
 
-	// The next free waits for two readers. A third reader comes after it, and delays only the last
-	// free, which adds 10 so that the two can be told apart.
+	// The next call of afterReaders waits for two readers. A third reader arrives after that call,
+	// and delays only the last call. The last call adds 10 to freed instead of 1, so that the two
+	// can be told apart.
 	first := p.acquire(id)
 	second := p.acquire(id)
 	p.afterReaders(id, func() { freed++ })

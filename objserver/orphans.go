@@ -57,9 +57,9 @@ const (
 	maxRest          = time.Minute
 	deletePause      = 50 * time.Millisecond // between two transactions that delete orphans
 
-	// answerMaxAge is how old the name servers' answer that an object is unknown may be when its
-	// deletion begins. The answer is valid for cluster.UnknownFor, whose other half is left for the
-	// deletion itself.
+	// answerMaxAge limits the time from the name servers' answer that an object is unknown to the
+	// start of the object's deletion. The answer is valid for cluster.UnknownFor, and half of that
+	// time is left for the deletion itself.
 	answerMaxAge = cluster.UnknownFor / 2
 )
 
@@ -167,9 +167,9 @@ type orphanSearch struct {
 	through    cluster.ObjectID        // every object up to this id was old enough, and was examined
 }
 
-// searchOrphans examines the objects whose ids are greater than after. If all is not set, it stops
-// at the first id whose time is younger than OrphanAge. Ids come from the clocks of gateways, so a
-// few old objects may follow that id. The next search finds them.
+// searchOrphans examines the objects whose ids are greater than after. Unless the parameter "all"
+// is set, it stops at the first id whose time is younger than OrphanAge. Ids come from the clocks
+// of gateways, so a few old objects may follow that id. The next search finds them.
 func (s *Server) searchOrphans(ctx context.Context, after cluster.ObjectID, all bool) (found orphanSearch, err error) {
 	if s.opts.Names == nil {
 		return found, fault.New(fault.NotSupported, "objserver: the name servers are not known")
@@ -303,7 +303,8 @@ func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids
 		}
 	}
 
-	// A name server knows each examined object that is still in inTrash.
+	// The orphans have been removed from inTrash. So if an examined object is still in that map, a
+	// name server knows it.
 	for _, id := range ids {
 		if t, ok := inTrash[id]; ok {
 			found.known = append(found.known, t)
@@ -390,8 +391,8 @@ func (s *Server) listLinks(ctx context.Context, ns cluster.NameServer, after, la
 	return p, nil
 }
 
-// nameIndexes returns a number that changes when objects of any name server may have lost their
-// names, and when the volume has other name servers.
+// nameIndexes returns a number that changes whenever a name server may have lost names of objects,
+// and whenever the set of the volume's name servers changes.
 func (s *Server) nameIndexes(ctx context.Context) (sum uint64, err error) {
 	if s.opts.Names == nil {
 		return 0, fault.New(fault.NotSupported, "objserver: the name servers are not known")
@@ -438,7 +439,8 @@ func (s *Server) unknownToAll(ctx context.Context, ids []cluster.ObjectID) ([]cl
 		ids = unknown
 	}
 
-	// A name server that has joined meanwhile was not asked, so the set must still be the same.
+	// A name server that has joined meanwhile was not asked. So fail unless the volume still has
+	// the same name servers.
 	namesNow, err := s.opts.Names()
 	if err != nil {
 		return nil, err
@@ -514,13 +516,14 @@ func (s *Server) serveTrash(ctx context.Context) (err error) {
 		err = s.makeRoom(ctx)
 		<-s.orphansMu
 		s.logTrashError(ctx, err)
-		// Rest, because a full disk makes one request after the other, and each asks all name
-		// servers.
+		// Pause, because on a full disk one request to make room follows the other, and each causes
+		// calls to all name servers.
 		_ = s.sleep(ctx, max(roomEvery, min(restFactor*time.Since(begun), maxRest)))
 	default:
 		return nil
 	}
-	pause.Wake(s.wakeOrphans) // a request of the other kind may be waiting too
+	// Only one request was served, but both s.emptyRequested and s.outOfSpace may have had one.
+	pause.Wake(s.wakeOrphans)
 	return err
 }
 
@@ -542,8 +545,8 @@ func (s *Server) searchAndLog(ctx context.Context) (next time.Duration, err erro
 		if s.uncountedSince.IsZero() {
 			s.uncountedSince = begun
 		}
-		// One server must be the first to count its orphans, so waiting for the others is no
-		// failure at first.
+		// Some server has to count its orphans before the others have. So waiting for their counts
+		// is no failure until it has lasted countTimeout.
 		if begun.Sub(s.uncountedSince) < countTimeout {
 			err = nil
 		}

@@ -78,7 +78,8 @@ func newOrphanSite(t testing.TB, names int) *orphanSite {
 		fs := memfs.New()
 		st.on = append(st.on, fs)
 		ns := openNames(t, fs, 1, onlyServer{st.s})
-		// Without this, the name server would not call objects unknown that are older than itself.
+		// Without ConfirmNames, a name server never reports an object as unknown if the object is
+		// older than the name server.
 		if err := ns.ConfirmNames(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -308,14 +309,15 @@ func TestOrphansRace(t *testing.T) {
 	}
 }
 
-// TestOrphansCrash simulates a power cut after the answer of the name servers, and one after the
-// deletion. Objects with a name must remain, and the orphan must be gone after the next search. The
-// orphan has bytes but no guard, like a real one whose guard was lost in a power cut.
+// TestOrphansCrash simulates a power cut during a search for orphans: once after the name server
+// has answered, and once after the orphan was deleted. Objects with a name must remain, and the
+// orphan must be gone after the next search. The orphan has bytes but no guard, like a real one
+// whose guard was lost in a power cut.
 func TestOrphansCrash(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
-	// The power is cut when the name server has answered. If late is set, the cut after the
-	// deletion is used instead.
+	// The power is cut when the name server has answered. If late is set, it is cut after the
+	// orphan's deletion instead.
 	for _, late := range []bool{false, true} {
 		st := newOrphanSite(t, 1)
 		id := st.upload(3, "kept")
@@ -381,7 +383,7 @@ func TestOrphansEmptyNameServer(t *testing.T) {
 
 // TestPrepareCloseDuringSearch checks that a handover does not wait for a search, which may take
 // days. PrepareClose stops the regular search. A search by FreeOrphans goes on, and PrepareClose
-// must not wait for the job that is blocked behind it.
+// must not wait for the orphan job, which is blocked until that search ends.
 func TestPrepareCloseDuringSearch(t *testing.T) {
 	for name, byCaller := range map[string]bool{"regular": false, "behind a call": true} {
 		t.Run(name, func(t *testing.T) {
@@ -408,7 +410,8 @@ func TestPrepareCloseDuringSearch(t *testing.T) {
 				if err := s.PrepareClose(t.Context()); err != nil || time.Since(began) > jobsEndWithin {
 					t.Errorf("PrepareClose returned %v after %v", err, time.Since(began))
 				}
-				// Only the search of a caller goes on.
+				// A search that a caller of FreeOrphans has started must go on, and a regular
+				// search must have stopped.
 				if runs := ns.waiting.Load() == 1; runs != byCaller {
 					t.Errorf("a search runs: %v, want %v", runs, byCaller)
 				}

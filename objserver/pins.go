@@ -84,7 +84,7 @@ func (p *pins) release(id cluster.ObjectID, group *readerGroup) {
 		return
 	}
 
-	// The group has ended. Find the waiters for which it was the last one.
+	// The group has no readers left. Find the waiters that were waiting for no other group.
 	shard.unlink(id, group)
 	var due []*waiter
 	for _, w := range group.waiters {

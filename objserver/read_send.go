@@ -48,8 +48,8 @@ type readResult struct {
 // read-ahead window and the spare buffers allow. It calls interrupted between pieces, and stops if
 // that returns an error.
 func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(context.Context) error) error {
-	// Only a large range reads ahead. It begins with the window that ctx carries, but with at least
-	// the initial window if the last large read had to wait for the mount.
+	// Only a large range reads ahead. It begins with the read-ahead window that ctx carries. If the
+	// last large read had to wait for the mount, the window is at least readahead.Start.
 	var window readahead.Window
 	if r.end-r.at > smallBuffer {
 		r.mount.transfers.Add(1)
@@ -95,9 +95,9 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 			return nil
 		}
 
-		// Adapt the window. A read that begins with a large window is for a later part of a
-		// download. Its first write waits for the earlier parts, so it does not show the client's
-		// speed.
+		// Adapt the read-ahead window to the client's speed. Skip that for the first write of a
+		// read that has begun with a large window. Such a read serves a later part of a download,
+		// and its first write waits for the earlier parts, so it does not show the client's speed.
 		r.lastWrite = time.Since(begin)
 		if !first || window <= readahead.Start {
 			window.Observe(f.take, f.result.took, r.lastWrite)
@@ -121,8 +121,9 @@ func (r *rangeReader) mayReadAhead(window readahead.Window) bool {
 }
 
 // begin fetches the next bytes of the range. If overlap is set, another goroutine reads them, so
-// that begin does not wait for the mount. ahead says that earlier fetches are still queued. Then
-// another goroutine reads too, and ok is false if there is no spare buffer.
+// that begin does not wait for the mount. The parameter "ahead" says that earlier fetches are still
+// queued. In that case another goroutine does the read as well, and ok is false if there is no
+// spare buffer.
 func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	if err := r.findExtent(); err != nil {
 		return f, false, err
@@ -132,7 +133,7 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		return f, true, nil
 	}
 
-	// Get a buffer. A read ahead takes one only if the budget can spare it.
+	// Get a buffer. A fetch that reads ahead takes one only if the budget can spare it.
 	if !ahead {
 		chunkBegin := r.at &^ (pools.ChunkBytes - 1)
 		f.buf = r.bufs.get(r.end - chunkBegin)
@@ -206,7 +207,8 @@ func (r *rangeReader) cached() fetch {
 	if f == nil {
 		return fetch{}
 	}
-	// The janitor may have moved the object to blocks of other sizes since the frame was kept.
+	// The janitor may have moved the object to blocks of other sizes since the frame was cached.
+	// The frame may then be too short to have the next byte.
 	if skip >= int64(f.data.Len()) {
 		r.cache.release(f)
 		return fetch{}
@@ -233,8 +235,8 @@ func (r *rangeReader) frameKey(offset int64) frameKey {
 // readPiece reads a piece into the start of b, and verifies it.
 func (s source) readPiece(p piece, b []byte) readResult {
 	// Choose how to read. On ceph-fuse, the pieces of a span, a row of adjacent blocks, are read in
-	// order, so that it reads ahead. Other reads through the page cache go backwards, so that it
-	// does not.
+	// order, so that ceph-fuse reads ahead. Other reads through the page cache go backwards, so
+	// that ceph-fuse does not read ahead.
 	read := p.cache.ReadFunc()
 	if p.inSpan != nil {
 		read = p.inSpan.readAt

@@ -25,7 +25,7 @@ const (
 
 	// spanBytes limits the total size of the spans, the rows of adjacent blocks, that downloads are
 	// reading. The cache of ceph-fuse has 200 MiB, and must keep the bytes that it has read ahead
-	// until a download reads them. On average these are a third of each span.
+	// until a download reads them. On average these waiting bytes are a third of each span.
 	spanBytes = 192 << 20
 
 	// If a client takes slowPiece or longer to accept one piece, ceph-fuse is not made to read
@@ -108,8 +108,8 @@ func (r *rangeReader) adjacentEnd(at int64) int64 {
 		if end >= r.end {
 			return end
 		}
-		e, ok, err := rest.next() // findExtent will meet the same error, and report it
-		if err != nil || !ok {
+		e, ok, err := rest.next()
+		if err != nil || !ok { // findExtent will meet the same error, and report it
 			return end
 		}
 		isAdjacent := e.Addr.FileID == last.Addr.FileID && e.Addr.Block == last.Addr.Block+1
@@ -180,12 +180,13 @@ func (s *spanRead) readAt(shared fsbackend.File, b []byte, off int64) (n int, er
 }
 
 // beginRun plans a run, a sequence of consecutive reads from the offset at. After a run of 2^n
-// bytes, ceph-fuse has read about twice as many, so beginRun chooses the longest run that makes it
-// read no more than left bytes. If the new run would continue the previous one, beginRun breaks the
-// sequence by reading a byte of the previous run again.
+// bytes, ceph-fuse has read about twice as many, so beginRun chooses the longest run for which
+// ceph-fuse stays within the number of bytes in the parameter "left". If the new run would continue
+// the previous one, beginRun breaks the sequence by reading a byte of the previous run again.
 func (s *span) beginRun(at, left int64) {
-	// Reading the byte at-1 starts a new sequence, which the run continues. After reading the byte
-	// at-2, the next request continues no sequence, so ceph-fuse reads nothing ahead.
+	// The byte that is read again is at the offset at-back. Reading the byte at-1 starts a new
+	// sequence, which the run continues. After reading the byte at-2, the next request continues no
+	// sequence, so ceph-fuse reads nothing ahead.
 	length := int64(cephRequest)
 	back := int64(2)
 	if left >= 2*cephRequest {

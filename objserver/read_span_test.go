@@ -69,8 +69,9 @@ type cephFile struct {
 	window int64 // the length of the last read-ahead
 }
 
-// ReadAt splits a read into the requests of FUSE. Sequential requests double the read-ahead
-// whenever half of the last one is consumed, and any other request resets it.
+// ReadAt splits a read into the requests of FUSE. While the requests are sequential, the length of
+// the read-ahead doubles whenever half of the previous read-ahead is consumed. Any other request
+// resets the read-ahead.
 func (f *cephFile) ReadAt(p []byte, off int64) (int, error) {
 	f.fs.mu.Lock()
 	for at, end := off, off+int64(len(p)); at < end; at = f.next {
@@ -219,8 +220,8 @@ func TestSpansAreBounded(t *testing.T) {
 			clients.Go(func() { _ = s.ReadObject(ctx, id, 0, 16<<20, &slowClient{before: func() { <-ctx.Done() }}) })
 		}
 		synctest.Wait()
-		// Each span, a download that is read ahead, has a descriptor of its own, and takes 16 MiB
-		// of the budget.
+		// Each span, a part of a download that is read ahead, opens the pool file once more, and
+		// takes 16 MiB of spanBudget.
 		if spans := fs.reset() - open; spans != spanBytes/(16<<20) {
 			t.Errorf("20 stalled clients have %d spans", spans)
 		}

@@ -47,7 +47,7 @@ func TestReadAhead(t *testing.T) {
 				}
 			}
 
-			// A range may read at most a part of a chunk too much at each end.
+			// Reading a range may read less than one additional chunk at each end, and no more.
 			for _, r := range ranges {
 				before := s.Stats().Pools.ReadBytes
 				var got bytes.Buffer
@@ -99,8 +99,8 @@ func TestSlowReader(t *testing.T) {
 		c := &slowClient{}
 		c.before = func() {
 			time.Sleep(time.Second)
-			// Subtract the first read. The second may be ahead by the initial window, or by one
-			// piece.
+			// Subtract the bytes of the first ReadObject. The second one may be ahead of its client
+			// by the initial window, or by one piece.
 			if read := s.Stats().Pools.ReadBytes - size; read > max(int64(readahead.Start), int64(c.Len())+pieceBytes) {
 				t.Errorf("%d bytes were read when the client had %d", read, c.Len())
 			}

@@ -53,7 +53,8 @@ func TestReadCache(t *testing.T) {
 			before := s.Stats()
 			wantBytes(t, s, id, data)
 			after := s.Stats()
-			// At most the last blocks of an object are too short for the cache.
+			// All bytes must come from the cache, except those in the object's last blocks, which
+			// may be too short to be cached.
 			if cached := after.CachedBytes - before.CachedBytes; cached < int64(size)-minFrameBytes {
 				t.Errorf("%d of %d bytes came from the cache", cached, size)
 			}
@@ -101,8 +102,8 @@ func TestReadCacheDamage(t *testing.T) {
 	})
 }
 
-// TestReadCacheBudget reads more than the cache can hold, over and over. A part of it stays there,
-// and the cache gives its memory back when nobody reads.
+// TestReadCacheBudget reads more data than the cache can hold, over and over. A part of the data
+// must stay in the cache, and the cache must give its memory back when nobody reads.
 func TestReadCacheBudget(t *testing.T) {
 	withReadCache(t, 4, func(t *testing.T, _ *memfs.FS, s *Server) {
 		var ids []cluster.ObjectID

@@ -47,7 +47,7 @@ type RebuildReport struct {
 	Objects, Bytes int64 // objects that were recovered
 	Logged         int64 // recovered objects whose payload was only in the log or the old tree
 	Unnamed        int64 // headers of objects that nothing refers to. Most of them were deleted.
-	Spare          int64 // headers of recovered objects that were not needed, mostly because the block was moved
+	Spare          int64 // unused headers of recovered objects, mostly of moved blocks
 	Unfinished     int64 // incomplete objects that only a guard refers to. Their upload did not end.
 	Conflicts      int64 // lost objects for which two different payloads were found
 	Unreadable     int64 // damaged records, pages and files of the old log and tree
@@ -66,9 +66,9 @@ const (
 type RebuildOptions struct {
 	Options
 	// Wanted has every object that something on a name server refers to, with its size. The size is
-	// 0 if only a guard refers to the object. Then it may be incomplete.
+	// 0 if only a guard refers to the object. Such an object may be incomplete.
 	Wanted map[cluster.ObjectID]int64
-	// Sums has the checksums from the uploads of deleted objects that still have clones, as
+	// Sums has the original checksums of the deleted objects that still have clones, as
 	// Server.DeletedSums returns them for the old tree. An object whose blocks give another
 	// checksum counts as lost. That happens if a repair of release 0.4.0 has changed its bytes,
 	// because that release does not mark blocks as hollow.
@@ -324,8 +324,8 @@ func (r *rebuild) assemble(id cluster.ObjectID, size int64, found []candidate, p
 		return r.assembleAs(id, head{Size: size}, found, partial)
 	}
 	// An object of this size may be split into blocks in two ways, plain or striped, and the
-	// headers do not say which. So first try the split for which more bytes were found. Both splits
-	// have headers only if an id was used again after its first upload had failed.
+	// headers do not say which. So first try the split for which more bytes were found. Headers of
+	// both splits exist only if an id was used again after its first upload had failed.
 	splits := []head{{Size: size}, {Size: size, Striped: true}}
 	if coveredBytes(splits[1], found) > coveredBytes(splits[0], found) {
 		slices.Reverse(splits)
@@ -359,8 +359,9 @@ type wantedBlock struct {
 	hollow         []candidate // blocks whose headers fit, but in which a repair has written zeros
 }
 
-// wantedBlocks yields, in order, the blocks that an object with the head h needs, each with those
-// of the found blocks whose headers describe it. The parameter "found" is sorted by part.
+// wantedBlocks yields, in order, the blocks that an object with the head h needs. With each of them
+// it yields the candidates whose headers describe that block. The candidates come from the
+// parameter "found", which is sorted by part.
 func wantedBlocks(h head, found []candidate) iter.Seq[wantedBlock] {
 	return func(yield func(wantedBlock) bool) {
 		offset := int64(0)
@@ -412,8 +413,8 @@ func (r *rebuild) assembleAs(id cluster.ObjectID, h head, found []candidate, par
 		}
 	}
 
-	// If the checksum from the upload is known, a whole object must have it. Otherwise a repair has
-	// replaced some of its bytes by zeros.
+	// If the checksum from the upload is known, a whole object must have it. If it has another one,
+	// a repair has replaced some of its bytes by zeros.
 	if sum, known := r.opts.Sums[id]; known && partial {
 		rec.head.CRC = sum // keep the checksum of the upload for the next rebuild
 	} else if known && sum != rec.head.CRC {
@@ -425,9 +426,9 @@ func (r *rebuild) assembleAs(id cluster.ObjectID, h head, found []candidate, par
 var errHollow = fault.New(fault.Corrupt, "it was damaged after its deletion, and a repair has kept only what "+
 	"its copies need")
 
-// chooseHollow adds the first intact one of some hollow blocks to a record. Unlike chooseBlock, it
-// does not look for conflicts. The blocks of two repairs may differ, but both have the bytes of the
-// clones that still exist.
+// chooseHollow adds the first intact block among the candidates, which are all hollow, to a record.
+// Unlike chooseBlock, it does not look for conflicts. The blocks that two repairs have written may
+// differ, but both have the bytes of the clones that still exist.
 func (r *rebuild) chooseHollow(rec *recordBuilder, candidates []candidate) error {
 	for i := range candidates {
 		if err := r.chooseBlock(rec, candidates[i:i+1]); fault.KindOf(err) != fault.Corrupt {

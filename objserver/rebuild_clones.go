@@ -13,8 +13,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// DeletedSums returns the checksum from the upload of each deleted object that still has clones. If
-// it fails with fault.Corrupt, it also returns the checksums that it could read.
+// DeletedSums returns a checksum for each deleted object that still has clones: the one that was
+// computed when the object was uploaded. If it fails with fault.Corrupt, it also returns the
+// checksums that it could read.
 func (s *Server) DeletedSums(ctx context.Context) (map[cluster.ObjectID]uint32, error) {
 	sums := map[cluster.ObjectID]uint32{}
 	var failed error
@@ -25,9 +26,9 @@ func (s *Server) DeletedSums(ctx context.Context) (map[cluster.ObjectID]uint32, 
 		var loaded []*movedObject
 		const includePending = false
 		loaded, _, failed = s.loadObjects([]cluster.ObjectID{id}, includePending)
-		// Skip an object that an earlier rebuild has restored with a block missing, which it
-		// records as freed, with checksums of zero. That rebuild could not compute the object's
-		// checksum, and the next one may find the block.
+		// Skip an object of which an earlier rebuild could not find a block. Its record has that
+		// block as freed, with checksums of zero. That rebuild could not compute the object's
+		// checksum, and the next rebuild may find the block.
 		wasMissed := func(e extent) bool { return e.isFreed() && slices.Max(e.CRCs) == 0 }
 		if len(loaded) > 0 && !slices.ContainsFunc(loaded[0].list, wasMissed) {
 			sums[id] = h.CRC
@@ -142,8 +143,8 @@ func (r *rebuild) restoreOrigins(ctx context.Context) (deleted []cluster.ObjectI
 		return nil, err
 	}
 
-	// Build a record for each origin. Its blocks are the next n candidates, which are sorted by
-	// object.
+	// Build a record for each origin. The candidates are sorted by object, so the next n of them
+	// are the blocks of one origin.
 	for found := r.candidates; len(found) > 0; {
 		n := 1
 		for n < len(found) && found[n].object == found[0].object {
@@ -164,7 +165,9 @@ func (r *rebuild) restoreOrigins(ctx context.Context) (deleted []cluster.ObjectI
 		}
 		deleted = append(deleted, id)
 	}
-	r.report = report // do not count the headers twice, or the origins, which will be deleted
+	// Restore the report. It must not count the headers twice, and must not count the origins,
+	// which will be deleted.
+	r.report = report
 	if err := r.writeRecords(ctx); err != nil {
 		return nil, err
 	}

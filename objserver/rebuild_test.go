@@ -294,8 +294,8 @@ func TestRebuildCrash(t *testing.T) {
 		case !NoTree(err):
 			t.Fatalf("%s: %v", c.what, err)
 		}
-		// Rebuild again after every third crash from which the server has recovered, and after all
-		// others. A quick run takes a sample of these.
+		// Rebuild again after each crash that has left the server without a tree, and after about a
+		// third of the other crashes. A quick run takes a sample of these.
 		if i%3 > 0 && err == nil {
 			continue
 		}

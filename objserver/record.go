@@ -95,9 +95,9 @@ func (h *head) split() []pools.Pool {
 	return pools.Split(nil, h.Size)
 }
 
-// continuationOf returns the number of the record whose extents cover the byte at offset, for an
-// object whose extents fill several records, its continuations. begin is the offset in the object
-// at which that record's extents begin.
+// continuationOf is for an object whose extents fill several records, its continuations. It returns
+// the number of the continuation that covers the byte at offset. begin is the offset in the object
+// at which the extents of that continuation begin.
 func (h *head) continuationOf(offset int64) (n int, begin int64) {
 	at := int64(0)
 	for i, k := range h.split() {
@@ -164,15 +164,16 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 	}
 	le := binary.LittleEndian
 
-	// Version 2 means that the object is striped. Version 3, for hollow blocks, has a flag for
-	// that.
+	// Version 2 means that the object is striped. In version 3, which is for hollow blocks,
+	// flagStriped says so.
 	hollow := b[headOffVersion] == hollowVersion
 	striped := b[headOffVersion] == stripedVersion
 	if hollow {
 		striped = b[headOffFlags]&flagStriped != 0
 	}
 
-	// A flag that such a record cannot have in this release must come from a newer one.
+	// If the record has a flag that this release does not know for its kind of record, a newer
+	// release must have written it.
 	knownFlags := byte(flagSmall)
 	mostExtents := int(maxExtents)
 	if striped {

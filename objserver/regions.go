@@ -95,8 +95,8 @@ func (b *regionBatch) inUse(a pools.Addr) bool {
 	return err == nil && e.record.Has(bit)
 }
 
-// remove marks a block as not in use, and reports whether it was in use. length is its payload, and
-// first says that its object is counted in this region.
+// remove marks a block as not in use, and reports whether it was in use. length is the size of its
+// payload. The parameter "first" says that the region record counts the block's object.
 //
 // If the block was not in use, or if its region record is damaged, the caller must not free it.
 // remove then only increments b.notInUse and returns no error, so that the object can still be

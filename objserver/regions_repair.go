@@ -27,7 +27,8 @@ func (s *Server) RepairRegions(ctx context.Context) (n int, err error) {
 		return 0, err
 	}
 	defer s.leave()
-	// Take the janitor's lock, which is a channel, so that it unlinks no file with blocks in use.
+	// Take the janitor's lock, which is a channel, so that the janitor unlinks no file with blocks
+	// in use.
 	s.janitorMu <- struct{}{}
 	defer func() { <-s.janitorMu }()
 	changes, err := s.wrongRegions(ctx)

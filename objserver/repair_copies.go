@@ -53,7 +53,7 @@ type copies struct {
 
 	shares   []*share // the objects whose backups may have the bytes; nil until listShares has run
 	complete bool     // c.shares has every clone of the damaged object
-	namesErr error    // set if a name server did not answer, so that names of c.shares may be missing
+	namesErr error    // set if a name server did not answer, so c.shares may lack names
 	bytes    int64    // how many bytes the backups have supplied
 }
 
@@ -246,9 +246,9 @@ func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) e
 	return err
 }
 
-// find looks for a backup of the object s, and stores the result in s. It searches a second time
-// only if the backup was not found under the object's names, and may now be sought anywhere. So it
-// does not retry after a temporary error.
+// find looks for a backup of the object s, and stores the result in s. A later call searches again
+// only if the search under the object's names has found nothing, and the parameter "anywhere"
+// allows a wider search. So it does not retry after a temporary error.
 func (c *copies) find(ctx context.Context, s *share, anywhere bool) error {
 	if c.Backups == nil {
 		return errNoBackups
@@ -318,7 +318,9 @@ func (c *copies) loadShares() (shares []*share, err error) {
 		})
 	})
 	for _, s := range former {
-		const deleted = true // add skips a source that it already has as an existing clone
+		// A former source counts as deleted. If it still exists, it was added as a clone above, and
+		// add skips it.
+		const deleted = true
 		add(s.id, cluster.ObjectInfo{Size: s.Size, CRC32C: s.CRC}, s.Offset, deleted)
 	}
 	return shares, err

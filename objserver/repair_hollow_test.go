@@ -135,8 +135,8 @@ func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
 	withRepairRig(t, func(c *repairRig) {
 		f := c.film()
-		// The second clone has the second MiB, which is damaged after both it and the origin are
-		// deleted.
+		// The second clone covers the second MiB of the origin. Delete both that clone and the
+		// origin, and then damage that MiB.
 		other := clone(c.T, c.s, f.id, 1<<20, f.data[1<<20:])
 		must.Succeed(c, c.s.Checkpoint(c.Context()))
 		f.delete(f.id)

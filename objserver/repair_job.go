@@ -25,8 +25,8 @@ const (
 	maxRemembered = 4096
 
 	// A failed repair is retried indefinitely, because the backups may come back or change. The
-	// pauses grow to retryFailing while a backup fails, and otherwise to retryAbsent. A pause is at
-	// least retryShare times as long as the last attempt.
+	// pauses between attempts grow up to retryFailing while a backup returns errors, and otherwise
+	// up to retryAbsent. A pause is at least retryShare times as long as the last attempt.
 	retryFailing = time.Minute
 	retryAbsent  = 10 * time.Minute
 	retryShare   = 10
@@ -185,7 +185,8 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 	}
 
 	// While objects are being moved out of damaged files, the next round follows at once. Otherwise
-	// it comes with the next check of the files, retry or repeated scan.
+	// the next round comes when the first of three things is due: a check of the files, a retry, or
+	// a repeated scan.
 	r.checkFiles()
 	if r.scanning.Load() {
 		return 0, r.scan(ctx)
@@ -430,8 +431,8 @@ func (r *repairer) beforeScrub(ctx context.Context) {
 }
 
 // scrubbed is called after a complete scrub, with the time at which it began. It forgets the failed
-// repairs from before that time. The scrub would have renewed them if the damage were still there,
-// so these objects were deleted.
+// repairs from before that time. Their objects must have been deleted, because the scrub would have
+// recorded a new failure if the damage were still there.
 func (r *repairer) scrubbed(begun time.Time) {
 	if !r.isOn() {
 		return
@@ -450,7 +451,8 @@ func (r *repairer) count(st *Stats) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	st.Repaired = r.repaired.Load()
-	if st.Repaired > 0 && len(r.unrepaired) < maxRemembered { // if the map is full, it may lack objects
+	// a full map may lack some of the damaged objects
+	if st.Repaired > 0 && len(r.unrepaired) < maxRemembered {
 		st.DamagedObjects = min(st.DamagedObjects, int64(len(r.unrepaired)))
 	}
 }

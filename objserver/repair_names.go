@@ -76,7 +76,8 @@ func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.Ob
 		return name
 	}
 
-	// The referrer of a part does not say which version or upload has the part, so search them all.
+	// The referrer of a part does not say which version or upload has the part, so search all
+	// uploads and versions of the key.
 	lister, canList := ns.(cluster.NameServer)
 	if h.Part > 0 && canList && !inUploads(ctx, lister, h, fillFrom) {
 		inVersions(ctx, lister, h, first.Version, fillFrom)

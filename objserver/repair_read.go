@@ -29,8 +29,8 @@ import (
 //
 //  3. A read uses a patch only if the object still exists after the patch was fetched.
 //
-//     Why: the patch is from a later record than the read. If the object was deleted meanwhile,
-//     that record may have zeros for its bytes.
+//     Why: the fetch loads the object's record later than the read has. If the object was deleted
+//     in between, a repair may have replaced some of its bytes by zeros.
 
 const (
 	maxPatches   = 8               // the most frames with right bytes that are kept, or being fetched, for reads
@@ -140,8 +140,9 @@ func (r *repairer) explain(damage, failure error) error {
 }
 
 // awaitRepair lets a read wait briefly for the repair on disk, after the client has got its bytes.
-// The channel repaired is closed after the attempt, and may be nil. So a server that stops next has
-// usually finished the repair, and clients cannot find damage much faster than it is repaired.
+// So the repair has usually finished if the server stops right after the read, and clients cannot
+// find damage much faster than it is repaired. The channel "repaired" is closed after the attempt,
+// and may be nil.
 func (r *repairer) awaitRepair(repaired <-chan struct{}) {
 	if repaired == nil || !r.waiting.TryAcquire(1) { // do not wait if too many reads are waiting
 		return

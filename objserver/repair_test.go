@@ -173,7 +173,9 @@ func (c *repairRig) End(_ context.Context, repairs []*Repair) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range repairs {
-		if r.Err != nil { // a read can ask for an object that has just been repaired
+		// Skip intact objects. A read can ask for the repair of an object that has just been
+		// repaired.
+		if r.Err != nil {
 			c.outcomes = append(c.outcomes, *r)
 		}
 	}

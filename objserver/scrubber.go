@@ -118,7 +118,8 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 				err = p.scrubObject(ctx, id)
 			}
 
-			// Errors other than corruption count as damage too, but many in a row end the scrub.
+			// An object that fails with another error than corruption is reported as damaged too.
+			// But scrubErrors such objects in a row end the scrub.
 			switch {
 			case err == nil:
 				p.failed = 0
@@ -430,7 +431,8 @@ func (s *Server) verifyHeader(o *objectRecord, e extent, want pools.Header) erro
 }
 
 // expectedHeader returns the header that block i of an object should have. Its checksum follows
-// from the record and not from the payload, so a new header cannot make damage valid.
+// from the record and not from the payload, so writing a new header cannot make a damaged payload
+// look valid.
 func expectedHeader(o *objectRecord, i int, e extent) pools.Header {
 	return pools.Header{
 		Object: o.id, SizeBytes: o.head.Size, Offset: e.Offset, Part: uint32(i), Length: uint32(e.Length),
@@ -463,8 +465,9 @@ func (p *scrubber) throttle(ctx context.Context, n int) error {
 // begins at a random object. Otherwise the newest objects might never be scrubbed on a server that
 // restarts often.
 func (s *Server) scrubJob() worker.Job {
-	// These two give the progress for the report. When a scrub begins, before is set to the number
-	// of objects that earlier scrubs have read, and total to the number of existing objects.
+	// These two counters give the progress for the job's status. When a scrub begins, the variable
+	// "before" is set to the number of objects that earlier scrubs have read, and "total" to the
+	// number of existing objects.
 	var before, total atomic.Int64
 	scrub := func(ctx context.Context) error {
 		begin := time.Now()
@@ -519,8 +522,9 @@ func (s *Server) logDamage(d Damage) {
 	}
 }
 
-// randomStart returns a random id between the ids of the oldest and the newest object, or zero if
-// there are no objects. It uses that ids begin with the time of their creation.
+// randomStart returns an id with a random time between the creation of the oldest object and the
+// present, or zero if there are no objects. It relies on the fact that an id begins with the time
+// of its creation.
 func (s *Server) randomStart() (id cluster.ObjectID) {
 	var oldest cluster.ObjectID
 	// id is still zero, so the listing begins with the oldest object.

@@ -13,7 +13,7 @@ import (
 // searchState says how far the searches for orphans have come. It is stored when a search is
 // complete. So after a restart the next search continues there, and a search that was interrupted
 // begins again. An upload that takes longer than OrphanAge can create an object with an id below
-// through. Only a search of all objects examines such an object.
+// the field "through". Only a search of all objects examines such an object.
 type searchState struct {
 	through cluster.ObjectID // every object up to this one was examined
 	full    time.Time        // when the last search of all objects began; zero: never

@@ -34,7 +34,8 @@ func (c *counting) UnknownLinks(ctx context.Context, server cluster.ServiceID, i
 }
 
 // nextMillisecond waits until the next millisecond has begun. The ids of new objects are then
-// greater than the ids of existing ones, as they are when an object is old enough for a search.
+// greater than the ids of existing ones, just as they are greater than the id of any object that is
+// really old enough for a search.
 func nextMillisecond() {
 	for now := time.Now().UnixMilli(); time.Now().UnixMilli() == now; {
 		runtime.Gosched()
@@ -59,8 +60,9 @@ func TestRegularSearch(t *testing.T) {
 			st.upload(first+i, fmt.Sprint("k", first+i))
 		}
 	}
-	// search runs a regular search. It checks how many objects the search examines, the name
-	// servers list, the name servers are asked about, and the search puts into the trash.
+	// search runs a regular search. It checks four numbers of objects: those that the search
+	// examines, that the name servers list, that the name servers are asked about, and that go into
+	// the trash.
 	search := func(s *Server, examined int64, listed, asked int, trashed int64) {
 		t.Helper()
 		for _, c := range names {
@@ -106,7 +108,7 @@ func TestRegularSearch(t *testing.T) {
 	search(s, 126, 125, 2, 0)
 	search(s, 0, 0, 0, 0)
 
-	// The confirmation of the names may turn old objects into orphans.
+	// ConfirmNames may turn old objects into orphans, so the next search must examine all objects.
 	if err := names[0].NameServer.(*nameserver.Server).ConfirmNames(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +142,8 @@ func TestSearchAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Let all objects be old enough. 11 orphans among 12 objects are too many, in each search.
+	// Let all objects be old enough. 11 orphans among 12 objects are too many to be plausible, so
+	// both searches must fail.
 	st.s.opts.OrphanAge = -time.Minute
 	for i := range 11 {
 		create(t, st.s, content(i, 10))

@@ -230,8 +230,8 @@ func newServer(ctx context.Context, opts Options) *Server {
 	return s
 }
 
-// storeOptions returns the options of the engine. It keeps the payloads of small objects out of the
-// tree, and passes them to Server.sweep at each checkpoint.
+// storeOptions returns the options of the engine. With them, the engine keeps the payloads of small
+// objects out of the tree, and passes them to Server.sweep at each checkpoint.
 func (s *Server) storeOptions() store.Options {
 	o := &s.opts
 	return store.Options{

@@ -69,9 +69,9 @@ func (s *Server) ObjectSpace(ctx context.Context, garbage []cluster.ObjectID) (c
 	r.Shared = shared
 	r.Garbage = deleted
 	r.MoreGarbage = more
-	// Spare, the space in free blocks, cannot exceed what the files take beyond the other figures.
-	// The sum over the free blocks may be larger, because the end of a block may never have been
-	// written.
+	// Spare, the space in free blocks, is at most the size of the files less the live bytes, the
+	// arriving bytes and the holes. The sum over the free blocks may be larger, because the end of
+	// a block may never have been written.
 	r.Spare = max(0, min(r.Spare, r.Files.Bytes-r.Live-r.Arriving-r.Holes))
 
 	// Some holes may keep their space in the file system. du does not show that space, but df does.

@@ -165,7 +165,9 @@ func TestMoveTogether(t *testing.T) {
 		moved := s.Stats().Moved
 		holes := s.Stats().Pools.PunchedRegions
 		calls := counted.calls.Load() - holes
-		if holes > int64(len(left))/2 { // holes alone would be about three for every four remaining objects
+		// Without moves, the janitor would punch about three holes for every four remaining
+		// objects.
+		if holes > int64(len(left))/2 {
 			t.Errorf("killed %v: %d holes, although most objects are moved", killed, holes)
 		}
 		t.Logf("killed %v: %d objects moved with %d syncs and %d calls", killed, moved, syncs.Load(), calls)
@@ -202,7 +204,8 @@ func TestMoveTogether(t *testing.T) {
 }
 
 // TestSpaceAfterKill deletes every third object, and kills the server. The next server must give
-// their space back, although it may not write to the files. It may not copy large objects for that.
+// their space back, although it must not write to the old files. It must not copy large objects for
+// that.
 func TestSpaceAfterKill(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "one goroutine writes 100 MiB")

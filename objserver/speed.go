@@ -29,8 +29,8 @@ type writeGauge struct {
 
 const (
 	// A write that takes slowWrite or longer counts as slow, and on a slow mount uploads write in
-	// other goroutines. During a faster write, the buffers between client and server keep
-	// receiving.
+	// other goroutines. A faster write needs no goroutine, because the buffers between client and
+	// server can take the bytes that arrive meanwhile.
 	slowWrite = time.Millisecond
 	slowLevel = 2
 )
@@ -65,7 +65,7 @@ func (g *stripeGauge) payOff() bool { return g.slow.Load() && !g.noRoom.isSet() 
 
 // foundNoRoom notes that an upload has found the file system full. If that upload was striped, the
 // next ones are not, and vice versa. On a full file system only the blocks of deleted objects are
-// free, and they may have the other sizes.
+// free, and their sizes may suit only striped objects, or only objects without stripes.
 func (g *stripeGauge) foundNoRoom(striped bool) {
 	if striped {
 		g.noRoom.set()

@@ -52,7 +52,7 @@ type Stats struct {
 
 	ScrubPasses     int64 // completed scrubs
 	ScrubbedObjects int64
-	ScrubbedBytes   int64 // payload in blocks
+	ScrubbedBytes   int64 // payload that scrubs have read from blocks
 	ScrubDamaged    int64 // damaged objects found. Each scrub counts them again.
 	DamagedObjects  int64 // damaged objects found by the last completed scrub, and not repaired
 

@@ -25,7 +25,8 @@ func TestDeleteDuringSweep(t *testing.T) {
 	for i := range 16 {
 		ids = append(ids, create(t, s, content(i, 4096)))
 	}
-	// Block the sweep at its first write of payloads, which is longer than 16 headers.
+	// Block the sweep at its first write of payloads. Such a write is recognized by being longer
+	// than 16 headers.
 	entered := make(chan struct{})
 	leave := make(chan struct{})
 	fs.onWrite.Store(func(name string, n int) {
@@ -46,7 +47,8 @@ func TestDeleteDuringSweep(t *testing.T) {
 	if got := s.Stats().Pools.DeferredBlocks; got != 16 {
 		t.Errorf("%d frees are deferred, want 16", got)
 	}
-	// Objects of 129 KiB need a block of 4 KiB each, and are written directly.
+	// Create objects of 129 KiB. Each needs a block of 4 KiB for its end, and is written to its
+	// blocks at once, without a sweep.
 	var others []cluster.ObjectID
 	for i := range 20 {
 		others = append(others, create(t, s, content(100+i, 129<<10)))

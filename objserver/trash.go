@@ -33,7 +33,7 @@ const (
 
 	trashChunk = 256              // the most objects in the trash that one transaction changes
 	roomBytes  = 1 << 30          // how much makeRoom deletes from the trash when the file system is full
-	roomEvery  = 10 * time.Second // the shortest pause between two deletions for a full file system
+	roomEvery  = 10 * time.Second // the shortest pause between two calls of makeRoom
 )
 
 func appendTrashKey(b []byte, id cluster.ObjectID) []byte {

@@ -53,7 +53,8 @@ func TestUnfinishedSearch(t *testing.T) {
 			t.Errorf("%v: the orphan was freed", tc.cause)
 		}
 
-		// Once the wait for other servers has lasted countTimeout, every cause is a failure.
+		// Once the searches have waited for the other servers' orphan counts for countTimeout,
+		// every error counts as a failure of the job.
 		s.uncountedSince = s.uncountedSince.Add(-countTimeout)
 		if _, err := s.searchAndLog(t.Context()); !errors.Is(err, tc.cause) {
 			t.Errorf("%v: got %v after three days", tc.cause, err)
@@ -391,7 +392,8 @@ func TestTrashAfterALapse(t *testing.T) {
 		time.Sleep(time.Second)
 		st.free() // puts the orphan into the trash
 
-		// After the name server has answered, the next check of the lease takes UnknownFor.
+		// After the name server has answered, let the next check of the lease last for
+		// cluster.UnknownFor, so that the answer expires.
 		st.names = []cluster.NameServer{&restorer{st.names[0], func() {
 			st.lapse.Store(int64(cluster.UnknownFor))
 		}}}

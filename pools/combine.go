@@ -15,8 +15,9 @@ import (
 // bytes.
 var chunkShift = makeChunkShift()
 
-// makeChunkShift computes a table that advances a CRC over ChunkBytes zeros: the XOR of t[i][v],
-// for each byte i of the CRC with the value v, is what that CRC adds to the result.
+// makeChunkShift computes a table that advances a CRC over ChunkBytes zeros. If byte i of the CRC
+// has the value v, it contributes t[i][v] to the result. The contributions of the four bytes are
+// combined by XOR.
 func makeChunkShift() (t [4][256]uint32) {
 	zeros := make([]byte, ChunkBytes)
 	base := checksum.CRC32C(zeros)
@@ -44,7 +45,7 @@ func AppendChunkCRC(crc, chunk uint32, b []byte) uint32 {
 	if len(b) != ChunkBytes {
 		return checksum.Update(crc, b)
 	}
-	// The four look-ups advance crc over the length of b, one for each of its bytes.
+	// Advance crc over the length of b, with one table look-up for each of the four bytes of crc.
 	t := &chunkShift
 	return t[0][byte(crc)] ^ t[1][byte(crc>>8)] ^ t[2][byte(crc>>16)] ^ t[3][crc>>24] ^ chunk
 }
@@ -55,8 +56,8 @@ func JoinCRC(crc, next uint32, n int64) uint32 {
 	if n == ChunkBytes {
 		return AppendChunkCRC(crc, next, zeroChunk[:]) // only the length of the slice matters
 	}
-	// CRCs are linear, as chunkShift explains. So advance the first CRC over n zeros, and then
-	// replace the share of these zeros by that of the second string.
+	// CRCs are linear, as chunkShift explains. So advance the first CRC over n zeros. Then XOR out
+	// the CRC of these zeros, and XOR in the CRC of the second string.
 	return checksum.Update(crc, zeroChunk[:n]) ^ checksum.CRC32C(zeroChunk[:n]) ^ next
 }
 

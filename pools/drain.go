@@ -64,8 +64,8 @@ func (p *Pools) lastToDrain(pl *pool, skip func(RegionID) bool) (in *file, first
 			last := (end - 1) / per
 			switch {
 			case p.holes.tooLong(f) && end > busy && mayMove(last):
-				// Without gaps, the file would have the blocks 0 to busy-1. So the busy blocks from
-				// number busy on fit exactly into its gaps.
+				// Without gaps, the file would have the blocks 0 to busy-1. So the blocks in use
+				// that lie behind these fit exactly into the file's gaps.
 				in = f
 				first = max(busy, last*per)
 			case p.holes.mostlyPadding(f) && uint64(busy) <= roomBefore && mayMove(last):

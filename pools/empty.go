@@ -90,7 +90,7 @@ func (p *Pools) Unlink(id FileID) error {
 	_ = f.close()
 	err := p.opts.FS.Remove(f.name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the file was lost before
+		return nil // the file had disappeared already
 	}
 	if err != nil {
 		return p.writeFailed(err, "unlink "+f.name)

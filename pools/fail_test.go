@@ -151,7 +151,8 @@ func (f *refuseFile) WriteAt(b []byte, off int64) (int, error) {
 	if late == nil {
 		return f.File.WriteAt(b, off)
 	}
-	// A refused sync drops the file's unsynced bytes, and provides the error for this write.
+	// Let the file system refuse a sync. That drops the file's unsynced bytes, and yields the error
+	// that this write returns.
 	f.fs.SetRefusing(true)
 	err := f.Datasync()
 	f.fs.SetRefusing(false)

@@ -349,8 +349,8 @@ func DecodeRegionRecord(b []byte) (r RegionRecord, err error) {
 	}
 	// Objects and LiveBytes follow the version byte.
 	r = RegionRecord{binary.LittleEndian.Uint32(b[1:]), binary.LittleEndian.Uint64(b[5:]), b[regionRecordFixed:]}
-	// An empty region has no record. Each used block has at least one byte, and begins at most one
-	// object.
+	// An empty region has no record. Each used block has at least one byte, and is the first block
+	// of at most one object.
 	used := uint64(r.Used())
 	bytesOK := used <= r.LiveBytes && r.LiveBytes <= used*MaxBlockBytes
 	if used == 0 || uint64(r.Objects) > used || !bytesOK {

@@ -14,7 +14,7 @@ func TestUnlinkBesideCleanup(t *testing.T) {
 	const oldGeneration, home, pool, seed = 3, 4, 0, 1
 	mount := newFS(t, oldGeneration, home)
 	old := reserve(t, open(t, mount, oldGeneration), pool).FileID
-	// Then runs when the removal of the pool file has taken effect.
+	// The rule's function Then runs when the removal of the pool file has taken effect.
 	p := open(t, faultfs.New(mount, seed, faultfs.Rule{Ops: faultfs.OpRemove, Delay: 1, Then: func() {
 		if err := mount.Remove(fsbackend.GenerationDir(testDir, oldGeneration)); err != nil {
 			t.Error(err)

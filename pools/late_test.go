@@ -96,8 +96,9 @@ func (l *latePools) Start(mount fsbackend.FS) (err error) {
 	if err != nil {
 		return err
 	}
-	// Say that the mount's holes are invisible, so that files are truncated as well as punched.
-	// Setting seen too keeps the pools from finding out the truth.
+	// Pretend that the mount's holes are invisible (holes.unseen), so that files are truncated as
+	// well as punched. The flag holes.seen is set too, because it keeps the pools from examining
+	// the mount themselves.
 	l.p.holes.seen.Store(true)
 	l.p.holes.unseen.Store(true)
 	return nil

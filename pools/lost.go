@@ -13,7 +13,7 @@ import (
 
 // A file can disappear, or lose its system block, while it is in use. From then on none of its
 // blocks is reserved, so that its objects can be moved out of it. If the file was open when it
-// disappeared, it can still be read and written through that descriptor.
+// disappeared, it can still be read and written through its open file descriptor.
 
 // handle returns the open file, or fault.Corrupt if the file has disappeared. The next call tries
 // to open it again.

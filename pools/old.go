@@ -44,8 +44,8 @@ func (p *Pools) OldRegions() (ids []RegionID) {
 
 // sortByGain sorts files so that the ones that should be emptied first come last. surplus has the
 // files that are too small to be worth keeping. The pool with the most of them comes last, and
-// within a pool the emptiest file. With a fixed order, owners that live only briefly would copy the
-// same objects again and again, and would never reach the other pools.
+// within a pool the emptiest file. If the pools had a fixed order, owners that live only briefly
+// would copy the same objects again and again, and would never reach the other pools.
 func sortByGain(files []*file, surplus map[*file]bool) {
 	var surplusIn [PoolCount]int
 	for f := range surplus {

@@ -105,7 +105,7 @@ func (p *Pools) list() (found []FileID, err error) {
 	err = together.Each(len(gens), openAtOnce, func(i int) error {
 		files, err := p.opts.FS.List(fsbackend.GenerationDir(p.opts.Dir, gens[i]))
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-			return nil // removed meanwhile, or no directory
+			return nil // the directory was removed meanwhile, or this name is a file
 		}
 		for _, base := range files {
 			if id, ok := parseFileName(gens[i], base); ok {

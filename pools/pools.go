@@ -112,8 +112,8 @@ func (p *Pools) create(k Pool, pl *pool, n int) ([]*file, error) {
 	}
 	if err != nil {
 		for _, f := range files {
-			// No block of the file was ever reserved. If the removal fails, the next Open finds the
-			// file.
+			// Remove the file, none of whose blocks was ever reserved. If the removal fails, the
+			// next Open finds the file.
 			_ = f.close()
 			_ = p.opts.FS.Remove(f.name)
 		}
@@ -258,8 +258,8 @@ func (p *Pools) NewRecord(id RegionID) (RegionRecord, error) {
 	return RegionRecord{Mask: make([]byte, (f.geo.BlocksPerRegion+7)/8)}, nil
 }
 
-// file returns the pool file with the given id. The id comes from a record, so it is fault.Corrupt
-// if there is no such file.
+// file returns the pool file with the given id. It returns fault.Corrupt if there is no such file,
+// because the id comes from a record.
 func (p *Pools) file(id FileID) (*file, error) {
 	if f := (*p.files.Load())[id]; f != nil {
 		return f, nil

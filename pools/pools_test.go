@@ -298,8 +298,8 @@ func TestDamagedAndMissingFiles(t *testing.T) {
 	if err := q.Read(lost, it.Header.Object, 0, make([]byte, 1), crcsOf([]byte{1})); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("missing file: %v", err)
 	}
-	// An empty file of an old generation is given up by the first call, although five are asked
-	// for.
+	// RetireEmpty(5) retires an empty file of an old generation at its first call. Only files of
+	// the home generation must be found empty five times.
 	want := []FileID{{oldGeneration, 1, 1}}
 	if got := q.RetireEmpty(5); !slices.Equal(got, want) {
 		t.Errorf("empty files of old generations: %v, want %v", got, want)
@@ -389,7 +389,7 @@ func TestQuietRegions(t *testing.T) {
 	}
 	p.EndDrain(id)
 
-	// Without its last block, the region leaves nothing to move.
+	// Once its last block is freed, the region has nothing to move.
 	p.Free(addrs[4])
 	reserve(t, p, pool)
 	if id, _, ok := p.BeginDrain(pool, none); ok {
@@ -690,7 +690,7 @@ func TestReserveApart(t *testing.T) {
 				t.Fatal(err)
 			}
 			files[a.FileID] = true
-			// An upload that has not called started counts as load on its file.
+			// Until an upload calls the function "started", it counts as load on its file.
 			if !c.together {
 				started()
 			}

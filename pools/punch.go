@@ -155,7 +155,8 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 		}
 		punched := err == nil
 		f.releaseRun(first, end, punched)
-		// Reserve may have passed over the file while the blocks were busy.
+		// Reserve may have passed over the file while the blocks were busy, so make it search all
+		// files again.
 		if f.writable {
 			p.pools[f.id.Pool].rewind()
 		}
@@ -193,8 +194,8 @@ func (f *file) reserveRun(from uint32, rule punchRule) (first, end uint32) {
 		return 0, 0
 	}
 
-	// Extend the run over the free blocks on both sides. Unless it is a whole region, it stops at
-	// the end of the file.
+	// Extend the run over the free blocks on both sides. The run does not reach beyond the end of
+	// the file, unless it covers a whole region.
 	end = f.busy.next(first, (first/per+1)*per, isSet)
 	for first > from && first%per > 0 && !f.busy.has(first-1) {
 		first--
@@ -247,7 +248,7 @@ type resizer struct {
 	h  fsbackend.File
 }
 
-// do calls change with a descriptor that can write.
+// do calls change with an open file descriptor through which the file can be written.
 func (r *resizer) do(change func(fsbackend.File) error) (err error) {
 	switch {
 	case r.f.writable:
@@ -258,14 +259,14 @@ func (r *resizer) do(change func(fsbackend.File) error) (err error) {
 	if err != nil {
 		return err
 	}
-	// The call counts as a write in flight. On NFS, it may receive the error of a full disk for
-	// somebody else's write: see inFlightWrites.
+	// Register the hole or the truncation as a write in flight. On NFS, it may receive the error of
+	// a full disk that belongs to somebody else's write: see inFlightWrites.
 	defer r.f.inFlight.begin().Done()
 	return r.f.countRefusal(change(r.h))
 }
 
-// close closes the second descriptor, if one was opened. That of a writable file belongs to the
-// file.
+// close closes the second file descriptor, if the resizer has opened one. For a writable file the
+// resizer uses the file's own descriptor, which stays open.
 func (r *resizer) close() {
 	if r.h != nil && !r.f.writable {
 		_ = r.h.Close() // nothing was written

@@ -123,8 +123,9 @@ func TestShrinkBesideWrites(t *testing.T) {
 	const generation, pool = 3, 0
 	seed := testseed.New(t)
 	p := open(t, newFS(t, generation), generation)
-	// Say that the mount's holes are invisible, so that files are truncated as well as punched.
-	// Setting seen too keeps the pools from finding out the truth.
+	// Pretend that the mount's holes are invisible (holes.unseen), so that files are truncated as
+	// well as punched. The flag holes.seen is set too, because it keeps the pools from examining
+	// the mount themselves.
 	p.holes.seen.Store(true)
 	p.holes.unseen.Store(true)
 	var writers sync.WaitGroup
@@ -145,7 +146,7 @@ func TestShrinkBesideWrites(t *testing.T) {
 		close(done)
 	}()
 	for {
-		// After two ticks of the clock, no free block is left for new objects.
+		// After two calls of Age, the pools keep no free blocks back for new objects.
 		p.Age()
 		p.Age()
 		_, cutErr := p.Truncate(t.Context(), 10, stillOwned)
@@ -192,7 +193,8 @@ func TestDrainPadding(t *testing.T) {
 		t.Fatalf("%v is drained, although nothing was deleted", id)
 	}
 
-	// The last file loses a block. Its other block must move behind the two of the first file.
+	// Free one of the two blocks in the last file. The other one must then move into the first
+	// file, behind the two blocks there.
 	p.Free(last)
 	id, busy, _ := drain()
 	if !slices.Equal(busy, []Addr{{last.FileID, 0}}) {

@@ -46,8 +46,8 @@ func (p *Pools) Load(c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []b
 	return p.LoadBy(c.ReadFunc(), a, o, off, b, crcs)
 }
 
-// LoadBy is like Load, but makes its first attempt with the function first. If that gives the wrong
-// bytes, it reads them again from the storage.
+// LoadBy is like Load, but makes its first attempt with the read function in the parameter "first".
+// If that gives the wrong bytes, it reads them again from the storage.
 func (p *Pools) LoadBy(first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (
 	verified.Bytes, error) {
 	f, h, err := p.openForRead(a.FileID)
@@ -79,9 +79,9 @@ func readWholePages(f fsbackend.File, b []byte, off int64) (int, error) {
 	return min(n, len(b)), err
 }
 
-// read fills b from offset off of block a, and verifies it against crcs. It reads with the function
-// first. If that gives the wrong bytes, which may come from a stale cache, it reads them again from
-// the storage itself.
+// read fills b from offset off of block a, and verifies it against crcs. It makes its first attempt
+// with the read function in the parameter "first". If that gives the wrong bytes, which may come
+// from a stale cache, it reads them again from the storage itself.
 func (p *Pools) read(f *file, h fsbackend.File, first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64,
 	b, crcs []byte) (verified.Bytes, error) {
 	at := f.geo.BlockOffset(a.Pool, a.Block) + off

@@ -50,7 +50,7 @@ func (r *Reader) Load(c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []
 	return r.LoadBy(c.ReadFunc(), a, o, off, b, crcs)
 }
 
-// LoadBy is like Load, but makes its first attempt with the function first.
+// LoadBy is like Load, but makes its first attempt with the read function in the parameter "first".
 func (r *Reader) LoadBy(first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (
 	verified.Bytes, error) {
 	r.mu.Lock()

@@ -38,8 +38,8 @@ func BenchmarkFindSpace(b *testing.B) {
 			for r := range geo.Regions {
 				mask := make([]byte, geo.BlocksPerRegion/8)
 				for i := range mask {
-					// For half of the bytes, the shift is too large to clear a bit. So 1 of 16
-					// blocks is free.
+					// In half of the mask's bytes, the random shift is 8 or more, and clears no
+					// bit. So 1 of 16 blocks is free.
 					mask[i] = 0xff &^ (1 << rng.IntN(16))
 				}
 				if !yield(RegionID{f, r}, RegionRecord{Mask: mask}) {
@@ -53,7 +53,7 @@ func BenchmarkFindSpace(b *testing.B) {
 	}
 	defer p.Close()
 	owned := func() error { return nil }
-	// These are the calls of one search.
+	// Make the calls of one search of the janitor for space to give back.
 	for b.Loop() {
 		p.RetireEmpty(3)
 		n, err1 := p.PunchSpare(b.Context(), 1000, owned)

@@ -119,8 +119,8 @@ func (f *file) clearSpare(block uint32) {
 	}
 }
 
-// wantedEnd returns the block number below which new objects are about to take all free blocks. It
-// assumes that they need as many blocks as were reserved lately. The caller holds mu.
+// wantedEnd returns a block number. New objects are expected to take all free blocks below it soon,
+// on the assumption that they need as many blocks as were reserved lately. The caller holds mu.
 func (f *file) wantedEnd() (end uint32) {
 	f.demand.advance(f.clock.Load())
 	const free, busy = false, true // the bits in f.busy

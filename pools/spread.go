@@ -42,8 +42,8 @@ func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 	}
 	load := f.load.Load()
 	allQueue := load >= queueLoad && open < mostOpen(k)
-	// The stripes of one upload should not wait for each other at all, so any load is too much for
-	// them.
+	// The stripes of one upload should not wait for each other at all, so for stripes, any load on
+	// the file is a reason to add files.
 	stripeWaits := k == StripePool && load > 0 && open < spreadFiles
 	if allQueue || stripeWaits {
 		// Add files up to the next multiple of spreadFiles.
@@ -60,7 +60,8 @@ func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 }
 
 // Spread creates files of pool k until spreadFiles of them have room, so that ReserveApart need not
-// wait for that. RetireEmpty leaves such files of StripePool alone until they have been used.
+// wait for their creation. RetireEmpty leaves such files of StripePool alone until they have been
+// used.
 func (p *Pools) Spread(k Pool) {
 	pl := &p.pools[k]
 	pl.mu <- struct{}{} // locks the pool

@@ -55,8 +55,9 @@ func (g *groupSync) do(datasync func() error) error {
 // have counted it yet.
 type inFlightWrites struct {
 	mu sync.Mutex
-	// writes counts the writes that began since the last call of wait. That call adds one to the
-	// counter until the earlier writes have ended, so that the next call waits for them too.
+	// writes counts the writes that began since the last call of wait. That call keeps the counter
+	// above zero until the earlier writes have ended, so that the next call of wait waits for the
+	// earlier writes too.
 	writes *sync.WaitGroup
 }
 

@@ -35,8 +35,8 @@ func (p *Pools) Truncate(ctx context.Context, limit int, checkOwner func() error
 }
 
 // truncate shortens a file, and keeps others from reserving its blocks meanwhile. If the truncation
-// of a writable file fails, it could still take effect after a later write, and destroy that. So it
-// counts as a failed write, after which nothing more is written.
+// of a writable file fails, it could still take effect after a later write, and destroy the written
+// bytes. So the failure counts as a failed write, after which nothing more is written.
 func (p *Pools) truncate(f *file) error {
 	if pl := &p.pools[f.id.Pool]; f.writable {
 		pl.mu <- struct{}{} // locks the pool

@@ -88,7 +88,8 @@ func (c *Client) readPieces(ctx context.Context, id cluster.ObjectID, offset, le
 	for steady := int64(0); done < length && steady < steadyBytes; {
 		piece := bytes.NewBuffer(buf[:0])
 		_, err := c.ReadSome(ctx, id, offset+done, min(pieceBytes, length-done), piece)
-		// Even a read into memory can be slow on a busy machine. The next piece then continues it.
+		// Even a read into memory can end early with rpc.ErrSlow on a busy machine. The next piece
+		// then continues where this one has stopped.
 		if err != nil && !errors.Is(err, rpc.ErrSlow) {
 			return done, err
 		}

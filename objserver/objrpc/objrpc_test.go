@@ -119,7 +119,8 @@ func TestWrongLength(t *testing.T) {
 			t.Errorf("asked for %d, it sends 10: got %v and %d bytes", n, err, w.Len())
 		}
 	}
-	if err := c.DeleteObjects(t.Context(), nil); err != nil { // an empty list causes no call, on which liar would panic
+	// An empty list must cause no call. liar has no DeleteObjects, and would panic.
+	if err := c.DeleteObjects(t.Context(), nil); err != nil {
 		t.Error(err)
 	}
 }
