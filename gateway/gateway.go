@@ -101,7 +101,7 @@ func New(o Options) (*Gateway, error) {
 	// Set up the steps of a request, and the parts that handlers work with.
 	maxRequests := cmp.Or(o.Limits.Requests, defaultRequests)
 	memory := cmp.Or(o.Limits.Memory, defaultMemory)
-	// a change of a policy uses up one unit of the user's allowance for changes
+	// A change of a policy uses up one unit of the user's allowance for changes.
 	const policyCost = 1
 	g := &Gateway{
 		topology: o.Topology, accounts: o.Accounts, settings: live, clock: o.Clock,

@@ -99,7 +99,7 @@ func (c *call) logRecord(b *cluster.Bucket, start time.Time, status int) bucketl
 		Owner: b.Owner.String(), Bucket: b.Name, Time: start, RequestID: c.id, HostID: c.g.ids.host, Host: c.r.Host,
 		Status: status, Size: unknownSize,
 	}
-	// a 304 is handled like an error in the gateway, but the log must show no error
+	// The gateway handles a 304 like an error, but the log must show no error code for it.
 	if status != http.StatusNotModified {
 		r.Error = c.result.code
 	}

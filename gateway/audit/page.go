@@ -233,7 +233,7 @@ type backwardReader struct {
 	host  string
 	files []string // the files that remain to be read, the oldest first
 	file  fsbackend.File
-	// the bytes that were read but not consumed; the next line to return is at their end
+	// buf has the bytes that were read but not consumed. The next line to return is at its end.
 	buf  []byte
 	off  int64 // the offset of buf in file
 	read int64 // the number of bytes read so far

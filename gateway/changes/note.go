@@ -49,7 +49,7 @@ type Note struct {
 	SourceIP  string   `json:"ip,omitempty"`        // the address of the client
 	Principal string   `json:"principal,omitempty"` // id of the user; "" = anonymous
 	Done      []string `json:"done,omitempty"`      // the targets that have got the change already
-	// for an imported version, the id that it has in the other store
+	// Imported is the id that an imported version has in the other store.
 	Imported string `json:"imported,omitempty"`
 	Copy     *Copy  `json:"copy,omitempty"` // only in an event of replication
 }

@@ -320,7 +320,7 @@ func (r *Reader) deliver(b *cluster.Bucket, changes []cluster.Change) (notes [][
 		case <-ended:
 			return notes, err
 		case <-timer.C:
-			// if the renewal fails, the one at the next tick is still in time
+			// If this renewal fails, the one at the next tick is still in time.
 			r.warn(r.renew(&changes[0]))
 		}
 	}

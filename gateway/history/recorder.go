@@ -394,7 +394,7 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 	var replaced bool // the series was about another bucket, or had another owner
 	err := r.change(ctx, bucketSeries(b.Name), func(s *Series) bool {
 		old = Series{Bucket: s.Bucket, Owner: s.Owner, Points: []Point{s.last()}}
-		// the series is about a deleted bucket, whose name another bucket may have now
+		// Reset the series of a deleted bucket, whose name another bucket may have now.
 		if s.Bucket != b.ID {
 			*s = Series{}
 		}

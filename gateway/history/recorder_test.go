@@ -146,7 +146,7 @@ func TestRecorder(t *testing.T) {
 			count.Count(traffic.Key{Bucket: name, Created: 1, User: 7}, traffic.Counts{Put: 1, In: 10})
 		}
 		count.Close()
-		// simulate a billing system that has read and deleted the traffic records
+		// Sometimes simulate a billing system that has read and deleted the traffic records.
 		if r.IntN(3) == 0 {
 			periods, _, err := traffic.Periods{FS: s.fs}.List("", 0, true)
 			must.Succeed(t, err)

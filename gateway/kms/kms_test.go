@@ -103,7 +103,7 @@ func TestVaultErrors(t *testing.T) {
 		{400, `{"errors":["encryption key not found"]}`, fault.NotFound},
 		{400, `{"errors":["ciphertext or signature version is disallowed by policy (too old)"]}`, fault.Invalid},
 		{400, `Client sent an HTTP request to an HTTPS server.`, fault.Unavailable},
-		// the fake denies every call, so the token is at fault
+		// The fake denies every call, so the token is at fault.
 		{403, `{"errors":["permission denied"]}`, fault.Unavailable},
 		{403, `{"errors":["2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n"]}`, fault.Unavailable},
 		{403, `<html>a proxy</html>`, fault.Unavailable},
@@ -182,7 +182,7 @@ func TestCache(t *testing.T) {
 		})
 	}
 	all.Wait()
-	// a late request can miss the cache, and still come too late to share the running call
+	// A request can miss the cache, and yet come too late to share the running call.
 	if n := s.calls.Swap(0); n < 1 || n > 10 {
 		t.Errorf("100 requests for a bucket made %d calls", n)
 	}

@@ -29,7 +29,8 @@ var _ Service = Vault{}
 const (
 	vaultTimeout  = 10 * time.Second
 	maxVaultReply = 64 << 10
-	// idle connections to keep; many, because each upload without a bucket key calls Vault
+	// maxVaultIdle is how many idle connections are kept. It is large, because each SSE-KMS upload
+	// without a bucket key calls Vault.
 	maxVaultIdle      = 64
 	maxVaultRedirects = 3 // redirects to follow; a standby sends its callers to the active node
 )

@@ -28,7 +28,8 @@ type oldVault struct {
 	sync.Mutex
 	token string
 	life  time.Duration
-	// when the token expires, and the time beyond which no renewal extends it, if there is one
+	// The token expires at the time "ends". If "limit" is set, no renewal extends it beyond that
+	// time.
 	ends, limit time.Time
 	noLookup    bool // the token lacks the policy "default"
 	sealed      bool

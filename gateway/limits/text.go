@@ -85,7 +85,7 @@ func ungrouped(text string) string {
 // bandwidth parses a bandwidth such as 10MB/s into bytes a second. bare is the unit of a plain
 // number. It refuses units that may mean bits.
 func bandwidth(text string, bare parse.Unit) (int64, error) {
-	// commands print kilobytes a second as "kbs/s"
+	// Commands print kilobytes a second as "kbs/s", so accept that unit too.
 	size := perSecond.ReplaceAllString(strings.Replace(text, "kbs/s", "kB", 1), "")
 	if bits.MatchString(size) {
 		return 0, fault.New(fault.Invalid, "%q may mean bits; write bytes a second, such as 12.5MB", text)

@@ -53,7 +53,7 @@ type Room struct {
 	asleep   atomic.Int64 // how many requests wait for any service
 
 	mu sync.Mutex
-	// the requests that the fair queue has set aside, now or at the last checkClients
+	// requests has the requests that the fair queue has set aside, now or at the last checkClients.
 	requests       map[*Request]struct{}
 	services       map[uint64]int // how many requests wait for each service; no value is 0
 	checkScheduled bool           // a call of checkClients is scheduled

@@ -52,7 +52,7 @@ type share struct {
 }
 
 const (
-	// a gateway takes tokens in advance for this much of its demand
+	// A gateway takes as many tokens in advance as it expects to use within rateAhead.
 	rateAhead   = 100 * time.Millisecond
 	rateKept    = time.Second      // unused tokens expire after this time
 	debtKept    = 10 * time.Second // the debt of a transfer that was too fast is forgiven after this time
