@@ -502,7 +502,8 @@ func TestEarlySweep(t *testing.T) {
 			}
 		}
 
-		// A removal that has failed is tried again by the next call, without another wait.
+		// If the removal of old receipts fails, the next sweep tries it again at once. The sleep
+		// only makes the receipts old enough for the first attempt.
 		time.Sleep(cluster.ReceiptsLast)
 		for i, want := range []error{fault.Unavailable, fault.Unavailable, nil} {
 			receipts.update = func(context.Context, func(replica.Editor) error) error { return want }

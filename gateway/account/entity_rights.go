@@ -31,8 +31,9 @@ func (a *Accounts) addCustomerRights(ctx context.Context, f *fetchResult, e *ent
 	}
 	layers := c.Identity.Layers
 	// If there are several layers, the first has the operator's policies for the account. In these
-	// policies, aws:username must not be a name that the customer can choose. So it is the root
-	// user's address, or the user's name if the operator has made the user (Provided).
+	// policies, aws:username must not be a name that the customer can choose. So it is the e-mail
+	// address of the account's root user. Only if the operator has created this IAM user
+	// (Provided), it is the IAM user's name.
 	if len(layers) > 1 {
 		layers[0].Username = c.Email
 		if e.Provided {

@@ -184,8 +184,8 @@ func (u *run) play(t *testing.T, r round) {
 	r.accident.happen(u, t)
 }
 
-// checkRunning runs fsck on the running store again and again, until ctx is cancelled. The trouble
-// may make a run fail, but no run may find a problem in the store.
+// checkRunning runs fsck on the running store again and again, until ctx is cancelled. The faults
+// that the test causes may make a run fail, but no run may find a problem in the store.
 func (u *run) checkRunning(ctx context.Context, t *testing.T) {
 	finished := 0
 	for ctx.Err() == nil {
