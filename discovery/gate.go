@@ -19,8 +19,8 @@ const (
 	quickFor   = 3 * time.Second
 )
 
-// destination is what the calls behind a gate go to. It is either one server, or the pair of name
-// servers that keep the same records.
+// destination is the receiver for which calls wait while it does not answer. It is either one
+// server, or the pair of name servers that keep the same records.
 type destination interface {
 	// probe starts to check whether the destination is back, and does not wait for the result. A
 	// successful check opens the gate. probe reports whether one of the waiting calls should also

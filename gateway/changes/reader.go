@@ -257,7 +257,9 @@ func (r *Reader) report(changes []cluster.Change) (done int, more bool, err erro
 	if err == nil && b.ID != first.Bucket {
 		err = fault.New(fault.NoBucket, "bucket %s was deleted", first.BucketName)
 	}
-	if err != nil { // if the bucket was deleted, the name server itself removes its changes
+	// The changes of a deleted bucket stay unfinished here, because the name server itself removes
+	// them from its queue.
+	if err != nil {
 		return 0, false, err
 	}
 	notes, err := r.deliver(b, changes)

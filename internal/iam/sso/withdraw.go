@@ -74,8 +74,9 @@ func (s *Service) withdraw(ctx context.Context, w withdrawal) error {
 	return err
 }
 
-// postpone adds a withdrawal to the backlog. The backlog has at most one for each person, so w
-// replaces an earlier one, and is widened to apply whenever either would.
+// postpone remembers that taking a person's access away has failed, so that it is tried again. Only
+// one withdrawal waits for each person, so w replaces an earlier one. If the two withdrawals make
+// different exceptions, then w keeps no exception.
 func (s *Service) postpone(w *withdrawal) {
 	b := s.backlog
 	b.mu.Lock()
