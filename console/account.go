@@ -431,6 +431,7 @@ func (p *entitiesPage) read(r *reader, after string) {
 
 	// The page also shows how many such entities the account has, and may have.
 	count, limit, err := r.Usage(p.Kind)
+	// The reader remembers an error for the caller.
 	r.ok(err)
 	p.Rows.Items = rows
 	p.Count = int64(count)

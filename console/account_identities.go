@@ -138,6 +138,7 @@ func (req *request) readIdentity(r *reader, p *identityPage) {
 			func(e *entity.Entity) []entityLink { return r.links(e.Groups...) })
 	case p.Entity != nil: // a role
 		trust, err := r.Trust(p.Entity)
+		// The reader remembers an error for the caller.
 		r.ok(err)
 		p.Trust = indented(trust)
 	}

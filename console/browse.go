@@ -116,6 +116,7 @@ func (req *request) readView() (f folderView, err error) {
 	if err != nil {
 		return f, err
 	}
+	// A view of the past never shows deleted objects.
 	f.Deleted = q.Get("deleted") != "" && !f.At.IsSet()
 	f.Order, err = parseOrder(q.Get("sort"))
 	return f, err

@@ -89,6 +89,8 @@ func (req *request) dropEmptyFolders(p *folderPage) error {
 				return err
 			}
 			r.MaybeEmpty = len(found) == 0
+			// The next listing is four times as long as all so far, within one page and the
+			// remaining budget. The first listing of a folder does not count against the budget.
 			limit = min(listPage, 4*l.read, budget-l.read)
 		}
 		budget -= max(0, l.read-firstLimit)

@@ -82,6 +82,7 @@ func (s *scan) matches(objects []entry) (found []entry) {
 	for _, o := range objects {
 		path := o.Key[len(s.view.Prefix):]
 		plain := folded(path)
+		// This object may add folders to the results until there are this many results.
 		most := len(found) + matchesInKey
 		// Folding can change the length of a path, but keeps its slashes. So both paths have the
 		// same segments.
@@ -95,6 +96,7 @@ func (s *scan) matches(objects []entry) (found []entry) {
 			if !strings.Contains(name, text) || s.inFirstPass(path[:cuts[i]]) {
 				continue
 			}
+			// A folder is new unless the previous object of the listing was in it too.
 			isNewFolder := !strings.HasPrefix(s.previous, key)
 			switch {
 			case !isFolder(key):

@@ -19,6 +19,7 @@ func TestHostTable(t *testing.T) {
 	table := newHostTable(c, &admin.ClusterLoad{Hosts: []admin.HostLoad{
 		{ID: "b", Load: admin.Load{Requests: 200}}, {ID: "c", Load: admin.Load{Requests: 50}}}})
 	table.keep(2)
+	// Host c has 25 % of the requests of the busiest host, b. Host b is the hidden one.
 	want := hostTable{Hidden: 1, Rows: []hostRow{
 		{Host: c.Hosts[2], Load: &admin.Load{Requests: 50}, Share: 25, Servers: []serverCount{
 			{"gateway", "active", 1}, {"object-server", "active", 2}, {"object-server", "failed", 1}}},

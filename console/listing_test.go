@@ -28,6 +28,8 @@ func TestVersionAtMoment(t *testing.T) {
 	// time. marker is the version behind which the listing continues, or "" if it goes on to the
 	// next key.
 	for _, test := range []struct{ at, version, marker string }{
+		// A time without a fraction includes its whole second. A space in the offset stands for a
+		// plus.
 		{"09:59", "", "1"}, {"10:00:00.000Z", "", "1"}, {"10:00", "1", ""}, {"12:00:00Z", "", ""}, {"14:00", "5", ""},
 		{"17:29:59+05:30", "1", ""}, {"17:30 05:30", "", ""}, {"09:00-05:00", "5", ""},
 	} {

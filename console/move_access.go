@@ -87,6 +87,7 @@ func (m *move) needsOwnBucket() bool { return m.ToBucket != m.Bucket && !m.Reset
 func (m *mover) addAccess(h http.Header, o *original) {
 	for header, grantees := range o.grants {
 		h.Set(header, grantees)
+		// Make the copy fail if the gateway would ignore its ACL.
 		h.Set(s3.KeepACLHeader, "true")
 	}
 	if m.Reset {

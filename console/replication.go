@@ -171,6 +171,8 @@ func (req *request) addReplication(string) (string, error) {
 func (c *replicationConf) checkServer(destination, endpoint string, withKey bool) error {
 	stored := c.Servers.Get(destination)
 	isOther := func(r s3api.ReplicationRule) bool { return r.To.BucketName() != destination }
+	// Unless its key would redirect other rules, the new rule is accepted if it keeps the stored
+	// server, or if it is the first rule and comes with a key.
 	switch {
 	case withKey && slices.ContainsFunc(c.Rules, isOther):
 		return invalid("The other rules have another destination", "A server that you name here would get "+

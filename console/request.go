@@ -57,6 +57,7 @@ func (req *request) manage(method, path string, in, out any) error {
 	if len(path) > maxManagedPath {
 		return errTooMuch
 	}
+	// The empty argument is the ETag, so the request has no condition.
 	reply, _, err := admin.Call[json.RawMessage](req.r.Context(), req.send, method, path, "", in)
 	if err != nil || out == nil || len(reply) == 0 {
 		return err

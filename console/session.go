@@ -132,6 +132,8 @@ func (c *Console) session(r *http.Request) (s session, who s3.Credential, err er
 // credential looks up the key of a session. It fails if the key's secret has changed, or if the
 // user has signed out of this session.
 func (c *Console) credential(ctx context.Context, s *session) (s3.Credential, error) {
+	// Only a single sign-on has a token. The interface sessions is optional, and without it no
+	// sign-out is recorded on the server.
 	all, ok := c.Accounts.(sessions)
 	if ok && s.Token != "" {
 		return all.Session(ctx, s.AccessKey, s.Token) // Session checks for a sign-out itself

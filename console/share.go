@@ -59,6 +59,8 @@ func (req *request) share() error {
 	if req.r.PostFormValue("save") != "" {
 		disposition = dispositionOf("attachment", path.Base(key))
 	}
+	// A key with enough ".." segments climbs above the root of the URL's path, and proxies refuse
+	// such a link.
 	p := &sharePart{Until: req.Clock().Add(lasts), Endpoint: req.endpoint(),
 		Climbs: strings.HasPrefix(path.Clean(bucket+"/"+key)+"/", "../")}
 	// A link that is signed with the temporary key of a single sign-on ends with that key.

@@ -89,6 +89,8 @@ func (c *Config) openAccessLog(log *slog.Logger, store string, volume uint64) (a
 // fanoutHost describes this host to package fanout, which collects requests for ostor trace.
 func (e *Env) fanoutHost() fanout.Host {
 	h := fanout.Host{Name: e.Config.HostName, Run: e.Config.Run, Store: e.Path, TLS: e.Config.TLS, Own: e.requests}
+	// An agent searches the access log itself, so that the log can be searched while no gateway
+	// runs.
 	if e.isAgent && e.Config.logsToFile(e.Path) {
 		h.Logs = []requests.LogFile{e.logFile()}
 	}

@@ -170,6 +170,7 @@ const AgentLock = "agent.lock"
 
 // lockAgent takes the host-local lock that keeps a second agent from running on this host.
 func (p *Process) lockAgent() (fsbackend.File, error) {
+	// Create the lock file, or else open the one that an earlier agent has left.
 	f, err := p.Host.Local.Create(AgentLock)
 	if err != nil {
 		f, err = p.Host.Local.Open(AgentLock)

@@ -161,6 +161,8 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 	c.RootPassword = s.minio.Get("ROOT_PASSWORD")
 	c.RootPasswordFile = s.minio.Get("ROOT_PASSWORD_FILE")
 	if isImport {
+		// AddOfHost returns the function that reads the settings. The empty command has no flags
+		// that could change them.
 		*c, err = config.AddOfHost(new(cobra.Command))()
 		if err != nil {
 			return options, err
@@ -168,6 +170,8 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 		s.ownKeys = config.HasOwnKeys(c)
 	}
 	const isNew, noConfigDir = true, ""
+	// A copy ignores the error, which is about the keys in ~/.minio, and drops the keys from there
+	// or MinIO's default keys.
 	if err := s.chooseKeys(isNew, noConfigDir); err != nil && isImport {
 		return options, err
 	}

@@ -14,6 +14,8 @@ func TestAdminHint(t *testing.T) {
 	work := t.TempDir()
 	t.Chdir(work)
 	h := findHints(&daemon.Config{Key: "key"}, "it's $data", "")
+	// The hint has a sentence, and then the command on an indented line. The shell function prints
+	// each argument followed by "|".
 	_, line, _ := strings.Cut(h.adminCommand("keys", "ostor key list"), "\n  ")
 	shell := exec.CommandContext(t.Context(), "/bin/sh", "-c", `ostor() { printf '%s|' "$@"; }; `+line)
 	shell.Dir = "/"

@@ -27,6 +27,8 @@ func inImage() bool {
 // inside of that directory, unless the user has chosen another. The host's id is then on the same
 // container volume, so the next container is the same host.
 func (s *start) useDir(dir string) {
+	// The host-local directory counts as not chosen if it has one of its two defaults in the image:
+	// for a plain store, or for a store inside a MinIO drive.
 	isUsual := s.config.Local == imageLocal || s.config.Local == filepath.Join(imageDir, cli.DriveStore, "local")
 	s.dir = cli.StoreIn(dir)
 	if inImage() && isUsual {
@@ -50,6 +52,7 @@ func (s *start) followBitnami(onVolume func(dir string) bool) {
 	// Take the root keys from the variables into a copy of the settings, and keep that copy only if
 	// the keys are valid.
 	keyed := *c
+	// Copy the variables too, because they remember which of them have had an effect.
 	variables := s.minio
 	variables.TakeOlderKeys(&keyed)
 	taken := keyed.RootUser != c.RootUser || keyed.RootUserFile != c.RootUserFile

@@ -88,6 +88,8 @@ func TestVolumesVariable(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// Each key of the map has the directory in the variable, and then the one in the argument. The
+	// directories "new", "missing" and "data{1...4}" do not exist.
 	for names, want := range map[[2]string]bool{{"drive", "new"}: true, {"drive", "second"}: true,
 		{"empty", "new"}: true, {"empty", "drive"}: false, {"drive", "store"}: false, {"drive", "imported"}: false,
 		{"missing", "new"}: false, {"data{1...4}", "new"}: false} {

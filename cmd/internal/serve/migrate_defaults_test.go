@@ -113,6 +113,8 @@ func TestMigrateTakesExpiryOfUploads(t *testing.T) {
 			}
 			const isDrive = true
 			out := c.migrate(append(test.flags, c.source(isDrive))...)
+			// The output must also name the defaults of MinIO that ostor does not have. Look for
+			// the first of them.
 			if got := c.expiry(); got != test.seconds || !strings.Contains(out, test.says) ||
 				!strings.Contains(out, miniodefaults.Others()[0].String()) {
 				t.Errorf("the setting is %d, want %d and %q in\n%s", got, test.seconds, test.says, out)

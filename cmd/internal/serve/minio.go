@@ -140,6 +140,8 @@ func beatsArgument(named, args []string) bool {
 	}
 	variable := named[0]
 	argument := args[0]
+	// The argument counts as a store if it has one inside a MinIO drive, or unless IsStore says for
+	// certain that it has none.
 	argumentHasStore := cli.StoreIn(argument) != argument || fault.KindOf(daemon.IsStore(argument)) != fault.NotFound
 	if argumentHasStore {
 		return false
@@ -247,6 +249,7 @@ func (s *start) runAsMinIO(cmd *cobra.Command) error {
 		log.Warn("ignoring a flag of MinIO", "flag", "--config-dir", "advice",
 			"ostor reads it only in the container image, for a new store that is given no root keys")
 	}
+	// A start with MinIO's command line turns empty directories into buckets.
 	s.bucketDirs = true
 	return s.run(cmd)
 }

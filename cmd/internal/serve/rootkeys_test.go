@@ -51,6 +51,8 @@ func TestRootKeysOfImage(t *testing.T) {
 		home    = `.minio/config.json={"credential":{"accessKey":"home","secretKey":"home-secret"}} `
 		stored  = storedConfig + `{"credential":{"accessKey":"stored","secretKey":"stored-secret"}} `
 	)
+	// The field items has the variables and files for inFakeImage, separated by spaces. The keys of
+	// each source are named after that source, so want shows which source has won.
 	for _, c := range []struct{ items, want string }{
 		{"", "minioadmin:minioadmin false"},
 		{home, "home:home-secret false"},

@@ -79,6 +79,7 @@ func findAlias(name string) (a alias, err error) {
 		scheme, rest, _ := strings.Cut(text, "://")
 		// As in mc, the keys are not escaped, so a key may contain an @ itself.
 		at := strings.LastIndexByte(rest, '@')
+		// Without an @, the index is -1: the keys are then empty, and the whole rest is the host.
 		a.AccessKey, a.SecretKey, _ = strings.Cut(rest[:max(at, 0)], ":")
 		a.URL = scheme + "://" + rest[at+1:]
 		return a, nil

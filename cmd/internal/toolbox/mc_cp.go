@@ -169,7 +169,8 @@ func (u *upload) file(ctx context.Context, name, key string) error {
 		return err
 	}
 
-	// For mirror, skip an object that has the same MD5, or that must not be overwritten.
+	// For mirror, skip an object that has the same MD5, or that must not be overwritten. The key is
+	// cleaned as a path, and has no leading slash.
 	q := s3client.Request{Method: http.MethodHead, Bucket: u.bucket, Key: path.Clean("/" + key)[1:]}
 	target := u.alias + q.Path()
 	if u.onlyChanges {

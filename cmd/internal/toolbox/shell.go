@@ -27,6 +27,7 @@ func shell(ctx context.Context, args []string) error {
 		return err
 	}
 	var c children
+	// The handler c.run replaces the interpreter's own way to run programs.
 	runner, err := interp.New(interp.StdIO(os.Stdin, os.Stdout, os.Stderr), interp.Params(params...),
 		interp.OpenHandler(open),
 		interp.ExecHandlers(func(interp.ExecHandlerFunc) interp.ExecHandlerFunc { return c.run }))

@@ -45,6 +45,8 @@ func script(t *testing.T, text string) *exec.Cmd {
 func TestScripts(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
+	// The field text is the script, and the field prints is a part of its output. Each script runs
+	// in a new directory, with the variable OLD set.
 	for _, c := range []struct {
 		text, prints string
 		code         int

@@ -68,6 +68,7 @@ func (c *Report) WriteTables(w io.Writer, by string, forScripts bool) error {
 	}
 	inOrder := tables
 	if forScripts {
+		// The table of users is the last in the list. Move it to the front.
 		last := len(tables) - 1
 		inOrder = slices.Concat(tables[last:], tables[:last])
 	}
@@ -76,6 +77,7 @@ func (c *Report) WriteTables(w io.Writer, by string, forScripts bool) error {
 		// The tables of services and hosts are printed whole, and the others only with their top
 		// rows.
 		if t.key != 's' && t.key != 'h' {
+			// Keep one more line than rows, for the headings.
 			lines = lines[:min(len(lines), shownRows+1)]
 		}
 		fmt.Fprintf(&b, "\n%s\n", strings.Join(lines, "\n"))

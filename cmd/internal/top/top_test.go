@@ -67,6 +67,8 @@ ostor_s3gw_out_bytes_total{service="8000000000000200"} `
 		[]daemon.HostMetrics{hostMetrics(t, 1, 10, topBefore), hostMetrics(t, 2, 10, restarted+"5000\n")},
 		[]daemon.HostMetrics{hostMetrics(t, 1, 12, topAfter), hostMetrics(t, 2, 12, restarted+"400\n"),
 			{Host: 3, Name: "host3", Err: context.DeadlineExceeded}})
+	// In the two seconds, the first gateway has answered 20 requests in 400 ms altogether. Half of
+	// the requests took between 10 and 100 ms, so the 95th percentile is estimated at 91 ms.
 	if c.Total.Requests != 10 || c.Total.Out != 200 || c.Total.Latency != 20 || c.Total.Slow != 91 {
 		t.Errorf("the total is %+v, want 10 requests/s, 200 B/s, 20 ms and 91 ms", c.Total)
 	}

@@ -23,6 +23,8 @@ func (t *tracer) lookBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// A name in the filter that no user or key has is an error only if nothing was found, because
+	// the user or key may have been deleted since.
 	if len(found) == 0 && t.Unknown != nil {
 		return t.Unknown
 	}

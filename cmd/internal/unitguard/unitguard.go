@@ -72,6 +72,8 @@ func check(file string, stderr io.Writer) (ignored bool, err error) {
 		fmt.Fprintf(stderr, "systemd ignores the passphrase in %s. It needs single quotes, without export or a BOM\n",
 			file)
 		return true, nil
+	// The last line that sets the variable counts, so it must contain the passphrase that has
+	// arrived.
 	case !strings.Contains(lines[len(lines)-1], got):
 		fmt.Fprintf(stderr, "systemd ignores or changes the passphrase in %s. A new repository needs it in single "+
 			"quotes, without export or a BOM\n", file)

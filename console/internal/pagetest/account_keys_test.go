@@ -197,6 +197,7 @@ func setKeyDisabled(t *testing.T, key string, disabled bool) {
 		}
 		return testhttp.Client.Do(r)
 	}
+	// The empty argument is the ETag, so the change has no condition.
 	_, _, err = admin.Call[struct{}](t.Context(), send, "PATCH", "/users/"+id.String()+"/keys/"+key, "",
 		admin.KeyState{Disabled: disabled})
 	must.Succeed(t, err)

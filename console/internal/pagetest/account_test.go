@@ -223,6 +223,8 @@ func (b *browser) refusesAll(status int, want, name, key string) {
 		"policy": "delete save use-version delete-version",
 	} {
 		for do := range strings.FieldsSeq(changes) {
+			// One form has the fields of all the changes. Each change reads only the fields that it
+			// needs.
 			b.refuses(status, want, "/account/"+page+"?name="+name, keyForm("do", do, "attached", name, "other", name,
 				"key", key, "name", "inner", "version", "1", "policy", allowing("*"))...)
 		}

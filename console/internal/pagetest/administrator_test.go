@@ -35,6 +35,7 @@ func customerWithAll(t *testing.T, name string) string {
 	// The next two forms may answer with any text, as long as they succeed.
 	b.must("", "/account/policies", "do", "create", "name", "all", "policy", allowAll)
 	b.must("", "/account/policy?name=all", "do", "save", "policy", strings.Replace(allowAll, "s3:*", "s3:Get*", 1))
+	// The role trusts its own account, whose id is the first 16 digits of a generated access key.
 	b.must("created", "/account/roles", "name", "ci", "policy", `{"Statement":{"Effect":"Allow",`+
 		`"Principal":{"AWS":"`+access[:16]+`"},"Action":"sts:AssumeRole"}}`)
 	b.makeKey(usersURL, "name", "till", "with-key", "1", "attached", "all")
@@ -63,6 +64,7 @@ func (b *browser) buttons(id, bucket string) (buttons []string) {
 		// and buckets, which other tests change, and to built-in policies.
 		for _, link := range linkInPage.FindAllStringSubmatch(page, -1) {
 			to := html.UnescapeString(link[1])
+			// The links to built-in policies have names that begin with "aws:".
 			isOfAccount := strings.Contains(to, id) && !strings.Contains(to, "name=aws")
 			isOfCustomer := isOfAccount || to == "buckets/"+bucket
 			isWanted := isOfCustomer || !linkOfOthers.MatchString(to)
@@ -148,6 +150,7 @@ func TestEachPageNeedsAnAction(t *testing.T) {
 	// Call the routes below /account in their form for the operator, within the customer's account.
 	names := strings.NewReplacer("/account/", "/admin/accounts/"+id+"/", "{account}", id, "{group}", "any")
 	const form = "do=delete&name=till&email=mine%40example.com"
+	// In a match, route[1] is the HTTP method and route[2] is the path.
 	for _, route := range routes {
 		if route[2] == "/account/keys" || strings.HasPrefix(route[2], "/account/member") {
 			continue // these routes exist only for the user's own account

@@ -249,6 +249,7 @@ func TestSession(t *testing.T) {
 func noticeCookie(t *testing.T, b *browser) string {
 	t.Helper()
 	_, h, _ := b.send("POST", "/admin/settings", "application/x-www-form-urlencoded", "")
+	// The header has the form "NAME=VALUE; ATTRIBUTES".
 	_, value, ok := strings.Cut(strings.SplitN(h.Get("Set-Cookie"), ";", 2)[0], "=")
 	if !ok {
 		t.Fatalf("no notice: %v", h)
@@ -550,6 +551,8 @@ func TestDownloadFolder(t *testing.T) {
 	// want has the files that the ZIP file must contain, by name.
 	want := map[string]string{"b/large": large, "b/c/é": "small", "b/_/_/passwd": "no", "b/empty/": "",
 		"b/_/_/passwd (2)": "other", "b/full/_": "bytes"}
+	// The keys a/b/../../passwd and a/b/././passwd both get the name b/_/_/passwd in the ZIP file.
+	// The key a/other is outside of the folder.
 	for key, text := range map[string]string{"a/b/large": large, "a/b/c/é": "small", "a/b/../../passwd": "no",
 		"a/b/empty/": "", "a/other": "x", "a/b/././passwd": "other", "a/b/full/": "bytes"} {
 		put(t, "zipped", key, text)

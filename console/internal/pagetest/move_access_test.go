@@ -138,6 +138,7 @@ func TestMoveKeepsKMSKey(t *testing.T) {
 		"<ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm></ApplyServerSideEncryptionByDefault>"+
 		"<BucketKeyEnabled>true</BucketKeyEnabled></Rule></ServerSideEncryptionConfiguration>")
 	const sse = "X-Amz-Server-Side-Encryption"
+	// The encryption context is {"a":"b"} in base64.
 	put(t, from, "a", "1", sse, "aws:kms", sse+"-Aws-Kms-Key-Id", "payroll", sse+"-Context", "eyJhIjoiYiJ9")
 	want := propertiesOf(t, from, "a")
 	b.moves("1 object moved", from, "key=a&bucket="+to)

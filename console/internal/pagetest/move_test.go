@@ -186,6 +186,8 @@ func TestMoveWhileOthersWrite(t *testing.T) {
 		bucket := fmt.Sprint("move-race-", i)
 		other := asAdmin(t)
 		other.fill(bucket, objects{"a": "old"})
+		// The other client writes whenever the console is about to send a request with the chosen
+		// method. Meanwhile the console renames "a" to "b".
 		watched(t, func(r *http.Request) {
 			if r.Method != test.before {
 				return

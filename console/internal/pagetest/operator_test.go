@@ -201,6 +201,8 @@ func TestOperatorSeesLabelsOfKeys(t *testing.T) {
 	operator := asAdmin(t)
 	in := operator.accountURL("labels@customers.example")
 	page := operator.shows(in, "Nightly <backup> ä/", "Application key", key)
+	// The account has its first key and the two application keys. Each key must have only one
+	// button.
 	if strings.Contains(page, "Key set key-") || strings.Count(page, `class="quiet" name="do"`) != 3 {
 		t.Errorf("want one button for each of 3 keys:\n%s", page)
 	}

@@ -76,6 +76,7 @@ func TestForeignLogin(t *testing.T) {
 		if status, _ := b.postFrom("http://other.test", "", "/login", foreign); status != http.StatusForbidden {
 			t.Errorf("%s: got %d", when, status)
 		}
+		// Opening the login page gives the browser a token of its own for the next round.
 		b.loginForm("")
 	}
 }
