@@ -61,6 +61,7 @@ func agreedTime(ctx context.Context, fsys fsbackend.FS, clock func() time.Time) 
 	if len(times) == 0 {
 		return clock(), nil
 	}
+	// Return the median. Of two middle times, take the earlier one.
 	slices.SortFunc(times, time.Time.Compare)
 	return times[(len(times)-1)/2], nil
 }

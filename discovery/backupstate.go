@@ -96,6 +96,7 @@ func (c *Catalog) IsSupersededBy(other Catalog) bool {
 // backups returns the time of the catalog's newest snapshot without losses, and the interval of its
 // backups.
 func (c *Catalog) backups() (b Backups) {
+	// The snapshots are sorted with the newest first.
 	if i := slices.IndexFunc(c.Snapshots, func(s CatalogSnapshot) bool { return s.Lost == 0 }); i >= 0 {
 		b.Last = c.Snapshots[i].Time
 	}

@@ -19,8 +19,11 @@ func sampleCatalog() Catalog {
 func TestCatalogs(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
+	// The first file cannot be decoded. The second has a name that does not match its repository.
 	plant(t, fsys, BackupsDir, catalogPrefix+"damaged", []byte("ostor"))
 	plant(t, fsys, BackupsDir, catalogPrefix+"misplaced", sampleCatalog().Append(nil))
+	// Each step publishes the catalog of one repository. want lists the ids of all catalogs
+	// afterwards.
 	for i, step := range []struct {
 		id, location, host string
 		want               []string

@@ -75,6 +75,8 @@ func announce(fsys fsbackend.FS, c change) {
 	// Remove the entries that are far enough behind the new one.
 	for _, n := range names {
 		position, old, ok := parseChange(n)
+		// An entry is outdated if the new entry has the same id and a higher number. Outdated
+		// entries are removed sooner than others.
 		outdated := old.id == c.id && old.number < c.number && position+keptOutdated <= last+1
 		tooOld := position+keptChanges <= last+1
 		if ok && (outdated || tooOld) {

@@ -76,6 +76,7 @@ func removeOldConfigurations(fsys fsbackend.FS, newest cluster.Epoch) error {
 	if err != nil {
 		return err
 	}
+	// The given epoch is at index at, and counts as one of the epochs that stay.
 	at, _ := slices.BinarySearch(epochs, uint64(newest))
 	for _, e := range epochs[:max(0, at-keptConfigurations+1)] {
 		if err := fsbackend.RemoveIfExists(fsys, configurationDir+"/"+epochName(cluster.Epoch(e))); err != nil {

@@ -304,6 +304,7 @@ func (m *connectivityMonitor) judgeNetwork(ctx context.Context, s mountReading) 
 	}
 	// The network works if any host has answered. Without other hosts it is not needed.
 	if pings.hosts == 0 || len(pings.lost) < pings.hosts {
+		// Forget the heartbeats that the method living has noted for unreachable hosts.
 		m.heartbeats = nil
 		return allWell
 	}

@@ -346,6 +346,8 @@ func TestConnectivityOnCephFS(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
+				// The cluster has three hosts with agents, and the gateway's mount behaves like
+				// CephFS.
 				c := newMonitoredWorldOn(t, 3, true, func(h *simHost) fsbackend.FS { return cephClient{h} })
 				tc.fault(c.hosts[1], c.hosts[2])
 				c.failCall()

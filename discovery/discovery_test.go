@@ -122,6 +122,7 @@ func TestCreateVolumeOnce(t *testing.T) {
 				if errors.Is(err, fault.Unavailable) { // another host is still creating the volume
 					continue
 				}
+				// All hosts must get the first volume id.
 				if err != nil || v.ID != 0x0100000000000001 {
 					t.Errorf("got the volume %s, %v", v.ID, err)
 				}
@@ -159,6 +160,7 @@ func TestNewestValidVolume(t *testing.T) {
 	third.Epoch = 3
 	b := third.Append(nil)
 	torn := VolumeDir(v.ID) + "/" + epochName(3)
+	// The content "damaged" is a copy of b with one bit of the last byte flipped.
 	for name, content := range map[string][]byte{"empty": nil, "half": b[:len(b)/2],
 		"damaged": append(b[:len(b)-1:len(b)-1], b[len(b)-1]^1)} {
 		if err := createFile(fsys, torn, content); err != nil {

@@ -114,6 +114,7 @@ func checkNextStart(t *testing.T, fsys fsbackend.FS) {
 func TestFenceIsMadeOnce(t *testing.T) {
 	t.Parallel()
 	fsys := volumeOfFormat1(t)
+	// checkVolume loads the volume, and returns true if ostor 0.1.0 would refuse that volume.
 	if checkVolume(t, fsys) {
 		t.Error("reading the volume has made a fence")
 	}

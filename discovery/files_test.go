@@ -118,6 +118,7 @@ func movedVolume() Volume {
 	v.BucketSlots = bucketSlots
 	v.KeySlots = make([]uint16, Slots)
 	for i := range v.KeySlots {
+		// Give each name server one range of adjacent slots, all of about the same size.
 		v.KeySlots[i] = uint16(i * len(v.Names) / Slots)
 	}
 	return v

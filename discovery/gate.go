@@ -203,6 +203,7 @@ func (g *gate) wake() {
 	g.wakeLocked()
 }
 
+// wakeLocked wakes all calls that sleep at the gate.
 func (g *gate) wakeLocked() {
 	if g.opened != nil {
 		close(g.opened)

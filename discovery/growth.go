@@ -33,7 +33,8 @@ func firstAdded(volume cluster.ServiceID) uint64 { return uint64(volume) << 32 }
 // servers have no names yet: see [Volume.PlanSlots]. New servers get the same attributes as the
 // existing servers of their kind and class.
 //
-// An error leaves no servers. When the caller is interrupted before the new descriptor is durable,
+// An error leaves no servers, unless the write of the descriptor has failed: that descriptor may
+// exist in spite of the error. When the caller is interrupted before the new descriptor is durable,
 // the volume does not change, and some ids stay unused.
 func AddServices(fsys fsbackend.FS, volume cluster.ServiceID, g Growth) (
 	v Volume, added []cluster.ServiceID, err error) {
@@ -128,6 +129,7 @@ func AddClass(fsys fsbackend.FS, volume cluster.ServiceID, class uint8, n int, a
 	if err := refuse(&v); err != nil {
 		return v, err
 	}
+	// The argument nil says that no ids are taken besides those on this mount.
 	servers, err := reserveServices(fsys, volume, cluster.TypeObject, firstAdded(volume), n, nil, a)
 	if err != nil {
 		return v, fmt.Errorf("discovery: add storage class: %w", err)

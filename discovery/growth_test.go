@@ -116,6 +116,8 @@ func TestPublishServersAgain(t *testing.T) {
 		servers = 2
 	)
 	late := &lateWriter{FS: fsys}
+	// AddClass calls Set while it creates the servers, before it writes epoch 2. The test uses Set
+	// only to prepare the other host's write.
 	got, err := AddClass(late, v.ID, class, servers, Attributes{Set: func(string) error {
 		late.write = func() {
 			other := v
@@ -143,6 +145,8 @@ type lateWriter struct {
 	write func()
 }
 
+// SyncDir syncs a directory. The first time that the directory has the file of epoch 2, SyncDir
+// also calls l.write, if that is set.
 func (l *lateWriter) SyncDir(name string) error {
 	err := l.FS.SyncDir(name)
 	_, statErr := l.FS.Stat(name + "/" + epochName(2))
@@ -233,6 +237,8 @@ func TestNewServers(t *testing.T) {
 	if err := errors.Join(err, aerr, serr); err != nil || asked != 2 || len(all) != 2 || len(some) != 1 {
 		t.Fatalf("asked %d of %d name servers, %d of them for records: %v", asked, len(all), len(some), err)
 	}
+	// placedOnNew reports whether any of 50 objects goes to the new object server, added0. An error
+	// counts as true too.
 	placedOnNew := func() bool {
 		for seed := range uint64(50) {
 			if id, err := tp.PlaceObject(0, seed); err != nil || id == added0 {
@@ -345,7 +351,8 @@ func TestRemoveName(t *testing.T) {
 	expect("after the cancellation", DropName(fsys, v.ID, id, newestEpoch()), fault.Busy)
 	expect("mark", MarkName(fsys, v.ID, id), nil)
 
-	// Give slot 7 to the leaving server, and slot 8 to the other added one.
+	// Give slot 7 to the leaving server, and slot 8 to the other added one. The values in the table
+	// are indexes in v.Names.
 	_, err = ChangeVolume(fsys, v.ID, func(v *Volume) error {
 		v.KeySlots = slices.Clone(v.KeySlots)
 		v.KeySlots[7] = 1

@@ -303,6 +303,8 @@ func publishSign(fsys fsbackend.FS, h Heartbeat) {
 		return
 	}
 	publishUnit(fsys, h, names)
+	// The name of a sign of life is <host>.<Seq>.<Since>. If Since is not known, Seq takes its
+	// place.
 	since := fsbackend.GenerationName(cmp.Or(h.Since, h.Seq))
 	f, err := fsys.Create(aliveDir + "/" + numberedName(cluster.ServiceID(h.Host), h.Seq) + "." + since)
 	if err != nil {

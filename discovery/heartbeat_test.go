@@ -59,6 +59,8 @@ func TestPublishHeartbeat(t *testing.T) {
 	if want := "0000000007 0000000008 0000000009 boot-1.abc"; err != nil || strings.Join(names, " ") != want {
 		t.Errorf("there are %v, %v; want %s", names, err, want)
 	}
+	// The name of a sign of life is <host>.<Seq>.<Since>. Since is not set here, so Seq takes its
+	// place.
 	sign := aliveDir + "/" + h.Host.String() + ".0000000009.0000000009"
 	if names, err := fsys.List(aliveDir); err != nil || len(names) != 1 || aliveDir+"/"+names[0] != sign {
 		t.Errorf("signs of life are %q, %v; want %s", names, err, sign)

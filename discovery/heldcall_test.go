@@ -385,6 +385,8 @@ func TestJobSettles(t *testing.T) {
 		w := newHeldWorld(t, 1) // with one object server
 		begin := time.Now()
 		o := w.options(w.fs)
+		// The name server gives no answer to AbortUpload. Only after half of hold.MaxLimit does the
+		// server return a receipt, which says that the change was executed.
 		o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) {
 			return &fullName{until: begin.Add(hold.MaxLimit / 2)}, nil
 		}
@@ -394,6 +396,7 @@ func TestJobSettles(t *testing.T) {
 		if err := ns.AbortUpload(ctx, bucket, "k", cluster.UploadID{}); err != nil {
 			t.Errorf("a change that was executed: %v", err)
 		}
+		// The killed server refuses the next call, so that call has no outcome to wait for.
 		w.killName()
 		begin = time.Now()
 		if _, err := w.ns.GetBucket(ctx, "b"); !errors.Is(err, fault.Unavailable) || time.Since(begin) > holdFor {
@@ -438,6 +441,7 @@ func TestHeldDownloadContinues(t *testing.T) {
 		s, fake := w.object(0)
 		fail(&fake.err, fault.New(fault.Unavailable, "the connection broke"))
 		time.AfterFunc(30*time.Second, func() { fake.err.Store(nil) })
+		// Each byte that the fake server sends has the value of its offset.
 		want := make([]byte, 250)
 		for i := range want {
 			want[i] = byte(i)
@@ -517,6 +521,8 @@ type lostClone struct {
 	made int // counts the calls of CloneObject
 }
 
+// CloneObject fails the first call as if its reply were lost. Later calls find that the clone
+// exists.
 func (l *lostClone) CloneObject(context.Context, cluster.ObjectID, cluster.ObjectID, int64, int64) (
 	cluster.ObjectInfo, error) {
 	l.made++
@@ -566,6 +572,8 @@ type busyObject struct {
 	pings atomic.Int64
 }
 
+// Ping always succeeds. While the server is busy, Ping takes longer than slowPing, but not as long
+// as pingTimeout.
 func (b *busyObject) Ping(context.Context) error {
 	b.pings.Add(1)
 	if b.busy.Load() {

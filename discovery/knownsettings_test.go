@@ -12,7 +12,8 @@ import (
 // the plain number that all releases read.
 func TestSpellingOfSettings(t *testing.T) {
 	t.Parallel()
-	// An empty stored value means that the spelling must be refused.
+	// Sizes are stored in GB, and durations in seconds, or in days for SettingUsageDays. An empty
+	// stored value means that the spelling must be refused.
 	for _, tc := range []struct{ key, typed, stored string }{
 		{SettingSigV2, "off", "0"}, {SettingEncryption, "Yes", "1"}, {SettingEncryption, "2", ""},
 		{SettingMaxCount, "010", "10"}, {SettingMaxEvents, "1_000_000", "1000000"}, {SettingMaxEvents, "1,000", ""},

@@ -40,6 +40,8 @@ func TestMembers(t *testing.T) {
 	for _, m := range members {
 		got = append(got, fmt.Sprintf("%s|%s|%s|%s", m.Name, m.Address, m.Metrics, m.StartError))
 	}
+	// Each row is name|address|metrics address|start error. Host 1 is left out, because host 2 has
+	// taken its name.
 	want := []string{"down|fd00::3|[fd00::3]:9110|", "pod|10.0.0.2||", "stopped||10.0.0.9:1|bad file"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -51,6 +53,8 @@ func TestMembers(t *testing.T) {
 func TestUnitInAlive(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
+	// Each step publishes a heartbeat. name is the file that must then exist: <host>.<unit in
+	// microseconds>.unit.
 	for i, step := range []struct {
 		beat Heartbeat
 		want time.Duration

@@ -94,6 +94,7 @@ func TestNeighboursTakeTurns(t *testing.T) {
 // other. PlaceNear must first choose only the remaining one, and then none.
 func TestFailedNeighbourIsAvoided(t *testing.T) {
 	inNeighbourhood(t, func(h *neighbourhood) {
+		// want has the servers that PlaceNear must choose for two seeds, after server i has failed.
 		for i, want := range [][]cluster.ServiceID{{h.ids[1], h.ids[1]}, nil} {
 			fail(&h.servers[i].err, fault.New(fault.Unavailable, "I/O error"))
 			if h.upload(h.ids[i]) == nil {
@@ -123,6 +124,7 @@ func TestNoNeighboursWhileMountFails(t *testing.T) {
 	inNeighbourhood(t, func(h *neighbourhood) {
 		h.mount.Add(faultfs.Rule{}) // an empty rule lets every operation fail
 		time.Sleep((silentMountPolls + 1) * time.Second)
+		// With no servers given, expect demands that PlaceNear chooses none.
 		h.expect("without the mount")
 		h.mount.Clear()
 		time.Sleep(2 * time.Second)

@@ -174,6 +174,7 @@ func (c primaryCaller) Call(ctx context.Context, op uint16, request, reply []byt
 	retry := worker.Backoff{First: firstBackoff, Max: maxBackoff}
 	for {
 		reply, again, err := c.send(ctx, op, request, reply)
+		// primary.failing has the time of the first failure, in Unix nanoseconds.
 		if !again || !sleep(ctx, retry.Next(), time.Unix(0, c.primary.failing.Load()).Add(changeOver)) {
 			return reply, err
 		}

@@ -511,6 +511,7 @@ func (r *remote[S]) close() { closeSession(r.current.Swap(nil)) }
 // are connected to the new owner. That is safe, because the replies of the old owner are valid
 // until its lease ends.
 func (r *remote[S]) changed(g cluster.Generation) {
+	// The service has served, so it may get new objects.
 	r.isNew.Store(false)
 	if s := r.current.Load(); s == nil || g > s.generation {
 		r.outdated.Store(true)
@@ -533,6 +534,8 @@ func (r *remote[S]) poll(last int64, pings *int) (inUse, moving bool) {
 	idle := last-r.used.Load() >= pingFor
 	switch {
 	case s != nil && r.outdated.Load():
+		// The results of resolve are not needed, because the search runs in the background and
+		// stores its session itself.
 		_, _ = r.resolve()
 		return true, true
 	case *pings == 0:
@@ -629,6 +632,7 @@ func (r *remote[S]) ping(s *session[S]) {
 func (r *remote[S]) probe() (trial bool) {
 	s := r.current.Load()
 	if s == nil || r.outdated.Load() {
+		// The search runs in the background. A later probe uses the session that the search stores.
 		_, _ = r.resolve()
 	}
 	if s == nil {

@@ -24,6 +24,8 @@ func (d *longDownload) Close() error {
 	return nil
 }
 
+// ReadObject takes twice as long as an unused connection stays open. It fails if the connection was
+// closed meanwhile.
 func (d *longDownload) ReadObject(context.Context, cluster.ObjectID, int64, int64, io.Writer) error {
 	time.Sleep(2 * idleLimit * time.Second)
 	if d.closed.Load() {

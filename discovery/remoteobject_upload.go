@@ -48,6 +48,8 @@ func (r *remoteObject) tryUpload(ctx context.Context, id cluster.ObjectID, size 
 		}
 		return info, err
 	})
+	// If the watch has cancelled the upload, the function try has taken that for a caller who gave
+	// up. So record the failure of the server here.
 	if err != nil && !watched.failed && errors.Is(context.Cause(ctx), errUploadLeft) {
 		r.failed()
 		return info, true, fault.Wrap(fault.Unavailable, errUploadLeft, "service %s", r.id)
@@ -84,6 +86,8 @@ func (r *remoteObject) watchUpload(body *watchedReader, leave context.CancelCaus
 	return w
 }
 
+// stop ends the watch. A check that is already waiting for the lock finds no timer, and does
+// nothing.
 func (w *uploadWatch) stop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -33,6 +33,7 @@ func (s slowObjects) Ping(ctx context.Context) error {
 	return fault.Wrap(fault.Unavailable, ctx.Err(), "rpc")
 }
 
+// CreateObject discards the body, and answers only after answerWithin.
 func (s slowObjects) CreateObject(ctx context.Context, _ cluster.ObjectID, size int64, body io.Reader) (
 	cluster.ObjectInfo, error,
 ) {
@@ -113,9 +114,12 @@ func TestUploadCountsTheSilenceBeforeItsStart(t *testing.T) {
 			server, _ := topology.ObjectServer(id)
 			upload := func() error {
 				ctx := hold.With(t.Context(), &holdtest.Request{For: holdFor})
+				// The value true says that the body has a copy, so the upload can be sent again.
 				_, err := server.CreateObject(ctx, cluster.ObjectID{1}, 1, keptBody{strings.NewReader("x"), true})
 				return err
 			}
+			// The first upload connects to the server, so that the polls ping the server. Then the
+			// host is lost.
 			must.Succeed(t, upload())
 			time.Sleep(sincePoll)
 

@@ -126,6 +126,7 @@ func readCopies(fsys fsbackend.FS) (all []Rescued, _ error) {
 		return nil, fmt.Errorf("discovery: %s: %w", rescuedDir, err)
 	}
 	for _, base := range bases {
+		// The name of a copy is the path of its file, with "+" for each slash.
 		r := Rescued{Name: strings.ReplaceAll(base, "+", "/")}
 		// Skip whatever is not the copy of a start file, such as a temporary file.
 		if _, known := replacementRule(r.Name); !known {

@@ -65,6 +65,7 @@ func RestoreSlots(fsys fsbackend.FS, old *Volume, id cluster.ServiceID) error {
 func (v *Volume) withSlotsOf(old *Volume, id cluster.ServiceID) (table []uint16, changed bool) {
 	table = slices.Clone(v.keySlots())
 	changed = v.BucketSlots != old.BucketSlots
+	// A slot table names each server by its index in the Names of the same descriptor.
 	at, _ := slices.BinarySearch(v.Names, id)
 	for slot, server := range old.keySlots() {
 		if old.Names[server] == id && table[slot] != uint16(at) {

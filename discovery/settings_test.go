@@ -49,6 +49,7 @@ func TestSettings(t *testing.T) {
 	if names, err := fsys.List(settingsDir); err != nil || len(names) != keptSettings {
 		t.Errorf("files %v, %v: want %d", names, err, keptSettings)
 	}
+	// Unknown keys and invalid values are refused, and make no epoch.
 	for _, c := range []Setting{{"ostor.sigv4.enabled", "0"}, {SettingSigV2, "of"}, {SettingSigV2, ""}, {"", "1"},
 		{SettingBalance, "2"}, {SettingBalance, "-1"}, {"OS.max_size", "0"}, {"gen.paxos.lease_tout", "5000"}} {
 		if _, err := PutSettings(fsys, c); !errors.Is(err, fault.Invalid) {
@@ -69,6 +70,8 @@ func TestUploadExpiry(t *testing.T) {
 	if err != nil || s.UploadExpiry() != 0 || s.IsSet(SettingAbandonedUploads) {
 		t.Fatalf("a new store has %+v, %v", s, err)
 	}
+	// day is the length of the lifecycle day in seconds. A day that is shorter than 86400 s
+	// shortens the expiry in proportion. A value without a unit is in seconds too.
 	for _, c := range []struct {
 		value, day string
 		want       time.Duration

@@ -43,6 +43,8 @@ func TestPlanSlots(t *testing.T) {
 		// The servers with too few slots must get the missing ones, and no more may move.
 		needed := 0 // the least number of slots that must move
 		for i, have := range before {
+			// The counts are descending, so the servers with the most slots keep the remainder of
+			// the division.
 			want := Slots / stay
 			if i < Slots%stay {
 				want++

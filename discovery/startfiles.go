@@ -158,6 +158,7 @@ func hasDescriptor(fsys fsbackend.FS, groups []string) (bool, error) {
 		return removed, err
 	}
 	v, err := LastDescriptor(fsys, id)
+	// A descriptor that is missing or damaged gives false without an error.
 	return err == nil && uint64(v.Epoch) >= numberOf(groups[1]), unlessLost(err)
 }
 

@@ -17,6 +17,7 @@ type takingName struct {
 
 func (n *takingName) TakenSlots(context.Context) (cluster.SlotSet, error) { return n.taken, nil }
 
+// Lookup returns fault.Elsewhere until the server has taken any slot. Then Lookup finds every key.
 func (n *takingName) Lookup(_ context.Context, r cluster.LookupRequest) (cluster.Entry, error) {
 	if n.taken.Empty() {
 		return cluster.Entry{}, fault.Elsewhere

@@ -172,6 +172,8 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 		v.Slots = make([]uint16, Slots)
 		v.KeySlots = make([]uint16, Slots)
 		v.BucketSlots = bucketSlots
+		// The slots of records go to the servers in turn. The slots of keys are divided into one
+		// range for each server.
 		for i := range v.Slots {
 			v.Slots[i] = uint16(i % spec.Names)
 			v.KeySlots[i] = uint16(i * spec.Names / Slots)

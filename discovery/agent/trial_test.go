@@ -66,6 +66,7 @@ func TestHostBreaksLater(t *testing.T) {
 		took := s.await("another host takes it", elsewhere)
 		t.Logf("another host has it after %.1fN", float64(took)/float64(unit))
 		time.Sleep(100 * unit)
+		// The broken host had two of the six services, and must keep the one that was not killed.
 		if moved, useless := s.handovers(h); moved != 0 || useless > 2 || s.spread()[h.id] != 1 {
 			t.Errorf("%d handovers, %d useless starts, %d services left there; want 0, at most 2, and 1",
 				moved, useless, s.spread()[h.id])

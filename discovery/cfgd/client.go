@@ -116,6 +116,7 @@ type HostKey struct {
 
 // TLS returns the settings for calls between services.
 func (k HostKey) TLS() (*tls.Config, error) {
+	// k.Identity has both the certificate and the private key.
 	cert, err := tls.X509KeyPair([]byte(k.Identity), []byte(k.Identity))
 	if err != nil {
 		return nil, err

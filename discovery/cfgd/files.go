@@ -76,6 +76,7 @@ func create(dir string, self configuration.Replica, password, saved string) erro
 	if err != nil {
 		return err
 	}
+	// The zero member stands for a service that was never rebuilt.
 	if err := prepareDir(dir, member{}); err != nil {
 		return err
 	}
@@ -217,7 +218,7 @@ func ReadState(dir, scratch string) (*configuration.State, error) {
 }
 
 // lastState returns the newest state of a replica that is not running. That includes changes that a
-// majority may not have accepted.
+// majority may not have accepted. data is the directory with the replica's log and snapshots.
 func lastState(data string) (*configuration.State, error) {
 	const createLog = false
 	store, err := raftlog.Open(filepath.Join(data, logDir), createLog)
@@ -399,6 +400,7 @@ func writeReplica(dir string, m member, identity, authority string) error {
 
 // Credentials returns the TLS settings of the replica in a directory.
 func Credentials(dir string) (*tls.Config, error) {
+	// The identity file has both the certificate and the private key.
 	cert, err := tls.LoadX509KeyPair(filepath.Join(dir, identityFile), filepath.Join(dir, identityFile))
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "the certificate of the replica")

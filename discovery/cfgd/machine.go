@@ -144,6 +144,8 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM.
 func (m *machine) Restore(r io.ReadCloser) error {
+	// Read one byte more than a control file may have, so that a snapshot that is too large is not
+	// cut to a valid size.
 	b, err := io.ReadAll(io.LimitReader(r, control.MaxBytes+1))
 	if cerr := r.Close(); err == nil {
 		err = cerr

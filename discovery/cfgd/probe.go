@@ -26,7 +26,8 @@ func (c *Client) Probe(ctx context.Context, replica string, addresses []string) 
 	if err != nil {
 		return Probe{}, err
 	}
-	// The replica has read its clock between begin and now. Any time outside of that range is skew.
+	// The replica has read its clock between begin and now. The skew is how far the replica's time
+	// lies before begin or after now, and otherwise 0.
 	return Probe{a.Unreachable, max(begin.Sub(a.Time), time.Until(a.Time), 0)}, nil
 }
 

@@ -84,9 +84,11 @@ func TestProof(t *testing.T) {
 	if s, err := writer.State(t.Context()); err != nil || len(s.Hosts) != 1 || len(s.Replicas) != 1 {
 		t.Errorf("the configuration is %+v, %v", s, err)
 	}
+	// A probe may name at most maxProbed addresses, which is 8.
 	if _, err := writer.Probe(t.Context(), g.replicas[0].Address, make([]string, 9)); !errors.Is(err, fault.TooLarge) {
 		t.Errorf("a probe of many addresses: %v", err)
 	}
+	// The replica must not save a password that a person has chosen.
 	if saved, err := SavedPassword(g.dirs[0]); saved != "" || err != nil {
 		t.Errorf("a password that a person has chosen is saved, or: %v", err)
 	}

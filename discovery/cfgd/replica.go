@@ -187,6 +187,8 @@ type logWriter struct {
 	since time.Time
 }
 
+// Write logs a line of the Raft library as a warning, unless the same line was logged a short time
+// ago.
 func (w *logWriter) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
 	w.mu.Lock()

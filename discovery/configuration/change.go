@@ -127,6 +127,8 @@ func (s *State) remember(id string) {
 	if s.Secrets == nil || id == "" {
 		return
 	}
+	// Change copies, because the previous state shares the secrets. Keep the newest maxRecent-1
+	// ids, to leave room for the new one.
 	secrets := *s.Secrets
 	secrets.Recent = append(slices.Clone(secrets.Recent[max(0, len(secrets.Recent)-maxRecent+1):]), id)
 	s.Secrets = &secrets
@@ -251,6 +253,8 @@ func (s *State) removeHost(id cluster.HostID) error {
 		return fault.New(fault.NotFound, "there is no host %s", id)
 	}
 	s.Hosts = without(s.Hosts, func(h Host) bool { return h.ID == id })
+	// Keep the newest MaxRemoved-1 ids, to leave room for the new one. Copy the slice, because the
+	// previous state shares it.
 	s.Removed = append(slices.Clone(s.Removed[max(0, len(s.Removed)-MaxRemoved+1):]), id)
 	s.Gateways = without(s.Gateways, func(g Gateway) bool { return g.Host == id })
 	s.Bindings = without(s.Bindings, func(b Binding) bool { return b.Host == id })

@@ -202,6 +202,7 @@ func TestRefused(t *testing.T) {
 			Services: manyServices(100_000)}}, fault.TooLarge},
 		{"the last replica", Change{RemoveReplica: pointer(cluster.HostID(1))}, fault.Precondition},
 		{"a volume with gateways", Change{RemoveVolume: pointer(volume1)}, fault.Precondition},
+		// The id of a volume serves here as an id that no gateway has.
 		{"an unknown gateway", Change{RemoveGateway: pointer(volume1)}, fault.NotFound},
 	} {
 		if _, err := Apply(s, &tc.change); !errors.Is(err, tc.kind) {

@@ -183,6 +183,7 @@ func TestCrash(t *testing.T) {
 		after.check(t, objects)
 		v := after.Volume()
 		p, err := removal.Server(t.Context(), after.options(id))
+		// An error is accepted only if the server had left the descriptor before the power cut.
 		if err != nil && slices.Contains(v.Objects(), id) {
 			t.Errorf("crash %d: %v", i, err)
 		}
@@ -246,6 +247,7 @@ func TestFrozenGateway(t *testing.T) {
 	id = s.Volume().Objects()[0]
 	guarded = s.write(t, "second", 1, id)
 	o = s.options(id)
+	// A negative WritesFor means that the removal does not wait at all.
 	o.WritesFor = -1
 	if _, err := removal.Server(t.Context(), o); err != nil {
 		t.Fatal(err)

@@ -166,6 +166,9 @@ esac`)
 		t.Fatal(err)
 	}
 	s := &Setter{Attributes: a}
+	// The method vstorage sets s up to call the fake. Set and Change must then set one attribute in
+	// each call, and Set must read the attributes back. A failure must report what the command has
+	// printed.
 	if err := errors.Join(s.vstorage(), s.Set(t.Context(), "/mnt/a"), s.Change(t.Context(), "/mnt/b")); err != nil {
 		t.Fatal(err)
 	}

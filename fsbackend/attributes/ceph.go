@@ -93,6 +93,7 @@ func (p *cephPool) has(a Attributes) bool {
 func (p *cephPool) String() string {
 	copies := fmt.Sprintf("replicas=%d:%d", p.replicas, p.least)
 	if p.data > 0 {
+		// The number after the slash says how many pieces may be missing during a write.
 		copies = fmt.Sprintf("encoding=%d+%d/%d", p.data, p.parity, p.replicas-p.least)
 	}
 	if p.domain < 0 { // The failure domain is unknown.

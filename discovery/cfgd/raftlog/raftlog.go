@@ -103,6 +103,7 @@ func (s *Store) edge(last bool) (index uint64, err error) {
 		}
 		it.Seek(from)
 		if it.ValidForPrefix([]byte{tagEntry}) {
+			// The key of an entry is one byte with the tag, followed by the index.
 			index = binary.BigEndian.Uint64(it.Item().Key()[1:])
 		}
 		return nil
