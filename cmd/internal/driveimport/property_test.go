@@ -44,6 +44,7 @@ func TestOddDrives(t *testing.T) {
 			keys := s.generate(o)
 			before := s.files()
 			plan, found := s.dryRun()
+			// Three of four imports are moves.
 			s.options.Move = o.IntN(4) > 0
 			if plan.Failed > 0 {
 				s.stops("cannot be imported")
@@ -98,6 +99,7 @@ func (s *site) report() string {
 func (s *site) reportsTheSame(found []migrate.Finding) {
 	s.Helper()
 	// subjects cuts each line about an omission after the words that say so, and sorts the results.
+	// It also drops the phrases that say which part of a bucket's configuration is left out.
 	subjects := func(lines []string) (all []string) {
 		for _, line := range lines {
 			for _, end := range []string{migrate.NotCopied, migrate.LeftBehind, "left out"} {
@@ -136,6 +138,7 @@ func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding
 	}
 	_, err := os.Stat(entry)
 	isOnDrive := err == nil
+	// A move deletes a key from the drive only if there is no finding about that key.
 	mustStay := !s.options.Move || len(found) > 0
 	if isOnDrive != mustStay {
 		s.Errorf("%.80q with the findings %q: %v", path, found, err)

@@ -77,6 +77,7 @@ func (r *report) write(f migrate.Finding) {
 // each kind.
 func (r *report) add(f migrate.Finding) {
 	r.write(f)
+	// There are three kinds: not copied, left behind, and "" for all other findings.
 	kind := f.What
 	if kind != migrate.NotCopied && kind != migrate.LeftBehind {
 		kind = ""

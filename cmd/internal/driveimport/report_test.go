@@ -47,6 +47,7 @@ func TestOtherFiles(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withXL()
 	parts, _ := filepath.Glob(s.dir + "/audit/dir/blocks/*/part.1")
+	// beside is the directory with the parts of one object, relative to the drive.
 	beside := strings.TrimPrefix(filepath.Dir(parts[0]), s.dir+"/")
 	files := []string{"top.txt", ".hidden", "audit/plain.jpg", "audit/xl.meta", "audit/2021/wedding.jpg",
 		"audit/a/notes", "audit/lost/7d1c/part.1", beside + "/part.9",
@@ -117,6 +118,7 @@ func TestWhatOldReleasesServed(t *testing.T) {
 	w := s2.NewWriter(&packed)
 	_, err := w.Write(bytes.Repeat([]byte("text"), 1000))
 	must.Succeed(t, errors.Join(err, w.Close()))
+	// In the format fs, the metadata of the key K is in the file K/fs.json below this directory.
 	const of = ".minio.sys/buckets/box/"
 	etag := fmt.Sprintf("%x", md5.Sum(packed.Bytes()))
 	const isXL = false
@@ -173,6 +175,7 @@ func TestKilledMove(t *testing.T) {
 	must.Succeed(t, errors.Join((&run{Import: i}).beginMove(), i.Close(), os.Remove(s.dir+"/box/emptied/file")))
 	must.Succeed(t, s.start())
 	s.wants(root, "/box/emptied/", "NoSuchKey")
+	// The folder that was always empty is an object of 0 bytes.
 	s.wants(root, "/box/empty/", "0 ")
 }
 
@@ -182,6 +185,8 @@ func TestCopyOfEncryptedObject(t *testing.T) {
 	t.Parallel()
 	const isXL = true
 	s := newSite(t).withFormat(isXL)
+	// The checksum is encrypted, as its first byte 0x20 shows, but the object has no key to decrypt
+	// it.
 	s.writeXL("box/key", &stored{modified: time.Now(), parts: map[int][]byte{1: []byte("x")},
 		meta: map[string]string{"x-minio-internal-crc": "\x20\x00\x04\x00" + strings.Repeat("s", 33)}})
 	if _, found := s.dryRun(); len(found) > 0 {

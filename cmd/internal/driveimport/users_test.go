@@ -124,6 +124,7 @@ func (s *site) importUsers(accepted, refused string, texts ...string) {
 	s.Helper()
 	_, notes := s.checkUsers()
 	must.Succeed(s, s.start())
+	// All secret keys of the tests begin with "secret-", and the findings must show none.
 	if report := s.report(); !strings.Contains(report, notes) || strings.Contains(notes, "secret-") {
 		s.Errorf("the dry run says\n%s\nand the import\n%s", notes, report)
 	}
@@ -186,7 +187,9 @@ func TestRefusedKeys(t *testing.T) {
 		refused += " " + key
 	}
 
-	// Add keys with other signers, parents and groups, and users in older layouts.
+	// Add keys with other signers, parents and groups, and users in older layouts. The arguments of
+	// account are the key, its parent, the secret that signs its token, and changes to the token's
+	// claims and to the credentials.
 	f.account("by-root", "alice", root.SecretKey, "", "")
 	f.account("of-root", root.AccessKey, root.SecretKey, "", "")
 	f.account("by-former", "alice", "former-password", "", "")
@@ -208,6 +211,7 @@ func TestRefusedKeys(t *testing.T) {
 	f["users/old-mapping/policy.json"] = "readwrite"
 
 	s := newSite(t).withUsers(f)
+	// The last two arguments are advice that the report must contain.
 	s.importUsers(accepted+" by-root of-root",
 		refused+" by-former retired of-former-root of-expired of-short no-token in-group member both flat",
 		"ostor admin enable-user -e retired\n", "ostor admin enable-user -e alice -n by-former\n")
@@ -252,6 +256,7 @@ func TestUserWithTheRootKey(t *testing.T) {
 	t.Parallel()
 	f := iamFiles{}
 	f.user(root.AccessKey, "readonly", "")
+	// The token of the service account "whose" is signed with that account's own secret key.
 	f.account("whose", root.AccessKey, "", "", "")
 	s := newSite(t).withUsers(f)
 	s.importUsers("", "whose", "MinIO takes this access key for its root user")
@@ -364,10 +369,13 @@ func oddUsers(random *rand.Rand) iamFiles {
 			"\xff\xfe\xfd", ostor.FirstUser, root.AccessKey, "0123456789abcdef", "0123456789abcdefABCD", "readonly",
 			strings.Repeat("x", 128), strings.Repeat("x", 129), strings.Repeat("y", 250))
 	}
+	// policy returns a policy that is malformed, empty, small, close to ostor's limit of 10 KiB, or
+	// far above that limit.
 	policy := func() string {
 		return pick(policyOn(pick("Allow", "Deny", "deny"), []int{0, 380, 420, 60_000}[random.IntN(4)]), "null", "{}",
 			`{"Statement":7}`, `{"Version":"2012-10-17","Statement":[]}`)
 	}
+	// field returns an odd change to the credentials of a key, or "" for no change.
 	field := func() string {
 		return pick(`"secretKey":""`, `"secretKey":"with\u0000null"`, `"status":"?"`, `"status":7`, `"name":".."`,
 			`"secretKey":"`+strings.Repeat("s", 129)+`"`, `"name":"Alice"`, `"expiration":"9999-12-31T23:59:59-10:00"`,
@@ -396,6 +404,8 @@ func oddUsers(random *rand.Rand) iamFiles {
 				f.group(fmt.Sprint("group", n), "enabled", "each", "alice")
 			}
 		case 6:
+			// size chooses between about 200 service accounts without a policy, 12 to 19 with a
+			// policy of 2 KB, and 3 to 5 with a policy of 9 KB.
 			size := random.IntN(3)
 			for n := range []int{170, 12, 3}[size] + random.IntN([]int{40, 8, 3}[size]) {
 				f.account(fmt.Sprint("key", n), "alice", "", []string{"", embeddedClaims(policyOn("Allow", 80)),

@@ -48,6 +48,8 @@ func TestSafetyOfMount(t *testing.T) {
 	t.Parallel()
 	soft, _ := mounts.HazardByID("nfs-soft")
 	unsafe := mounts.FileSystem{Basis: mounts.Tested, Hazards: []mounts.Hazard{soft}}
+	// refusal is a part of the expected error, or "<nil>" for no error. note is a part of the
+	// expected notes, or "" for none.
 	for _, c := range []struct {
 		system      mounts.FileSystem
 		accept      bool
@@ -85,6 +87,7 @@ func TestSafetyOfMount(t *testing.T) {
 // counts as a sign of wrong clocks.
 func TestClocks(t *testing.T) {
 	t.Parallel()
+	// A certificate that is not valid yet gives the same error as one that has expired.
 	early := fault.Wrap(fault.Unavailable, x509.CertificateInvalidError{Reason: x509.Expired}, "connect")
 	for want, got := range map[string]error{
 		"<nil>":                     judgeProbe("host1", cfgd.Probe{Skew: 10 * time.Second}, nil),

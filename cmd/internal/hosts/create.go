@@ -116,6 +116,7 @@ func storeBelow(dir string) string {
 // planEndOfCluster refuses a store that already has another cluster. With Takeover, it plans to
 // remove the configuration of a cluster that does not answer.
 func (s *Setup) planEndOfCluster(ctx context.Context) error {
+	// isOwn is true if the store's cluster is the one to which this host already belongs.
 	isOwn := s.keepsReplica() || s.isMember()
 	if s.state == nil {
 		return nil
@@ -186,6 +187,8 @@ func (s *Setup) chooseServers(ctx context.Context, n NewStore) (isNew bool, err 
 		s.note("The store has too few servers to use three hosts. When they have joined, run:\n"+
 			"  ostor ctl add-services --ns-count %d --os-count %d", max(DefaultNames-names, 0), DefaultObjects-objects)
 	}
+	// Refuse --vstorage-attr for a store without attributes. For a store that has some, the flag
+	// has no effect.
 	if has, _ := discovery.AttributesOf(s.fs, v.Names[0]); has == "" && n.Attributes != "" {
 		return false, refuse("--vstorage-attr applies only to a new store: leave it out, and run ostor ctl " +
 			"cfg-storage afterwards")

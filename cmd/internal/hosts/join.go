@@ -118,6 +118,7 @@ func (s *Setup) planJoin(ctx context.Context) error {
 	_, expected := s.state.Replica(s.id)
 	isNeeded := true
 	switch {
+	// The replica exists, and only needs the start that is planned below.
 	case s.keepsReplica() && !losesReplica:
 	case expected || len(s.state.Replicas) < wantedReplicas:
 		s.add("add a replica of the configuration", func(ctx context.Context) error {
@@ -128,6 +129,7 @@ func (s *Setup) planJoin(ctx context.Context) error {
 			client := s.client()
 			client.MaxReplicas = wantedReplicas
 			_, err = client.Join(ctx, self)
+			// TooLarge means that the cluster has reached MaxReplicas.
 			if errors.Is(err, fault.TooLarge) {
 				isNeeded = false
 				s.note("This host has no replica, because other hosts have added theirs meanwhile.")

@@ -108,6 +108,7 @@ func (s *site) checkCanLeave(ctx context.Context) error {
 		return refuse("this host has the only replica of the configuration: first run ostor cluster join on " +
 			"another host, which then gets one")
 	}
+	// If this host has no replica, own is empty, and all replicas count as others.
 	own, _ := s.state.Replica(s.id)
 	others := keep(s.replicaAddresses(), func(address string) bool { return address != own.Address })
 	return checkMajority(ctx, others)
@@ -145,6 +146,7 @@ func (s *site) stopAgent(ctx context.Context) error {
 	// installation package, or the unit's process has the agent's lock. Otherwise the unit may
 	// belong to another cluster.
 	isPackaged := parse.IsBelow(lock, filepath.Dir(daemon.PackagedDir))
+	// Without systemd, the property is no number. mainPID is then 0, which matches no process.
 	mainPID, _ := strconv.Atoi(agentUnit.property(ctx, "MainPID"))
 	isPackagedUnit := isPackaged && agentUnit.isInstalled(ctx)
 	if isPackagedUnit || slices.Contains(lockersOf(lock), mainPID) {
@@ -165,6 +167,7 @@ func (s *site) stopAgent(ctx context.Context) error {
 		switch now := lockersOf(lock); {
 		case len(now) == 0:
 			return nil
+		// Something other than the processes that got the signal has taken the lock.
 		case len(now) == 1 && !slices.Contains(pids, now[0]):
 			return refuse("something has started the agent again, as process %d: stop it there", now[0])
 		}
@@ -179,6 +182,7 @@ func lockersOf(file string) (pids []int) {
 	if err != nil {
 		return nil
 	}
+	// Errors are ignored below, because processes can exit or close their files during the search.
 	links, _ := filepath.Glob("/proc/[0-9]*/fd/*")
 	for _, link := range links {
 		if target, _ := os.Readlink(link); filepath.Base(target) != filepath.Base(file) {

@@ -111,6 +111,7 @@ func (s *site) describe(row agent.HostRow, view *agent.Overview) Host {
 	}
 	for _, r := range view.Services {
 		switch {
+		// Count only the services that are active on this host.
 		case r.Host != h.ID || r.Status != agent.StatusActive:
 		case r.Service.Type() == cluster.TypeGateway:
 			h.Gateways++
@@ -140,6 +141,7 @@ func Size(dir string) string {
 	}
 	// Prefer to name a living member that has no replica yet.
 	where := parse.FormatCount(missing, "more host")
+	// After an error, no host counts as living, and the advice names none.
 	living, _ := agent.Living(fsys, time.Now())
 	for _, b := range living {
 		h, isMember := s.Host(b.Host)

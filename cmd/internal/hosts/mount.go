@@ -173,6 +173,8 @@ func checkSandbox(ctx context.Context, dir string) error {
 		if isHiddenHome || isHiddenTmp {
 			return refuse("the sandbox of %s hides %s: mount the file system below /mnt or /srv", u, dir)
 		}
+		// The directory must not be below a read-only path of the unit, unless it is also below a
+		// writable one.
 		if isIn("/usr /boot /etc "+u.property(ctx, "ReadOnlyPaths")) &&
 			!isIn(filepath.Dir(daemon.PackagedDir)+" "+u.property(ctx, "ReadWritePaths")) {
 			return refuse("%s is read-only in the sandbox of %s: mount the file system below /mnt or /srv, or add "+

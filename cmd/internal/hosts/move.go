@@ -156,6 +156,7 @@ func (r *Relocation) checkDestination(ctx context.Context) error {
 		r.note("A takeover on %s takes longer. So that requests wait for it, run this on one host after the other:\n"+
 			"  ostor cluster join %s", verdict.Name, cli.Quote(r.To))
 	}
+	// The list only serves a note, so an error does not stop the move.
 	if others, _ := move.LeftBehind(r.fs); len(others) > 0 {
 		r.note("These names in %s are no part of the store, and are not copied: %s", r.Dir, strings.Join(others, ", "))
 	}
@@ -301,6 +302,7 @@ func (r *Relocation) copyInRounds(ctx context.Context) error {
 		for _, s := range servers {
 			r.Unsealed += s.Unsealed
 		}
+		// A round gains little if it has reduced the rest by less than a quarter.
 		gainsLittle := round > 2 && r.Unsealed > before*3/4
 		isEnough := r.Unsealed <= fewBytes || gainsLittle || round > maxRounds
 		if round > 1 && isEnough {
@@ -399,6 +401,8 @@ func (r *Relocation) stop(ctx context.Context) error {
 		failed := r.askAll(ctx, living, daemon.StopGateways)
 		_ = r.askAll(context.WithoutCancel(ctx), living, daemon.StopAgent)
 		if failed != nil {
+			// Keep only the text of the error. If the error is a refusal, wrapping it would end the
+			// retries of await.
 			return fmt.Errorf("an agent does not stop: %s", failed.Error())
 		}
 		return fmt.Errorf("the agent of %s does not stop", living[0].Hostname)

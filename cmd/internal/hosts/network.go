@@ -78,6 +78,7 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 		}
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", p.address)
 		switch inUse := errors.Is(err, syscall.EADDRINUSE); {
+		// One of ostor's own units has the port, which is no problem.
 		case inUse && p.isOurs:
 		case inUse:
 			problems = append(problems, refuse("%s is in use: stop the program that ss -ltnp shows there, or choose "+

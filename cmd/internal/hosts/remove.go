@@ -138,6 +138,8 @@ func (s *site) hasSuccessor(view *agent.Overview, id cluster.HostID) bool {
 		if h.Host == id || h.Status != agent.StatusActive {
 			return false
 		}
+		// Without a configuration, any active host will do. Otherwise the configuration must let
+		// the host run servers.
 		return s.state == nil || s.state.Wants(h.Host)
 	})
 }
@@ -195,6 +197,8 @@ func (s *site) rebuildAs(ctx context.Context, self configuration.Replica) error 
 	if err := replicaUnit.stop(ctx); err != nil {
 		return err
 	}
+	// Rebuild asks for a password only if it cannot read the replica. Fail in that case, instead of
+	// prompting.
 	err := provision.Rebuild(ctx, provision.RebuildOptions{Dir: daemon.ConfigurationDir, Self: self, Storage: s.Dir,
 		Warn: s.Warn, Password: func() (string, error) { return "", errors.New("the replica is damaged") }})
 	if err != nil {

@@ -136,6 +136,8 @@ func (s *Setup) chooseForMount(v mounts.Verdict) {
 		return
 	}
 	s.chosen.HoldFor = "3m"
+	// The operator's own value of hold-for wins. If that value differs, say what the file system
+	// needs.
 	if own := parse.FormatDuration(s.Settings.HoldFor); own != s.chosen.HoldFor && s.overrides["hold-for"] != "" {
 		s.choose("hold-for", own, "from your settings; "+v.Name+" needs "+s.chosen.HoldFor)
 	} else {
@@ -175,6 +177,7 @@ func (s *Setup) chooseListen() (err error) {
 	usesSetting := len(c.Gateways) > 0 || isWildcard(s.Listen)
 	isOperators := s.overrides["gateway"] != "" && usesSetting
 	switch {
+	// Either the setting already has the address, or ostor may write the wildcard into the setting.
 	case slices.Contains(c.Gateways, s.Listen), !isOperators && isWildcard(s.Listen):
 		s.chosen.Gateway = s.Listen
 	case isOperators && !s.hasGatewayOn(s.Listen):

@@ -56,6 +56,8 @@ func (f *fileBlocks) add(block uint32, object cluster.ObjectID, pending bool) bo
 		f.pending.set(block)
 		return true
 	}
+	// For each group of blocks, keep only the sum of the hashes of their owners. The check of the
+	// pool file compares that sum with the headers of the blocks.
 	for int(block/groupBlocks) >= len(f.owners) {
 		f.owners = append(f.owners, 0)
 	}
@@ -93,6 +95,7 @@ func (s pageSet) has(id btree.PageID) bool {
 // again. That is slow, but only needed if the pool file is damaged.
 func (in *inspector) wrongOwners(f *file, sys pools.System, name string, groups map[uint32]bool) error {
 	owners := map[uint32]cluster.ObjectID{}
+	// Ignore damage in this second pass, because the first pass has reported it.
 	err := in.eachEntry(f.svc, func(error) {}, func(_ string, _ int64, key, value []byte) {
 		r, err := f.svc.decoder.Decode(key, value)
 		if err != nil {

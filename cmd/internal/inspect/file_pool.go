@@ -47,6 +47,7 @@ func (in *inspector) pool(f *file) error {
 		blocks = f.svc.blocks[sys.File]
 	}
 	in.Items++
+	// The last four bytes of the system block are its checksum.
 	in.line(f.abs, offset, "pool", field{"service", sys.Service.String()}, field{"file", sys.File.String()},
 		field{"block_bytes", sys.File.Pool.BlockBytes()}, field{"blocks", sys.Geometry.Blocks()},
 		field{"blocks_per_region", sys.Geometry.BlocksPerRegion}, field{"regions", sys.Geometry.Regions},
@@ -88,7 +89,8 @@ func (in *inspector) pool(f *file) error {
 		return err
 	}
 
-	// Report the used blocks whose header is missing, or names another object.
+	// Report the used blocks whose header is missing, or names another object. Each word of the
+	// bitmap covers 64 blocks.
 	for i := range uint32(len(blocks.used) * 64) {
 		if blocks.written(i) && !seen.has(i) {
 			in.damage(f.abs, sys.Geometry.HeaderOffset(sys.File.Pool, i), fmt.Sprintf("header of block %d", i),

@@ -245,6 +245,7 @@ func (in *inspector) volume(f *file) error {
 func hasOtherEpoch(f *file) bool {
 	entries, _ := os.ReadDir(filepath.Dir(f.abs))
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		// The name of a descriptor is its epoch, in the same padded form as a generation.
 		return e.Name() != f.name && generationOf(e.Name()) > 0
 	})
 }

@@ -67,6 +67,7 @@ func (in *inspector) tree(f *file) error {
 // a check, or once the limit of lines is reached.
 func (in *inspector) page(f *file, p btree.PageInfo, entries []btree.PageEntry) error {
 	off := p.ID.Offset()
+	// line returns false once the limit of lines is reached.
 	if !in.line(f.abs, off, "page", field{"id", p.ID.String()}, field{"type", p.Kind}, field{"level", p.Level},
 		field{"tx", uint64(p.TxID)}, field{"entries", p.Entries}, field{"used", p.UsedBytes},
 		field{"prefix", p.PrefixBytes}, crcField(p.CRC)) || in.opts.Check {

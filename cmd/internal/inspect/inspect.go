@@ -80,6 +80,8 @@ func Allocated(paths []string) (bytes int64) {
 			}
 			if info, err := d.Info(); err == nil {
 				if st, ok := info.Sys().(*syscall.Stat_t); ok {
+					// Count the smaller of the file's size and its allocated space, so that neither
+					// holes nor space beyond the end count.
 					bytes += min(info.Size(), hostdisk.Allocated(st.Blocks))
 				}
 			}

@@ -128,6 +128,8 @@ func TestFlippedByteIsFound(t *testing.T) {
 		{"owner", "services/" + nsID + "/gen/*/owner", 40, 0, true},
 		{"claim", "services/" + nsID + "/gen/*.claim", 30, 0, true},
 		{"release", "services/" + osID + "/gen/*.release", 50, 0, true},
+		// A slot in the ring of roots has 4096 bytes, and its second copy of the root begins at
+		// byte 2048. The next two cases damage the second slot.
 		{"first copy of a root", "services/" + nsID + "/gen/*/roots", 4096 + 40, 4096, true},
 		{"second copy of a root", "services/" + nsID + "/gen/*/roots", 4096 + 2048 + 40, 4096 + 2048, true},
 		{"system block", "services/" + osID + "/gen/*/pool-*", 100, 0, true},
@@ -232,6 +234,7 @@ func TestFlippedPageIsFound(t *testing.T) {
 		dir := storetest.Copy(t)
 		name := storetest.First(t, dir, "services/"+id+"/gen/*/tree-*")
 		off := offsetOf(t, name, `"type":"leaf"`)
+		// Flip a byte near the end of the page. The damage must be reported at the page's start.
 		storetest.Flip(t, name, off+btree.PageBytes-10)
 		wantDamage(t, name, off, dir, filepath.Join(dir, "services", id), filepath.Dir(name), name)
 	}

@@ -109,6 +109,8 @@ func (in *inspector) load(s *service) *store.Inspected {
 			if deleted {
 				s.overlay[string(key)] = nil
 			} else {
+				// The copy must not be nil even for an empty value, because nil means a deleted
+				// key.
 				s.overlay[string(key)] = append([]byte{}, value...)
 			}
 		})
@@ -291,7 +293,8 @@ func (in *inspector) regionRecords(s *service, damage func(error)) {
 		if err != nil {
 			continue // The check of the pool file itself reports this error.
 		}
-		// Each block that an object has must be marked in its region's record.
+		// Each block that an object has must be marked in its region's record. Each word of the
+		// bitmap covers 64 blocks.
 		for i := range uint32(len(blocks.used) * 64) {
 			if !blocks.used.has(i) {
 				continue

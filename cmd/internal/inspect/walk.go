@@ -164,6 +164,8 @@ func (in *inspector) file(p string) error {
 		f.fs = f.svc.fs
 		f.dir = f.svc.dir
 	} else {
+		// The file is outside of a service. loneFS opens the file under any name, so f.dir is only
+		// a placeholder.
 		f.generation = 0
 		f.fs = loneFS{path: p}
 		f.dir = "lone"
@@ -315,6 +317,7 @@ func (in *inspector) dispatch(f *file) error {
 func isText(f *file) bool {
 	up := filepath.Dir(f.abs)
 	stem, suffix, _ := strings.Cut(f.name, ".")
+	// This file gives the time unit of a host's leases.
 	if filepath.Base(up) == "alive" && strings.HasSuffix(suffix, ".unit") {
 		return true
 	}

@@ -49,6 +49,8 @@ func TestExpiryOf(t *testing.T) {
 func TestOfServer(t *testing.T) {
 	t.Parallel()
 	const stored = "api requests_max=0 stale_uploads_cleanup_interval=6h stale_uploads_expiry=36h odirect=on \n"
+	// server is the fake's header Server, and owner is its reply to ListBuckets. want is the
+	// expected expiry, or 0 if the expiry stays unknown.
 	for name, c := range map[string]struct {
 		server, owner, settings string
 		isMinIO                 bool

@@ -24,6 +24,8 @@ func OfServer(ctx context.Context, s *migrate.Store) (e Expiry, isMinIO bool) {
 	if err != nil {
 		return Expiry{}, false
 	}
+	// A proxy can replace the header Server. MinIO then still shows by the owner in its list of
+	// buckets.
 	if !strings.HasPrefix(list.server, "MinIO") && !bytes.Contains(list.body, []byte(minioOwner)) {
 		return Expiry{}, false
 	}

@@ -69,6 +69,7 @@ func ForCopy(ctx context.Context, ostor admin.Sender, e Expiry) Plan {
 // keep returns the plan that keeps present, the value that the operator has set. If MinIO had
 // another value, the plan's Note says so.
 func keep(present time.Duration, e Expiry) Plan {
+	// If MinIO's expiry is unknown, any value that turns the clean-up on needs no note.
 	isUnknown := e.After == 0
 	if present == e.After || (isUnknown && present > 0) {
 		return Plan{}

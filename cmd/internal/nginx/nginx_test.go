@@ -70,6 +70,7 @@ func TestFormerFile(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, "local/nginx.json/x"), 0o700); err != nil {
 		t.Fatal(err)
 	}
+	// The empty text stands for no former file.
 	for _, former := range []string{"", "# former"} {
 		if former != "" {
 			if err := os.WriteFile(conf, []byte(former), 0o600); err != nil {

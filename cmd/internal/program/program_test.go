@@ -38,6 +38,7 @@ func TestSelect(t *testing.T) {
 // the Makefile makes a link to the program for each of them.
 func TestEachFolderIsACommand(t *testing.T) {
 	mains, err := filepath.Glob("../../*/main.go")
+	// The one folder that is not in the list "others" is that of ostor itself.
 	if err != nil || len(mains) != len(others)+1 {
 		t.Fatalf("cmd has %d commands, the program has %d: %v", len(mains), len(others)+1, err)
 	}

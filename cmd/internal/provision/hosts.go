@@ -34,6 +34,7 @@ func (c *Client) AddHost(ctx context.Context, local daemon.Config, n NewHost) (h
 	if err != nil {
 		return h, err
 	}
+	// Do not use a certificate that this host may still have from a former cluster.
 	c.stranger = true
 	client, err := c.connect(ctx)
 	if err != nil {
@@ -102,6 +103,7 @@ func storageHere(ctx context.Context, path string) (s daemon.MountedStorage, err
 		return daemon.OpenStorage(path)
 	}
 	mounted, err := daemon.FindStorages(ctx)
+	// A storage that is mounted at several paths counts as one.
 	mounted = slices.CompactFunc(mounted, func(a, b daemon.MountedStorage) bool { return a.URI == b.URI })
 	switch {
 	case err != nil:

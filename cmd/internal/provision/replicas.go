@@ -158,7 +158,8 @@ func Rebuild(ctx context.Context, o RebuildOptions) error {
 	return nil
 }
 
-// newestPublished returns the newest configuration on the mounts of this host.
+// newestPublished returns the newest configuration on the mounts of this host, and the storages
+// that have a readable one. If storage is not empty, it is a further ostor directory to read.
 func newestPublished(ctx context.Context, storage string) (p cfgd.Published, err error) {
 	mounted, err := daemon.FindStorages(ctx)
 	if err != nil {

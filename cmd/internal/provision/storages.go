@@ -33,6 +33,7 @@ func (c *Client) InitStorage(ctx context.Context, mount, directory, name string)
 // take the volumes that are there.
 func (c *Client) AddStorage(ctx context.Context, path, name string) (
 	uri string, adopted []cluster.ServiceID, err error) {
+	// Log in with the password, and not with this host's certificate.
 	c.stranger = true
 	s, err := c.State(ctx)
 	if err != nil {

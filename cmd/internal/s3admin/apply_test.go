@@ -145,6 +145,7 @@ func TestApply(t *testing.T) {
 	d.expect(otherSecret, "ann PUT /reports/public/a 200", "ann PUT /reports/public-not 200", "ann GET /photos 200",
 		"ann DELETE /reports/public/a 403", "ann PUT /photos/a 403", "boss GET /-/admin/v1/users 200",
 		"acme PUT /acme/a 200", "acme-web GET /acme/a 200", "acme-web GET /photos 403", "ann GET /acme/a 403")
+	// The user may watch the events of a bucket only below the folder that they may read.
 	const watch = "web GET /reports?events=s3%3AObjectCreated%3APut"
 	d.expect(webSecret, watch+"&prefix=public/ 200", watch+" 403")
 	d.expect(webSecret, "web PUT /photos/a 200", "web GET /photos/a 200", "web GET /photos 200",
@@ -277,6 +278,7 @@ func TestApplyTruncated(t *testing.T) {
 	text := ""
 	accepted := 0
 	for line := range strings.Lines(d.sample) {
+		// Cut the line before its last character and its line feed, and then after the line feed.
 		for _, end := range []string{line[:len(line)-2], line} {
 			d.write(text + end)
 			out, err := d.run("apply", "-f", d.file, "--profile", "shop", "--json")
@@ -388,9 +390,11 @@ func watchFile(t *testing.T, kubernetes string) {
 			}
 		}
 	}
+	// The command waits for the store, and applies the file once the store appears.
 	await("waiting:")
 	must.Succeed(d, os.Symlink(d.dir, later))
 	await("15 created")
+	// A change to a secret's file is applied too.
 	must.Succeed(d, os.WriteFile(filepath.Join(filepath.Dir(d.file), "secrets/web"), []byte("a-new-secret"), 0o600))
 	await("0 created, 1 changed")
 	d.expect("a-new-secret", "web GET /photos 200")

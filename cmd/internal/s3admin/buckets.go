@@ -27,6 +27,7 @@ func eachBucket(ctx context.Context, c *client, owner string, total bool, f func
 		filter.Set("total", "true")
 	}
 	return eachPage(ctx, c, "/buckets", filter, func(page *admin.BucketPage) (next string, err error) {
+		// Only the first page needs the total.
 		filter.Del("total")
 		return page.Next, f(page)
 	})

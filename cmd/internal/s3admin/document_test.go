@@ -43,12 +43,14 @@ func TestDeclaredAccounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "customers.yaml")
+	// The pattern matches the indented block of the page that begins with "customers:".
 	if err := os.WriteFile(file, regexp.MustCompile(`    customers:(.*\n    )+.*`).Find(page), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("ROOT_SECRET", "secret-of-the-root-user")
 	t.Setenv("WEB_SECRET", "secret-of-web")
 	s := startServer(t)
+	// Each step has a command line, and a part of its expected output.
 	for _, step := range [][2]string{
 		{"apply -f " + file, "5 created"},
 		{"query-user-info -e customer@example.com", "secret-of-the-root-user"},

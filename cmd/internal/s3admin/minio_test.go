@@ -62,6 +62,7 @@ func (c minioClient) try(request string) string {
 		_, err = c.ListObjects(c.t.Context(), bucket, s3api.KeyRange{Prefix: key, Limit: 1000})
 	default:
 		var out s3api.BucketPage
+		// List the first page of all buckets, with no prefix and no token.
 		out, err = c.ListBuckets(c.t.Context(), "", "", 100)
 		if err == nil {
 			var names []string

@@ -110,6 +110,7 @@ func withUserNames(ctx context.Context, c *client, err error) error {
 	named := quotedOrUser.ReplaceAllStringFunc(text, func(match string) string {
 		id, isUser := strings.CutPrefix(match, "user ")
 		if !isUser {
+			// The match is a quoted text, which stays as it is.
 			return match
 		}
 		return "user " + escape.Line(c.namesOf(ctx, id).Of(id))

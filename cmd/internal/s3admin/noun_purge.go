@@ -328,7 +328,8 @@ func (p *purge) tryDeleteBucket(ctx context.Context, b *bucketToPurge, bar *prog
 	}
 
 	// With object lock, a version can become protected at any time. So delete the versions page by
-	// page, and then the bucket only if it is empty.
+	// page, and then the bucket only if it is empty. The position of a page needs no escaping in a
+	// URL.
 	for after, more := "", true; more; more = after != "" {
 		page, _, err := callIf[admin.DeletedPage](ctx, p.c, "DELETE", path+"/versions?after="+after, etag, nil)
 		if err != nil {

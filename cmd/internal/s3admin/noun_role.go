@@ -61,7 +61,8 @@ a role has only the rights of that role, until you set the role none.`,
 	})
 }
 
-// roleFlag adds --role to the command that creates an account.
+// roleFlag adds --role to the command that creates an account. The returned function parses the
+// roles that the flag has got.
 func (v *verb) roleFlag() (roles func() ([]adminpolicy.Role, error)) {
 	texts := v.Flags().StringArray("role", nil, "make an administrator with this `ROLE`: read-only or customers")
 	v.MarkFlagsMutuallyExclusive("role", "system")

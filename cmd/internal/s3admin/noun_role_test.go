@@ -46,6 +46,7 @@ func (s *server) useNewAccount(t *testing.T, arguments string) []string {
 // may run.
 func TestCommandsOfRoles(t *testing.T) {
 	s := startServer(t)
+	// The arguments of expect alternate between a command line and a pattern for its output.
 	s.expect(t, nil, "account create shop@example.com", "", "bucket create invoices --account shop@example.com", "",
 		"user create till --account shop@example.com --read invoices", "", "key create till --access-key till-key", "")
 

@@ -45,6 +45,8 @@ func TestNouns(t *testing.T) {
 			s := startServer(t)
 			s.useProfile(t)
 			s.store(t, "full", "more")
+			// Each step has a command line and a pattern for its output. The command must fail
+			// exactly if the pattern begins with "Error: ".
 			for _, step := range nounSteps {
 				out := s.ostor(step[0], where...)
 				matches := regexp.MustCompile("(?s)" + step[1]).MatchString(out)
@@ -204,7 +206,8 @@ func TestAccountsReference(t *testing.T) {
 	}
 	for _, step := range steps {
 		shown := regexp.MustCompile(`(?m)^    `).ReplaceAllString(step[2], "")
-		// Ids and keys differ from run to run, so any word matches them.
+		// Turn the page's output into a pattern. Ids and keys differ from run to run, so any word
+		// matches them. Three dots match any text.
 		want := strings.ReplaceAll(variables.ReplaceAllString(regexp.QuoteMeta(shown), `\w+`), `\.\.\.`, ".*")
 		if out := s.ostor(step[1]); !regexp.MustCompile("(?s)^" + want + "$").MatchString(out) {
 			t.Errorf("ostor %s prints\n%s\nbut the page has\n%s", step[1], out, shown)

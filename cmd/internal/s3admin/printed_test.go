@@ -46,6 +46,8 @@ func TestPrintedLimits(t *testing.T) {
 		// The first three words name the limits, as in "bucket quota box".
 		command := strings.Join(strings.Fields(line)[:3], " ")
 		before := s.succeeds(t, command+" --json")
+		// Reset the limits, and set each one again from its printed line, which has the flag's name
+		// and the value.
 		s.succeeds(t, command+" --reset")
 		for row := range strings.Lines(text) {
 			flag, value, _ := strings.Cut(row, " ")

@@ -458,6 +458,8 @@ func (s *subcommand) explain(ctx context.Context, c *client, user, action, resou
 		if err != nil {
 			return err
 		}
+		// Check that the key's owner is this user, and that the text is not also the user's e-mail
+		// address.
 		if len(owners.Users) > 0 && owners.Users[0].ID == id && owners.Users[0].Email != user {
 			q.Set("key", user)
 		}

@@ -58,6 +58,8 @@ func open(ctx context.Context, t target) (*client, error) {
 				const fromEnvironment = ""
 				return openEndpoint(ctx, fromEnvironment, fromEnvironment)
 			}
+			// OrDefaultDir returns the default directory as a list of arguments, or an empty list
+			// if there is none.
 			if guess := config.OrDefaultDir(nil); t.onlyReads && len(guess) > 0 {
 				return openMount(t.config, guess[0])
 			}
