@@ -143,6 +143,7 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 // rebuildMissing rebuilds the object servers that lack the bytes of a name. After the restore of a
 // name server, such bytes can still be in free blocks.
 func (r *run) rebuildMissing(ctx context.Context) error {
+	// Options.Only limits the rebuild to its servers, which openObjects has rebuilt already.
 	if !r.o.Rebuild || len(r.o.Only) > 0 {
 		return ctx.Err()
 	}
@@ -276,6 +277,8 @@ func (r *run) want(l cluster.Link, size int64) {
 	if r.wanted[l.Server] == nil {
 		r.wanted[l.Server] = map[cluster.ObjectID]int64{}
 	}
+	// Keep the larger size. The size 0 marks an object without a name, and must not replace the
+	// size that a name has given.
 	r.wanted[l.Server][l.Object] = max(r.wanted[l.Server][l.Object], size)
 }
 

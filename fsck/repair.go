@@ -61,6 +61,7 @@ func (r *run) repairObjects(ctx context.Context, id cluster.ServiceID, s *object
 	damaged, problems := s.FindDamage(ctx, r.o.Payloads)
 	// Add the damage that the repair log knows of from before.
 	damaged = append(damaged, r.o.RepairLog(id).Damaged()...)
+	// What a newer release has written is no damage, and must not be repaired.
 	if len(damaged) == 0 || fault.IsNewer(problems) {
 		return problems
 	}

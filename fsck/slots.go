@@ -143,6 +143,8 @@ func misplaced(v *discovery.Volume, id cluster.ServiceID, owned *cluster.SlotSet
 	for _, other := range v.Names {
 		slots := v.KeySlotsOf(other)
 		slots.KeepAll(owned)
+		// Leave out the slots of a move that only waits for the table, unless the source was
+		// restored.
 		if o := reports[other]; o == nil || !o.Restored {
 			slots.RemoveAll(&reports[id].Unpublished)
 		}
@@ -160,6 +162,7 @@ func misplaced(v *discovery.Volume, id cluster.ServiceID, owned *cluster.SlotSet
 // parameter "own" is the server's report of its slots, and "owned" lists the slots that it owns.
 func (r *run) checkUnreached(id cluster.ServiceID, own *cluster.SlotReport, owned *cluster.SlotSet) {
 	const notRepaired = false
+	// Find the slots that the server has without owning them, and that it is not giving away.
 	slots := own.Has
 	slots.RemoveAll(owned)
 	slots.RemoveAll(&own.Outgoing)
@@ -176,6 +179,7 @@ func (r *run) checkUnreached(id cluster.ServiceID, own *cluster.SlotReport, owne
 func (r *run) checkLacking(ctx context.Context, id cluster.ServiceID, own *cluster.SlotReport,
 	slots cluster.SlotSet) error {
 	const notRepaired = false
+	// Keep only the slots of which the server does not have all names.
 	slots.KeepAll(&own.Lacks)
 	if slots.Empty() {
 		return nil

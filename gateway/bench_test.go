@@ -26,6 +26,7 @@ func benchmark(b *testing.B, method, target, body string, bucketAttrs ...cluster
 	const nameServers = 1
 	fake := newFake(nameServers)
 	users := fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}
+	// The negative EmbedBytes makes every object go to an object server.
 	g, err := New(Options{EmbedBytes: -1, Topology: fake, Accounts: users, HoldFor: time.Minute})
 	if err != nil {
 		b.Fatal(err)
@@ -44,6 +45,7 @@ func benchmark(b *testing.B, method, target, body string, bucketAttrs ...cluster
 			Key: "key", Size: 4096, Content: link, ETag: "d41d8cd98f00b204e9800998ecf8427e",
 		}
 		for i := range 93 {
+			// Two letters make each key unique: "keyaa", "keyba" and so on.
 			k := "key" + string(rune('a'+i%26)) + string(rune('a'+i/26))
 			nameServer.entries[id][k] = cluster.Entry{
 				Key: k, Size: 4096, Content: link, ETag: "d41d8cd98f00b204e9800998ecf8427e",

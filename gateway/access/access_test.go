@@ -150,6 +150,7 @@ func TestRules(t *testing.T) {
 			Decision{Allowed, BucketACL}},
 		{"users are not in that group", Caller{User: friend}, putObject,
 			Settings{ACL: canned(t, "log-delivery-write")}, Decision{Denied, ImplicitDeny}},
+		// The first two grants leave out the third, which is READ_ACP.
 		{"logs without READ_ACP", logs, putObject, Settings{ACL: canned(t, "log-delivery-write")[:2]},
 			Decision{Denied, ImplicitDeny}},
 		{"another service", Caller{Service: "cloudtrail.amazonaws.com"}, putObject,
@@ -434,6 +435,7 @@ func TestDecideObject(t *testing.T) {
 		{"public and ignored", Caller{Anonymous: true}, public, IgnorePublicACLs, acl.Read, ImplicitDeny},
 	} {
 		got := DecideObject(tc.caller, &Settings{Block: tc.block}, tc.p, &Object{Owner: owner, ACL: tc.list})
+		// Every rule but ImplicitDeny must allow the request.
 		if got.Rule != tc.want || (got.Effect == Allowed) != (tc.want != ImplicitDeny) {
 			t.Errorf("%s: got %v, want %v", tc.name, got, tc.want)
 		}
@@ -463,6 +465,8 @@ func TestDecideUpload(t *testing.T) {
 // that is damaged or has a newer version.
 func TestDamagedSettings(t *testing.T) {
 	t.Parallel()
+	// Most values are a version byte, which must be 1, and one byte of content. A value of former
+	// owners has 16 bytes for each owner.
 	for name, attr := range map[string]cluster.Attribute{
 		"ACL":                    {ID: cluster.AttrACL, Value: []byte{9}},
 		"policy":                 {ID: cluster.AttrPolicy, Value: []byte("{}")},

@@ -19,6 +19,7 @@ func (f Folder) Covers(other Folder) bool {
 	if f.Bucket != other.Bucket || !strings.HasPrefix(other.Prefix, f.Prefix) {
 		return false
 	}
+	// The other folder may be a subfolder of f, so its listing is covered only by f.ListsBelow.
 	coversListing := f.ListsBelow || !other.Lists
 	coversUploads := f.Uploads || !other.Uploads
 	return coversListing && coversUploads

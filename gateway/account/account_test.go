@@ -485,6 +485,7 @@ func goldenUser() *userRecord {
 	for i, suffix := range []string{"G456", "D8EW"} {
 		k := keyRecord{AccessKey: u.ID.String() + suffix, Created: u.Created.Add(time.Duration(i) * time.Hour),
 			SealedSecret: make([]byte, sealedBytes)}
+		// Fill the encrypted secret with arbitrary bytes, which differ between the two keys.
 		for j := range k.SealedSecret {
 			k.SealedSecret[j] = byte(i*100 + j)
 		}
@@ -550,6 +551,7 @@ func TestDecodeInvalidUser(t *testing.T) {
 	} {
 		u := goldenUser()
 		change(u)
+		// Store the user as version 1 (userKinds[0]), which allows only generated keys and secrets.
 		if _, err := decodeUser(userName(u.ID), control.Append(nil, userKinds[0], u)); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -34,6 +34,8 @@ func decodeEntity(name string, b []byte) (*entity.Entity, error) {
 		return nil, fmt.Errorf("account: record %s: %w", name, err)
 	}
 	_, hasDefault := r.Versions.Find(r.Versions.Default)
+	// The kind must be known, which means that it has a noun. Users and roles have user records
+	// instead.
 	isRightKind := r.Kind.Noun() != "" && !r.Kind.IsPrincipal()
 	hasRightVersions := hasDefault == (r.Kind == entity.Policy) // only a policy has versions
 	if name != entityName(r.Account, r.ID) || !isRightKind || !hasRightVersions {
@@ -116,6 +118,8 @@ func (u *userRecord) entity() *entity.Entity {
 // equal the defaults, so that merely reading a user in a transaction does not change the record.
 func (u *userRecord) adopt(e *entity.Entity) {
 	d := e.Details
+	// In a record, Suspended means that only the customer has disabled the user. So clear Suspended
+	// if the operator has disabled the user too (Locked).
 	d.Suspended = d.Suspended && !e.Locked
 	u.Disabled = e.Disabled()
 	u.Policy = e.ProviderPolicy

@@ -16,6 +16,8 @@ func TestRightsFromBeforeAChangeAreNotKept(t *testing.T) {
 	var c rightsCache
 	const account, group = 1, 2
 	k := rightsKey{account, group}
+	// The lookup misses, and returns the count of changes. The account then changes before the
+	// rights that were read are stored.
 	_, change := c.get(k)
 	c.forget(k.account)
 	c.put(change, k, rights{read: time.Now()})
@@ -29,6 +31,7 @@ func TestRightsFromBeforeAChangeAreNotKept(t *testing.T) {
 func FuzzEntity(f *testing.F) {
 	e := entity.BuiltIn()[0]
 	name := entityName(e.Owner, e.ID)
+	// The first line of a record is its header.
 	_, content, _ := bytes.Cut(encodeEntity(e), []byte("\n"))
 	f.Add(string(content))
 	f.Fuzz(func(t *testing.T, content string) {

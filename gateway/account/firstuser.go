@@ -65,6 +65,7 @@ func (a *Accounts) userOf(ctx context.Context, r cluster.Record) (*userRecord, e
 // must not lock the operator out.
 func (a *Accounts) isOldest(ctx context.Context, u *userRecord) (bool, error) {
 	for after := ""; ; {
+		// The limit 0 asks for pages of the default size.
 		page, more, err := a.list(ctx, userPrefix, after, 0)
 		if err != nil {
 			return false, err

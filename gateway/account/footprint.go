@@ -111,6 +111,8 @@ func footprintOf(e *entity.Entity) footprint.Print {
 	for _, inline := range e.Inline {
 		add(footprint.InlinePolicy, inline.Name, inline.Text)
 	}
+	// For attached policies and groups, only the presence of an id matters, so the value is always
+	// true.
 	for _, id := range e.Attached {
 		add(footprint.AttachedPolicy, id.String(), true)
 	}

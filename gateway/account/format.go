@@ -102,6 +102,7 @@ func (u *userRecord) version() int {
 		return 4
 	}
 	hasSettings := func(a keySetRecord) bool { return a.Disabled || a.Policy != nil }
+	// Trim leaves nothing of an access key that has only characters of nameAlphabet.
 	hasOtherCharacters := func(k keyRecord) bool { return strings.Trim(k.AccessKey, nameAlphabet) != "" }
 	if len(u.KeySets) > maxKeySets2 || len(u.Groups) > maxGroups2 ||
 		slices.ContainsFunc(u.KeySets, hasSettings) || slices.ContainsFunc(u.allKeys(), hasOtherCharacters) {
@@ -224,6 +225,7 @@ func userInKey(accessKey string) cluster.UserID {
 		return 0
 	}
 	id, err := cluster.ParseID(accessKey[:idDigits])
+	// Comparing with the formatted id refuses other spellings of it, such as upper-case digits.
 	if err != nil || cluster.UserID(id).String() != accessKey[:idDigits] {
 		return 0
 	}

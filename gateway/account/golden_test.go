@@ -63,6 +63,8 @@ func checkToken(t *testing.T, name string, s *session) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Build the token as CreateSession does, but with a key and a salt of zeros. The text "ASIA"
+	// stands in for the temporary access key, to which the token is bound.
 	token := aead.Seal(append([]byte{s.version()}, salt...), make([]byte, nonceBytes), fields, []byte("ASIA"))
 	goldentest.Check(t, name, token)
 	if got := openSession([][]byte{key}, token, "ASIA"); got == nil || got.Secret != s.Secret ||

@@ -37,6 +37,8 @@ func TestHeldLookups(t *testing.T) {
 		if c, err := known.Lookup(ctx, key); err != nil || !c.Stale {
 			t.Errorf("with an older answer: stale is %t, %v", c.Stale, err)
 		}
+		// On the gateway without the key, a client starts the shared read, and gives up after a
+		// second.
 		leaving, leave := context.WithTimeout(ctx, time.Second)
 		defer leave()
 		if _, err := unknown.Lookup(leaving, key); fault.KindOf(err) != fault.Unavailable {
@@ -70,6 +72,8 @@ func TestHeldLookups(t *testing.T) {
 				}
 			})
 		}
+		// WithoutStale has no effect on a request that cannot be held, so that request gets the
+		// stale credential.
 		if c, err := known.Lookup(WithoutStale(t.Context()), key); err != nil || !c.Stale {
 			t.Errorf("a request that cannot be held: stale is %t, %v", c.Stale, err)
 		}

@@ -29,6 +29,7 @@ func (e *KeyError) Unwrap() error { return e.Err }
 func (u *userRecord) refuse(reason string) *KeyError {
 	e := &KeyError{Err: s3.ErrInvalidAccessKeyID, Reason: reason, User: u.ID, Account: cmp.Or(u.Account, u.ID),
 		Name: u.Email}
+	// An IAM user or role with details is shown by name, not by address.
 	if u.Details != nil {
 		e.Name = u.entity().Name
 	}

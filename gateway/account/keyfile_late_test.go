@@ -13,6 +13,7 @@ import (
 // after a third start has got its key.
 func TestKeyOutlastsFailedCalls(t *testing.T) {
 	t.Parallel()
+	// The constant "changes" is how many calls of a start are tried as the first one to fail.
 	const name, changes = "control/cluster.key", 7
 	for first := range changes {
 		for second := range changes {

@@ -18,6 +18,7 @@ func newMount(t *testing.T) *memfs.FS {
 	if err := m.MkdirAll("control"); err != nil {
 		t.Fatal(err)
 	}
+	// Sync the root directory, which has the name "".
 	if err := m.SyncDir(""); err != nil {
 		t.Fatal(err)
 	}

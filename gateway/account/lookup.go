@@ -323,6 +323,7 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (fetchResult
 		if err != nil {
 			return f, err
 		}
+		// The credential is only as fresh as the oldest policy in it.
 		if read.Before(f.read) {
 			f.read = read
 		}

@@ -46,6 +46,8 @@ func (a *Accounts) Policies(ctx context.Context, after string, limit int) (all [
 // policiesIn returns the policies in the record of an operator group, a user, or another entity.
 // Other records have none.
 func policiesIn(r *cluster.Record) ([]StoredPolicy, error) {
+	// The record of an entity has the name iamPrefix + "<account>:id:<id>". The index records of
+	// the account have the same prefix, but no "id:" after the first colon.
 	_, rest, _ := strings.Cut(r.Name, ":")
 	switch {
 	case strings.HasPrefix(r.Name, groupPrefix):

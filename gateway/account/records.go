@@ -29,7 +29,8 @@ func unlessMissing(err error) error {
 	return err
 }
 
-// list returns a page of the records whose names begin with prefix, and whether there are more.
+// list returns a page of the records whose names begin with prefix, and whether there are more. The
+// page has up to limit records, or up to 1000 if limit is 0.
 func (a *Accounts) list(ctx context.Context, prefix, after string, limit int) ([]cluster.Record, bool, error) {
 	ns, err := a.topology.NameServerOfRecord(directory)
 	if err != nil {
@@ -42,6 +43,7 @@ func (a *Accounts) list(ctx context.Context, prefix, after string, limit int) ([
 // eachPage calls f for each page of the records whose names begin with prefix.
 func (a *Accounts) eachPage(ctx context.Context, prefix string, f func([]cluster.Record) error) error {
 	for after := ""; ; {
+		// The limit 0 asks for pages of the default size.
 		page, more, err := a.list(ctx, prefix, after, 0)
 		if err != nil || len(page) == 0 {
 			return err

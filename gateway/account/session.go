@@ -205,6 +205,8 @@ func (a *Accounts) CreateSession(ctx context.Context, n NewSession) (Temporary, 
 	// Each token has its own key, so the nonce can be all zeros.
 	sealed = aead.Seal(sealed, make([]byte, nonceBytes), b, []byte(t.AccessKey))
 	t.Token = base64.URLEncoding.EncodeToString(sealed)
+	// Only tokens with tags or a source identity have a size limit. The error rounds the percentage
+	// up, so that it is above 100.
 	if len(t.Token) > maxTokenBytes && s.version() == roleTokenVersion {
 		return Temporary{}, fault.New(fault.TooLarge, "the session tags and the policy need %d%% of the room in a "+
 			"token: shorten them", 1+100*len(t.Token)/maxTokenBytes)
@@ -353,6 +355,8 @@ func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credenti
 		if err := visit(&c); err != nil || s.User == senderOf(&c) {
 			return c, err
 		}
+		// A parent with a policy of its own gets no session of another user, because such a session
+		// would escape that policy.
 		if c.Restricted {
 			return c, errRestricted
 		}
@@ -621,6 +625,7 @@ func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progres
 	keys, _ := a.sealer.current()
 	newest := keys[len(keys)-1]
 	for _, key := range keys[:len(keys)-1] {
+		// The mere existence of the record key.retired marks a cluster key as retired.
 		err := a.apply(ctx, []cluster.RecordChange{{Name: key.retired, Value: []byte{1}, Expect: cluster.AnyEpoch}})
 		if err != nil {
 			return 0, err
@@ -636,6 +641,8 @@ func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progres
 		if len(k.Keys) == 0 {
 			return endSessions
 		}
+		// A secret opens with the newest cluster key only if that key has encrypted it. A token key
+		// belongs to no access key, hence the empty argument.
 		_, isNew := sealer.open(k.Keys[0].Sealed, sessionsName, "")
 		return !isNew
 	}); err != nil {

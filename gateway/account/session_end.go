@@ -54,6 +54,8 @@ func (a *Accounts) newCutoff(name string) cluster.RecordChange {
 // disabled or has expired.
 type keyStates map[string][]byte
 
+// keyStates returns the state of each access key of the user at the time now, including the keys of
+// the key sets.
 func (u *userRecord) keyStates(now time.Time) keyStates {
 	states := keyStates{}
 	add := func(keys []keyRecord, disabled bool) {

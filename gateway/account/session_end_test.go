@@ -23,6 +23,8 @@ type team struct {
 
 var chosen = NewKey{AccessKey: "chosen", Secret: "first secret", Account: "app"}
 
+// newTeam creates the accounts, the IAM user with the application key, and the role of a team, on
+// fake name servers.
 func newTeam(t *testing.T) *team {
 	w := &team{T: t, fake: newFake()}
 	w.admin = open(t, w.fake)
@@ -97,6 +99,8 @@ func TestEndedKeysStayEnded(t *testing.T) {
 		ends   int // the kinds of temporary keys that the toggle must end
 		toggle func(w *team, off bool) error
 	}{
+		// The case "member" disables the IAM user, "owner" that user's account, and "host" the
+		// account of the role. The case "account" disables the user's key set.
 		"member": {own | role, func(w *team, off bool) error {
 			return w.admin.SetDisabled(w.Context(), w.iamUser, off)
 		}},

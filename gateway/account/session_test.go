@@ -15,6 +15,7 @@ import (
 // key only when it reads the files again.
 type keyring struct{ n atomic.Int32 }
 
+// read returns n different cluster keys, the oldest first. The first key consists of zeros.
 func (k *keyring) read() (keys [][]byte, err error) {
 	for i := range k.n.Load() {
 		key := make([]byte, KeyBytes)

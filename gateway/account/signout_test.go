@@ -112,6 +112,8 @@ func TestSignOutUnderFaults(t *testing.T) {
 	// signOutDuring signs a session out, while concurrent sign-outs make the given number of its
 	// tries fail. The sessions of those sign-outs are so old that they have expired.
 	signOutDuring := func(conflicts int) error {
+		// The hook f.users.before runs once, just before a batch is applied. So conflict installs
+		// itself again after each concurrent sign-out.
 		var conflict func()
 		conflict = func() {
 			conflicts--

@@ -43,6 +43,7 @@ const (
 func (a *Accounts) Targets(ctx context.Context) (targets []Target, err error) {
 	for after, more := "", true; more; {
 		var page []cluster.Record
+		// The limit 0 asks for pages of the default size.
 		page, more, err = a.list(ctx, targetPrefix, after, 0)
 		if err != nil {
 			return nil, fmt.Errorf("account: list event targets: %w", err)

@@ -205,6 +205,7 @@ func (t *Tx) records(all []*staged, effects []cluster.RecordChange) []cluster.Re
 			set(name, encodeID(s.e.ID), changes[name].Expect)
 		}
 		if s.user == nil {
+			// Entities other than users and roles have another kind of record.
 			set(entityName(s.e.Owner, s.e.ID), s.encode(), s.epoch)
 			continue
 		}

@@ -121,6 +121,8 @@ func (a *keySetRecord) describe(k *entity.Key) error {
 	if err != nil {
 		return err
 	}
+	// A key set without notes has its name as its label. A set whose policy a customer has written
+	// always has notes (see keyNotes).
 	notes := keyNotes{k.Label, k.Description, k.Policy.Source}
 	hasOwnNotes := notes != keyNotes{Label: a.Name}
 	changesPolicy := !slices.Equal(doc, a.Policy)

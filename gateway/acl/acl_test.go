@@ -308,6 +308,7 @@ func TestNames(t *testing.T) {
 			t.Errorf("%s is %d, %v", k.URI(), back, err)
 		}
 	}
+	// A user has no URI, and values out of range have no name.
 	if User.URI() != "" || Kind(0).URI() != "" || Kind(len(groupNames)).URI() != "" || Permission(9).String() != "" {
 		t.Error("something has a name that it should not have")
 	}

@@ -162,6 +162,8 @@ func (p *auditReader) event(e *audit.Entry) *KeyEvent {
 	if e == nil {
 		return nil
 	}
+	// For a change without a user, name the address from which it came, or else the way in which it
+	// was made.
 	by := cmp.Or(e.Address, e.Via)
 	if e.User != "" {
 		by = p.who(e.User).String()

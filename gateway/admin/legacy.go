@@ -473,6 +473,7 @@ func (m *Manager) limitsOf(ctx context.Context, of limitScope) (v limits.Values,
 		u, err := m.Accounts.Describe(ctx, of.user)
 		return u.Limits.Values(&d.User), err
 	case of.kind == "bucket":
+		// The default limits have no defaults of their own, hence the empty Limits.
 		return d.Bucket.Values(&limits.Limits{}), nil
 	}
 	return d.User.Values(&limits.Limits{}), nil

@@ -26,6 +26,7 @@ var legacyParameters = map[string]string{
 // name is refused only if it looks like a typo of a known one.
 func (q *Legacy) checkParameters(resource string) error {
 	known := strings.Fields(legacyParameters[resource])
+	// Typos can be found only if the query can list the names of its parameters.
 	if all, ok := q.Query.(interface{ Names() []string }); ok {
 		for _, name := range all.Names() {
 			i := slices.IndexFunc(known, func(k string) bool { return isTypo(name, k) })

@@ -223,6 +223,8 @@ func StatusOf(err error) int {
 	if errors.Is(err, requests.ErrTooManyWatchers) {
 		return http.StatusTooManyRequests
 	}
+	// Status 403 is only for an administrator who is not allowed an action. Other errors of the
+	// kind fault.Denied, such as that for a bucket with object lock, get status 409 below.
 	if IsRefusal(err) {
 		return http.StatusForbidden
 	}

@@ -180,6 +180,7 @@ func (m *Manager) byName(ctx context.Context, text string) (ids []cluster.UserID
 	}
 	// Search for the bare name, which is part of both ACCOUNT/NAME and NAME@ACCOUNT.
 	part, _, _ := strings.Cut(text[strings.LastIndex(text, "/")+1:], "@")
+	// Inner makes the search include IAM users and roles.
 	s := account.Search{Find: part, Inner: true, Limit: 1000}
 	// An empty name finds nobody. Otherwise search page by page, until no next page is named.
 	for more := part != ""; more; more = s.After != "" {

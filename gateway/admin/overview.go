@@ -224,6 +224,7 @@ func (m *Manager) DescribeCluster(ctx context.Context) (Cluster, error) {
 	case c.Time.IsZero() || age >= clusterUnknown:
 		problem = health.MountHangs(health.Environment{},
 			fmt.Errorf("the storage has not answered for %v: does the mount hang?", age.Round(time.Second)))
+	// The description is too old to claim that all is well.
 	case c.State == health.Well && age >= clusterDoubt:
 		problem = health.StatusLate()
 	default:

@@ -184,6 +184,7 @@ func (m *Manager) permitNewUser(ctx context.Context, n *NewUser) error {
 		if err != nil {
 			return err
 		}
+		// A new IAM user comes with a key, so the caller also needs CreateKey.
 		return m.permit(ctx, m.aboutUser(owner), adminpolicy.ManageIdentities, adminpolicy.CreateKey)
 	}
 	actions := []adminpolicy.Action{adminpolicy.CreateAccount}
@@ -298,6 +299,8 @@ func (m *Manager) permitApply(ctx context.Context, address string) error {
 // It serves the operation apply. For a new bucket, before is the zero value.
 func (m *Manager) permitBucketSettings(ctx context.Context, before, after *cluster.Bucket) error {
 	var actions []adminpolicy.Action
+	// The ids differ for a new bucket. A change of versioning has no action of its own, and needs
+	// CreateBucket too.
 	if before.ID != after.ID || before.Versioning != after.Versioning {
 		actions = append(actions, adminpolicy.CreateBucket)
 	}

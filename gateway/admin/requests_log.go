@@ -52,6 +52,7 @@ func (m *Manager) namedAccount(ctx context.Context, q *requests.Question) (reque
 	// ACCOUNT/NAME or NAME@ACCOUNT.
 	text := q.Query.User
 	_, afterName, _ := strings.Cut(text, "@")
+	// beforeSlash is empty if the text has no slash.
 	beforeSlash := text[:max(strings.LastIndex(text, "/"), 0)]
 	for _, address := range []string{text, beforeSlash, afterName} {
 		if !strings.Contains(address, "@") {
@@ -73,6 +74,7 @@ func (m *Manager) namedAccount(ctx context.Context, q *requests.Question) (reque
 // nameAccounts adds the addresses of accounts to requests from a log. An account that is deleted,
 // or that cannot be read in time, keeps only its id.
 func (m *Manager) nameAccounts(ctx context.Context, list []requests.Request) {
+	// The addresses are optional, so the request is not held for them while a name server moves.
 	ctx, cancel := context.WithTimeout(hold.Without(ctx), namesWait)
 	defer cancel()
 	addresses := map[requests.ID]string{}

@@ -96,6 +96,7 @@ func (s *speller) members(parent parse.JSON) error {
 	seen := map[string]bool{}
 	for _, v := range parent.Items {
 		name := strings.ToLower(v.Name) // the JSON decoder ignores the case of names
+		// The items of an array all have the empty name, and are no duplicates.
 		if seen[name] && name != "" {
 			return parse.ErrorAt(s.doc, v.Start, "%.80q is given twice", v.Name)
 		}

@@ -17,6 +17,8 @@ import (
 func TestRespelled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // the fake clock starts at 2000-01-01
+		// The innermost handler replies with three parameters and the body, as they are after the
+		// rewriting.
 		echo := bounded(respelled(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			io.WriteString(w, r.URL.Query().Get("from")+r.URL.Query().Get("locked")+r.URL.Query().Get("prefix"))
 			io.Copy(w, r.Body)

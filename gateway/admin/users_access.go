@@ -137,6 +137,7 @@ func (r *accessReader) add(p HeldPolicy, text string) {
 func (r *accessReader) readOperator(ctx context.Context, e *entity.Entity) error {
 	r.add(HeldPolicy{Kind: "operator", Whole: e.IsRoot()}, string(e.ProviderPolicy))
 	for _, name := range e.ProviderGroups {
+		// A missing group has no policy text, so add ignores it.
 		g, err := r.accounts.Group(ctx, name)
 		if err != nil && !isMissing(err) {
 			return err

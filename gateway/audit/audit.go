@@ -310,6 +310,7 @@ type tail struct {
 	previous string // hash of the last line
 }
 
+// close closes the file, if one is open, and forgets the cached end of the log.
 func (t *tail) close() error {
 	f := t.file
 	*t = tail{}
@@ -378,6 +379,7 @@ func (l *Log) findTail(month string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	// Stay with the newest file if it is of a later month, as after the clock was set back.
 	name := month
 	if len(names) > 0 {
 		name = max(name, names[len(names)-1])

@@ -60,6 +60,7 @@ func TestChain(t *testing.T) {
 		l.Refuse(t.Context(), Entry{Action: "list-users"})
 	}
 	l.Refuse(t.Context(), Entry{Action: "list-users", User: "alice"})
+	// The log has six lines: two for each change, and two for the refusals.
 	all, err := read(t, fsys)
 	if err != nil || len(all) != 6 {
 		t.Fatalf("%+v, %v", all, err)
@@ -202,6 +203,7 @@ func TestHangingMount(t *testing.T) {
 			if took := time.Since(begun); took != want {
 				t.Errorf("%d: it took %v, want %v", i, took, want)
 			}
+			// Let the first write hang for longer than writeTimeout, not for exactly that long.
 			time.Sleep(time.Millisecond)
 		}
 

@@ -23,6 +23,7 @@ func TestGolden(t *testing.T) {
 func checkGolden(t *testing.T, name string, e Entry) {
 	t.Helper()
 	var lines []byte
+	// The loop assigns each state directly to e.State.
 	for _, e.State = range []State{Begun, Done} {
 		line, err := encode(e)
 		if err != nil {

@@ -119,6 +119,7 @@ func TestPageIsBounded(t *testing.T) {
 	fsys := memfs.New()
 	const host = 1
 	l := New(fsys, host, nil, slog.New(slog.DiscardHandler))
+	// Write 50 changes of half a MiB each.
 	for range 50 {
 		end, err := l.Begin(t.Context(), Entry{Action: "x"})
 		if err != nil {

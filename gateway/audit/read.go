@@ -116,9 +116,9 @@ func errChain(line int, file string) error {
 		"somebody has changed, removed or inserted lines, or the file is damaged", line, file)
 }
 
-// file yields the entries of one file. It skips text that is not valid JSON, which a power cut can
-// leave. That hides no tampering, because the next line must still have the hash of the last valid
-// one.
+// file yields the entries of one file, and reports whether the caller of lines wants more. It skips
+// text that is not valid JSON, which a power cut can leave. That hides no tampering, because the
+// next line must still have the hash of the last valid one.
 func (c *Chain) file(fsys fsbackend.FS, name string, yield func(*Entry, error) bool) (more bool) {
 	f, err := fsys.OpenRead(name)
 	if err != nil {

@@ -108,6 +108,7 @@ func (l *Log) report() worker.Report {
 // such as the lines that log the writing of the last log objects. Close may be called again.
 func (l *Log) Close(ctx context.Context) {
 	defer l.cancel()
+	// When ctx ends, cancel the deliveries. The deferred call removes that hook again.
 	defer context.AfterFunc(ctx, l.cancel)()
 	finished := make(chan struct{})
 	go func() {
@@ -203,6 +204,7 @@ func (l *Log) forgetEmpty() {
 			return false
 		}
 		l.bytes -= batchBytes
+		// A full batch is not in l.open, where a newer batch may have its key.
 		if l.open[b.key] == b {
 			delete(l.open, b.key)
 		}
@@ -216,6 +218,8 @@ func (l *Log) forgetEmpty() {
 // object would at once cause another. Deliveries use l.ctx, so that stopping the job does not
 // interrupt them.
 func (l *Log) round(context.Context) (time.Duration, error) {
+	// l.due is the end of the running interval, and is zero if none runs. The variable "all" says
+	// that the interval is over.
 	all := !l.due.IsZero() && !time.Now().Before(l.due)
 	if l.due.IsZero() {
 		l.due = time.Now().Add(l.o.Every())

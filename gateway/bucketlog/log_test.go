@@ -99,6 +99,8 @@ func wait(d time.Duration) {
 	synctest.Wait()
 }
 
+// want checks that got has exactly the wanted batches. Without any, it checks that nothing was
+// delivered.
 func want(t *testing.T, got []string, want ...string) {
 	t.Helper()
 	if !slices.Equal(got, want) {
@@ -210,6 +212,8 @@ func TestFairness(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := start()
+		// Deliveries fail for all buckets except the one with the name "healthy". The busy bucket 2
+		// then gets more lines than the Log may keep.
 		s.set(errors.New("no such bucket"))
 		s.Add(&cluster.Bucket{ID: 1, Name: "healthy"}, time.Now(), []byte("a\n"))
 		line := strings.Repeat("x", largeBytes/2) + "\n"
