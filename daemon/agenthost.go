@@ -200,6 +200,7 @@ func (h *agentHost) Check(ctx context.Context) error {
 		return errors.New("the agent cannot find its own program")
 	}
 	cmd := exec.CommandContext(ctx, h.program)
+	// The check gets the ports of the running agent, so that it does not expect them to be free.
 	cmd.Args = append(slices.Clone(h.commandLine), "--"+CheckFlag+"="+strings.Join(h.ownPorts(), ","))
 	cmd.SysProcAttr = childAttributes(syscall.SIGKILL)
 	cmd.WaitDelay = time.Second
@@ -219,6 +220,7 @@ func (h *agentHost) ownPorts() (ports []string) {
 	addresses := []string{strings.TrimPrefix(h.address, "tcp:"), c.Metrics}
 	for _, url := range h.agent.Readiness().Gateways {
 		_, address, _ := strings.Cut(url, "://")
+		// The gateways serve the console too, so its port is in use only if a gateway serves.
 		addresses = append(addresses, address, c.Console)
 	}
 	for _, address := range addresses {

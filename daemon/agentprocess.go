@@ -74,6 +74,7 @@ const noteVariable = "_OSTOR_AGENT_NOTE"
 // agentNoteFile returns the file that carries an agentNote, or "" if systemd has not started this
 // process.
 func agentNoteFile() string {
+	// RUNTIME_DIRECTORY can list several directories, separated by colons. Use the first one.
 	dir, _, _ := strings.Cut(os.Getenv("RUNTIME_DIRECTORY"), ":")
 	if dir == "" || !systemd.Listens() {
 		return ""

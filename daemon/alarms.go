@@ -79,6 +79,8 @@ func (a *alarms) problems() (all []discovery.GatewayProblem) {
 func (a *alarms) replace(old []discovery.Alarm, problems []discovery.GatewayProblem) (raised []discovery.Alarm) {
 	var err error
 	for _, p := range problems {
+		// The name of an alarm's file has the time in whole seconds. With the same precision here,
+		// an old alarm that has the file of a new alarm is equal to it, and is not cleared below.
 		wholeSecond := time.Unix(time.Now().Unix(), 0)
 		alarm := discovery.Alarm{Host: a.env.Host.ID, Time: wholeSecond, Problem: p}
 		raised = append(raised, alarm)

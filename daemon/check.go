@@ -38,6 +38,7 @@ func (c *Config) CheckHost(log *slog.Logger, dir string, services bool, listens 
 	if err := errors.Join(RefuseMinIO(c.Local), canMakeDir(c.Local)); err != nil {
 		return fault.Wrap(fault.Invalid, err, "--local-dir")
 	}
+	// Ignore a missing permission, because the check may run as another user than the service.
 	if _, err := ReadHostID(c.Local); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
@@ -78,6 +79,7 @@ func (c *Config) CheckHost(log *slog.Logger, dir string, services bool, listens 
 			return fault.Wrap(fault.Invalid, err, "--metrics")
 		}
 	} else if c.Metrics != "" {
+		// Protect is called only to check the file of the token, so it needs no handler.
 		if _, err := metrics.Protect(nil, c.MetricsToken, c.Metrics, log); err != nil {
 			return wrongSettings(err)
 		}
@@ -205,6 +207,7 @@ func canListen(address string) (*net.TCPAddr, error) {
 	free := net.TCPAddr{IP: at.IP, Zone: at.Zone}
 	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", free.String())
 	if err != nil {
+		// Unwrap drops the part of the error that names the test's address, which has the port 0.
 		return nil, fmt.Errorf("this host cannot listen on %s: %w", address, errors.Unwrap(err))
 	}
 	return at, l.Close()

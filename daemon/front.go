@@ -37,6 +37,7 @@ const hostProxyFile = "nginx.json"
 
 // WriteHostProxy tells the gateways of this host about its nginx. They notice it within a second.
 func WriteHostProxy(local string, p HostProxy) error {
+	// Build a Front only to check that the gateways will accept the domains.
 	if _, err := gateway.NewFront([]string{p.Domain}, p.Websites, proxies.Trusted{}); err != nil {
 		return err
 	}

@@ -43,6 +43,7 @@ func TestCertificateEnd(t *testing.T) {
 // year 1, which is longer than a time.Duration can hold.
 func TestCertificateLifetime(t *testing.T) {
 	t.Parallel()
+	// The test's certificates have no NotBefore, so they are valid from the zero time.
 	cert, _ := newCA(t, t.TempDir()).issue(t, "s3")
 	values := metricstest.Values(t, metrics.Certificates{S3: cert})
 	start := values["ostor_certificate_end_seconds"] - values[metrics.CertificateLifetime]

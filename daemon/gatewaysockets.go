@@ -99,6 +99,7 @@ func (g *gatewayLinks) prepare(cmd *exec.Cmd, address string) (started, ended fu
 	if err != nil {
 		return nil, nil, err
 	}
+	// The names of a gateway's sockets begin with the gateway's address and a space.
 	prefix := address + " "
 	// If no inherited socket fits, the gateway's address has changed. Close the old sockets,
 	// because one of them may block the new port.

@@ -57,6 +57,7 @@ func (e *Env) recheckLosses(ctx context.Context, volume cluster.ServiceID) error
 // ObjectKey returns a function for fsck.Options. Given the id of an outer key, which encrypts the
 // keys of objects, that function returns the outer key.
 func (e *Env) ObjectKey() func(context.Context, [8]byte) ([]byte, error) {
+	// The outer keys are derived from the cluster keys, so the accounts need no topology.
 	open := sync.OnceValues(func() (*account.Accounts, error) { return OpenAccounts(e.FS, e.Config, nil) })
 	return func(ctx context.Context, id [8]byte) ([]byte, error) {
 		accounts, err := open()

@@ -147,6 +147,7 @@ var description = regexp.MustCompile(`fqName: "(\w+)", help: ("(?:[^"\\]|\\.)*")
 func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
 	t.Helper()
 	all := map[string]documented{}
+	// The channel must have room for all descriptions, because nobody reads it while Describe runs.
 	descriptions := make(chan *prometheus.Desc, 1000)
 	reg.Describe(descriptions)
 	close(descriptions)

@@ -48,6 +48,7 @@ func LocalDir() (string, error) {
 	if os.Getuid() == 0 {
 		return "/var/lib/ostor/local", nil
 	}
+	// STATE_DIRECTORY can list several directories, separated by colons. Use the first one.
 	if dir, _, _ := strings.Cut(os.Getenv("STATE_DIRECTORY"), ":"); dir != "" {
 		return filepath.Join(dir, "local"), nil
 	}
@@ -135,6 +136,8 @@ func IsOfCluster(dir string, s *configuration.State) bool {
 // cluster could not reach the services that it takes.
 func (e *Env) checkMembership() error {
 	m, err := ReadMembership(e.Config.Local)
+	// The host acts as a member only if its membership names this directory, and if it uses the
+	// certificate authority of that membership.
 	isMember := err == nil && parse.SamePath(m.Mount, e.Path) &&
 		e.Config.TLSCA == filepath.Join(e.Config.Local, memberAuthorityFile)
 	if !isMember {

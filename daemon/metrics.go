@@ -156,6 +156,8 @@ func (m *Metrics) address() string {
 	if m == nil || m.server == nil {
 		return ""
 	}
+	// The address of a unix socket is a path, with or without the prefix "unix:". With the prefix,
+	// SplitHostPort would take it for a host and a port.
 	if _, _, err := net.SplitHostPort(m.server.Addr); err != nil || strings.HasPrefix(m.server.Addr, "unix:") {
 		return ""
 	}

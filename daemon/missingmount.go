@@ -149,6 +149,8 @@ func (t mountTables) mounts() ([]mountinfo.Mount, error) {
 // unit has such mounts, but a shell on the same host does not see them.
 func isSelfBind(m mountinfo.Mount, all []mountinfo.Mount) bool {
 	return slices.ContainsFunc(all, func(parent mountinfo.Mount) bool {
+		// A mount is bound onto itself if it has the device of its parent mount, and its root is
+		// the directory that the parent mount has at the same mount point.
 		return m.Parent == parent.ID && m.Device == parent.Device &&
 			m.Root == filepath.Join(parent.Root, strings.TrimPrefix(m.Point, parent.Point))
 	})

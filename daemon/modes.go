@@ -153,6 +153,8 @@ func protectSecret(dir, name string, log *slog.Logger) {
 	}
 	defer func() { _ = root.Close() }()
 	st, err := root.Lstat(name)
+	// Leave the file alone if it is missing or no regular file, or if only its owner and its group
+	// have access.
 	if err != nil || !st.Mode().IsRegular() || st.Mode().Perm()&0o007 == 0 {
 		return
 	}
@@ -167,6 +169,7 @@ func protectSecret(dir, name string, log *slog.Logger) {
 // chmod is os.Root.Chmod without fchmodat2, which the seccomp filters of older container runtimes
 // answer with EPERM.
 func chmod(dir *os.Root, name string, mode fs.FileMode) error {
+	// O_NONBLOCK keeps the call from blocking if the file is a named pipe.
 	f, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return err

@@ -56,6 +56,8 @@ func (p *Process) withMove(a *agent.Agent, next rpc.Handler) rpc.Handler {
 	return func(ctx context.Context, c *rpc.Call) error {
 		const idBytes = 8 // The request of each step is a service id.
 		step := MoveStep(c.Op)
+		// The steps are consecutive operations, from CheckMove to StopAgent. Pass all other calls
+		// on.
 		if step < CheckMove || step > StopAgent || len(c.Request) != idBytes {
 			return next(ctx, c)
 		}

@@ -185,10 +185,12 @@ func TestMoveKeepsTheRedundancy(t *testing.T) {
 			return mv
 		}
 
+		// In the first pass, a restart of the server seals its files, and the move copies them.
 		first := open(wishes[0])
 		m.run(m.source, 0)
 		_, err := first.CopySealed(t.Context(), nil, nil)
 		must.Succeed(t, errors.Join(err, first.Close()))
+		// The last step of the move runs with the second wish.
 		last := open(wishes[1])
 		must.Succeed(t, last.Stop())
 		_, err = last.Finish(t.Context(), nil)
@@ -240,6 +242,8 @@ func TestMoveSurvivesPowerCuts(t *testing.T) {
 			sides := map[string]fsbackend.FS{"source": m.source, "target": m.target}
 			broken := faultfs.New(sides[failing], 0, faultfs.Rule{Ops: faultfs.Changes, Skip: n - 1})
 			sides[failing] = broken
+			// The move is expected to fail. If no fault has fired, the move has fewer than n
+			// changes, and all cases have been tried.
 			_, _ = finishMove(t.Context(), sides["source"], sides["target"])
 			if broken.Fired() == 0 {
 				break

@@ -116,6 +116,8 @@ func (e *Env) WithObject(ctx context.Context, id cluster.ServiceID, fn func(*obj
 // its volume. It stops counting at limit.
 func (e *Env) LeftObjects(ctx context.Context, id cluster.ServiceID, limit int) (n int, err error) {
 	past, err := discovery.CheckFiles(e.FS, id)
+	// For a server that was removed, CheckFiles returns the history together with
+	// fault.Precondition.
 	if err != nil && !errors.Is(err, fault.Precondition) {
 		return 0, err
 	}

@@ -27,6 +27,7 @@ type notifyingListener struct {
 	accepted chan struct{} // capacity 1
 }
 
+// Accept returns the next connection, and announces it on the channel l.accepted without blocking.
 func (l notifyingListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err == nil {

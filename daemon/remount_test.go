@@ -161,6 +161,8 @@ func TestRestoreEndsSurvivors(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
+		// The watch needs no opened directory, because it notices the restore before it would use
+		// one.
 		ctx := watched(t, m, nil)
 		time.Sleep(1500 * time.Millisecond)
 		if err := context.Cause(ctx); !errors.Is(err, errRestoredOver) {
@@ -208,6 +210,7 @@ func TestHungMountReplaced(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
 	path := filepath.Join(tmp, "link")
+	// The name of the mount point has a space, which the mount table writes as \040.
 	err := errors.Join(os.MkdirAll(filepath.Join(tmp, "m t", "volumes"), 0o700), os.Symlink("m t", path))
 	if err != nil {
 		t.Fatal(err)

@@ -72,6 +72,7 @@ func (e *Env) borrow(dir string) bool {
 		return true
 	}
 	all, _ := discovery.Services(e.FS) // After an error the list is empty, and nothing is borrowed.
+	// ContainsFunc stops at the first service whose reserve could be shrunk.
 	return slices.ContainsFunc(all, func(id cluster.ServiceID) bool {
 		return store.LendReserve(e.FS, discovery.ServiceDir(id))
 	})

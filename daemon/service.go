@@ -143,6 +143,8 @@ func lostChanges(n uint64) error {
 	if n == 0 {
 		return nil
 	}
+	// errors.Join makes rpc.WithCheck report the error as a problem that the check has found. A
+	// single error of this kind would fail the whole call.
 	return errors.Join(fault.New(fault.NoSpace, "%d events were lost since this name server started, because too many "+
 		"were waiting (%s): does a target not answer?", n, discovery.SettingMaxEvents))
 }

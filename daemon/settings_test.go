@@ -27,6 +27,8 @@ func TestSettingsOfChildren(t *testing.T) {
 	if err != nil || !slices.Equal(args, want) {
 		t.Errorf("the arguments are %q, %v; want %q", args, err, want)
 	}
+	// The variables must also have the settings that were left empty. The child does not get the
+	// agent's own RPC address, but the default.
 	variables := r.variables()
 	for _, want := range []string{"OSTOR_REGION=eu-1", "OSTOR_ACCESS_LOG=/var/log/s3", "OSTOR_CACHE=48MiB",
 		"OSTOR_WEBSITE_DOMAIN=a.example,b.example", "OSTOR_TRACES=http://c:4318/hush", "OSTOR_SIGV2=false",

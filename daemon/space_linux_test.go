@@ -28,6 +28,9 @@ func (f *fixedFigures) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Er
 // whose figures are unlike those of ext4.
 func TestSpaceOfOtherMounts(t *testing.T) {
 	longtest.Only(t, "it mounts file systems")
+	// Each case has the reply of the mount to statfs, and the free and total bytes that ostor must
+	// find. The blocks are counted in units of Frsize, or of Bsize if Frsize is not set. The
+	// largest uint64 stands for -1 available blocks.
 	for name, tc := range map[string]struct {
 		says       fuse.StatfsOut
 		free, size uint64

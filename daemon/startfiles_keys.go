@@ -173,6 +173,8 @@ func (e *Env) checkClusterKeys(ctx context.Context, volume cluster.ServiceID) er
 		return err
 	}
 	defer func() { _ = t.Close() }()
+	// Only errWrongKeys shows that the keys are wrong. Ignore other errors, such as that of a name
+	// server that does not answer.
 	if err := openSomeSecret(ctx, t, keys); !errors.Is(err, errWrongKeys) {
 		return nil
 	}

@@ -49,6 +49,7 @@ func newWatchedStore(t *testing.T, localKey bool) *watchedStore {
 	must.Succeed(s, os.Mkdir(s.path("store"), 0o700))
 	if localKey {
 		s.key = s.path("cluster.key")
+		// The key is random text. One result of rand.Text is shorter than a key, so two are joined.
 		must.Succeed(s, os.WriteFile(s.key, []byte(rand.Text() + rand.Text())[:account.KeyBytes], 0o600))
 	}
 	e := s.host()

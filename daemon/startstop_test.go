@@ -111,6 +111,7 @@ func eachStart(t *testing.T, test func(s *stoppedService, host cluster.HostID)) 
 // the mount each time. After each call, the service must be able to start at once. A quick test
 // tries only some of the operations.
 func (s *stoppedService) stopAtEachOperation(host cluster.HostID, run func(context.Context, *Env) error) {
+	// A quick test cancels at every 23rd operation, and a long test at every operation.
 	step := 23
 	if longtest.On(s.T) {
 		step = 1
@@ -118,7 +119,8 @@ func (s *stoppedService) stopAtEachOperation(host cluster.HostID, run func(conte
 	for n := 0; ; n += step {
 		fsys := s.fsys.CrashClone(memfs.Nothing)
 		ctx, stop := context.WithCancel(s.Context())
-		// The rule cancels ctx after n operations, and fails none of them.
+		// The rule cancels ctx after n operations. Its delay of 1 ns only keeps it from failing an
+		// operation, which a rule does by default.
 		mount := faultfs.New(fsys, 1, faultfs.Rule{Skip: n, Count: 1, Delay: 1, Then: stop})
 		err := run(ctx, s.on(host, mount))
 		stop()
@@ -204,6 +206,7 @@ func TestFailedStartReleases(t *testing.T) {
 				return err
 			},
 			"of a command": func(e *Env) error {
+				// errNothingMissing stands for any error of a command.
 				return e.withLease(s.Context(), s.id, func(*lease.Lease, uint64) error { return errNothingMissing })
 			},
 		} {

@@ -71,7 +71,8 @@ func OpenStorage(path string) (s MountedStorage, err error) {
 var mountLocks sync.Map
 
 // onMount returns what f returns. It runs f in a goroutine, because the mount may hang. It returns
-// false when ctx ends first.
+// false when ctx ends first. Calls with the same value of the parameter "point", which names the
+// mount, run one at a time.
 func onMount[T any](ctx context.Context, point string, f func() T) (result T, ok bool) {
 	stored, _ := mountLocks.LoadOrStore(point, make(chan struct{}, 1))
 	lock := stored.(chan struct{})
@@ -180,11 +181,11 @@ func PublishConfiguration(ctx context.Context, s *configuration.State) (newest *
 	}
 
 	// An old copy of a storage can still be mounted, with the same URI, and belong to a former
-	// cluster. It refuses the configuration with fault.Exists. Report that only if no other
-	// directory with this URI was found.
-	// the URIs that have a directory besides old copies from a former cluster
+	// cluster. Such a copy refuses the configuration with fault.Exists. Report that refusal only if
+	// no other directory has the same URI. The map "taken" has the URIs for which such another
+	// directory was found.
 	taken := map[string]bool{}
-	// the error of each old copy that has refused the configuration, by URI
+	// The map "copies" has the refusals of the old copies, by URI.
 	copies := map[string]error{}
 	for _, m := range mounted {
 		if !slices.ContainsFunc(s.Storages, func(t configuration.Storage) bool { return t.URI == m.URI }) {

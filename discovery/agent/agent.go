@@ -167,6 +167,8 @@ func New(o Options) (*Agent, error) {
 	a.placement = newPlacement(o.Host, o.Unit, a.now())
 	a.network = network{unit: o.Unit, peers: map[cluster.HostID]*peer{}}
 	a.overwritten.files = map[cluster.HostID]fsbackend.File{}
+	// Create the jobs for the gateways in Options.Gateways. The gateways of the cluster's
+	// configuration are not known before the first poll.
 	a.setGatewaysLocked(nil)
 	return a, nil
 }

@@ -208,8 +208,9 @@ func (a *Agent) lastRunning(host cluster.HostID) []discovery.Running {
 	return nil
 }
 
-// mountAnswers reports whether the file system answers a call that no other host can block. It
-// returns only when that call has returned, so that calls do not pile up in a stall.
+// mountAnswers reports whether the file system quickly answers a call that no other host can block.
+// The call may take half of the time after which tryMount reports a hang. mountAnswers returns only
+// when the call has returned, so that calls do not pile up in a stall.
 func (a *Agent) mountAnswers(ctx context.Context) bool {
 	limit := a.rounds(blockedAfter) / 2
 	begin := a.now()

@@ -206,6 +206,8 @@ func TestStoppingHost(t *testing.T) {
 		slow.stopDelay.Store(int64(10 * unit))
 		slow.cancel() // This begins to stop the agent, without waiting.
 		time.Sleep(unit)
+		// The health report must have a note about the stopping host. The timeout of 0 means that
+		// ReadHealth does not wait for a further heartbeat.
 		health, err := ReadHealth(t.Context(), s.fs, time.Now(), 0)
 		if err != nil || len(health.Notes) == 0 || !strings.Contains(health.Notes[0].What, "is stopping") {
 			t.Errorf("got %+v, %v", health, err)

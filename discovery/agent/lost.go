@@ -99,6 +99,7 @@ func (a *Agent) call(ctx context.Context, last discovery.Heartbeat, limit time.D
 		return
 	}
 	a.contacts.Answered(last.Host)
+	// An agent of an older release answers with an empty report, which must not be stored.
 	if reply.Host == last.Host {
 		a.hearReportLocked(reply)
 	}

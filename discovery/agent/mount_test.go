@@ -147,6 +147,8 @@ func TestPollCost(t *testing.T) {
 			if err := a.publish(&seq, leaving); err != nil {
 				t.Fatal(err)
 			}
+			// The poll must make at least two operations for each service to read its claims, and
+			// the services must not count as running any more.
 			if n, all := poll(); n < int64(2*services) || all[0].running {
 				t.Errorf("%d operations when the hosts of %d services are gone, want at least 2 for each", n, services)
 			}
@@ -156,6 +158,8 @@ func TestPollCost(t *testing.T) {
 	hosts := longtest.Size(t, 10, 100)
 	small := costOfPolls(2, 40)
 	large := costOfPolls(hosts, 20*hosts)
+	// The cost must not depend on the size of the cluster, and must be at most about six operations
+	// for each poll.
 	if small != large || small > 6*listEvery {
 		t.Errorf("%d polls need %d operations with 40 services, and %d with %d", listEvery-1, small, large, 20*hosts)
 	}

@@ -201,9 +201,10 @@ type side struct {
 }
 
 // isBetter reports whether the services should run on side s of a network split rather than on side
-// o. The side with more hosts wins, then the one with more gateways, with more services, and with
-// the lowest host id. If both sides are single hosts and equal, neither is better, because nobody
-// knows which of them clients reach.
+// o. The side with more hosts whose network interface has a link wins, then the one with more
+// gateways, with more services, and with the lowest host id. A side without any link never wins. If
+// both sides are single hosts and equal, neither is better, because nobody knows which of them
+// clients reach.
 func (s side) isBetter(o side) bool {
 	c := cmp.Or(cmp.Compare(s.linked, o.linked), cmp.Compare(s.gateways, o.gateways),
 		cmp.Compare(s.services, o.services))
@@ -254,6 +255,8 @@ func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 		}
 		switch {
 		case !m.cutOff:
+			// Find the lowest id on the side of h. The search cannot fail, because h is on its own
+			// side.
 			at := slices.IndexFunc(serving, func(o cluster.HostID) bool { return !separated[h][o] })
 			ownSide.first = serving[at]
 			sides[h] = ownSide
@@ -331,6 +334,8 @@ func mainHost(members map[cluster.HostID]liveHost) (main cluster.HostID) {
 			continue
 		}
 		best := members[main]
+		// The variable order is positive if h is better than the best host so far. The ids are
+		// compared in reverse, because the lower id wins.
 		order := cmp.Or(cmp.Compare(m.gateways, best.gateways), cmp.Compare(m.services, best.services),
 			cmp.Compare(main, h))
 		if main == 0 || order > 0 {

@@ -116,6 +116,7 @@ func TestCutOffHosts(t *testing.T) {
 	} {
 		var out hostSet
 		for i, members := range tc.steps {
+			// The hosts that were cut off in the previous step say so in their next reports.
 			for h := range out {
 				if m, lives := members[h]; lives {
 					m.cutOff = true
@@ -315,6 +316,7 @@ func TestNetworkIsLost(t *testing.T) {
 			continue
 		}
 		t.Run(fmt.Sprint(hosts, " hosts"), func(t *testing.T) {
+			// The volume has as many name servers, and as many object servers, as there are hosts.
 			inCluster(t, hosts, hosts, hosts, func(s *simulation) {
 				s.await("begin", anywhere)
 				time.Sleep(10 * unit)
@@ -423,6 +425,7 @@ func TestFaultsInARow(t *testing.T) {
 			[]cluster.HostID{1}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
+			// The volume has as many name servers, and as many object servers, as there are hosts.
 			inCluster(t, tc.hosts, tc.hosts, tc.hosts, func(s *simulation) {
 				s.await("begin", anywhere)
 				time.Sleep(40 * unit)

@@ -74,6 +74,7 @@ func (a *Agent) Overwrite(reader cluster.HostID, n uint64) error {
 }
 
 // endOverwrites closes and removes the test files whose readers have not asked for their removal.
+// It ignores errors, because Overwrite replaces a file that a former agent has left.
 func (a *Agent) endOverwrites() {
 	a.overwritten.Lock()
 	defer a.overwritten.Unlock()

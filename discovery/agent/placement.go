@@ -167,6 +167,8 @@ func (p *placement) lastOf(now time.Duration, h cluster.HostID) (b discovery.Hea
 // it becomes a suspect.
 func (p *placement) hostsToPing(now time.Duration) (list []discovery.Heartbeat) {
 	for id, s := range p.hosts {
+		// Skip this host, hosts that leave or have no address, and hosts that do not even answer
+		// the calls of keepContact (s.silent).
 		if id == p.self || s.beat.Leaving || len(s.beat.Addresses) == 0 || s.silent {
 			continue
 		}

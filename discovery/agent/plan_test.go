@@ -328,8 +328,12 @@ func TestBalanceKeepsReturned(t *testing.T) {
 		b := newBench()
 		b.setActive(ns0, ns0+1)
 		b.advance(1, running{1: nil, 2: nil}, services...)
+		// Host 2 reports that it has given one of the services up, and host 1 takes that service.
 		b.hosts[2].beat.Running = []discovery.Running{{Service: failed, Condition: discovery.Failed}}
 		b.noteTaken(b.now, failed)
+		// Let host 1 decide until shortly before it would try host 2 again with the failed service.
+		// A decision without a handover has the id 0, so max keeps the id of the service that is
+		// handed over.
 		var given cluster.ServiceID
 		for range givenUpFor - 2 {
 			given = max(given, b.advance(1, running{1: nil, 2: nil}, services...).give)
@@ -378,6 +382,7 @@ func TestBoundHostFails(t *testing.T) {
 		plan.Bindings = []configuration.Binding{{Service: id, Host: bad.id}}
 		s.follow(plan)
 		time.Sleep(1500 * unit)
+		// With nil, notOn accepts any host. Only the other host can run the service anyway.
 		s.await("another host has it", notOn(nil))
 		bad.mu.Lock()
 		tries := many - bad.fails[id]

@@ -13,6 +13,8 @@ type garblingFile struct{ fsbackend.File }
 
 func (garblingFile) ReadAt(p []byte, _ int64) (int, error) { return copy(p, "wrong"), nil }
 
+// TestProbeNamesWrongBytes checks that the error of probeSync shows both the bytes that a faulty
+// file has returned and the bytes that were written.
 func TestProbeNamesWrongBytes(t *testing.T) {
 	t.Parallel()
 	f := must.Get(memfs.New().Create("probe"))

@@ -98,11 +98,15 @@ func TestForgetHosts(t *testing.T) {
 		if n := (c.Lists.Load() - before) / quietPolls; n > 20 {
 			t.Errorf("a poll lists %d directories while %d hosts are gone", n, pods)
 		}
+		// All directories must still exist: those of the pods, and those of the hosts with ids
+		// below first.
 		if all, err := discovery.Hosts(fsys); err != nil || len(all) != pods+int(first)-1 {
 			t.Errorf("%d hosts are left at once, %v", len(all), err)
 		}
 
-		// After many hours, only the directories that are still needed remain.
+		// After many hours, only the directories that are still needed remain. The agent removes at
+		// most forgetAtOnce directories in one of every quietPolls polls. The test allows three
+		// more such rounds than the pods need.
 		poll((pods/forgetAtOnce+3)*quietPolls, time.Minute)
 		all, err := discovery.Hosts(fsys)
 		if want := []cluster.HostID{self, crashed, owner, planned}; err != nil || !reflect.DeepEqual(all, want) {

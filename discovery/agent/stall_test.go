@@ -87,15 +87,21 @@ func TestStall(t *testing.T) {
 					// Each round has another order of the hosts, and other delays between them.
 					// Long stalls get fewer rounds, so that they add up to at most 720N.
 					for round := range min(rounds, 720/length) {
+						// Stall the three hosts, with 0, 0.3N, 0.6N or 0.9N between them. The host
+						// that stalls first changes in each round.
 						for n := range time.Duration(3) {
 							time.Sleep(round % 4 * unit * 3 / 10)
 							s.hosts[cluster.HostID((n+round)%3+1)].stall(ops)
 						}
 						time.Sleep(length * unit)
+						// Heal the three hosts, with 3N, 0 or N between them. The host that returns
+						// first changes in every third round.
 						for n := range time.Duration(3) {
 							s.hosts[cluster.HostID((n+round/3)%3+1)].heal()
 							time.Sleep([]time.Duration{3, 0, 1}[round%3] * unit)
 						}
+						// The extra sevenths of N move the next stall to another moment between two
+						// heartbeats.
 						time.Sleep(20*unit + round*unit/7)
 						s.wantUnchanged(fmt.Sprint("round ", int(round)), before)
 					}
@@ -185,8 +191,10 @@ func TestTakeoverOnSlowMount(t *testing.T) {
 func TestClaimBeforeStall(t *testing.T) {
 	t.Parallel()
 	b := newBench()
+	// Host 2 claims a service for which the rendezvous hash prefers host 1.
 	s := serviceState{id: ranked(ns0, true, 2), generation: 4, host: 2}
 	b.advance(3, running{1: nil, 2: nil}, s)
+	// The agent of host 2 answers calls, so host 2 gets 8N to return from a stall, and not only 4N.
 	b.hosts[2].answers = true
 
 	// No heartbeat arrives for 24N. Then host 2 returns 6N after this host, and only its second
