@@ -268,6 +268,8 @@ func (r *run) openNames(ctx context.Context) error {
 		if owner == nil {
 			continue
 		}
+		// Each server gets an equal share of the memory, but at least 1 MiB of cache and 4 MiB of
+		// memtable.
 		srv, err := nameserver.Open(ctx, nameserver.Options{FS: r.o.FS, Dir: discovery.ServiceDir(id), Owner: owner,
 			Served: uint64(past.Generation), Objects: noObjects{}, Logger: r.o.Logger, Tool: true,
 			CacheBytes: r.share(cacheBytes, 1<<20), MemtableBytes: r.share(memtableBytes, 4<<20),
@@ -369,6 +371,7 @@ func (r *run) tryObject(ctx context.Context, id cluster.ServiceID) (*objserver.S
 		if cerr := abandon(ctx, owner, err); cerr != nil {
 			return nil, nil, cerr
 		}
+		// Give up, unless the server lacks its tree and a rebuild is still allowed.
 		if !mayRebuild || !objserver.NoTree(err) {
 			r.unopened = true
 			r.problem(id, notRepaired, fmt.Errorf("cannot be opened: %w", err))
@@ -614,6 +617,8 @@ func (r *run) orphansOf(ctx context.Context, id cluster.ServiceID, n int64) erro
 	r.sum.Orphans.Trashed += got.Trashed
 	r.sum.Orphans.Freed += got.Freed
 	r.sum.Orphans.FreedBytes += got.FreedBytes
+	// Objects that have gone to the trash do not count as objects, and those that were freed have
+	// left the trash.
 	r.sum.Objects -= got.Trashed
 	r.sum.Trash += got.Trashed - got.Freed
 	if got.Trashed > 0 {

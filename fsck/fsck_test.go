@@ -355,6 +355,7 @@ func TestRebuild(t *testing.T) {
 		len(r.Damaged) != 1 || s.Objects != 18 {
 		t.Errorf("with a damaged header: %+v, %+v, %q", s, r, got)
 	}
+	// The object of the deleted key k6 must not count as lost.
 	for _, l := range r.Lost {
 		if l.Object == gone.Object {
 			t.Error("a deleted object is wanted")

@@ -54,7 +54,8 @@ func TestLinkIndexThatCannotBeBuilt(t *testing.T) {
 		st.change(id, func(tx *store.Tx) error {
 			tx.Delete([]byte{'L'}) // the record which says that the link index is complete
 			// Store the record which says that the usage counters are complete, although no counter
-			// exists.
+			// exists. Its value has the format 1, the generation 1, and two bytes for the key
+			// placement 0.
 			if wrongCounters {
 				tx.Put([]byte{'A'}, append(binary.LittleEndian.AppendUint64([]byte{1}, 1), 0, 0))
 			}

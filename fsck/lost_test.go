@@ -131,11 +131,13 @@ func TestEmptyObjectServer(t *testing.T) {
 	st := newSite(t)
 	st.markServed()
 	id := st.volume.Objects()[0]
+	// Only the file "volume" stays in the server's directory.
 	st.emptyDir(id, "volume")
 	if s, got := st.check(Options{Repair: true, Rebuild: true}); s.Objects != 0 || len(got) != 1 ||
 		!strings.Contains(got[0], "not the directory that service "+id.String()+" served from") {
 		t.Errorf("%+v, %q", s, got)
 	}
+	// A rebuild that asks for this very server must be refused too.
 	o := Options{Rebuild: true, Only: []cluster.ServiceID{id}, FS: st.fs, Volume: st.volume, Own: st.own,
 		Objects: objectOptions}
 	if _, err := Run(t.Context(), o, func(Problem) {}); !errors.Is(err, fault.Precondition) {

@@ -80,6 +80,7 @@ func (r *run) repairMoved(ctx context.Context) error {
 func (r *run) findMoved(ctx context.Context) error {
 	// The name servers are checked only if an object is missing, and then only once.
 	sound := sync.OnceValue(func() bool { return r.namesAreSound(ctx) })
+	// The search counts as complete only if every service could be opened.
 	r.searched = !r.unopened
 	return r.eachLost(ctx, func(lost []nameOf) error {
 		if !sound() { // checkServers reports what is wrong with the name server
@@ -200,6 +201,7 @@ func (s *search) find(ctx context.Context, lost []nameOf) error {
 	for _, n := range lost {
 		s.lost[n.link] = true
 		s.sizes[n.size] = true
+		// The empty list marks the lineage as wanted. listCandidates fills the list.
 		s.lineages[relocate.LineageOf(n.link.Object)] = nil
 		if k := (keyOf{n.server, n.Bucket, n.Key}); !seen[k] {
 			seen[k] = true
@@ -291,6 +293,7 @@ func (s *search) addCandidates(ctx context.Context, server cluster.ServiceID, ba
 		ids[i] = c.link.Object
 	}
 	named := map[cluster.ObjectID]bool{}
+	// Each name server narrows the list "free" down to the objects that it does not know.
 	free := ids
 	for _, ns := range s.names {
 		referrers, err := ns.FindLinks(ctx, server, ids)
@@ -309,6 +312,7 @@ func (s *search) addCandidates(ctx context.Context, server cluster.ServiceID, ba
 	}
 	for _, c := range batch {
 		lineage := relocate.LineageOf(c.link.Object)
+		// The map s.lineages has a key for the lineage of each lost object, and no other keys.
 		if list, ok := s.lineages[lineage]; ok {
 			s.lineages[lineage] = append(list, c)
 		}
@@ -372,7 +376,7 @@ func (s *search) byLineage(ctx context.Context, o cluster.Piece) (from cluster.L
 			from = c.link
 			first = info
 			ok = true
-		// one of the two objects comes from a failed copy, and it is not known which
+		// Two candidates differ. One of them comes from a failed copy, and it is not known which.
 		case info != first:
 			return cluster.Link{}, false
 		}

@@ -162,6 +162,7 @@ func (s *search) encrypted(ctx context.Context, k keyOf, c *relocate.Content) []
 // whole part has an MD5, so it tries combinations of candidates recursively. chosen has the
 // candidates for the first pieces. *left is the number of combinations that may still be tried.
 func (s *search) pieces(ctx context.Context, c *relocate.Content, chosen []cluster.Link, left *int) []cluster.Link {
+	// When every piece has a candidate, try that combination.
 	if len(chosen) == len(c.Objects) {
 		*left--
 		if s.matches(ctx, c, chosen, nil) {

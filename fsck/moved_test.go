@@ -151,6 +151,7 @@ func TestFindMoved(t *testing.T) {
 			if !c.found {
 				return
 			}
+			// After a repair, the key must lead to the right bytes.
 			o = st.open()
 			defer func() { must.Succeed(t, o.r.close(t.Context())) }()
 			e, err := o.nameOfKey("k").Lookup(t.Context(), cluster.LookupRequest{Bucket: 1, Key: "k"})

@@ -28,8 +28,9 @@ const (
 	namesAtOnce  = 1 << 20 // the most names that one pass examines, which take 50 MiB
 )
 
-// newNameCheck returns an empty comparison of names and objects. It hashes their links to cells,
-// each with one sum. There is about one cell for every eight objects of the volume.
+// newNameCheck returns an empty comparison of names and objects. The comparison hashes their links
+// to cells, and keeps one sum for each cell. It has about one cell for every eight objects of the
+// volume.
 func (r *run) newNameCheck() *nameCheck {
 	objects := 0
 	for _, s := range r.objects {
@@ -153,6 +154,8 @@ func (n *nameCheck) compare(ctx context.Context) error {
 		err := ns.EachLink(ctx, func(server cluster.ServiceID, h cluster.Referrer, size int64) error {
 			links.Add(1)
 			name := nameOf{id, h, cluster.Link{Server: server, Object: h.Object}, size}
+			// A name on an object server that is not open is a problem only if all services could
+			// be opened. Only then is it certain that the server is not in the volume.
 			if n.objects[server] != nil {
 				n.sums.Add(linkKey(name.link), uint64(size))
 			} else if !n.unopened {

@@ -47,6 +47,7 @@ func TestNamesMemory(t *testing.T) {
 			t.Errorf("a pass has %d names in memory, the limit is %d", len(n.referenced), limit)
 		}
 	}
+	// A pass has at most twice the limit of names, so there must be at least count/limit/2 passes.
 	if len(reported) != count || int(r.sum.Problems) != count || passes < count/limit/2 {
 		t.Errorf("%d problems in %d passes, %d of them different, want %d", r.sum.Problems, passes, len(reported),
 			count)
@@ -70,6 +71,7 @@ func TestSharedObject(t *testing.T) {
 		return err
 	}))
 	s, got := st.check(Options{})
+	// The 21 links are the site's 20 names and the new one.
 	if len(got) != 1 || !strings.Contains(got[0], "also belongs to another name") || s.Links != 21 {
 		t.Errorf("%+v, %q", s, got)
 	}

@@ -105,6 +105,8 @@ func (r *online) countListed(ctx context.Context, t *taskSlice, objects []cluste
 		listed[o.ID] = 0
 	}
 	return listed, askEach(r.volume.Names, func(_ int, id cluster.ServiceID) error {
+		// Read the name server's list page by page, from the task's position up to the last of the
+		// objects.
 		for after := t.Blocks.Object; ; {
 			page, err := r.Servers.Name(id).ListNamed(ctx, t.Service, after, objects[len(objects)-1].ID)
 			if err != nil {

@@ -143,6 +143,7 @@ func (silentName) CheckStatus(context.Context) (cluster.CheckStatus, error) {
 
 func (m *movingNames) Disconnect() { m.found = true }
 
+// Name returns a name server that does not answer, until Disconnect has been called.
 func (m *movingNames) Name(id cluster.ServiceID) cluster.NameChecker {
 	if !m.found {
 		return silentName{}
@@ -214,7 +215,8 @@ func TestOnlineContradictions(t *testing.T) {
 	t.Parallel()
 	// Each case is named by a part of the expected report. The key of a region record begins with
 	// 'R', and the key of an entry of the link index with 'l'. The name k3 is on the second name
-	// server. k2 is on the first, and so is each name that addName adds.
+	// server. k2 is on the first, and so is each name that addName adds. The last argument of
+	// addName is the size that the name claims. The objects of k2 and k3 have 6000 bytes.
 	for want, accident := range map[string]func(*site){
 		"1 objects have no name":       func(*site) {}, // every site has an orphan
 		"its bytes are lost":           func(st *site) { st.loseObject(4) },
@@ -235,7 +237,8 @@ func TestOnlineContradictions(t *testing.T) {
 		"the counters say": func(st *site) {
 			st.change(st.volume.Names[0], func(tx *store.Tx) error {
 				// Store the record which says that the usage counters are complete, although no
-				// counter exists.
+				// counter exists. Its value has the format 1, the generation 1, and two bytes for
+				// the key placement 0.
 				tx.Put([]byte{'A'}, append(binary.LittleEndian.AppendUint64([]byte{1}, 1), 0, 0))
 				return nil
 			})
@@ -443,6 +446,8 @@ func FuzzState(f *testing.F) {
 		f.Fatal(err)
 	}
 	goldentest.Check(f, "state", golden)
+	// The fuzzer varies only the body, which follows the header line. The second seed has a step
+	// that does not exist.
 	_, body, _ := bytes.Cut(golden, []byte("\n"))
 	f.Add(body)
 	f.Add([]byte(`{"step":5}`))

@@ -144,6 +144,7 @@ func (l *Log) hurryLocked() {
 func (l *Log) lazyLocked(g *group) {
 	if l.gather.lazyUntil.IsZero() {
 		l.gather.lazyUntil = l.opts.now().Add(l.opts.LazyDelay)
+		// With a target of 0, the sleeping committer is idle and not waiting for more writers.
 		if l.gather.sleeping && l.gather.target == 0 {
 			l.kickLocked() // The committer must set its timer.
 		}

@@ -108,6 +108,7 @@ func TestWaitEndsWhenNobodyComes(t *testing.T) {
 		l.puts(t, 64, 5, func(int) time.Duration { return 0 })
 		start := time.Now()
 		l.put(t)
+		// The limit allows for two waits for the next writer, and for the commit itself.
 		if took := time.Since(start); took > 2*max(minQuiet, 2*syncTime)+syncTime {
 			t.Errorf("the first put after many writers have gone took %v", took)
 		}

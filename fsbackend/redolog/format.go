@@ -198,6 +198,7 @@ func decodeRecord(b []byte, seed uint32) (r Record, size int, ok bool) {
 		Lazy:       flags&flagLazy != 0,
 		Payload:    b[RecordHeaderBytes : RecordHeaderBytes+n : RecordHeaderBytes+n],
 	}
+	// LSNs begin with 1, and a record cannot have been durable before it was written.
 	if r.LSN == 0 || r.Durable >= r.LSN {
 		return r, 0, false
 	}

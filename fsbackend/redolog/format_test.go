@@ -25,6 +25,7 @@ func goldenSegment() []byte {
 		// The second record is lazy.
 		putRecordHeader(b[start:], &Record{LSN: 41 + uint64(i), Generation: 2, Durable: 40, Lazy: i == 1}, len(p))
 		b = append(b, p...)
+		// Pad the record with zeros up to its aligned size.
 		b = append(b, make([]byte, RecordBytes(len(p))-RecordHeaderBytes-len(p))...)
 		sealRecord(b[start:], h.seed())
 	}

@@ -387,6 +387,7 @@ func manyWriters(t *testing.T) Stats {
 	if fmt.Sprint(cuts) != fmt.Sprint(durables) || cuts[len(cuts)-1] != writers*each {
 		t.Errorf("cuts and durable states differ: %d and %d", len(cuts), len(durables))
 	}
+	// No record has been recycled, so read all records after LSN 0.
 	if last, err := readAllRecords(t, fsys, 0); err != nil || last != writers*each {
 		t.Errorf("read back %d, %v", last, err)
 	}

@@ -122,6 +122,7 @@ func (s *Segment) readHeader(fsys fsbackend.FS, home uint64) error {
 	}
 	s.Valid = true
 	s.Header = h
+	// Until its records are read, the segment counts as empty: it ends just before its first LSN.
 	s.Last = h.First - 1
 	return nil
 }

@@ -19,6 +19,7 @@ func (s *Store) Check(ctx context.Context) error {
 	}
 	sn := s.Snapshot()
 	defer sn.Close()
+	// Only a snapshot of a closed store has no tree.
 	if sn.tree == nil {
 		return errClosed
 	}

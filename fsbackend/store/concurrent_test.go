@@ -159,6 +159,7 @@ func TestFullLogWaits(t *testing.T) {
 	o.LogBytes = 64 << 10
 	o.MemtableBytes = 64 << 20
 	var s *Store
+	// The channel "ready" keeps the sweep from using s before s is set.
 	ready := make(chan struct{})
 	slow := true
 	// The first checkpoint hangs in its sweep until a writer has had to wait.

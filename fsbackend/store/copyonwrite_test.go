@@ -53,6 +53,7 @@ func withWholeReserve(fsys fsbackend.FS, o Owner) Options {
 func deleteNow(t *testing.T, s *Store, key string, want map[string]string) {
 	t.Helper()
 	if _, err := timed(s, deleting(key)); err != nil {
+		// Make the log give up its wait for room, so that the store can end.
 		s.StopWaiting()
 		s.abandon()
 		t.Fatalf("delete %s: %v", key, err)

@@ -29,6 +29,8 @@ func TestCountEntries(t *testing.T) {
 		{name: "half of them overwrite", from: 50, to: 150, want: 150},
 		{name: "half of them exist", from: 100, to: 200, delete: true, want: 100},
 		{name: "a sample in a small tree", to: 20_000, want: 20_000, slack: 5},
+		// Here each sampled key stands for 3000/largeTreeSamples changes, so the slack is worth one
+		// sample.
 		{name: "a sample in a large tree", from: 19_000, to: 22_000, want: 22_000, slack: 3000 / largeTreeSamples},
 	} {
 		mustUpdate(t, s, func(tx *Tx) error {

@@ -8,6 +8,8 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
+// TestDiffAfterClose checks that a snapshot of a closed store has the checkpoint number 0, and that
+// its Diff fails.
 func TestDiffAfterClose(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))

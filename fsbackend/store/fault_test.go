@@ -46,6 +46,7 @@ func faultRun(f fsbackend.FS, h *history) error {
 				}
 			}
 		}
+		// Read the key "n", which every update writes, so that the run includes a read.
 		if err == nil {
 			err = s.View(func(sn *Snapshot) error {
 				_, _, err := sn.Get([]byte("n"))
@@ -470,6 +471,8 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 			acked := h.acked.Load()
 			clone := fsys.CrashClone(memfs.Some(r.Uint64()))
 			clone.SetRefusing(false)
+			// The copy "again" is what the cache of the recovering host shows: the files as the
+			// crash left them.
 			again := clone.CrashClone(memfs.Everything)
 			c, _ := verifyRecovered(t, clone, again, &fake.Owner{Gen: 2}, h, acked, "crash")
 			c.abandon()

@@ -248,6 +248,7 @@ func (f tornFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
+// ReadUncachedAt returns zeroes in place of the file's bytes, unless the field "cache" is set.
 func (f tornFile) ReadUncachedAt(p []byte, off int64) (int, error) {
 	n, err := f.File.ReadUncachedAt(p, off)
 	if !f.cache {
@@ -275,6 +276,7 @@ func TestManifestReadTwice(t *testing.T) {
 // survive another round of encoding and decoding.
 func FuzzDecodeBatch(f *testing.F) {
 	f.Add(appendBatch(nil, goldenBatch()))
+	// This seed is a batch of version 1 without operations.
 	f.Add([]byte{1, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		ops, err := decodeBatch(b)

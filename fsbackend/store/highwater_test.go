@@ -183,6 +183,8 @@ func TestHighWaterErrors(t *testing.T) {
 				if i > 0 {
 					f.Add(tc.rule)
 				}
+				// The update's error is ignored, because the test checks the error of the store
+				// below.
 				_ = s.Update(t.Context(), put("a", "1"))
 				time.Sleep(2 * s.opts.HighWaterEvery)
 			}

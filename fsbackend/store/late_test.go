@@ -24,6 +24,8 @@ func TestFailedCallsLandLate(t *testing.T) {
 		New: func(t *testing.T, seed uint64) (latetest.Service, fsbackend.FS) {
 			return &lateStore{t: t, rand: rand.New(rand.NewPCG(seed, 1)), allowed: map[string][]string{}}, newFS(t)
 		},
+		// The empty pattern matches all names. The test fails unless the store's work makes every
+		// kind of change except a rename.
 		Files:  []string{"log-*", "tree-*", rootsName, reserveName, fsbackend.ManifestName, highWaterPrefix + "*", ""},
 		Needed: faultfs.Changes &^ faultfs.OpRename,
 		Wrap:   synctest.Test,
@@ -44,6 +46,7 @@ type lateStore struct {
 // Start opens the store on mount as the next generation.
 func (l *lateStore) Start(mount fsbackend.FS) (err error) {
 	own := &fake.Owner{Gen: l.generation + 1}
+	// Only after a clean stop may the new owner inherit the files of the previous one.
 	if l.released {
 		own.Prior = l.generation
 	}
@@ -62,6 +65,7 @@ func (l *lateStore) Start(mount fsbackend.FS) (err error) {
 func (l *lateStore) Work(round int) error {
 	const keys = 32
 	for i := range keys {
+		// Each value has 48,000 bytes, and so takes several pages.
 		if err := l.set(i, strings.Repeat(fmt.Sprintf("%016x", l.rand.Uint64()), 3000)); err != nil {
 			return err
 		}

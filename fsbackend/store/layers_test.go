@@ -232,6 +232,7 @@ func TestCheckpointWaits(t *testing.T) {
 			synctest.Wait()
 			return done
 		}
+		// Keys that begin with "!" are volatile, so a checkpoint drops them from the store.
 		mustLog(t, s, put("!a", "1"))
 		first := start(t.Context())
 		second := start(t.Context()) // has no new update, so it only waits for the first checkpoint

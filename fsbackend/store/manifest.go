@@ -185,6 +185,8 @@ func (m *Manifest) validate() error {
 	for i := range m.Sealed {
 		s := &m.Sealed[i]
 		validHome := s.Header.Home != 0 && s.Header.Home < m.Generation
+		// A segment may overlap the records before it, but must leave no gap. In a segment without
+		// records, Last is one less than First.
 		validFirst := s.Header.First != 0 && s.Header.First <= next
 		validLast := s.Last+1 >= s.Header.First
 		validSize := s.End >= redolog.HeaderBytes && s.End <= s.SizeBytes && s.SizeBytes <= 1<<40

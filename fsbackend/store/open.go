@@ -160,6 +160,7 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 	// Remove the reserves of older generations, so that there is room for the first files on a full
 	// file system.
 	for i, seg := range r.manifest.Sealed {
+		// Consecutive segments of one generation need only one removal.
 		if i > 0 && seg.Header.Home == r.manifest.Sealed[i-1].Header.Home {
 			continue
 		}
@@ -477,6 +478,7 @@ func (s *Store) newestRoot(m *Manifest) (btree.Root, error) {
 	if err != nil {
 		return root, err
 	}
+	// The manifest's base counts unless the home generation has a root that is at least as new.
 	if !ok || root.LSN < m.Base.LSN {
 		return m.Base, nil
 	}

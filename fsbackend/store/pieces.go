@@ -167,6 +167,7 @@ func (s *Store) tryFreeze() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// The field s.active.last is 0 while the active memtable is empty.
 	if s.frozen == nil && s.active.last != 0 && !s.closed {
 		s.freezeLocked()
 	}

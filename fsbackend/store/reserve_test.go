@@ -51,6 +51,7 @@ func TestReserveFails(t *testing.T) {
 				if _, statErr := fsys.Stat(name); !errors.Is(statErr, fs.ErrNotExist) {
 					t.Errorf("operation %d with %v: a part of the reserve takes space: %v", op, injected, statErr)
 				}
+				// Open must succeed exactly if the injected error is a full file system.
 				if errors.Is(injected, fault.NoSpace) != (openErr == nil) {
 					t.Errorf("operation %d with %v: open: %v", op, injected, openErr)
 				}

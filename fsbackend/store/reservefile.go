@@ -188,6 +188,7 @@ func (r *reserveFile) refillLogShare(bytes int64) (size int64, err error) {
 	if err != nil {
 		return 0, err
 	}
+	// The new size is rounded down to a whole number of pieces.
 	to := min(r.forLog, (info.Size+bytes)/pieceBytes*pieceBytes)
 	if to <= info.Size {
 		return info.Size, nil

@@ -72,6 +72,7 @@ const smallSegmentBytes = 256 << 10
 // create once more.
 func (s *Store) withRoom(create func() error) error {
 	err := create()
+	// A store that is being rebuilt must not remove the files of older generations.
 	if !errors.Is(err, fault.NoSpace) || s.opts.Anew {
 		return err
 	}

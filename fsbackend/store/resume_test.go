@@ -328,6 +328,7 @@ func TestReserveInSteps(t *testing.T) {
 
 		// The checkpoint of Close may take only 1 MiB of the reserve's 4 MiB.
 		mustClose(t, s)
+		// The root at LSN 1 shows that the checkpoint has stored the update.
 		if info, err := fsys.Stat(s.ckpt.reserveFile.name); info.Size != 3<<20 || s.tree.Root().LSN != 1 {
 			t.Errorf("a reserve of %d bytes, a root at %d: %v", info.Size, s.tree.Root().LSN, err)
 		}

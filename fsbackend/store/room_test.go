@@ -165,6 +165,8 @@ func TestPauses(t *testing.T) {
 			if err := s.UpdateLazy(t.Context(), put("b", "2")); err != nil || time.Since(begun) > 0 {
 				t.Errorf("a lazy update took %s: %v", time.Since(begun), err)
 			}
+			// In a store that paces its updates, a deadline must end the delay, and an update
+			// without room must get fault.Busy within StallFor.
 			if stallFor > 0 {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 				defer cancel()

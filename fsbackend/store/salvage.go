@@ -87,6 +87,7 @@ func salvageTree(ctx context.Context, fsys fsbackend.FS, dir string, g uint64,
 				return nil //nolint:nilerr // the page is counted as lost
 			}
 			for i := range entries {
+				// A nil value in a leaf is a long value whose overflow pages are damaged.
 				if e := &entries[i]; p.Kind == "leaf" && e.Value != nil {
 					stop = fn(e.Key, e.Value)
 					if stop != nil {

@@ -122,6 +122,7 @@ func TestSalvage(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
+		// The callback must not be called again, so the count of calls stays at 1.
 		if _, err := Salvage(ctx, base, testDir, 3, fail); !errors.Is(err, context.Canceled) || calls != 1 {
 			t.Errorf("%s: after the context has ended: %v, %d calls", where, err, calls)
 		}
@@ -146,6 +147,7 @@ func TestSalvageLongValue(t *testing.T) {
 	// it.
 	for _, want := range []int{1, 0} {
 		got := 0
+		// The limit 2 makes Salvage read generation 1.
 		lost, err := Salvage(t.Context(), fsys, testDir, 2, func(_, value []byte) error {
 			got++
 			if len(value) != 30_000 {
@@ -153,6 +155,7 @@ func TestSalvageLongValue(t *testing.T) {
 			}
 			return nil
 		})
+		// Something must count as lost exactly if the value is not found.
 		if err != nil || got != want || (lost > 0) != (want == 0) {
 			t.Errorf("%d values, %d lost, %v; want %d values", got, lost, err, want)
 		}
@@ -179,6 +182,8 @@ func pages(t *testing.T, fsys fsbackend.FS, kind string) (ids []btree.PageID) {
 	}
 	const generation, fileNumber = 1, 1
 	err := btree.ScanFile(t.Context(), fsys, testDir, generation, fileNumber, add)
+	// Damaged pages make the scan return an error, which some callers expect. So the test fails
+	// only if a search for leaves finds none.
 	if kind == "leaf" && len(ids) == 0 {
 		t.Fatalf("no leaves: %v", err)
 	}

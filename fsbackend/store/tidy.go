@@ -137,6 +137,8 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 	t.treeFiles = files
 	t.compacting = t.compacting || asked
 	cleanupDue := due || t.compacting
+	// Generation 1 has no older generations. An owner that has resumed the generation of an earlier
+	// process skips this step too.
 	if cleanupDue && s.manifest > 1 && Resumed(s.opts.Owner) == 0 {
 		root := s.tree.Root()
 		if err := s.removeOldGenerations(root.LSN); err != nil && stuckKind(err) == fault.Other {
@@ -182,6 +184,8 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 func (s *Store) compact(ctx context.Context, idle bool) (more bool, err error) {
 	before := s.tree.Root().TxID
 	more, err = s.tree.Compact(ctx, idle)
+	// The errors that are only logged are a full file system, damage, a missing file, and data of a
+	// newer ostor.
 	if stuckKind(err) != fault.Other || errors.Is(err, fs.ErrNotExist) || fault.IsNewer(err) {
 		s.log.Warn("cannot compact the tree", logkey.Error, err)
 		return false, nil //nolint:nilerr // no request depends on compaction

@@ -324,6 +324,7 @@ const longestPace = 250 * time.Millisecond
 // them would have to wait or get fault.Busy. mu is held.
 func (s *Store) paceLocked() time.Duration {
 	half := s.opts.MemtableBytes / 2
+	// The variable "over" goes from 0 for a memtable that is half full to 1 for a full one.
 	over := float64(s.active.bytes-half) / float64(half)
 	if s.frozen == nil || s.opts.StallFor == 0 || over <= 0 {
 		return 0

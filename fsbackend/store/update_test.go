@@ -198,6 +198,7 @@ func TestReadersDontSeeFrozenRecords(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			synctest.Wait()
+			// The updates so far have the LSNs 1 to i+1, so the next record gets i+2.
 			if n := s.Stats().Log.Next; n != uint64(i+2) {
 				t.Fatalf("the next record is %d", n)
 			}
