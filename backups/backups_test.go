@@ -236,6 +236,8 @@ func TestEveryDay(t *testing.T) {
 	for age := time.Duration(0); age < keep; age += 7 * time.Hour {
 		at := v.now.Add(-day - age)
 		want := map[cluster.ServiceID]string{}
+		// want gets the newest state of each name server up to the time "at". The variable "all"
+		// gets the newest run up to then that has saved all name servers.
 		var all *moment
 		for i := range past {
 			if m := &past[i]; !m.time.After(at) {
@@ -281,6 +283,7 @@ func TestOldBackups(t *testing.T) {
 		clear(v.fail)
 		switch i {
 		case 2:
+			// v.fail has the number of bytes after which a name server's backup fails.
 			v.fail[other] = 0
 		case 3:
 			v.fail[one] = 0
@@ -449,6 +452,7 @@ func TestDamagedFile(t *testing.T) {
 	}
 	_, err = v.open().One(id, v.now)
 	wantPossible("removed", err)
+	// A full backup has no Base.
 	if f := v.mustRun().Point.Files[0]; f.Base != (nameserver.BackupID{}) {
 		t.Error("the next run continues a backup that cannot be restored")
 	}

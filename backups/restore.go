@@ -209,6 +209,7 @@ func (m *merged) Close() error {
 // is 0.
 func (d *Dir) Verify(ctx context.Context, s *State, id cluster.ServiceID, progress func(int)) (
 	h nameserver.BackupHeader, err error) {
+	// s.needs has the states of removed name servers, from which s takes moved slots.
 	for _, other := range s.needs {
 		if _, err := d.Verify(ctx, other, id, func(int) {}); err != nil {
 			return h, err

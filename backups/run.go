@@ -86,6 +86,7 @@ func Run(ctx context.Context, path string, src Source, keepSince time.Time, prog
 		return r, fmt.Errorf("%w, or use another directory for backups", err)
 	}
 
+	// A wrong clock does not stop the run. Its error goes into the report.
 	clock := d.checkClock(src.Now())
 	r, full, err := d.addStable(ctx, src, progress)
 
@@ -211,6 +212,7 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 // error in lacking for each name server that should have them. That happens if a move ends between
 // the backups of its two name servers.
 func (d *Dir) addVolume(dir string, v discovery.Volume) (lacking map[cluster.ServiceID]error, err error) {
+	// The point is unfinished and has no time yet, so it gets one that is later than all others.
 	p, err := readPoint(dir, afterAll)
 	if err != nil {
 		return nil, err
@@ -323,6 +325,7 @@ func Verified(w io.Writer, receive func(io.Writer) error) (r nameserver.BackupRe
 	go func() {
 		var err error
 		r, err = nameserver.VerifyBackup(pr)
+		// Close the pipe, so that further writes of receive fail and do not block.
 		pr.CloseWithError(cmp.Or(err, io.ErrClosedPipe))
 		done <- err
 	}()

@@ -143,6 +143,7 @@ func (s *State) borrow(id cluster.ServiceID, v *discovery.Volume, p *Point, owne
 	state func(*File) (*State, error)) error {
 	wanted := v.KeySlotsOf(id)
 	s.Moved = nameserver.MovedSlots{Placement: v.BucketSlots, Incomplete: owners.Incomplete}
+	// KeepAll intersects two sets of slots.
 	s.Moved.Incomplete.KeepAll(&wanted)
 	for i := range p.Files {
 		f := &p.Files[i]

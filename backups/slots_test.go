@@ -148,6 +148,8 @@ func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (key
 	r, err := nameserver.RestoreWith(ctx, o, id,
 		func() (io.ReadCloser, error) { return s.Open(func(int) {}) }, &s.Moved)
 	must.Succeed(m, err)
+	// Start the restored server as a tool, build its links, and check it. Abandon stops it without
+	// releasing its lease.
 	must.Succeed(m, c.StartAll(ctx))
 	must.Succeed(m, errors.Join(c.Names[0].BuildLinks(ctx), c.Names[0].Check(ctx), c.Abandon()))
 
@@ -168,6 +170,7 @@ func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (key
 // they have. lacks says whether any of them has reported missing slots.
 func (m *move) restoreAll(d *Dir) (keys int, lacks bool) {
 	m.Helper()
+	// The limit lies in the future, so that All chooses the newest point.
 	p, states, err := d.All(time.Now().Add(day))
 	must.Succeed(m, err)
 	for i, id := range p.Volume.Names {
@@ -211,6 +214,7 @@ func TestBackupDuringMove(t *testing.T) {
 			d, err := Open(d.path)
 			must.Succeed(t, err)
 			keys, lacks := m.restoreAll(d)
+			// Keys are lost only if the source has removed them, and the receiver has no copy yet.
 			wantLostKeys := source == swept && receiver == beforeMove
 			wantLacks := !complete
 			if (keys < movedKeys) != wantLostKeys || lacks != wantLacks {

@@ -70,6 +70,7 @@ func checkPresent(path string, p *Point, keys map[string][]byte) error {
 	if at >= 0 {
 		found := &d.points[at]
 		hasAllFiles := len(found.Files) == len(p.Files)
+		// A point has a descriptor, in the field Volume, only if it is complete.
 		isEquallyComplete := (found.Volume == nil) == (p.Volume == nil)
 		present = hasAllFiles && isEquallyComplete && d.usable(found) == nil
 	}

@@ -60,6 +60,7 @@ func TestSuccessCanBeRestored(t *testing.T) {
 		v.mustRun()
 		v.change(id, 5, 5)
 		v.now = v.now.Add(time.Hour)
+		// Damage the full backup once, after the third run has chosen the base on which it builds.
 		harmed := false
 		r, err := v.runAfter(day, func() error {
 			if harmed {

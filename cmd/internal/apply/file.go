@@ -87,6 +87,7 @@ func (f *File) check() []error {
 		body, _ := json.Marshal(a) // It cannot fail, because the account's policies are valid JSON.
 		if len(body) > maxAccountBytes {
 			return []error{fmt.Errorf("line %d: the account needs more than %s as JSON; split it into several files",
+				// The first user's account is not an item of a list, and so has no line of its own.
 				max(a.Line, 1), parse.FormatSize(admin.MaxBodyBytes))}
 		}
 	}

@@ -49,7 +49,8 @@ func (r *reader) secretVariable(to *string) func(*yaml.Node) {
 	}
 }
 
-// secretFile reads a field that names a file, and stores the file's only line in to.
+// secretFile returns the reader of a field that names a file. The reader stores the file's only
+// line in to.
 func (r *reader) secretFile(to *string) func(*yaml.Node) {
 	return func(n *yaml.Node) {
 		value(r, to, func(name string) (string, error) {

@@ -39,6 +39,9 @@ func TestSpellings(t *testing.T) {
 	plain := "users:\n- name: 007\n  read: [box]\n  policy: " + policy + "\n  keys: [{accessKey: web, secretFile: s}]\n"
 	// with returns the plain text after replacing pairs of old and new strings.
 	with := func(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(plain) }
+	// The spellings are: plain; with document markers; as Windows writes text; one value in place
+	// of a list; the access key in a file; the policy as a string; without double quotes; with a
+	// merge key; with an alias; and all in JSON.
 	for _, text := range []string{
 		plain, "---\n" + plain + "---\n", "\ufeff" + with("\n", "\r\n", "File: s", "File: windows"),
 		with("[box]", "box"), with("accessKey: web", "accessKeyFile: id"), with("policy: ", "policy: |\n    "),
@@ -144,6 +147,7 @@ func TestVariables(t *testing.T) {
 		`"keys":[{"name":"web","secretKey":"hush-${A}"},{"name":"a$b","secretKey":"hush-hush"},` +
 		`{"name":"${hush_hush}","delete":true}]}]}]`
 	got, err := json.Marshal(f.accounts)
+	// Remove the line numbers, which this test does not compare.
 	got = regexp.MustCompile(`"line":\d+,`).ReplaceAll(got, nil)
 	if string(got) != want {
 		t.Errorf("got %s, %v", got, err)
@@ -191,6 +195,7 @@ func TestVariables(t *testing.T) {
 func checkMistake(t *testing.T, text, want string) {
 	t.Helper()
 	_, err := read(t, text)
+	// The function read names the file "f", and each mistake follows the file's path.
 	if err == nil || !regexp.MustCompile("/f: "+want).MatchString(err.Error()) ||
 		strings.Contains(err.Error(), "hush") {
 		t.Errorf("%s\ngot %v, want %s", text, err, want)

@@ -16,8 +16,7 @@ import (
 var variable = regexp.MustCompile(`\$\{([A-Za-z_]\w*)(:?[-=?+][^}:]*|:[-=?+][^}]*)?\}`)
 
 // expand replaces each ${NAME} by the value of that environment variable, passed through escape. A
-// value
-// is not expanded again. Errors never show a value or a default, which may be secret.
+// value is not expanded again. Errors never show a value or a default, which may be secret.
 func (r *reader) expand(text string, escape func(string) string) (_ string, err error) {
 	if !strings.Contains(text, "${") {
 		return text, nil

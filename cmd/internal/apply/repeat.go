@@ -88,6 +88,7 @@ func applyVersion(ctx context.Context, name string, apply func(context.Context, 
 		if err := failed(err); err != nil {
 			return err
 		}
+		// The timer starts here. Only its Stop is deferred.
 		defer time.AfterFunc(retryAfter, endVersion).Stop()
 	}
 	<-versionCtx.Done()

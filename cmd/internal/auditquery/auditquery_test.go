@@ -31,7 +31,8 @@ func TestEach(t *testing.T) {
 		}
 	}
 
-	// want lists the actions of the selected entries, in their order.
+	// want lists the actions of the selected entries, in their order. An unfinished change comes
+	// last. With BothLines, a finished change appears twice: as it begins, and as it ends.
 	for q, want := range map[*Query]string{
 		{}: "acb", {BothLines: true}: "aabcc", {Users: []string{"1"}}: "a", {Subject: "box"}: "b",
 		{Subject: "C@example.com"}: "c", {Since: time.Now().AddDate(1, 0, 0)}: "",

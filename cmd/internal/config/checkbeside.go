@@ -34,6 +34,7 @@ func checkBeside(cmd *cobra.Command, c daemon.Config, dir string, log *slog.Logg
 	}
 	listens := map[string][]string{"rpc": {c.RPC}, "metrics": {c.Metrics}, "gateway": c.Gateways}
 	const onlyVolume = ""
+	// The console runs only beside a gateway.
 	if gateways, _ := daemon.GatewaysOfHost(c, onlyVolume); len(gateways) > 0 {
 		listens["gateway"] = slices.Concat(gateways, c.Gateways)
 		listens["console"] = []string{c.Console}

@@ -34,6 +34,7 @@ func (r *reader) withCluster(s *settings.Setting, ofHost value) value {
 	if !isSet || !s.IsShared() {
 		return ofHost
 	}
+	// r.forced names the settings whose new value ostor config set is trying out.
 	if ofHost.isOwn() && !slices.Contains(r.forced, s.Name) {
 		return ofHost
 	}

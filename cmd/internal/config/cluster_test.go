@@ -121,7 +121,8 @@ func TestCommandsReadCluster(t *testing.T) {
 	newStore(t)
 	expectOutput(t, "set backup-dir=/own", "/own")
 
-	// Each command line maps to the backup-dir that the command must get.
+	// Each command line maps to the backup-dir that the command must get. "bucket" is an argument
+	// that names no store. A command with --endpoint-url reads no store at all.
 	for line, want := range map[string]string{"": "/own", "bucket": "/own", other: "/other",
 		"--mount " + other: "/other", "--backup-dir=/flag": "/flag", "--endpoint-url=http://s3.example": ""} {
 		cmd := &cobra.Command{Use: "x [DIR]"}

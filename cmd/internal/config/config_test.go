@@ -50,6 +50,8 @@ func TestConfigPrecedence(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// ns comes from the flag, listen and garbage-delay from variables, and profile and domain from
+	// the file. region has its default.
 	if c.Names != 5 || c.Listen != "127.0.0.1:2" || c.Profile != "safe" || c.Garbage.Seconds() != 3 ||
 		c.Region != "" || strings.Join(c.Domains, " ") != "a.example b.example" {
 		t.Errorf("got %+v", c)

@@ -76,11 +76,12 @@ func TestLayers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
-		"listen":         "127.0.0.1:9000 from default",
-		"region":         "main from " + system + "/ostor.yaml, line 1",
-		"log":            "warn from " + system + "/ostor.yaml, line 8",
-		"domain":         "c from " + system + "/conf.d/10-a.yaml, line 3",
-		"gateway":        "b:1 from " + system + "/conf.d/10-a.yaml, line 4",
+		"listen":  "127.0.0.1:9000 from default",
+		"region":  "main from " + system + "/ostor.yaml, line 1",
+		"log":     "warn from " + system + "/ostor.yaml, line 8",
+		"domain":  "c from " + system + "/conf.d/10-a.yaml, line 3",
+		"gateway": "b:1 from " + system + "/conf.d/10-a.yaml, line 4",
+		// By name, 9-b.yml sorts after 10-a.yaml, and so wins.
 		"cache":          "4MiB from " + system + "/conf.d/9-b.yml, line 2",
 		"os":             "5 from " + user + "/ostor.yaml, line 1",
 		"memtable":       "6MiB from " + user + "/conf.d/a.yaml, line 1",

@@ -160,6 +160,8 @@ func (m *MinIOVariables) KMSKey(inImage bool) (string, error) {
 		if key := m.Get(name); key != "" {
 			keys = append(keys, key)
 		}
+		// Choose the key's file. In the image, search as MinIO's image does. Elsewhere, take the
+		// file that the variable names, or else the one with the usual name.
 		file := findSecret(m.Get(name + "_FILE"))
 		usual := filepath.Join(secretsDir, usualFiles[name])
 		if inImage {
@@ -228,6 +230,7 @@ func (m *MinIOVariables) TakeKeyFiles(c *daemon.Config) {
 func HasOwnKeys(c *daemon.Config) bool {
 	for name, value := range map[string]string{"root-user": c.RootUser, "root-user-file": c.RootUserFile,
 		"root-password": c.RootPassword, "root-password-file": c.RootPasswordFile} {
+		// A value counts unless it has come from a variable of MinIO.
 		if variable, _ := variableOf(name); value != "" && !strings.HasPrefix(variable, minioPrefix) {
 			return true
 		}
@@ -258,6 +261,7 @@ func (m *MinIOVariables) MayChooseKeys() bool {
 	if slices.ContainsFunc([]string{"ACCESS_KEY", "SECRET_KEY", "CONFIG"}, hasKeyVariable) {
 		return true
 	}
+	// MinIO may have keys in a file of variables that is named, but that ostor has not read.
 	hasUnreadEnvFile := hasKeyVariable("CONFIG_ENV") && !slices.Contains(m.used, "CONFIG_ENV_FILE")
 	if hasUnreadEnvFile {
 		return true

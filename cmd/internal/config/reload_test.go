@@ -112,6 +112,7 @@ func TestReloadKeepsLevel(t *testing.T) {
 // from starting. The child logs the mistake.
 func TestChildDespiteMistake(t *testing.T) {
 	asSystemDir(t, map[string]string{"conf.d/a.yaml": "lissten: x"})
+	// _OSTOR_CHILD marks the process as the child of an agent.
 	t.Setenv("_OSTOR_CHILD", "1")
 	r, log := startService(t, Service{Program: settings.Serve}, "--region=eu")
 	if r.running.Region != "eu" || !strings.Contains(log.String(), "conf.d/a.yaml, line 1") {

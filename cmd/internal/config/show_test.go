@@ -43,6 +43,7 @@ func TestShow(t *testing.T) {
 	t.Setenv("MINIO_ROOT_PASSWORD", "hush")
 	args := []string{"--config", file, "--memory=2G", "--local-dir=/local"}
 	table, err := show(args...)
+	// The table has a heading, and one line for each setting of a host, which hostNames lists.
 	if err != nil || strings.Count(table, "\n") != 1+len(hostNames) || strings.ContainsAny(table, "\x1b\t") {
 		t.Errorf("got %v\n%s", err, table)
 	}

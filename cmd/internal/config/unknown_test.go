@@ -70,6 +70,8 @@ func TestUnknownVariables(t *testing.T) {
 		{"OSTOR_FUSE_CONTROL", "/run/x", ""},
 		{"OSTORY", "1", ""},
 	} {
+		// stderrOf has three commands: "with" reads settings, "without" has none, and "early" fails
+		// before it reads them.
 		for _, command := range []string{"with --log error", "without", "early"} {
 			t.Run(tc.variable+"/"+command, func(t *testing.T) {
 				onlyVariable(t, tc.variable, tc.text)

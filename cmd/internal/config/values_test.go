@@ -50,6 +50,7 @@ func expect(t *testing.T, what, name, want string, args ...string) {
 	if parts, refused := strings.CutPrefix(want, "!"); refused {
 		for part := range strings.SplitSeq(parts, "!") {
 			if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), part) ||
+				// An error must not pass on the raw message of package strconv.
 				strings.Contains(err.Error(), "strconv") {
 				t.Errorf("%s: got %v, want an error with %q", what, err, part)
 			}

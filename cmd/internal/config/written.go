@@ -75,6 +75,7 @@ func writtenVariable(text []byte, key string, variables map[string]string) (w wr
 	cut := strings.Contains(word, "#")
 	inner := quotedValue.FindStringSubmatch(line)
 	if inner != nil {
+		// The two groups match a text in double and in single quotes. Only one of them is filled.
 		literal = inner[1] + inner[2]
 		word = inner[1] + inner[2]
 		cut = false
@@ -163,6 +164,7 @@ func writtenYAML(text []byte, n *yaml.Node) (w written) {
 		// The key really has no value.
 	case isNull:
 		w.readings = []string{""} // The line says ~ or null.
+	// YAML has dropped a first word that begins with &, or a comment after the value.
 	case n.Anchor != "", strings.HasPrefix(parse.Trim(after), "#"):
 		w.readings = []string{line}
 	}

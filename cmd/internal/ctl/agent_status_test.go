@@ -85,6 +85,7 @@ func TestAgentStatus(t *testing.T) {
 		return out.String()
 	}
 	lines := strings.Split(strings.TrimSpace(run()), "\n")
+	// The table lists the services by descending id, and then the host that cannot start any.
 	for i, want := range [][]string{
 		{"TYPE", "SVC_ID", "STATUS", "UPTIME", "HOST_ID", "ADDRS"},
 		{"S3GW", "8000000000000007", "ACTIVE", "60", here.String(), "http://10.0.0.1:9000"},

@@ -53,6 +53,7 @@ func TestBackupAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := discovery.ChangeVolume(fsys, before.ID, func(v *discovery.Volume) error {
+		// KeySlots has, for each slot, the index of its name server. The added server has index 1.
 		v.KeySlots = slices.Repeat([]uint16{1}, discovery.Slots)
 		return nil
 	}); err != nil {
@@ -64,7 +65,9 @@ func TestBackupAll(t *testing.T) {
 	h.refused(fault.NotFound, "possible with --at", "restore", dir, "--all", "--backup-dir", to, "--at", "2020-01-01")
 	added := "0800000100000000"
 	h.refused(fault.NotFound, "no backup of name server "+added, "restore", dir, "--service", added, "--backup-dir", to)
+	// "yesterday" is no valid time for --at.
 	h.refused(fault.Invalid, "", "restore", dir, "--all", "--service", nsID, "--at", "yesterday", "--backup-dir", to)
+	// Of the backup's time, compare only the year.
 	h.must("all name servers are as of "+time.Now().UTC().Format("2006-"), "restore", dir, "--all", "--backup-dir", to)
 	h.refused(fault.Precondition, "no unfinished restore", "accept-loss", dir, "--unfinished-restore")
 	h.must("80 names with bytes", "fsck", dir)
@@ -118,6 +121,7 @@ func TestBackupWithoutOne(t *testing.T) {
 	if err := run("", "restore", st.dir, "--all"); !strings.Contains(err.Error(), "2 name servers still run") {
 		t.Errorf("restore while they run: %v", err)
 	}
+	// Stop the first name server, which is st.names. The backup saves the other one, and fails.
 	st.stop(t, st.names)
 	err := run("1 name server, changes, some are missing", "backup", st.dir, "--all")
 	if err == nil || !strings.Contains(err.Error(), st.names.ID.String()+": it does not answer") {

@@ -125,6 +125,7 @@ func forgetRepository(args []string, c daemon.Config, out result) error {
 	if err := rec.Forget(); err != nil {
 		return err
 	}
+	// The text is formatted separately, so that control characters in the location are escaped.
 	return out.print(fields{"forgotten": rec.Location}, "%s", escape.Sprintf("the store has forgotten %s; its files "+
 		"stay, and the next backup may begin afresh there", rec.Location))
 }

@@ -38,6 +38,7 @@ func openBackend(cmd *cobra.Command, c daemon.Config, newDir bool) (be backend.B
 	}
 	warn := warningsOf(result{cmd: cmd})
 	phrase, err = key.ForBackup(cmd.Context(), be, c, warn)
+	// An encrypted repository does not protect the name backups in the same directory.
 	if dir, isDir := be.(backend.Dir); isDir && phrase != "" {
 		warnOfPlainNames(string(dir), warn)
 	}

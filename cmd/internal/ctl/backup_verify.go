@@ -75,7 +75,8 @@ func verifyRepository(args []string, c daemon.Config, out result, share float64)
 	if len(snapshots) == 0 {
 		return fmt.Errorf("%s %w", repo, backup.ErrNoSnapshot)
 	}
-	// Make sure that no delete marker hides a snapshot that is newer than the last visible one.
+	// Make sure that no delete marker hides a snapshot that is newer than the last visible one. The
+	// zero time sets no upper limit.
 	if err := repo.CheckHidden(ctx, snapshots[len(snapshots)-1], time.Time{}); err != nil {
 		return err
 	}
@@ -100,6 +101,7 @@ func verifyRepository(args []string, c daemon.Config, out result, share float64)
 	isPast := out.cmd.Flags().Changed(repositoryAt)
 	hasResult := err == nil || errors.Is(err, backend.ErrArchived)
 	if store != nil && !isPast && hasResult {
+		// The only error that gets here is ErrArchived. It counts as damage too.
 		isDamaged := err != nil || !found.Clean()
 		recordErr := backup.RecordDamage(store, repo, isDamaged)
 		if recordErr == nil && err == nil {
@@ -178,6 +180,7 @@ func printFindings(out result, repo *repository.Repository, found *repository.Fi
 	lines = append(lines, escape.Sprintf("%s in %s, %s read: %s", parse.FormatCount(found.Snapshots, "backup"), repo,
 		parse.ColumnSize.Format(read), verdict))
 	return out.print(fields{"backups": found.Snapshots, "sample": share, "read_bytes": read, "intact": found.Clean(),
+		// append turns a nil list into an empty one, so that the JSON has [] and not null.
 		"damaged_objects": affected, "damaged_files": append([]string{}, found.Damaged...),
 		"unreadable_backups": broken}, "%s", strings.Join(lines, "\n"))
 }

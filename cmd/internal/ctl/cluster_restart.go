@@ -127,6 +127,7 @@ func runRollout(r *restart.Rollout, out result) error {
 // old settings.
 func withRestartAdvice(err error, results []restart.Result) error {
 	var advice []error
+	// add appends a sentence to the advice.
 	add := func(format string, args ...any) { advice = append(advice, fmt.Errorf(cli.Hint(format), args...)) }
 	switch failed := hostsWith(results, restart.Failed); {
 	case errors.Is(err, restart.ErrCannotStart):

@@ -101,7 +101,8 @@ func addCompletion(cmd *cobra.Command) {
 	}
 }
 
-// hostNames completes the names of the cluster's hosts.
+// hostNames completes the names of the cluster's hosts. The text after a tab is the description
+// that the shell shows beside a name.
 func hostNames([]string) (list []string) {
 	for _, h := range provision.Published().Hosts {
 		list = append(list, h.Name+"\t"+h.ID.String()+" "+h.Address)

@@ -30,6 +30,7 @@ func TestCompletion(t *testing.T) {
 		var out strings.Builder
 		cmd.SetOut(&out)
 		cmd.SetErr(&out)
+		// Shells call cobra's hidden command __complete. The last argument is the word to complete.
 		cmd.SetArgs(append([]string{"__complete"}, append(strings.Fields(line), "")...))
 		if err := cmd.Execute(); err != nil {
 			t.Errorf("%s: %v", line, err)
@@ -47,6 +48,7 @@ func TestCompletionOnHungMount(t *testing.T) {
 	t.Parallel()
 	hung := make(chan []string)
 	defer close(hung)
+	// Wrap a completer that blocks, and call it without arguments.
 	if list := within(time.Millisecond, func([]string) []string { return <-hung })(nil); list != nil {
 		t.Errorf("%q", list)
 	}

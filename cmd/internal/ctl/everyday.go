@@ -262,6 +262,7 @@ func checkOrder(cmd *cobra.Command, dir, repo string, args []string) error {
 	switch {
 	case isStore(dir) && isStore(repo):
 		return usagef("%s is a store, not a repository: write ostor %s", cli.Quote(repo), cmd.Use)
+	// The arguments are swapped if repo is a store, or if only dir looks like a repository.
 	case isStore(repo), !isStore(dir) && mayHaveContents(cmd, dir) && !mayHaveContents(cmd, repo):
 		return cli.Swapped(args[0], args[1])
 	case backend.IsURL(dir):

@@ -168,6 +168,8 @@ func TestFsckService(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
 	tmp := shortdir.New(t)
+	// check runs fsck on one service. fsck must find no problems, and must say that the service is
+	// in the given state: "stopped" or "running".
 	check := func(state, id string, args ...string) {
 		t.Helper()
 		out, err := fsckOf(t, dir, append([]string{"--service", id}, args...)...)

@@ -230,6 +230,7 @@ func newerPages(b []byte) {
 // checksum.
 func newerHeader(b []byte) {
 	sys, _ := pools.DecodeSystem(b[:pools.SystemBytes])
+	// h is the header of block 0, which has 64 bytes.
 	h := b[sys.Geometry.HeaderOffset(sys.File.Pool, 0):][:64]
 	// Byte 2 is the version. Version 2 is still known, because it marks hollow blocks.
 	h[2] = 3
@@ -272,6 +273,7 @@ func TestNewerServiceData(t *testing.T) {
 				// for the object server cover it.
 				continue
 			}
+			// The name of a row has the kind of file and the service's type, as in "claim of 08".
 			rows = append(rows, row{strings.Trim(pattern, "*./") + " of " + id[:2], id,
 				newerFile("services/"+id+"/gen/"+pattern, change)})
 		}
@@ -330,6 +332,7 @@ func TestNewerTables(t *testing.T) {
 	s := newNewerStore(t)
 	for _, id := range []string{nsID, osID} {
 		s.update(id, func(tx *store.Tx) error {
+			// The first byte of a key names its table, and no table has the letter Z.
 			tx.Put([]byte("Zkey"), []byte{1})
 			return nil
 		})

@@ -288,6 +288,8 @@ func TestRestoreFindsMoved(t *testing.T) {
 				s.put("twin1", twin, nil), s.put("twin2", twin, nil), s.put("small", randomBytes(3000), nil),
 				s.put("secret1", twin, sse), s.put("secret2", twin, sse),
 				parts, s.upload("secret parts", sse, randomBytes(size))(),
+				// The range of "clone" lies within the first part. That of "pieces" spans both
+				// parts.
 				s.copyRange("clone", parts, 5, size), s.copyRange("pieces", parts, cluster.MinPartBytes-size, 2*size),
 			}
 			running := []func() storedVersion{s.upload("running", nil, twin), s.upload("running", sse, twin)}

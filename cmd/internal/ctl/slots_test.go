@@ -27,6 +27,7 @@ func TestSlots(t *testing.T) {
 		{[]string{"move", st.dir, "--service", a, "--to", b, "--count", "2000"}, "moved 2000 slots"},
 		{[]string{"list", st.dir}, b + "  4048"},
 		{[]string{"list", st.dir, "--json"}, `"slots":48`},
+		// The name server a cannot take its slots back before it has removed their old entries.
 		{[]string{"move", st.dir, "--service", b, "--to", a, "--count", "4048"}, "!still removing"},
 		{[]string{"move", st.dir, "--service", a, "--to", b, "--count", "49"}, "!--count must be 1 to 48"},
 		{[]string{"move", st.dir, "--service", a, "--to", a}, "!another name server"},

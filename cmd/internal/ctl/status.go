@@ -386,6 +386,7 @@ func versionsOf(s *status.Report) string {
 	for _, v := range s.Versions {
 		hosts[v.Version] = append(hosts[v.Version], v.Name)
 	}
+	// s.Versions has one item for each host. s.Version is that of the program that made the report.
 	if len(s.Versions) == 1 && hosts[s.Version] != nil {
 		return ""
 	}

@@ -43,6 +43,8 @@ func TestStatusOfEndpoint(t *testing.T) {
 		t.Setenv("AWS_ACCESS_KEY_ID", u.Keys[0].AccessKey)
 		t.Setenv("AWS_SECRET_ACCESS_KEY", u.Keys[0].SecretKey)
 	}
+	// ask runs status --endpoint-url with further arguments. code is 0 unless the error carries an
+	// exit code.
 	ask := func(args ...string) (text string, code int, err error) {
 		var out strings.Builder
 		cmd := root()

@@ -143,8 +143,10 @@ func TestStatus(t *testing.T) {
 			"host host2 sends no heartbeats", exitDown},
 		{"silent, and its clock is ahead", func(b *discovery.Heartbeat) { b.Wall = b.Wall.Add(time.Minute) },
 			"host host2 sends no heartbeats", exitDown},
+		// A fresh heartbeat names an address at which nothing listens.
 		{"it has just died", func(b *discovery.Heartbeat) { b.Addresses[0] += ".gone" },
 			"hosts            2 of 3 work", exitUnknown},
+		// The heartbeat lists the name server, but the agent's metrics leave it out.
 		{"a service hangs", func(b *discovery.Heartbeat) {
 			b.Addresses[0] = fakeAgent(t, discovery.Heartbeat{Host: b.Host, Running: b.Running[1:]}, "0.5.0")
 		}, "no answer from service " + v.Names[1].String() + " on host host2", exitUnknown},

@@ -14,8 +14,9 @@ import (
 
 func (s *site) storeFS() fsbackend.FS { return must.Get(fsbackend.NewOS(cli.StoreIn(s.dir))) }
 
-// wantsExpiry checks the store's expiry of abandoned uploads, and that the report mentions these
-// uploads only if note is not empty.
+// wantsExpiry checks the store's expiry of abandoned uploads, and the report. The report must
+// contain note, and must mention abandoned uploads only if note is not empty. It must not name
+// MinIO's setting stale_uploads_expiry, and must list each other default of MinIO once.
 func (s *site) wantsExpiry(seconds int, note string) {
 	s.Helper()
 	settings := must.Get(discovery.LoadSettings(s.storeFS()))

@@ -113,6 +113,7 @@ func (s *site) get(keys s3client.Keys, path string, headers ...string) string {
 	if keys.AccessKey != "" {
 		c.Keys = s3client.Static(keys)
 	}
+	// The field Bucket gets the whole path, with the object's key, without the first slash.
 	reply, err := c.Do(s.Context(), s3client.Request{Method: "GET", Bucket: u.Path[1:], Query: u.RawQuery})
 	if err != nil {
 		return s3client.Code(err)
@@ -227,11 +228,13 @@ func TestRefusalLeavesNothing(t *testing.T) {
 		s := newSite(t).withXL()
 		change(s)
 		s.stops(want)
+		// StoreIn returns the drive's own directory only if the drive has no store inside.
 		if cli.StoreIn(s.dir) != s.dir {
 			t.Errorf("%s: a store is left", want)
 		}
 		s.options.Skip = true
 		must.Succeed(t, s.start())
+		// The object a.b has arrived with its 100 bytes.
 		s.wants(root, "/audit/a.b", "100 ")
 	}
 }
@@ -259,6 +262,7 @@ func TestMinIOInBetween(t *testing.T) {
 	minuteAgo := time.Now().Add(-time.Minute)
 	must.Succeed(t, errors.Join(os.RemoveAll(s.dir+"/history/key"), os.RemoveAll(s.dir+"/audit/a"),
 		os.RemoveAll(s.dir+"/.minio.sys/config/iam/service-accounts/reader"),
+		// The directory's modification time becomes the present.
 		os.Chtimes(s.dir+"/.minio.sys/tmp", minuteAgo, minuteAgo.Add(time.Minute))))
 	must.Succeed(t, s.start())
 	s.wants(root, "/audit/a", "NoSuchKey")
@@ -309,10 +313,13 @@ func (s *site) withFS() *site {
 		must.Succeed(s, err)
 		return string(b)
 	}
+	// meta returns an object's fs.json. fields is the JSON of its metadata. parts is empty, or has
+	// a comma and the field that lists the object's parts.
 	meta := func(fields, parts string) string {
 		return `{"version":"1.0.2","checksum":{"algorithm":"","blocksize":0,"hashes":null},"meta":{` + fields + `}` +
 			parts + `}`
 	}
+	// MinIO keeps the metadata of the bucket "local" below this directory.
 	const of = ".minio.sys/buckets/local/"
 	return s.write(map[string]string{
 		".minio.sys/format.json": `{"version":"1","format":"fs","id":"8a1d","fs":{"version":"2"}}`,

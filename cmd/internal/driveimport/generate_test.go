@@ -205,6 +205,7 @@ func (o oddities) version() *stored {
 	v.meta["etag"] = oneOf(o, sum, sum, sum, strings.ToUpper(sum), fmt.Sprint(sum, "-", len(v.parts)),
 		fmt.Sprint(sum, "-", len(v.parts)), sum+"-0", sum+"-20000", "W/weak", o.text())
 	if o.isXL && o.IntN(10) == 0 {
+		// This ETag looks like an MD5, but is not that of the content.
 		v.meta["etag"] = "00112233445566778899aabbccddeeff"
 	}
 
@@ -229,6 +230,9 @@ func (o oddities) version() *stored {
 			{"x-amz-object-lock-mode": oneOf(o, "GOVERNANCE", "compliance", o.text()),
 				"x-amz-object-lock-retain-until-date": oneOf(o, "2001-01-01T00:00:00.000Z", "9999-12-31T23:59:59-01:00",
 					"2999-01-01T00:00:00Z", "0001-01-01T00:00:00Z", o.text())},
+			// A stored checksum begins with flags: 2 is SHA-256, 4 SHA-1, 8 CRC32 and 256
+			// CRC64NVME. 64 marks a multipart object, and 512 a checksum of the whole object. 1<<20
+			// is unknown.
 			{"x-minio-internal-crc": string(binary.AppendUvarint(nil, oneOf[uint64](o, 2, 8, 256, 2|64, 8|64, 8|64|512,
 				4|64|512, 1<<20))) + strings.Repeat("s", 32)},
 		}...))
