@@ -24,6 +24,7 @@ func (c *Config) readCacheBytes() int64 {
 	if c.Memory == 0 {
 		return min(max(c.memoryLimit()/8, goruntime.LeastMemory/4), 256<<20)
 	}
+	// The setting memory is in MiB.
 	return (c.Memory << 20) / 4
 }
 

@@ -368,6 +368,8 @@ func TestPoll(t *testing.T) {
 		// A new epoch of the volume moves all slots to a new server.
 		next := v
 		next.Epoch = 2
+		// Add the new server to a copy of the list. The slot table refers to the new server by its
+		// index, 1.
 		next.Names = append(next.Names[:1:1], ns0+1)
 		next.Slots = allSlotsOn(1)
 		if err := PublishVolume(fsys, next); err != nil {

@@ -91,6 +91,7 @@ func (st *movedSite) restore(i int) {
 func TestSlots(t *testing.T) {
 	t.Parallel()
 	const misplaced = "that the slot table gives to"
+	// In the accidents, name server 0 is the source of the move, and name server 1 is the receiver.
 	for _, tc := range []struct {
 		name      string
 		published bool // the move has changed the slot table

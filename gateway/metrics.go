@@ -118,6 +118,7 @@ func newMetrics(reg prometheus.Registerer, queue *fair.Queue, more ...prometheus
 	// Look up the metrics of each operation, by its number.
 	forName := func(name string) operationMetrics {
 		o := operationMetrics{errors: failures.WithLabelValues(name), latency: latency.WithLabelValues(name)}
+		// The index of a class is the first digit of the status. The classes begin with 2xx.
 		for class := 2; class < len(statusClasses); class++ {
 			o.requests[class] = requests.WithLabelValues(name, statusClasses[class])
 		}

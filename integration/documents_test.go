@@ -114,6 +114,7 @@ func TestLibraries(t *testing.T) {
 		t.Fatal("go.mod has no direct dependencies")
 	}
 	for _, module := range direct {
+		// The slashes make a name in the table match only whole elements of the module's path.
 		if !slices.ContainsFunc(named, func(n string) bool { return strings.Contains("/"+module[1]+"/", "/"+n+"/") }) {
 			t.Errorf("the table of libraries in ARCHITECTURE.md lacks %s", module[1])
 		}

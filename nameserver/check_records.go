@@ -196,6 +196,7 @@ func (c *checker) changes() error {
 	waiting := map[cluster.Queue]int{}
 	err := c.scan([]byte{table.TagChange}, func(k, v []byte) error {
 		if _, err := decodeChange(k, v); err != nil {
+			// The first argument of violated is the number of the broken invariant.
 			return violated(10, "%v", err)
 		}
 		// The key ends with the number of the queue (1 byte) and the id of the change.

@@ -237,6 +237,7 @@ func (s *Server) resetIndex(ctx context.Context, other func(*store.Tx)) error {
 	// Wait for the commit even if ctx ends. The next step of the build must see this change, so it
 	// must be durable before the lock is released.
 	err := s.store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
+		// Let the engine accept this batch even if the file system is full.
 		tx.Frees()
 		tx.Put(table.IndexStateKey, s.newIndex().encode())
 		other(tx)

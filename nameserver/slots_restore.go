@@ -68,6 +68,7 @@ func restoredSlots(old []byte, moved *MovedSlots) *slotState {
 
 // isInSlots reports whether an entry belongs to one of slots, and would move with it.
 func isInSlots(p discovery.KeyPlacement, slots *cluster.SlotSet, k, v []byte) (entrySlot, bool) {
+	// The first byte of a store key is the tag of its table.
 	if slots.Empty() || !slices.Contains(sentTables[:], k[0]) {
 		return entrySlot{}, false
 	}

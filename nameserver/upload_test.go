@@ -120,6 +120,7 @@ func TestLargestPieces(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close(ctxb)
+	// The key is as long as possible, and consists of bytes that need escaping in store keys.
 	key := strings.Repeat("\x00", cluster.MaxKeyBytes)
 	id := cluster.NewUploadID()
 	if err := s.CreateUpload(ctxb, bucket, cluster.Upload{ID: id, Key: key, Initiated: when}); err != nil {

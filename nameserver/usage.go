@@ -107,6 +107,8 @@ func (u *usageRow) addCounted(names *usageRow, now int64) {
 	for i := range u.classes {
 		u.classes[i].Add(&names.classes[i])
 	}
+	// An area is in byte-hours. The previous hour counts in full, and the current hour up to the
+	// last change.
 	bytes := names.bytes()
 	u.last.peak += bytes
 	u.last.area += float64(bytes)

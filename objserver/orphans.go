@@ -555,6 +555,8 @@ func (s *Server) searchAndLog(ctx context.Context) (next time.Duration, err erro
 		s.log.Warn("search for orphans failed, will be repeated", logkey.Error, err.Error())
 		// If a server was unreachable, try again sooner.
 		if errors.Is(err, fault.Unavailable) || errors.Is(err, context.DeadlineExceeded) {
+			// Pause for at least as long as the failed search has taken, but no longer than after
+			// any other failure.
 			return min(max(outageRetry, time.Since(begun)), searchRetry, s.opts.OrphanEvery), err
 		}
 		return min(searchRetry, s.opts.OrphanEvery), err

@@ -629,6 +629,7 @@ func TestUnlinkLost(t *testing.T) {
 		lost := Addr{FileID{generation, 0, 1}, 5} // a block in use whose file does not exist
 		p := open(t, fs, home, lost)
 		p.Free(lost)
+		// The argument 1 retires a file as soon as one call finds the file empty.
 		ids := p.RetireEmpty(1)
 		if !slices.Equal(ids, []FileID{lost.FileID}) {
 			t.Fatalf("retired %v, want %v", ids, lost.FileID)

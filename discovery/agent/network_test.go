@@ -552,6 +552,7 @@ func TestNetworkFlaps(t *testing.T) {
 				time.Sleep(3*balanceAfter*unit + unit/4)
 				before := handovers()
 				for range 20 {
+					// Cut host 2 off, and later connect all hosts again.
 					s.setNetwork(s.hosts[2])
 					time.Sleep(tc.cut)
 					s.setNetwork()

@@ -165,6 +165,8 @@ type slowAnswers struct {
 	delay chan time.Duration
 }
 
+// List lists a directory at once. If a duration is waiting in f.delay, List returns the result only
+// after that time.
 func (f *slowAnswers) List(dir string) ([]string, error) {
 	names, err := f.FS.List(dir)
 	select {

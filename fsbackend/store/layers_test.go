@@ -183,6 +183,7 @@ func TestSweep(t *testing.T) {
 		}
 		s := mustOpen(t, o)
 		mustLog(t, s, func(tx *Tx) error {
+			// The keys that begin with "!" are volatile.
 			for _, k := range []string{"!c", "!b", "a", "!a", "b"} {
 				tx.Put([]byte(k), []byte("1"))
 			}

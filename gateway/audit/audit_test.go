@@ -345,6 +345,7 @@ func TestWebhook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// End the change without states before and after, and without a failure.
 	end(nil, nil, nil)
 	hook.Close() // waits until the queued lines are sent
 	if len(got) != 2 || !strings.Contains(got[0], `"begun"`) || !strings.Contains(got[1], `"done"`) {

@@ -269,6 +269,7 @@ func TestSlow(t *testing.T) {
 		v.write(t, "a", "2")
 		r.Add(bucketID, "a")
 		time.Sleep(time.Hour / 2)
+		// With no changes given, expect demands that nothing was delivered.
 		expect(t, "after half an hour", v.take())
 		time.Sleep(time.Hour)
 		expect(t, "later", v.take(), "photos/a 1", "photos/a 2")

@@ -76,6 +76,7 @@ func answer(t *testing.T, r io.Reader) (out string, status byte) {
 		case stdout:
 			out += string(b)
 		case endRequest:
+			// Byte 4 of an endRequest is the protocol status.
 			return out, b[4]
 		default:
 			return fmt.Sprintf("%d %q", h[1], b), 0

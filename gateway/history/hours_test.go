@@ -168,12 +168,14 @@ func TestDowntime(t *testing.T) {
 func TestDeletionBeforeDowntime(t *testing.T) {
 	t.Parallel()
 	d := newDay(t)
+	// At 01:10, user 1 creates the bucket. The method record makes a pass.
 	b := d.at(1, 10).create("box", 1)
 	d.put(b, "a", 100)
 	d.at(2, 3).record()
 	d.at(2, 30).put(b, "b", 1)
 	d.remove(b)
 	d.at(9, 25).record()
+	// A row has the hour, the stored bytes, the objects, and the bytes uploaded in that hour.
 	d.want(userSeries(1), row{1, 100, 1, 100}, row{2, 0, 0, 1})
 }
 

@@ -112,6 +112,8 @@ func (w *watched) after(d time.Duration, want State, line string) {
 	synctest.Wait()
 	log := w.log.String()
 	w.log.Reset()
+	// wantLines is 0 for an empty text, and otherwise 1. The log must never have the token of
+	// Vault, s3cr3t.
 	wantLines := min(len(line), 1)
 	logIsRight := strings.Contains(log, line) && strings.Count(log, "\n") == wantLines
 	if w.State() != want || !logIsRight || strings.Contains(log, "s3cr3t") {

@@ -13,6 +13,7 @@ func hint(wrong string, names []string) string {
 	wrong = strings.ToLower(wrong)
 	meant := ""
 	best := 3 // a name is suggested only if its edit distance is below this
+	// wrongBare is the name without its prefix. A name without a colon stays whole.
 	wrongBare := wrong[strings.Index(wrong, ":")+1:]
 	for _, name := range names {
 		lower := strings.ToLower(name)

@@ -23,6 +23,7 @@ const (
 // key.
 type facts map[string]string
 
+// values returns the values of a condition key, which f separates by "|".
 func (f facts) values(key string) []string {
 	if v, ok := f[key]; ok {
 		return strings.Split(v, "|")

@@ -61,6 +61,7 @@ func (l *Log) resume(now time.Time) bool {
 		l.end = end
 		l.size = int64(len(b))
 		l.total = map[Key]Counts{}
+		// Let Close pause the log again, so that the next gateway continues the same file.
 		l.crowded = true
 		decode(b, l.total)
 		return true

@@ -531,6 +531,8 @@ func (g *goCalls) uploads() {
 	two := g.call("Core.PutObjectPart", "box", "up", id, 2, strings.NewReader("end"), 3).(minio.ObjectPart)
 	g.call("Core.ListObjectParts", "box", "up", id, 0, maxEntries)
 	g.call("Core.ListMultipartUploads", "box", "up", "", "", "", maxEntries)
+	// The next calls list the upload, complete it, abort a new upload, and try to abort the
+	// completed one.
 	g.call("ListIncompleteUploads", "box", "up", recursive)
 	g.call("Core.CompleteMultipartUpload", "box", "up", id, []minio.CompletePart{one, {PartNumber: 2, ETag: two.ETag}})
 	g.call("Core.AbortMultipartUpload", "box", "up", begin())

@@ -52,6 +52,8 @@ func followMonitoring(m *machine) {
 	m.Run("mount -o remount,size=$(($(df -k --output=used /var/lib/ostor | tail -1) + 100000))k /var/lib/ostor",
 		"fallocate -l 93000K /var/lib/ostor/ballast")
 	r.MayFail("ostor status").Follow("monitoring.md", "Act on a problem")
+	// The exit code 1 of ostor status is accepted while the disk is full. With room again, the
+	// command must succeed.
 	m.Run("ostor status || [ $? = 1 ]", "rm /var/lib/ostor/ballast", "mount -o remount,size=4G /var/lib/ostor",
 		"ostor status")
 

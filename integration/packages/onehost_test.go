@@ -100,6 +100,7 @@ func TestDeb(t *testing.T) {
 	// machine does not support. The process must run as the user ostor, without capabilities, with
 	// a seccomp filter, and with read-only system directories.
 	process := "/proc/" + m.Property("ostor", "MainPID")
+	// 791 is the id of the user ostor, from contrib/ostor.sysusers. Seccomp mode 2 is a filter.
 	for _, want := range []string{"Uid:\t791\t", "CapBnd:\t0000000000000000", "NoNewPrivs:\t1", "Seccomp:\t2"} {
 		contains(t, m.Run("cat "+process+"/status"), want)
 	}

@@ -189,6 +189,8 @@ func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) m
 			unchanged++
 			failures[name] = next.failures[name]
 		case e.Action == "fail":
+			// Each message begins with a file name and a line number. The text before the first
+			// message is dropped.
 			for _, report := range reportStart.Split(printed[name], -1)[1:] {
 				failures[name] = append(failures[name], name+": "+report)
 			}

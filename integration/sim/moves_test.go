@@ -47,6 +47,8 @@ func (w *world) moveSome(ctx context.Context) {
 	// Choose two different name servers, and find the process that serves the first.
 	names := w.site.volume.Names
 	from := w.below(len(names))
+	// Go forward in the ring of servers by 1 to len(names)-1 steps, so that the receiver differs
+	// from the source.
 	to := names[(from+1+w.below(len(names)-1))%len(names)]
 	for _, s := range w.svcs {
 		if s.sid != names[from] {

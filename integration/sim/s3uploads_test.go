@@ -140,6 +140,8 @@ func (c *s3client) copyPart(key int, upload string, number int) (part *blob, r r
 	// The range begins at the start of a line. The bytes of a piece repeat with each line, so the
 	// range then equals a shorter piece with the same seed.
 	lines := b.sizes[piece] / lineBytes
+	// In at least half of the cases, skip no line. The size is at least one line, and ends within
+	// the piece.
 	skip := c.rnd.IntN(2) * c.rnd.IntN(lines) * lineBytes
 	size := lineBytes + c.rnd.IntN(b.sizes[piece]-skip-lineBytes+1)
 	part = &blob{seeds: []int64{b.seeds[piece]}, sizes: []int{size}}

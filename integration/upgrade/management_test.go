@@ -111,6 +111,7 @@ func audit(c client) func() {
 	c.do(200, "PATCH "+api+"/users/"+u.id, `{"limits":{"get":5}}`)
 	c.await(200, "GET "+api+"/audit?text="+u.id, u.email)
 	c.askAll(api + "/audit?text=" + u.id)
+	// The returned function runs after the upgrade.
 	return func() {
 		c.manage("delete-user", "-e", u.email)
 		// ostor-ctl audit verifies the hash of every line, and fails if the chain is broken.

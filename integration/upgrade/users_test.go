@@ -211,9 +211,12 @@ func temporaryKeys(c client) func() {
 	// The guest's session is restricted to reading.
 	own := c.session("Action=GetSessionToken")
 	reader := guest.session(assume + "&Policy=" + url.QueryEscape(readOnly))
+	// The target "" lists the bucket. Each temporary key must get the same listing after the
+	// upgrade.
 	own.askAll("")
 	reader.askAll("")
 	c.manager().askAll(api + "/users/" + c.user.id)
+	// The returned function runs after the upgrade. The temporary keys must have kept their rights.
 	return func() {
 		own.put("key", "x")
 		reader.do(403, "PUT key", "x")

@@ -278,6 +278,7 @@ func (l *life) verify(f faults) {
 		return repo.Note(ctx, found)
 	})
 	l.Logf("verify with %+v: %v", f, err)
+	// someWhole(false) is true if some snapshot cannot be restored.
 	if err == nil && found.Restorable() && !found.Lacking && l.someWhole(false) {
 		l.Fatalf("rule 2: a verification finds no harm, but these are whole: %v", l.whole)
 	}

@@ -75,6 +75,8 @@ func readMeta(f io.ReaderAt) ([]record, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The checksum is the lower 32 bits of XXH64. It follows the type byte of MessagePack, which is
+	// b[n].
 	if len(b) < int(n)+sumBytes || binary.BigEndian.Uint32(b[n+1:]) != uint32(xxhash.Sum64(b[:n])) {
 		return nil, damaged("its xl.meta does not match its checksum")
 	}

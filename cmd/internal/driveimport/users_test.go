@@ -332,6 +332,8 @@ func TestLeftoversOfUsers(t *testing.T) {
 	f.account("described", "alice", "", "", `"comment":"for backups"`)
 	f.group("idle", "enabled", "", "alice")
 	s := newSite(t).withUsers(f)
+	// The keys alice and described must work, and no key may be refused. The other arguments are
+	// the eight texts that the report must have.
 	s.importUsers("alice described", "", "config/iam/new/thing.json", "temporary keys", "policies of cn=bob",
 		"policies of gone", "policies of group cn=all", `its field "quota"`, "its description", "group idle")
 	if r, notes := s.checkUsers(); len(r.Report.Notes) != 8 {

@@ -65,6 +65,8 @@ func (v *volume) ListRecords(_ context.Context, prefix, after string, _ int) (pa
 	return page, false, nil
 }
 
+// ApplyRecords makes all changes, or none if a record does not have the expected epoch. A nil value
+// deletes a record.
 func (v *volume) ApplyRecords(_ context.Context, changes []cluster.RecordChange) error {
 	for _, c := range changes {
 		if c.Expect != cluster.AnyEpoch && v.records[c.Name].Epoch != c.Expect {
@@ -197,6 +199,7 @@ func TestDeleteUser(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// An id has 16 hex digits.
 		id := out[strings.Index(out, "UserId:")+len("UserId:"):][:16]
 		v.buckets = []cluster.Bucket{{Name: "b"}}
 		if out, err := v.run(t, "delete-user", "-i", id); !errors.Is(err, fault.NotEmpty) || out != "" {

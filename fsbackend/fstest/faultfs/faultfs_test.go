@@ -77,6 +77,7 @@ func TestNthOfKindAndName(t *testing.T) {
 			t.Errorf("write %d: %v, want %v", i, err, w)
 		}
 	}
+	// The file began as dots. The failed second write must have left its dot in place.
 	if got := below()[:4]; got != "0.2." {
 		t.Errorf("content %q", got)
 	}

@@ -183,6 +183,7 @@ func TestRandomMarkers(t *testing.T) {
 		for i := range 400 {
 			separator := "-/"[i%50/25] // the keys 25 to 49 of a group get a slash
 			key := fmt.Sprintf("%d%c%04d", i/50, separator, i)
+			// The suffix x marks a deleted key.
 			if random.IntN(30) > 0 {
 				key += "x"
 			} else if prefix := cluster.CommonPrefix(key, "", r.Delimiter); prefix != "" {

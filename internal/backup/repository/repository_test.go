@@ -113,6 +113,7 @@ func TestEachFileIsHealed(t *testing.T) {
 		// Make three snapshots, of 10, 80 and 150 contents.
 		for i := range 150 {
 			base.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
+			// Back up when i is 9, 79 and 149.
 			if i%70 == 9 {
 				must.Succeed(base, base.backup(keepAll))
 			}
@@ -156,6 +157,7 @@ func TestEachFileIsHealed(t *testing.T) {
 			}
 			short.backend.files[name] = short.backend.files[name][:size-1]
 			delete(gone.backend.files, name)
+			// Even a verification that reads no contents must notice a missing pack.
 			if strings.HasPrefix(name, "contents/") && gone.verify(0).Lost.Empty() {
 				gone.Errorf("a sample does not miss %s", name)
 			}

@@ -116,6 +116,8 @@ func TestWakeTogether(t *testing.T) {
 func TestTimeoutDuringSurge(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		// The queue lets one request run at a time. fill sets as many requests of user 1 aside as
+		// the queue allows.
 		q := New(1, 1<<20)
 		s := Sender{User: 1}
 		woken := fill(t, q, 1)

@@ -69,6 +69,7 @@ func parseConfig(file string, text []byte) (*Config, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "%s", file)
 	}
+	// path parses a path in the file, and makes a relative path start from the file's directory.
 	path := func(name string) (string, error) {
 		name, err := parse.Path(name)
 		if !filepath.IsAbs(name) {
@@ -79,6 +80,7 @@ func parseConfig(file string, text []byte) (*Config, error) {
 	c := &Config{Name: "your company account", Scopes: []string{"profile", "email"}, NameClaim: "preferred_username",
 		SessionTime: 12 * time.Hour}
 	r := reader{&yamldoc.Reader{Key: fieldName, Text: refuseCurlyQuotes}}
+	// The four names at the end of this call are the required fields.
 	r.object(root, yamldoc.Fields{
 		"name":               r.text(&c.Name),
 		"issuer":             yamldoc.Value(r.Reader, &c.Issuer, issuerURL),

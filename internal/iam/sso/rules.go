@@ -101,6 +101,7 @@ func (c *Config) usedClaims() []string {
 	for i := range c.Rules {
 		names = slices.AppendSeq(names, maps.Keys(c.Rules[i].When))
 	}
+	// The function union sorts the names and removes duplicates.
 	return union(names, nil)
 }
 

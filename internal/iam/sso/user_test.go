@@ -130,6 +130,8 @@ func TestAccountPages(t *testing.T) {
 		t.Error("a member has made a key of the owner")
 	}
 
+	// alice's key can make a bucket, until she signs on again with a group that lacks this right.
+	// Then a lead disables her, which must end her sessions.
 	key.posts("/buckets", "name=first", "Bucket first created")
 	w.signOn(alice("dev"), welcome) // the earlier session and its key lose the rights too
 	b.posts(keysPage, keyForm, "iam:CreateAccessKey")

@@ -43,6 +43,7 @@ func Open(path string, size int64) (*File, error) {
 // open opens or creates the file at the log's path. It closes the previous file only on success.
 func (l *File) open() error {
 	mode := os.O_WRONLY
+	// l.size is the limit of the log's size. The limit is 0 if somebody else rotates the log.
 	if l.size > 0 {
 		mode = os.O_RDWR // endLine reads the last byte
 		if err := os.MkdirAll(filepath.Dir(l.path), 0o750); err != nil {

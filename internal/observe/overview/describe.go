@@ -219,6 +219,7 @@ func (d *Describer) ask(ctx context.Context, rows []agent.Row) {
 			continue
 		}
 		work.Go(func() error {
+			// The functions that ask return a function that adds the answer to d.
 			add := func() {}
 			switch r.Service.Type() {
 			case cluster.TypeObject:

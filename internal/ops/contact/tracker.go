@@ -235,6 +235,7 @@ func (t *Tracker) Heard(now time.Duration, r Report) {
 	}
 }
 
+// endSilence forgets that the host was silent. It is called when the host answers or calls.
 func (p *peer) endSilence() {
 	p.silentSince = 0
 	p.refused = false

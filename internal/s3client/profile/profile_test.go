@@ -128,6 +128,7 @@ func TestNamedProfileComesFirst(t *testing.T) {
 	for _, region := range []string{"AWS_DEFAULT_REGION", "AWS_REGION"} {
 		setUp(t, usual, "", region+"=us-2", "AWS_ENDPOINT_URL=http://127.0.0.1:2", "AWS_ACCESS_KEY_ID=a",
 			"AWS_SECRET_ACCESS_KEY=b\r")
+		// Each wanted text has the URL of an object, the region, the access key and the secret key.
 		for name, want := range map[string]string{"vault": "http://127.0.0.1:1/files/k eu-1 id hush.",
 			"": "http://127.0.0.1:2/files/k us-2 a b."} {
 			if got := describe(t, name); got != want {

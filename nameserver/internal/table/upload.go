@@ -9,6 +9,7 @@ import (
 
 // EncodeUpload returns the value of TagUpload.
 func EncodeUpload(u *cluster.Upload) []byte {
+	// The 17 bytes are the format, the time of the start and the owner.
 	b := append(make([]byte, 0, 17+EntryBytes(&u.Template)), formatUpload)
 	b = binary.LittleEndian.AppendUint64(b, uint64(Millis(u.Initiated)))
 	b = binary.LittleEndian.AppendUint64(b, uint64(u.Owner))
