@@ -458,7 +458,8 @@ func (req *request) readIdentities(r *reader, action string, of entityLink) iden
 	q := req.r.URL.Query()
 	p := identitiesPart{Of: of, Find: strings.TrimSpace(q.Get("find"))}
 	p.listPart = readPart(r, action, of.Ref, func(e *entity.Entity) (rows []entityLink) {
-		// An identity can have a policy both attached and as its boundary. List it only once.
+		// An identity can have a policy both attached (the list "rights") and as its boundary. List
+		// such an identity only once.
 		rights, boundary, err := r.IdentitiesOf(e)
 		r.ok(err)
 		all := slices.Compact(r.links(slices.Concat(rights, boundary)...))

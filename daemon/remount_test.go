@@ -225,6 +225,7 @@ func TestHungMountReplaced(t *testing.T) {
 	}
 	m.volumes = path // The test changes the link to simulate other mounts.
 	m.table = filepath.Join(tmp, "mountinfo")
+	// The mount table spells a space as \040.
 	point := strings.ReplaceAll(filepath.Dir(m.real), " ", `\040`)
 	synctest.Test(t, func(t *testing.T) {
 		// mount writes a mount table with the root and the given lines.

@@ -216,6 +216,7 @@ func (e *Env) volumeCheck(s *Service, t *discovery.Topology) func(context.Contex
 			return nil
 		}
 		files := []discovery.StartFile{discovery.VolumeStartFile(volume)}
+		// The epoch 0 means that the store has no file of settings.
 		if settings.Epoch > 0 {
 			files = append(files, discovery.SettingsStartFile(settings))
 		}

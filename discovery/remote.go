@@ -290,6 +290,8 @@ type callerFailed struct{ error }
 
 // quietFor returns a lower bound for the time since the service last answered a call.
 func (r *remote[S]) quietFor() time.Duration {
+	// The time of the last answer is 0 if the service has never answered, and can be up to
+	// answerStep too early.
 	if last := r.answered.Load(); last != 0 {
 		return time.Duration(r.t.age()-last) - answerStep
 	}

@@ -176,6 +176,7 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 		list = append(list, x)
 	}
 	number, isTree := btree.ParseFileName(base)
+	// The small numbers that are added to offsets choose some byte inside the structure.
 	switch {
 	case isTree:
 		must.Succeed(t, btree.ScanFile(t.Context(), st.fs, discovery.ServiceDir(x.service), generation, number,

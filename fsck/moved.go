@@ -331,6 +331,8 @@ func (s *search) repairKey(ctx context.Context, k keyOf) (found int64, err error
 	if err != nil {
 		return 0, err
 	}
+	// The map has the versions that have got a new object. Their storage classes are corrected at
+	// the end.
 	changed := map[cluster.VersionID]bool{}
 	for i := range contents {
 		c := &contents[i]

@@ -49,6 +49,9 @@ func newMovedSite(t *testing.T, published bool) *movedSite {
 	for ; ; time.Sleep(time.Millisecond) {
 		source := c.Names[0].SlotReport()
 		receiver := c.Names[1].SlotReport()
+		// The source lacks the slots once it has given them away. The move has finished when the
+		// source has no names of these slots left, and the receiver has entered them in the slot
+		// table.
 		givenAway := !source.Lacks.Empty()
 		finished := source.Rest.Empty() && receiver.Unpublished.Empty()
 		// If the new slot table cannot be written, the move gets no further than the source giving

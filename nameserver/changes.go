@@ -282,6 +282,7 @@ func countChange(tx *store.Tx, k []byte, n int) error {
 // countReceived updates the stored length of a queue for a change that another name server adds or
 // removes during a move. exists says whether this server has that change already.
 func countReceived(tx *store.Tx, e *cluster.ReplicaEntry, exists bool) error {
+	// A nil value removes the change.
 	switch {
 	case e.Value != nil && !exists:
 		return countChange(tx, e.Key, 1)

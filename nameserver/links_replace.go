@@ -41,6 +41,7 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 	moved bool, err error) {
 	var used *guardItem
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
+		// Reset the results, because Update may call this function again.
 		used = nil
 		moved = false
 		if err := s.checkKey(tx, r.Bucket, r.Key); err != nil {
@@ -71,6 +72,7 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 		for _, c := range l.changed {
 			tx.Put(c.key, c.value)
 		}
+		// A request without a version is about a part.
 		g := table.Garbage{Kind: table.GarbageLink, Source: table.FromPart, Due: s.now() + s.delayMs(),
 			Bucket: r.Bucket,
 			ID:     r.Old.Object, Version: r.Version, Key: r.Key}

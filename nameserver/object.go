@@ -41,6 +41,7 @@ func (s *Server) CreateFromParts(ctx context.Context, r cluster.CreateEntryReque
 	if err != nil {
 		return cluster.Entry{}, err
 	}
+	// An object of parts has no embedded bytes.
 	return s.create(ctx, &r, nil, parts)
 }
 

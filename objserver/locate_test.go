@@ -89,6 +89,8 @@ func TestNeighbour(t *testing.T) {
 		data := content(1, 3<<20)
 		id := create(t, s, data)
 		client := &slowClient{}
+		// Before its first write, the client deletes the object. Before each write, it creates
+		// another object, which could take the freed blocks.
 		client.before = func() {
 			time.Sleep(time.Second)
 			if client.Len() == 0 {

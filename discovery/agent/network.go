@@ -119,6 +119,7 @@ func (n *network) note(now, heard time.Duration, h cluster.HostID, answered bool
 		p.missedAt = now
 	}
 	p.misses++
+	// The heartbeat must have arrived at least one unit of time after the first failed call.
 	stillSendsHeartbeats := heard >= p.missedAt+n.unit
 	if p.misses >= unreachableFrom && stillSendsHeartbeats {
 		p.unreachable = true

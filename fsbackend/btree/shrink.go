@@ -98,6 +98,8 @@ func (t *Tree) shrinkFile(ctx context.Context, f *fileSpace, keep *int) error {
 // wastes reports whether page i of the file is unused, and Shrink has not punched a hole for it
 // yet.
 func (f *fileSpace) wastes(i int) bool {
+	// A file of the home generation tracks its busy pages. A file of an older generation only
+	// tracks the pages that were released since Open.
 	if f.home {
 		return !f.busy.has(i) && !f.punched.has(i)
 	}

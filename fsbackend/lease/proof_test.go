@@ -508,6 +508,7 @@ func TestReadErrorsProveNothing(t *testing.T) {
 				w.writeManifest(l)
 				_ = l.Close()
 				o := w.options(1)
+				// A rule without an error makes the call fail with EIO.
 				o.FS = faultfs.New(w.fs, 1, faultfs.Rule{Ops: faultfs.OpOpen, Name: name, Count: 1})
 				_, err := Acquire(t.Context(), o)
 				if !errors.Is(err, syscall.EIO) || w.exists(dir+"/gen/0000000002.claim") {

@@ -160,6 +160,7 @@ func TestCleanupFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, files := cleanUp(t, newFS(t), func(*Options) {},
 			faultfs.Rule{Ops: faultfs.OpRemove, Err: fs.ErrNotExist, Land: faultfs.Whole})
+		// The map "files" has the files of each generation. Generation 1 must have none left.
 		if s.Err() != nil || files[1] != nil {
 			t.Errorf("files that are gone: %v, files %q", s.Err(), files[1])
 		}

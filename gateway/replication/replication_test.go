@@ -123,6 +123,8 @@ func (w *world) deliver(r *Replicator, list []cluster.Change) (left int) {
 		w.t.Fatal(err)
 	}
 	b := &cluster.Bucket{Name: "from", Attrs: []cluster.Attribute{{ID: cluster.AttrReplication, Value: value}}}
+	// The replicator only checks that the attribute for lifecycle rules exists, so any value will
+	// do.
 	if w.expires {
 		b.Attrs = append(b.Attrs, cluster.Attribute{ID: cluster.AttrLifecycle, Value: []byte{1}})
 	}
@@ -130,6 +132,7 @@ func (w *world) deliver(r *Replicator, list []cluster.Change) (left int) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	// Deliver returns a note for each change that must be delivered again.
 	for i := range notes {
 		if notes[i] != nil {
 			left++

@@ -54,6 +54,7 @@ const remoteScript = `%s </dev/null 2>/run/log$$; code=$?; [ $code = 0 ] || cat 
 func runOnMachine(ip, command string) (code int, err error) {
 	dialer := net.Dialer{Timeout: hangTimeout, KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: 2 * time.Second, Interval: 2 * time.Second, Count: 120}}
+	// A shell of the machine listens on this port (see nfs.sh).
 	conn, err := dialer.Dial("tcp", ip+":23")
 	if err != nil {
 		return 0, err

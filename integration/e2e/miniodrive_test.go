@@ -404,6 +404,7 @@ func TestMinIOObjectsElsewhere(t *testing.T) {
 	// must not help here.
 	set := newTwin(t)
 	cmd := set.command("minio")
+	// MinIO expands the pattern in its last argument, the directory.
 	cmd.Args[len(cmd.Args)-1] += "{1...4}"
 	set.server = harness.Start(t, cmd, syscall.SIGTERM)
 	awaitHealth(t, "http://"+set.Address+"/minio/health/cluster")

@@ -65,6 +65,7 @@ func newFleet(t *testing.T, n int) *fleet {
 func (s *fleet) addHost() *machine {
 	s.Helper()
 	m := &machine{s.rack.AddMachine(s.deb), s.T}
+	// The first of the manual's commands installs the package.
 	m.Run(installDeb(s.T)[0])
 	s.hosts = append(s.hosts, m)
 	return m

@@ -335,6 +335,7 @@ func (c *s3client) step() {
 		}
 	}
 
+	// Each roll constant is the lowest roll that chooses its operation.
 	switch {
 	case roll < rollPutIf:
 		c.put(key)

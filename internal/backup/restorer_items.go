@@ -274,6 +274,7 @@ func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, e
 	objects := w.objects
 	for i := range w.Parts {
 		p := &w.Parts[i]
+		// Count the objects of the part.
 		n := 0
 		for range p.Objects {
 			n++
@@ -291,6 +292,7 @@ func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, e
 		if err != nil {
 			return "", err
 		}
+		// The result is what was done to the last part that had an action, or else to the upload.
 		action = cmp.Or(done, action)
 		objects = objects[n:]
 	}

@@ -81,6 +81,7 @@ func takeFile(cmd *cobra.Command, args []string) (dir []string, err error) {
 		info, err := os.Stat(path)
 		return err == nil && info.IsDir()
 	}
+	// The arguments are [DIR] FILE, or only [DIR] if --file is given.
 	last := len(args) - 1
 	switch {
 	case cmd.Flags().Changed("file") && len(args) == 2:

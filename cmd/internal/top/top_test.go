@@ -166,6 +166,8 @@ ostor_s3gw_sender_req_total{sender="`+user+`"} 20
 	c.addNames(t.Context(), func(context.Context, ...string) admin.Names {
 		return admin.Names{account: {Account: "a@example.com"}, user: {Account: "a@example.com", User: "web"}}
 	})
+	// The expected tables have a single space in place of each run of white space. The output for
+	// scripts has the table of senders first, and the other output has it last.
 	const senders = " SENT BY *REQ/S IN/S OUT/S a@example.com/web 20 0 0 a@example.com 10 0 0"
 	for forScripts, want := range map[bool]string{
 		true:  "USER *REQ/S IN/S OUT/S ACCOUNT " + account + " 30 0 0 a@example.com",
@@ -178,6 +180,7 @@ ostor_s3gw_sender_req_total{sender="`+user+`"} 20
 		if !strings.HasSuffix(strings.Join(strings.Fields(out.String()), " "), want) {
 			t.Errorf("want %q at the end of\n%s", want, &out)
 		}
+		// Blank lines separate the tables, and the summary comes before the first one.
 		first := strings.Split(out.String(), "\n\n")[1]
 		if forScripts && " "+strings.Join(strings.Fields(first), " ") != senders {
 			t.Errorf("want %q as the first table of\n%s", senders, &out)

@@ -217,7 +217,8 @@ func TestSession(t *testing.T) {
 			strings.Contains(cookie, server.AccessKey) {
 			t.Errorf("the cookie is %q", cookie)
 		}
-		// No forged value may pass for a session.
+		// No forged value may pass for a session. The header has the form "NAME=VALUE; ATTRIBUTES".
+		// The value "not encrypted" is the JSON of a session in plain base64.
 		name, value, _ := strings.Cut(strings.SplitN(cookie, ";", 2)[0], "=")
 		for what, forged := range map[string]string{
 			"changed":       value[:len(value)-8] + "AAAAAAAA",

@@ -88,6 +88,7 @@ const (
 // access key, or with the keys, users and roles that stem from it.
 func Follow(log Log, accessKey string, since time.Time) (*Trail, error) {
 	t := &Trail{key: accessKey, ways: map[way]time.Time{}}
+	// The call sets t.grown, so the loop makes a first pass.
 	t.open(way{key: accessKey}, since)
 	// If the clocks of hosts differ, a new key can appear in the log before the change that made
 	// it. So read the log again until a pass finds no new means of access.

@@ -97,7 +97,8 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// A download counts as wrong if its bytes differ from those that were written with its ETag.
+// TestWrongBytes checks that a download counts as wrong if its bytes differ from those that were
+// written with its ETag.
 func TestWrongBytes(t *testing.T) {
 	t.Parallel()
 	h := newHistory()

@@ -297,7 +297,8 @@ func TestFileIsPrunedDuringItsRestore(t *testing.T) {
 	if err != nil || len(files) != 1 {
 		t.Fatal(files, err)
 	}
-	// Remove the file when the restore claims the name server, which is after the verification.
+	// Remove the file when the restore claims the name server, which is after the verification. The
+	// tiny delay keeps the rule from making the claim fail.
 	e := s.on(faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "*.claim", Delay: 1,
 		Then: func() { _ = os.Remove(files[0]) }}))
 	if _, err := FromFile(t.Context(), e, id, files[0]); err != nil {

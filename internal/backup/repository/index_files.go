@@ -177,6 +177,7 @@ func (x *index) save(ctx context.Context) (obsolete []file, err error) {
 	intact := true
 	for _, f := range small {
 		records, total, err := x.readFile(ctx, f)
+		// A damaged file reads as one without records.
 		intact = intact && total > 0
 		for _, r := range records {
 			if err == nil && !joined[r.pack.name] {

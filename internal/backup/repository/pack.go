@@ -225,6 +225,8 @@ func decodeTable(b []byte, size int64) (slots []slot, ok bool) {
 		step := Ref(d.number())
 		length := d.number()
 		ref += step
+		// Blob numbers must grow, the blob must lie within the pack, and offsets must fit into 32
+		// bits.
 		if step == 0 || length > uint64(size-offset) || size >= 1<<32 {
 			return nil, false
 		}

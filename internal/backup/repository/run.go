@@ -244,6 +244,8 @@ func (r *Repository) readRun(ctx context.Context, run Run, from []byte) Cursor {
 	pages := run.Pages
 	// Find the first page by binary search, because a run with long keys can have a hundred pages.
 	if len(from) > 0 && len(pages) > 1 {
+		// Start at the last page that has a block which begins before the starting key, or else at
+		// the first page.
 		start := sort.Search(len(pages)-1, func(i int) bool { return before(page(pages[i+1])) == 0 })
 		pages = pages[start:]
 	}

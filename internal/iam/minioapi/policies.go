@@ -172,6 +172,7 @@ func inlineName(of *entity.Entity, p entity.Inline) string {
 // describePolicy describes a policy. name is one of the names that [policiesOf] returns.
 func describePolicy(t *iam.Tx, name string) (info policyInfo, err error) {
 	info.PolicyName = name
+	// A name with a colon is that of an inline policy, or of a policy from the operator.
 	if strings.Contains(name, ":") {
 		info.Policy, err = unmanagedPolicy(t, name)
 		return info, err

@@ -184,6 +184,7 @@ func TestOutageTakesNothingThatTheRulesGive(t *testing.T) {
 	use := g.enter(alice("writers"))
 	// during lets some sign-ins fail in an outage, and then ends the outage.
 	during := func(all ...claims) {
+		// Let the store fail from its first call on. The value 0 lets it work again.
 		g.store.from.Store(1)
 		for _, who := range all {
 			if _, err := g.Admit(t.Context(), who); err == nil {

@@ -92,6 +92,8 @@ func TestLeadOutlastsSilence(t *testing.T) {
 	for _, hasStayed := range []bool{true, false} {
 		var p Planner
 		others := Sizes{3: 0}
+		// The first reading has the servers 1 and 2. The second lacks server 1, which has grown by
+		// LeastLead in the third.
 		p.Choose(Sizes{1: 0, 2: 0}, others, oneClass)
 		if hasStayed {
 			p.Retain([]cluster.ServiceID{1, 2})
