@@ -95,6 +95,7 @@ func refusedByIdentity(why policy.Reason) decision {
 // refuseMissing returns AccessDenied in place of the error for a missing key. The parameter
 // "listing" is the decision that has not allowed the caller to list that key.
 func (c *call) refuseMissing(t *target, listing decision) error {
+	// Describe the refusal as one of listing the bucket, so the target has no key.
 	r := c.refuseAs(errHidden, &target{bucket: t.bucket, settings: t.settings}, listKeys, listing)
 	r.reason = "The key or version does not exist, which the caller may only learn with s3:ListBucket."
 	r.hidden = true

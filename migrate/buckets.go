@@ -208,7 +208,7 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 
 	// Find out what the bucket needs.
 	lock, err := m.From.get(ctx, bucket, "object-lock")
-	// examine reports configurations that may not be read
+	// Go on if the lock configuration may not be read. The method examine reports that.
 	if err != nil && !s3client.IsForbidden(err) {
 		return err
 	}

@@ -255,6 +255,8 @@ func (r *records) ListOwned(ctx context.Context, q cluster.ListBucketsRequest) (
 	if q.Owner == 0 {
 		return page, fault.New(fault.Invalid, "a listing of owned buckets needs an owner")
 	}
+	// The second result of the callback is the size of a bucket's attributes, which counts towards
+	// the size of the page. It is 0 here, because the page has no attributes.
 	page.Buckets, page.More, err = listBuckets(ctx, r, q,
 		func(v replica.View, name string, value []byte) (cluster.OwnedBucket, int, error) {
 			// An index entry with details is longer than its format byte.

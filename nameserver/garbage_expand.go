@@ -61,6 +61,7 @@ func repeat[Position any](ctx context.Context, s *Server, at Position,
 	for done := false; !done; {
 		next := at
 		err := s.store.Update(ctx, func(tx *store.Tx) (err error) {
+			// The transaction frees space, so it is accepted even on a full disk.
 			tx.Frees()
 			next, done, err = step(tx, at)
 			return err

@@ -313,6 +313,8 @@ func (s *Server) ResolveMove(ctx context.Context, service cluster.ServiceID,
 		return fault.New(fault.Unavailable, "name server %s may have some names of %s, and cannot be opened", st.out.to,
 			service)
 	}
+	// SlotsCancel makes the receiver forget the move, unless it has taken the slots. Its reply says
+	// which is the case.
 	r, err := to.ReceiveSlots(ctx, cluster.SlotMessage{From: service, Move: st.out.id, Step: cluster.SlotsCancel})
 	if err != nil {
 		return err

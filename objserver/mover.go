@@ -197,6 +197,7 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 			which = append(which, b)
 		default:
 			err := s.copyLarge(ctx, b, *buf, out)
+			// A damaged block is skipped, and does not stop the move.
 			b.skip = fault.KindOf(err) == fault.Corrupt
 			if b.skip {
 				continue

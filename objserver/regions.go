@@ -78,6 +78,7 @@ func (b *regionBatch) add(a pools.Addr, length int64, first bool) error {
 	if err != nil {
 		return err
 	}
+	// The mask has one bit for each block of the region. A bit beyond the mask is an error too.
 	if e.record.Has(bit) || int(bit/8) >= len(e.record.Mask) {
 		return fault.New(fault.Internal, "block %v is in use already", a)
 	}

@@ -183,6 +183,7 @@ func TestRepairOf040DoesNotComeBack(t *testing.T) {
 		run.moved = []*movedObject{o}
 		must.Succeed(c, run.out.WriteHeaders([]pools.BlockHeader{movedBlock{o, 0}.header()}))
 		must.Succeed(c, run.commit(c.Context(), []*Repair{repair}))
+		// The second rebuild starts from the files that the first has written.
 		for range 2 {
 			if lost := f.rebuildAll(f.oldTree()); len(lost) != 1 {
 				c.Errorf("the rebuild has lost %v, want %v", lost, f.id)

@@ -411,6 +411,7 @@ func (r *repairer) afterScrub(ctx context.Context, damaged []Damage) []Damage {
 			continue
 		}
 		r.mu.Lock()
+		// The last argument says that the failure has not been logged yet.
 		r.remember(d.Object, errNoRecord, false)
 		r.mu.Unlock()
 		if err != nil {

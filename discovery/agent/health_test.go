@@ -41,7 +41,8 @@ func TestHealthOfLargeCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		// Each of 10 hosts reports a tenth of the servers, and a gateway.
+		// Each of 10 hosts reports a tenth of the servers, and a gateway. There are n/2 servers of
+		// each kind, so a host has n/20 of each.
 		const firstGateway = 0x8000000000000000
 		for i := range 10 {
 			b := discovery.Heartbeat{Host: cluster.HostID(i + 1), Boot: 1, Seq: 1, Wall: time.Now()}

@@ -254,6 +254,7 @@ func (r *Replica) maintain(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-tick.C:
+		// The state has changed. Element 0 is the channel for maintain.
 		case <-r.machine.changed[0]:
 		}
 	}

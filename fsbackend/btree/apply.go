@@ -347,6 +347,8 @@ func (a *applier) entry(c Change) (item, error) {
 	for i := range o.pages() {
 		buf := make([]byte, PageBytes)
 		n := copy(buf[pageHeaderBytes:], c.Value[i*overflowBytes:])
+		// An overflow page has no level and no key prefix. In place of a count of entries, its
+		// header has its index among the pages of the value.
 		putHeader(buf, id+PageID(i), a.tx, kindOverflow, 0, i, 0, pageHeaderBytes+n)
 		seal(buf)
 		if err := a.out.write(id+PageID(i), buf); err != nil {

@@ -69,6 +69,7 @@ func scattered(i int) []byte {
 // -bench Load -benchtime 1x.
 func BenchmarkLoad(b *testing.B) {
 	for b.Loop() {
+		// The two numbers are the count of batches and the count of keys in each batch.
 		figures(b, "sequential, 1 batch", 1, 1_000_000,
 			func(i int) []byte { return fmt.Appendf(nil, "bucket/directory/%012d", i) })
 		figures(b, "sequential, 100 batches", 100, 10_000,

@@ -207,7 +207,8 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 	items := b.items[:n]
 
 	// The common prefix is stored once, after the header. The keys are sorted, so the first and the
-	// last stored key determine it.
+	// last stored key determine it. A branch does not store the key of its first item, so skip is 1
+	// for a branch.
 	skip := b.skip()
 	var prefix []byte
 	if n > skip {

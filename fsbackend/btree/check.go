@@ -230,6 +230,7 @@ func (c *checker) walk(ctx context.Context, group *errgroup.Group, r ref, level 
 				childBounded = true
 			}
 			child := func() error { return c.walk(ctx, group, it.child, level-1, it.key, childHigh, childBounded) }
+			// The children of level 1 are leaves. An idle worker takes a leaf, if there is one.
 			if level == 1 && group.TryGo(child) {
 				continue
 			}

@@ -135,6 +135,7 @@ func (a *applier) writeSpace(root *Root) error {
 func (a *applier) writeMap(f *fileSpace) error {
 	buf := make([]byte, PageBytes)
 	f.encodeMap(buf[pageHeaderBytes:])
+	// The header of a map has no level, no count of entries and no key prefix.
 	putHeader(buf, f.mapPage.id, a.tx, kindMap, 0, 0, 0, PageBytes)
 	f.mapPage.crc = seal(buf)
 	return a.out.write(f.mapPage.id, buf)

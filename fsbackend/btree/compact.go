@@ -292,6 +292,7 @@ func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) e
 			s.next = bytes.Clone(child.key)
 			return nil
 		}
+		// Read the next few leaves concurrently, before they are visited one by one.
 		if level == 1 && i%readsAtOnce == 0 {
 			s.warm(children[i:min(i+readsAtOnce, len(children))])
 		}

@@ -65,7 +65,8 @@ func TestCompact(t *testing.T) {
 	fresh := newFS(t)
 	tr, after := thinned(t, fs, 40_000)
 
-	// For comparison, build a new tree with only the remaining keys.
+	// For comparison, build a new tree with only the remaining keys. after[2] has these keys,
+	// because the thinned tree is at LSN 2.
 	left := map[string]*string{}
 	for k, v := range after[2] {
 		left[k] = &v

@@ -152,7 +152,8 @@ const (
 // would wait for each leaf in turn. The number of leaves doubles with each call, so that a short
 // scan reads few leaves in vain.
 func (c *Cursor) readAhead(p *page, i int) {
-	// Do nothing if leaves from the last read-ahead are left, or if the child is cached.
+	// Do nothing if leaves from the last read-ahead are left, or if the child is cached. The level
+	// of leaves is 0.
 	if len(c.ahead) > 0 || c.s.g.cached(p.child(i), 0) != nil {
 		return
 	}

@@ -119,6 +119,7 @@ func (w *differ) edge(p *page, side func(*page) int) (key []byte, err error) {
 			return nil, err
 		}
 	}
+	// The descent has reached a leaf.
 	return p.items(nil, nil)[side(p)].key, nil
 }
 

@@ -115,7 +115,8 @@ func TestDiffReadsLittle(t *testing.T) {
 	longtest.Only(t, "counts the reads of one goroutine in a large tree")
 	tr := openTree(t, newFS(t), func(o *Options) { o.CacheBytes = 1 })
 
-	// Fill the tree with 10,000 keys for each of the prefixes a/ to d/.
+	// Fill the tree with 10,000 keys for each of the prefixes a/ to d/. The numbers in the keys are
+	// the multiples of 9, so b/45000 is in the middle of its prefix.
 	edits := map[string]*string{}
 	value := string(make([]byte, 500))
 	m := model{}

@@ -247,6 +247,7 @@ func (e dirEntry) append(b []byte) []byte {
 	return le.AppendUint64(b, 0) // The last 8 bytes are not used.
 }
 
+// decodeDirEntry decodes the output of dirEntry.append.
 func decodeDirEntry(b []byte) dirEntry {
 	le := binary.LittleEndian
 	return dirEntry{

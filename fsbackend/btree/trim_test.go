@@ -129,6 +129,7 @@ func TestTrimNothing(t *testing.T) {
 	rng := testseed.Rand(t)
 	fs := faultfs.New(newFS(t), 1)
 	tr := openTree(t, fs, func(o *Options) { o.FileBytes = 64 << 20 })
+	// The first batch puts 4000 keys, and the second deletes nine in ten of them.
 	batches, _ := thinOut(t, 2, 4000)
 	const idle, underLoad = true, false
 

@@ -236,8 +236,8 @@ func (o *Options) checkPermitted(s generations, takeover bool) error {
 
 // wait returns how long former owners may still reply after a new claim is durable. That depends on
 // the largest time unit N of these owners, because each owner computes its deadline with its own N.
-// For an unreadable claim, wait assumes the N of own.Slowest(). The result is never shorter than
-// least.Wait().
+// The result is never shorter than the wait of the profile "least". The profile "own" is that of
+// the new owner. For an unreadable claim, wait assumes the N of own.Slowest().
 func (s generations) wait(least, own Profile) time.Duration {
 	p := least
 	for _, f := range s.old {

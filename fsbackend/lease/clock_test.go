@@ -181,6 +181,7 @@ func TestNames(t *testing.T) {
 			t.Errorf("%s is boot %d of %q, want %d", name, k, id, want)
 		}
 	}
+	// The id of a service is the last part of its directory's name.
 	if id := serviceID(dir); id != 0x0800000000000001 {
 		t.Errorf("the service of %s is %016x", dir, id)
 	}

@@ -84,6 +84,7 @@ func TestCrashAtEverySync(t *testing.T) {
 			o := opts
 			clock := &oddClock{start: time.Now()}
 			o.Clock = clock
+			// Without MayLapse, a sleep beyond the deadline would end the ownership.
 			o.MayLapse = true
 			l, err := Acquire(t.Context(), o)
 			if err != nil {
@@ -170,6 +171,7 @@ func nthIOFails(t *testing.T, ops faultfs.Op, mustReport bool) {
 				t.Errorf("after operation %d failed: %v", n, err)
 				return
 			}
+			// The second owner had generation 2. Its release may exist although Release has failed.
 			if prior, _ := l.Inherits(); prior == 2 && !clean && !hasRelease(under) {
 				t.Errorf("after operation %d failed: inherits", n)
 			}

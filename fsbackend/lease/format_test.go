@@ -245,6 +245,7 @@ func TestRegisterBootTogether(t *testing.T) {
 	}
 
 	// The first process registers the boot just after the second has listed the empty directory.
+	// The rule has a tiny delay only so that it calls Then without making the listing fail.
 	var first uint64
 	slow := faultfs.New(f, 1, faultfs.Rule{Ops: faultfs.OpList, Delay: time.Nanosecond, Then: func() {
 		var err error

@@ -76,6 +76,8 @@ func (o *Options) readGenerationsOnce() (generations, error) {
 
 	// Read the generations from the newest backwards, up to the first one that has a manifest.
 	for g := s.highest; g > 0 && s.manifest == 0; g-- {
+		// Read the claim of the generation, and look for its manifest at the same time. A
+		// generation without any name in gen/ cannot have a manifest.
 		var f formerOwner
 		var manifest bool
 		err := together.Do(func() (err error) {

@@ -21,7 +21,8 @@ func TestManifestDisappears(t *testing.T) {
 			}
 		}
 		// The removal shows either as ESTALE from the sync, as on NFS, or as a missing directory
-		// after the manifest was opened.
+		// after the manifest was opened. The second rule has a tiny delay only so that it calls
+		// Then without making the open fail.
 		for _, rule := range []faultfs.Rule{
 			{Ops: faultfs.OpSync, Name: fsbackend.ManifestName, Err: syscall.ESTALE},
 			{Ops: faultfs.OpOpen, Name: fsbackend.ManifestName, Delay: 1, Then: remove},

@@ -183,6 +183,7 @@ type cachedListings struct {
 	names []string
 }
 
+// List returns the cached listing, and reads the directory only if none is cached.
 func (f *cachedListings) List(dir string) (_ []string, err error) {
 	if f.names == nil {
 		f.names, err = f.FS.List(dir)

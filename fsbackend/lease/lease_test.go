@@ -258,7 +258,8 @@ func TestLostClaim(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var other *Lease
 
-		// Host 2 makes its claim just after host 1 has listed gen/.
+		// Host 2 makes its claim just after host 1 has listed gen/. The rule has a tiny delay only
+		// so that it calls Then without making the listing fail.
 		f := faultfs.New(w.fs, 1)
 		f.Add(faultfs.Rule{Ops: faultfs.OpList, Name: "gen", Count: 1, Delay: time.Nanosecond,
 			Then: func() { other = w.acquire(w.options(2)) }})
@@ -522,6 +523,7 @@ func TestLostRaceForFreeService(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		// Just after host 1 has listed gen/, host 2 claims generation 1 and stops cleanly.
 		f := faultfs.New(w.fs, 1)
+		// A rule with a delay does not make the listing fail. It only calls Then afterwards.
 		f.Add(faultfs.Rule{Ops: faultfs.OpList, Name: "gen", Count: 1, Delay: time.Nanosecond, Then: func() {
 			other := w.acquire(w.options(2))
 			if err := errors.Join(other.Release(t.Context()), other.Close()); err != nil {

@@ -30,8 +30,9 @@ func (l *Lease) tidy(ctx context.Context, s generations) {
 	case <-ctx.Done():
 		return
 	}
-	// A slow listing may miss the removals. So on a shared mount, first wait until any such listing
-	// is too old to extend a lease.
+	// A slow listing by a former owner may miss both the claims that are removed and those that are
+	// made while it runs. So on a shared mount, first wait until any such listing is too old to
+	// extend a lease.
 	if !l.local && pause.For(ctx, s.wait(o.Profile.Slowest(), o.Profile)) != nil {
 		return
 	}

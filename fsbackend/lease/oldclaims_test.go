@@ -174,6 +174,7 @@ func TestOldClaimsWaitForNoLostHost(t *testing.T) {
 		lost.Evict()
 		must.Succeed(t, <-checked)
 		must.Succeed(t, l.Release(t.Context()))
+		// The claims and releases of generations 3 and 4 remain.
 		w.wantRecords(4)
 	})
 }

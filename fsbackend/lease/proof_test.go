@@ -431,6 +431,7 @@ func TestHigherClaimEndsTheWait(t *testing.T) {
 // renewal, although there is no higher claim.
 func TestVanishedClaimEndsTheOwner(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		// The first owner only uses up generation 1, so l is the lease of generation 2.
 		_ = w.acquire(w.options(1)).Close()
 		l := w.acquire(w.options(1))
 		if err := w.fs.Remove(dir + "/gen/0000000002.claim"); err != nil {

@@ -25,6 +25,8 @@ func (l *Lease) Resumed() uint32 {
 	if l.resumedFrom == 0 {
 		return 0
 	}
+	// Each process that resumes the generation moves the time in the claim forward by at least a
+	// second.
 	return uint32(l.claim.wall.Unix())
 }
 

@@ -176,6 +176,7 @@ func TestShortSleepDropsACachedListing(t *testing.T) {
 func TestLongLeaseNoticesAShortSleep(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		s := w.sleeperOn(&cachedListings{FS: w.fs}, w.options(1))
+		// The new claim stands for the successor. The owner's cached listing does not have it.
 		w.put(dir+"/gen/0000000002.claim", nil)
 		s.sleep(2 * Default.N)
 		time.Sleep(Default.Renewal() + time.Millisecond)

@@ -90,6 +90,7 @@ func TestNthIOFails(t *testing.T) {
 		return fsys, h
 	}
 	for _, land := range []faultfs.Land{faultfs.None, faultfs.Torn, faultfs.Whole} {
+		// Short runs try only a sample of the operations.
 		try := longtest.Sample(t, 18)
 		for n := 0; ; n++ {
 			if !try() {

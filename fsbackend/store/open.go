@@ -304,6 +304,8 @@ func newestManifest(fsys fsbackend.FS, dir string, below uint64) (*Manifest, err
 		if !damaged && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
+		// The manifest is missing or damaged. That is harmless only if the generation has no file
+		// that is written after its manifest.
 		names, listErr := fsys.List(fsbackend.GenerationDir(dir, g))
 		if listErr != nil && !errors.Is(listErr, fs.ErrNotExist) {
 			return nil, listErr

@@ -105,6 +105,7 @@ func TestInherit(t *testing.T) {
 			if err := s.Begin(t.Context()); err != nil || s.Stats().Updates != 0 {
 				t.Errorf("begin: %v, %d updates; want none, because there is a log", err, s.Stats().Updates)
 			}
+			// Write more records to the log. No checkpoint may move them to the tree.
 			for range 4 {
 				synctest.Wait()
 				mustUpdate(t, s, put(fmt.Sprint("k", n), strings.Repeat("v", 4000)))

@@ -138,6 +138,7 @@ func TestSalvageLongValue(t *testing.T) {
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("long", strings.Repeat("v", 30_000)))
 	mustClose(t, s)
+	// Remove the logs, so that the value exists only in the tree.
 	for name := range logsOf(t, fsys) {
 		if err := fsys.Remove(name); err != nil {
 			t.Fatal(err)

@@ -80,6 +80,7 @@ func (c *Conn) take(p []byte) (n int, err error) {
 		return i + 1, c.takeLine()
 	case inBody, inChunk:
 		n = len(p)
+		// r.left is negative if the length of the body is unknown.
 		if r.left >= 0 {
 			n = int(min(int64(n), r.left))
 			r.left -= int64(n)

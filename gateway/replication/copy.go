@@ -582,6 +582,8 @@ func (v *version) beginUpload(ctx context.Context, h http.Header) (upload, error
 	if err == nil && doc.ID == "" {
 		err = errNoUpload
 	}
+	// The upload consists of the query that selects it, the key as the destination has sent it, and
+	// the headers of the reply.
 	return upload{"uploadId=" + escape(doc.ID), s3client.Undisguised(doc.Key), reply}, err
 }
 

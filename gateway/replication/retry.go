@@ -44,6 +44,7 @@ func Lacking(value []byte) (destinations []string) {
 // to set them.
 func (v *version) refresh(ctx context.Context, c *change, copied string) error {
 	has := func(id uint16) bool { return cluster.GetAttribute(c.entry.Attrs, id) != nil }
+	// Lacking returns the destinations that have no copy.
 	updateFailed := len(Lacking(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica))) == 0
 	for _, u := range []struct {
 		what   string

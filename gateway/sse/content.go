@@ -220,6 +220,8 @@ func (d *decrypter) Write(p []byte) (int, error) {
 	defer buffers.Put(buf)
 	for rest := p; len(rest) > 0; {
 		size := saltBytes + d.c.lengthOf(d.next) + tagBytes
+		// d.left is the number of bytes that the range still needs. A chunk without content lies
+		// beyond the end of the object.
 		if d.left == 0 || size <= saltBytes+tagBytes {
 			return 0, errors.New("sse: more bytes than the range needs")
 		}

@@ -341,6 +341,7 @@ func (t *growth) memory() error {
 			return nil, err
 		}
 		peak, err := memoryOf(g.c.pids, "VmHWM")
+		// putCheckpoints returns the bytes written per PUT as its second value.
 		writtenPerPut := costs[1]
 		return []float64{float64(peak >> 20), writtenPerPut}, err
 	})

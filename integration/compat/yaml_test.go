@@ -34,6 +34,7 @@ func patchBetween(from, to object) object {
 		if existed && reflect.DeepEqual(old, value) {
 			continue
 		}
+		// A changed mapping gets a patch of its own in place of its whole value.
 		patch[key] = value
 		if inner, ok := value.(object); ok {
 			oldInner, _ := old.(object)

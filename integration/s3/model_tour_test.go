@@ -323,6 +323,7 @@ func (m *modelTour) settings() {
 		"<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>s3</KMSMasterKeyID></ApplyServerSideEncryptionByDefault>"+
 		"<BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes></Rule>"+
 		"</ServerSideEncryptionConfiguration>")
+	// The notifications have one rule for each kind of target. The kind is also the rule's prefix.
 	notifications := ""
 	for element, arn := range map[string]string{"Topic": "sns:::t", "Queue": "sqs:::t", "CloudFunction": "lambda:::t"} {
 		notifications += fmt.Sprintf("<%sConfiguration><%[1]s>arn:aws:%s</%[1]s><Event>s3:ObjectCreated:*</Event>"+
@@ -335,6 +336,8 @@ func (m *modelTour) settings() {
 		GetPublicAccessBlock GetBucketCors GetBucketEncryption GetBucketNotificationConfiguration GetBucketLocation
 		GetBucketPolicy GetBucketPolicyStatus GetBucketRequestPayment GetBucketVersioning`, inModel)
 
+	// Store and read each form of the settings that have several: the format of log keys, the unit
+	// of a default retention, and a website that either redirects or has documents.
 	for _, format := range []string{"<SimplePrefix/>",
 		"<PartitionedPrefix><PartitionDateSource>EventTime</PartitionDateSource></PartitionedPrefix>"} {
 		m.configure("logging", "<BucketLoggingStatus><LoggingEnabled><TargetBucket>more</TargetBucket><TargetPrefix>p"+

@@ -100,6 +100,7 @@ func compareObjects(t *testing.T, p *pair, bucket string) {
 // compareProperties sets and reads the headers, tags, retention, legal hold and ACL of an object,
 // with both clients.
 func compareProperties(t *testing.T, p *pair, bucket string) {
+	// like takes the error of our client's call, and makes the same call with Amazon's SDK.
 	ctx := t.Context()
 	o := s3api.Object{Bucket: bucket, Key: "a"}
 	h := s3api.Headers("Content-Type", "a/b", "Content-Encoding", "gzip", s3api.MetadataPrefix+"my_Name", "Zoë  x",

@@ -224,6 +224,7 @@ func (t *Tx) PutPolicy(name string, d entity.Document) error {
 	if err != nil || d == e.Versions.Current().Document {
 		return err
 	}
+	// The new version replaces the current one.
 	e.Versions.All = without(e.Versions.All, e.Versions.Current())
 	const asDefault = true
 	_, err = t.addVersion(&e.Versions, d, asDefault)

@@ -367,6 +367,7 @@ func (r *Relocation) askToSeal(ctx context.Context, s move.Server) error {
 func (r *Relocation) resumingAfter(step func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		err := step(ctx)
+		// There is nothing to resume unless the move has left the cluster stopped.
 		if err == nil || r.move.Stage() != move.Stopped {
 			return err
 		}

@@ -107,6 +107,8 @@ func TestCopyTakesOnlyKeysOfMinIO(t *testing.T) {
 // TestSecretsLeaveOlderStoresAlone checks that the secret files of MinIO's image give the root keys
 // to an existing store only if it began with them, as its marker file minio-secrets shows.
 func TestSecretsLeaveOlderStoresAlone(t *testing.T) {
+	// The image has both secret files. Of the two local directories, only "newer" has the marker
+	// file.
 	inFakeImage(t, "access_key=file", "secret_key=file-secret", "newer/minio-secrets=")
 	for local, want := range map[string]string{"older": "env", "newer": "file"} {
 		s := start{config: daemon.Config{Local: local, RootUser: "env", RootPassword: "env-secret"}}

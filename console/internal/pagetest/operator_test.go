@@ -215,7 +215,10 @@ func TestRoles(t *testing.T) {
 	root, _, _ := newCustomer(t, "roles")
 	const roles, role = "/account/roles", "/account/role?name=deploy"
 	_, page := root.get(roles)
+	// Take the suggested trust policy from the page's text area.
 	offered := html.UnescapeString(regexp.MustCompile(`(?s)<textarea[^>]*>(.*)</textarea>`).FindStringSubmatch(page)[1])
+	// The arguments of must and refuses are a text that the reply must have, the path, and the
+	// names and values of the form. The suggested policy trusts the account's root user.
 	root.refuses(400, "", roles, "name", "deploy", "policy", "{")
 	root.must(":root", roles, "name", "deploy", "policy", offered)
 	root.must("Policy attached", role, "do", "attach", "attached", "aws:AmazonS3ReadOnlyAccess")

@@ -91,6 +91,7 @@ func TestNthOfKindAndName(t *testing.T) {
 func TestEveryKindFails(t *testing.T) {
 	t.Parallel()
 	f, h, _ := setup(t)
+	// file drops the file from the result of an open or create, and returns only the error.
 	file := func(h fsbackend.File, err error) error { return err }
 	for op, run := range map[faultfs.Op]func() error{
 		faultfs.OpCreate: func() error { return file(f.Create("new")) },
@@ -182,7 +183,8 @@ func TestEachReachesEveryOperation(t *testing.T) {
 func TestLand(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		land  faultfs.Land
+		land faultfs.Land
+		// check gets the count that WriteAt has returned, and the real content of the file.
 		check func(n int, got string) bool
 	}{
 		{faultfs.None, func(n int, got string) bool { return n == 0 && got == dots }},
@@ -217,6 +219,7 @@ func TestBudget(t *testing.T) {
 	if _, err := h.WriteAt(make([]byte, 600), 0); err != nil {
 		t.Fatal(err)
 	}
+	// Only 400 of the 1000 bytes are left for the second write.
 	n, err := h.WriteAt(bytes.Repeat([]byte("x"), 600), 0)
 	if n != 400 || !errors.Is(err, syscall.ENOSPC) || !errors.Is(err, fault.NoSpace) {
 		t.Errorf("wrote %d, %v; want 400 and ENOSPC", n, err)

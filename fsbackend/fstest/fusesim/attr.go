@@ -82,6 +82,7 @@ func (s *sim) checkAttr(name, value string) syscall.Errno {
 		}
 	case "failure-domain":
 		switch value {
+		// A failure domain can be given by its name or by its number.
 		case "disk", "host", "rack", "row", "room", "0", "1", "2", "3", "4":
 			ok = true
 		}

@@ -523,6 +523,7 @@ func TestFlipAndLie(t *testing.T) {
 	w := newWorld(t, 1, Options{})
 	clean := strings.Repeat(".", 900)
 	h := w.file(0, "f", clean)
+	// One read returns a flipped bit, and the next read is clean again.
 	w.rule(Rule{Ops: "read", Flip: 1, Count: 1})
 	got := read(t, w.hosts[0], "f")
 	d := 0
@@ -533,6 +534,7 @@ func TestFlipAndLie(t *testing.T) {
 		t.Errorf("%d bits flipped, want 1", d)
 	}
 	w.want(0, "f", clean)
+	// A write reports success, but changes nothing.
 	w.rule(Rule{Ops: "write", Lie: true, Count: 1})
 	w.put(h, "never", 0)
 	if b, err := os.ReadFile(filepath.Join(w.root, "source", "f")); err != nil || string(b) != clean {

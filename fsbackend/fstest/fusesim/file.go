@@ -127,6 +127,7 @@ func (f *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadRe
 	if errno != fs.OK {
 		return nil, errno
 	}
+	// The rule says how many random bits of the result to flip.
 	for range v.flip {
 		if n > 0 {
 			buf[f.host.sim.intn(n)] ^= 1 << f.host.sim.intn(8)
@@ -180,6 +181,7 @@ func (f *file) Write(ctx context.Context, data []byte, off int64) (uint32, sysca
 		f.writePart(data, off, v.land)
 		return 0, v.errno
 	}
+	// If the budget does not cover the whole write, write the part that fits and return ENOSPC.
 	fits := f.host.spend(int64(len(data)))
 	if fits == 0 && len(data) > 0 {
 		return 0, syscall.ENOSPC

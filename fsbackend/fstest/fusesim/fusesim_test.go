@@ -81,7 +81,8 @@ func intercept(host int, op faultfs.Op, name string) syscall.Errno {
 }
 
 // mount starts a process that serves n hosts on a new source directory. It returns the file systems
-// of the hosts, and the source directory.
+// of the hosts, and the source directory. opts has at most one element, whose Stores are names of
+// directories that mount creates.
 func mount(t *testing.T, n int, opts ...Options) ([]fsbackend.FS, string) {
 	t.Helper()
 	needFUSE(t)
@@ -137,6 +138,7 @@ func mount(t *testing.T, n int, opts ...Options) ([]fsbackend.FS, string) {
 		t.Fatalf("the server printed %q, %v", line, err)
 	}
 	t.Cleanup(func() {
+		// The server unmounts and ends when its standard input is closed.
 		_ = stdin.Close()
 		if err := cmd.Wait(); err != nil {
 			t.Errorf("the server of the mounts: %v", err)

@@ -154,7 +154,8 @@ func (h *simHost) enter(
 
 // wait blocks an operation until the channel "until" is closed. If the calling process is killed,
 // wait returns EINTR, but still queues the operation, in the form that "late" returns, to be done
-// later. Other signals are ignored, because a Go program often sends them to itself.
+// later. Any signal to that process cancels ctx. wait ignores signals that do not kill, because a
+// Go program often sends them to itself.
 func (h *simHost) wait(ctx context.Context, until chan struct{}, late func() func() syscall.Errno) syscall.Errno {
 	h.waiting.Add(1)
 	defer h.waiting.Add(-1)

@@ -172,6 +172,7 @@ func (in *inode) allocate(host int, mode uint32, off, length int64) syscall.Errn
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	e := entry{kind: didAllocate, host: host, off: off, end: off + length, mode: mode, length: length}
+	// The mode of a plain allocation has no flag other than KEEP_SIZE.
 	if mode&^unix.FALLOC_FL_KEEP_SIZE == 0 {
 		e.end = off // a plain allocation replaces no bytes
 	}

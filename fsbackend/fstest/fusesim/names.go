@@ -158,7 +158,8 @@ func (n *names) change(host int, do func() syscall.Errno, touched ...string) sys
 		n.showOld(host, op.changes[1])
 	}
 
-	// Remember only the changes that a power cut can undo.
+	// Remember only the changes that a power cut can undo. The rename of a directory is not among
+	// them. Only the target of a directory has a mode.
 	dirMoved := isRename && op.changes[0].before.mode != 0
 	op.changes = slices.DeleteFunc(op.changes, func(c nameChange) bool {
 		unchanged := c.before == c.after
@@ -318,6 +319,7 @@ func (n *names) restore(name string, t target) error {
 		return err
 	}
 	defer n.unref(now)
+	// Only the target of a directory has a mode.
 	bothDirectories := now.mode != 0 && t.mode != 0
 	if now == t || bothDirectories {
 		return nil

@@ -78,6 +78,8 @@ func (n *node) runNow(ctx context.Context, op faultfs.Op, do func() syscall.Errn
 func (n *node) change(
 	ctx context.Context, op faultfs.Op, do func() syscall.Errno, late func() error, names ...string,
 ) syscall.Errno {
+	// tracked wraps a change of names so that the simulator records it, for example to undo it at a
+	// power cut.
 	tracked := func(do func() syscall.Errno) func() syscall.Errno {
 		return func() syscall.Errno { return n.host.sim.changeNames(n.host.number, do, names...) }
 	}
@@ -276,6 +278,7 @@ func (n *node) Link(
 		inode, errno = n.LoopbackNode.Link(ctx, to, name, out)
 		return errno
 	}, func() error { return syscall.Link(from, n.host.sim.abs(full)) }, full)
+	// The inode is nil if a rule with Lie has skipped the operation.
 	if errno != fs.OK || inode == nil {
 		return nil, errno
 	}

@@ -114,6 +114,7 @@ func (r Rule) compile(hosts int) (*active, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A match against the empty name only checks the syntax of the glob.
 	if _, err := path.Match(r.Name, ""); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "fusesim: name %q", r.Name)
 	}

@@ -275,8 +275,8 @@ func endOf(n, asked int) error {
 	return nil
 }
 
-// majority returns the index of a copy that more than half of the copies agree with, -1 if there is
-// none.
+// majority compares the bytes [from, to) of the copies in bufs. It returns the index of a copy that
+// more than half of the copies agree with, or -1 if there is none.
 func majority(bufs [][]byte, from, to int) int {
 	for i := range bufs {
 		votes := 0
@@ -452,8 +452,8 @@ func (in *inode) mend(m *mended) error {
 		return nil
 	}
 
-	// Go through all directories in the order of their rank for this file, until it has enough
-	// copies.
+	// Go through all directories in the order of their rank for this file, until the file has its
+	// normal number of copies.
 	for _, i := range c.st.place(c.key, len(c.st.dirs)) {
 		if len(have) >= c.want.norm {
 			break
@@ -465,6 +465,7 @@ func (in *inode) mend(m *mended) error {
 		if err != nil {
 			return err
 		}
+		// Fill the new copy from the remaining copies, one MiB at a time.
 		b := make([]byte, 1<<20)
 		for off := int64(0); off < size; off += int64(len(b)) {
 			n, err := c.ReadAt(b, off)

@@ -130,10 +130,12 @@ func TestLossOfEveryCopyIsAnError(t *testing.T) {
 // two copies and they differ, the read must return an error.
 func TestReadRepairs(t *testing.T) {
 	t.Parallel()
+	// Each file in the directory "d" gets three copies, one in each of the three stores.
 	w, _ := storeWorld(t, 3, "3")
 	clean := strings.Repeat("c", 900)
 	w.file(0, "d/f", clean)
 	w.do(Request{Do: "flip", Name: "d/f", Store: 1, Bits: 5, Seed: 2})
+	// copyOf returns the content of the only file in a directory of Options.Stores.
 	copyOf := func(store int) string {
 		m, err := filepath.Glob(filepath.Join(w.root, fmt.Sprint("store", store), "*"))
 		must.Succeed(t, err)

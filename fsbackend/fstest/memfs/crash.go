@@ -156,6 +156,7 @@ func set(names map[string]*node, c nameChange) {
 func (f *FS) makeNamesDurable(dir *node, which func(string) bool) {
 	rest := f.pending[:0]
 	for _, op := range f.pending {
+		// Move the selected changes from the pending operation to the durable names.
 		op = slices.DeleteFunc(op, func(c nameChange) bool {
 			if c.dir != dir {
 				return false

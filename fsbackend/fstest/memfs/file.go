@@ -30,6 +30,7 @@ func (f *file) usable(op string, toWrite bool, off, length int64) error {
 		return pathError(op, f.name, fs.ErrClosed)
 	case toWrite && !f.writable:
 		return pathError(op, f.name, syscall.EBADF)
+	// The sum is negative if the end of the range overflows.
 	case off < 0 || length < 0 || off+length < 0:
 		return pathError(op, f.name, syscall.EINVAL)
 	}

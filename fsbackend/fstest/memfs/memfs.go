@@ -162,6 +162,7 @@ func (f *FS) parent(name string) (dir *node, base string, err error) {
 	if name == "" || !fsbackend.ValidName(name) {
 		return nil, "", syscall.EINVAL
 	}
+	// For a name without a slash, the index is -1. The parent is then "", which is the root.
 	at := strings.LastIndexByte(name, '/')
 	dir, err = f.lookup(name[:max(at, 0)])
 	if err != nil {

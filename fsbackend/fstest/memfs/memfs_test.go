@@ -121,6 +121,8 @@ func TestCrashKeepsAnySubset(t *testing.T) {
 	write(t, h, 2, "B")
 	write(t, h, 0, "C")
 	wantOutcomes(t, outcomes(t, f, "a"), "....", "A...", "..B.", "C...", "A.B.", "C.B.")
+	// After a sync, the file is shortened and extended again. A crash may keep neither truncation,
+	// the first, or both. The second alone changes nothing.
 	must.Succeed(t, h.Datasync())
 	must.Succeed(t, h.Truncate(2))
 	must.Succeed(t, h.Truncate(4))
@@ -307,6 +309,7 @@ func TestCapacity(t *testing.T) {
 		t.Errorf("allocate over the capacity: %v", err)
 	}
 	write(t, h, 0, strings.Repeat("y", 60<<10)) // existing pages can be overwritten
+	// A hole of 32 KiB makes room for the refused 8 KiB. Then 60 - 32 + 8 KiB are in use.
 	must.Succeed(t, h.PunchHole(0, 32<<10))
 	write(t, h, 60<<10, strings.Repeat("z", 8<<10))
 	if got := f.Used(); got != 36<<10 {

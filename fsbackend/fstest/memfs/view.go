@@ -116,6 +116,7 @@ func (v *view) write(p []byte, off int64) {
 		case s.p == &zeroPage && isZero(p[:n]):
 			// Zeroes need no page of their own.
 		case s.owner == v.own:
+			// The page belongs to this view alone, so change it in place.
 			copy(s.p[inPage:], p[:n])
 		case n == pageBytes:
 			// Use the caller's bytes as the page. It has no owner, so the next write copies it.

@@ -158,6 +158,7 @@ func (c *Cache) Wrote(id any, p []byte, off int64, direct bool) {
 	if len(pages) == 0 {
 		return
 	}
+	// Visit each page that the write touches. "at" is the offset at which the page begins.
 	for at := off &^ (pageBytes - 1); at < off+int64(len(p)); at += pageBytes {
 		pg := pages[at/pageBytes]
 		switch {
@@ -165,6 +166,7 @@ func (c *Cache) Wrote(id any, p []byte, off int64, direct bool) {
 		case direct:
 			pg.direct = true
 		default:
+			// Copy the part of the write that lies within this page.
 			from, to := max(at, off), min(at+pageBytes, off+int64(len(p)))
 			copy(pg.data[from-at:to-at], p[from-off:])
 		}

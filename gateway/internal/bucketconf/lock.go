@@ -53,6 +53,7 @@ func DecodeLock(b []byte) (*s3.DefaultRetention, error) {
 	if b[1] == lockModeNone {
 		return nil, nil
 	}
+	// b[1] is the mode, and b[2] the unit of the period.
 	d := &s3.DefaultRetention{Mode: RetentionMode(b[1] == lockModeCompliance)}
 	n := int64(binary.LittleEndian.Uint32(b[3:]))
 	if b[2] == lockUnitDays {

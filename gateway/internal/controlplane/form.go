@@ -73,6 +73,7 @@ func (f *Form) NeedsFreshKey() bool { return f.IAM || sts.MakesKeys(f.Get("Actio
 
 // AnswerSTS answers a form for the Security Token Service. arn names its signer.
 func (a *APIs) AnswerSTS(r *Request, f *Form, arn string) error {
+	// Give no new keys to a caller whose own key may have been revoked.
 	if sts.MakesKeys(f.Get("Action")) {
 		if err := RequireFresh(r.Sig); err != nil {
 			return err

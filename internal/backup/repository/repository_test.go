@@ -301,6 +301,8 @@ func TestContentsAreStoredOnce(t *testing.T) {
 	}
 	must.Succeed(t, s.backup(keepAll))
 	before, _ := s.below("contents/")
+	// Add new keys with the contents of every 37th old key. The first round then deletes the index
+	// files, so that the second runs without them.
 	for _, prefix := range []string{"with the index", "without it"} {
 		for i := 0; i < packBlobs+4000; i += 37 {
 			s.now[fmt.Sprint(prefix, i)] = fmt.Sprint("content", i)

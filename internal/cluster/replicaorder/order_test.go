@@ -154,6 +154,8 @@ func TestHeaders(t *testing.T) {
 func FuzzAttributes(f *testing.F) {
 	f.Add(Record{Position{noon, 9, id(2)}, 7, true, at(1)}.Encode())
 	f.Add(Stamp{noon, 255}.Attribute(cluster.AttrTags).Value)
+	// The third seed is a value of AttrReplica: its format, its status, and the copies by
+	// destination.
 	f.Add([]byte("\x01\x04" + `{"":"far/null"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e := &cluster.Entry{Attrs: []cluster.Attribute{{ID: cluster.AttrReplica, Value: b},

@@ -139,6 +139,7 @@ func (c *call) assumeNamedRoleWithToken(arn entity.ARN, token string) error {
 		tokenClaims["aud"] = audience
 		withheld := claims.Withheld(tokenClaims)
 		values := func(key string) []string { return c.tokenValues(key, idp, tokenClaims) }
+		// RefusesToken returns the action that the trust policy refuses, or "" if it refuses none.
 		action := role.RefusesToken(idp, &a, values, withheld)
 		if action == "" {
 			subject, _ := tokenClaims["sub"].(string)

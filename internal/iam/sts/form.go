@@ -101,6 +101,7 @@ func (c *call) duration(usual, longest time.Duration) (time.Duration, error) {
 	if !c.Form.Has("DurationSeconds") {
 		return usual, nil
 	}
+	// The shortest duration is 900 seconds, as at Amazon.
 	most := int(longest / time.Second)
 	seconds, err := strconv.Atoi(c.Form.Get("DurationSeconds"))
 	if err != nil || seconds < 900 || seconds > most {

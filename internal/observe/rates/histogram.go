@@ -38,6 +38,7 @@ func (h *histogram) quantile(share float64) float64 {
 	lowerCount := 0.0
 	lowerLimit := 0.0
 	for _, limit := range limits {
+		// h.upTo has the cumulative count of requests for each upper limit.
 		count := h.upTo[limit]
 		if count >= rank && count > lowerCount {
 			return lowerLimit + (limit-lowerLimit)*(rank-lowerCount)/(count-lowerCount)

@@ -12,6 +12,7 @@ func TestCephQuotas(t *testing.T) {
 		"/m/a/full":  {"ceph.quota.max_bytes": 50, "ceph.dir.rbytes": 55},
 		"/m/too-big": {"ceph.quota.max_bytes": 9000},
 	}
+	// For each directory, want has the free bytes and the size.
 	for dir, want := range map[string][2]uint64{"/m/b": {500, 1000}, "/m/too-big": {500, 1000}, "/m/a": {30, 100},
 		"/m/a/wide/store": {30, 100}, "/m/a/full": {0, 50}} {
 		free, size := withinCephQuotas(dir, 500, 1000, func(dir, name string) uint64 { return quotas[dir][name] })
