@@ -407,6 +407,7 @@ func TestDamagedFile(t *testing.T) {
 	var points []Point
 	for range 4 {
 		points = append(points, v.mustRun().Point)
+		// Change 30 records, beginning at a random one.
 		v.change(id, 1+v.rng.IntN(1900), 30)
 		v.now = v.now.Add(time.Hour)
 	}

@@ -66,6 +66,7 @@ func TestEmptyNameServer(t *testing.T) {
 		{"the volume file is there", true, []string{"volume"}, "no generation is there"},
 		{"the claims are there", true, []string{"volume", "gen", "0000000001.claim"}, "since generation 1 has served"},
 	} {
+		// The site has 506 names, half of them on each name server.
 		st := newSiteOf(t, 506, killed)
 		if tc.served {
 			st.markServed()

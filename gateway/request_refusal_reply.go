@@ -184,6 +184,9 @@ func (c *call) mayNot(action, bucket, key string) string {
 // policyClause returns the end of the message of an AccessDenied: which kind of policy has refused
 // an action.
 func (d *decision) policyClause(action string) string {
+	// The field own.Denier is the statement of the caller's own policies that denies the action,
+	// and d.why.Denier is that of the bucket's policy. If neither is set, no policy has allowed the
+	// action.
 	own := d.why.Identity
 	kind := "resource-based policy"
 	if d.Rule == access.IdentityDenies && d.why.Denier.IsZero() {

@@ -443,6 +443,8 @@ func TestOnlyKnownKeysAreShown(t *testing.T) {
 	for _, skew := range []time.Duration{0, time.Hour} {
 		s.gateway.clock = func() time.Time { return time.Now().Add(skew) }
 		_, why := s.ask(ask{method: "GET", target: "/box/k", key: swapped})
+		// The explanation shows the first four characters and the length, names no user, and has no
+		// more of the key in its reason.
 		if why.sender.AccessKey != "wJal... (22 characters)" || why.sender.UserID != 0 || why.reason == "" ||
 			strings.Contains(why.reason, "rXUt") {
 			t.Errorf("explained as %+v", why)

@@ -156,6 +156,7 @@ func TestBackupDamage(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
+	// Cut the backup off, and flip a bit in it, at about a hundred evenly spaced offsets.
 	for i := 0; i < len(b); i += 1 + len(b)/97 {
 		try(fmt.Sprintf("cut at %d", i), b[:i])
 		c := bytes.Clone(b)

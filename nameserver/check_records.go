@@ -102,6 +102,7 @@ func checkOverflow(r getter, b *cluster.Bucket) error {
 	if err != nil {
 		return err
 	}
+	// The number 15 is that of the invariant in the list in check.go.
 	for _, ref := range refsIn(b.Attrs) {
 		if !slices.Contains(listed, ref) {
 			return violated(15, "a large setting of bucket %q is not in its list", b.Name)

@@ -274,6 +274,7 @@ func (s *Server) setClass(ctx context.Context, bucket cluster.BucketID, f *dueNa
 		if err != nil {
 			return err
 		}
+		// The argument false asks for the version with this id, and not for the null version.
 		e, current, err := k.find(f.version, false)
 		if err != nil || e == nil {
 			return err

@@ -62,6 +62,8 @@ func (l serverConn) Call(ctx context.Context, op uint16, request, reply []byte) 
 	if l.v.old && needsTickets {
 		return nil, fault.NotSupported
 	}
+	// An accident hits only the next change, and happens once. The request is copied, because the
+	// accident may deliver it later.
 	if accident := l.v.accident; accident != nil && !wire.Idempotent(op, request) {
 		l.v.accident = nil
 		request = slices.Clone(request)

@@ -138,6 +138,7 @@ func (f *file) unmark(block uint32) bool {
 	}
 	f.busy.clear(block)
 	f.free++
+	// The field searchFrom is an index in the bitset busy, whose words have 64 bits.
 	f.searchFrom = min(f.searchFrom, int(block/64))
 	f.setSpare(block)
 	f.changedAt[block/f.geo.BlocksPerRegion] = f.clock.Load()

@@ -53,7 +53,8 @@ func BenchmarkFindSpace(b *testing.B) {
 	}
 	defer p.Close()
 	owned := func() error { return nil }
-	// Make the calls of one search of the janitor for space to give back.
+	// Make the calls of one search of the janitor for space to give back. A file is retired after 3
+	// calls have found it empty, and 1000 limits the holes and the truncations.
 	for b.Loop() {
 		p.RetireEmpty(3)
 		n, err1 := p.PunchSpare(b.Context(), 1000, owned)

@@ -103,6 +103,7 @@ func (f *file) findSpare() {
 // setSpare notes that a free block has space. The caller holds mu.
 func (f *file) setSpare(block uint32) {
 	per := f.geo.BlocksPerRegion
+	// Remember the time if this block is the first spare one of its region.
 	if region := block / per; f.spare.count(region*per, (region+1)*per) == 0 {
 		f.spareSince[region] = f.clock.Load()
 	}

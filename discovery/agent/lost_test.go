@@ -300,6 +300,8 @@ func TestFrozenProcessesAreNotFenced(t *testing.T) {
 	kind := setup{quick: true, onCephFS: true, fences: true}
 	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.settle()
+		// Cut host 2 off from the others. In the end, wantFenced without arguments checks that
+		// nobody has tried to fence it.
 		s.setNetwork(s.hosts[2])
 		s.hosts[2].freeze()
 		s.wantTakeoverWithin(s.hosts[2], 2*unit+shortWait)

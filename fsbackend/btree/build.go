@@ -147,6 +147,8 @@ func (b *builder) halve() int {
 
 	// Compute the size of the right page for each split: right[i] is for the items [i, n).
 	right := make([]int, n+1)
+	// The variables describe the right page: the length of the common prefix of its keys, the
+	// number of its keys, and its bytes before that prefix is taken out.
 	lcp := 0
 	keys := 0
 	raw := 0

@@ -38,6 +38,8 @@ func TestSearchMissesNameServer(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, r *Reader) {
 		time.Sleep(time.Second) // so that each check below comes just after a search
+		// In each round, "away" says whether the name server is unreachable, and "fails" whether
+		// the job must report trouble afterwards.
 		for i, round := range []struct{ away, fails bool }{{true, false}, {false, false}, {true, false}, {true, true},
 			{false, false}} {
 			v.away.Store(round.away)

@@ -244,6 +244,7 @@ func TestErrors(t *testing.T) {
 			"HTTP_A(B=1"}), "Status: 400 "},
 		"HEAD with long headers": {ask(1, []string{"REQUEST_METHOD=HEAD", "REQUEST_URI=/k", "HTTP_HOST=x",
 			"HTTP_A=" + strings.Repeat("a", 48<<10)}), "Status: 431 "},
+		// The last two requests lack the empty record that ends a body.
 		"a body that does not come": {bytes.TrimSuffix(ask(1, []string{"REQUEST_METHOD=PUT", "REQUEST_URI=/stall",
 			"HTTP_HOST=x", "CONTENT_LENGTH=5"}), record(stdin, 1, "")), "i/o timeout"},
 		"no chunked body": {bytes.TrimSuffix(ask(1, []string{"REQUEST_METHOD=PUT",

@@ -184,11 +184,14 @@ func TestDeletionBeforeDowntime(t *testing.T) {
 func TestNameOfDeletedBucket(t *testing.T) {
 	t.Parallel()
 	d := newDay(t)
+	// At 5:10, account 1 creates the bucket, stores 100 bytes, and deletes the bucket. At 5:20,
+	// account 2 creates it again, and stores 7 bytes.
 	first := d.at(5, 10).create("box", 1)
 	d.put(first, "a", 100)
 	d.remove(first)
 	d.put(d.at(5, 20).create("box", 2), "a", 7)
 	d.at(6, 3).record()
+	// A row has the hour, the stored bytes, the objects, and the bytes uploaded in that hour.
 	d.want(userSeries(1), row{5, 0, 0, 100})
 	d.want(userSeries(2), row{5, 7, 1, 7})
 	d.want(bucketSeries("box"), row{5, 7, 1, 7})

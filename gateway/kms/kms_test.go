@@ -216,6 +216,7 @@ func TestCache(t *testing.T) {
 		}
 	}
 	calls(2, "errors")
+	// The cache stays within its bound when more keys are added than fit.
 	for i := range maxKeys + 10 {
 		c.put(c.shared, fmt.Sprint(i), first)
 	}

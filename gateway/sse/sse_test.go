@@ -207,6 +207,7 @@ func TestEnvelope(t *testing.T) {
 				t.Errorf("method %d opens with %s", e.Method, name)
 			}
 		}
+		// An envelope with one flipped bit must not open, and a truncated one must not be decoded.
 		for i := range stored {
 			changed := bytes.Clone(stored)
 			changed[i] ^= 1

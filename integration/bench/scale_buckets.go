@@ -136,6 +136,7 @@ func manage[R any](cl *client, method, path string, request any) (R, error) {
 		if err != nil {
 			return nil, err
 		}
+		// Use a client that signs the hash of the body.
 		signer := &client{c: cl.c, http: cl.http}
 		signer.c.sign = "signed"
 		r.URL.Scheme = "http"

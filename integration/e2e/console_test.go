@@ -491,6 +491,7 @@ func TestConsoleUploadOverRestart(t *testing.T) {
 	c := openConsole(t, s)
 	c.do("begin", chromedp.Navigate(s.console+"/buckets/restart"),
 		chromedp.SetUploadFiles(css("[data-files]"), []string{name}))
+	// The script waits until the progress bar exists and shows more than 50 MB.
 	c.await("+(document.querySelector('#uploads progress') || {}).value > 50e6")
 
 	// Stop the server after the first 50 MB. The upload must wait, and complete after the restart.

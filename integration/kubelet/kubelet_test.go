@@ -214,6 +214,8 @@ func oldCluster(s *operator) {
 // accidents kills the pods of a cluster in several ways. The cluster uses a certificate authority
 // and a PersistentVolumeClaim that the operator has made.
 func accidents(s *operator) {
+	// Prepare the values and the certificate authority as the manual says. The arguments of add and
+	// run are a page, a section, and a text that picks one example there.
 	s.add("kubernetes.md", "Install", "cluster:")
 	s.run("reference/helm.md", "Argo CD and other tools that only render", "openssl")
 	s.add("reference/helm.md", "Argo CD and other tools that only render", "existingAuthority")

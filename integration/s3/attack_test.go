@@ -223,6 +223,7 @@ func TestAttacks(t *testing.T) {
 	for i, w := range ways {
 		t.Run(w.name, func(t *testing.T) {
 			t.Parallel()
+			// A quick run tries only the first kind of signature.
 			if i > 0 {
 				longtest.Only(t, "sends thousands of requests for each kind of signature")
 			}

@@ -214,6 +214,8 @@ func TestManagementErrors(t *testing.T) {
 			t.Errorf("%s", got.body)
 		}
 	}
+	// A request for a new key takes no If-Match. The second request names a user who does not
+	// exist.
 	manage[problem](s, 400, "POST", keys, `{}`, `If-Match: "1"`)
 	manage[problem](s, 404, "GET", "/users/00000000000000ff/usage", "")
 

@@ -29,6 +29,7 @@ func sizes(c client) func() {
 	for block := 4 << 10; block <= largestBlock; block *= 2 {
 		all = append(all, block)
 	}
+	// The last object is larger than the largest block so far, by an odd number of bytes.
 	all = append(all, all[len(all)-1]+70_001)
 	for _, size := range all {
 		c.put(fmt.Sprint(size), content(fmt.Sprint(size), size))

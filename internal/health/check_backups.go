@@ -159,6 +159,7 @@ func (r *BackupRunner) resume(env Environment) string {
 			"doing with " + env.Command("ostor jobs") + " " + r.Store
 	case r.Again == "":
 		advice = "look for the cause in the log of the backup's container, and start that container again"
+	// Under the packaged backup unit, the timer may have been disabled.
 	case r.Schedule == "ostor-backup.service":
 		advice = "run systemctl enable --now ostor-backup.timer && " + r.Again
 	}

@@ -93,6 +93,8 @@ func (d *Drive) decode(v *Version, bucket, key string) error {
 	// Find the size of each part as clients see it, and add them up.
 	total, totalErr := strconv.ParseInt(v.meta[metaSize], 10, 64)
 	for i := range v.Parts {
+		// The size of a compressed part is known only from the metadata. For an object with one
+		// part, that is the size of the whole object.
 		switch p := &v.Parts[i]; {
 		case v.compressed && len(v.Parts) == 1 && totalErr == nil:
 			p.Size = total

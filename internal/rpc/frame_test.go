@@ -154,6 +154,7 @@ func FuzzServer(f *testing.F) {
 			_, _ = io.Copy(io.Discard, client)
 		}()
 		_ = client.SetWriteDeadline(time.Now().Add(5 * time.Second))
+		// The hello begins with the id of the service.
 		hello := make([]byte, helloBytes)
 		binary.LittleEndian.PutUint64(hello, testService)
 		_, _ = client.Write(frame(header{kind: typeHello}, string(hello)))

@@ -40,6 +40,8 @@ func (c *copier) copyIfDue(m *Member, now time.Time) error {
 
 	// Announce the copy under a random id, which must not be 0. If the partner agrees, send it.
 	id := max(rand.Uint64(), 1)
+	// The copy will begin the next term. A partner that does not agree is asked again after one
+	// failover timeout. After a copy, successful or not, the pauses grow.
 	err := m.callOK(cluster.ReplicaMessage{Kind: cluster.ReplicaCopy, Term: m.currentState().term + 1, Copy: id})
 	if err != nil {
 		c.due = now.Add(m.opts.Patience)

@@ -212,6 +212,7 @@ func TestBackupShowsTheRecordsBesideAChangeInDoubt(t *testing.T) {
 				t.Errorf("a read of %s: %v", c.name, err)
 			}
 		}
+		// The counter is a key that the change does not touch, so the backup still shows it.
 		n, err := backup.get(t.Context())
 		if n != 1 || err != nil {
 			t.Errorf("the counter is %d, %v; want 1", n, err)

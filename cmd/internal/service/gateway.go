@@ -58,6 +58,7 @@ func runGateway(ctx context.Context, p *daemon.Process) (err error) {
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "listen for S3; choose another address with --listen")
 	}
+	// Trace starts to send traces, and the function that it returns stops that.
 	defer p.Trace("ostor-s3gw", l.Addr().String())()
 	server, err := daemon.StartGateway(p.Env, topology, accounts, l, p.Registry)
 	if err != nil {

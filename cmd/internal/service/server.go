@@ -44,6 +44,7 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	}
 
 	// Start the server, and serve until ctx is cancelled or the service is removed from its volume.
+	// The function that Trace returns stops the traces.
 	defer p.Trace(program, id.String())()
 	var s *daemon.Service
 	if kind == cluster.TypeName {

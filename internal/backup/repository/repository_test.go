@@ -216,6 +216,8 @@ func TestBrokenSnapshotKeepsAllPacks(t *testing.T) {
 	for _, f := range s.open().Snapshots()[1].files {
 		s.flip(f.name, 0)
 	}
+	// The first backup keeps two earlier snapshots, so the broken one stays. With the second
+	// backup, the broken one expires.
 	before, _ := s.below("contents/")
 	err := s.backup(2)
 	if after, _ := s.below("contents/"); fault.KindOf(err) != fault.Corrupt || !slices.Equal(before, after) {

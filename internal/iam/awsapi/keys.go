@@ -47,6 +47,7 @@ func listKeys(c *call) error {
 	if err != nil {
 		return err
 	}
+	// The sort key puts the oldest key first.
 	byAge := func(k entity.Key) string { return k.Created.Format("20060102150405.000") + k.AccessKey }
 	return replyPage(c, "AccessKeyMetadata", e.Keys, byAge, func(k entity.Key) Element { return showKey(e, k) })
 }

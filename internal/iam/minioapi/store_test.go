@@ -54,6 +54,7 @@ func (c client) s3() client {
 // newAccount makes a customer whose name is their access key, and returns their id.
 func (c client) newAccount(name string) string {
 	c.t.Helper()
+	// The empty argument is the ETag, so the request has no condition.
 	u, _, err := admin.Call[admin.User](c.t.Context(), c.s3().send, "POST", "/users", "",
 		admin.NewUser{Email: name + "@example.com", Keys: []admin.NewKey{{AccessKey: name, SecretKey: secret}}})
 	must.Succeed(c.t, err)

@@ -243,6 +243,8 @@ func (c *Config) client() (*http.Client, error) {
 // also limits the size of replies.
 type guardedTransport struct{ next http.RoundTripper }
 
+// RoundTrip refuses a URL to which secrets would travel in clear text, and limits the size of the
+// reply.
 func (g guardedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if outbound.SafeURL(r.URL.String()) == nil {
 		return nil, errors.New("want an https URL")

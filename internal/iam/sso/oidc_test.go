@@ -90,6 +90,8 @@ func (noNetwork) RoundTrip(*http.Request) (*http.Response, error) { return nil, 
 
 func TestNoSecretsInClearText(t *testing.T) {
 	t.Parallel()
+	// The transport noNetwork fails with io.EOF, so that error shows that the guard has let the
+	// request pass.
 	for address, sent := range map[string]bool{"https://a.test": true, "http://localhost": true, "http://[::1]": true,
 		"http://a.test": false, "ftp://localhost": false, "https://user@a.test": false, "https:///a": false} {
 		reply, err := guardedTransport{noNetwork{}}.RoundTrip(httptest.NewRequest(http.MethodGet, address, http.NoBody))

@@ -169,6 +169,9 @@ func TestUserinfo(t *testing.T) {
 	t.Parallel()
 	b := newWorld(t, rules).browser()
 	token := claims{"sub": "1", "azp": "ostor"}
+	// The first userinfo has a number where a boolean belongs. The second sign-in returns with the
+	// parameter iss, with which a provider may name itself. The empty arguments name no page to
+	// open afterwards.
 	b.expect(b.begin(answer{token: alice("writers"), info: claims{"email_verified": 7}}, ""), invalid)
 	b.expect(b.begin(answer{token: token, info: alice("writers")}, "")+"&iss="+b.idp.URL, welcome)
 }
