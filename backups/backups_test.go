@@ -524,6 +524,7 @@ func TestKeysStay(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 1)
 	v.mustRun()
+	// Replace the key "one". The second backup after that must not keep another copy of it.
 	v.keys["cluster.key"] = []byte("two")
 	v.mustRun()
 	v.mustRun()

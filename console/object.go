@@ -395,6 +395,7 @@ func (req *request) changeMetadata(o s3api.Object) (string, error) {
 		switch {
 		case !slices.Contains(s3api.ContentHeaders, http.CanonicalHeaderKey(f.Name)):
 			h.Set(s3api.MetadataPrefix+f.Name, f.Value)
+		// An empty value removes a content header.
 		case f.Value == "":
 			h.Del(f.Name)
 		default:

@@ -18,7 +18,7 @@ func userOf(st fs.FileInfo) int {
 	return -1
 }
 
-// ownerOf is userOf for a path.
+// ownerOf returns the id of the user that owns the file at path, or -1 if that is not known.
 func ownerOf(path string) int {
 	st, err := os.Stat(path)
 	if err != nil {

@@ -169,6 +169,7 @@ func New(opts Options) (*Topology, error) {
 	for i := range t.slots {
 		t.slots[i] = slotKeys{t: t, slot: i}
 	}
+	// Time in polls is counted from 1.
 	t.polls.Store(1)
 	t.lastRead.Store(t.age())
 	for id, s := range opts.LocalNames {

@@ -147,7 +147,8 @@ func TestKeysOfOperations(t *testing.T) {
 			}
 		}
 
-		// Every operation has the global keys.
+		// Every operation has the global keys. An empty input means that the key needs no further
+		// header.
 		for key, input := range map[string]string{
 			"aws:Referer": "Referer: https://shop.example/", "aws:UserAgent": "", "aws:SourceIp": "",
 			"aws:SecureTransport": "", "aws:CurrentTime": "", "aws:userid": "", "aws:PrincipalArn": "",

@@ -211,6 +211,7 @@ func slowGateway(t *testing.T, large int) *Gateway {
 	const nameServers, bucketID = 1, 7
 	c := newFake(nameServers)
 	users := fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}
+	// EmbedBytes -1 keeps the name server from embedding any object.
 	g, err := New(Options{EmbedBytes: -1, Topology: c, Accounts: users})
 	if err != nil {
 		t.Fatal(err)

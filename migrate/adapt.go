@@ -47,6 +47,7 @@ func adaptLifecycle(root *element) {
 	adaptFilters(root)
 	root.Children = slices.DeleteFunc(root.Children, func(rule *element) bool {
 		removed := rule.remove("DelMarkerExpiration")
+		// An Expiration that had nothing but ExpiredObjectAllVersions is removed as a whole.
 		if e := rule.child("Expiration"); e != nil && e.remove("ExpiredObjectAllVersions") && len(e.Children) == 0 {
 			removed = rule.remove("Expiration")
 		}

@@ -257,8 +257,11 @@ func (c *copier) copyAsIs(ctx context.Context, o *object) error {
 		case len(plan.pieces) > 1: // several pieces always need a multipart upload
 		case parts == 0:
 			return c.copyWhole(ctx, from, h, plan, sum)
+		// An ETag that ends with -1 can also be the random ETag of a single PUT. For a small
+		// object, copySmall finds that out from the bytes.
 		case parts == 1 && o.Size <= maxBuffered && sum.kind != s3.ChecksumComposite && !o.noMD5:
 			return c.copySmall(ctx, from, h, plan, sum)
+		// Only a single PUT is sure to give the copy the same checksum.
 		case parts == 1 && sum.isOfOnePut() && !o.noMD5:
 			return c.copyWhole(ctx, from, h, plan, sum)
 		}

@@ -292,6 +292,7 @@ func TestGoldenBackupChanges(t *testing.T) {
 	}
 	h := BackupHeader{Service: backupID, Generation: 7, CreatedMs: table.Millis(when), ID: BackupID{2},
 		Base: BackupID{1}}
+	// The golden file has 4 entries, whose keys and values have 15 bytes.
 	if r, err := VerifyBackup(bytes.NewReader(want)); err != nil || r != (BackupReport{h, 4, 15}) {
 		t.Errorf("%+v, %v", r, err)
 	}

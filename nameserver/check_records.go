@@ -54,7 +54,8 @@ func (c *checker) bucketsOf(prefix []byte) error {
 	buckets := 0
 	indexed := 0
 
-	// Each bucket must have an entry in the index by owner.
+	// Each bucket must have an entry in the index by owner. The number that violated gets is that
+	// of the broken invariant.
 	err := c.scan(withPrefix([]byte{table.TagBucket}), func(k, v []byte) error {
 		name := string(k[len(prefix)+1:])
 		b, err := table.DecodeBucket(v, name)

@@ -371,6 +371,7 @@ func TestLateReplicaDoesNotExpireEarly(t *testing.T) {
 	r.setRules(t, rule(allKeys, lifecycle.Rule{NoncurrentExpiration: &lifecycle.NoncurrentExpiration{Days: ptr(10)}}))
 	r.write("first", -100*day)
 	r.write("new", rightClock)
+	// The replica is version 1 of another bucket, and its original was written 50 days ago.
 	r.create(r.replica("late", 1, -50*day))
 
 	// The rule keeps noncurrent versions for 10 days. It must leave both after 9 days, and remove

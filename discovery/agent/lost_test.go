@@ -322,6 +322,7 @@ func TestHostWithoutItsMountLeavesTheFenceToOthers(t *testing.T) {
 		time.Sleep(6 * unit)
 		s.wantFenced(2)
 		s.hosts[1].heal()
+		// The list of fences must still have host 2 only once.
 		time.Sleep(6 * unit)
 		s.wantFenced(2)
 	})

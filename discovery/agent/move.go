@@ -44,6 +44,7 @@ func (a *Agent) stopGateways() (ended bool) {
 	ended = true
 	for id, j := range a.jobs {
 		switch {
+		// The job is no gateway.
 		case j.gateway == nil:
 		case j.isIdle():
 			delete(a.jobs, id)

@@ -58,6 +58,7 @@ func TestCutOffHosts(t *testing.T) {
 	gateway := func(m *liveHost) { m.gateways = 1 }
 	noLink := func(m *liveHost) { m.noLink = true }
 	busy := func(m *liveHost) { m.services = 4 }
+	// one makes a sequence of a single step.
 	one := func(r reports) steps { return steps{r} }
 	// Of 100 hosts, the first 80 form pairs that cannot reach each other.
 	pairs := parts(hostsUpTo(100))

@@ -216,6 +216,7 @@ func (s *Store) yieldToLog() error {
 	// go on only when that share is complete.
 	s.ckpt.reserveLock <- struct{}{}
 	defer func() { <-s.ckpt.reserveLock }()
+	// Leave half of retryBytes free, and take the rest for the log's share.
 	size, err := r.refillLogShare(int64(min(space.FreeBytes-retryBytes/2, maxReserveBytes)))
 	if err != nil {
 		return fault.Wrap(openKind(err), err, "store: make the reserve")

@@ -18,6 +18,7 @@ type answerLimiter struct {
 // acquire waits until the caller may make a large answer, and returns the function to call when
 // that answer is done. ok is false if ctx is done first.
 func (p *answerLimiter) acquire(ctx context.Context, s requests.Scope) (release func(), ok bool) {
+	// All operators share the owner 0.
 	owner := s.Account
 	if s.Operator {
 		owner = 0

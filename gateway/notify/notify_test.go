@@ -327,6 +327,7 @@ func TestRefused(t *testing.T) {
 	h := newHook(t)
 	s := newSender(t, account.Target{Name: "t", URL: h.URL})
 	h.status.Store(http.StatusBadRequest)
+	// Deliver two events for the same key.
 	left, err := s.Deliver(t.Context(), bucketWith(t, all("t")), written("a", "a"))
 	if err != nil || slices.Contains(left, true) {
 		t.Errorf("left %v, %v", left, err)

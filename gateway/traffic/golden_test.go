@@ -19,6 +19,7 @@ func TestGolden(t *testing.T) {
 	}
 	for name, counts := range map[string]map[Key]Counts{"line": released, "line-with-owner": full} {
 		goldentest.Check(t, name, encode(counts))
+		// decode returns the number of valid lines.
 		if got := (map[Key]Counts{}); decode(encode(counts), got) != 1 || !maps.Equal(got, counts) {
 			t.Errorf("%s decodes to %v", name, got)
 		}

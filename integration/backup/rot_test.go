@@ -221,6 +221,7 @@ func (r *rotting) read(rnd *rand.Rand) {
 // object that it picks is larger than 2 MiB, or must keep its key.
 func (r *rotting) rename(rnd *rand.Rand) {
 	o := r.objects[rnd.IntN(len(r.objects))]
+	// The caller repeats rename in a loop, and this pause sets its pace.
 	time.Sleep(30 * time.Millisecond)
 	if !o.renames || len(o.body) > 2<<20 {
 		return

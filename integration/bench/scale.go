@@ -559,6 +559,7 @@ func elements(b []byte, name string) (all []string) {
 func (s *scale) print(bucket, what string, latency []time.Duration, elapsed time.Duration, before, after counters,
 	received int64, names int) {
 	n := float64(max(len(latency), 1))
+	// at formats a quantile of the latency in milliseconds.
 	at := func(q float64) string {
 		// The quantile 1 is the maximum.
 		if quantile(latency, 1) == 0 {

@@ -75,6 +75,7 @@ func (p *proxy) nginxCPU() (ticks int) {
 	for _, child := range strings.Fields(string(children)) {
 		stat, err := os.ReadFile("/proc/" + child + "/stat")
 		must.Succeed(p.t, err)
+		// Skip the process's id and its name in parentheses, which may contain spaces.
 		f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 		for _, text := range f[11:13] { // These two fields are the user time and the system time.
 			n, err := strconv.Atoi(text)

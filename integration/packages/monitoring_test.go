@@ -86,6 +86,8 @@ func followDenied(m *machine, r *transcript.Reader) {
 	asOnOldStore(r, "ostor trace --failed --since 1h --bucket photos")
 	r.MayFail("aws s3 cp").Follow("denied.md", "Find the cause")
 
+	// Each block is a list of the page's commands with their output. Await repeats a block until
+	// its output is as the page shows.
 	blocks := transcript.Read(m.t, "denied.md", "No policy allows it")
 	r.MayFail("query-policy").Type(blocks[0]...)
 	r.Type(blocks[1]...)

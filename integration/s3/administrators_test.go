@@ -217,6 +217,8 @@ func TestAdministratorOfOneAccount(t *testing.T) {
 	m := newManaged(t)
 	who := m.newUser("reseller@example.com", `,"system":true`)
 	m.allow("/users/"+who.ID.String(), `"admin:*"`, "arn:aws:iam::"+m.alice.ID.String()+":root")
+	// The administrator may manage alice, her user till and her bucket, but nothing of bob or of
+	// the whole store.
 	for _, request := range []string{"GET /users/{user}", "GET /users/{till}", "GET /buckets/invoices",
 		`PATCH /buckets/invoices {"limits":{"get":500}}`, "GET /?ostor-buckets&id={user}",
 		`POST /users {"email":"clerk","owner":"{user}"}`,

@@ -252,6 +252,7 @@ func TestAnnouncedLengths(t *testing.T) {
 		if decoded == "6" || decoded == "5368709121" { // more than the Content-Length
 			want = "IncompleteBody"
 		}
+		// The first of the ways to sign is version 4 in the header.
 		s.refused("a decoded length of "+decoded, s.send(ways[0].sign(s, a, &s.alice, time.Now())), "PUT",
 			[]string{want})
 	}

@@ -129,6 +129,8 @@ func (s *steps) EachNameServer(f func(cluster.NameServer) error) error {
 	return s.Topology.EachNameServer(func(ns cluster.NameServer) error { return f(&stepNames{ns, s}) })
 }
 
+// RecordServers returns the name servers that keep records, wrapped so that their calls count as
+// steps.
 func (s *steps) RecordServers() ([]cluster.NameServer, error) {
 	all, err := s.Topology.RecordServers()
 	out := make([]cluster.NameServer, len(all))

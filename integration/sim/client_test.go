@@ -72,6 +72,7 @@ func (s *service) client(ctx context.Context) {
 func (s *service) request(ctx context.Context, p *process, kind opKind, key int) {
 	w := s.w
 	w.n.ops.Add(1)
+	// The history numbers the keys of all services in one sequence.
 	op := w.hist.begin(s.id*keysPerService+key, kind)
 	if p.pause() != nil || !p.admit() {
 		// The process is dead or has stopped serving, so the request has not begun.

@@ -251,10 +251,12 @@ func principals(c client) func() {
 	c.iam(200, "CreateUser&UserName=app")
 	named := c.keyOf("renamed")
 	namesake := c.keyOf("app")
+	// The renamed user may read the object, and the new user with the old name may not.
 	named.await(200, "GET key", "")
 	named.askAll("key")
 	namesake.ask(403, "GET key")
 	c.askAll("?policy")
+	// After the upgrade, deleting the policy must end the renamed user's access.
 	return func() {
 		c.delete("?policy")
 		named.await(403, "GET key", "")

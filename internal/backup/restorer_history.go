@@ -116,6 +116,7 @@ func (r *restorer) checkNewer(ctx context.Context, w *work) error {
 	}
 	// Collect the current version, and the noncurrent ones that NewerNoncurrentVersions may keep.
 	var newest []cluster.Entry
+	// No version has a higher id than this one, so the walk covers all versions.
 	all := cluster.VersionID{Generation: math.MaxUint64}
 	err := r.volume.eachVersion(ctx, w.In, w.Entry.Key, all, func(e *cluster.Entry) {
 		if len(newest) <= r.rules.MaxNewer() {
@@ -141,6 +142,8 @@ func (r *restorer) checkNewer(ctx context.Context, w *work) error {
 		if it == nil || it.Entry.DeleteMarker || saved[fingerprintOf(&it.Entry)] {
 			continue
 		}
+		// removes reports whether a rule deletes the version if that many noncurrent versions are
+		// newer.
 		removes := func(newer int) bool {
 			return r.rules.RemovesNoncurrent(&lifecycle.Version{Key: w.Entry.Key, Size: it.Entry.Size, Newer: newer,
 				Since: newest[i-1].Modified, Tags: cluster.GetAttribute(it.Entry.Attrs, cluster.AttrTags)},

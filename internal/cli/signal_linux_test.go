@@ -45,6 +45,8 @@ func TestMainThreadStaysIdle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// With the variable asCommand, the test program runs as a command that fails if any of its
+	// goroutines gets the main thread.
 	cmd := exec.Command(self)
 	cmd.Env = append(os.Environ(), asCommand+"=1")
 	if out, err := cmd.CombinedOutput(); err != nil {

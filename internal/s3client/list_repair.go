@@ -23,6 +23,7 @@ const replaced = replacement + "\x00\x01\x02\x03\x04\x05\x06\x07\x08\x0b\x0c\x0e
 // with the store reports it.
 func (p *Pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 	marker := doc.NextKeyMarker
+	// Only a page with unencoded keys can have replacement characters.
 	for i := 0; doc.rawKeys && i < len(doc.All); i++ {
 		e := &doc.All[i]
 		text := Undisguised(e.Key)

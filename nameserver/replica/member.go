@@ -388,6 +388,7 @@ func (m *Member) writeBatchLocked() {
 		}
 	}
 	m.mu.Lock()
+	// Put the remaining calls before those that have arrived meanwhile.
 	m.waiting = append(all[n:len(all):len(all)], m.waiting...)
 	m.mu.Unlock()
 }

@@ -428,6 +428,7 @@ func TestToAnotherServer(t *testing.T) {
 		must.Succeed(t, err)
 		plan, err := (&migrate.Migration{From: migrate.DriveStore(d, migrate.Keys{})}).DryRun(t.Context())
 		must.Succeed(t, err)
+		// The first run copies all intact versions, and the second none.
 		for _, copied := range []int64{plan.Versions - failed, 0} {
 			m := &migrate.Migration{From: migrate.DriveStore(d, migrate.Keys{}), To: to, ReadBack: true}
 			r, err := m.Run(t.Context())

@@ -220,6 +220,7 @@ func TestAccessLabels(t *testing.T) {
 		wantStatus(t, access, secret, 200, "PUT", bucket, "acl", "X-Amz-Acl", "public-read")
 	}
 	for _, bucket := range []string{"label-01", "label-03"} {
+		// The page that confirms the block offers to undo it, with the text "Allow public access".
 		b.must("Allow public access", "/buckets/"+bucket+"/settings", "do", "block", "on", "1")
 	}
 	b.setPolicy("label-04", "Deny", "s3:GetBucketPolicyStatus")

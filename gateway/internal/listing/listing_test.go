@@ -38,6 +38,7 @@ func newVolume(servers int) *volume {
 func (v *volume) add(key string) {
 	h := fnv.New32a()
 	h.Write([]byte(key[:strings.LastIndex(key, "/")+1]))
+	// The upper 24 bits of the hash choose the server.
 	s := v.servers[int(h.Sum32()>>8)%len(v.servers)]
 	s.keys = append(s.keys, key)
 }

@@ -126,6 +126,8 @@ func (r *Reader) try(s Step) (string, error) {
 // that has run the earlier commands. state is the path of a file that keeps that shell's variables,
 // functions and directory between the commands.
 func InSession(state, command string) string {
+	// The script loads the saved state, saves it again at its exit, and exports all variables that
+	// the command sets.
 	return fmt.Sprintf(`[ ! -e %[1]q ] || . %[1]q
 trap '{ export -p; declare -f; printf "cd %%q\n" "$PWD"; } >%[1]q' EXIT
 set -a

@@ -145,6 +145,7 @@ func TestNoticeKeepsNeededContents(t *testing.T) {
 	s.churn(20, 20)
 	must.Succeed(t, s.backup(keepAll))
 	before, _ := s.below(contents.dir())
+	// Write an empty notice, and then back up a second name for each content.
 	_, err := s.backend.Write(t.Context(), s.open().newFile(locksDir, noticeStem).name, nil)
 	must.Succeed(t, err)
 	for key, content := range maps.Clone(s.now) {

@@ -183,6 +183,7 @@ func TestFailedLocalDiskRemovesNothing(t *testing.T) {
 		}
 	}
 	before, _ := s.below("contents/")
+	// Keep only two of the three earlier snapshots, so that the prune removes one.
 	err := s.backup(2)
 	if after, _ := s.below("contents/"); err == nil || isDamage(err) || !slices.Equal(before, after) {
 		t.Errorf("%v, packs %q, before %q", err, after, before)

@@ -88,6 +88,7 @@ func (c *sumCheck) group(at Ref) *[sumGroup]uint32 {
 			sums[blob[0]] = binary.LittleEndian.Uint32(blob[1:])
 		}
 	}
+	// Bound the memory of the cache, by emptying it when it is large.
 	if len(c.groups) >= c.repo.Local.Limit()/2 {
 		clear(c.groups)
 	}

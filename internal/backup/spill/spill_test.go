@@ -116,6 +116,7 @@ func TestLongRun(t *testing.T) {
 	if !slices.Equal(samples, r.samples) || blocks != r.blocks || len(samples) > maxSamples+1 {
 		t.Errorf("%d samples are written, and %d are read", len(samples), len(r.samples))
 	}
+	// A sample of the pairs must be found. Their neighbours with odd values must not.
 	for i := int64(n - 1); i >= 0; i -= 997 {
 		if p := pair(uint64(i)); !table.Has(p) || table.Has(Pair{p.Key, p.Value + 1}) {
 			t.Fatalf("wrong answer near %v", p)

@@ -37,6 +37,7 @@ func wantContent(t *testing.T, path, want string) {
 // go to a new file.
 func TestRotationByOthers(t *testing.T) {
 	t.Parallel()
+	// With the size 0, the log never rotates itself. With MinSize it can.
 	for _, size := range []int64{0, MinSize} {
 		path := filepath.Join(t.TempDir(), "access.log")
 		f := open(t, path, size)

@@ -22,6 +22,7 @@ var (
 
 // concerns reports whether a message of apidiff is about these types.
 func (n typeNames) concerns(message string) bool {
+	// The message is about a type and an interface. Both must be among the types.
 	if typ, contract, ok := strings.Cut(message, ": no longer implements "); ok {
 		return n[typ] && n[contract]
 	}

@@ -67,6 +67,7 @@ func Open(secret string, envelope []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The header has the salt, one byte that names the cipher suite, and the nonce.
 	plain, err := io.ReadAll(stream.DecryptReader(bytes.NewReader(sealed), header[saltBytes+1:], nil))
 	if err != nil {
 		return nil, errEnvelope
