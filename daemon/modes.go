@@ -141,6 +141,7 @@ func NameBelow(dir, file string) (string, bool) {
 	absDir, dirErr := filepath.Abs(dir)
 	absFile, fileErr := filepath.Abs(file)
 	name, err := filepath.Rel(absDir, absFile)
+	// IsLocal is false if the relative name leads out of dir.
 	return name, file != "" && errors.Join(dirErr, fileErr, err) == nil && filepath.IsLocal(name)
 }
 

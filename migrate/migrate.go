@@ -436,6 +436,8 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 		}
 	}
 	m.advance(present)
+	// Remove the key from the drive only if all its versions are copied. move reports whether that
+	// has failed.
 	return failed || m.move(ctx, bucket, j.from)
 }
 

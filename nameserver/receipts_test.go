@@ -448,6 +448,7 @@ func TestReceiptsGoAway(t *testing.T) {
 			}))
 			return n
 		}
+		// Make 20 changes of keys and 20 changes of records.
 		for i := range 20 {
 			e := cluster.Entry{Key: fmt.Sprint(i), Modified: v.clock.Now()}
 			_, err := ns.CreateEntry(v.ctx, cluster.CreateEntryRequest{Bucket: 7, Entry: e})

@@ -48,5 +48,6 @@ func (k *keyEditor) putReserved(e *cluster.Entry, encoded []byte) error {
 	e.Version = k.reserved
 	e.Null = false
 	e.Latest = true
+	// The last argument says that the entry is not the null version.
 	return k.addCurrent(encoded, e.Version, false)
 }

@@ -51,6 +51,7 @@ func (s *Server) FindDamage(ctx context.Context, payloads bool) (damaged []clust
 
 	// Add the objects in damaged files, batch by batch. After the last batch, the cursor is zero.
 	files := s.pools.DamagedFiles()
+	// The loop is skipped if no file is damaged.
 	for cursor, more := (cluster.ObjectID{}), len(files) > 0; more; more = !cursor.IsZero() {
 		var err error
 		damaged, cursor, err = s.objectsIn(ctx, files, cursor)

@@ -163,6 +163,7 @@ func (a Attributes) list() (items []string) {
 	if a.Data > 0 {
 		s := fmt.Sprintf("encoding=%d+%d", a.Data, a.Parity)
 		if a.MinPieces > 0 {
+			// The number after the slash says how many pieces a write may lack.
 			s += fmt.Sprintf("/%d", a.Data+a.Parity-a.MinPieces)
 		}
 		items = append(items, s)

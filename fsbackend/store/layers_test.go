@@ -241,6 +241,7 @@ func TestCheckpointWaits(t *testing.T) {
 		third := start(t.Context())
 		ctx, cancel := context.WithCancel(t.Context())
 		fourth := start(ctx)
+		// A channel has a length above 0 once its call of Checkpoint has returned.
 		if len(first)+len(second)+len(third)+len(fourth) > 0 {
 			t.Error("a checkpoint ended before the memtable was written")
 		}

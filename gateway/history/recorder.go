@@ -249,6 +249,7 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 		if err := r.buckets(ctx, s, next, used); err != nil {
 			return err
 		}
+		// Hours are counted from 1970, so Hour/24 is the number of the day.
 		if s.Day != s.Hour/24 {
 			if err := r.forgetAccounts(ctx, s.Hour); err != nil {
 				return err
@@ -257,6 +258,7 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 		s.Census = r.sum.census.Result(r.o.Clock(), census.Top)
 		s.Day = s.Hour / 24
 		s.Buckets = s.Census.Total.Buckets
+		// A small volume stores no census, because it is counted whenever somebody asks.
 		if s.Buckets <= censusFrom*r.o.Small {
 			s.Census = nil
 		}

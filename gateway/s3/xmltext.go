@@ -93,6 +93,7 @@ func isUTF16Or32(head []byte) bool {
 	if len(head) < 2 {
 		return false
 	}
+	// A byte order mark of UTF-16 or UTF-32 begins with 0xfe, 0xff or a zero byte.
 	return head[0] == 0 || head[1] == 0 || head[0] >= 0xfe
 }
 

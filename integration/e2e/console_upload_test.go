@@ -48,6 +48,7 @@ func (c *tab) upload(size int64, names ...string) {
 // can wait for their number.
 func (c *tab) pauseUploads() {
 	c.t.Helper()
+	// The script's abort first sends a delayed request, and then aborts that request.
 	c.await(`(() => {
 		const { send, abort } = XMLHttpRequest.prototype;
 		window.held = new Map();

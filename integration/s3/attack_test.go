@@ -431,6 +431,7 @@ func (s *site) notServed(samples []sample) (problems []string) {
 		for _, m := range f.GetMetric() {
 			switch f.GetName() {
 			case "ostor_s3gw_req_total":
+				// The labels are sorted by name, so the status class comes before the operation.
 				class := m.GetLabel()[0].GetValue()
 				op := m.GetLabel()[1].GetValue()
 				alwaysFails := slices.Contains([]string{"NotImplemented", "GetObjectTorrent", "GetObjectAnnotation",

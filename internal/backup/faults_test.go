@@ -325,6 +325,7 @@ func (s faultyServer) ReadObject(ctx context.Context, id cluster.ObjectID, offse
 
 func (s faultyServer) ReadObjects(ctx context.Context, objects []cluster.SizedObject, p []byte) (n int, _ error) {
 	for _, o := range objects {
+		// The empty buffer at p[n:] makes ReadObject write straight into p.
 		if s.ReadObject(ctx, o.ID, 0, o.Size, bytes.NewBuffer(p[n:n])) != nil {
 			return n, nil //nolint:nilerr // as cluster.BatchReader says
 		}

@@ -75,6 +75,8 @@ func TestSettingsThatDiffer(t *testing.T) {
 		"notify_webhook":{"_":` + pairs("enable=off endpoint=hidden") + `,
 			"billing":` + pairs("enable=on endpoint=hidden queue_limit=0") + `},
 		"unknown":{"_":` + pairs("a=hidden") + `}}`
+	// Each expected leftover has the end of its subject and the end of its reason, with " | "
+	// between them.
 	others := []string{"api | : cors_allow_origin", "identity_openid | : client_secret",
 		"notify_webhook:billing | : enable, endpoint", "unknown | : a"}
 	wantConfigLeftovers(t, driveWithConfig(t, Options{}, config),

@@ -52,6 +52,7 @@ func checkBeside(cmd *cobra.Command, c daemon.Config, dir string, log *slog.Logg
 // checkPortFree checks that an address is free, by listening on it for a moment. It skips addresses
 // without a port, and the ports in own, which the running agent will release.
 func checkPortFree(ctx context.Context, address string, own []string) error {
+	// After an error, port is empty, and the address is skipped.
 	host, port, _ := net.SplitHostPort(address)
 	if port == "" || host == "unix" || slices.Contains(own, port) {
 		return nil

@@ -220,6 +220,7 @@ func (s *Setup) planFirstHost(ctx context.Context, isNew bool, attributes string
 			if err != nil {
 				return err
 			}
+			// Without a function for the password, Create generates one.
 			return provision.Create(daemon.ConfigurationDir, self, nil)
 		})
 	} else if saved, err := cfgd.SavedPassword(daemon.ConfigurationDir); saved == "" {

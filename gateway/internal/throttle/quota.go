@@ -170,6 +170,8 @@ func (q *quotas) refresh(ctx context.Context, of Subject, u *quotaUse) {
 		q.mu.Lock()
 		early := max(usageMinAge, 4*u.took) - q.clock().Sub(u.at)
 		q.mu.Unlock()
+		// The answer serves all waiting requests, so the read is neither held nor cancelled with
+		// this request.
 		ctx := context.WithoutCancel(hold.Without(ctx))
 		if early > 0 {
 			_ = pause.For(ctx, min(early, usageMaxPause))

@@ -127,6 +127,7 @@ func (d *Dir) checkRoom(dir string, size int64) error {
 		return err
 	}
 	if disk.Free < size+leaveFree {
+		// The needed size is rounded up to whole MiB.
 		return fmt.Errorf("%d MiB are free, and %d MiB are needed", disk.Free>>20, (size+leaveFree)>>20+1)
 	}
 	if disk.IsMemory && size > maxUnwritten {

@@ -96,6 +96,7 @@ func (f *file) write() error {
 	b := borrow(n)
 	defer buffers.Put(b)
 	for i := range n {
+		// Encrypt block i into its place in b. The block's number in the file gives its nonce.
 		f.gcm.Seal(b.data[i*sealedBytes:][:0], b.nonceOf(f.blocks+int64(i)), f.unwritten[i*blockBytes:][:blockBytes],
 			nil)
 	}

@@ -62,6 +62,7 @@ func TestNumbers(t *testing.T) {
 
 func TestSizes(t *testing.T) {
 	t.Parallel()
+	// A wanted value that begins with "!" is a part of the expected error.
 	check(t, func(s string) (int64, error) { return Size(s, GB) }, map[string]string{
 		"10": "10000000000", "0.5": "500000000", "10GB": "10000000000", "10 GiB": "10737418240", "0": "0", "0B": "0",
 		"1.5T": "1500000000000", "1gi": "1073741824", "010\u00a0kb": "10000", "7 bytes": "7", "1e3": "1000000000000",

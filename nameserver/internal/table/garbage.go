@@ -74,6 +74,7 @@ type Garbage struct {
 
 const garbageFixedBytes = 51
 
+// Encode returns g as a value of TagGarbage: its fixed fields, followed by the key.
 func (g *Garbage) Encode() []byte {
 	b := append(make([]byte, 0, garbageFixedBytes+len(g.Key)), formatGarbage, byte(g.Kind), byte(g.Source))
 	b = binary.LittleEndian.AppendUint64(b, uint64(g.Due))

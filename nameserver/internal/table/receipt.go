@@ -69,6 +69,7 @@ func DecodeReceipt(b []byte) (number uint64, r cluster.Receipt, err error) {
 	if err != nil {
 		return 0, r, err
 	}
+	// Byte 1 has the flags. The ticket's number follows, and the version begins at byte 10.
 	r.Executed = b[1]&receiptExecuted != 0
 	r.Found = b[1]&receiptFound != 0
 	r.DeleteMarker = b[1]&receiptDeleteMarker != 0
