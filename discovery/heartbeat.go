@@ -272,6 +272,7 @@ func publishUnit(fsys fsbackend.FS, h Heartbeat, names []string) {
 	if h.Unit > 0 && !h.Leaving {
 		wanted = numberedName(cluster.ServiceID(h.Host), uint64(h.Unit.Microseconds())) + unitSuffix
 	}
+	// Errors are ignored, as for the sign of life: the heartbeat itself is durable.
 	if wanted != "" && !slices.Contains(names, wanted) {
 		if f, err := fsys.Create(aliveDir + "/" + wanted); err == nil {
 			_ = f.Close()

@@ -114,6 +114,8 @@ func (fromClient) etag(computed string) string { return computed }
 // annotate implements [versionSource]. If a replication rule selects the version, it adds the
 // status PENDING, and returns the note that asks the name server to queue the version.
 func (fromClient) annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
+	// Return early if the bucket has no replication and the version has no replication status.
+	// Otherwise replicate may change e.Attrs, so the attributes are read after the call.
 	if attr(c.bkt.Attrs, cluster.AttrReplication) == nil && attr(e.Attrs, cluster.AttrReplica) == nil {
 		return e.Attrs, nil
 	}

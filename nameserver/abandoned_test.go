@@ -294,8 +294,9 @@ func TestAbandonedSchedule(t *testing.T) {
 	}{
 		"clients get time after a start": {fresh, day, abandonedGrace},
 		"a short expiry has less of it":  {fresh, 4 * time.Minute, time.Minute},
-		"four rounds for each expiry":    {running, day, 7 * time.Hour},
-		"a new value is due at once":     {running, 2 * day, abandonedGrace},
+		// The last round was at 1 h, and the next is a quarter of a day later.
+		"four rounds for each expiry": {running, day, 7 * time.Hour},
+		"a new value is due at once":  {running, 2 * day, abandonedGrace},
 	} {
 		if got := c.schedule.wait(c.expiry, start); got != c.want {
 			t.Errorf("%s: the round is %s after the start, want %s", name, got, c.want)

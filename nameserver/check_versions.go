@@ -185,6 +185,7 @@ func (c *checker) versionsHaveHeads() error {
 	return c.each(table.TagVersion, func(k, _ []byte) error {
 		bucket, key, rest, ok := table.SplitName(k)
 		const versionIDBytes = 16
+		// The numbers passed to violated are those of the invariants in the list in check.go.
 		if !ok || len(rest) != versionIDBytes {
 			return violated(10, "version %x", k)
 		}

@@ -23,6 +23,7 @@ const (
 func (s *Server) isCrowded() bool {
 	recent := map[uint64]bool{}
 	for _, r := range s.pools.OldRegions() {
+		// The constant crowdedGenerations is four, so twice that reaches back eight generations.
 		if r.Generation+2*crowdedGenerations >= s.home {
 			recent[r.Generation] = true
 		}

@@ -108,6 +108,7 @@ const maxOfKey = 1000
 // inUploads reports whether isIn is true for one of the unfinished uploads of a referrer's key.
 func inUploads(ctx context.Context, ns cluster.NameServer, h cluster.Referrer,
 	isIn func(*cluster.Entry, []cluster.Part) bool) bool {
+	// Errors are ignored here and below. An upload that cannot be read counts as not matching.
 	page, _ := ns.ListUploads(ctx, cluster.ListUploadsRequest{Bucket: h.Bucket, Prefix: h.Key, Limit: maxOfKey})
 	return slices.ContainsFunc(page.Uploads, func(listed cluster.Upload) bool {
 		if listed.Key != h.Key {
@@ -127,6 +128,7 @@ func inUploads(ctx context.Context, ns cluster.NameServer, h cluster.Referrer,
 // except.
 func inVersions(ctx context.Context, ns cluster.NameServer, h cluster.Referrer, except cluster.VersionID,
 	isIn func(*cluster.Entry, []cluster.Part) bool) bool {
+	// If the listing fails, the page is empty, and the result is false.
 	page, _ := ns.ListVersions(ctx, cluster.ListVersionsRequest{Bucket: h.Bucket, Prefix: h.Key, Limit: maxOfKey})
 	return slices.ContainsFunc(page.Entries, func(e cluster.Entry) bool {
 		return e.Key == h.Key && !e.DeleteMarker && e.Version != except && isIn(versionWith(ctx, ns, h, e.Version))

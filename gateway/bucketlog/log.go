@@ -177,6 +177,7 @@ func (l *Log) Add(source *cluster.Bucket, at time.Time, line []byte) {
 // lines. Batches that are being delivered stay: these are at most maxDeliveries batches of about
 // largeBytes. The caller holds l.mu.
 func (l *Log) makeRoom() {
+	// The first pass drops only failed batches, and the second pass the others.
 	for _, failed := range [...]bool{true, false} {
 		for _, b := range l.all {
 			if l.bytes > maxBytes*7/8 && b.failed == failed && !b.sending {

@@ -155,6 +155,8 @@ var policyEscapes = strings.NewReplacer(`\\`, `\\`, `\"`, `\"`, `\$`, `$`, `\v`,
 // strictJSON converts a policy to standard JSON. Beyond JSON, Amazon accepts strings in single
 // quotes, more escapes, and a comma after the last item. Amazon's own example has such a comma.
 func strictJSON(policy []byte) []byte {
+	// A token is a quoted string, or a comma before a closing bracket. If an opening bracket or
+	// another comma precedes that comma, it is part of the token.
 	return policyToken.ReplaceAllFunc(policy, func(token []byte) []byte {
 		switch {
 		case token[0] == '"' || token[0] == '\'':

@@ -112,6 +112,8 @@ func (p *peerReport) add(r row, scores []score) {
 		last := mebibytes(s.rested)
 		if p.onFS {
 			n := float64(s.requests)
+			// The columns are the CPU time per request in µs, the operations per request, and the
+			// bytes per byte of the object.
 			last = figure(s.fs.cpu.Seconds() * 1e6 / n)
 			if s.fs.ops > 0 {
 				last += "\t" + figure(float64(s.fs.ops)/n) + "\t" + figure(float64(s.fs.bytes)/n/float64(r.size))

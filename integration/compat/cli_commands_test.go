@@ -125,6 +125,7 @@ func (c cliComparison) command(name string) {
 	for _, flag := range slices.Sorted(maps.Keys(was.Flags)) {
 		old := was.Flags[flag]
 		switch now, listed := is.Flags[flag]; {
+		// The flag is tried with some value, only to see whether the command still knows it.
 		case !listed && c.now.runs(name, "--"+flag+"=true"):
 			c.differs("%s --%s works, but the help lacks it", name, flag)
 		case !listed:

@@ -96,6 +96,9 @@ var allGranted = shownACL("main", "alt", "READ", "alt", "WRITE", "alt", "READ_AC
 
 // aclCases test how the ACLs of buckets and objects are set and read, and what they allow.
 func aclCases() section {
+	// In the steps, {b} is a bucket that exists already, and {c} one that does not. {main}, {alt}
+	// and {other} are the ids of three users. The user main sends each request that names no other
+	// sender.
 	cases := []testCase{
 		{"default", []step{
 			get("/{b}?acl").shows(shownACL("main", "main", "FULL_CONTROL")),

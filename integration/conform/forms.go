@@ -93,6 +93,8 @@ func (f form) signed(u *User, expand func(string) string) []string {
 		u.AccessKey + "/" + strings.Join(scope, "/"), "X-Amz-Date", now.Format("20060102T150405Z")}
 	if f.v4 {
 		for i := 0; i < len(v4Fields); i += 2 {
+			// The full slice expression makes append copy the list, so that f.conditions stays
+			// unchanged.
 			conditions = append(conditions[:len(conditions):len(conditions)],
 				`{"`+strings.ToLower(v4Fields[i])+`":"`+v4Fields[i+1]+`"}`)
 		}

@@ -151,7 +151,8 @@ func (s *store) try(line string) error {
 	})
 	line = shorthand.ReplaceAllStringFunc(expanded, policyOf)
 
-	// Cut the optional parts off the end of the line.
+	// Cut the optional parts off the end of the line: "> NAME" under which to remember the reply,
+	// "= TEXTS" that the reply must have or lack, and "-> CODE" of the expected error.
 	line, name, _ := strings.Cut(line, " > ")
 	line, texts, _ := strings.Cut(line, " = ")
 	line, code, _ := strings.Cut(line, " -> ")

@@ -188,6 +188,8 @@ func (o *operationIO) arrive() {
 func (o *operationIO) hang() {
 	w := o.p.w
 	back := o.p.host.noMount - w.now // the time until the mount is back
+	// With some probability the waiting process gets an error. In half of these cases the operation
+	// never lands, and otherwise it lands even later.
 	if o.waiting && w.chance(0.15) {
 		const failed = true
 		w.after(w.random(3*N)+1, func() { o.answer(failed) })

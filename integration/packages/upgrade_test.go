@@ -91,6 +91,8 @@ func TestUpgradeGuide(t *testing.T) {
 func upgradeReader(t *testing.T, r *transcript.Reader) *transcript.Reader {
 	t.Helper()
 	file := filepath.Base(built(t, debFile))
+	// The name of a deb is PACKAGE_VERSION_ARCHITECTURE.deb. Fill replaces a text of the page, and
+	// Vary names output that may differ from the page.
 	version := strings.Split(file, "_")[1]
 	release, _, _ := strings.Cut(version, "~")
 	return r.Fill("ostor_"+release+"_amd64.deb", file).Fill("amd64", runtime.GOARCH).

@@ -73,6 +73,8 @@ func (s *site) likeMinIO() {
 	root(200, "PUT", "/box", "")
 	root(200, "PUT", "/box/key", "before versioning", "X-Amz-Meta-Number: 0")
 	root(200, "PUT", "/box?versioning", versioningXML("Enabled"))
+	// The third argument of imported is the id of the version, and the fourth has the seconds of
+	// its time.
 	s.want(200, "", s.imported("PUT", "/box/key", minioID, "05", "one", "X-Amz-Tagging: a%2B=b%20c",
 		"X-Amz-Meta-Number: 1",
 		"Content-Type: text/x-one", "Cache-Control: no-store", "Content-Encoding: br"))

@@ -209,7 +209,8 @@ func TestVersionsThatAreNotHere(t *testing.T) {
 		}
 	}
 
-	// An xl.meta of a newer format is refused too.
+	// An xl.meta of a newer format is refused too. Its magic number is followed by the major and
+	// the minor version, in two bytes each.
 	if _, err := readMeta(strings.NewReader("XL2 \x01\x00\x04\x00")); !IsUnreadable(err) ||
 		!strings.Contains(err.Error(), "version 1.4") {
 		t.Error(err)

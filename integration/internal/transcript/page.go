@@ -47,6 +47,7 @@ func Sections(t testing.TB, page string) (all []Section) {
 		t.Fatal(err)
 	}
 	for _, m := range part.FindAllStringSubmatch(string(text), -1) {
+		// The groups of a match are a heading, a fenced block and an indented block.
 		if m[1] != "" {
 			all = append(all, Section{Title: m[1]})
 			continue

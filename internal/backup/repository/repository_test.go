@@ -282,6 +282,8 @@ func TestReadersSurviveAPrune(t *testing.T) {
 		s.churn(30, 40)
 		must.Succeed(t, s.backup(keepAll))
 	}
+	// Open both readers, and then prune all but the last of the six snapshots. The verification
+	// reads the share 1, which is all packs.
 	restorer := s.open()
 	verifier := s.open()
 	must.Succeed(t, s.backup(1))

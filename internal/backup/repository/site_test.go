@@ -185,6 +185,7 @@ func (s *site) churn(n, keys int) {
 		if key := fmt.Sprint("key", s.rand.IntN(keys)); s.rand.IntN(4) == 0 {
 			delete(s.now, key)
 		} else {
+			// The repeated text has 20 bytes.
 			s.now[key] = strings.Repeat(fmt.Sprintf("content%13x", s.rand.Uint32()), 50)
 		}
 	}

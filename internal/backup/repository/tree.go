@@ -173,6 +173,7 @@ func (w *Writer) merge(ctx context.Context, runs []Run, read func(context.Contex
 		return Run{}, err
 	}
 	merged := w.NewRun()
+	// Without a starting key, read returns all entries.
 	if err := read(ctx, runs, nil).Each(merged.Add); err != nil {
 		return Run{}, err
 	}

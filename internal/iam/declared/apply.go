@@ -273,6 +273,8 @@ func (d *diff) flag(name string, from bool, to *bool) bool {
 	return to != nil && d.text(name, strconv.FormatBool(from), strconv.FormatBool(*to))
 }
 
+// quota records a difference between the present quota and the wanted one, and reports whether
+// there is one. If no quota is wanted, the present one stays.
 func (d *diff) quota(from, to *int64) bool {
 	old := ""
 	if from != nil {
