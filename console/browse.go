@@ -261,6 +261,7 @@ func crumbs(bucket, prefix string, params ...string) []crumb {
 		if i == hidden {
 			name = "…"
 		}
+		// The link is the bucket's URL with the folder's whole path as the parameter "prefix".
 		all = append(all, crumb{name, bucketURL(bucket, "", append([]string{"prefix", prefix[:end]}, params...)...)})
 	}
 	return all

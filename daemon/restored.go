@@ -51,6 +51,7 @@ func MakeRestoreDir(dir string) error {
 	if err := MakeDir(dir); err != nil {
 		return err
 	}
+	// serviceUser returns -1 if this host has no user for the services.
 	user := serviceUser()
 	// Change the owner only as root. A restore that is being continued keeps the owner that it has.
 	if user <= 0 || os.Geteuid() != 0 || isBeingRestored(dir) {

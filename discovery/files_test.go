@@ -129,6 +129,7 @@ func movedVolume() Volume {
 func grownVolume() Volume {
 	v := movedVolume()
 	v.Names = append(v.Names, ns0+3)
+	// Give the last slot to the new name server, which has the index 3.
 	v.KeySlots[Slots-1] = 3
 	v.Leaving = []cluster.ServiceID{os0 + 1}
 	return v

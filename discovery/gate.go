@@ -109,6 +109,7 @@ func (g *gate) shut() {
 	g.mu.Lock()
 	g.isShut.Store(true)
 	g.holdAllLocked()
+	// g.free lists the unused elements of g.calls.
 	hasCalls := len(g.calls) > len(g.free)
 	g.mu.Unlock()
 	if hasCalls {

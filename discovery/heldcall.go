@@ -131,6 +131,7 @@ func (h *heldCall) timeLeft() (time.Duration, error) {
 	}
 	limit := h.request.Limit()
 	waited := h.request.Waited(h.since)
+	// A call that asks for the outcome of an unanswered try has a limit of its own.
 	if h.settles {
 		limit = hold.SettleLimit(h.request)
 	}

@@ -69,6 +69,7 @@ func (st *site) cluster(name func(*nameserver.Options)) *testcluster.Cluster {
 		},
 		Object: func(o *objserver.Options) {
 			o.Geometry = objectOptions().Geometry
+			// Negative intervals turn the janitor and the scrub off.
 			o.JanitorEvery = -1
 			o.ScrubEvery = -1
 		}})
@@ -189,6 +190,7 @@ func TestClean(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
 	s, got := st.check(Options{Payloads: true})
+	// The site has 20 objects with a name, and one without.
 	if len(got) > 0 || s.Services != 3 || s.Links != 20 || s.Objects != 21 {
 		t.Errorf("%+v, %q", s, got)
 	}

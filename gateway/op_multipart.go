@@ -403,6 +403,7 @@ func (g *Gateway) listParts(c *call) error {
 
 	// Add one page of the upload's parts to the result.
 	if result.MaxParts > 0 {
+		// Account for the memory of the page before reading it.
 		if err := c.keepPage(result.MaxParts); err != nil {
 			return err
 		}

@@ -87,6 +87,7 @@ func (c *call) explanation() (x explained) {
 			"way, or the client signs chunks wrongly."
 	case errors.Is(err, objectkey.ErrKeyDenied):
 		x.reason = reasonKeyDenied
+		// isInsider(nil) reports whether the caller's account owns all buckets of the request.
 		x.private = !c.isInsider(nil)
 	case errors.Is(err, objectkey.ErrCustomerBlocked):
 		x.reason = "The encryption settings of the bucket block SSE-C."

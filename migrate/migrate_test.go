@@ -28,6 +28,8 @@ func TestOrderOfUploads(t *testing.T) {
 	for o := range missing("b", p) {
 		got = append(got, o.order.Unix())
 	}
+	// The versions come oldest first. The upload gets the time 15 of the version before it, not its
+	// own time 10.
 	if want := []int64{5, 15, 15}; !slices.Equal(got, want) {
 		t.Errorf("the versions have the order %d, want %d", got, want)
 	}

@@ -58,6 +58,7 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 			return nil
 		case p.from != nil && p.from.name <= passed: // the source lists this key out of order
 			next.from = nil
+			// Look the key up with all its versions, because the target's listing has passed it.
 			p.to, err = m.To.lookup(ctx, bucket, p.from.name, true)
 			if err != nil {
 				return err

@@ -72,6 +72,8 @@ func (s *Server) abandonedJob() worker.Job {
 			return min(wait, lifecyclePoll), nil
 		}
 		if err := s.abortAbandoned(ctx, &aborted); err != nil {
+			// Retry after lifecycleRetry, or sooner if the expiry is shorter, but after at least a
+			// second.
 			return min(lifecycleRetry, max(expiry, time.Second)), err
 		}
 		schedule.last = now

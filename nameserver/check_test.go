@@ -25,6 +25,9 @@ func TestCheckFindsDamage(t *testing.T) {
 		rule   int                                        // the number of the invariant that Check must name
 		damage func(tx *store.Tx, old, cur cluster.Entry) // gets the two versions of the key "k"
 	}{
+		// The cases work on bucket 1, which is named "photos" and belongs to user 5. The last
+		// argument of NameKey only reserves room in the key. The second argument of HeadOf is the
+		// key's null version.
 		{"version without head", 1, func(tx *store.Tx, _, _ cluster.Entry) {
 			tx.Delete(table.NameKey(table.TagHead, 1, "k", 0))
 		}},

@@ -76,6 +76,7 @@ func (w *lifecycleWalk) remove(ctx context.Context, f *dueName) error {
 	}
 	removed := 0
 	err := w.s.store.Update(ctx, func(tx *store.Tx) error {
+		// Accept the batch even on a full disk, because it frees space.
 		tx.Frees()
 		k, err := w.s.editKey(tx, w.bucket.ID, f.key)
 		if err != nil || k.head.Entry == nil {

@@ -148,6 +148,7 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 			if !ok {
 				continue
 			}
+			// The first byte of a store key is the tag of its table.
 			if err := l.part(k[0], k, v); err != nil {
 				return err
 			}
@@ -169,10 +170,12 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 	if err != nil {
 		return err
 	}
+	// The argument false asks for the version with this id, not for the null version.
 	e, current, err := findVersion(tx, r.Bucket, r.Key, h, r.Version, false)
 	if err != nil || e == nil {
 		return err
 	}
+	// If the version has the new link already, an earlier request has made the replacement.
 	l.done = e.Content() == l.new
 	if e.Content() != l.old {
 		return nil

@@ -97,6 +97,7 @@ func (t *rateTable) add(c cluster.RateClaim, now time.Time) *budget {
 	if len(t.m) >= maxBudgets {
 		for of, b := range t.m {
 			b.advance(now)
+			// A token bucket holds the tokens of one second, but at least one token.
 			if b.left >= max(b.rate, 1) {
 				delete(t.m, of)
 			}

@@ -446,6 +446,7 @@ func (s *Server) beginCopy(ctx context.Context) (m outgoingMove, accepted bool, 
 		return m, false, nil
 	}
 	m = s.slots.state.Load().out
+	// The move is accepted if its id is that of the offer which the receiver has just accepted.
 	accepted = m.id == s.slots.accepted
 	s.slots.accepted = cluster.MoveID{} // an acceptance is good for one attempt only
 	if accepted || m.phase == noMove {

@@ -142,6 +142,7 @@ func (c *clones) add(first, end int, n int32) error {
 	totalFits := 0 <= total && total <= math.MaxUint32
 	blocksExist := 0 <= first && first < end && end <= len(c.needs)
 	ok := totalFits && blocksExist
+	// No block's count of clones may become negative.
 	for i := first; ok && i < end; i++ {
 		ok = int64(c.needs[i])+int64(n) >= 0
 	}
@@ -151,6 +152,7 @@ func (c *clones) add(first, end int, n int32) error {
 	}
 	c.total = uint32(total)
 	for i := first; i < end; i++ {
+		// For n = -1, the unsigned addition wraps around, and so subtracts one.
 		c.needs[i] += uint32(n)
 	}
 	return nil

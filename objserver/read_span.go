@@ -86,6 +86,8 @@ func (r *rangeReader) joinSpan(at int64) *spanRead {
 // the object. It covers the adjacent blocks, or only the current block if spanBudget is short.
 // newSpan returns nil if a span is not worthwhile, or does not fit into spanBudget.
 func (r *rangeReader) newSpan(at int64) *span {
+	// Spans are only for ceph-fuse, and not for a slow client, whose bytes would stay in the cache
+	// for long.
 	if r.mount.cephFUSE == nil || r.lastWrite >= slowPiece {
 		return nil
 	}

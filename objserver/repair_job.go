@@ -452,7 +452,8 @@ func (r *repairer) count(st *Stats) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	st.Repaired = r.repaired.Load()
-	// a full map may lack some of the damaged objects
+	// r.unrepaired lists the objects that are still damaged. If that map is full, it may lack some
+	// of them, and so gives no bound.
 	if st.Repaired > 0 && len(r.unrepaired) < maxRemembered {
 		st.DamagedObjects = min(st.DamagedObjects, int64(len(r.unrepaired)))
 	}

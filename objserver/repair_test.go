@@ -89,6 +89,7 @@ func (c *repairRig) flip(id cluster.ObjectID, at ...int64) (file string) {
 	return file
 }
 
+// firstBlock returns the address of the first block of an object.
 func (c *repairRig) firstBlock(id cluster.ObjectID) pools.Addr {
 	const includePending = true
 	loaded, _, err := c.s.loadObjects([]cluster.ObjectID{id}, includePending)

@@ -30,6 +30,7 @@ func fill(t *testing.T, p *Pools, k Pool, n int) (items []Payload) {
 // wantSpare calls PunchSpare, and checks how many bytes of free blocks still take space afterwards.
 func wantSpare(t *testing.T, p *Pools, bytes int64) {
 	t.Helper()
+	// Allow up to 100 holes in this call.
 	if _, err := p.PunchSpare(t.Context(), 100, stillOwned); err != nil {
 		t.Fatal(err)
 	}

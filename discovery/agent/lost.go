@@ -117,6 +117,7 @@ func (a *Agent) Contact(from contact.Report) contact.Report {
 // hearReportLocked stores the report of another host. Any report shows that its sender is not lost.
 func (a *Agent) hearReportLocked(r contact.Report) {
 	a.contacts.Heard(a.now(), r)
+	// Clear all that marks the sender as lost or silent.
 	if s := a.placement.hosts[r.Host]; s != nil {
 		s.lost = lostHost{}
 		s.silent = false

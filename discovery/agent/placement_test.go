@@ -279,6 +279,7 @@ func TestShares(t *testing.T) {
 			for h := range all {
 				b := newBench()
 				b.self = h
+				// Let three units of time pass, and see which services the host takes.
 				for _, s := range b.advance(3, all, services...).take {
 					if had := owner[s.id]; had != 0 {
 						t.Fatalf("%d services on %d hosts: %s taken by %s and %s", total, hosts, s.id, had, h)

@@ -66,6 +66,7 @@ func (p *poller) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.Host
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for h, s := range p.silent {
+		// A host counts as long silent after twice the time after which it is suspected.
 		if _, found := slices.BinarySearch(hosts, h); !found && begin-s.since >= 2*suspectAfter*a.opts.Unit {
 			delete(p.silent, h)
 			delete(a.placement.hosts, h)

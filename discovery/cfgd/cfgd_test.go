@@ -260,6 +260,8 @@ func TestMajorityLost(t *testing.T) {
 
 	// Replica 2 learns of storage a, and misses storage b.
 	g.change(storage("a"))
+	// Wait until replica 2 knows one storage. The argument of awaitPublished is a number of
+	// storages too.
 	g.awaitStorages(2, 1)
 	g.kill(2)
 	g.change(storage("b"))

@@ -208,6 +208,7 @@ func (c *Cursor) nextLeaf() bool {
 	// Descend to the first leaf below that child.
 	for ; level > 0; level-- {
 		at := &c.path[level]
+		// Read the following leaves ahead if the last read of a leaf was slow.
 		if level == 1 && c.slow && c.s.missing == nil {
 			c.readAhead(at.p, at.i)
 		}

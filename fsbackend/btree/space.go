@@ -285,6 +285,7 @@ func (s *space) fresh(id PageID) bool {
 // transaction freed. They cannot be allocated until release is called for them.
 func (s *space) commit() []PageID {
 	for _, f := range s.files {
+		// Only the files of the home generation track which pages a transaction has allocated.
 		if f.home {
 			clear(f.fresh)
 		}

@@ -50,6 +50,7 @@ const (
 
 func newSystemClock() Clock { return newBootClock() }
 
+// newBootClock returns a bootClock that reads the clocks of this machine.
 func newBootClock() *bootClock {
 	base := time.Now()
 	return &bootClock{boot: bootTime, read: func() (day, monotonic time.Duration) {

@@ -185,6 +185,7 @@ func decodeRecord(b []byte, seed uint32) (r Record, size int, ok bool) {
 	// The offsets are those of putRecordHeader. n is the length of the payload.
 	n := int64(binary.LittleEndian.Uint32(b[8:]))
 	flags := binary.LittleEndian.Uint32(b[12:])
+	// The record must fit into b, and must have no unknown flags.
 	if n > MaxRecordBytes || n > int64(len(b)-RecordHeaderBytes) || flags&^flagLazy != 0 {
 		return r, 0, false
 	}

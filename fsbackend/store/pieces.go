@@ -136,6 +136,7 @@ func (s *Store) useNewestRoot() {
 	s.mu.Lock()
 	old := s.live
 	s.live = ref
+	// Publish the state that readers see once more. publishLocked combines it with the new tree.
 	s.pub.Lock()
 	st := s.published
 	s.pub.Unlock()

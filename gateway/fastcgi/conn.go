@@ -266,10 +266,14 @@ func (c *Conn) control(kind byte, id uint16, content []byte) error {
 		}
 		return c.send(getValuesResult, 0, b)
 	case id == 0:
+		// Any other record about the connection has an unknown type. The reply names that type,
+		// followed by seven reserved bytes.
 		return c.send(unknownType, 0, []byte{kind, 0, 0, 0, 0, 0, 0, 0})
 	case len(content) != 8: // all other cases are about a beginRequest, which has 8 bytes
 		return errMalformed
 	case c.request != 0:
+		// A request is running already. The fifth byte of an endRequest says why the new one is
+		// refused.
 		return c.send(endRequest, id, []byte{0, 0, 0, 0, cannotMultiplex, 0, 0, 0})
 	case binary.BigEndian.Uint16(content) != responder:
 		return c.send(endRequest, id, []byte{0, 0, 0, 0, unknownRole, 0, 0, 0})
@@ -277,6 +281,7 @@ func (c *Conn) control(kind byte, id uint16, content []byte) error {
 
 	// Accept the request.
 	c.request = id
+	// A beginRequest has the role in its first two bytes, and the flags in the third.
 	c.keep = content[2]&keepConn != 0
 	c.params = make([]byte, 0, 2048)
 	c.ready = false

@@ -389,6 +389,7 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 	// Of the hours that the pass records, "grown" is the one in which the bucket got the size
 	// "end".
 	grown := min(max(used.Closing.Changed, r.sum.first), last)
+	// The owner is the one at the end of the last hour. Hours are counted from 1970.
 	owner := ownerAt(b, time.Unix((last+1)*3600, 0))
 
 	// Update the bucket's own series.

@@ -105,6 +105,7 @@ func (s *Series) recordHours(last int64, end size, growth map[int64]size, traffi
 	}
 	for _, hour := range slices.Sorted(maps.Keys(growth)) {
 		at = at.plus(growth[hour])
+		// Skip the hours that have a point already, and the last hour, which is recorded below.
 		if hour <= s.last().Hour || hour >= last {
 			continue
 		}

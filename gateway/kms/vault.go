@@ -163,6 +163,7 @@ func (v Vault) token() (string, error) {
 // vaultError turns an error reply of Vault into an error of the kind that Service documents. texts
 // are the reply's messages.
 func vaultError(status int, path string, texts []string) error {
+	// Join the messages into one line with single spaces.
 	text := strings.Join(strings.Fields(strings.Join(texts, "; ")), " ")
 	kind := fault.Unavailable // also 404: no transit engine has this URL
 	switch {

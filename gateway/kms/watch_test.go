@@ -188,6 +188,8 @@ func TestEndsSoon(t *testing.T) {
 // TestRequestFindsOutage checks that a failed request makes the Watch check at once, instead of a
 // minute later.
 func TestRequestFindsOutage(t *testing.T) {
+	// The Vault token lives for a day. Each call of w.after waits, and then checks the state and
+	// the new line in the log.
 	watch(t, day, func(w *watched) {
 		w.vault.change(func() { w.vault.sealed = true })
 		w.request("s3", fault.Unavailable)

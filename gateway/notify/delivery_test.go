@@ -100,6 +100,7 @@ func TestMQTTVersion(t *testing.T) {
 					if p, ok := hello.(*packets3.ConnectPacket); ok && p.ProtocolVersion < 5 {
 						serveMQTT3(c)
 					} else if !answered.Swap(true) || tc.again {
+						// This is the first CONNECT of MQTT 5, or the broker repeats its answer.
 						c.Write([]byte(tc.answer))
 					} else {
 						denyMQTT5(c)

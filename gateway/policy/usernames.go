@@ -13,6 +13,7 @@ func (p *Policy) noteUsernames(s *statement) {
 			continue
 		}
 		for _, o := range c.operands {
+			// A pattern with wildcards or variables names no single user.
 			if !o.pat.plain {
 				continue
 			}

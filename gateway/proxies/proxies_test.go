@@ -122,6 +122,8 @@ func TestThisHost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Each request arrives at 10.0.0.1, which is thus an address of this host. The peer "@" is a
+	// Unix socket. The values are the client's address and the scheme that the gateway must see.
 	for peer, want := range map[string]string{
 		"127.0.0.1:1": "198.51.100.1 http", "[::1]:1": "198.51.100.1 http", "10.0.0.1:1": "198.51.100.1 http",
 		"10.0.0.2:1": "10.0.0.2:1 http", "@": "@ http",

@@ -236,6 +236,7 @@ func (r *Rule) checkVersion() error {
 		name  string
 		given bool
 	}{{"Priority", r.Priority != nil}, {"DeleteMarkerReplication", r.Markers != nil}} {
+		// A rule with a Filter has version 2, and a rule without one has version 1.
 		switch {
 		case r.Filter == nil && f.given:
 			return invalidRequest(f.name + " cannot be used" + end)

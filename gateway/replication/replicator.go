@@ -695,6 +695,7 @@ func (r *Replicator) source(ctx context.Context, b *cluster.Bucket, name string)
 // target returns a client for the named destination bucket, in this cluster or on another server.
 func (r *Replicator) target(ctx context.Context, b *cluster.Bucket, conf *Configuration, name string) (*bucket, error) {
 	t, ok := conf.Targets[name]
+	// A destination without a stored target is a bucket in this cluster.
 	if !ok {
 		return r.inside(ctx, b, name, conf.ownerOf(name))
 	}

@@ -131,6 +131,7 @@ func TestSpellingsOfPostPolicies(t *testing.T) {
 		base64.RawURLEncoding.EncodeToString([]byte(good + " ")),
 		encode(with())[:60] + "\r\n " + encode(with())[60:] + "\n",
 	} {
+		// The second argument is the size of the largest file, and does not matter here.
 		p, err := ParsePostPolicy(encoded, 100)
 		if err != nil {
 			t.Errorf("%d: %v", i, err)

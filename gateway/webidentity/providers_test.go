@@ -83,6 +83,7 @@ func TestTokensOfProviders(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", claims, err, want)
 		}
 	}
+	// Only Google's issuer may be written without its scheme.
 	if !SameIssuer("https://accounts.google.com", "accounts.google.com") || SameIssuer("", "") ||
 		SameIssuer("https://id.example.com", "id.example.com") {
 		t.Error("SameIssuer is wrong about a name without a scheme")

@@ -187,6 +187,7 @@ func (c client) view() facts {
 		listing, err := harness.ListAll(c.Context(), sdk, *b.Name, pageSize)
 		must.Succeed(c.T, err)
 		for key, e := range listing {
+			// Escape the key for a URL's path, in which a space is %20 and slashes stay.
 			target := *b.Name + "/" + strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(key))
 			for _, v := range e.Versions {
 				version := target + "?versionId=" + *v.VersionId

@@ -51,6 +51,7 @@ func TestGoldenFilesOfReleases(t *testing.T) {
 			switch {
 			// The file is unchanged, has only moved, or has only gained lines.
 			case is.Hash == was.Hash, moved.Hash == was.Hash, is.hasLines(was.Lines):
+			// The file is listed in goldenColumns, and the beginnings of its lines are unchanged.
 			case is.hasLines(was.Beginnings):
 				excused[release+" "+name] = true
 			case !exists:

@@ -45,6 +45,7 @@ func TestMinIODrive(t *testing.T) {
 		// The subtest is named after the directory that contains the program's directory.
 		t.Run(filepath.Base(filepath.Dir(filepath.Dir(program))), func(t *testing.T) {
 			t.Parallel()
+			// w runs either MinIO or ostor on the same drive and address.
 			w := newTwin(t)
 			startMinIO := func() {
 				cmd := w.command("minio", driveVariables...)

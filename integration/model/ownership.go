@@ -242,6 +242,8 @@ func (p *Process) stop() {
 			return
 		}
 		p.serving = false
+		// Announce the durable end of the log, wait for a valid lease, and then write the release.
+		// The process exits when that write has returned.
 		p.publishHighWater(func() {
 			p.whenValid(func() {
 				p.io(func(bool) { p.service.releases[p.generation] = p.claimed }, func() { p.exit("clean stop") })

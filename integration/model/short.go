@@ -16,6 +16,8 @@ func (h *Host) unit() int64 {
 
 // replyTime returns how long a process may reply after the start of a renewal.
 func (p *Process) replyTime() int64 {
+	// A lease lets its owner reply for 8 units of time. The unit is N, except on a host with short
+	// leases.
 	if !p.w.rules.repliesEndEarly {
 		// This mutant replies for as long as a long lease allows, whatever its claim says.
 		return 8 * N

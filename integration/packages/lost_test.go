@@ -131,6 +131,8 @@ func (d *drill) removeDeadHost() {
 	d.Helper()
 	d.hosts[2].CutPower()
 	d.hosts = d.hosts[:2]
+	// The section's first block of commands is typed once. The second is repeated until its output
+	// is as the page shows it.
 	steps := transcript.Read(d.T, "recovery.md", "In a cluster")
 	reader := d.newReader()
 	reader.Type(steps[0]...)

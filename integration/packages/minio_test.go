@@ -58,6 +58,8 @@ func TestMinIOGuides(t *testing.T) {
 
 	// For the second guide, this machine plays both MinIO's host and the new host of ostor.
 	const old = "127.0.0.1:9100"
+	// Remove the imported store and ostor's settings, move MinIO to the port 9100, and start an
+	// empty ostor.
 	m.Run("umount /var/lib/ostor/data; rm -r /var/lib/ostor /etc/systemd/system/ostor.service.d; : >"+settings,
 		"sed -i /ostor/d /etc/fstab; sed -i 's/:9001/:9101 --address :9100/' /etc/default/minio",
 		"systemctl daemon-reload; systemctl restart minio || { journalctl -u minio; false; }; systemctl start ostor",

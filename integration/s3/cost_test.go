@@ -135,6 +135,7 @@ func (s *site) workOf(e *expensive) (c cost) {
 	records := s.recordsRead()
 	runtime.ReadMemStats(&before)
 	begun := processTime()
+	// Turn the measurement of memory in use off.
 	s.handle(r, &memory{off: true})
 	c.cpu = processTime() - begun
 	runtime.ReadMemStats(&after)

@@ -119,6 +119,7 @@ func BenchmarkBoundQuota(b *testing.B) {
 // overwriteWithoutNameServer writes one object five times for a user with a quota, while a name
 // server fails the calls for usage. Each write must succeed. It returns the time of the slowest.
 func overwriteWithoutNameServer(t testing.TB) (slowest time.Duration) {
+	// The site has three name servers and one object server.
 	s := newSite(t, 3, 1)
 	s.bucket("box")
 	manage[any](s, 200, "PATCH", "/users/"+s.alice.ID.String(), `{"limits":{"quotaBytes":1000000}}`)

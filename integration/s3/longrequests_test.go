@@ -29,6 +29,7 @@ type stalled struct {
 	err  error // what the writes return once open is closed; nil lets them run
 }
 
+// wait blocks until the test closes s.open, and returns s.err. It gives up when ctx ends.
 func (s *stalled) wait(ctx context.Context) error {
 	select {
 	case <-s.open:

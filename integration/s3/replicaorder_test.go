@@ -153,6 +153,8 @@ func TestWritesOnBothSides(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a, b := newTwoWaySites(t)
+			// Site a makes the earlier write, of the kind under test. Each call of shows checks the
+			// current content and the number of versions.
 			write(a, "earlier")
 			nextMillisecond()
 			b.write("later")
@@ -161,6 +163,7 @@ func TestWritesOnBothSides(t *testing.T) {
 			a.shows("later", 2)
 			b.shows("later", 2)
 
+			// Then site a makes the later write.
 			b.write("earlier")
 			nextMillisecond()
 			want := write(a, "later")

@@ -280,6 +280,8 @@ func TestReplication(t *testing.T) {
 	a.want(200, "", ask{method: "PUT", target: "/photos/late", body: "3"})
 	a.wait("/photos/late", "COMPLETED")
 	a.want(204, "", ask{method: "DELETE", target: "/photos/late"})
+	// The list has the newest version first. The empty ETag stands for the delete marker that is
+	// current.
 	want := []string{"", etagOf("3"), etagOf("2"), etagOf("1")}
 	if !soon.Reached(func() bool { return slices.Equal(b.versions("photos", "late"), want) }) {
 		t.Fatalf("got %q, want %q", b.versions("photos", "late"), want)

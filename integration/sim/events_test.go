@@ -42,7 +42,9 @@ func (h *eventHistory) init() {
 // expect records that a successful request must cause an event, if it is a PUT of an object or a
 // DELETE in the bucket with versions. Other requests do not always cause one.
 func (h *eventHistory) expect(method, target string, header http.Header) {
+	// A target with a second slash names an object, not a bucket.
 	putsObject := method == http.MethodPut && strings.Count(target, "/") > 1
+	// s3buckets[1] is the bucket with versions.
 	addsMarker := method == http.MethodDelete && strings.HasPrefix(target, "/"+s3buckets[1]+"/")
 	causesEvent := putsObject || addsMarker
 	if !causesEvent || strings.Contains(target, "?") {

@@ -102,6 +102,7 @@ func (h *host) answers() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := time.Now()
+	// h.frozen and h.isolated are the times at which the host's freeze and its isolation end.
 	return h.up && !now.Before(h.frozen) && !now.Before(h.isolated)
 }
 

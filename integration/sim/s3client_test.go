@@ -280,6 +280,7 @@ func (c *s3client) work(until time.Time) {
 	w := c.w
 	for time.Now().Before(until) {
 		pause := w.duration(unit / 3)
+		// w.end is the end of the faults. The cluster has calmAfter to recover from them.
 		if since := time.Since(w.end()); since > 0 && since < calmAfter {
 			pause = w.duration(6 * unit)
 		}

@@ -58,6 +58,7 @@ func (u *run) underLoad(t *testing.T, f func()) {
 	defer wg.Wait()
 	defer stop()
 	for _, c := range u.clients {
+		// The keys that the client makes from here on belong to this round.
 		c.round = len(c.keys)
 		wg.Go(func() {
 			var wrong []error
@@ -106,6 +107,7 @@ func (u *run) readSettled(t *testing.T) error {
 
 // step makes one request. It returns an error if the answer is wrong.
 func (c *client) step(ctx context.Context) error {
+	// One in 25 requests tries to delete the bucket "drafts", which must fail.
 	if c.r.IntN(25) == 0 {
 		return c.deleteDrafts(ctx)
 	}

@@ -146,6 +146,7 @@ const (
 // If the restore concerns only some keys, the key may also have kept its present state.
 func (k *key) returnTo(backup period, which extent) {
 	now, _ := k.certain() // The check before the restore has left only one possible state.
+	// The versions that the key has before the restore must still have their bytes afterwards.
 	k.safe = map[serial]bool{}
 	for _, v := range now.versions {
 		k.safe[v.serial] = true

@@ -70,6 +70,7 @@ func (c cipher) headers(prefix string) func(*awss3.Options) {
 		if c != sseC {
 			return
 		}
+		// Any 32 fixed bytes serve as the customer's key.
 		key := public[32:64]
 		sum := md5.Sum(key)
 		name := prefix + "server-side-encryption-customer-"

@@ -17,7 +17,8 @@ const (
 )
 
 // iamUsers stores an IAM user with tags, keys, a group, an inline policy and a permissions
-// boundary. It also deletes a user.
+// boundary. It also deletes a user. The returned function runs after the upgrade, and goes on using
+// these users.
 func iamUsers(c client) func() {
 	const app = "&UserName=app"
 	c = c.as(c.newUser("owner")).create()

@@ -173,7 +173,7 @@ func teams(c client) func() {
 }
 
 // selfService stores a user, a group and a policy that an account has created for itself with the
-// IAM API.
+// IAM API. The returned function runs after the upgrade, and goes on using them.
 func selfService(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")

@@ -134,6 +134,7 @@ func (p *pass) save(ctx context.Context) (repository.Run, error) {
 // isExact reports whether the result of the pass can become the snapshot. c is the cut that the
 // pass has just used, and must still be open.
 func (p *pass) isExact(ctx context.Context, c *cut) bool {
+	// A pass that has replaced its cut on the way has saved names from several moments.
 	if c != p.first {
 		return false
 	}
@@ -145,6 +146,7 @@ func (p *pass) isExact(ctx context.Context, c *cut) bool {
 	if c.continues() {
 		return false
 	}
+	// The objects are really lost only if no name server has freed the cut's garbage meanwhile.
 	return c.retainedGarbage(ctx, p.volume)
 }
 

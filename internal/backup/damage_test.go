@@ -186,6 +186,7 @@ func TestTouchedFileIsRead(t *testing.T) {
 	if r := s.backup(); r.Read > 50_000 {
 		t.Errorf("a backup of an untouched backend reads %d bytes", r.Read)
 	}
+	// Set the first byte of the first pack to zero, and restore the pack's modification time.
 	f := must.Get(s.Backend.List(t.Context(), "contents"))[0]
 	name := filepath.Join(s.Backend.String(), f.Name)
 	must.Do(os.WriteFile(name, append([]byte{0}, must.Get(os.ReadFile(name))[1:]...), 0o600))

@@ -78,6 +78,7 @@ func (rec *Recorder) checkAll(ctx context.Context, limit time.Duration, skip fun
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		// makesBackups says that this process is the server that makes these backups on a schedule.
 		makesBackups := rec.describes(c) && rec.Runner.Schedule == discovery.ServerSchedule
 		if err := other.recordCheck(problem, makesBackups); err != nil {
 			return err

@@ -124,6 +124,7 @@ const assumeWithToken = "sts:AssumeRoleWithWebIdentity"
 // that provider. Otherwise it returns nil (rule 5 at the top of this file).
 func (r *Role) IdentityProvider(ctx context.Context, issuer string) (*entity.Entity, error) {
 	e, err := r.store.ByName(ctx, entity.IdentityProvider, entity.IssuerName(issuer))
+	// Policies see an identity provider as a user who belongs to no account, hence the empty owner.
 	isTrusted := func(arn string) bool { return r.trust.Grants(strings.ToLower(arn), "", assumeWithToken) }
 	if e == nil || !slices.ContainsFunc(e.ARNs(), isTrusted) {
 		return nil, err

@@ -212,6 +212,8 @@ func TestDeactivateKeys(t *testing.T) {
 	if s.do("ann", deactivate) == nil || s.do("root", deactivate) == nil {
 		t.Error("a customer has switched all keys off")
 	}
+	// The keys "ann" and "app" still work after the refused calls. Once the operator has made the
+	// call, only the key of the root user works.
 	s.reads("ann", true)
 	s.reads("app", true)
 	s.ok("operator", deactivate)

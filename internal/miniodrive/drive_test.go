@@ -58,6 +58,7 @@ func keys(t testing.TB, d *Drive, bucket string) map[string]*Key {
 	return all
 }
 
+// read returns all bytes of a version, from the offset 0.
 func read(v *Version) ([]byte, error) {
 	r, _, err := v.Open(0)
 	if err != nil {

@@ -144,6 +144,8 @@ func describeTags(h http.Header, stored string) (lost []string) {
 		}
 	}
 	if len(tags) > 0 {
+		// Encode writes a space as "+". Write it as %20 instead, which no reader takes for a plus
+		// sign.
 		h.Set(metaTags, strings.ReplaceAll(tags.Encode(), "+", "%20"))
 	}
 	return lost
@@ -197,6 +199,7 @@ func fitSize(h http.Header) (lost []string) {
 	if total <= maxHeaderBytes {
 		return nil
 	}
+	// Go through the headers from the largest to the smallest.
 	for _, name := range slices.SortedFunc(maps.Keys(h), func(a, b string) int {
 		return cmp.Or(size(b)-size(a), strings.Compare(a, b))
 	}) {

@@ -73,6 +73,7 @@ func (r Risk) String() string {
 	case StaleLookups:
 		return "a takeover can miss the newest files of the former owner"
 	}
+	// The remaining risk is FailsInOutage.
 	return "services end while the file server is away"
 }
 

@@ -149,6 +149,7 @@ func TestFrozenServer(t *testing.T) {
 			return err
 		}},
 		{"before the first data", welcome, true, func(ctx context.Context, c *Client) error {
+			// The size -1 says that the length of the download is unknown.
 			_, err := c.Download(ctx, opSend, nil, io.Discard, -1, nil)
 			return err
 		}},

@@ -41,6 +41,7 @@ func BenchmarkDetour(b *testing.B) {
 // ourDownload returns a function that downloads size bytes with this package, over TLS.
 func ourDownload(b *testing.B, config *tls.Config, size int) func() {
 	client := newFixture(b, "tcp", ServerOptions{TLS: config}).client(b, func(o *ClientOptions) { o.TLS = config })
+	// The request of opSend has the total number of bytes, and the bytes for each write.
 	request := fmt.Appendf(nil, "%d %d", size, min(size, 1<<20))
 	return func() {
 		_, err := client.DownloadPart(b.Context(), opSend, request, io.Discard, int64(size), nil)

@@ -181,7 +181,8 @@ func (m *Member) leadLocked(msg *cluster.ReplicaMessage) (ok bool, err error) {
 // none, so that the incomplete copy is not used.
 func (m *Member) beginCopyLocked(msg *cluster.ReplicaMessage) (ok bool, err error) {
 	s := m.currentState()
-	// Refuse if this member serves the records itself, or if the copy is not for a later term.
+	// Refuse if this member serves the records itself, if the copy is not for a later term, or if
+	// the message lacks the number that identifies the copy.
 	if s.role.answers() || s.term >= msg.Term || msg.Copy == 0 {
 		return false, nil
 	}

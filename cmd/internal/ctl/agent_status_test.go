@@ -113,6 +113,8 @@ func TestAgentStatus(t *testing.T) {
 
 	// The JSON has the rows of the table above, in the same order and without the heading.
 	var rows []map[string]any
+	// The last row is that of the host, row 5 that of the name server, and row 2 that of the object
+	// server without an owner.
 	if err := json.Unmarshal([]byte(run("--json")), &rows); err != nil || len(rows) != 7 {
 		t.Fatalf("want 7 rows of JSON: %v, %v", rows, err)
 	}

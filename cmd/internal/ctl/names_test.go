@@ -50,6 +50,7 @@ func TestAuditByName(t *testing.T) {
 	run("account create gone@example.com")
 	for range 2 {
 		run("user create till --account gone@example.com")
+		// The heading of the table has ten words, so the eleventh word is the user's access key.
 		key := strings.Fields(run("key list --user till"))[10]
 		run("user delete till")
 		if out := run("ostor-ctl audit --names --subject " + key); strings.Count(out, "delete-user") != 1 {

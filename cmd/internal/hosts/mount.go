@@ -41,6 +41,7 @@ func (s *Setup) checkMount(ctx context.Context, user *serviceUser, verdict mount
 	problems := []error{checkSandbox(ctx, s.Dir), s.tryFile(dir, verdict.Type, user), s.checkSafety(verdict)}
 	// Check that the user ostor owns the store of an existing cluster, and can reach the directory.
 	switch {
+	// s.state is set if the cluster exists already.
 	case s.state != nil && st.Uid == 0:
 		problems = append(problems, refuse("the store belongs to root, but the units run as ostor: run "+
 			"chown -R ostor: %s", cli.Quote(s.Dir)))

@@ -171,6 +171,8 @@ func (s *Setup) checkInbound(ctx context.Context, replicas []string) error {
 // judgeProbe returns an error if the result of a probe shows a problem with the network or the
 // clocks between this host and the host named in the parameter "other".
 func judgeProbe(other string, p cfgd.Probe, err error) error {
+	// Of the probe's errors, only an expired certificate is judged here. The caller handles all
+	// others.
 	switch invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err); {
 	case isInvalid && invalid.Reason == x509.Expired:
 		return refuse("the clocks of this host and of %s differ by more than a day: %s", other, clockAdvice)

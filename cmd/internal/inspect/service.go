@@ -248,6 +248,7 @@ func (in *inspector) eachEntry(s *service, damage func(error),
 		return err
 	}
 	for _, k := range slices.Sorted(maps.Keys(s.overlay)) {
+		// The value nil stands for a key that the log has deleted.
 		if v := s.overlay[k]; v != nil {
 			fn(s.abs, 0, []byte(k), v)
 		}

@@ -160,6 +160,7 @@ func TestValuesStayValues(t *testing.T) {
 		for _, args := range commands {
 			err := run(t, dir, append(args, c[0], c[1])...)
 			b, _ := os.ReadFile(conf)
+			// c[0][2:] is the flag's name without its two dashes.
 			if err == nil || !strings.Contains(err.Error(), c[0][2:]) || string(b) != former {
 				t.Fatalf("%s %q: %v; the file has %q", args[0], c, err, b)
 			}

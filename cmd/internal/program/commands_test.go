@@ -106,6 +106,7 @@ func TestDirOrMount(t *testing.T) {
 	}
 	eachCommand(All(), func(c *cobra.Command) {
 		path := c.CommandPath()
+		// Skip the commands that work on no directory of a store.
 		if slices.Contains(strings.Fields(withoutStore[c.Root().DisplayName()]), c.Name()) {
 			return
 		}

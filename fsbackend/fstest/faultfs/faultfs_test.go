@@ -230,6 +230,7 @@ func TestBudget(t *testing.T) {
 	if err := h.Allocate(0, 10000); !errors.Is(err, fault.NoSpace) {
 		t.Errorf("allocate: %v", err)
 	}
+	// A negative budget removes the limit.
 	f.SetBudget(-1)
 	if _, err := h.WriteAt(make([]byte, 600), 0); err != nil {
 		t.Error(err)

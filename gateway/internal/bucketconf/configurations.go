@@ -171,7 +171,8 @@ func Inventories(b *cluster.Bucket) ([]*inventory.Configuration, error) {
 	all := make([]*inventory.Configuration, len(list))
 	for i, text := range list {
 		all[i] = new(inventory.Configuration)
-		// The stored text has no root element, so wrap it in one. Its name does not matter.
+		// The stored text has no root element, so wrap it in one. The name of that element does not
+		// matter.
 		if err := xml.Unmarshal([]byte("<I>"+text+"</I>"), all[i]); err != nil {
 			return nil, errAttr
 		}

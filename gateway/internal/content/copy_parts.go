@@ -85,6 +85,7 @@ func (s *Store) allParts(ctx context.Context, bucket cluster.BucketID, e *cluste
 		if len(parts) == int(e.PartCount) {
 			return parts, nil
 		}
+		// The page has brought no new part, although parts are missing.
 		if len(parts) <= before {
 			return nil, fault.New(fault.Corrupt, "gateway: %q has %d of %d parts", e.Key, len(parts), e.PartCount)
 		}

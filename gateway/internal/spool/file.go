@@ -146,6 +146,7 @@ func (f *file) append(p []byte) (err error) {
 	if f.waited > max(minWait, time.Since(f.created)/2) {
 		return errors.New("the disk of the local directory is slower than the upload")
 	}
+	// Check the free disk space again after each checkSpaceEvery bytes.
 	if f.size > 0 && f.size%checkSpaceEvery == 0 {
 		f.limit, err = f.spool.fileLimit()
 		if err != nil {

@@ -47,6 +47,8 @@ type Pace struct {
 func (t *Throttle) Begin(ctx context.Context, tr Transfer) (p Pace, wait time.Duration) {
 	r := &t.rates
 	of := rateOf{tr.Of, string(tr.Direction)}
+	// The debt is the number of bytes by which earlier transfers are ahead of the limit. Dividing
+	// it by the rate gives the time until they are within the limit again.
 	if debtSeconds := r.debt(of, r.clock()) / float64(tr.Rate); debtSeconds > maxDebt {
 		return p, time.Duration(debtSeconds * float64(time.Second))
 	}

@@ -78,6 +78,8 @@ func (l *label) blob() Blob { return Blob{l.ref, binary.LittleEndian.Uint32(l.ha
 // almost half of a backup's CPU time.
 func hashOf(data []byte) (hash, v1 [hashBytes]byte) {
 	v1 = blake3.Sum256(data)
+	// The current hash is that of version 1, with its last four bytes replaced by the content's
+	// CRC32C.
 	hash = v1
 	binary.LittleEndian.PutUint32(hash[blakeBytes:], checksum.CRC32C(data))
 	return hash, v1

@@ -241,6 +241,7 @@ func TestBlobsOfABrokenSnapshot(t *testing.T) {
 	}
 	packs, _ := s.below("contents/")
 	delete(s.backend.files, packs[1])
+	// With the share 0, verify reads no contents, and must notice the missing pack all the same.
 	if s.verify(0).Lost.Empty() {
 		t.Error("verify does not miss the content")
 	}

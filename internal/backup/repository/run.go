@@ -116,8 +116,8 @@ func (r *RunWriter) Close() (Run, error) {
 	return r.run, err
 }
 
-// flush writes the current block of entries. It also writes the current page if that has reached
-// pageBytes.
+// flush writes the current block of entries. It also writes the current page, which lists such
+// blocks, if that page has reached pageBytes.
 func (r *RunWriter) flush(pageBytes int) error {
 	if len(r.entries.data) > 0 {
 		ref, err := r.w.PutNames(r.entries.data)

@@ -107,6 +107,8 @@ type sealer struct {
 // sealerOf returns the sealer that protects and verifies the pieces of a file. It encrypts with the
 // first master key, and decrypts with any of them. [Open] explains why there can be several.
 func (r *Repository) sealerOf(f file) sealer {
+	// A repository without encryption has a nil master key. Its pieces only get a checksum, which
+	// depends on the file's name.
 	if r.keys[0] == nil {
 		return sealer{file: f, seed: xxh3.HashString(f.name)}
 	}

@@ -535,7 +535,8 @@ func await[T any](q *Queue, w *waiter, stop <-chan T) bool {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// If w was admitted or refused just as stop came, it has already left the queue.
+	// If w was admitted or refused just as stop came, it has already left the queue, which its nil
+	// field "part" shows. The decision is then waiting in w.admitted.
 	if w.part == nil {
 		return <-w.admitted
 	}

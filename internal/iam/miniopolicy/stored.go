@@ -34,6 +34,7 @@ func Correct(text, source []byte) []byte {
 // Unenforced returns a sentence for each condition or variable in an outdated translation that
 // ostor cannot enforce. Each of them makes the corrected policy allow less.
 func Unenforced(text []byte) []string {
+	// A translation that begins with translationStart is up to date.
 	if bytes.HasPrefix(text, []byte(translationStart)) {
 		return nil
 	}

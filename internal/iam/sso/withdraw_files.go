@@ -87,6 +87,8 @@ func (s *Service) resume() {
 		switch p := (account.Person{Account: f.Account, Link: f.Link}); {
 		case err == nil:
 			b.pending[p] = &withdrawal{p, f.Unless}
+			// Refuse the person's keys and sessions in this process, until the withdrawal is
+			// stored.
 			s.accounts.Bar(p, true)
 		case !errors.Is(err, fs.ErrNotExist):
 			// A file that has vanished is not reported: another process may have finished its

@@ -78,6 +78,7 @@ func (f *files) read(chosen, usual string, optional bool) error {
 	if err != nil {
 		// If read skips the file and returns no error, the SDK gets an empty file in its place.
 		f.forSDK = append(f.forSDK, os.DevNull)
+		// The first file that is read is the config file.
 		isConfig := len(f.names) == 1
 		switch {
 		case errors.Is(err, fs.ErrNotExist):

@@ -42,6 +42,7 @@ func (st *Store) Check(c Change) (discovery.SettingsChange, error) {
 	if err != nil {
 		return checked, err
 	}
+	// No setting may take the port on which this process serves S3.
 	if port := settings.PortOf(st.Listen); port != "" {
 		before.ports[port] = "S3"
 	}

@@ -115,6 +115,7 @@ func TestBackupsByTimer(t *testing.T) {
 // gateways use, such as region.
 func TestHostWithoutGateway(t *testing.T) {
 	t.Parallel()
+	// The hosts 1 and 2 differ in both region and profile. Host 2 has no gateway.
 	state, err := Read(newStore(t, nil, map[string]Running{"region": own("eu"), "profile": own("fast")},
 		map[string]Running{"region": preset(""), "profile": preset("auto")}).FS)
 	must.Succeed(t, err)

@@ -188,6 +188,7 @@ func TestFlags(t *testing.T) {
 	if oneLineErr != nil || !errors.Is(twoLinesErr, fault.Invalid) || fmt.Sprint(*list) != "[a b]" {
 		t.Errorf("the list is %q: %v, %v", *list, oneLineErr, twoLinesErr)
 	}
+	// Only the flags "d" and "off" have a default that is not zero.
 	if !strings.Contains(help, "(default 7d)") || strings.Count(help, "default") != 2 {
 		t.Errorf("the help is\n%s", help)
 	}

@@ -43,6 +43,7 @@ func appendPart(b []byte, p *cluster.Part) []byte {
 // part is the inverse of appendPart.
 func (d *Decoder) part() (p cluster.Part) {
 	p.Number = int32(d.U32())
+	// The byte "form" has the form of the ETag, and the flag hasPieces.
 	form := d.U8()
 	pieces := form&hasPieces != 0
 	form &^= hasPieces
@@ -165,6 +166,7 @@ func DecodeChunk(b []byte, ps []cluster.Part) ([]cluster.Part, error) {
 		ps = append(ps, d.part())
 	}
 	if err := d.End(); err != nil {
+		// formatEncryptedChunk is the newest format, so a higher one comes from a newer ostor.
 		return nil, fault.Undecodable("a chunk of a part table", b, formatEncryptedChunk)
 	}
 	return ps, nil
