@@ -82,6 +82,7 @@ func checkVolume(t *testing.T, fsys fsbackend.FS) (fenced bool) {
 	// open the volume either.
 	epochs, _ := volumeEpochs(fsys, vol1)
 	for _, e := range slices.Backward(epochs) {
+		// format1.Kind returns "" for a file that is not in the format of 0.1.0.
 		if _, b, err := readDescriptor(fsys, vol1, e); err == nil && format1.Kind(b) != "" {
 			return !format1.NeedsFence(b)
 		}

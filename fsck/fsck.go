@@ -439,6 +439,8 @@ func (r *run) openedObjects(yield func(cluster.ServiceID, *objectServer) bool) {
 // checkServers verifies each service by itself, and repairs object servers.
 func (r *run) checkServers(ctx context.Context) error {
 	if r.o.Payloads {
+		// Tell the user how many bytes will be read. The deferred call with 0 says that the reading
+		// has ended.
 		defer r.reading(0)
 		var all int64
 		for _, s := range r.objects {

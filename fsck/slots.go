@@ -123,6 +123,8 @@ func (r *run) compareSlots(ctx context.Context, owners *discovery.SlotOwners,
 // report is what the server says about its slots, and the parameter "owned" lists the slots that it
 // does own. A restored server may have names of any slot.
 func staleSlots(report *cluster.SlotReport, owned *cluster.SlotSet) cluster.SlotSet {
+	// The server may still have names of the slots that it lacks, and of those that it is giving
+	// away.
 	stale := report.Lacks
 	stale.AddAll(&report.Outgoing)
 	if report.Restored {

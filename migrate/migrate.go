@@ -502,6 +502,8 @@ func (m *Migration) deleteCopy(ctx context.Context, bucket string, j *job, v *ve
 	if j.from != nil && slices.ContainsFunc(j.from.versions, func(w version) bool { return w.ID == v.ID }) {
 		return nil
 	}
+	// The key has no other version if the source lacks the key, and the target has only this
+	// version.
 	o := object{bucket: bucket, key: j.to.name, version: *v, order: v.Modified,
 		single: j.from == nil && len(j.to.versions) == 1}
 	// Ask the source for the version before deleting its copy. The source's listing can lack a

@@ -182,6 +182,7 @@ func (c *checker) run() error {
 	if found {
 		c.slots, err = decodeSlotState(storedSlots)
 		if err != nil {
+			// The number is that of an invariant in the list in this file.
 			return violated(10, "state of the slots: %v", err)
 		}
 	}

@@ -154,6 +154,8 @@ func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int,
 	// Give up if the version that was current during the search is gone. As long as it exists, the
 	// older versions have been noncurrent all the time, so their ages are still right.
 	at := f.before
+	// The second argument of find is false, because these lookups are by id and not for the null
+	// version.
 	if e, _, err := k.find(at.current, false); e == nil || err != nil {
 		return 0, err
 	}
@@ -189,6 +191,7 @@ func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int,
 		if remove {
 			expired = append(expired, raw)
 		}
+		// Advance the position, and count the version among the newer ones if it stays.
 		at.pass(&e, !remove, w.keep)
 	}
 	if err := it.Err(); err != nil {

@@ -385,6 +385,8 @@ func TestPartnerSettles(t *testing.T) {
 			v.awaitIdle()
 			all, err := v.gateway.RecordServers()
 			must.Succeed(t, err)
+			// The next change is delivered or not, and then its name server dies before it can
+			// answer.
 			v.accident = func(send func() error) {
 				if arrives {
 					must.Succeed(t, send())

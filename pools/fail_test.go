@@ -283,6 +283,7 @@ func TestConcurrent(t *testing.T) {
 	wg.Go(func() {
 		for range 100 {
 			release := p.DeferFrees()
+			// Retire the files that three calls in a row have found empty.
 			for _, id := range p.RetireEmpty(3) {
 				if err := p.Unlink(id); err != nil {
 					t.Error(err)

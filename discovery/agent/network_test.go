@@ -511,6 +511,7 @@ func TestHostThatNeverAnswered(t *testing.T) {
 		s.hosts[2].down()
 		s.await("begin", notOn(s.hosts[2]))
 		s.hosts[1].down() // The next agent will not know that host 2 has ever answered.
+		// Cut host 2 off from the network.
 		s.setNetwork(s.hosts[2])
 		s.hosts[1].up()
 		s.await("host 1 alone", notOn(s.hosts[2]))

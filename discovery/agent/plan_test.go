@@ -71,6 +71,8 @@ func TestLastHostIsDrained(t *testing.T) {
 	b.plan = planOf(1)
 	b.plan.Hosts[0].Drained = true
 	b.conditions[ns0] = discovery.Active
+	// Host 1 runs the only service. After 40 units of time, it must not have decided to give that
+	// service away.
 	if d := b.advance(40, running{1: {ns0}}, serviceState{id: ns0, generation: 1, host: 1}); d.give != 0 {
 		t.Errorf("the only host hands over %s", d.give)
 	}

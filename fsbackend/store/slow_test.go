@@ -213,6 +213,7 @@ func TestStallIsNotBusy(t *testing.T) {
 			mustUpdate(t, s, put("a", "1"))
 			beginCheckpoint(t, s)
 			fill(t, s, o.MemtableBytes)
+			// Listings hang until this channel is closed.
 			moves := make(chan struct{})
 			fsys.moves.Store(&moves)
 			var writers sync.WaitGroup

@@ -401,6 +401,8 @@ func (q *Legacy) getBuckets(ctx context.Context, w *bufio.Writer) error {
 				return nil, false, errNoUsage
 			}
 			lastHour := max(u.LastHour.Begin.Unix(), 0) / 3600 // in hours since 1970; 0 if there is none
+			// The fields are the current size, the peak and the average of the last hour, and that
+			// hour.
 			size := legacySize{u.TotalBytes, &u.LastHour.PeakBytes, &u.LastHour.AverageBytes, lastHour}
 			if byClass {
 				c := u.Classes[class]

@@ -143,6 +143,7 @@ func TestLoop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := start()
+		// Each delivery is itself a request to the bucket, and so adds a line to its log.
 		s.onBatch = func(b Batch) { s.Add(b.Source, time.Now(), []byte("put\n")) }
 		s.add(1, "a\n")
 		wait(10*time.Minute + time.Second)

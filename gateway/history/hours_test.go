@@ -216,6 +216,7 @@ func TestNewOwnerAfterTheHour(t *testing.T) {
 	must.Succeed(t, err)
 	d.at(24, 3).record()
 	d.at(25, 3).record()
+	// A row has the hour, the bytes and objects at its end, and the bytes uploaded in it.
 	d.want(userSeries(1), row{23, 100, 1, 100}, row{24, 0, 0, 0})
 	d.want(userSeries(2), row{24, 100, 1, 0})
 }

@@ -196,6 +196,7 @@ func (t hourly) addAll(o hourly) {
 
 // Record records the last hour that has ended, unless that was done, or another gateway does it.
 func (r *Recorder) Record(ctx context.Context) error {
+	// "unchanged" is the time for which this gateway has seen the same state.
 	s, unchanged, found, err := r.election.Read(ctx)
 	if err != nil {
 		return err

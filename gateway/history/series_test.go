@@ -125,6 +125,7 @@ func TestSeries(t *testing.T) {
 // TestFullAt checks the estimate for a storage with 2400 free bytes.
 func TestFullAt(t *testing.T) {
 	t.Parallel()
+	// "last" is the last recorded hour, counted from 1970. Its value is arbitrary.
 	const last = 496_000
 	now := time.Unix((last+1)*3600, 0)
 	for _, tc := range []struct {
@@ -148,6 +149,7 @@ func TestFullAt(t *testing.T) {
 	} {
 		var s Series
 		for h := range tc.hours {
+			// The second argument is the bytes, and the third an arbitrary number of objects.
 			s.record(last+1-tc.hours+h, tc.used(h), 1<<40, nil)
 		}
 		full, perDay, found := s.FullAt(now, 2400)

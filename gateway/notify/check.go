@@ -78,6 +78,7 @@ func checkParameters(a *address) error {
 
 // checkWebhook checks that the target's secret can be sent in an HTTP header.
 func checkWebhook(a *address) error {
+	// A tab is the only control character that a header may have.
 	if strings.ContainsFunc(strings.ReplaceAll(a.secret, "\t", ""), unicode.IsControl) {
 		return errors.New("the secret has a line break or another control character, which no HTTP header can carry")
 	}

@@ -178,6 +178,7 @@ func (l *Log) Close() {
 		if err := l.flush(); err != nil {
 			l.o.Logger.Warn(flushWarning, logkey.Error, err)
 		} else if l.name != "" && l.crowded {
+			// The period has many files already, so let the next gateway continue this one.
 			l.pause()
 			return
 		}

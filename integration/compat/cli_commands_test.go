@@ -209,6 +209,8 @@ func cliArguments(c *cliCommand) (least, most int) {
 			most = math.MaxInt32
 		}
 	}
+	// Arguments after a repeated one have raised the count beyond MaxInt32, which stands for no
+	// limit.
 	return least, min(most, math.MaxInt32)
 }
 

@@ -305,6 +305,8 @@ func paymentCases() section {
 			put("/{b}?acl", "").with("x-amz-acl: public-read-write"),
 			put("/{b}?requestPayment", payment("Requester")),
 			get("/{b}?requestPayment").shows("<Payer>Requester</Payer>"),
+			// A header without a value must be absent from the reply. The owner is not charged, and
+			// others must say that they pay.
 			get("/{b}/k").shows("x").replyHeader("x-amz-request-charged:"),
 			get("/{b}/k").by(alt).fails(403, denied).replyHeader("x-amz-request-charged:"),
 			get("/{b}/k").by(nobody).fails(403, denied),
@@ -316,13 +318,16 @@ func paymentCases() section {
 			get("/{b}").by(alt).with(pays).shows("<Key>k</Key>").replyHeader("x-amz-request-charged: requester"),
 			put("/{b}/l", "y").by(alt).fails(403, denied),
 			put("/{b}/l", "y").by(alt).with(pays).replyHeader("x-amz-request-charged: requester"),
+			// A copy from the bucket needs the header too, and so does a deletion.
 			put("/{c}", "").by(alt),
 			put("/{c}/k", "").by(alt).with("x-amz-copy-source: {b}/k").fails(403, denied),
 			put("/{c}/k", "").by(alt).with("x-amz-copy-source: {b}/k", pays),
 			post("/{b}?delete", "<Delete><Object><Key>l</Key></Object></Delete>").withMD5().by(alt).fails(403, denied),
+			// A presigned URL can have the header in its query.
 			get("/{b}/k?x-amz-request-payer=requester").by(alt).presigned(0, time.Hour).shows("x").
 				replyHeader("x-amz-request-charged: requester"),
 			get("/{b}/none").by(alt).with(pays).fails(404, "NoSuchKey"),
+			// Once the owner pays again, anonymous requests work.
 			put("/{b}?requestPayment", payment("BucketOwner")),
 			get("/{b}?requestPayment").shows("<Payer>BucketOwner</Payer>"),
 			get("/{b}/k").by(nobody).shows("x"),

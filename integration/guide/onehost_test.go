@@ -80,6 +80,8 @@ func documentedSettings(t *testing.T) (text string) {
 // serve starts a server command in the background, in the directory dir, and waits until it is
 // ready.
 func serve(h *rig.Host, dir, command string) {
+	// The script waits up to five minutes for the line that says that the server is ready.
+	// Otherwise it prints the log and fails.
 	h.Run(fmt.Sprintf(`cd %s; log=$(mktemp -p .)
 		bash -c '%s' >$log 2>&1 </dev/null &
 		for i in {1..3000}; do grep -Eq '^(ready|ostor serves)' $log && exit; sleep 0.1; done

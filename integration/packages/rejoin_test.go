@@ -69,6 +69,7 @@ func TestNewAddresses(t *testing.T) {
 	for _, h := range s.hosts {
 		h.s3(k).check("first", "one")
 	}
+	// The configuration must have none of the former addresses.
 	one.Run(`! ostor ctl get-config | grep -E '10\.0\.0\.(1|2|12):'`)
 	// The file control/name must have the new address of at least one replica.
 	one.Run(`grep -E '^10\.0\.0\.(3|22|23)\b' ` + sharedStore + "/control/name")

@@ -141,6 +141,7 @@ func TestUsersSeeTheirBuckets(t *testing.T) {
 			name, _, _ := strings.Cut(part, "<")
 			names = append(names, name)
 		}
+		// The first part is the text before the first name.
 		return strings.Join(names[1:], " ")
 	}
 	// With these statements, the user may list "box" and the top level of "team", and may locate

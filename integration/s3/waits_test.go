@@ -56,6 +56,7 @@ func TestWaits(t *testing.T) {
 func TestWaitsOfLargeObjects(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "moves a gigabyte")
+	// Each case has the object's size, and the waits of a PUT, of a PUT on FUSE, and of a GET.
 	testWaits(t, []waitCase{{8 << 20, 6, 6, 2}, {64 << 20, 9, 16, 4}})
 
 	// An upload of 8 MiB as a part may wait 6 times, as a PUT of that size may. Reading 8 such

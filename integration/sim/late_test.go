@@ -71,6 +71,7 @@ func (s *site) start(host uint64, fsys fsbackend.FS) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The negative JanitorEvery turns the janitor's own rounds off.
 	srv, err := objserver.Open(s.t.Context(),
 		objserver.Options{FS: fsys, Dir: objectDir, Owner: l, ID: objectService, SegmentBytes: 256 << 10,
 			LogBytes: 2 << 20, MemtableBytes: 256 << 10,

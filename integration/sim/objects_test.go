@@ -84,6 +84,7 @@ func objectBytes(value int64) []byte {
 // openObjects opens an object server outside of a cluster. Its buffers and files are small, so that
 // a short run fills them.
 func (p *process) openObjects(l *lease.Lease) (*objserver.Server, error) {
+	// The negative JanitorEvery turns the janitor's own rounds off.
 	return objserver.Open(p.ctx, objserver.Options{FS: p.fs, Dir: p.s.dir, Owner: owner{l, p}, ID: objectService,
 		SmallBytes: 2000, BufferBytes: 1 << 20, SegmentBytes: 64 << 10, LogBytes: 1 << 20,
 		MemtableBytes: 24 << 10, CacheBytes: 64 << 10, JanitorEvery: -1, Logger: quiet,

@@ -190,6 +190,7 @@ func endedSessions(c client) func() {
 	switchOffAndOn()
 	later := app.session("Action=GetSessionToken")
 	earlier.await(403, "GET key", "")
+	// Register these two requests, whose replies must be the same after the upgrade.
 	earlier.ask(403, "GET key")
 	later.askAll("key")
 	return func() {

@@ -40,6 +40,7 @@ func objectsOf(it *nameserver.Item, blobs []repository.Blob) (all []object, err 
 	if len(blobs) == 0 && len(it.Data) > 0 {
 		return nil, nil
 	}
+	// Each object takes as many blobs from the front as it has chunks.
 	for link, size := range it.Objects {
 		n := chunksOf(size)
 		if size <= 0 || n > len(blobs) {

@@ -167,6 +167,7 @@ func fitLocks(h http.Header, lockable bool) (lost []string) {
 
 	// Put the valid retention and legal hold back into h.
 	t, isTime := s3.ParseISOTime(until)
+	// The year must have at most four digits, also in UTC.
 	hasValidDate := isTime && t.UTC().Year() <= 9999
 	hasValidMode := mode == s3.Governance || mode == s3.Compliance
 	if lockable && hasValidMode && hasValidDate {

@@ -267,6 +267,7 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 	}
 	for _, parent := range sortedKeys(orphans) {
 		reason := ". If this is the root user of MinIO, name it with import-minio-users --root"
+		// The name of a user of LDAP is a distinguished name, such as uid=alice,dc=example.
 		if strings.Contains(parent, "=") {
 			reason = ", because users of LDAP cannot be imported"
 		} else if e.drive != nil {

@@ -347,6 +347,8 @@ func (s *site) withFS() *site {
 // hasFS checks that the server has the objects that withFS has written.
 func (s *site) hasFS() {
 	s.Helper()
+	// Each wanted text is searched in a line that has the body's size, the values of the named
+	// headers, and the body. The requests with empty keys are anonymous.
 	s.wants(s3client.Keys{}, "/local/a/file", "5 text/x 12 first", "Content-Type", "X-Amz-Meta-Room")
 	s.wants(root, "/local/a/file?tagging", "<Value>b</Value>")
 	s.wants(s3client.Keys{}, "/local/random", "AccessDenied")

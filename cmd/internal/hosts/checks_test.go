@@ -57,6 +57,7 @@ func TestSafetyOfMount(t *testing.T) {
 		note        string
 		keepsAccept bool
 	}{
+		// The wanted refusal "<nil>" is the text of no error.
 		{mounts.FileSystem{Basis: mounts.Tested}, true, "<nil>", "", false},
 		{mounts.FileSystem{Basis: mounts.Read}, false, "<nil>", "untested on the file system some-type", false},
 		{mounts.FileSystem{Basis: mounts.Tested, Unseen: "sync"}, false, "<nil>", "needs: sync", false},

@@ -132,6 +132,8 @@ func (s *Setup) chooseForMount(v mounts.Verdict) {
 		s.chosen.AcceptUnsafeMount = true
 		s.choose("risk", h.String(), "--accept-unsafe-mount")
 	}
+	// Where the loss of a host blocks its files for long, gateways must hold requests for longer
+	// than by default.
 	if !v.BlocksFiles {
 		return
 	}

@@ -279,6 +279,7 @@ func TestTruncatedFilesAreFound(t *testing.T) {
 					t.Fatal(err)
 				}
 				out, err := run(t, check, dir)
+				// The report names the location of damage as FILE+OFFSET.
 				if err == nil || !strings.Contains(out, name+"+") || !strings.Contains(out, " DAMAGE ") {
 					t.Errorf("truncated to %d bytes: %v\n%s", size, err, out)
 				}

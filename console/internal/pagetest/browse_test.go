@@ -79,6 +79,8 @@ func TestSortAcrossPages(t *testing.T) {
 		slices.Reverse(want)
 		b.lists("/buckets/sorted?sort=-"+column, append([]string{"z"}, want...)...)
 	}
+	// The objects in z/ were written in the order b, c, a. They have the same size, so a sort by
+	// size orders them by name.
 	b.lists("/buckets/sorted?prefix=z/&sort=time", "b", "c", "a")
 	b.lists("/buckets/sorted?prefix=z/&sort=-time", "a", "c", "b")
 	b.lists("/buckets/sorted?prefix=z/&sort=-size", "a", "b", "c")

@@ -65,6 +65,7 @@ func run(m *testing.M) int {
 	c.Memtable = 4
 	// The store gets a KMS with the keys "s3" and "payroll".
 	c.KMS = dir + "/kms.keys"
+	// Each key is 32 bytes in base64.
 	keys := "s3 " + strings.Repeat("A", 43) + "=\npayroll " + strings.Repeat("E", 43) + "=\n"
 	if err := os.WriteFile(c.KMS, []byte(keys), 0o600); err != nil {
 		panic(err)

@@ -190,6 +190,7 @@ func TestCloseWithdrawsLists(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
 		h := begin(table, "a", 1)
 		s.after(t, 2*tick, lists{'a': {1}})
+		// The key "a" is on the server 'a'. Close must empty that server's list for good.
 		table.Close(t.Context())
 		table.End(h)
 		begin(table, "a", 2)

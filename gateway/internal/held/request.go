@@ -295,6 +295,7 @@ func (r *Request) Total() (_ time.Duration, service uint64) {
 
 // Left reports whether the client was seen to leave while the request was held.
 func (r *Request) Left() bool {
+	// A request is troubled once one of its calls has asked to wait.
 	if r.state.Load() != troubled {
 		return false
 	}

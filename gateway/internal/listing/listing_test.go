@@ -171,6 +171,7 @@ func allObjects(t *testing.T, v *volume, delimiter string, limit int) (all []ite
 		}
 		var rows []item
 		for _, e := range page.Entries {
+			// An item with the number 1 is the first version of its key.
 			rows = append(rows, item{e.Key, 1})
 		}
 		all = append(all, withPrefixes(rows, page.Prefixes)...)

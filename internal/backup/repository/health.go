@@ -130,7 +130,8 @@ func (h *health) readNotes(ctx context.Context, repo *Repository) error {
 		}
 		text, err := repo.readSealed(ctx, f)
 		if isDamage(err) {
-			// This report of damage is unreadable, and could be about any file. So trust no file.
+			// This report of damage is unreadable, and could be about any file. So trust no file,
+			// however long ago it was modified.
 			h.since = 0
 		} else if err != nil {
 			return err

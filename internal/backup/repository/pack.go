@@ -161,6 +161,7 @@ func (d *draft) seal(b []byte, s sealer) []byte {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(at.ref-before)), uint64(at.length))
 		before = at.ref
 	}
+	// Append room for the table's tag, and seal the table.
 	b = appendUnsealed(b, nil)
 	s.seal(b[start:], pieceTable, 0)
 	tableBytes := len(b) - start

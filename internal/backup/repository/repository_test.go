@@ -338,6 +338,7 @@ func TestContentsAreStoredOnce(t *testing.T) {
 func TestPassphrase(t *testing.T) {
 	s := newSite(t)
 	ctx := t.Context()
+	// Create a repository with the passphrase "right" on host 1, and write one snapshot.
 	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
 	must.Succeed(t, err)
 	repo, err := Create(ctx, l, NewID(), testStore, "right")

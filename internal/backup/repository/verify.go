@@ -229,6 +229,7 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 // ones.
 func (v *verifier) checkSmallFiles(ctx context.Context, snapshots []SnapshotName) error {
 	for _, f := range v.repo.heads {
+		// The method note records damage, and returns an error only if the backend has failed.
 		if _, err := v.repo.readHeader(ctx, f); v.note(f, err) != nil {
 			return err
 		}

@@ -89,6 +89,7 @@ func TestTypes(t *testing.T) {
 
 func TestAllocated(t *testing.T) {
 	t.Parallel()
+	// A block has 512 bytes. Impossible counts must give results between 0 and MaxBytes.
 	for blocks, want := range map[int64]int64{0: 0, 9: 4608, -1: 0, math.MaxInt64: MaxBytes} {
 		if got := Allocated(blocks); got != want {
 			t.Errorf("%d blocks are %d bytes, want %d", blocks, got, want)

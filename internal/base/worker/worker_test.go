@@ -20,6 +20,7 @@ import (
 func TestBackoff(t *testing.T) {
 	t.Parallel()
 	b := Backoff{First: time.Second, Max: 5 * time.Second}
+	// After returns the pause after a given number of failures.
 	got := []time.Duration{b.Next(), b.Next(), b.Next(), b.Next(), b.After(0), b.After(64), b.After(1 << 30)}
 	b.Reset()
 	got = append(got, b.Next())

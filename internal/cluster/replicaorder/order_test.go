@@ -152,6 +152,7 @@ func TestHeaders(t *testing.T) {
 // FuzzAttributes decodes arbitrary bytes as each attribute. A value that is accepted must survive
 // being encoded and decoded again.
 func FuzzAttributes(f *testing.F) {
+	// The first two seeds are values of AttrOrder and AttrTagsStamp, with arbitrary fields.
 	f.Add(Record{Position{noon, 9, id(2)}, 7, true, at(1)}.Encode())
 	f.Add(Stamp{noon, 255}.Attribute(cluster.AttrTags).Value)
 	// The third seed is a value of AttrReplica: its format, its status, and the copies by

@@ -111,6 +111,7 @@ func (c Caller) refuses(a Action, t Target) string {
 // request returns the policy request for an action on the target. The ARN of an account also
 // matches the account's users and buckets.
 func (t Target) request(a Action, condition func(string) []string) *policy.Request {
+	// A statement may name the target either as this entity or as the request's bucket.
 	about := &policy.Entity{OrResource: true}
 	if t.Account != 0 {
 		about.Accounts = []string{t.Account.String(), entity.Number(t.Account)}

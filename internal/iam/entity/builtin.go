@@ -38,6 +38,7 @@ func builtIn(id ID, name, description, actions string) *Entity {
 		text += `"Id":"TranslatedFromMinIO",` // the value of policy.MinIOID
 	}
 	text += `"Statement":[{"Effect":"Allow","Action":[` + actions + `],"Resource":"*"}]}`
+	// The policy has only version 1, which is both the default and the last version.
 	return &Entity{ID: id, Created: created, Details: Details{Kind: Policy, Name: name, Path: "/",
 		Description: description, Versions: Versions{[]Version{{1, created, Document{Text: text}}}, 1, 1}}}
 }

@@ -148,6 +148,7 @@ func (b *bucketStatement) isPlain() bool {
 	return !slices.ContainsFunc(b.Action, differs) && !slices.ContainsFunc(b.Resource, hasVariable)
 }
 
+// isForEverybody reports whether the statement's principal is "*", alone or in its AWS list.
 func (b *bucketStatement) isForEverybody() bool {
 	if string(b.Principal) == `"*"` {
 		return true

@@ -64,6 +64,8 @@ func CorrectImport(text []byte) []byte {
 			s.Action = append(s.Action, writeCORS)
 		}
 		for _, s := range c.withFittingKeys(s) {
+			// The methods conditions and resources translate s in place, and return false if the
+			// statement can never match.
 			if len(s.Action) > 0 && c.conditions(&s) && c.resources(&s) {
 				c.out = append(c.out, s)
 			}

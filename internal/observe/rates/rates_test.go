@@ -44,7 +44,8 @@ func TestProcessesOfOneHost(t *testing.T) {
 // count.
 func TestHostsWithOneName(t *testing.T) {
 	t.Parallel()
-	// In 2 s, the first host uses 1 s of processor time.
+	// In 2 s, the first host uses 1 s of processor time. The numbers of a sample are the host, the
+	// time in seconds, the processor time and the memory.
 	got := Between([]live.Host{sampleOf(t, 1, 10, 100, 1)},
 		[]live.Host{sampleOf(t, 1, 12, 101, 10), sampleOf(t, 2, 12, 5000, 20)})
 	if len(got.Hosts) != 2 || got.Hosts[1].HostID != 2 || got.Total.CPU != 0.5 || got.Total.Memory != 30 {

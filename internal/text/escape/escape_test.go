@@ -60,6 +60,7 @@ func TestShellReadsWords(t *testing.T) {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("no bash")
 	}
+	// The keys of the table "lines" are the texts to quote.
 	script := "printf '%s|'"
 	want := ""
 	for in := range lines {

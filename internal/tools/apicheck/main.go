@@ -133,6 +133,7 @@ func incompatible(old, today module, moved map[string]string) (changes []string)
 	aliased := findAliases(old, today, exposed)
 	for _, path := range slices.Sorted(maps.Keys(old)) {
 		now := today[path]
+		// An internal package may have moved. The map "moved" has its new path by its old one.
 		if now == nil && !importable(path) {
 			now = today[moved[path]]
 		}
