@@ -121,6 +121,8 @@ func TestBody(t *testing.T) {
 			"\r\n"), unsigned("21"), ErrMalformedTrailer},
 		{"trailer twice", chunked(text, strings.Repeat("x-amz-checksum-crc32:"+crc+"\r\n", 2)), unsigned("21"),
 			ErrMalformedTrailer},
+		// The list from unsigned is cut to [:4] to leave out X-Amz-Trailer, and to [:2] to leave
+		// out the decoded length too.
 		{"no announcement and no trailer", chunked(text, ""), unsigned("21")[:4], nil},
 		{"no announcement, but a trailer", chunked(text, "x-amz-checksum-crc32:"+crc+"\r\n"), unsigned("21")[:4],
 			ErrMalformedTrailer},

@@ -51,6 +51,7 @@ func customerKey() []string {
 	key := content("customer", 32)
 	return []string{sse + "-Customer-Algorithm: AES256", "X-Forwarded-For: 127.0.0.1", "X-Forwarded-Proto: https",
 		sse + "-Customer-Key: " + base64.StdEncoding.EncodeToString([]byte(key)),
+		// Turn "Content-MD5: SUM" into the header with the MD5 of the key.
 		sse + "-Customer-Key" + strings.TrimPrefix(harness.ContentMD5(key), "Content")}
 }
 

@@ -55,6 +55,7 @@ func (h *host) rotAll() {
 		b, err := os.ReadFile(name)
 		must.Succeed(h.T, err)
 		for page := range slices.Chunk(b[pools.SystemBytes:], 4096) {
+			// Flip one bit if any of the first eight bytes is not zero.
 			if len(bytes.Trim(page[:min(8, len(page))], "\x00")) > 0 {
 				page[0] ^= 4
 			}

@@ -220,6 +220,7 @@ func (m *move) fill() {
 	m.ask("PUT", "kinds/empty", "", "")
 	m.objects["kinds"]["headers"] = "text"
 	m.objects["kinds"]["empty"] = ""
+	// The numbers after each key are the numbers of its parts.
 	m.upload("parts", 1, 2)
 	m.upload("parts with gaps", 2, 7)
 	m.upload("one part", 3)

@@ -41,6 +41,7 @@ func TestDocumentBombs(t *testing.T) {
 		{"no document", func(string) string { return "{}" }},
 		{"processing instruction", func(doc string) string { return doc + "<?php echo 1 ?>" }},
 	}
+	// Record the store's contents, so that the end of the test can compare them.
 	checkUnchanged := s.contents()
 	tried := 0
 	// send sends the sample's request with another body. It must be refused with one of the codes.

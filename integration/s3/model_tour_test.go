@@ -261,10 +261,12 @@ func (m *modelTour) writeAndRead(client *awss3.Client, always, creating members)
 	read(nil)
 	call("CopyObject", source, creating, members{"Key": "a/copy"})
 
+	// Begin an upload, copy a part into it, and abort it.
 	aborted := members{"UploadId": call("CreateMultipartUpload", creating).FieldByName("UploadId").Interface()}
 	call("UploadPartCopy", aborted, source, members{"PartNumber": 1})
 	call("AbortMultipartUpload", aborted)
 
+	// Take a second upload through to its completion.
 	upload := members{"UploadId": call("CreateMultipartUpload", creating).FieldByName("UploadId").Interface()}
 	uploaded := call("UploadPart", upload, body, members{"PartNumber": 1})
 	call("ListParts", upload)

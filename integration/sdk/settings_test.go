@@ -79,6 +79,8 @@ func TestRulesStayWhole(t *testing.T) {
 	ctx := t.Context()
 	bucket := "box"
 
+	// Each phase lets our client and the SDK read one kind of configuration, and write it back.
+	// like repeats our client's call with the SDK.
 	p := newPair(t, answering(lifecycleRules))
 	lifecycle, err := p.ours.Lifecycle(bucket).Get(ctx)
 	rules := like(t, err, p.sdk.GetBucketLifecycleConfiguration,

@@ -67,7 +67,6 @@ func (c *Report) WriteTables(w io.Writer, by string, forScripts bool) error {
 		escape.Printf(&b, "no answer from %s\n", s)
 	}
 	inOrder := tables
-	// The last entry of the list "tables" is the table of users. Move it to the front.
 	if forScripts {
 		// The table of users is the last in the list. Move it to the front.
 		last := len(tables) - 1

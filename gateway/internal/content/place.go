@@ -34,6 +34,8 @@ type group struct {
 func newPlacer(topology cluster.Topology, clock func() time.Time) *placer {
 	p := &placer{topology: topology, clock: clock, seed: rand.Uint64()}
 	p.near, _ = topology.(cluster.NearPlacer)
+	// An upload joins a group if it has at most the size "largest". perServer is how many bytes of
+	// the group's running uploads go to one server before the next is chosen.
 	p.here = group{largest: 1 << 20, perServer: 16 << 20}
 	p.elsewhere = group{largest: SmallBytes, perServer: 256 << 10}
 	return p

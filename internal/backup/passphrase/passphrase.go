@@ -230,6 +230,7 @@ func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func
 	a *repository.Repository, passphrase string, err error) {
 	readings := append(slices.Clone(k.others), k.passphrase)
 	for i, text := range readings {
+		// Skip a passphrase that was already tried.
 		if slices.Contains(readings[:i], text) {
 			continue
 		}
