@@ -102,7 +102,6 @@ func TestSlots(t *testing.T) {
 		problem   string // a part of the one problem that is expected; empty if there is none
 		lost      bool   // no repair finds the name
 	}{
-		// Name server 0 is the source of the move, and name server 1 is the receiver.
 		{"an unpublished move", false, func(*movedSite) {}, "", false},
 		{"the source is restored", true, func(st *movedSite) { st.restore(0) }, "", false},
 		{"the receiver is restored", true, func(st *movedSite) { st.restore(1) }, "slots are missing", true},
