@@ -77,6 +77,7 @@ func (req *request) readKeys(r *reader, user string) (p keysPart) {
 	showUse := r.ok(err) || idText(uint64(e.ID)) == req.self()
 	for _, k := range e.Keys {
 		row := keyRow{Key: k, Expired: req.hasExpired(k), Current: k.AccessKey == req.who.AccessKey}
+		// A spent key is an expired application key that anybody who manages keys can remove.
 		if req.isSpent(k) {
 			p.Spent++
 		}

@@ -58,8 +58,9 @@ func (req *request) endpoint() endpoint {
 }
 
 // probeSource returns the source that connect-src must allow, so that the browser can fetch
-// endpoint.Probe. A Content-Security-Policy cannot name an IPv6 address, so the source allows any
-// host with the port of S3.
+// endpoint.Probe. The source begins with a space, and is "" unless the endpoint is guessed. A
+// Content-Security-Policy cannot name an IPv6 address, so the source allows any host with the port
+// of S3.
 func (c *Console) probeSource(r *http.Request) string {
 	if c.EndpointSource(r) != EndpointGuessed {
 		return ""

@@ -165,6 +165,7 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 		srv, err := objserver.Open(ctx, objserver.Options{
 			FS: e.FS, Dir: dir, Owner: s.lease, ID: id, Served: uint64(s.past.Generation),
 			Names: e.Names, Tally: e.countOrphans(s), TrashFor: e.Config.Trash,
+			// The settings are in MiB, and the options in bytes.
 			ScrubRate: e.Config.Scrub << 20, ScrubReads: e.Config.Reads, ScrubEvery: scrubEvery,
 			ScrubFound: damage.ScrubFound, ScrubEnded: damage.ScrubEnded, Repairs: repairs,
 			MemtableBytes: e.Config.Memtable << 20, CacheBytes: e.Config.Cache << 20, LogBytes: e.Config.LogBytes << 20,

@@ -179,6 +179,7 @@ func TestReadersNameTheFile(t *testing.T) {
 			_, err := LoadSettings(fsys)
 			return err
 		}},
+		// This file belongs to a second volume, so that the test's own volume stays intact.
 		{VolumeDir(v.ID+1) + "/0000000001", func() error {
 			_, err := LoadVolume(fsys, v.ID+1)
 			return err

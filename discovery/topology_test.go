@@ -118,6 +118,8 @@ func (f *fakeObject) CreateObject(_ context.Context, _ cluster.ObjectID, size in
 	return cluster.ObjectInfo{Size: size}, nil
 }
 
+// ReadObject sends bytes whose values are their offsets. If f.err is set, it fails with that error
+// after f.sendAtMax bytes.
 func (f *fakeObject) ReadObject(_ context.Context, _ cluster.ObjectID, offset, length int64, w io.Writer) error {
 	e := f.err.Load()
 	for i := range length {

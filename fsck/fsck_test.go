@@ -201,17 +201,21 @@ func TestClean(t *testing.T) {
 func TestOrphan(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
+	// Without Repair, the orphan is one problem, and is kept.
 	if s, got := st.check(Options{OrphanAge: anyAge}); len(got) != 1 || s.Repaired != 0 || s.Orphans.Kept != 1 {
 		t.Errorf("%+v, %q", s, got)
 	}
+	// A repair moves the orphan to the trash, and does not free it.
 	if s, got := st.check(Options{OrphanAge: anyAge, Repair: true}); len(got) != 1 || s.Repaired != 1 ||
 		s.Orphans.Trashed != 1 || s.Orphans.Freed != 0 {
 		t.Errorf("%+v, %q", s, got)
 	}
+	// The next check finds no problem. The orphan in the trash is not among the 20 objects.
 	if s, got := st.check(Options{OrphanAge: anyAge, Payloads: true}); len(got) != 0 || s.Objects != 20 ||
 		s.Trash != 1 || s.Links != 20 {
 		t.Errorf("after the repair: %+v, %q", s, got)
 	}
+	// A rebuild of all object servers leaves the orphan in the trash.
 	if s, got := st.check(Options{OrphanAge: anyAge, Rebuild: true, Only: st.volume.Objects()}); len(got) != 0 ||
 		s.Objects != 20 || s.Trash != 1 {
 		t.Errorf("after a rebuild: %+v, %q", s, got)

@@ -212,6 +212,7 @@ func applyBackup(ctx context.Context, st *store.Store, open func() (io.ReadClose
 	}
 	_, err := openBackup(open, func(k, v []byte) error {
 		keys = append(keys, bytes.Clone(k))
+		// Unlike bytes.Clone, append never returns nil, even for an empty value.
 		values = append(values, append([]byte{}, v...))
 		size += len(k) + len(v)
 		if size >= restoreBatchBytes || len(keys) >= restoreBatchEntries {

@@ -28,6 +28,7 @@ func (c *checker) countUpload(bucket cluster.BucketID, key string, id cluster.Up
 	if err != nil {
 		return err
 	}
+	// Make a row for one upload of this size, and add that row once.
 	var row usageRow
 	row.addUpload(class, 1, size)
 	return c.countUsage(bucket, c.s.usage.placement.SlotOf(bucket, key), &row, 1)

@@ -356,6 +356,7 @@ func checkHasAttributes(raw table.RawEntry, r *cluster.LookupRequest) error {
 	if !raw.DeleteMarker() {
 		return nil
 	}
+	// A request that names no version finds no object behind a delete marker.
 	if r.Version.IsZero() && !r.Null {
 		return noObject(r.Key)
 	}

@@ -54,6 +54,7 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 
 		// Add the parts of the running uploads.
 		return scan(snap, table.NameKey(table.TagUpload, bucket, key, 0), func(k, v []byte) error {
+			// The key of an upload's record ends with the upload's id.
 			id := cluster.UploadID(k[len(k)-len(cluster.UploadID{}):])
 			u, err := table.DecodeUpload(v, key, id, table.DetailAll)
 			if err != nil {

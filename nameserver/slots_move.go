@@ -146,6 +146,7 @@ func (s *Server) beginMove(ctx context.Context, slots cluster.SlotSet, to cluste
 	defer s.unlockSlots()
 
 	// Only one move can run, and only with slots that are served here and listed in the slot table.
+	// st.unpublished has the slots that the table does not list yet.
 	here := s.openSlots()
 	if st := s.slots.state.Load(); st != nil {
 		if st.out.phase != noMove {

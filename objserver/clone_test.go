@@ -55,6 +55,7 @@ func TestGoldenClones(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Two clones need the second block.
 	needs := make([]uint32, len(list))
 	needs[1] = 2
 	o1.putDeleted(tx, list, needs)

@@ -71,6 +71,8 @@ func TestLocationOfHugeObject(t *testing.T) {
 	// continuations 1 and 2, and begins at the last byte of continuation 1.
 	from := location{id: cluster.NewObjectID(), offset: offset, head: head{Size: size, CRC: 7, CreatedMs: 9},
 		extents: extentIterator{size: size, offset: continuationBytes, more: make([][]byte, 2)}}
+	// Fill both continuations. Each extent is a block address, followed by a checksum of 4 bytes
+	// for each chunk.
 	for i := range uint32(2 * continuationExtents) {
 		c := &from.extents.more[i/continuationExtents]
 		*c = appendExtent(*c, pools.Addr{Pool: pools.PoolCount - 1, Number: 1, Block: i})

@@ -22,6 +22,7 @@ func (f *file) pinnedBlocks() (n uint32) {
 		return 0
 	}
 	per := f.geo.BlocksPerRegion
+	// In each region that still has a block with space, all other blocks up to f.reached count.
 	for r := uint32(0); r*per < f.reached; r++ {
 		if withSpace := f.busyIn(r) + f.spare.count(r*per, (r+1)*per); withSpace > 0 {
 			n += f.reachedIn(r) - withSpace

@@ -224,6 +224,8 @@ func TestFullMount(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			b := newBench()
 			s := serviceState{id: ns0, generation: 4, host: 2}
+			// A value of the type running maps each host that publishes heartbeats to its services.
+			// This host is host 1. Both hosts publish for 3N, and then only this host does.
 			b.advance(3, running{1: nil, 2: {ns0}}, s)
 			b.advance(tc.earlier, running{1: nil}, s)
 			before := b.suspicions

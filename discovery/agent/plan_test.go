@@ -111,6 +111,7 @@ func TestBoundHostGaveUp(t *testing.T) {
 	b.plan = planOf(1, 2)
 	b.plan.Bindings = []configuration.Binding{{Service: ns0, Host: 1}}
 	b.conditions[ns0] = discovery.Failed
+	// For 4N, the heartbeats of host 1 still list the service, which nobody has claimed.
 	if d := b.advance(4, running{1: {ns0}, 2: nil}, serviceState{id: ns0}); len(d.take) > 0 {
 		t.Error("host 1 takes the service again")
 	}

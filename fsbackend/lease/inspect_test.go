@@ -89,6 +89,7 @@ func TestReadStatusIOError(t *testing.T) {
 func TestOver(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.writeManifest(w.acquire(w.options(1)))
+		// The option Over names the only generation that a host may take over from.
 		second := w.options(2)
 		second.Takeover = true
 		second.Over = 1
@@ -105,6 +106,7 @@ func TestOver(t *testing.T) {
 		if w.exists(dir + "/gen/0000000003.claim") {
 			t.Error("the second host made a claim")
 		}
+		// The host that has taken over is still the owner.
 		check(t, l, nil)
 	})
 }

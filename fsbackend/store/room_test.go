@@ -348,6 +348,7 @@ func TestRoomOnDamagedTree(t *testing.T) {
 			write := func(how func(key, value string) func(*Tx) error) (n int64) {
 				for ; n < 2<<20; n += size {
 					synctest.Wait()
+					// The number of updates so far serves as a new key.
 					took, err := timed(s, how(fmt.Sprint(s.Stats().Updates), strings.Repeat("v", size)))
 					if errors.Is(err, fault.Corrupt) && took == 0 {
 						return n

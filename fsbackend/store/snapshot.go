@@ -72,6 +72,7 @@ func (sn *Snapshot) Iter(lo, hi []byte) *Iter {
 	if sn.tree == nil {
 		return &Iter{err: errClosed, done: true, current: -1}
 	}
+	// The argument nil stands for the changes of a transaction, which a snapshot does not have.
 	return newIter(lo, hi, nil, sn.active, sn.frozen, sn.files(), sn.tree.steps)
 }
 

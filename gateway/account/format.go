@@ -104,6 +104,7 @@ func (u *userRecord) version() int {
 	hasSettings := func(a keySetRecord) bool { return a.Disabled || a.Policy != nil }
 	// Trim leaves nothing of an access key that has only characters of nameAlphabet.
 	hasOtherCharacters := func(k keyRecord) bool { return strings.Trim(k.AccessKey, nameAlphabet) != "" }
+	// maxKeySets2 and maxGroups2 are the limits of version 2.
 	if len(u.KeySets) > maxKeySets2 || len(u.Groups) > maxGroups2 ||
 		slices.ContainsFunc(u.KeySets, hasSettings) || slices.ContainsFunc(u.allKeys(), hasOtherCharacters) {
 		return 3
@@ -311,6 +312,7 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 
 // checkName returns fault.Invalid for a name that would break a printed table or a URL.
 func checkName(s string) error {
+	// Trim leaves something over only if the name has a character outside of the alphabet.
 	if s == "" || len(s) > maxNameBytes || strings.Trim(s, nameAlphabet) != "" {
 		return fault.New(fault.Invalid, "the name of a key set has 1 to %d letters, digits or characters of -._@+",
 			maxNameBytes)

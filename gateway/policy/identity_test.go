@@ -81,6 +81,7 @@ func TestIdentity(t *testing.T) {
 			t.Errorf("%q %s: got %s because of %q, want %s because of %q", tc.layers, tc.action, got, why, tc.want,
 				tc.why)
 		}
+		// Narrow evaluates a part of the policies in advance, which must not change the decision.
 		if narrow, _ := id.Narrow(r).Decide(r); narrow != got {
 			t.Errorf("%q %s: %s when it is narrowed first", tc.layers, tc.action, narrow)
 		}

@@ -36,6 +36,7 @@ func TestRestore(t *testing.T) {
 	const proxy, stranger = "10.0.0.5:40000", "203.0.113.7:40000"
 	const xff, proto, version = "X-Forwarded-For: ", "X-Forwarded-Proto: ", "X-Forwarded-Tls-Version: "
 	for _, tc := range []struct {
+		// kind is the name of the header that the proxies set. "" stands for X-Forwarded-For.
 		name, kind, peer string
 		header           []string
 		want             string // address and scheme

@@ -480,6 +480,8 @@ func (b *Body) finish() error {
 // hex, unless [Body.RandomETag] has made the ETag random.
 func (b *Body) ETag() string {
 	sum := b.sumMD5[:]
+	// owesMD5 says that the MD5 is not summed up yet. Further down, a nil b.md5 marks a random
+	// ETag.
 	if b.owesMD5 {
 		sum = b.md5.Sum(nil)
 	}

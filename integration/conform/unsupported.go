@@ -78,6 +78,7 @@ func unsupportedCases() section {
 			invalid(put("/{b}/k", "x").with("x-amz-server-side-encryption-context: e30=")),
 			unchanged,
 		}},
+		// The misspelled names in these and later queries are intended.
 		{"sub-resources", append(queries(lacking, "annotation&annotationName=a", "taging", "Tagging", "tags",
 			"legalhold=", "rename", "append&position=3"),
 			lacking(del("/{b}/k?future").with("amz-sdk-invocation-id: 1")), unchanged)},

@@ -67,6 +67,8 @@ func (p *Process) readAgain(base *Manifest, first recovered) {
 	if limit == 0 {
 		limit = -1 // read no record; 0 would mean no limit
 	}
+	// The first function runs when the read reaches the storage. The second runs when the read has
+	// returned to the process.
 	p.io(func(bool) { again = p.read(base, limit) }, func() {
 		switch {
 		case again.short:

@@ -122,6 +122,7 @@ func (d *drill) block(title string, n int) []string {
 func (d *drill) follow(title string, numbers ...int) (out string) {
 	d.Helper()
 	for _, n := range numbers {
+		// Each block must end with the exit code 0.
 		out += d.sh(0, d.block(title, n)...)
 		d.checkOwners()
 	}

@@ -54,6 +54,8 @@ func TestImport(t *testing.T) {
 	// 1. Import the newer version before the older one. Send each import twice, as a client does
 	//    after a lost reply. The imported DELETE creates a delete marker between the two versions.
 	const etag = `X-Ostor-Import-Etag: "0123456789abcdef0123456789abcdef-7"`
+	// The arguments of s.imported are the method, the target, the version id, the seconds of the
+	// version's time, and the body.
 	for range 2 {
 		s.want(200, "", s.imported("PUT", "/box/key", amazonID, "06.789", "new"))
 		got := s.want(200, "", s.imported("PUT", "/box/key", minioID, "05", "old", etag, "X-Amz-Meta-A: b",

@@ -487,6 +487,7 @@ func completeLargestObject(s *site, n int) answer {
 	keys := must.Get(s.topology.KeysFor(b.ID, "key"))
 	upload := must.Get(cluster.ParseUploadID(id))
 	sum := sha512.Sum512(nil)
+	// For too many parts, store none, and only send the request that lists them.
 	if n <= cluster.MaxParts {
 		inParallel(s.t, n, func(i int) error {
 			// The link names an object that does not exist. A name server accepts a link only if a

@@ -114,6 +114,7 @@ func TestManageBuckets(t *testing.T) {
 	}
 	s.want(200, "", ask{method: "PUT", target: "/one/a", body: "12345"})
 	s.want(200, "", ask{method: "PUT", target: "/one/dir/b", body: strings.Repeat("x", 5000)})
+	// Read the buckets in pages of two, until a page names no next one.
 	var names []string
 	for after, pages := "", 0; pages == 0 || after != ""; pages++ {
 		page, _ := manage[admin.BucketPage](s, 200, "GET", "/buckets?limit=2&total=true&after="+after, "")

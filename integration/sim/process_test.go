@@ -134,6 +134,7 @@ func (p *process) valid() bool {
 	if l == nil || p.isDead() || p.released.Load() {
 		return false
 	}
+	// Ask o.waits first, because stillOwner would otherwise block until the lease's next renewal.
 	o := owner{l, p}
 	return !o.waits() && o.stillOwner() == nil
 }

@@ -101,6 +101,8 @@ func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after str
 	known := 0
 	for key := range allKeys {
 		name := keyIn(key)
+		// Skip the keys of the other bucket, and those outside the prefix. Bucket 1 has the
+		// versions.
 		if versioned(key) != (bucket == 1) || !strings.HasPrefix(name, prefix) {
 			continue
 		}

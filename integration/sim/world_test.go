@@ -353,6 +353,7 @@ func newWorld(s settings) *world {
 		// A fifth of the hosts run release 0.3.0, which has no short leases.
 		h.endsAtDeadline = w.chance(0.2)
 		h.short = w.hint == hintShort && !h.endsAtDeadline && w.chance(0.9)
+		// h.base is what the host's clock shows at the start of the run.
 		h.base = time.Duration(w.below(1000)) * time.Hour
 		w.hosts = append(w.hosts, h)
 		dirs = append(dirs, h.dir())
@@ -389,6 +390,7 @@ func (w *world) run(ctx context.Context) {
 		}
 	}
 	w.inject()
+	// w.sleep returns false if the run has ended early.
 	if w.sleep(w.faults + calm) {
 		for _, s := range w.svcs {
 			s.checkProgress(ctx)

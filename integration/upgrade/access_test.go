@@ -166,7 +166,7 @@ func websites(c client) func() {
 }
 
 // configurations stores the small bucket configurations that have no test of their own in this
-// package, such as accelerate and metrics.
+// package, such as accelerate and metrics. The returned function changes them after the upgrade.
 func configurations(c client) func() {
 	c.create()
 	documents := map[string]string{

@@ -18,6 +18,7 @@ func (s *store) backUp(r round) {
 	if s.has("0.2.0") {
 		s.rig.Run("ostor-ctl", "backup", s.mount(), "--all", "--running", "--backup-dir", s.path("backups"))
 	}
+	// inLog is the second round.
 	if r != inLog {
 		return
 	}

@@ -238,6 +238,7 @@ func (h *server) create(s *store) {
 	// The store takes its root user and its KMS key from MinIO's variables.
 	s.admin = minioRoot
 	s.rig.Env = slices.DeleteFunc(s.rig.Env, func(v string) bool { return strings.HasPrefix(v, "OSTOR_KMS=") })
+	// The KMS key is 32 zero bytes in base64.
 	s.rig.Env = append(s.rig.Env, "MINIO_BROWSER=off", "MINIO_ROOT_USER="+minioRoot.accessKey,
 		"MINIO_ROOT_PASSWORD="+minioRoot.secretKey, "MINIO_KMS_SECRET_KEY=key:"+strings.Repeat("A", 43)+"=")
 }

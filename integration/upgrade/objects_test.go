@@ -257,7 +257,7 @@ func (u *upload) add(number int, body string, header ...string) {
 	u.parts[number] = fmt.Sprintf("<Part><PartNumber>%d</PartNumber>%s</Part>", number, part)
 }
 
-// complete completes the upload with the parts that were added.
+// complete completes the upload with its parts 1 and 2, as far as they were added.
 func (u *upload) complete(header ...string) {
 	u.Helper()
 	document := "<CompleteMultipartUpload>" + u.parts[1] + u.parts[2] + "</CompleteMultipartUpload>"

@@ -42,6 +42,8 @@ func (o *savedObject) Load(ctx context.Context, offset int64, n int) (verified.B
 	return blob.Range(skip, min(n, blob.Len()-skip)), nil
 }
 
+// checkRange returns fault.Invalid unless the n bytes at offset lie within the object. An empty
+// range is refused too.
 func (o *savedObject) checkRange(offset int64, n int) error {
 	if offset < 0 || n < 1 || offset+int64(n) > o.size {
 		return fault.New(fault.Invalid, "the bytes %d+%d are not in an object of %d", offset, n, o.size)

@@ -65,6 +65,7 @@ func (r *Restore) pinNewest(ctx context.Context) (none repository.SnapshotName, 
 
 // pinAll pins all snapshots until unpin, and returns the ones up to r.At, the newest first.
 func (r *Restore) pinAll(ctx context.Context) ([]repository.SnapshotName, error) {
+	// The zero name pins all snapshots.
 	if err := r.pin(ctx, r.Repository, repository.SnapshotName{}); err != nil {
 		return nil, err
 	}

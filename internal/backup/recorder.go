@@ -220,6 +220,8 @@ func (rec *Recorder) recordFailure(id string, task discovery.BackupTask, err err
 	ownCommandIsUnfit := rec.Runner.Schedule == "" || task == discovery.TaskVerify
 	if knowsLastRunner && ownCommandIsUnfit && f.Cause != discovery.CauseOther {
 		f.Maker.Again = catalogs[i].Maker.Again
+		// The last good backup was run by hand. If its --keep differs from that of the failed
+		// command, advise --keep never, so that the command removes no snapshot.
 		if catalogs[i].Maker.Schedule == "" {
 			f.Maker.Again = keepingAll(f.Maker.Again, rec.flags)
 		}

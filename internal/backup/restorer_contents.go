@@ -78,6 +78,7 @@ func (r *restorer) put(ctx context.Context, keys cluster.Keys, w *work, o *objec
 	if err != nil || !doubtful {
 		return err
 	}
+	// w.wrong returns the doubtful blobs that have turned out to be wrong.
 	wrong, err := w.wrong()
 	if slices.ContainsFunc(o.blobs, func(b repository.Blob) bool { return slices.Contains(wrong, b.Ref) }) {
 		return errDamaged

@@ -206,9 +206,12 @@ func findInline(file *prefetched, at int64, records []record) error {
 		if bad == nil {
 			size, rest, bad = msgp.ReadBytesHeader(rest)
 		}
+		// Advance past the entry's id and size, to its data.
 		at += int64(len(b) - len(rest))
 		if r := byID[string(id)]; r != nil && bad == nil {
 			r.inlineAt = at
+			// file.first is the beginning of the file, which is in memory. Keep the data if it lies
+			// there.
 			if at+int64(size) <= int64(len(file.first)) {
 				r.inline = bytes.Clone(file.first[at : at+int64(size)])
 			}

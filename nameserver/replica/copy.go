@@ -130,6 +130,7 @@ func (m *Member) replicateToCopyLocked(b *batch) {
 	m.mu.Lock()
 	id := m.sendingCopy
 	m.mu.Unlock()
+	// The id 0 means that no copy is being sent.
 	if id == 0 {
 		return
 	}

@@ -58,6 +58,7 @@ trash. To delete them, add --delete-orphans.
 	flags := addCfgFlags(cmd)
 	out := addResult(cmd)
 	cancel := cmd.Flags().Bool("cancel", false, "end a removal that has not finished")
+	// With the default -1, no object may be lost, and the server must answer.
 	accept := cmd.Flags().Int64("accept-loss", -1, "lose up to `NUMBER` objects that cannot be read")
 	orphans := cmd.Flags().Bool("delete-orphans", false, "also delete objects without a name")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -315,6 +315,8 @@ func (in *inspector) dispatch(f *file) error {
 // isText reports whether a file is one of the plain texts of a store, which have no format to
 // verify.
 func isText(f *file) bool {
+	// The texts are a file *.unit in the directory "alive", three files in "control", and two files
+	// in the directory of each host.
 	up := filepath.Dir(f.abs)
 	stem, suffix, _ := strings.Cut(f.name, ".")
 	// This file gives the time unit of a host's leases.

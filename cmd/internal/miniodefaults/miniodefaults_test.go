@@ -30,12 +30,16 @@ func TestExpiryOf(t *testing.T) {
 		{"", "", day, false},
 		{"", "36h", 36 * time.Hour, false},
 		{"1h30m", "36h", 90 * time.Minute, false},
+		// A time of 0 selects MinIO's default, which is a day.
 		{"0s", "36h", day, false},
 		{"1001ms", "", 2 * time.Second, false},
 		{"1ns", "", time.Second, false},
+		// MinIO knows no unit "d", and needs a unit. An invalid variable still hides the stored
+		// setting.
 		{"7d", "2s", day, true},
 		{"3600", "", day, true},
 		{"-1h", "", day, true},
+		// With a time of more than ten years, uploads do not expire.
 		{"", "876000h", 0, true},
 	} {
 		if got := ExpiryOf(c.variable, c.stored); got.After != c.want || (got.Doubt != "") != c.doubt {

@@ -207,6 +207,7 @@ func setKeyDisabled(t *testing.T, key string, disabled bool) {
 // which never have more rights than the user.
 func TestUserMakesOwnKeys(t *testing.T) {
 	t.Parallel()
+	// The account and its bucket are both named "own-keys". first is the root user's access key.
 	owner, first, _ := newCustomer(t, "own-keys", "own-keys")
 	bob := owner.newUser("bob", "attached", "aws:AmazonS3ReadOnlyAccess", "own-keys", "1")
 

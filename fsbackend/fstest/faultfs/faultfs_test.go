@@ -282,6 +282,7 @@ func TestFlip(t *testing.T) {
 		}
 		d := 0
 		for i := range b {
+			// The file's real content consists of dots.
 			d += bits.OnesCount8(b[i] ^ '.')
 		}
 		return d

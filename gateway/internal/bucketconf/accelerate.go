@@ -23,6 +23,7 @@ func (*Accelerate) XMLRoot() string { return "AccelerateConfiguration" }
 
 // Encode checks the document, and returns the value of cluster.AttrAccelerate.
 func (a *Accelerate) Encode() ([]byte, error) {
+	// Index 0 holds the empty status, which a document must not have.
 	if i := slices.Index(accelerateStatuses[:], a.Status); i > 0 {
 		return []byte{formatAccelerate, byte(i)}, nil
 	}

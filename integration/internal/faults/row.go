@@ -105,6 +105,7 @@ func (r Row) statusFor(victim string) promise.Row {
 	status.Fault = r.Fault
 	// A single fault must show as a single problem.
 	status.Alone = true
+	// The texts of the rows are written for a victim with the name host3.
 	status.Says = strings.ReplaceAll(status.Says, "host3", victim)
 	return status
 }

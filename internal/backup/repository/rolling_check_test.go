@@ -58,9 +58,13 @@ func TestRollingCheckListsLittle(t *testing.T) {
 		for range 20 {
 			listed += s.scheduled(repo, time.Minute)
 		}
+		// On average, a backup may list a quarter of the files. No backup may list all packs, which
+		// repo.listings counts.
 		if listed/20 > len(s.backend.files)/4 || repo.listings.Load() != listings {
 			s.Errorf("a backup lists %d of %d files", listed/20, len(s.backend.files))
 		}
+		// A backup with a newly opened repository stands for another process. It must read only a
+		// few files.
 		s.backend.read = nil
 		must.Succeed(s, s.backup(keepAll))
 		if len(s.backend.read) > 8 {

@@ -98,8 +98,11 @@ func testReplaceLink(s *suite) {
 	}
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.GuardGone)
 	check(cur)
+	// The new object has a guard, but for the wrong key.
 	r.New = s.guarded("another key")
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.GuardGone)
+	// Nothing has the old link: not the current version, not a version that does not exist, and no
+	// part, which a zero version id stands for.
 	r.Old = s.Links.Make(1)
 	r.New = s.guarded("k")
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.NotFound)

@@ -113,6 +113,8 @@ func TestDamage(t *testing.T) {
 // that Translate still refuses the file, with the right error.
 func TestImpossibleContent(t *testing.T) {
 	t.Parallel()
+	// Each case names a golden file, the bytes to replace in it, and their replacement. In the
+	// binary files, the version follows the four or eight letters of the magic.
 	for _, c := range []struct {
 		name, old, new string
 		want           error
@@ -130,8 +132,10 @@ func TestImpossibleContent(t *testing.T) {
 		{"settings", "enabled=0", "enabled", control.ErrContent},
 		{"settings", "set ostor.later", "put ostor.later", control.ErrContent},
 		{"user", "OUSR\x01", "OUSR\x02", control.ErrVersion},
+		// The flags get an unknown bit.
 		{"user", "OUSR\x01\x00\x03", "OUSR\x01\x00\x07", control.ErrContent},
 		{"user", "user@", "use\xff@", control.ErrContent},
+		// The intent gets an unknown operation.
 		{"delete-bucket", "OINT\x01\x00\x01", "OINT\x01\x00\x02", control.ErrContent},
 		{"delete-bucket", "photos", "photo", control.ErrContent},
 	} {

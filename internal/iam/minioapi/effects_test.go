@@ -139,10 +139,12 @@ func TestEachStepNeedsItsIAMAction(t *testing.T) {
 func TestReplies(t *testing.T) {
 	t.Parallel()
 	c := fill(startStore(t), "ann")
+	// The odd quotes put two policies, readonly and ann-policy, into the request's JSON list.
 	c.run(addUser("idle"), ofGroup(attach(`readonly","ann-policy`, "ann-group")))
 	const group = `[{"group":"ann-group","policies":["ann-policy","readonly"]}]}`
 	const identities = `"policyMappings":[{"policy":"ann-policy","users":["ann-user"],"groups":["ann-group"]}`
-	// Each pair is a request, and a part of its reply.
+	// Each pair is a request, and a part of its reply. Z" is the end of a timestamp, and shows that
+	// nothing stands between that time and the text after it.
 	for _, r := range [][2]string{
 		{entities, identities + ","},
 		{entities + "?policy=ann-policy&user=idle", `Z",` + identities + "]"},

@@ -169,6 +169,8 @@ func TestConvertBucket(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
+	// The Deny of s3:GetObject also covers versions. s3:* does not allow s3:PutObjectAcl, an action
+	// that MinIO lacks.
 	for action, want := range map[string]bool{"s3:PutObject": true, getObjectVersion: false, "s3:PutObjectAcl": false} {
 		d := p.Decide(&policy.Request{Action: action, Resource: "b/k", Condition: func(key string) []string {
 			return map[string][]string{"aws:principaltype": {"Anonymous"}}[key]

@@ -220,6 +220,7 @@ func isUnusual(text []byte) bool {
 // hasWords reports whether text contains the words that a match requires. This quick test lets the
 // search skip most lines, and most blocks, without parsing them.
 func (s *search) hasWords(text []byte) bool {
+	// The text must contain at least one word from each list.
 	for _, list := range s.words {
 		if !slices.ContainsFunc(list, func(word []byte) bool { return bytes.Contains(text, word) }) {
 			return false

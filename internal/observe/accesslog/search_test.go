@@ -255,6 +255,8 @@ func TestLogOfEarlierRelease(t *testing.T) {
 	s.asJSON = true
 	s.add(2, nil)
 	write(t, s.file, `{"time":"`)
+	// The search finds all five requests, whose keys are their numbers. Its caveat names the time
+	// of the lines without access keys.
 	found, caveats := s.search(requests.Query{Since: at(-100), AccessKey: "usual"})
 	if keysOf(found) != "0 1 2 3 4" || !strings.Contains(caveats, "only to "+local(at(-9))) {
 		t.Errorf("found %s: %s", keysOf(found), caveats)

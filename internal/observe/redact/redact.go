@@ -41,6 +41,7 @@ func Text(s string) string {
 		return s
 	}
 	for i := range len(s) {
+		// equalsSign returns the length of a plain or escaped "=" at the start of a text, or 0.
 		if n := equalsSign(s[i:]); n > 0 && isSecretName(s[:i]) {
 			return s[:i+n] + Placeholder
 		}

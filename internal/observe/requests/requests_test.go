@@ -184,6 +184,7 @@ func TestMemoryIsBoundedAndShared(t *testing.T) {
 	fill(l)
 	long := strings.Repeat("k", 1<<20)
 	for i := range 30000 {
+		// The length i%30*i, that is (i mod 30) times i, stays below 1 MiB.
 		add(l, Request{ID: fmt.Sprint("flood", i), Sender: bob, Status: 404, Key: long[:i%30*i]})
 	}
 	check()

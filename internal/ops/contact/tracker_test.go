@@ -232,6 +232,8 @@ func TestWhoFences(t *testing.T) {
 	} {
 		n := newNetwork(3)
 		test.prepare(n)
+		// The three hosts hear each other for one round. Then host 1 is isolated until it counts as
+		// lost. The view of host 3 is checked.
 		n.run(1)
 		n.isolate(1)
 		n.run(lostAfter + 1)

@@ -148,6 +148,7 @@ func (d *Log) End(ctx context.Context, repairs []*objserver.Repair) {
 	if len(repairs) == 0 {
 		return
 	}
+	// d.lock takes the lock here, and returns the unlock, which is deferred.
 	defer d.lock()()
 	var lines []audit.Entry
 	for _, r := range repairs {

@@ -26,6 +26,7 @@ func Whole[T Integer](text string) (T, error) {
 
 	// A number fits into T if the conversion to T and back does not change it.
 	i := n.Num()
+	// With all bits set, only an unsigned number is positive.
 	isUnsigned := ^T(0) > 0
 	switch {
 	case i.Sign() < 0 && isUnsigned:
