@@ -147,6 +147,7 @@ func TestLastGoodBackupStays(t *testing.T) {
 		// Fill the disk when all three backups have expired. The first must stay, because only it
 		// is intact.
 		v.now = v.now.Add(8 * day)
+		// This run fails with a full disk, and is to keep the backups for only one day.
 		_, err := v.runAfter(day, func() error { return &fs.PathError{Op: "write", Path: "x", Err: syscall.ENOSPC} })
 		if !errors.Is(err, fault.NoSpace) {
 			t.Errorf("%s: %v", what, err)

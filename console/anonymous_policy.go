@@ -360,6 +360,7 @@ func (p *bucketPolicy) title(pattern string) string {
 		return "The bucket"
 	case pattern == "*":
 		return "All objects"
+	// The pattern is a plain prefix if the prefix and a star give the same pattern again.
 	case scopepolicy.ToPattern(prefix)+"*" == pattern:
 		return "Objects that begin with " + prefix
 	}

@@ -35,6 +35,8 @@ func (c *Console) isOwnRequest(r *http.Request) bool {
 // is asked to sign in.
 func (c *Console) refuseForeign(w http.ResponseWriter, r *http.Request) {
 	looksLikeOurForm := staysOpen(r) || r.URL.Path == "/logout"
+	// Browsers send the header Sec-Fetch-Site only over HTTPS and to localhost. Without that
+	// header, a refused request may still come from the console.
 	mayBeOwn := r.Header.Get("Sec-Fetch-Site") == "" && looksLikeOurForm
 	if mayBeOwn && !c.readCookie(r, sessionCookie, &session{}) {
 		c.askForLogin(w, r)

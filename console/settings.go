@@ -132,6 +132,7 @@ func (req *request) readAdmin(p *settingsPage) error {
 		}
 	}
 	p.Owner = owner.Email
+	// Only the quota is needed here, and not the rates.
 	p.Quota, _ = describeLimits(&p.Admin.Limits)
 	return nil
 }

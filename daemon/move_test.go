@@ -164,6 +164,7 @@ func TestMoveKeepsTheRedundancy(t *testing.T) {
 	// pass of the move, and during its last step.
 	for _, wishes := range [][2]string{{two, two}, {two, three}, {ofFileSystem, two}, {two, ofFileSystem}} {
 		m := newMovingStore(t)
+		// Store three objects. Each later call of m.run also verifies all objects so far.
 		m.run(m.source, 3)
 		given := "" // the attributes that were last set on the copy's directory
 		// open records the wished attributes for the server, and opens the move. The move must set

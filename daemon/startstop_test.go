@@ -227,6 +227,7 @@ func TestFailedWriteOfAStartLeavesNoRelease(t *testing.T) {
 			fsys := s.fsys.CrashClone(memfs.Nothing)
 			rule := faultfs.Rule{Ops: faultfs.OpWrite, Name: fsbackend.ManifestName, Err: cause}
 			_, err := s.start(s.Context(), s.on(host, faultfs.New(fsys, 1, rule)))
+			// The status must show no release. After an error of ReadStatus, the status is empty.
 			status, _ := lease.ReadStatus(fsys, discovery.ServiceDir(s.id), lease.Status{})
 			if err == nil || status.Released {
 				s.Errorf("after %v, the start returns %v, and leaves %+v", cause, err, status)

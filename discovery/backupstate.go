@@ -71,6 +71,7 @@ func (s *BackupState) facts(failures []BackupFailure) health.Backups {
 	facts := health.Backups{Last: s.Last, MaxAge: s.MaxAge()}
 	for i, c := range s.Catalogs {
 		b := c.backups()
+		// The catalogs are sorted from new to old.
 		newerCatalogs := s.Catalogs[:i]
 		facts.Repositories = append(facts.Repositories, health.Repository{ID: c.Repository, Location: c.Location,
 			Runner: (*health.BackupRunner)(c.Maker), Last: b.Last, MaxAge: b.MaxAge(),

@@ -30,6 +30,7 @@ type KeyPlacement int
 // [Slots], beginning with SlotOfKey(bucket, ""). The position of the key's slot among these n is
 // XXH64(bucket id in 8 bytes, directory) modulo n.
 func (p KeyPlacement) SlotOf(bucket cluster.BucketID, key string) int {
+	// The placement 0 lets a bucket use all slots.
 	if p == 0 {
 		return SlotOfKey(bucket, key)
 	}

@@ -111,6 +111,8 @@ func TestRestartOverRPC(t *testing.T) {
 	}
 	dir := t.TempDir()
 	shared := "unix:" + filepath.Join(dir, "shared")
+	// Each generation of the server answers with a letter of its own as the bucket's location,
+	// which shows who has answered.
 	for g, addr := range []string{"unix:" + filepath.Join(dir, "first"), shared, shared, "tcp:127.0.0.1:0"} {
 		name := string(rune('a' + g))
 		stop := run(t, fsys, id, uint64(g+1), addr, name, secure)

@@ -35,6 +35,7 @@ func TestRestoreSlots(t *testing.T) {
 		}
 		for slot, server := range v.KeySlots {
 			want := moved.KeySlots[slot]
+			// The entries of KeySlots are indexes into Names, and the servers 0 to i are restored.
 			if old.KeySlots[slot] <= uint16(i) {
 				want = old.KeySlots[slot]
 			}

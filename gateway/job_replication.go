@@ -172,6 +172,7 @@ func (c *call) replicateUpdate(attrID uint16) []cluster.Note {
 	if c.isReplica() {
 		return nil
 	}
+	// If the bucket's rules are unknown, the change is queued as if a rule covered the key.
 	conf, unknown := c.replicationRules()
 	selected := conf != nil && conf.Covers(c.key)
 	if !selected && !unknown {

@@ -112,6 +112,7 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 	// server.
 	fail := func(err error) s3.DeletedObject {
 		out.Err = errorFor(err)
+		// In a long list, the errors of later keys leave a long key out of their message.
 		if i >= explainedKeys && len(o.Key) > shortKeyBytes {
 			out.Err = withoutKey(err, o.Key)
 		}

@@ -44,6 +44,7 @@ func (c *call) openForm() error {
 		return missingField("key")
 	}
 	if err := c.authenticateForm(); err != nil {
+		// After a failed authentication, the request must not count as signed by anybody.
 		c.sig = nil
 		c.who = principal{}
 		return err

@@ -75,6 +75,7 @@ func (g *Gateway) listObjectVersions(c *call) error {
 	if err != nil {
 		return err
 	}
+	// MaxItems is both the default and the upper limit.
 	head.MaxKeys, err = q.count("max-keys", listing.MaxItems, listing.MaxItems)
 	if err != nil {
 		return err

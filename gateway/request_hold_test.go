@@ -101,6 +101,7 @@ func (n outageNames) UpdateBucket(ctx context.Context, b cluster.Bucket) (cluste
 	return n.fakeNames.UpdateBucket(ctx, b)
 }
 
+// CreateBucket waits during an outage of this method, and then creates the bucket.
 func (n outageNames) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
 	if err := n.wait(ctx, "CreateBucket"); err != nil {
 		return b, err

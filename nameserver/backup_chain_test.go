@@ -81,8 +81,10 @@ func changeNames(t testing.TB, st *site, s *Server, rng *rand.Rand) {
 	t.Helper()
 	const bucket = 1
 	for range rng.IntN(30) {
+		// Each write uses one of the three states of versioning at random.
 		put(t, st, s, bucket, fmt.Sprintf("dir%d/key%d", rng.IntN(9), rng.IntN(500)), cluster.Versioning(rng.IntN(3)))
 	}
+	// Write or remove a run of up to 600 neighbouring records.
 	var records []cluster.RecordChange
 	from := rng.IntN(3000)
 	n := rng.IntN(600)

@@ -224,6 +224,7 @@ func listedRefs(r getter, name string) ([]overflow.Ref, error) {
 
 const formatRefList = 1
 
+// encodeRefList encodes a list of references: the format byte, and then each reference.
 func encodeRefList(refs []overflow.Ref) []byte {
 	b := []byte{formatRefList}
 	for _, ref := range refs {

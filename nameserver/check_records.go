@@ -183,8 +183,10 @@ func (c *checker) seals() error {
 func (c *checker) serviceRecords() error {
 	return c.eachRecordSet(func(prefix []byte) error {
 		return c.scan(append(bytes.Clone(prefix), table.TagRecord), func(k, v []byte) error {
+			// The record's name follows the prefix and the byte of the tag.
 			r, err := table.DecodeRecord(v, string(k[len(prefix)+1:]))
 			if err == nil && r.Epoch == 0 {
+				// Invariant 10 says that every key and value decodes.
 				err = violated(10, "record %q has no epoch", r.Name)
 			}
 			return err

@@ -254,6 +254,7 @@ func TestOwnedBucketsAfterUpgrade(t *testing.T) {
 	}
 	err = s.view(func(snap *store.Snapshot) error {
 		v, _, err := snap.Get(key)
+		// A full entry has more than the format byte.
 		if len(v) < 2 {
 			t.Errorf("the entry is still %x", v)
 		}

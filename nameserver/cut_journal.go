@@ -195,6 +195,7 @@ func (j *journal) file(upTo store.Position) {
 	n := len(tail) - len(tail.after(upTo.LSN))
 	j.unread += n
 	if j.unread > j.files.limit { // the journal has filled up since the last cut (rule 4 of journal)
+		// Turn the journal off, and remove its files.
 		j.reset(false, store.Position{})
 		j.warn(j.files.removeAll(upTo.Home))
 		return

@@ -141,6 +141,7 @@ func TestReadsLeaveGarbageAlone(t *testing.T) {
 	if !maps.Equal(contents(t, s), before) {
 		t.Fatal("concurrent reads changed the tables")
 	}
+	// Let the garbage become due, and collect it. Only the first object may be deleted.
 	st.clock.Advance(time.Hour)
 	collectNow(t, s)
 	for l, want := range map[cluster.Link]bool{garbage.Content: false, current.Content: true, first.Content: true,

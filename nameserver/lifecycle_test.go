@@ -102,6 +102,7 @@ func (l *lifecycleSite) put(t *testing.T, key, tag string, size int, attrs ...cl
 // pass applies the lifecycle rules once to all names.
 func (l *lifecycleSite) pass(t *testing.T) {
 	t.Helper()
+	// The pass begins at the first key of the table of heads.
 	if err := l.s.lifecyclePass(t.Context(), &lifecycleState{next: []byte{table.TagHead}}); err != nil {
 		t.Fatal(err)
 	}
@@ -277,6 +278,7 @@ func survivors(rules []lifecycle.Rule, key string, versions []version, versionin
 			if !ok || r.Status != "Enabled" {
 				return false
 			}
+			// Adding a day less one nanosecond before the truncation rounds up.
 			midnight := since.Add(time.Duration(days) * day).Add(day - 1).Truncate(day)
 			return matchesFilter(r.Filter, key, v) && !now.Before(midnight)
 		})

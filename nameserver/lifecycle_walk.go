@@ -192,6 +192,7 @@ func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (nex
 			w.upload(key, rest, it.Value())
 			continue
 		}
+		// The variable "name" is the current key as it appears in the table of noncurrent versions.
 		name := tableKey(table.TagVersion, it.Key())
 		if more && bytes.Compare(versions.Key(), name) < 0 { // skip the versions of keys that were left out
 			more = seekNext(versions, name)

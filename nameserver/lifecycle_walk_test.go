@@ -36,6 +36,7 @@ func TestLifecycleWalkPassesDamagedKey(t *testing.T) {
 		}))
 		return old
 	}
+	// A value of one byte is too short to decode as a head.
 	intact := replaceHead([]byte{1})
 	defer replaceHead(intact) // The server checks its tables at the end of the test.
 

@@ -110,6 +110,8 @@ func keysWithLink(r reader, q *cluster.ReplaceLinkRequest) (keys [][]byte, err e
 	return keys, nil
 }
 
+// checkReplaceLink returns an error unless the request has a valid name, and two different links to
+// object servers.
 func checkReplaceLink(r *cluster.ReplaceLinkRequest) error {
 	if err := checkName(r.Bucket, r.Key); err != nil {
 		return err

@@ -159,6 +159,7 @@ func (d *driver) deleteCurrent(key string, versioning cluster.Versioning) step {
 		Versioning: versioning, Modified: when, Owner: 3})
 }
 
+// delete returns the step that sends the request r to the server, and applies it to the model.
 func (d *driver) delete(r cluster.DeleteEntryRequest) step {
 	r.Notes = testNotes
 	return step{"delete", func(s *Server) (cluster.VersionID, error) {

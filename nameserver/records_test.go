@@ -261,6 +261,7 @@ func (v *volume) remove(name string) {
 	must.Succeed(v.t, v.fs.Remove(name))
 }
 
+// restore restores the name server id from a backup.
 func (v *volume) restore(id cluster.ServiceID, backup []byte) {
 	v.t.Helper()
 	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(backup)), nil }

@@ -749,6 +749,8 @@ func TestLeftovers(t *testing.T) {
 	if l, err := a.Leftovers(ctxb); err != nil || l.Entries != 1 || l.Links != 1 {
 		t.Errorf("%+v, %v", l, err)
 	}
+	// After the move, the server must accept no slots, and only its link index is left until the
+	// sweep.
 	v.move(t, firstServer, everySlot)
 	if err := v.servers[1].Load().MoveSlots(ctxb, everySlot, nameA); !errors.Is(err, fault.Precondition) {
 		t.Errorf("slots for a name server that leaves: %v", err)

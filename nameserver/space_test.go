@@ -44,6 +44,7 @@ func TestTotalUnderWrites(t *testing.T) {
 		for w := range 8 {
 			writers.Go(func() {
 				for i := range 20 {
+					// Each of the 160 writes goes to a bucket of its own.
 					put(t, st, s, cluster.BucketID(1+20*w+i), "k", cluster.Unversioned)
 					if w == 0 && i == 5 { // the first request for the total
 						_, _ = s.CountNames(ctxb)

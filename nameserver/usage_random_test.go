@@ -68,10 +68,13 @@ func TestRandomCounts(t *testing.T) {
 				})
 			}
 			v.sites[i].kill(old)
+			// If an old release is to have served, its generation is newer than that of the
+			// counters.
 			v.sites[i].opts.Served = 0
 			if oldReleaseServed {
 				v.sites[i].opts.Served = v.sites[i].generation
 			}
+			// Sometimes a tool opens the stopped server first.
 			if intn(3) == 0 {
 				sweep := intn(2) == 0
 				checkAsTool(t, v.sites[i], sweep)

@@ -129,6 +129,7 @@ func (k *keyEditor) displaceCurrent(newIsNull bool) (noncurrentNull cluster.Vers
 	// If the current version is the null version, a new null version deletes it for good, unless
 	// object lock protects it.
 	if newIsNull && cur.Null() {
+		// The argument false says that a retention in governance mode may not be bypassed.
 		if err := k.checkRemoval(cur, false); err != nil {
 			return cluster.VersionID{}, err
 		}

@@ -55,6 +55,7 @@ func (k *keyEditor) insert(e *cluster.Entry, encoded []byte) error {
 	raw := table.RawEntry(encoded[table.HeadPrefixBytes:])
 	raw.SetVersion(e.Version, e.Null)
 	k.tx.Put(table.VersionKey(k.bucket, k.key, e.Version), raw)
+	// Add one noncurrent version to the usage counters.
 	k.usage.version(raw, false, 1)
 	// If the null version is noncurrent, the head records its id.
 	if e.Null {

@@ -125,6 +125,7 @@ func (c *clones) encode() []byte {
 // decodeClones decodes a clones record: the version, the total number of clones, and the count of
 // each block, in 4 bytes each.
 func decodeClones(v []byte) (c clones, err error) {
+	// The version is one byte, followed by three zero bytes.
 	if len(v) < 8 || len(v)%4 != 0 || [4]byte(v) != [4]byte{clonesVersion} {
 		return c, fault.Undecodable("the clones record", v, clonesVersion)
 	}

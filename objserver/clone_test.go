@@ -112,6 +112,7 @@ func TestLargeClones(t *testing.T) {
 		kept, keptErr := s.space.shared.Get(t.Context(), nil)
 		sizes, _, err := s.sizeOfAll(t.Context(), append(ids[:len(ids):len(ids)], from))
 		want := sizes - s.liveBytes.Load()
+		// The live bytes include each clone's own block, which is no payload of the origin.
 		for _, id := range ids {
 			if id != from {
 				want += originBytes
@@ -129,6 +130,7 @@ func TestLargeClones(t *testing.T) {
 		// The payload was never written, so the range must consist of whole chunks, which
 		// CloneObject does not read.
 		offset := rng.Int64N(size/pools.ChunkBytes-1) * pools.ChunkBytes
+		// The lengths spread over many orders of magnitude, from one chunk to 65,536 chunks.
 		length := min(size-offset, (1+rng.Int64N(1<<rng.IntN(17)))*pools.ChunkBytes)
 		if i == 0 {
 			offset, length = 0, size

@@ -41,6 +41,8 @@ func TestCorruptBlock(t *testing.T) {
 		if !ok || c.File != file || !errors.Is(err, fault.Corrupt) {
 			t.Errorf("object of %d bytes: %v, want corruption of %s", tc.size, err, file)
 		}
+		// What the client has got must be a correct prefix of the object that ends before the
+		// damaged byte.
 		if want := content(tc.n, tc.size); !bytes.Equal(b.Bytes(), want[:b.Len()]) || int64(b.Len()) > tc.at {
 			t.Errorf("object of %d bytes: the client got %d bytes, some of them wrong", tc.size, b.Len())
 		}

@@ -37,6 +37,7 @@ func (s *Server) defragment(ctx context.Context) (found bool, err error) {
 	// Emptying a region of the home generation needs only free blocks of existing files. So try it
 	// even if the file system is full, where it can make room.
 	foundHome, homeErr := s.emptyHomeRegion(ctx)
+	// The error of the home region replaces the earlier one only if there was such a region.
 	if foundHome {
 		err = homeErr
 	}

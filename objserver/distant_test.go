@@ -77,6 +77,7 @@ func TestRepeatedReadsStopCrossing(t *testing.T) {
 	} {
 		s := newFarServer(size)
 		d := NewDistant(s, NewReadCache(test.budget))
+		// The first two reads take the whole object from the server.
 		for i, want := range []int64{size, size, test.third} {
 			if crossed := s.readThrough(t, d, 0, size); crossed != want {
 				t.Errorf("%s: read %d moves %d bytes, want %d", name, i+1, crossed, want)

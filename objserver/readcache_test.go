@@ -157,6 +157,7 @@ func TestReadCacheScan(t *testing.T) {
 // TestReadCacheLargeObject checks that an object larger than the cache is cached only at its second
 // read.
 func TestReadCacheLargeObject(t *testing.T) {
+	// The cache has room for 4 frames, and the object has 5.
 	withReadCache(t, 4, func(t *testing.T, _ *memfs.FS, s *Server) {
 		data := content(1, 5<<20)
 		id := create(t, s, data)

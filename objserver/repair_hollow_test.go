@@ -73,6 +73,7 @@ func (f *film) rebuildAll(sums map[cluster.ObjectID]uint32) (lost []cluster.Obje
 	check(f.T, f.s)
 	for _, l := range report.Lost {
 		lost = append(lost, l.Object)
+		// A read of the first byte of a lost object must fail.
 		f.fails(l.Object, 1, fault.NotFound)
 	}
 
@@ -198,6 +199,7 @@ type slowReader struct {
 	meanwhile func()
 }
 
+// Write calls r.meanwhile before it stores the first bytes.
 func (r *slowReader) Write(p []byte) (int, error) {
 	if r.Len() == 0 {
 		r.meanwhile()

@@ -475,6 +475,7 @@ func TestScrubRepairsAHeader(t *testing.T) {
 		id := c.put(content(1, 9<<20))
 		a := c.firstBlock(id)
 		c.saved.Clear()
+		// Flip a bit 20 bytes into the header of the object's first block.
 		must.Succeed(c, c.fs.Flip(a.Name(testDir), tiny(0).HeaderOffset(a.Pool, a.Block)+20, 1))
 		_, err := c.s.ScrubObjects(c.Context(), cluster.ObjectID{}, ScrubPace{}, func(d Damage) { c.Error(d) })
 		must.Succeed(c, err)

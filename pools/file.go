@@ -270,6 +270,7 @@ func (s bitset) clear(i uint32)    { s[i/64] &^= 1 << (i % 64) }
 // It returns end if there is no such bit before end.
 func (s bitset) next(i, end uint32, set bool) uint32 {
 	for i < end {
+		// Take the word that has bit i, turn the wanted bits into ones, and drop the bits below i.
 		w := s[i/64]
 		if !set {
 			w = ^w
@@ -278,6 +279,7 @@ func (s bitset) next(i, end uint32, set bool) uint32 {
 		if w != 0 {
 			return min(i+uint32(bits.TrailingZeros64(w)), end)
 		}
+		// Go on with the first bit of the next word.
 		i = (i/64 + 1) * 64
 	}
 	return end

@@ -172,6 +172,8 @@ func TestFileNames(t *testing.T) {
 	}
 }
 
+// TestAppendChunkCRC checks that combining the checksums of the chunks gives the checksum of all
+// bytes.
 func TestAppendChunkCRC(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.New(t), 3))
 	for range 50 {

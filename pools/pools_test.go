@@ -240,6 +240,7 @@ func TestCorruptBlock(t *testing.T) {
 	defer f.Close()
 	off := small(pool).BlockOffset(pool, it.Addr.Block)
 	for i := range 777 {
+		// Flip one bit of byte i. The end of the loop's body writes the right byte again.
 		bad := []byte{it.Data[i] ^ 1<<(i%8)}
 		if _, err := f.WriteAt(bad, off+int64(i)); err != nil {
 			t.Fatal(err)

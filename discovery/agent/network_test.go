@@ -29,6 +29,7 @@ type reports map[cluster.HostID]liveHost
 func parts(groups ...[]cluster.HostID) reports {
 	members := reports{}
 	for i, g := range groups {
+		// The hosts of all other groups are unreachable.
 		others := slices.Concat(slices.Delete(slices.Clone(groups), i, i+1)...)
 		slices.Sort(others)
 		for _, h := range g {

@@ -172,6 +172,7 @@ func (p *placement) hostsToPing(now time.Duration) (list []discovery.Heartbeat) 
 		if id == p.self || s.beat.Leaving || len(s.beat.Addresses) == 0 || s.silent {
 			continue
 		}
+		// A host needs a ping if it has never answered one, or if its next heartbeat is late.
 		needsPing := !s.asked || now > p.due(s)
 		lastPingAt := p.deadline(s) + p.unitsOf(s, suspectAfter)
 		if needsPing && now < lastPingAt {

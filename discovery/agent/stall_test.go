@@ -219,6 +219,8 @@ func TestNoHandoverToAwaitedHost(t *testing.T) {
 	b.advance(24, nil, s) // The stall: no heartbeats arrive for 24N.
 	b.plan = planOf(1, 2)
 	b.plan.Hosts[0].Drained = true
+	// The field "give" is the service that host 1 hands over, or 0. Host 2 first stays silent, and
+	// then sends a heartbeat.
 	if d := b.advance(1, running{1: {ns0}}, s); d.give != 0 {
 		t.Error("hands over before the other host has returned")
 	}

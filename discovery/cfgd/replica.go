@@ -219,6 +219,7 @@ func (l *raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net
 	return tls.DialWithDialer(&net.Dialer{Timeout: timeout}, "tcp", string(address), c)
 }
 
+// Accept returns the next incoming connection for Raft, or net.ErrClosed once the layer is closed.
 func (l *raftLayer) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.incoming:

@@ -64,6 +64,7 @@ func (g *pager) inspectFiles(root Root) error {
 		// pages is known.
 		pages := int64(e.live)
 		if e.mapPage.id != 0 {
+			// The last argument is the page's level, which is 0 for a map.
 			p, err := g.read(e.mapPage, kindMap, 0)
 			if err != nil {
 				return err

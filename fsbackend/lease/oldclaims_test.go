@@ -113,6 +113,7 @@ func TestRemovedClaimIsMadeAgain(t *testing.T) {
 		if w.exists(o.claimName(2)) {
 			t.Error("the claim was not removed")
 		}
+		// The late claimer has created the claim again, and must be refused all the same.
 		if err := <-result; !errors.Is(err, fault.Stale) || !w.exists(o.claimName(2)) {
 			t.Errorf("the sleeper got %v", err)
 		}

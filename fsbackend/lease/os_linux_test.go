@@ -100,6 +100,7 @@ func TestUpperBoundAfterSteps(t *testing.T) {
 		day = tc.passed + tc.asleep + tc.set
 		monotonic = tc.passed
 		boot = tc.passed + tc.asleep
+		// A second read of boot time must have happened exactly if tc.read is set.
 		if got := c.UpperBound(); got < boot || (reads == 2) != tc.read {
 			t.Errorf("%s: upper bound %v, boot time %v, which was read %d times", name, got, boot, reads)
 		}

@@ -88,6 +88,7 @@ func TestInspect(t *testing.T) {
 		s.abandon()
 	})
 	in, err = Inspect(t.Context(), fsys, testDir, dump, wantNone)
+	// The list "got" must still have only the three changes from before.
 	if err != nil || in.Root.LSN != 3 || in.Last != 3 || len(in.Segments) > 0 || len(got) != 3 {
 		t.Errorf("after a checkpoint: %+v, %v, %d records", in, err, len(got))
 	}

@@ -43,6 +43,7 @@ type Snapshot struct {
 	Lost    int64     `json:"lost" doc:"Entries whose contents the store could not read."`
 }
 
+// registerBackups adds the operation that lists the repositories of backups.
 func (m *Manager) registerBackups(api huma.API) {
 	operation(api, "list-backups", http.MethodGet, "/backups", "Repositories of backups, and their newest snapshots",
 		http.StatusOK, func(ctx context.Context, _ *empty) (*struct{ Body BackupList }, error) {

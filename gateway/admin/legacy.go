@@ -575,6 +575,7 @@ func (q *Legacy) putLimits(ctx context.Context, _ *bufio.Writer) error {
 	return q.manager.changeLimits(ctx, of, c)
 }
 
+// deleteLimits removes the rate limits of the user, bucket or defaults that the request names.
 func (q *Legacy) deleteLimits(ctx context.Context, _ *bufio.Writer) error {
 	of, err := q.limitScope(ctx)
 	if err != nil {

@@ -284,6 +284,8 @@ func (m *Manager) permitApply(ctx context.Context, address string) error {
 	// If the account does not exist yet, the caller needs these rights on the whole store.
 	about := subject(aboutStore)
 	id, err := m.Accounts.FindEmailID(ctx, address)
+	// Only an error of the server ends the call. After an error such as an unknown address, the
+	// subject stays the whole store.
 	if err == nil {
 		about = m.aboutUser(id)
 	} else if unlessClientError(err) != nil {

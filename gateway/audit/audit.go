@@ -440,6 +440,7 @@ func (l *Log) openTail(name string) (last []byte, err error) {
 	}
 	size, err := t.file.Size()
 	if err == nil && size > t.end {
+		// The last byte of the partial line becomes a newline.
 		_, err = t.file.WriteAt(append(bytes.Repeat([]byte{' '}, int(size-t.end-1)), '\n'), t.end)
 		t.end = size
 	}

@@ -163,6 +163,7 @@ func TestLargeBatch(t *testing.T) {
 		s := start()
 		// Four of these lines fill a batch, and the fifth begins the next.
 		line := strings.Repeat("x", largeBytes/4-1) + "\n"
+		// The first argument of s.add is the id of the bucket, box1 or box2.
 		s.add(2, "b\n")
 		for range 5 {
 			s.add(1, line)

@@ -444,6 +444,8 @@ func ownerAt(b *cluster.Bucket, t time.Time) cluster.UserID {
 		return b.Owner
 	}
 	for _, former := range settings.FormerOwners { // the earliest comes first
+		// The stored end of an ownership includes OwnerMargin, so subtract the margin to get the
+		// time of the transfer.
 		if former.Until.Add(-access.OwnerMargin).After(t) {
 			return former.User
 		}
@@ -459,6 +461,7 @@ func (r *Recorder) findDeleted(ctx context.Context, s *state, used map[string]bu
 	return r.each(ctx, dir, func(record string, _ *Series) error {
 		name := strings.TrimPrefix(record, dir)
 		b, err := r.find(ctx, name)
+		// A bucket with the id 0 does not exist any more.
 		if _, known := used[name]; err == nil && b.ID == 0 && !known {
 			used[name] = bucketTraffic{}
 		}

@@ -81,6 +81,7 @@ func TestSeries(t *testing.T) {
 	for i := range all {
 		now.Hour = first + int64(i)
 		now.Traffic = Traffic{}
+		// In about one hour out of three, the usage stays the same and there is no traffic.
 		if i == 0 || r.IntN(3) > 0 {
 			now.Bytes = r.Int64N(1 << 60)
 			now.Objects = r.Int64N(1 << 40)
@@ -108,6 +109,7 @@ func TestSeries(t *testing.T) {
 		if int64(len(got)) != tc.days*24/size {
 			t.Fatalf("%d samples in %d days", len(got), tc.days)
 		}
+		// Each sample must have the traffic of all its hours, and the usage of its last hour.
 		for i, g := range got {
 			var want Traffic
 			hour := begin + int64(i)*size

@@ -42,6 +42,8 @@ func (m *moving) UnsealBucket(context.Context, cluster.BucketID, cluster.Epoch) 
 	return nil
 }
 
+// GetBucket fails with fault.Unavailable for the next m.away calls. After that it returns the
+// bucket, unless m.gone is set.
 func (m *moving) GetBucket(_ context.Context, name string) (cluster.Bucket, error) {
 	switch {
 	case m.away > 0:

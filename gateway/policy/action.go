@@ -84,6 +84,7 @@ func isKnownAction(a string) bool {
 	const variables = false
 	p := compile(a, variables)
 	for name := range actions {
+		// The action has no variables, so the match needs no request.
 		if p.match(name, nil) {
 			return true
 		}

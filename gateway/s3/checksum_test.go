@@ -141,6 +141,7 @@ func TestParseChecksum(t *testing.T) {
 	if err != nil || parts != 17 || !c.Composite || c.Text(17) != v+"-17" || c.Type() != ChecksumComposite {
 		t.Errorf("got %+v, %d, %v", c, parts, err)
 	}
+	// The last value has bits set in its Base64 padding.
 	for _, bad := range []string{"", v + "-", v + "-0", v + "-01", v + "-+1", v + "-10001", v + "-x", "AAA=", v + "\n",
 		v + " ", "AQIDBB=="} {
 		if c, _, err := ParseChecksum(ChecksumCRC32, bad); !errors.Is(err, ErrBadDigest) {

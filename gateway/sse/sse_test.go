@@ -69,6 +69,7 @@ func TestContent(t *testing.T) {
 		if err != nil || len(byBytes) != len(stored) {
 			t.Errorf("%d bytes, read one by one: %d bytes, %v", size, len(byBytes), err)
 		}
+		// Decrypt every range between two of these offsets, in pieces of several sizes.
 		ends := []int64{0, 1, size / 2, size - 1, size, contentBytes - 1, contentBytes, contentBytes + 1,
 			2 * contentBytes}
 		for _, from := range ends {
@@ -84,6 +85,7 @@ func TestContent(t *testing.T) {
 				}
 			}
 		}
+		// Content that fits into one chunk can also be encrypted in one call.
 		if size <= contentBytes {
 			got, err := decrypt(c, c.Seal(plain), 0, size, chunkBytes)
 			if err != nil || !bytes.Equal(got, plain) {

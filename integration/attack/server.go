@@ -57,6 +57,7 @@ func (c config) withServer(f func(s *server) error) error {
 func (s *server) prepare(cmd *exec.Cmd) {
 	cmd.Stderr = s.log
 	if s.files > 0 {
+		// The shell sets the limit, which it gets as $0, and then replaces itself with the command.
 		cmd.Args = append([]string{"sh", "-c", `ulimit -n "$0" && exec "$@"`, strconv.Itoa(s.files)}, cmd.Args...)
 		cmd.Path = "/bin/sh"
 	}

@@ -41,6 +41,7 @@ func backupGrowth(c config) error {
 	}
 	c.backup.warm = true
 	c.extra += quietServer
+	// The loop assigns each size to g.objects in turn.
 	for _, g.objects = range sizes {
 		k, err := hashStore(c, cmp.Or(c.growth.keep, scratch), g.objects)
 		if err != nil {

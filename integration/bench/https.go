@@ -25,6 +25,8 @@ func newCertDir(t rig.T) certDir {
 func (d certDir) cert() string { return string(d) + "/public.crt" }
 func (d certDir) key() string  { return string(d) + "/private.key" }
 
+// url returns the URL of an address: with HTTPS if there is a directory of certificates, and
+// otherwise with HTTP.
 func (d certDir) url(address string) string {
 	if d == "" {
 		return "http://" + address

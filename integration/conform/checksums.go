@@ -349,6 +349,7 @@ func defaultChecksumSteps() []step {
 	ieee := algCRC32
 	castagnoli := algCRC32C
 	crc := algCRC64
+	// The step "single" completes an upload of one part, and the step "complete" one of two parts.
 	single := post("/{b}/m?uploadId={u}", parts("1", "{e1}"))
 	kind := "x-amz-checksum-type: FULL_OBJECT"
 	one := strings.Repeat("A", 5*mib)

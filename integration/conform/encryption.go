@@ -333,6 +333,7 @@ func kmsCases() section {
 		{"context", secure(
 			ask.with(context).replyHeader(context),
 			get("/{b}/k").exactly("secret").replyHeader("x-amz-server-side-encryption-context:"),
+			// The first context lacks its Base64 padding, and the second is the JSON array [1].
 			ask.with("x-amz-server-side-encryption-context: e30").fails(400, "InvalidArgument").shows("string-string"),
 			ask.with("x-amz-server-side-encryption-context: WzFd").fails(400, "InvalidArgument"),
 			ask.with(shared+"maybe").fails(400, "InvalidArgument"),

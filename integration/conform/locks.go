@@ -31,6 +31,7 @@ const bypass = "x-amz-bypass-governance-retention: true"
 
 // lockCases test object lock: its configuration, retention periods and legal holds.
 func lockCases() section {
+	// The steps call their new bucket {c}. The step "locked" creates that bucket with object lock.
 	locked := put("/{c}", "").with("x-amz-bucket-object-lock-enabled: true")
 	conf := func(doc string) step { return put("/{c}?object-lock", doc) }
 	retain := func(mode, until string) step { return put("/{c}/k?retention", retained(mode, until)) }

@@ -233,6 +233,7 @@ func object(key string, more ...string) string {
 // They must fail, because such a bucket has only null versions.
 func idsWithoutVersioning() []step {
 	steps := []step{put("/{b}/k", "x"), post("/{b}/to?uploads", "").save("u=UploadId")}
+	// The first id has the form of ostor's version ids, and the second that of Amazon's.
 	for _, id := range []string{"00000000000000010000000000000009", "HPniJFCxqTsMuIH9KX8K8wEjNUgmABCD"} {
 		k := "/{b}/k?versionId=" + id
 		source := "x-amz-copy-source: {b}/k?versionId=" + id

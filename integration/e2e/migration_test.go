@@ -359,6 +359,8 @@ func (m *move) compareObjects() {
 			continue // compareWithRclone reads these objects.
 		}
 		for key, body := range objects {
+			// Compare each object's content with what was written, and its headers with those at
+			// the source.
 			want, _, err := m.request(t, m.region, "HEAD", bucket+"/"+key, "", "")
 			if err != nil {
 				t.Fatal(err)

@@ -195,6 +195,7 @@ func succeeds(t *testing.T, s *remote, keys harness.Keys, request string) bool {
 // that has succeeded.
 func postPublicForm(t *testing.T, s *remote, keys harness.Keys, path string) bool {
 	t.Helper()
+	// The path has the form /BUCKET/KEY.
 	bucket, key, _ := strings.Cut(path[1:], "/")
 	client := awss3.New(awss3.Options{BaseEndpoint: &s.endpoint, Region: "us-east-1", UsePathStyle: true,
 		Credentials: credentials.NewStaticCredentialsProvider(keys.AccessKey, keys.SecretKey, keys.SessionToken)})

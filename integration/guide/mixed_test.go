@@ -95,6 +95,7 @@ func (s *site) moveUnpublished(l *rig.RetryingLoad, from, to cluster.ServiceID) 
 	old := s.Hosts[1]
 	old.Run("(" + s.moveAll(from, to) + "; touch /run/moved) >/run/move.log 2>&1 &")
 	old.Await(fmt.Sprintf("ostor-ctl slots list | grep '^%s.*publish'", to))
+	// Gateway 0, on the upgraded host, must list each object once.
 	l.CheckListing(0)
 	l.Work()
 

@@ -42,6 +42,7 @@ func (w *World) cutOffOwner(s *Service) {
 	if owner := s.owner; w.mayFail(faultMount) && owner != nil && owner.alive && w.chance(0.25) {
 		w.after(w.random(N/2), func() {
 			h := owner.host
+			// The owner's host gets the mount back after 2N to 20N.
 			h.noMount = w.now + 2*N + w.random(18*N)
 			w.logf("host%d loses the mount until %.3fs", h.id, float64(h.noMount)/1000)
 		})

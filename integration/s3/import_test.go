@@ -130,6 +130,8 @@ func TestImportedParts(t *testing.T) {
 	// The object is imported twice. The second upload finds that the version exists, and must leave
 	// nothing behind.
 	for range 2 {
+		// The arguments "null" and "05" are the id of the imported version, and the seconds of its
+		// time.
 		id := s.want(200, "", s.imported("POST", "/box/key?uploads", "null", "05", "")).between("UploadId")
 		at := "/box/key?uploadId=" + id
 		for i, body := range []string{first, "end"} {

@@ -67,6 +67,7 @@ type stalledKeys struct {
 	s *stalled
 }
 
+// CreateEntry waits while the test stalls the name server, and then passes the call on.
 func (k stalledKeys) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
 	if err := k.s.wait(ctx); err != nil {
 		return cluster.Entry{}, err

@@ -112,6 +112,7 @@ func (w way) signV2(req *http.Request, who *account.User, at time.Time) {
 	for _, name := range names {
 		text += name + ":" + strings.Join(req.Header.Values(name), ",") + "\n"
 	}
+	// The field Opaque has the form //HOST/PATH. Only the path is signed.
 	path := strings.TrimPrefix(req.URL.Opaque, "//")
 	text += path[strings.IndexByte(path, '/'):]
 	var subs []string

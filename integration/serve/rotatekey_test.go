@@ -248,6 +248,7 @@ func TestLostNewestKey(t *testing.T) {
 	if _, err := serve(); err == nil || !strings.Contains(err.Error(), "new-cluster-key") {
 		t.Errorf("without the newest key: %v", err)
 	}
+	// The remedy gives the one user new keys, so the next start must show another access key.
 	if n, err := replaceKey(t, c, dir); err != nil || n != 1 {
 		t.Errorf("%d users have new keys, want 1; %v", n, err)
 	}

@@ -123,6 +123,7 @@ func (s *site) stop(srv *server) {
 func (s *site) create(srv *server, size int) (cluster.ObjectID, error) {
 	s.number++
 	id := cluster.NewObjectID()
+	// The text is longer than 30 bytes, so this many repetitions fill the object.
 	data := bytes.Repeat(fmt.Appendf(nil, "object %d %x ", s.number, id), size/30+1)[:size]
 	_, err := srv.CreateObject(s.t.Context(), id, int64(size), bytes.NewReader(data))
 	if err == nil {

@@ -103,11 +103,14 @@ func (s *service) objectRequest(ctx context.Context, p *process, kind opKind) {
 		kind = opPut
 		// Each service has its own range of keys in the history.
 		o = object{key: firstObjectKey*(s.id+1)*1000 + n, id: cluster.NewObjectID()}
+		// With a chance of 40 %, the new object is a clone of a random object, unless that is
+		// deleted. The draw n selects no object.
 		if from := w.below(n + 1); from < n && !s.objects[from].deleted && w.chance(0.4) {
 			o.cloneOf(w, &s.objects[from])
 		}
 	default:
 		at := w.below(n)
+		// Half of the time, take one of the eight newest objects.
 		if w.chance(0.5) {
 			at = max(0, n-1-w.below(8))
 		}

@@ -60,7 +60,8 @@ func (c client) newKey(u user) user {
 }
 
 // firstUser checks that the user whom ostor serve has created is an administrator after the
-// upgrade.
+// upgrade. It registers the answers that the upgrade must not change, and returns the checks to run
+// after the upgrade.
 func firstUser(c client) func() {
 	c.askAll("/")
 	c.store.askCommand("ostor-s3-admin", "query-users", "--json")

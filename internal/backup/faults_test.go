@@ -282,6 +282,7 @@ func (s faultyServer) request(id cluster.ObjectID) (way int, rotten bool, err er
 		return 0, false, errDown
 	}
 	if w.happens(w.store) {
+		// Choose one of the three failures at random.
 		way = breaksOff + w.rand.IntN(3)
 	}
 	return way, w.rotten[id], nil

@@ -269,6 +269,7 @@ func createFile(fsys fsbackend.FS, name string, fill func(io.Writer) error) erro
 // syncParents syncs each directory above a file, up to the root of the file system.
 func syncParents(fsys fsbackend.FS, name string) (err error) {
 	for name != "" && err == nil {
+		// Cut off the last element of the name. The root is the empty name.
 		name = name[:max(strings.LastIndexByte(name, '/'), 0)]
 		err = fsys.SyncDir(name)
 	}

@@ -94,6 +94,7 @@ func checkOutside(dir, repo string) error {
 			_, err := os.Stat(filepath.Join(store, name))
 			return err != nil
 		}
+		// A directory counts as a store if it has all of mainDirs.
 		if slices.Contains(storeDirs, filepath.Base(path)) && !slices.ContainsFunc(mainDirs, lacks) {
 			return fault.New(fault.Invalid, "%s is in the store %s: restore into a directory outside of it", dir, store)
 		}

@@ -14,6 +14,7 @@ type listedNames []string
 
 var errNoNames = errors.New("the server is away")
 
+// ListBuckets returns a page of the names after r.After. It fails if l is nil.
 func (l listedNames) ListBuckets(_ context.Context, r ListBucketsRequest) (page BucketPage, err error) {
 	if l == nil {
 		return page, errNoNames

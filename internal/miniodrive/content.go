@@ -94,6 +94,8 @@ type content struct {
 	err     error
 }
 
+// Read returns the next bytes of the object. After an error, every later call returns the same
+// error.
 func (c *content) Read(p []byte) (int, error) {
 	if c.err != nil {
 		return 0, c.err

@@ -225,6 +225,7 @@ func (v *Version) fitIdentity() {
 		v.lost = append(v.lost, "its time, "+t.UTC().Format(time.RFC3339))
 	}
 	const maxETagBytes = 128
+	// A valid ETag has only printable ASCII characters, without spaces and quotes.
 	if len(v.ETag) > maxETagBytes || strings.ContainsFunc(v.ETag, func(r rune) bool {
 		return r <= ' ' || r > '~' || r == '"'
 	}) {

@@ -32,6 +32,7 @@ func (d *decoder) time() time.Time { return next(d, msgp.ReadTimeBytes) }
 // bytes returns a string or binary data, without a copy.
 func (d *decoder) bytes() []byte { return next(d, msgp.ReadMapKeyZC) }
 
+// ints reads an array of integers.
 func (d *decoder) ints() (all []int64) {
 	for n := next(d, msgp.ReadArrayHeaderBytes); n > 0 && d.err == nil; n-- {
 		all = append(all, d.int())

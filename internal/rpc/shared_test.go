@@ -49,6 +49,8 @@ func TestSharedCalls(t *testing.T) {
 						t.Errorf("upload of %d bytes: got %q, %v", n, got, err)
 					}
 					var w counter
+					// The request of opSend has the number of bytes to send, and the size of each
+					// write.
 					_, err = c.Download(t.Context(), opSend, fmt.Appendf(nil, "%d 1000", n), &w, int64(n), nil)
 					if err != nil || int(w) != n {
 						t.Errorf("download of %d bytes: got %d, %v", n, w, err)

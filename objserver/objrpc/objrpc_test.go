@@ -237,6 +237,8 @@ type pausingWriter struct {
 	stopped, release chan struct{}
 }
 
+// Write stores p. Before the write that completes the first MiB, it signals w.stopped and waits for
+// w.release.
 func (w *pausingWriter) Write(p []byte) (int, error) {
 	if before := w.got.Len(); before < 1<<20 && before+len(p) >= 1<<20 {
 		w.stopped <- struct{}{}

@@ -278,6 +278,7 @@ func TestNewerServiceData(t *testing.T) {
 				newerFile("services/"+id+"/gen/"+pattern, change)})
 		}
 	}
+	// A quick run tries only the first case.
 	if !longtest.On(t) {
 		rows = rows[:1]
 	}

@@ -130,6 +130,7 @@ func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding
 
 	// Find the file that represents the key on the drive, in the format xl or fs.
 	entry := s.dir + "/" + path
+	// MinIO stores a key that ends in a slash under a name that ends in __XLDIR__.
 	if strings.HasSuffix(path, "/") {
 		entry = strings.TrimSuffix(entry, "/") + "__XLDIR__"
 	}

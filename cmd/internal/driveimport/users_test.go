@@ -315,6 +315,7 @@ func TestSettingsThatRefuseKeys(t *testing.T) {
 // policy's name is in a file beside the identity.
 func TestUsersOf2018(t *testing.T) {
 	t.Parallel()
+	// The key alice must be accepted, and no key refused.
 	newSite(t).withUsers(iamFiles{"users/alice/policy.json": "readonly",
 		"users/alice/identity.json": jsonObject{"secretKey": secretOfKey("alice"), "status": "enabled"},
 	}).importUsers("alice", "")

@@ -21,6 +21,8 @@ import (
 // without the addresses of peers.
 func TestLikelyNetworks(t *testing.T) {
 	t.Parallel()
+	// The column "has" lists the host's addresses as INTERFACE=ADDRESS, and "want" has those that
+	// must be offered.
 	for _, c := range []struct{ has, peers, want string }{
 		{"lo=127.0.0.1/8", "", ""},
 		{"eth0=10.0.0.1/24 docker0=172.17.0.1/16 virbr0=192.168.122.1/24", "", "10.0.0.1 on eth0"},

@@ -151,6 +151,7 @@ func (in *inspector) load(s *service) *store.Inspected {
 // manifest durable before it writes that file.
 func (in *inspector) owners(s *service) {
 	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	// Glob fails only for a malformed pattern.
 	gens, _ := filepath.Glob(filepath.Join(s.abs, fsbackend.GenDir, "*", fsbackend.OwnerName))
 	for _, name := range gens {
 		manifest := filepath.Join(filepath.Dir(name), fsbackend.ManifestName)

@@ -17,6 +17,8 @@ import (
 	"ostor/internal/iam/declared"
 )
 
+// bucketNoun returns the command ostor bucket. The name "photos" is the example in the help of its
+// subcommands.
 func bucketNoun(open opener) *cobra.Command {
 	return newNoun("bucket", "list and manage the buckets of all accounts",
 		`These commands manage the buckets of all accounts. Each bucket belongs to one account. To upload or
@@ -110,6 +112,7 @@ func ownerNames(ctx context.Context, c *client, buckets []admin.Bucket) admin.Na
 	return c.namesOf(ctx, owners...)
 }
 
+// bucketList returns the command ostor bucket list.
 func bucketList(open opener) *cobra.Command {
 	v := newVerb(open, "list", "list the buckets, the largest first",
 		`list shows the buckets with their accounts and sizes, the largest first. A size includes all

@@ -91,6 +91,8 @@ func TestLockedOutOperator(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "policy.json")
 	must.Succeed(t, os.WriteFile(file,
 		[]byte(`{"Statement":{"Effect":"Allow","Action":["s3:*","admin:ListAcounts"],"Resource":"*"}}`), 0o600))
+	// The arguments of s.expect are pairs of a command and a pattern for its output. The first call
+	// runs as the operator, and the second on the store's host.
 	s.expect(t, operator,
 		"admin set-policy --who ops@example.com -f "+file,
 		"admin:ListAcounts matches no action.*can no longer administer",

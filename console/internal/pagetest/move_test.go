@@ -163,6 +163,7 @@ func TestMoveWithCustomerKey(t *testing.T) {
 		return nil
 	})
 	b.fill("move-sse-c", objects{"d/closed": "1", "d/plain": "2"})
+	// Rename the folder d/ to e. The last page of the move must mention SSE-C.
 	b.moves("(SSE-C)", "move-sse-c", "key=d/&name=e")
 	b.lists("/buckets/move-sse-c?find=/", "d/closed", "e/plain")
 }

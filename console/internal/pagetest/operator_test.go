@@ -182,6 +182,7 @@ func TestOperatorsDisableIsALock(t *testing.T) {
 		operator.must("disabled by the operator", in+page, "do", "disable")
 		root.refuses(405, "operator has disabled", "/account"+page, "do", "enable")
 		operator.must("is enabled", in+page, "do", "enable")
+		// The operator's settings for the user or role must not have a button Disable.
 		operator.hides(operator.settingsURL(in+page), `value="disable"`)
 
 		// The operator can also lock what the account has disabled already.

@@ -93,6 +93,8 @@ func TestReplicationToAnotherServer(t *testing.T) {
 	on := func(s *ostor.Server) []string {
 		return add("endpoint", s.Endpoint+"/", "access-key", s.AccessKey, "secret-key", s.SecretKey)
 	}
+	// While a rule copies to the other server, a rule for the local bucket "far" is refused, and
+	// the other way round.
 	here.refuses(400, "is on "+server.Endpoint, settings, add()...)
 	here.refuses(400, "is on "+server.Endpoint, settings, on(store)...)
 	here.must("Rule added", settings, on(server)...)

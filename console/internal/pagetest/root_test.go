@@ -162,6 +162,8 @@ func TestRedirects(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
 	b.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	// The column "prefix" is the header X-Forwarded-Prefix, and "want" is the Location of the
+	// reply.
 	for _, test := range []struct{ path, prefix, want string }{
 		{"/", "", "./login"},
 		{"//", "", "./login"},

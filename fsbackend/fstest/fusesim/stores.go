@@ -339,6 +339,8 @@ type StoreStatus struct {
 	Repaired int64  `json:"repaired"` // sectors that reads have repaired, in all stores
 }
 
+// storeStatus describes each directory of Options.Stores. A directory that cannot be read counts as
+// empty.
 func (s *sim) storeStatus() []StoreStatus {
 	if s.stores == nil {
 		return nil

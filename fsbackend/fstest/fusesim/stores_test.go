@@ -171,6 +171,7 @@ func TestReadRepairs(t *testing.T) {
 // directory inherits them.
 func TestAttributes(t *testing.T) {
 	t.Parallel()
+	// The cluster has three stores, so there is no room for four replicas.
 	w, _ := storeWorld(t, 3, "2")
 	dir := filepath.Join(w.root, "host1", "d")
 	for value, want := range map[string]error{

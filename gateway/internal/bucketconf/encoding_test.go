@@ -102,6 +102,8 @@ func TestWebsiteFormat(t *testing.T) {
 func TestBucketLockFormat(t *testing.T) {
 	t.Parallel()
 	n := int64(300)
+	// Each value has the format, the mode, a byte that is 1 for years, and the number 300 in four
+	// bytes.
 	for want, d := range map[string]*s3.DefaultRetention{
 		"01000000000000": nil, "0101002c010000": {Mode: s3.Governance, Days: &n},
 		"0102012c010000": {Mode: s3.Compliance, Years: &n},

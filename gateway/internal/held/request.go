@@ -269,6 +269,7 @@ func (r *Request) Await(bytes int64) error {
 // giveBack releases the resource, and must not block. It is called exactly once: when the request
 // is held, or when the caller calls the returned function, whichever comes first.
 func (r *Request) Lend(giveBack func()) func() {
+	// A request without a room is never held.
 	if r.room == nil {
 		return giveBack
 	}

@@ -50,6 +50,7 @@ func (l *Load) Under(what string, victim *Host, f func()) workload.Report {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel() // stops the clients if f fails the test
+	// Without a victim the index is -1, which is the number of no gateway.
 	run := l.Start(ctx, what, slices.Index(l.gateways, victim))
 	f()
 	report := run.Stop()

@@ -48,6 +48,7 @@ func TestAuditCounts(t *testing.T) {
 		t.Errorf("got %d writes and %d deletions, want 7 and 2", writes, deletions)
 	}
 
+	// Bytes that do not match the written value are an error.
 	h.compare(object{Bucket, "kept"}, "a", md5.Sum([]byte("other bytes")))
 	if _, err := h.losses(nil); !errors.Is(err, ErrInvented) {
 		t.Errorf("after wrong bytes: got %v, want %v", err, ErrInvented)

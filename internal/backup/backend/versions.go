@@ -193,6 +193,8 @@ func newest(all []s3client.Entry, upTo *time.Time) (entries []s3client.Entry) {
 		case !seen:
 			index[e.Key] = len(entries)
 			entries = append(entries, e)
+		// The entry e replaces the earlier one if e is marked as the latest, or if neither is
+		// marked and e is newer.
 		case e.Latest, !entries[i].Latest && e.Modified.After(entries[i].Modified):
 			// A later entry can be the newer one, because some servers list the delete markers
 			// after the versions.

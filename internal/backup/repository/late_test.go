@@ -212,6 +212,7 @@ func TestOnlyStraysAreIgnored(t *testing.T) {
 					delete(s.backend.files, name)
 				}
 			}
+			// Verify all contents.
 			if f := s.verify(1); f.Clean() != late {
 				t.Fatalf("broken: %v", f.Broken)
 			}

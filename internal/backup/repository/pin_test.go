@@ -112,6 +112,7 @@ func TestPinKeepsOnlyWhatItsReaderNeeds(t *testing.T) {
 	names := reader.Snapshots()
 	pin := must.Get(reader.Pin(s.Context(), names[2]))
 	before, _ := s.below(contents.dir())
+	// The backup keeps none of the earlier snapshots, unless a pin needs them.
 	must.Succeed(t, s.backup(0))
 	if left := s.open().Snapshots(); len(left) != 3 || !left[0].is(names[2]) || !s.restores(reader, names[2:]) {
 		t.Errorf("the snapshots %v are left, want those from %v on", left, names[2])

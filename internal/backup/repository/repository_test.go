@@ -171,6 +171,7 @@ func TestEachFileIsHealed(t *testing.T) {
 // intact afterwards.
 func (s *site) wantHealed(name string) {
 	s.Helper()
+	// The backup gets a new object with the same content as the object "0".
 	s.now["copy"] = s.now["0"]
 	must.Succeed(s, s.backup(keepAll))
 	s.wantIntact("after damage to " + name)
@@ -200,6 +201,7 @@ func TestDamageThatStays(t *testing.T) {
 	if repo := s.open(); !s.restores(repo, repo.Snapshots()[1:]) {
 		t.Error("a new snapshot refers to the damaged blob")
 	}
+	// Keeping only the two newest of the earlier snapshots prunes the damaged one.
 	must.Succeed(t, s.backup(2))
 	s.wantIntact("without the damaged snapshot")
 }

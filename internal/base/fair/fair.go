@@ -327,6 +327,7 @@ func (p *Permit) Resume() {
 // ErrBusy or the error of ctx, and the request should end. A request that is set aside has no turn
 // to give.
 func (p *Permit) Yield(ctx context.Context) error {
+	// A permit that has not entered the queue has no turn to give either.
 	if p.part == nil {
 		return nil
 	}
@@ -624,6 +625,7 @@ func (q *Queue) find(s *Sender) *share {
 		tenantKey := s.tenant()
 		tenant := q.tenants[tenantKey]
 		if tenant == nil {
+			// The index -1 says that the share is not in its parent's line.
 			tenant = &share{parent: &q.all, index: -1}
 			q.tenants[tenantKey] = tenant
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 )
 
+// TestFor checks that For waits for the given time, or until its context ends.
 func TestFor(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

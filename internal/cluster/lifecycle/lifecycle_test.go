@@ -136,6 +136,8 @@ func TestStoredForm(t *testing.T) {
 	if b, err := conf.Encode(); err != nil || string(b) != stored {
 		t.Errorf("%v, got %s", err, b)
 	}
+	// The first byte is the format. These values are empty, have an unknown format, and have
+	// malformed JSON.
 	for _, bad := range []string{"", "\x02{}", "\x01{"} {
 		if _, err := Parse([]byte(bad)); err == nil {
 			t.Errorf("%q was accepted", bad)

@@ -59,6 +59,7 @@ func TestCompare(t *testing.T) {
 	}{
 		// The arguments of replica() are the source bucket, the version's number and the time. The
 		// argument of written() is the time. The bucket at which the replica arrives has the id 5.
+		// The last column is 1 if the replica is newer, and -1 if it is older.
 		"later":                       {replica(9, 1, 2), written(1), 1},
 		"earlier":                     {replica(9, 9, 1), written(2), -1},
 		"same time, higher bucket":    {replica(9, 1, 1), written(1), 1},
@@ -83,6 +84,8 @@ func TestCompare(t *testing.T) {
 // TestRepeats checks when an arriving replica counts as a second copy of a stored version.
 func TestRepeats(t *testing.T) {
 	t.Parallel()
+	// The function "changed" returns a variant of the replica "first". The function "random"
+	// returns a variant whose ETag is random, and so says nothing about the content.
 	changed := func(change func(*cluster.Entry, *Record)) *cluster.Entry {
 		e := replica(9, 1, 1)
 		r, _ := RecordOf(e.Attrs)

@@ -157,6 +157,7 @@ func showVersion(v entity.Version, isDefault bool, more ...Element) Element {
 		date("CreateDate", v.Created))...).named("PolicyVersion")
 }
 
+// createVersion answers CreatePolicyVersion.
 func createVersion(c *call) error {
 	asDefault := c.flag("SetAsDefault")
 	v, err := c.AddVersion(c.ref(), c.document(), asDefault)

@@ -19,6 +19,7 @@ import (
 // of them, so that a file can be corrected in one go.
 func Check(accounts ...Account) []error { return (&checker{}).check(accounts...) }
 
+// check checks the accounts, and returns all mistakes that the checker has found.
 func (c *checker) check(accounts ...Account) []error {
 	c.seen = map[scopedName]Position{}
 	for i := range accounts {

@@ -72,6 +72,7 @@ func findIdentity(t *iam.Tx, name string, isGroup bool) (*entity.Entity, error) 
 		kind = entity.Group
 		missing = errNoGroup
 	}
+	// The caller needs the right to list the attached policies, such as ListAttachedUserPolicies.
 	e, err := get(t, kind.Named(name), "ListAttached"+kind.Noun()+"Policies")
 	return e, coded(err, fault.NotFound, missing)
 }
@@ -182,6 +183,7 @@ func listAttachments(t *iam.Tx, r *request) (out attachments, err error) {
 	if err != nil {
 		return out, err
 	}
+	// A query that names no user, group or policy asks for all policies.
 	if len(policies) > 0 || len(users)+len(groups) == 0 {
 		out.Policies, err = mapPolicies(t, policies)
 	}

@@ -7,6 +7,8 @@ import (
 	"ostor/gateway/admin"
 )
 
+// TestServersOfCluster checks how the hosts of a cluster appear as MinIO's servers. A host has the
+// uptime of its oldest service, and its id if it has no name.
 func TestServersOfCluster(t *testing.T) {
 	t.Parallel()
 	c := admin.Cluster{State: "degraded", Version: "1.0",

@@ -17,6 +17,7 @@ import (
 // [Translate], and empty for other policies. Correct never fails: what ostor can't enforce narrows
 // an Allow and widens a Deny.
 func Correct(text, source []byte) []byte {
+	// A text needs no correction if it has no source, or if it begins with translationStart.
 	if len(source) == 0 || bytes.HasPrefix(text, []byte(translationStart)) {
 		return text
 	}

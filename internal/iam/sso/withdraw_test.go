@@ -75,6 +75,7 @@ type outage struct {
 	from  atomic.Int64 // the number of the first call that fails; 0 if the store works
 }
 
+// NameServerOfRecord counts the call, and fails from call number o.from on.
 func (o *outage) NameServerOfRecord(name string) (cluster.NameServer, error) {
 	n := o.calls.Add(1)
 	if from := o.from.Load(); from != 0 && n >= from {

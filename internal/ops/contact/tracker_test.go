@@ -32,6 +32,7 @@ func newNetwork(hosts cluster.HostID) *network {
 		n.trackers[id] = NewTracker(id, round)
 		n.reports[id] = &Report{Host: id, Quick: true, Heartbeat: 7, CanFence: true}
 	}
+	// Without arguments, isolate lets all hosts reach each other.
 	n.isolate()
 	n.run(int(hosts))
 	return n
@@ -62,6 +63,7 @@ func (n *network) run(rounds int) {
 
 // callFrom makes one round of calls for a host.
 func (n *network) callFrom(id cluster.HostID) {
+	// The map "others" says for each other host whether that host is not suspected.
 	others := map[cluster.HostID]bool{}
 	for other := range n.trackers {
 		others[other] = !slices.Contains(n.suspected, other)

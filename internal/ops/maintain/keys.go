@@ -89,6 +89,7 @@ func (k Keys) replaceUserKeys(ctx context.Context, t cluster.Topology, keys [][]
 	if err != nil {
 		return nil, err
 	}
+	// The audit entry is begun before the change, and completed by the function "end" afterwards.
 	k.Caller.Action = "replace-keys"
 	end, err := k.Audit.Begin(ctx, k.Caller)
 	if err != nil {

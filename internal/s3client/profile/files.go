@@ -159,6 +159,7 @@ func (f tokenFile) GetToken() (string, error) {
 	return string(token), err
 }
 
+// close closes the pipes, and waits for the goroutines that write to them.
 func (f *files) close() {
 	for _, r := range f.pipes {
 		_ = r.Close()

@@ -309,6 +309,8 @@ func AppendString[S string | []byte](b []byte, s S) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
+// appendChecksum appends the algorithm, the flag Composite, the length and the value of a checksum.
+// For no checksum, it appends one zero byte.
 func appendChecksum(b []byte, c cluster.Checksum) []byte {
 	if c.Algorithm == cluster.ChecksumNone {
 		return append(b, 0)
