@@ -16,6 +16,7 @@ import (
 // refillMissing fetches from the backups the objects that a name refers to, and that their object
 // server does not have at all.
 func (r *run) refillMissing(ctx context.Context) error {
+	// r.unopened says that some service could not be opened.
 	if !r.o.Repair || r.o.Backups == nil || r.o.RepairLog == nil || r.unopened {
 		return nil
 	}

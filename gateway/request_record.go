@@ -179,6 +179,7 @@ func (u *usage) add(c *call, in, out int64) {
 	} else {
 		u.buckets.other.add(kind, in, out)
 	}
+	// A request whose sender is not known counts as "other".
 	if c.sig != nil || c.who.anonymous {
 		u.users.add(c.who.user, kind, in, out)
 		u.senders.add(cmp.Or(c.who.iamUser, c.who.user), kind, in, out)

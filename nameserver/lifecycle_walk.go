@@ -88,6 +88,7 @@ func (at *noncurrentCursor) pass(e *cluster.Entry, stays bool, keep int) {
 	at.last = e.Version
 	at.since = e.Modified
 	if stays && keep > 0 {
+		// Drop the oldest ids, so that at most keep remain with the new one.
 		at.newer = append(at.newer[max(0, len(at.newer)+1-keep):], e.Version)
 	}
 }

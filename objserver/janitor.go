@@ -245,7 +245,9 @@ func (s *Server) punchSpare(ctx context.Context) (more bool, _ error) {
 // relieveFullDisk looks at the free space only now and then.
 func (s *Server) relieveFullDisk(ctx context.Context, freed int64, idle int) (holes int, err error) {
 	j := &s.janitor
+	// The last pass has punched all free blocks, and none was freed since.
 	nothingToPunch := j.punchedAll && j.punchedAt == freed
+	// j.quiet counts the rounds in a row without work.
 	skipWhileIdle := j.quiet > idle && j.quiet%idleCheckRounds != 0
 	if nothingToPunch || skipWhileIdle {
 		return 0, nil

@@ -83,6 +83,7 @@ func (f *file) findSpare() {
 	// and their headers.
 	for r := range f.geo.Regions {
 		if bytes := f.infoAtOpen.Size - f.geo.BlockOffset(f.id.Pool, r*per); bytes > 0 {
+			// Round the region's bytes up to whole blocks.
 			f.reached = r*per + uint32(min((bytes-1)/f.id.Pool.BlockBytes()+1, int64(per)))
 		}
 		if busy := f.busyIn(r); busy > 0 {

@@ -127,6 +127,7 @@ func field(b []byte, s string) []byte {
 	if s == "" {
 		s = "-"
 	}
+	// The first space makes escape encode the spaces within the text. The second ends the field.
 	return append(escape(b, redact.Text(s), ' '), ' ')
 }
 

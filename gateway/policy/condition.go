@@ -355,7 +355,7 @@ func parseBinary(s string, _ bool) (operand, bool) {
 func equalBytes(value string, o *operand, _ *Request) bool { return value == o.bytes }
 
 // parsePrefix parses an IP address or a network. IPv4 addresses that are mapped into IPv6 become
-// plain IPv4.
+// plain IPv4. The boolean result is false for an invalid text.
 func parsePrefix(s string, _ bool) (operand, bool) {
 	if !strings.Contains(s, "/") {
 		a, err := netip.ParseAddr(s)

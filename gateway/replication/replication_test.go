@@ -237,6 +237,7 @@ func TestRefused(t *testing.T) {
 	if n := w.deliver(r, list); n != 0 || w.status(1) != Failed {
 		t.Errorf("%d changes must come again; the status is %v", n, w.status(1))
 	}
+	// The destination "two" has got version 1, and nothing of version 2.
 	w.expect("one refuses", "PUT two 1")
 }
 

@@ -141,6 +141,7 @@ func matchOrigin(pattern, origin string) bool {
 
 	// Try again in lower case, and without a final "/" or "/*" after the host.
 	pattern = strings.ToLower(pattern)
+	// A pattern with more slashes than the two after its scheme has a path.
 	if strings.Count(pattern, "/") > len("//") {
 		pattern = strings.TrimSuffix(strings.TrimSuffix(pattern, "/*"), "/")
 	}

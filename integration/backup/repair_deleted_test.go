@@ -95,6 +95,7 @@ func TestManualFindsWhat040HasHarmed(t *testing.T) {
 	page, err := os.ReadFile("../../docs/reference/upgrades.md")
 	must.Succeed(t, err)
 	_, section, _ := strings.Cut(string(page), "### Objects that a repair may have harmed")
+	// Run the section's first code block, whose lines are indented.
 	shell := h.Shell(regexp.MustCompile("(?m:^    .*\n)+").FindString(section))
 	if out := h.run(shell); !regexp.MustCompile(`^belongs to ."film." of bucket \w+"\n$`).MatchString(out) {
 		t.Errorf("the commands print %q", out)

@@ -295,6 +295,7 @@ func TestKnownDamageIsRepairedAtTheStart(t *testing.T) {
 	h.put("photos/a", content("a", 300_000))
 	h.backUp(repo)
 	h.Stop()
+	// rot finds the object's first 32 bytes in a pool file, and flips a bit there.
 	file := h.rot(content("a", 32))
 	h.serve().do(500, "GET", "photos/a", "")
 	h.awaitOutput("(?s)DOWN.*"+file+".*backup-dir", "status")

@@ -40,6 +40,7 @@ func runAge(c config) error {
 		name string
 		run  func(config) error
 	}{
+		// The arguments of ageSpace are the number of objects, and their least and greatest size.
 		{"mixed", func(c config) error { return ageSpace(c, c.age.objects, 1<<10, 8<<20) }},
 		{"small", func(c config) error { return ageSpace(c, 25*c.age.objects, 4<<10, 4<<10) }},
 		{"tiny", func(c config) error { return ageSpace(c, 25*c.age.objects, 1<<10, 1<<10) }},

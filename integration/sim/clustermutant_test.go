@@ -241,6 +241,7 @@ var clusterMutants = []struct {
 // all of them with OSTOR_CRASH=long.
 func TestClusterMutants(t *testing.T) {
 	longtest.Only(t, "simulates many clusters")
+	// Skip the test if one of the two flags names a seed.
 	if *seedFlag+*clusterFlag != 0 {
 		t.Skip("replaying one seed")
 	}
@@ -252,6 +253,7 @@ func TestClusterMutants(t *testing.T) {
 			c := &campaign{simulate: simulateCluster, first: m.seed, limit: 10 * time.Minute, most: cmp.Or(m.runs, 60),
 				units: clusterUnits, mutant: m.name, hint: m.hint}
 			c.run(t)
+			// m.runs is 0 for a mutant that is noticed too rarely to demand it.
 			if m.runs == 0 && len(c.bad) == 0 {
 				t.Logf("%s: not noticed in %d runs", m.name, c.runs)
 				return

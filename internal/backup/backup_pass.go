@@ -249,6 +249,8 @@ func (p *pass) rescue(ctx context.Context, e *repository.Entry, it *nameserver.I
 	return eachOfKey(ctx, p.repo, repository.Tree{Runs: p.base}, it, func(_ *nameserver.Item, objects []object) {
 		for _, o := range objects {
 			if p.writer.CanKeep(&repository.Entry{Blobs: o.blobs}) {
+				// The blobs in wanted are a part of e.Blobs, so this copy changes the entry. It
+				// does nothing for an object that is not wanted.
 				copy(wanted[o.sourceID(0)], o.blobs)
 			}
 		}

@@ -18,6 +18,8 @@ import (
 // same directory.
 func TestTwoRestoresStayApart(t *testing.T) {
 	t.Parallel()
+	// locking is the error of the attempt to lock the restore's marker file. ENOLCK means that the
+	// file system has no locks.
 	for _, c := range []struct {
 		locking              error
 		otherMayRun, refused bool

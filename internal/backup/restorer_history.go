@@ -180,6 +180,7 @@ func eachOfKey(ctx context.Context, repo *repository.Repository, t repository.Tr
 			return err
 		}
 		it, objects, err := decode(e)
+		// The first item with another key ends the search.
 		if err != nil || it.Entry.Key != of.Entry.Key {
 			return err
 		}

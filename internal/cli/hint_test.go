@@ -41,6 +41,7 @@ func TestHintsRun(t *testing.T) {
 	renamed := install(t, "ostor-0.4.0")
 	split := install(t, "ostor-ctl")
 	t.Chdir(whole)
+	// A process has the first word of its command line, and the path of its executable.
 	for _, tc := range []struct {
 		process
 		path, command, runs string // the PATH, the command to spell, and what the program must print

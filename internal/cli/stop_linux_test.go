@@ -101,6 +101,6 @@ func TestSecondSignalChild(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Exit before the deferred cancel removes the signal handler, because the last signal may still
-	// be on its way.
+	// be on its way. The code 7 tells the parent that the stop has finished.
 	os.Exit(7)
 }

@@ -215,6 +215,7 @@ func (c *Client) acquire(ctx context.Context) (*clientConn, error) {
 
 // take returns an idle connection that is still open, or a new one.
 func (c *Client) take(ctx context.Context) (*clientConn, error) {
+	// A server has reported a higher generation, so the service has a new owner.
 	if highest := c.highest.Load(); highest != c.opts.Generation {
 		return nil, staleError(c.opts.Service, c.opts.Generation, highest)
 	}

@@ -26,6 +26,7 @@ func TestTrace(t *testing.T) {
 			if _, err := c.Upload(ctx, opSum, nil, bytes.NewReader(make([]byte, 100)), 100, nil); err != nil {
 				t.Fatal(err)
 			}
+			// opSend sends 100 bytes, in writes of 10.
 			if _, err := c.Download(ctx, opSend, []byte("100 10"), io.Discard, 100, nil); err != nil {
 				t.Fatal(err)
 			}

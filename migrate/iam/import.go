@@ -110,6 +110,8 @@ func Check(ctx context.Context, e *Export, o Options, owner string) (*Report, er
 // run does the work of Import and Check. It plans the import, and then creates the groups before
 // the users who join them.
 func run(ctx context.Context, send admin.Sender, e *Export, o Options, owner *admin.User) (*Report, error) {
+	// The map "taken" begins with the owner's address. Names of users have a space in front there,
+	// to keep them apart from names of groups.
 	i := &importer{Options: o, plan: newPlan(e, &o, time.Now()), send: send, owner: owner, report: &Report{},
 		keyOwners: map[string]*admin.User{}, taken: map[string]bool{" " + strings.ToLower(owner.Email): true}}
 	// Learn which access keys the users of the account have already.

@@ -300,6 +300,7 @@ func (r *Rule) apply(of *file, verb, name string, land func() error) error {
 	case r.Stuck != nil:
 		return r.Stuck.delay(of, r.failure(verb, name), land)
 	case r.Land == Whole:
+		// The operation takes effect, and is reported as failed all the same.
 		_ = land()
 	}
 	return r.failure(verb, name)

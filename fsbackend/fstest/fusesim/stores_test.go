@@ -54,6 +54,8 @@ func storeWorld(t *testing.T, n int, replicas string) (*world, func() int) {
 // file must stay readable and writable when two copies are lost, and Mend must replace them.
 func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 	t.Parallel()
+	// Four hosts and four directories for copies. "3:1" asks for three copies, of which a write
+	// needs one.
 	w, count := storeWorld(t, 4, "3:1")
 	content := strings.Repeat("three copies ", 50)
 	must.Succeed(t, w.hosts[0].MkdirAll("d/sub")) // the subdirectory inherits the attribute replicas
@@ -67,11 +69,13 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 			withCopy = append(withCopy, i)
 		}
 	}
+	// The data is only in the copies. The file in the source directory must have no letter of it.
 	if b, err := os.ReadFile(filepath.Join(w.root, "source", "d/sub/f")); err != nil || bytes.ContainsRune(b, 't') {
 		t.Errorf("the source contains data of the file: %v", err)
 	}
 	w.do(Request{Do: "lose", Store: withCopy[0]})
 	w.do(Request{Do: "lose", Store: withCopy[1]})
+	// The first argument of w.want is the host that reads.
 	w.want(1, "d/sub/f", content)
 	w.put(h, "THREE", 0)
 	must.Succeed(t, h.Datasync())

@@ -63,6 +63,7 @@ func (r *Repository) Pin(ctx context.Context, from SnapshotName) (p *Pin, err er
 			p.stop = pause.Every(renewEvery, func() { _ = p.renew(ctx) })
 			return p, nil
 		}
+		// Keep the error of the first backend.
 		if err == nil {
 			err = failure
 		}

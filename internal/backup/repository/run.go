@@ -166,6 +166,7 @@ func decodeBlock(b []byte) (entries []Entry, err error) {
 	for d.more() {
 		e := Entry{Key: d.field(), Value: d.field()}
 		for n := d.number(); n > 0 && !d.failed; n-- {
+			// Each blob's number is stored as the difference from the previous one.
 			ref += Ref(d.signed())
 			blob := Blob{Ref: ref}
 			if hasSums && ref.kind() == contents {

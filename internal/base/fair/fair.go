@@ -276,6 +276,7 @@ func (p *Permit) Reserve(bytes int64) error {
 
 // Pause lets others run while the request waits for its client.
 func (p *Permit) Pause() {
+	// p.part is nil while the request is in no queue.
 	if p.part == nil || p.paused {
 		return
 	}

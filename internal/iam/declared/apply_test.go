@@ -22,6 +22,8 @@ type overtaken struct {
 	owner   account.User
 }
 
+// Bucket creates the account at its first call, as the other run would, and returns a bucket that
+// this account owns.
 func (o *overtaken) Bucket(ctx context.Context, name string) (b cluster.Bucket, err error) {
 	if o.owner.ID == 0 {
 		o.owner, err = o.service.Accounts.Create(ctx, account.CreateOptions{Email: o.email})

@@ -49,6 +49,7 @@ func (c spanContext) Value(key any) any {
 
 // Of returns the span in ctx, or nil.
 func Of(ctx context.Context) *Span {
+	// running counts the tracers of this process. Without one, no context has a span.
 	if running.Load() == 0 {
 		return nil
 	}

@@ -38,6 +38,8 @@ func lines(format string, count int) string {
 // error may quote the possible secret "hush".
 func TestParse(t *testing.T) {
 	t.Parallel()
+	// Each case has a document, and the beginning of its result. A result shows a mapping or a list
+	// in parentheses, and a mapping as alternating keys and values.
 	for _, tc := range [][2]string{
 		{"# nothing\n---\n{}\n", "nothing"},
 		{"{}\n---\na: 007\n---\n", "(a 007)"},

@@ -242,6 +242,7 @@ func (s *site) chain() {
 	}
 }
 
+// linksTo reports whether the page has a link to the file with the given name.
 func (p *page) linksTo(name string) (found bool) {
 	_ = ast.Walk(p.root, func(n ast.Node, _ bool) (ast.WalkStatus, error) {
 		file, _ := p.target(n)
