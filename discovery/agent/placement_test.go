@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -54,12 +55,15 @@ func (b *bench) beats(hosts map[cluster.HostID][]cluster.ServiceID) {
 }
 
 // advance lets n units pass. In each unit the given hosts publish heartbeats, and the placement
-// decides. advance returns the last decision.
+// decides. advance returns the last decision, together with the first handover of any unit: the
+// placement decides on no further handover while one is under way.
 func (b *bench) advance(n int, hosts map[cluster.HostID][]cluster.ServiceID, services ...serviceState) (d decision) {
 	for range n {
 		b.now += unit
 		b.beats(hosts)
+		given := d.give
 		d = b.ask(services...)
+		d.give = cmp.Or(given, d.give)
 	}
 	return d
 }

@@ -87,7 +87,10 @@ func (w *world) writeManifest(l *Lease) {
 			h, err = w.fs.Create(d + "/" + fsbackend.ManifestName)
 		}
 	}
-	err = errors.Join(err, h.Sync(), h.Close(), w.fs.SyncDir(d), w.fs.SyncDir(dir+"/gen"))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	err = errors.Join(h.Sync(), h.Close(), w.fs.SyncDir(d), w.fs.SyncDir(dir+"/gen"))
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -87,8 +87,11 @@ func newHook(t *testing.T) *hook {
 				}
 			}
 		}
-		err := json.NewDecoder(r.Body).Decode(&doc)
-		if status := int(h.status.Load()); status != 0 || err != nil {
+		if err := json.NewDecoder(r.Body).Decode(&doc); err != nil {
+			w.WriteHeader(http.StatusBadRequest)
+			return
+		}
+		if status := int(h.status.Load()); status != 0 {
 			w.WriteHeader(status)
 			return
 		}
