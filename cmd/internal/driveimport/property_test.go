@@ -104,7 +104,6 @@ func (s *site) reportsTheSame(found []migrate.Finding) {
 		for _, line := range lines {
 			for _, end := range []string{migrate.NotCopied, migrate.LeftBehind, "left out"} {
 				if subject, _, ok := strings.Cut(line, end); ok {
-					// Also remove the words that say how much of a configuration is left out.
 					all = append(all, strings.TrimSuffix(strings.TrimSuffix(subject, "the whole configuration is "),
 						"the default for new objects is ")+end)
 				}

@@ -37,7 +37,6 @@ func TestSelect(t *testing.T) {
 // TestEachFolderIsACommand checks that the program knows the name of each folder in cmd, because
 // the Makefile makes a link to the program for each of them.
 func TestEachFolderIsACommand(t *testing.T) {
-	// cmd has a folder for each command in the list "others", and one for ostor itself.
 	mains, err := filepath.Glob("../../*/main.go")
 	// The one folder that is not in the list "others" is that of ostor itself.
 	if err != nil || len(mains) != len(others)+1 {
