@@ -139,6 +139,8 @@ func New(o Options) (*Gateway, error) {
 		return nil, err
 	}
 	g.downloads = downloads.New(g.topology, o.HoldFor)
+	// Of the gateway's memory, a 32nd may wait for MD5 hashing, and by default a quarter may keep
+	// copies of uploads.
 	g.content = content.New(content.Options{
 		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes, HashBytes: memory / 32,
 		Downloads: g.downloads,

@@ -64,6 +64,7 @@ func TestParts(t *testing.T) {
 	if got := string(r.Append(nil)); got != want {
 		t.Errorf("got  %swant %s", got, want)
 	}
+	// In the line for the source of a copy, the key is encoded twice.
 	r.Operation = "REST.COPY.OBJECT_GET"
 	r.Status = 200
 	r.Size = 5

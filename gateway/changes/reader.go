@@ -199,6 +199,7 @@ func (r *Reader) work() {
 		n := r.queue[0]
 		r.queue = r.queue[1:]
 		r.mu.Unlock()
+		// If the key's name server cannot be found, its changes are left to the periodic search.
 		if keys, err := r.o.Topology.KeysFor(n.bucket, n.key); err == nil {
 			r.warn(r.read(keys, n))
 		}

@@ -342,6 +342,7 @@ func TestIdle(t *testing.T) {
 		}
 		v.set(hasTargets, nil)
 		time.Sleep(time.Hour)
+		// The search runs once a minute.
 		if n := v.calls.Load(); n < 59 || n > 61 {
 			t.Errorf("the name servers were asked %d times in an hour, want 60", n)
 		}

@@ -276,6 +276,7 @@ func (c *Conn) control(kind byte, id uint16, content []byte) error {
 		// refused.
 		return c.send(endRequest, id, []byte{0, 0, 0, 0, cannotMultiplex, 0, 0, 0})
 	case binary.BigEndian.Uint16(content) != responder:
+		// The first two bytes of a beginRequest record name a role, and this one is not supported.
 		return c.send(endRequest, id, []byte{0, 0, 0, 0, unknownRole, 0, 0, 0})
 	}
 
@@ -311,6 +312,7 @@ func appendHeader(b []byte, kind byte, id uint16, size int) []byte {
 	b = append(b, version, kind)
 	b = binary.BigEndian.AppendUint16(b, id)
 	b = binary.BigEndian.AppendUint16(b, uint16(size))
+	// The last two bytes are the length of the padding, and a reserved byte.
 	return append(b, 0, 0)
 }
 
@@ -375,6 +377,7 @@ func (c *Conn) sendHead(r *request) {
 	c.head = r.method == "HEAD"
 	c.mu.Unlock()
 	r.chunked = r.chunked && r.length < 0 // a known length wins
+	// c.left counts the bytes that the body still lacks. It is 0 if no length was announced.
 	c.left = max(r.length, 0)
 	c.chunked = r.chunked
 	c.out = r.append(c.out[:0], keep)

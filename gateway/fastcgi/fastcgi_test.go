@@ -29,6 +29,7 @@ func pairs(list ...string) string {
 	for _, p := range list {
 		name, value, _ := strings.Cut(p, "=")
 		for _, s := range []string{name, value} {
+			// A length takes one byte, or else four bytes with the highest bit set.
 			if len(s) < 128 {
 				b = append(b, byte(len(s)))
 			} else {
@@ -141,6 +142,8 @@ func TestRequests(t *testing.T) {
 	c := serve(t)
 	r := bufio.NewReader(c)
 	const signed = "HTTP_AUTHORIZATION=AWS4-HMAC-SHA256 Credential=x, SignedHeaders=host;x-amz-meta-a_b, Signature=y"
+	// Each case has the request's parameters in "list", the records of its body, and texts that the
+	// reply must contain.
 	for i, tc := range []struct {
 		name string
 		list []string
@@ -180,6 +183,8 @@ func TestRequests(t *testing.T) {
 				t.Errorf("%s: got %.1000q, want %.100q", tc.name, got, want)
 			}
 		}
+		// FastCGI replies have no Transfer-Encoding, and the reply to HEAD must end with its
+		// headers.
 		headHasBody := tc.name == "HEAD" && !strings.HasSuffix(got, "\r\n\r\n")
 		if strings.Contains(got, "Transfer-Encoding") || headHasBody {
 			t.Errorf("%s: got %.1000q", tc.name, got)
@@ -200,7 +205,9 @@ func TestProtocol(t *testing.T) {
 		want string
 	}{
 		{record(getValues, 0, pairs("FCGI_MPXS_CONNS=")), "10 \"\\x0f\\x01FCGI_MPXS_CONNS0\""},
+		// The record type 77, which is "M" in the reply, does not exist.
 		{record(77, 0, ""), "11 \"M\\x00\\x00\\x00\\x00\\x00\\x00\\x00\""},
+		// The request asks for the role 2, which is not supported.
 		{record(beginRequest, 1, "\x00\x02\x00\x00\x00\x00\x00\x00"), "end 3"},
 		{append(record(beginRequest, 1, begin), record(beginRequest, 2, begin)...), "end 1"},
 	} {
@@ -274,6 +281,7 @@ func TestCutReply(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := io.ReadAll(c)
+		// The four bytes below begin the header of an endRequest record for request 1.
 		if !errors.Is(err, syscall.ECONNRESET) ||
 			bytes.Contains(got, []byte{version, endRequest, 0, 1}) {
 			t.Errorf("%s: got %q, %v", path, got, err)
@@ -333,7 +341,8 @@ func TestMalformed(t *testing.T) {
 		"too many parameters": append(record(beginRequest, 1, begin),
 			bytes.Repeat(record(params, 1, strings.Repeat("a", 60_000)), 3)...),
 		"a body before the parameters": append(record(beginRequest, 1, begin), record(stdin, 1, "x")...),
-		"another version":              append(record(beginRequest, 1, begin), 2, 0, 0, 0, 0, 0, 0, 0),
+		// The appended bytes are the header of a record with the version 2.
+		"another version": append(record(beginRequest, 1, begin), 2, 0, 0, 0, 0, 0, 0, 0),
 	} {
 		got, err := io.ReadAll(&Conn{Conn: input{Reader: bytes.NewReader(sent)}})
 		if err == nil {
@@ -356,6 +365,7 @@ func FuzzRead(f *testing.F) {
 		}
 		c := &Conn{Conn: input{Reader: bytes.NewReader(sent)}}
 		var got []byte
+		// The fuzzed number "size" is the size of each read, kept between 1 and 10,000 bytes.
 		for p := make([]byte, max(1, min(size, 10_000))); ; {
 			n, err := c.Read(p)
 			got = append(got, p[:n]...)

@@ -166,6 +166,7 @@ func (c *Conn) takeHead(head string) {
 	}
 	c.emit(append(out, "\r\n"...))
 	switch {
+	// These replies have no body, so they end with their headers. c.head is set for a HEAD request.
 	case c.head || r.left == 0 || strings.HasPrefix(status, "204") || strings.HasPrefix(status, "304"):
 		c.end()
 	case r.chunked:
@@ -225,11 +226,14 @@ func (c *Conn) finish() {
 		return
 	}
 	defer c.mu.Unlock()
+	// A body without a length, for which the field "left" is negative, ends when the connection is
+	// closed.
 	endsWithClose := c.reply.state == inBody && c.reply.left < 0
 	isComplete := c.reply.state == complete || endsWithClose
 	if c.request != 0 && isComplete {
 		end := append(appendHeader(nil, endRequest, c.request, len(requestEnded)), requestEnded...)
 		if c.keep {
+			// This empty record keeps nginx from using the connection again.
 			end = appendHeader(end, getValuesResult, 0, 0)
 		}
 		_, _ = c.Conn.Write(end) // the web server may have left

@@ -57,6 +57,7 @@ func (r Reader) EachDeletedAccount(ctx context.Context, f func(DeletedAccount) e
 		return err
 	}
 	for after := ""; ; {
+		// The limit 0 asks for a page of the default size.
 		page, more, err := ns.ListRecords(ctx, deletedDir, after, 0)
 		if err != nil {
 			return err

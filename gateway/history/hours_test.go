@@ -118,9 +118,11 @@ func TestNothingBeforeItHappened(t *testing.T) {
 	d := newDay(t)
 	b := d.at(20, 28).create("box", 1)
 	d.put(b, "a", 101)
+	// At 20:30 the pass is for hour 19, so all series must stay empty.
 	d.at(20, 30).record()
 	d.wantAll(b)
 	d.want(spaceSeries)
+	// The next pass records hour 20, with 101 bytes in one object, all uploaded in that hour.
 	d.at(21, 3).record()
 	d.wantAll(b, row{20, 101, 1, 101})
 }
@@ -138,6 +140,8 @@ func TestChangesBeforeThePass(t *testing.T) {
 	d.at(24, 1).put(b, "c", 500)
 	d.at(24, 4).record()
 	d.at(25, 4).record()
+	// A row has the hour, the bytes and objects at the end of that hour, and the bytes uploaded in
+	// it.
 	d.wantAll(b, row{22, 100, 1, 100}, row{23, 11, 2, 11}, row{24, 511, 3, 500})
 }
 
@@ -156,6 +160,8 @@ func TestDowntime(t *testing.T) {
 		d.at(back, 20).put(early, "b", 3)
 		d.at(back, 25).record()
 		d.at(back+1, 3).record()
+		// A row has the hour, the bytes and objects at the end of that hour, and the bytes uploaded
+		// in it.
 		d.want(bucketSeries("early"), row{1, 100, 1, 100}, row{int64(back), 103, 2, 3})
 		for _, of := range []subject{userSeries(1), volumeSeries} {
 			d.want(of, row{1, 100, 1, 100}, row{2, 120, 2, 20}, row{int64(back), 123, 3, 3})

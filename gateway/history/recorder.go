@@ -532,6 +532,8 @@ func (r *Recorder) add(ctx context.Context, to subject, hour int64, u *userSum) 
 // the hour.
 func (r *Recorder) totals(ctx context.Context, s *state) error {
 	hour := s.Hour
+	// The volume may be new if no pass has ended before, and this pass has found neither data nor
+	// traffic.
 	isNew := s.Counted == 0 && r.sum.total.size == size{} && len(r.sum.total.traffic) == 0
 	if isNew || r.o.Clock().Sub(time.Unix((hour+1)*3600, 0)) > maxLateness {
 		return nil

@@ -148,6 +148,7 @@ func TestRecorder(t *testing.T) {
 		count.Close()
 		// Sometimes simulate a billing system that has read and deleted the traffic records.
 		if r.IntN(3) == 0 {
+			// List all periods that have ended, from the first one on and without a limit.
 			periods, _, err := traffic.Periods{FS: s.fs}.List("", 0, true)
 			must.Succeed(t, err)
 			for _, p := range periods {

@@ -228,6 +228,8 @@ func decode(b []byte) (s Series, err error) {
 	var p Point
 	for b = b[headBytes:end]; len(b) > 0; {
 		bad := false
+		// unsigned takes the next unsigned varint off b. It sets the variable "bad" if that number
+		// is malformed or too large.
 		unsigned := func() int64 {
 			v, n := binary.Uvarint(b)
 			bad = bad || n <= 0 || int64(v) < 0
@@ -274,6 +276,7 @@ func (s *Series) FullAt(now time.Time, free int64) (full time.Time, perDay int64
 			}
 		}
 	}
+	// Require the 48 hourly samples of two days, and growth in three quarters of the pairs.
 	if len(all) < 48 || 4*grown < 3*len(rates) {
 		return full, 0, false
 	}

@@ -217,6 +217,7 @@ func (j *Journal) remove(ctx context.Context, b cluster.Bucket, force bool) erro
 			if force {
 				return ns.SealBucket(ctx, b.ID, b.Epoch, force)
 			}
+			// HoldBucket closes the bucket, and fails if the bucket is not empty.
 			return ns.HoldBucket(ctx, b.ID, b.Epoch)
 		})
 		if err == nil {

@@ -60,6 +60,7 @@ func (m *moving) DeleteBucket(ctx context.Context, _ string, _ cluster.BucketID,
 	switch {
 	case !m.tried:
 		m.tried = true
+		// The test case decides whether the call takes effect although it gets no answer.
 		m.gone = m.executed
 		<-ctx.Done()
 		return ctx.Err()
@@ -75,6 +76,8 @@ func (m *moving) DeleteBucket(ctx context.Context, _ string, _ cluster.BucketID,
 // has deleted the bucket.
 func TestHeldDeletion(t *testing.T) {
 	t.Parallel()
+	// In the field "store", "executed" says that the first attempt takes effect, "away" is how many
+	// reads of the bucket fail, and "rival" lets another request delete the bucket.
 	for name, tc := range map[string]struct {
 		store moving
 		force bool

@@ -100,6 +100,8 @@ func (f *Finisher) Pass(ctx context.Context) (left int, err error) {
 	now := f.clock()
 	watched := make(map[string]claim.Claim)
 	var errs []error
+	// Read the intents page by page. The variable "after" is empty before the first page and after
+	// the last.
 	for after, first := "", true; first || after != ""; first = false {
 		var page []listedRecord
 		page, after, err = f.journal.list(ctx, bucketPrefix, after)

@@ -83,6 +83,7 @@ func (j *Journal) list(ctx context.Context, prefix, after string) (all []listedR
 	if err != nil {
 		return nil, "", err
 	}
+	// The limit 0 asks for a page of the default size.
 	page, more, err := ns.ListRecords(ctx, prefix, after, 0)
 	if err != nil {
 		return nil, "", fmt.Errorf("intent: list unfinished operations: %w", err)

@@ -144,6 +144,7 @@ func TestTakeover(t *testing.T) {
 func TestTargetMoves(t *testing.T) {
 	t.Parallel()
 	w := &world{now: time.Date(2026, 12, 21, 0, 1, 0, 0, time.UTC), away: 2 * time.Minute}
+	// The outage of two minutes must not cost any of the three buckets its inventory.
 	if err := w.runner("only", "Daily").pass(t.Context()); err != nil || len(w.written) != 3 {
 		t.Errorf("inventories of %v, %v, want three", w.written, err)
 	}
@@ -192,6 +193,7 @@ func TestFiles(t *testing.T) {
 	w := &world{}
 	r := newReport(&cluster.Bucket{Name: "a"}, &Configuration{ID: "x", Destination: destination{
 		Bucket: "arn:aws:s3:::to", Prefix: "p/"}}, w, w)
+	// The limit applies to the compressed bytes, so it takes many rows to reach it.
 	r.limit = 1000
 	for i := range 5000 {
 		if err := r.add(t.Context(), []*cluster.Entry{{Key: fmt.Sprint(i * i * i)}}); err != nil {

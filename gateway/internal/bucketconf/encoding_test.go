@@ -18,6 +18,7 @@ func TestTagsFormat(t *testing.T) {
 	t.Parallel()
 	tags := []s3.Tag{{Key: "color", Value: "blue"}, {Key: "é"}}
 	b := EncodeTags(tags)
+	// The value is the format byte, and then each key and each value after its length.
 	if got, want := hex.EncodeToString(b), "0105636f6c6f7204626c756502c3a900"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -50,6 +51,8 @@ func TestCORSFormat(t *testing.T) {
 		{Origins: []string{"o"}, Methods: []string{"PUT"}},
 	}}
 	b := EncodeCORS(conf)
+	// After the format byte, each rule has its id, its four lists, and MaxAge plus one. A list
+	// begins with its count, and a string with its length.
 	if got, want := hex.EncodeToString(b), "01016101012a01034745540101780101793d0001016f0103505554000000"; got != want {
 		t.Errorf("got %s", got)
 	}
@@ -146,6 +149,8 @@ func TestConfigurationsFormat(t *testing.T) {
 func TestLogTargetFormat(t *testing.T) {
 	t.Parallel()
 	grants := acl.ACL{{Grantee: acl.Grantee{Kind: acl.AllUsers}, Permission: acl.Read}}
+	// Each value has a byte for the format and one for the format of keys. The bucket and the
+	// prefix follow, each after its length, and then any grants.
 	for want, l := range map[string]LogTarget{
 		"0100046c6f677300":     {Bucket: "logs"},
 		"0102046c6f677302702f": {Bucket: "logs", Prefix: "p/", Format: s3.LogKeyByEventTime},

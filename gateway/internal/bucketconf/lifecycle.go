@@ -39,6 +39,7 @@ var minimumSizes = []string{"all_storage_classes_128K", "varies_by_storage_class
 // nothing.
 func CheckLifecycle(conf *lifecycle.Configuration, volume cluster.StorageClasses, anyClass bool) error {
 	if conf.MinimumSize == "" {
+		// The first of the valid values is the default.
 		conf.MinimumSize = minimumSizes[0]
 	}
 	if !slices.Contains(minimumSizes, conf.MinimumSize) {
@@ -57,6 +58,8 @@ type lifecycleCheck struct {
 // it also accepts a class of S3 that the volume lacks, and returns 0, which leaves objects where
 // they are. ok is false if the name is refused.
 func (l lifecycleCheck) class(name string) (class uint8, ok bool) {
+	// The index of a name is the number of its class. Class 0 is STANDARD, to which no transition
+	// may lead.
 	if n := slices.Index(s3.StorageClasses[:], name); n > 0 && l.volume.HasClass(uint8(n)) {
 		return uint8(n), true
 	}
@@ -200,6 +203,7 @@ func checkExpiration(r *lifecycle.Rule) error {
 	if e.Date != nil {
 		return checkDate(*e.Date)
 	}
+	// The schema requires exactly one of the three elements, so Days is set.
 	return positive(*e.Days, "Days", "Expiration")
 }
 
@@ -369,6 +373,7 @@ func described(r *lifecycle.Rule) string {
 // element, or all have a Prefix element directly in the rule. In the second form, the prefixes of
 // rules with the same action must not overlap.
 func checkRuleForms(rules []lifecycle.Rule) error {
+	// The first rule decides the form. The schema requires at least one rule.
 	withFilters := rules[0].Filter != nil
 	for i := range rules {
 		r := &rules[i]

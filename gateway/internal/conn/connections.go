@@ -144,6 +144,7 @@ func (cs *connections) tooMany() bool {
 	if excess <= 0 {
 		return false
 	}
+	// cs.held counts the held requests. It is nil if the server has no such count.
 	return cs.held == nil || excess > cs.held()
 }
 
@@ -202,6 +203,7 @@ func (cs *connections) begin(c net.Conn, remote string) {
 	k := cs.all[c]
 	cs.stopWaiting(k)
 	k.keptAlive = !cs.draining.Load()
+	// During a drain, the connection stops counting as new, and counts as busy from this moment.
 	if !k.keptAlive {
 		k.accepted = time.Time{}
 		k.busySince = time.Now()
@@ -228,6 +230,7 @@ func connContext(ctx context.Context, c net.Conn) context.Context {
 	// Usually nobody calls cancel. That leaks nothing: the parent context can never be cancelled,
 	// so it keeps no reference to its children.
 	ctx, cancel := context.WithCancel(ctx)
+	// HungUp and others find the connection and the cancel function in the context's values.
 	return context.WithValue(context.WithValue(ctx, cancelKey{}, cancel), connKey{}, c)
 }
 

@@ -17,6 +17,8 @@ import (
 // connections, because net/http must see their type, and their bytes are encrypted.
 type expectListener struct{ net.Listener }
 
+// Accept returns the next connection. Unless that connection uses TLS, it hides unknown Expect
+// headers, beginning with those of its first request.
 func (l expectListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if _, encrypted := c.(*tls.Conn); err != nil || encrypted {

@@ -78,6 +78,7 @@ func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, algorithm s3.Check
 	needsMD5 := to.ETag == ETagMD5
 	keepsETag := from.etag != "" && (!needsMD5 || s3.IsMD5(from.etag))
 	if keepsETag && from.checksum.Algorithm == cluster.ChecksumAlgorithm(algorithm) {
+		// Without a function to wrap the bytes, copyBytes need not read a source that it can clone.
 		kept, err := s.copyBytes(ctx, c, r, from, nil)
 		if to.ETag == ETagSecret {
 			// The target's ETag must reveal nothing about the bytes.
@@ -221,6 +222,7 @@ func (s *Store) copyBytes(
 	if cloned {
 		err = pipe(ctx, read, func(_ context.Context, body io.Reader) error { return drain(watch(body)) })
 	} else {
+		// Only a request that can be held tries another server after a failure.
 		kept.link, err = s.storePiped(ctx, to, r.Length, canHold(ctx), read, watch)
 	}
 	if err != nil {
@@ -250,6 +252,7 @@ type progressReader struct {
 func (r *progressReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	r.read += int64(n)
+	// The second argument says whether an earlier attempt has read these bytes already.
 	r.progress.Add(n, r.read <= r.furthest)
 	r.furthest = max(r.furthest, r.read)
 	return n, err

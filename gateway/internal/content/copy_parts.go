@@ -53,6 +53,7 @@ func (s *Store) CopyParts(ctx context.Context, c Copy) (Copied, error) {
 		p.Checksum = done.Checksum
 	}
 
+	// The copy keeps the source's ETag, unless the ETag of a part has changed.
 	etag := e.ETag
 	if err == nil && !sameETags {
 		etag, err = multipartETag(copies)

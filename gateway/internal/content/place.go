@@ -33,6 +33,7 @@ type group struct {
 
 func newPlacer(topology cluster.Topology, clock func() time.Time) *placer {
 	p := &placer{topology: topology, clock: clock, seed: rand.Uint64()}
+	// p.near stays nil if the topology does not know the hosts of servers.
 	p.near, _ = topology.(cluster.NearPlacer)
 	// An upload joins a group if it has at most the size "largest". perServer is how many bytes of
 	// the group's running uploads go to one server before the next is chosen.
@@ -71,8 +72,11 @@ const seedsPerSecond = 65537
 // evenly than by chance.
 func (p *placer) join(g *group, size int64) uint64 {
 	if size > g.largest {
+		// Count down from the gateway's seed, one step for each large upload.
 		return p.seed - g.outsiders.Add(1)
 	}
+	// The seed advances with the clock, and by one for each perServer bytes of the group's other
+	// running uploads.
 	others := g.running.Add(size) - size
 	return p.seed + uint64(p.clock().Unix())*seedsPerSecond + uint64(others/g.perServer)
 }

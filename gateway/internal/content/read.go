@@ -216,6 +216,7 @@ func (s *Store) readLink(
 			s.recordLoss(l, err)
 			return err
 		}
+		// Follow the new link only if it leads to an object server, and if bytes are left to read.
 		onObjectServer := current.Server.Type() == cluster.TypeObject
 		if !onObjectServer || out.N == length {
 			return err

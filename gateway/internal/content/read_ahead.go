@@ -130,6 +130,7 @@ func (r *relay) take() stretch {
 // startEarly starts the reads of the following parts, as far as they begin within the read-ahead
 // window. It stops when the Store has maxEarlyReads such reads.
 func (r *relay) startEarly() {
+	// The window exceeds readahead.Start only for a slow source and a client that keeps up.
 	for len(r.waiting) > 0 && r.window > readahead.Start && r.ahead < int64(r.window) {
 		if r.early.Add(1) > maxEarlyReads {
 			r.early.Add(-1)

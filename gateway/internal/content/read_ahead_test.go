@@ -48,6 +48,7 @@ func TestPartsAhead(t *testing.T) {
 			var all []stretch
 			for i := range parts {
 				all = append(all, stretch{pieces << 20, func(_ context.Context, w io.Writer) (err error) {
+					// Remember if two reads ever run at the same time.
 					overlap.CompareAndSwap(false, running.Add(1) > 1)
 					defer running.Add(-1)
 					time.Sleep(c.server * time.Duration(3-i%3))

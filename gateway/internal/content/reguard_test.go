@@ -36,6 +36,7 @@ func TestLostGuardOfParts(t *testing.T) {
 		if asPart {
 			err = f.store.PutPart(held(t), to, cluster.UploadID{}, cluster.Part{}, Stored{pieces: pieces})
 		} else {
+			// The first part has two pieces, the second is empty, and the third is a single object.
 			parts := []cluster.Part{{Pieces: pieces[:2]}, {}, {Content: pieces[2].Content}}
 			_, err = f.store.Create(held(t), to, cluster.CreateEntryRequest{}, Stored{parts: parts})
 		}
@@ -85,6 +86,8 @@ func TestEndedGuard(t *testing.T) {
 // cannot be held, or if it loses a guard at every attempt.
 func TestGuardIsNotReplaced(t *testing.T) {
 	t.Parallel()
+	// A request that cannot be held fails at the first lost guard, and one that can be held after
+	// commitTries lost guards.
 	for lost, ctx := range map[int]context.Context{1: t.Context(), commitTries: held(t)} {
 		f := newFaulty(t)
 		f.forget = lost // the number of commits that find that a guard was lost

@@ -43,6 +43,8 @@ type write func(ctx context.Context, f *faulty, to Target, data []byte) (Stored,
 func streamed(ctx context.Context, f *faulty, to Target, data []byte) (Stored, string, error) {
 	src := bytes.NewReader(data)
 	body := s3.NewBody(src, s3.BodyOptions{Size: src.Size()})
+	// The last argument reports whether the body is still unread, so that it can go to another
+	// server without a copy.
 	kept, err := f.store.Stream(ctx, to, src.Size(), body, func() bool { return src.Len() == len(data) })
 	return kept, body.ETag(), err
 }
@@ -222,6 +224,8 @@ func TestUploadsThatFail(t *testing.T) {
 			f.store.spool = spool.New(spool.Options{Logger: f.store.log, Lost: func() {}})
 		}
 		body := s3.NewBody(bytes.NewReader(data[:c.sent]), s3.BodyOptions{Size: size, MD5: c.md5})
+		// The last argument reports the body as partly read, so a retry depends on the copy in
+		// the spool.
 		_, err := f.store.Stream(held(t), Target{Names: f}, size, body, func() bool { return false })
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)

@@ -44,6 +44,8 @@ func (a *APIs) Manage(r *Request, note func(error)) error {
 	a.Manager.Handler().ServeHTTP(r.Reply, inner)
 	switch {
 	case admin.IsRefusal(cause):
+		// The request is not a legacy one and has a valid signature, so the entry needs no query
+		// and no sender.
 		a.AuditRefused(r, nil, requests.Sender{})
 		note(accessDenied(cause))
 	case cause != nil && admin.StatusOf(cause) >= http.StatusInternalServerError:
@@ -82,6 +84,7 @@ func (a *APIs) AuditRefused(r *Request, q Query, sender requests.Sender) {
 		e.AccessKey = sender.AccessKey
 		e.ParentKey = sender.ParentKey
 	}
+	// The client has chosen the method and the path, so limit their lengths.
 	e.Action = fmt.Sprintf("%.10s %.256s", r.HTTP.Method, target)
 	a.Manager.Audit.Refuse(r.HTTP.Context(), e)
 }

@@ -162,6 +162,7 @@ func (t *Table) tick() {
 		}
 	}
 
+	// Every element of t.running is unused if all of their indexes are in t.free.
 	noDownloads := len(t.free) == len(t.running)
 	if len(t.lists) == 0 && noDownloads {
 		t.timer = nil

@@ -88,6 +88,7 @@ func isGone(r *Request) bool {
 // TestCounts checks that a request counts once for each service, however many of its calls wait.
 func TestCounts(t *testing.T) {
 	t.Parallel()
+	// The room holds up to 100 requests, which is more than the test needs.
 	run(t, 100, func(s *site) {
 		// want checks how many requests wait for each service, and how many wait for any.
 		want := func(counts map[cluster.ServiceID]int, asleep int64) {
@@ -272,6 +273,7 @@ func TestForMount(t *testing.T) {
 		"cut off":  {cutOff: true, want: usual},
 		"optional": {without: true, want: usual},
 	} {
+		// The room holds up to 100 requests, which is more than the test needs.
 		run(t, 100, func(s *site) {
 			s.stalled.Store(c.stalled)
 			s.cutOff.Store(c.cutOff)

@@ -93,6 +93,7 @@ func (r *Request) Value(key any) any {
 // allocation. It returns the context that was passed to Admit, so values that were added later are
 // lost.
 func (r *Request) Without(ctx context.Context) context.Context {
+	// r.room is nil if holding is turned off. Admit has then returned the context unchanged.
 	if r.room == nil {
 		return ctx
 	}
@@ -116,6 +117,8 @@ func (r *Request) Begin(service uint64) bool {
 	room := r.room
 	room.mu.Lock()
 	defer room.mu.Unlock()
+	// Mark the request as troubled, unless it has ended. The swap also fails if an earlier call has
+	// set that mark.
 	if !r.state.CompareAndSwap(running, troubled) && r.state.Load() == ended {
 		return false
 	}
@@ -219,6 +222,7 @@ func (r *Request) Gone() <-chan struct{} {
 // holds the room's mutex.
 func (r *Request) waitLocked() *wait {
 	if r.wait == nil {
+		// A negative value in the field "first" says that Waited has not been called yet.
 		r.wait = &wait{first: -1, gone: make(chan struct{})}
 	}
 	return r.wait

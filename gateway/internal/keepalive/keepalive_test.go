@@ -93,6 +93,7 @@ func TestSeesError(t *testing.T) {
 		{from("MinIO (linux; amd64) minio-go/v7.0.70"), time.Minute, "InternalError", false},
 		{from("object_store/0.12.0"), time.Minute, "SlowDown", true},
 		{from("object_store/0.12.0"), time.Minute, "ServiceUnavailable", false},
+		// The SDK for PHP looks only at the first 64 bytes, and that for JavaScript at 3,000.
 		{from("aws-sdk-php/3.350"), 30 * time.Second, "InternalError", true},
 		{from("aws-sdk-php/3.350"), time.Minute, "InternalError", false},
 		{browser, time.Hour, "InternalError", true},

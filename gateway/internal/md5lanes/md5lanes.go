@@ -87,6 +87,8 @@ func (g *Group) New() *Stream {
 // stream gets no buffer, Write hashes the bytes itself. It does not keep p.
 func (s *Stream) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
+		// The variable "at" is the offset in the current block of bufferBytes. Each block goes
+		// wholly into a buffer, or wholly into the digest.
 		at := int(s.size % bufferBytes)
 		if at == 0 {
 			s.takeBuffer()

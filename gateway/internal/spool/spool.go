@@ -253,6 +253,8 @@ func (b *Body) readCopy(p []byte) (int, error) {
 	case b.at < inMemory && b.at < int64(len(b.full[0])):
 		return copy(p, b.full[0][b.at:]), nil
 	case b.at < inMemory:
+		// Every full buffer after the first has frames.Size bytes, so a division finds the buffer
+		// and the offset in it.
 		inFrames := b.at - int64(len(b.full[0]))
 		return copy(p, b.full[1+inFrames/frames.Size][inFrames%frames.Size:]), nil
 	case b.at < beforeLast:

@@ -100,6 +100,7 @@ func TestSendAgain(t *testing.T) {
 				firstStop := stops[i%len(stops)]
 				secondStop := stops[i/len(stops)]
 				for _, stop := range []int{firstStop, secondStop, size + 1} {
+					// Vary whether the reads go into the body's own buffer or into another one.
 					lend := (i+stop)%2 == 0
 					got, err := send(b, stop, lend)
 					wantEOF := stop > size

@@ -79,6 +79,8 @@ func (s *Seats) hasSeat(own int, operator bool) bool {
 	case operator:
 		return true
 	case own < keptForAccount:
+		// An account with few watchers may go beyond sharedSeats, so that accounts with many cannot
+		// lock it out.
 		return len(s.taken) < maxOfCustomers
 	}
 	return len(s.taken) < sharedSeats
