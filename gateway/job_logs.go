@@ -30,6 +30,8 @@ type logJob struct {
 
 const defaultLogEvery = 5 * time.Minute
 
+// init creates the access log. The function "every" returns the interval between deliveries; nil
+// means defaultLogEvery.
 func (j *logJob) init(g *Gateway, every func() time.Duration) {
 	if every == nil {
 		every = func() time.Duration { return defaultLogEvery }
@@ -83,6 +85,7 @@ func (g *Gateway) logRequest(c *call, b *cluster.Bucket, start time.Time, status
 	r.Key = c.key
 	r.Version = c.query.get("versionId")
 	r.Size = c.record.size
+	// The log says whether a request of another account has succeeded only because of an ACL.
 	askedACL := c.rights.decision.Rule == access.BucketACL || c.rights.decision.Effect == access.AskObject
 	r.ByACL = askedACL && status < http.StatusBadRequest && c.who.user != b.Owner
 	r.Exchange = &bucketlog.Exchange{

@@ -40,6 +40,8 @@ type replicationJob struct {
 	begun  time.Time // when the job was set up
 }
 
+// init creates the replicator, and the reader that feeds it from the replication queue.
+// localTargets reports whether targets may have private addresses; nil means that they may not.
 func (j *replicationJob) init(g *Gateway, localTargets func() bool) {
 	if localTargets == nil {
 		localTargets = func() bool { return false }
@@ -92,6 +94,8 @@ func (g *Gateway) readReplication(ctx context.Context, b *cluster.Bucket) (*repl
 		return nil, nil
 	}
 	g.jobs.replication.inUse.Store(true)
+	// The function literal selects the field in which the bucket's cache entry keeps the decoded
+	// rules.
 	return rulesOf(ctx, g, b, cluster.AttrReplication,
 		func(e *cachedBucket) *atomic.Pointer[replication.Configuration] { return &e.replication }, replication.Decode)
 }
@@ -157,6 +161,7 @@ func (c *call) replicateMarker(key string) []cluster.Note {
 	if c.isReplica() {
 		return nil
 	}
+	// If the rules cannot be read, queue the marker anyway. The replicator applies the rules again.
 	conf, unknown := c.replicationRules()
 	selected := conf != nil && conf.Matches(&replication.Object{Key: key, DeleteMarker: true})
 	if !selected && !unknown {
@@ -418,7 +423,7 @@ func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after str
 // versions of one key replicateOld queues. Older versions are left out.
 const maxHistory = 10_000
 
-// versionsOf returns the versions of a key, the newest first.
+// versionsOf returns up to maxHistory versions of a key, the newest first.
 func (g *Gateway) versionsOf(ctx context.Context, bucket cluster.BucketID, key string) (
 	all []*cluster.Entry, err error) {
 	for e, err := range g.eachVersion(ctx, bucket, key) {

@@ -110,6 +110,7 @@ func (c *call) completedHeaders(e *cluster.Entry) {
 	if !e.Encrypted {
 		return
 	}
+	// If the envelope is damaged, leave the headers out: the upload is complete all the same.
 	envelope, err := sse.DecodeEnvelope(attr(e.Attrs, cluster.AttrSSE))
 	if err == nil && envelope.Method != sse.Customer {
 		c.encryptionHeaders(&objectkey.Key{Envelope: *envelope})

@@ -16,6 +16,7 @@ type twoClasses struct {
 
 func (c *twoClasses) HasClass(class uint8) bool { return class <= 1 }
 
+// PlaceObject counts the objects that are placed in the storage class 1, the one besides STANDARD.
 func (c *twoClasses) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, error) {
 	if class == 1 {
 		c.placed++

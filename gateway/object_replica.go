@@ -85,6 +85,8 @@ func (c *call) deleteOrReplicate(ctx context.Context, r cluster.DeleteEntryReque
 		return cluster.Deleted{}, err
 	}
 	marker := cluster.Entry{Key: r.Key, DeleteMarker: true, Modified: r.Modified, Owner: r.Owner}
+	// annotate marks the entry as a replica. It returns no notes, because replicas are not
+	// replicated again.
 	marker.Attrs, _ = from.annotate(c, marker)
 	e, err := ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: r.Bucket, Versioning: r.Versioning, Entry: marker,
 		Notes: r.Notes})

@@ -42,6 +42,7 @@ func (c *call) withAddresseesOf(source *cluster.Entry, attrs []cluster.Attribute
 	// If the value is damaged, ignore the error and copy nothing.
 	all, _ := bucketconf.DecodeAddressees(attr(source.Attrs, cluster.AttrAddressees))
 	all = slices.DeleteFunc(all, func(a bucketconf.Addressee) bool { return a.NamedBy != c.who.user })
+	// Addressees that the request itself has named take precedence.
 	if len(all) == 0 || attr(attrs, cluster.AttrAddressees) != nil {
 		return attrs
 	}

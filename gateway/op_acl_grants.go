@@ -171,6 +171,7 @@ func (c *call) grantee(n acl.Named) (acl.Grantee, error) {
 		return acl.Grantee{}, err
 	case u.Owner == 0: // the grantee is an account, and not an IAM user
 		a := bucketconf.Addressee{Grantee: id, NamedBy: c.who.user}
+		// Without an id, the grantee was named by e-mail address.
 		if n.ID == "" && !c.who.anonymous && !slices.Contains(c.write.addressed, a) {
 			c.write.addressed = append(c.write.addressed, a)
 		}

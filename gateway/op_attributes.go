@@ -70,6 +70,8 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 	if err := c.checkObject(&t, readObject, read, &e); err != nil {
 		return err
 	}
+	// The key is not needed, but an object with SSE-C shows its attributes only to a request with
+	// the right key.
 	if _, err := c.encryptionOf(c.bkt.ID, &e, &objectkey.ObjectHeaders); err != nil {
 		return err
 	}
@@ -130,6 +132,8 @@ func (g *Gateway) attributeParts(ctx context.Context, c *call, e *cluster.Entry,
 				continue
 			}
 			if len(out.Parts) == out.MaxParts {
+				// As in other listings, a request for 0 parts gets a page that does not count as
+				// truncated.
 				out.Truncated = out.MaxParts > 0
 				return nil
 			}

@@ -82,6 +82,7 @@ func (g *Gateway) storeNewBucket(c *call, b cluster.Bucket) error {
 	}
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
+	// The result "existing" is the bucket that already has the name, or else the new bucket.
 	existing, err := ns.CreateBucket(ctx, b)
 	if fault.KindOf(err) == fault.Exists {
 		return g.createAgain(&b, &existing)

@@ -34,7 +34,8 @@ func newBucketLocks() (l bucketLocks) {
 func (l *bucketLocks) lock(ctx context.Context, id cluster.BucketID) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, content.CommitTimeout)
 	defer cancel()
-	// The channel has room for one value. Sending takes the lock, and receiving releases it.
+	// Buckets share the locks of the array l. A lock is a channel with room for one value: sending
+	// takes the lock, and receiving releases it.
 	lock := l[uint64(id)%uint64(len(l))]
 	select {
 	case lock <- struct{}{}:

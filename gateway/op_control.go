@@ -105,11 +105,13 @@ func (c *call) failControl(e *s3.Error, err error) {
 		e = errNoSuchResource
 	case errors.Is(e, s3.ErrNotImplemented) && c.op == otherControl:
 		e = errOtherControl
+	// Give a plain AccessDenied the message of Amazon, which Terraform looks for.
 	case e == s3.ErrAccessDenied && c.sig != nil && c.bkt != nil:
 		e = c.notAuthorized(c.op.needs.Name)
 	}
 	c.result.code = e.Code
 	doc := s3.ErrorReply{Code: e.Code, Message: e.Message, Details: s3.DetailsOf(err), RequestID: c.id,
 		HostID: c.g.ids.host}
+	// If the reply cannot be sent, there is no other way to tell the client.
 	_ = c.replyXMLStatus(e.Status, doc.WriteControl)
 }

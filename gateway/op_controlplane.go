@@ -128,6 +128,7 @@ func findLegacy(a address, q query, raw string) (*operation, error) {
 			continue
 		}
 		repeated := op != nil
+		// The name was sent without escapes if a parameter of the raw query begins with it.
 		if a.bucket != "" || repeated || !strings.Contains("&"+raw, "&"+q[i].name) {
 			return nil, badArgument(q[i].name, q[i].value, "A parameter that begins with ostor- selects a "+
 				"resource of the management API. It can be given once, without escapes, and only after the path /.")

@@ -165,6 +165,7 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 func (c *call) admitCopy(src *copySource, from *cluster.Entry, retag bool) error {
 	// CopyObject accepts a range only if it covers the whole source.
 	if h := c.header("X-Amz-Copy-Source-Range"); h != "" {
+		// An invalid range is refused like a partial one, so the error of ParseRange is not needed.
 		if r, ok, _ := s3.ParseRange(h, from.Size); !ok || r.Length != from.Size {
 			return notImplemented("A piece of the source (x-amz-copy-source-range) in CopyObject")
 		}

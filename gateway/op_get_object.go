@@ -233,6 +233,7 @@ func (b *bodyWriter) Write(p []byte) (int, error) {
 	switch {
 	case !c.w.begun():
 		c.w.WriteHeader(b.status)
+		// The client is on trial if the object server was slow to deliver the first bytes.
 		b.onTrial = !b.asked.IsZero() && time.Since(b.asked) >= readahead.Slow
 		if b.onTrial {
 			const bound = true

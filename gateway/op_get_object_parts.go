@@ -19,6 +19,8 @@ func (g *Gateway) partRange(ctx context.Context, c *call, e *cluster.Entry, n in
 	if err != nil {
 		return wantedRange{}, err
 	}
+	// An empty part is not sent as a partial reply, because Content-Range cannot describe an empty
+	// range.
 	return wantedRange{Offset: p.Offset, Length: p.Size, partial: p.Size > 0, part: &p}, nil
 }
 
@@ -65,6 +67,7 @@ func findPart(size int64, n int32, get func(offset int64, limit int) ([]cluster.
 		case p.Number == n:
 			return p, nil
 		case p.Number < n:
+			// Narrow the range. The terms lo+1 and hi-1 make sure that it shrinks in every step.
 			lo = max(lo+1, p.Offset+p.Size)
 		default:
 			hi = min(hi-1, p.Offset)

@@ -41,12 +41,14 @@ func TestFindPart(t *testing.T) {
 		maxCalls     int // the most calls to the name server that one lookup may make
 	}{
 		{"equal parts", cluster.MaxParts, consecutive, equal, 5},
+		// The last of the 500 parts has only 7 bytes.
 		{"equal parts and a rest", 500, consecutive, func(i int) int64 { return []int64{5 << 20, 7}[i/499] }, 5},
 		{"sizes at random", 3000, consecutive, func(int) int64 { return rng.Int64N(1<<20) + 1 }, 42},
 		{"numbers with gaps", 3000, withGaps, equal, 42},
 		{"one part", 1, consecutive, equal, 5},
 		{"one empty part", 1, consecutive, func(int) int64 { return 0 }, 5},
 		{"an empty last part", 3, consecutive, func(i int) int64 { return []int64{9, 9, 0}[i] }, 7},
+		// The first 200 parts have one byte each, and the other 200 have 5 GiB each.
 		{"one large part among small ones", 400, consecutive,
 			func(i int) int64 { return []int64{1, 5 << 30}[i/200%2] }, 82},
 	} {

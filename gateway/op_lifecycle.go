@@ -84,6 +84,7 @@ func lifecycleVersion(e *cluster.Entry) *lifecycle.Version {
 
 // abortHeaders sets the reply headers that say when a lifecycle rule will abort an upload.
 func (c *call) abortHeaders(u *cluster.Upload) {
+	// A request does not fail because the lifecycle rules are damaged or cannot be read.
 	conf, err := c.g.lifecycleOf(c.r.Context(), c.bkt)
 	if conf == nil || err != nil {
 		return

@@ -155,6 +155,8 @@ func (c *call) shownMetadata(t *target, e *cluster.Entry) (map[string]string, er
 	for _, h := range e.UserMeta {
 		set(http.CanonicalHeaderKey("x-amz-meta-"+h.Name), h.Value)
 	}
+	// describeLocks adds to the map "all" the retention and the legal hold that the caller may
+	// read.
 	return all, describeLocks(e, func(a access.Action) (bool, error) { return c.mayDoOnVersion(t, a, e) }, set)
 }
 

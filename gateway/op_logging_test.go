@@ -47,6 +47,7 @@ func TestLogsNeedConsentOfTarget(t *testing.T) {
 			"</BucketLoggingStatus>"})
 		for _, a := range tc.settings {
 			a.method = "PUT"
+			// A status above 204 is a failure.
 			if s.do(a).status > 204 {
 				t.Fatalf("%s: %s failed", tc.name, a.target)
 			}

@@ -124,6 +124,7 @@ func (c *call) takeChecksum() (s3.Checksum, error) {
 			return given, invalidRequest("Expecting a single x-amz-checksum- header.")
 		}
 		var err error
+		// The second result, the number of parts of a composite checksum, is not needed.
 		given, _, err = s3.ParseChecksum(a, v[0])
 		if err != nil {
 			return given, err

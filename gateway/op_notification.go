@@ -58,6 +58,7 @@ func (g *Gateway) validateTargets(c *call, rules []notify.Rule) error {
 		reason := "The destination " + string(r.Kind) + " does not answer"
 		switch {
 		case r.Kind == notify.Function:
+			// Amazon names a function in this error by its ARN followed by ", null".
 			name = r.ARN + ", null"
 			reason = "Not authorized to invoke function [" + r.ARN + "]"
 		case errors.Is(err, fault.NotFound):

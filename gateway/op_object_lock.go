@@ -53,6 +53,7 @@ func (c *call) parseRetention(mode, until, name string) ([]byte, error) {
 // header if the retention of its original has expired. The result is nil if there is no such
 // header, or if the caller may not set retentions.
 func (c *call) expiredRetention() ([]byte, error) {
+	// The header has the mode and the date, separated by a space.
 	mode, until, given := strings.Cut(c.header(s3.ReplicaRetainedHeader), " ")
 	if !given || !c.isReplica() {
 		return nil, nil
@@ -93,6 +94,7 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 		v, err := c.parseRetention(mode, until, "x-amz-object-lock-retain-until-date")
 		return cluster.SetAttribute(attrs, cluster.AttrRetention, v), err
 	}
+	// A replica keeps the retention of its original, even if that retention has expired.
 	if v, err := c.expiredRetention(); v != nil || err != nil {
 		return cluster.SetAttribute(attrs, cluster.AttrRetention, v), err
 	}

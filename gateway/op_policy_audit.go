@@ -175,6 +175,7 @@ func loggedPolicy(b *cluster.Bucket) any {
 	if len(doc) <= maxPolicy {
 		return json.RawMessage(doc)
 	}
+	// The policy is too long for the audit log, which gets its hash and size instead.
 	sum := sha256.Sum256(doc)
 	return map[string]any{"sha256": hex.EncodeToString(sum[:]), "bytes": len(doc)}
 }

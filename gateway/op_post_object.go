@@ -43,6 +43,8 @@ func (c *call) openForm() error {
 	if c.key == "" {
 		return missingField("key")
 	}
+	// authenticateForm may have recorded the signer before it refuses the form. A refused form
+	// counts as the request of nobody.
 	if err := c.authenticateForm(); err != nil {
 		// After a failed authentication, the request must not count as signed by anybody.
 		c.sig = nil

@@ -57,8 +57,10 @@ func (s *site) wantStored(name string, objects int) {
 func numberedFile(size int) string {
 	var b strings.Builder
 	for b.Len() < size {
+		// A line has 63 bytes, and shows its own offset.
 		fmt.Fprintf(&b, "\r\n--bx%57d", b.Len())
 	}
+	// End with a dot, so that the text never ends with a piece of a boundary.
 	return b.String()[:size-1] + "."
 }
 

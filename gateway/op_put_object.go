@@ -144,6 +144,7 @@ func (c *call) storeBody(to content.Target, body *s3.Body) (content.Stored, erro
 	store := c.g.content
 	c.record.size = body.Size()
 	if body.Size() > content.SmallBytes {
+		// Let other goroutines compute the MD5 while the body is streamed, if that is faster.
 		endHashing := store.HashApart(body, body.Size())
 		defer endHashing()
 		before := c.body.Bytes

@@ -102,6 +102,7 @@ func (g *Gateway) putBucketReplication(c *call) error {
 	conf.Owners = map[string]string{}
 	for i := range conf.Rules {
 		name := conf.Rules[i].To.BucketName()
+		// Several rules may have the same destination on another server. Check it only once.
 		if _, checked := conf.Targets[name]; checked {
 			continue
 		}
@@ -251,6 +252,7 @@ func (g *Gateway) probeTarget(ctx context.Context, t *replication.Target, secret
 	switch {
 	case replication.NoBucket(err):
 		return errReplicaMissing
+	// Probe returns fault.Denied if the endpoint has a private address that is not allowed.
 	case fault.KindOf(err) == fault.Denied:
 		return invalidRequest("The endpoint has a private address. An administrator can allow this with " +
 			"ostor.local_replication.enabled=1.")

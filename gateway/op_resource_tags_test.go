@@ -122,6 +122,8 @@ func TestResourceTags(t *testing.T) {
 	empty := sha256.Sum256(nil)
 	req.Header.Set("X-Amz-Account-Id", "1")
 	req.Header.Set("X-Amz-Content-Sha256", hex.EncodeToString(empty[:]))
+	// Sign the request with the SDK's signer. The test's fake accounts know alice, so the lookup
+	// cannot fail.
 	cred, _ := s.gateway.lookup(t.Context(), alice)
 	err = v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }).SignHTTP(t.Context(),
 		aws.Credentials{AccessKeyID: alice, SecretAccessKey: cred.Secret}, req, hex.EncodeToString(empty[:]), "s3",

@@ -56,6 +56,7 @@ type askRequests = func(context.Context, *requests.Question) (requests.Answer, e
 func withKnownOperation(ask askRequests) askRequests {
 	return func(ctx context.Context, q *requests.Question) (requests.Answer, error) {
 		name := requests.OperationOf(q.Query.Operation)
+		// isIt reports whether a known name is the name in the filter.
 		isIt := func(known string) bool { return strings.EqualFold(known, name) }
 		if name != "" && !slices.ContainsFunc(operationNames(), isIt) {
 			return requests.Answer{}, fault.New(fault.Invalid, "%q is no operation, such as GetObject or ListObjectsV2",
@@ -92,6 +93,7 @@ func (t *minioTrace) round(ctx context.Context) error {
 	if err := t.renewKey(ctx); err != nil {
 		return err
 	}
+	// The scope says whose requests the caller may see.
 	scope, err := t.planeRequest().Scope()
 	if err != nil {
 		return err

@@ -63,6 +63,7 @@ func checkRedirectLocation(to string) error {
 
 // redirectOf returns the redirect in the headers of an object, or "".
 func redirectOf(headers []cluster.Header) string {
+	// writeMetadata stores the redirect as the last header.
 	if n := len(headers); n > 0 && headers[n-1].Name == redirectHeader {
 		return headers[n-1].Value
 	}

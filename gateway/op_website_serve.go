@@ -128,12 +128,15 @@ func (g *Gateway) getPage(c *call, index string) error {
 // getErrorDocument sends the object at key as the error document of a website. err is the failure
 // of the request, and e is its S3 error.
 func (g *Gateway) getErrorDocument(c *call, key string, e *s3.Error, err error) error {
+	// sendPublic sets c.key to the key of the error document, so remember the client's key. Record
+	// err for the explanation of the failure, because no error is returned if the document is sent.
 	asked := c.key
 	c.result.refused.err = err
 	documentErr := g.sendPublic(c, key, page{failed: e})
 	if documentErr == nil || c.w.begun() {
 		return documentErr
 	}
+	// The error document cannot be sent. Return an error that describes both failures.
 	c.logServerError(errorFor(documentErr), documentErr)
 	c.key = asked
 	return &noErrorDocument{err, errorFor(documentErr), key}

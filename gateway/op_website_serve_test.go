@@ -35,6 +35,7 @@ func TestHosts(t *testing.T) {
 		{both, "127.0.0.1:9000", "", false},
 		{both, "[::ffff:192.0.2.1]", "", false},
 		{both, "localhost", "", false},
+		// A host name without a dot selects neither a bucket nor a website.
 		{both, "host1:9000", "", false},
 		{both, "", "", false},
 		// If the S3 API has no domain, an unknown host name could be the name of the endpoint

@@ -45,6 +45,7 @@ func NewCache(s Service, now func() time.Time) *Cache {
 func (c *Cache) NewKey(ctx context.Context, name string) (Outer, error) {
 	made, err := c.service.NewKey(ctx, name)
 	if err == nil { // cache the key, because new objects are often read soon
+		// The id in the cache is the name and the encrypted key, separated by a zero byte.
 		c.put(c.opened, name+"\x00"+string(made.Sealed), made)
 	}
 	return made, err
@@ -60,6 +61,7 @@ func (c *Cache) BucketKey(ctx context.Context, name string, bucket cluster.Bucke
 
 // Open decrypts an outer key.
 func (c *Cache) Open(ctx context.Context, name string, sealed []byte) (sse.Key, error) {
+	// The id in the cache is the name and the encrypted key, separated by a zero byte.
 	found, err := c.get(ctx, c.opened, name+"\x00"+string(sealed), func(ctx context.Context) (Outer, error) {
 		key, err := c.service.Open(ctx, name, sealed)
 		return Outer{Key: key}, err

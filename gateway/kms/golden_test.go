@@ -19,6 +19,7 @@ func TestGolden(t *testing.T) {
 		}
 		return append(o.Key[:], o.Sealed...)
 	})
+	// The conversion takes the first bytes of b, as many as a key has.
 	want := sse.Key(b)
 	if got, err := f.Open(t.Context(), "s3", b[len(want):]); err != nil || got != want {
 		t.Errorf("the outer key of the golden file does not open: %v", err)

@@ -41,6 +41,7 @@ func line(name string, b byte) string {
 func TestFile(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
+	// The file may have a byte order mark, comments, CRLF and empty lines.
 	f := File{write(t, "keys", "\ufeff# comment\r\n\n"+line("s3", 1)+line("other", 2))}
 	if err := f.Check(); err != nil {
 		t.Fatal(err)
@@ -82,6 +83,7 @@ func TestFile(t *testing.T) {
 	}
 	opens("s3", old, fault.Invalid)
 	opens("s3", now, nil)
+	// These files are malformed: no key, a short key, an invalid name, and a third field.
 	for _, text := range []string{"s3\n", "s3 AAAA\n", "a/b" + line("", 1), line("s3", 1) + "s3 key extra\n"} {
 		if err := (File{write(t, "bad", text)}).Check(); !errors.Is(err, fault.Unavailable) {
 			t.Errorf("%q: %v", text, err)
@@ -186,6 +188,8 @@ func TestCache(t *testing.T) {
 	if n := s.calls.Swap(0); n < 1 || n > 10 {
 		t.Errorf("100 requests for a bucket made %d calls", n)
 	}
+	// A bucket keeps its shared key until keyTTL has passed. Other buckets, and objects with a key
+	// of their own, get other keys.
 	first, err := c.BucketKey(ctx, "s3", 1)
 	if err != nil {
 		t.Fatal(err)

@@ -50,6 +50,8 @@ func (v Vault) lookUpToken(ctx context.Context) (tokenData, error) {
 // reserve for outages of Vault. Even with an error, it returns what it knows of the token.
 func (v Vault) renewToken(ctx context.Context) (tokenData, error) {
 	t, err := v.lookUpToken(ctx)
+	// The renewal is due when at most two thirds of the lifetime are left. A token with the life 0
+	// never expires.
 	due := err == nil && t.Renewable && t.Life > 0 && 3*t.Left <= 2*t.Life
 	// If the lookup is denied, try the renewal anyway, because a policy may allow only the renewal.
 	if !due && !errors.Is(err, fault.Denied) {

@@ -153,6 +153,7 @@ func (v Vault) call(ctx context.Context, method, base, path string, body vaultRe
 
 // token reads the token. It may be empty, because a proxy of Vault can add its own.
 func (v Vault) token() (string, error) {
+	// stall.Call gives up if the file system hangs.
 	b, err := stall.Call(v.TokenFile, func() ([]byte, error) { return parse.TextFile(v.TokenFile, parse.SecretLimit) })
 	if err != nil {
 		return "", fault.Wrap(fault.Unavailable, tokenError{err}, "kms: read the token for Vault")

@@ -100,6 +100,7 @@ func (w *Watch) note(name string, err error) {
 	switch {
 	case err == nil:
 		w.key = name
+	// The states up to TokenEnds are those in which no check has found the service unusable.
 	case errors.Is(err, fault.Unavailable) && w.state <= TokenEnds:
 		w.suspect.Store(true)
 		pause.Wake(w.wake)
@@ -224,6 +225,7 @@ func (w *Watch) enter(f finding) {
 		w.log.Error("requests with SSE-KMS get 503: put a valid token for Vault into its file", logkey.Error, f.cause)
 	case f.state == Away:
 		w.log.Error("requests with SSE-KMS get 503: the key management service cannot be used", logkey.Error, f.cause)
+	// In the remaining cases, the state is Works.
 	case f.cause != nil:
 		w.log.Warn("the token for Vault works, but cannot be renewed: does it have the policy \"default\"?",
 			logkey.Error, f.cause)

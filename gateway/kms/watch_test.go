@@ -126,6 +126,7 @@ func (w *watched) after(d time.Duration, want State, line string) {
 func (w *watched) request(key string, want fault.Kind) {
 	w.Helper()
 	_, err := w.NewKey(w.Context(), key)
+	// An error must not match fault.Denied in addition to the wanted kind.
 	isWronglyDenied := want != fault.Denied && errors.Is(err, fault.Denied)
 	if !errors.Is(err, want) || isWronglyDenied {
 		w.Fatalf("key %s: %v, want %v", key, err, want)
@@ -138,6 +139,7 @@ func TestTokenIsRenewed(t *testing.T) {
 	for _, life := range []time.Duration{3 * time.Second, time.Minute, 20 * time.Minute} {
 		watch(t, life, func(w *watched) {
 			w.after(3*life, Works, "")
+			// The token is renewed after a third of its lifetime, so expect about 9 renewals.
 			if n := w.vault.renewals; n < 3 || n > 12 {
 				w.Errorf("%d renewals in three lives of %v", n, life)
 			}
@@ -149,6 +151,8 @@ func TestTokenIsRenewed(t *testing.T) {
 // report the expiry, and recover when the file gets a new token.
 func TestTokenEnds(t *testing.T) {
 	watch(t, 10*time.Minute, func(w *watched) {
+		// The token lives for 10 minutes at a time, and cannot be renewed beyond 20 minutes from
+		// the start.
 		w.vault.change(func() { w.vault.limit = time.Now().Add(20 * time.Minute) })
 		w.after(19*time.Minute, Works, "")
 		// The warning is due in the last 30 seconds, a twentieth of the token's lifetime.
@@ -169,6 +173,8 @@ func TestTokenEnds(t *testing.T) {
 	})
 }
 
+// TestEndsSoon checks both sides of the two thresholds: a week for a long-lived token, and a
+// twentieth of its life for a short-lived one. A token with the life 0 never expires.
 func TestEndsSoon(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

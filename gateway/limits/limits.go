@@ -122,7 +122,8 @@ func (l *Limits) Check() error {
 func (l *Limits) Changed(c Change) (Limits, error) {
 	out := *l
 
-	// These maps lead from the name of a limit to its field in out. Counts must be whole numbers.
+	// These maps lead from the name of a limit to its field in out. Counts must be whole numbers. A
+	// nil value in c sets the field to nil, so that the default applies.
 	counts := map[string]**int64{"quotabytes": &out.QuotaBytes, "quotaobjects": &out.QuotaObjects,
 		"bytesout": &out.BytesOut, "bytesin": &out.BytesIn}
 	rates := map[string]**float64{"requests": &out.Requests, "get": &out.Get, "put": &out.Put, "list": &out.List,

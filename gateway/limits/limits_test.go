@@ -19,6 +19,8 @@ func TestEncode(t *testing.T) {
 			t.Errorf("got %+v, %v; want %+v", got, err, l)
 		}
 	}
+	// The first byte is the format, which must be 1. The two texts with that byte have broken
+	// JSON and an impossible value.
 	for _, bad := range []string{"\x00{}", "\x01{", `x`, "\x01{\"quotaBytes\":-1}"} {
 		if _, err := Decode([]byte(bad)); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("%q: %v", bad, err)

@@ -55,6 +55,7 @@ func openAMQP(ctx context.Context, a *address) (connection, error) {
 // message.
 func startAMQP(socket net.Conn, a *address) (*amqpConnection, error) {
 	login := &amqp.PlainAuth{Username: cmp.Or(a.user, "guest"), Password: cmp.Or(a.secret, "guest")}
+	// The URL is only a placeholder, because Dial returns the socket that is open already.
 	conn, err := amqp.DialConfig("amqp://", amqp.Config{
 		Vhost:     cmp.Or(a.path, "/"),
 		Heartbeat: sendTimeout,

@@ -94,6 +94,9 @@ func TestMQTTVersion(t *testing.T) {
 		var answered atomic.Bool
 		serving.Go(func() {
 			for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+				// Serve MQTT 3 normally. Give tc.answer to the first CONNECT of MQTT 5, or to each
+				// one if tc.again is set. Accept a later connection of MQTT 5, but deny its
+				// messages.
 				serving.Go(func() {
 					defer c.Close()
 					hello, _ := packets3.ReadPacket(c)
@@ -154,6 +157,7 @@ func denyMQTT5(c net.Conn) {
 // picky is a connection for which the messages of the key "large" are too large.
 type picky struct{ working }
 
+// send refuses the message about the key "large" as too large, and accepts all others.
 func (p *picky) send(ctx context.Context, m *message) error {
 	if m.key == "box/large" {
 		return tooLarge{errors.New("no")}

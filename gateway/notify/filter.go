@@ -43,6 +43,7 @@ func (r *Rule) sharesKeys(o *Rule) bool {
 	// either reports whether one of a and b is a prefix or suffix of the other. The function "has"
 	// is strings.HasPrefix or strings.HasSuffix.
 	either := func(has func(s, part string) bool, a, b string) bool {
+		// Compare the texts as they are, and then both URL-decoded.
 		return has(a, b) || has(b, a) || has(r.decoded(a), o.decoded(b)) || has(o.decoded(b), r.decoded(a))
 	}
 	return either(strings.HasPrefix, r.Prefix, o.Prefix) && either(strings.HasSuffix, r.Suffix, o.Suffix)

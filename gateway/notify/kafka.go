@@ -82,6 +82,8 @@ func kafkaLogin(a *address) (sasl.Mechanism, error) {
 
 // send writes a message to the topic. It first lets the message share a Kafka batch with others.
 func (c *kafkaConnection) send(ctx context.Context, m *message) error {
+	// Messages that share a batch take the read lock of c.batch. A message that goes alone takes
+	// the write lock.
 	err := c.produce(ctx, c.batch.RLocker(), m)
 	// A topic's size limit applies to a whole batch. So if the batch was too large, send the
 	// message again alone.

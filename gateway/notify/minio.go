@@ -15,6 +15,7 @@ func (r *Rule) minioTarget() (name, kind string, ok bool) {
 		return "", "", false
 	}
 	parts := strings.Split(r.ARN, ":")
+	// Part 4 of the ARN is NAME, and part 5 is TYPE.
 	if len(parts) != 6 || parts[4] == "" {
 		return "", "", false
 	}

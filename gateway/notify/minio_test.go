@@ -74,6 +74,7 @@ func TestEventsOfMinIO(t *testing.T) {
 		!strings.Contains(got, `"eventName":"s3:ObjectCreated:PutTagging"`) {
 		t.Error(got)
 	}
+	// s3:ObjectAccessed:* stands for reads, which a rule with an ARN of Amazon may not ask for.
 	if amazon := all("one"); !rules[0].MayAskFor("s3:ObjectAccessed:*") || amazon.MayAskFor("s3:ObjectAccessed:*") {
 		t.Error("only rules of MinIO may ask for reads")
 	}

@@ -27,6 +27,8 @@ const natsTooLarge nats.ErrorCode = 10054
 // openNATS connects to one of the target's hosts. It logs in with a user and a password, or with
 // the secret as a token if the URL has no user.
 func openNATS(_ context.Context, a *address) (connection, error) {
+	// The context "denied" is cancelled when the server reports an error, such as a missing
+	// permission. That ends the wait for an acknowledgement.
 	denied, deny := context.WithCancel(context.Background())
 	options := []nats.Option{nats.Name("ostor"), nats.NoReconnect(), nats.Timeout(a.hostTimeout()),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) { deny() })}

@@ -296,6 +296,7 @@ func TestDeliver(t *testing.T) {
 	if slices.Index(got, "a0") > slices.Index(got, "a2") || len(got) != 3 {
 		t.Errorf("the working target got %q", got)
 	}
+	// Each of the 3 changes is dropped for both the foreign and the missing target.
 	if n := testutil.ToFloat64(s.events.WithLabelValues("", "dropped")); n != 6 {
 		t.Errorf("%v events were dropped, want the events of a target that is not allowed and of a missing one", n)
 	}
@@ -366,6 +367,7 @@ func TestValidate(t *testing.T) {
 	h := newHook(t)
 	down := newHook(t)
 	down.Close()
+	// The target "foreign" may be used only by the user 1, who does not own the bucket.
 	s := newSender(t, account.Target{Name: "t", URL: h.URL}, account.Target{Name: "down", URL: down.URL},
 		account.Target{Name: "foreign", URL: h.URL, Users: []cluster.UserID{1}})
 	// The target of a Lambda rule gets no test event, so the rule is valid although its target is
@@ -422,6 +424,8 @@ func TestPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSender(t)
 		counter := s.events.WithLabelValues("t", "")
+		// Build an outlet that counts its connections in "opened", and gets each new one from
+		// "next".
 		opened := 0
 		var next func() connection
 		o := &outlet{log: s.Logger, now: time.Now, sending: make(chan struct{}, maxSending),
@@ -502,6 +506,7 @@ func TestChangedTarget(t *testing.T) {
 	b := bucketWith(t, all("t"))
 	deliver := func() {
 		t.Helper()
+		// left[0] is true if the only event has not been delivered.
 		if left, err := s.Deliver(t.Context(), b, written("a")); err != nil || left[0] {
 			t.Fatalf("left %v, %v", left, err)
 		}

@@ -43,6 +43,7 @@ func openRedis(_ context.Context, a *address) (connection, error) {
 		c.args = []any{a.query.Get("list")}
 	case a.query.Get("stream") != "":
 		c.command = "XADD"
+		// The message is appended to these arguments, as the value of the field "event".
 		c.args = []any{a.query.Get("stream"), "*", "event"} // Redis chooses the entry's id
 	default:
 		c.command = "PUBLISH"

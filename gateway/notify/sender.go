@@ -278,6 +278,7 @@ func (s *Sender) current(ctx context.Context, maxAge time.Duration) (map[string]
 	known := func() (map[string]*outlet, bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		// The outlets are fresh if their targets were read at most maxAge before this call.
 		return s.outlets, s.outlets != nil && !s.read.Before(asked.Add(-maxAge))
 	}
 	if outlets, ok := known(); ok {

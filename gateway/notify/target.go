@@ -117,7 +117,8 @@ func parseTarget(t *account.Target) (*protocol, *address, error) {
 		return bad("the URL is malformed: write PROTOCOL://USER@HOST:PORT/PATH, and give a password as the secret")
 	}
 
-	// Find the protocol.
+	// Find the protocol. A scheme that names none may be a protocol with an "s" at its end, for
+	// TLS.
 	p := protocols[scheme]
 	secure := false
 	if p == nil {

@@ -118,6 +118,7 @@ func isOtherService(prefix string) bool {
 	if prefix == "" || prefix == "s3" || misspells(prefix, "s3") {
 		return false
 	}
+	// The name of a service has only these characters, so trimming them leaves nothing.
 	return strings.Trim(prefix, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
 }
 

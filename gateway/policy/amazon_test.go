@@ -43,6 +43,7 @@ func TestAbsentKeys(t *testing.T) {
 func TestStatementsForAmazon(t *testing.T) {
 	t.Parallel()
 	const read = `"Action":"s3:GetObject","Resource":"arn:aws:s3:::box/*"`
+	// A canonical id at Amazon has 64 hex digits.
 	canonical := strings.Repeat("7a", 32)
 	for statement, want := range map[string]Decision{
 		`"Effect":"Allow","Principal":{"AWS":"111122223333"},` + read:                                  None,

@@ -331,6 +331,8 @@ func dated(ok func(int) bool) func(string, *operand, *Request) bool {
 	}
 }
 
+// parseBool parses "true" or "false" in any letter case. The second parameter, which says whether
+// the policy has variables, does not matter for it.
 func parseBool(s string, _ bool) (operand, bool) {
 	switch strings.ToLower(s) {
 	case "true":
@@ -395,6 +397,8 @@ func parseARN(s string, variables bool) (operand, bool) {
 
 // likeARN reports whether an ARN of the request matches the operand's pattern, field by field.
 func likeARN(value string, o *operand, r *Request) bool {
+	// For Arn operators, o.bytes has the pattern, and o.yes says whether ${...} in it is a
+	// variable.
 	arnPattern := o.bytes
 	variables := o.yes
 	if arnPattern == "*" {

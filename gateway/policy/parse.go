@@ -161,6 +161,7 @@ func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 	sids := map[string]bool{}
 	for i, n := range items {
 		path := fmt.Sprintf("Statement[%d]", i)
+		// The Id MinIOID marks a policy that comes from MinIO.
 		s := statement{number: i + 1, ofMinIO: id != nil && id.s == MinIOID}
 		if sid := n.member("Sid"); sid != nil {
 			if sid.kind != text {
@@ -553,6 +554,7 @@ func foreignID(s string) bool {
 	const accountDigits, canonicalDigits = 12, 64
 	switch len(s) {
 	case accountDigits:
+		// Trimming leaves nothing if s has only digits.
 		return strings.Trim(s, "0123456789") == ""
 	case canonicalDigits:
 		return strings.Trim(s, "0123456789abcdefABCDEF") == ""
@@ -594,6 +596,7 @@ func foreignARN(s string) bool {
 // "", any bucket will do.
 func (p *parser) resource(arn, bucket string, variables bool) (pattern, bool) {
 	if arn == "*" {
+		// The pattern "*" has no variables to expand.
 		return compile("*", false), true
 	}
 	rest, ok := strings.CutPrefix(arn, "arn:aws:s3:")
@@ -619,6 +622,8 @@ func (p *parser) resource(arn, bucket string, variables bool) (pattern, bool) {
 		return pat, true
 	}
 
+	// Compile the bucket's part without variables, because there is no request that could fill them
+	// in.
 	name, _, _ := strings.Cut(path, "/")
 	namePattern := compile(name, false)
 	if namePattern.match(bucket, nil) {

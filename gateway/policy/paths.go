@@ -91,5 +91,6 @@ func (p pattern) start(r *Request) (text string, whole, ok bool) {
 	if len(p.parts) > 0 && p.parts[0].kind == partText {
 		text = p.parts[0].text
 	}
+	// The text is the whole pattern if the pattern has no wildcard.
 	return text, !slices.ContainsFunc(p.parts, func(v part) bool { return v.kind != partText }), ok
 }

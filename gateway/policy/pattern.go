@@ -209,6 +209,7 @@ func (p pattern) match(s string, r *Request) bool {
 		return s == p.literal
 	}
 	if r != nil {
+		// The matcher reads s once, and may read it once more for each question mark.
 		r.work += workOfPattern*len(p.parts) + len(s)*(1+p.questionMarks)
 	}
 	p, ok := p.expand(r, len(s))

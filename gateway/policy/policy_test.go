@@ -225,6 +225,7 @@ func TestOperators(t *testing.T) {
 
 		{"StringEqualsIfExists", "s3:prefix", `"a"`, []string{"a"}, []string{"b"}, true},
 		{"NumericLessThanIfExists", "s3:max-keys", `5`, []string{"4"}, []string{"5"}, true},
+		// A "|" separates several values that a request has for one key.
 		{"ForAnyValue:StringEquals", "s3:RequestObjectTagKeys", `["a","b"]`, []string{"a", "x|b"},
 			[]string{"x", "x|y"}, false},
 		{"ForAnyValue:StringNotEquals", "s3:RequestObjectTagKeys", `["a","b"]`, []string{"x", "a|x"},
@@ -271,6 +272,8 @@ func TestConditionsTogether(t *testing.T) {
 	t.Parallel()
 	p := mustParse(t, `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":"*","Action":"s3:ListBucket","Resource":"arn:aws:s3:::box","Condition":{
 		"StringLike":{"s3:prefix":"${aws:username}/*","s3:delimiter":"/"},"NumericLessThanEquals":{"s3:max-keys":100}}}}`)
+	// The star in the user's name must count as plain text, so the prefix "even/x" below must not
+	// match.
 	good := facts{"s3:prefix": "eve*/x", "s3:delimiter": "/", "s3:max-keys": "100", "aws:username": "eve*"}
 	ask := func(f facts) Decision {
 		return decide(t, p, &Request{User: alice, Action: "s3:ListBucket", Resource: "box", Condition: f.values})
@@ -600,6 +603,8 @@ func TestPublic(t *testing.T) {
 		{"Allow", `"*"`, ``, true},
 		{"Allow", `{"AWS":["` + bob + `","*"]}`, ``, true},
 		{"Allow", `{"AWS":"` + bob + `"}`, ``, false},
+		// A network counts as fixed callers only if its prefix has at least 8 bits in IPv4, or 32
+		// bits in IPv6.
 		{"Deny", `"*"`, ``, false},
 		{"Allow", `"*"`, `"IpAddress":{"aws:SourceIp":"10.0.0.0/32"}`, false},
 		{"Allow", `"*"`, `"IpAddress":{"aws:SourceIp":["10.0.0.0/32","0.0.0.0/0"]}`, true},
@@ -842,6 +847,7 @@ func TestNarrow(t *testing.T) {
 		{facts{}, Allow},
 		{facts{"s3:versionid": "1"}, Deny},
 		{facts{"s3:versionid": "2"}, Allow},
+		// The version 3 makes the ARN in the fifth statement match the caller's ARN.
 		{facts{"s3:versionid": "3"}, Deny},
 		{facts{"s3:existingobjecttag/from": "here"}, Deny},
 		{facts{"s3:existingobjecttag/from": "there"}, Allow},

@@ -32,6 +32,8 @@ func (t *Trusted) Listen(l net.Listener) net.Listener {
 // listener is a listener for the PROXY protocol that wraps each such connection in a [conn].
 type listener struct{ *proxyproto.Listener }
 
+// Accept wraps a connection with the PROXY protocol in conn, which adds the methods of a TCP
+// connection that servers need.
 func (l listener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if p, ok := c.(*proxyproto.Conn); ok {

@@ -20,6 +20,8 @@ func TestListen(t *testing.T) {
 		{"version 1", "127.0.0.1", "PROXY TCP4 198.51.100.1 10.0.0.1 5555 80\r\n", "198.51.100.1"},
 		{"version 1, IPv6", "127.0.0.1", "PROXY TCP6 2001:db8::1 2001:db8::2 5555 80\r\n", "2001:db8::1"},
 		{"version 1, unknown", "127.0.0.1", "PROXY UNKNOWN\r\n", "127.0.0.1"},
+		// The bytes after the signature mean: version 2 and the command PROXY, TCP over IPv4, 12
+		// bytes of addresses, from 198.51.100.1 to 10.0.0.1, from port 5555 to port 80.
 		{"version 2", "127.0.0.1",
 			v2 + "\x21\x11\x00\x0c\xc6\x33\x64\x01\x0a\x00\x00\x01\x15\xb3\x00\x50", "198.51.100.1"},
 		{"version 2, local", "127.0.0.1", v2 + "\x20\x00\x00\x00", "127.0.0.1"},

@@ -47,6 +47,7 @@ type Trusted struct {
 // Parse reads a list of trusted proxies, which has addresses, networks and ThisHost. header names a
 // [Header] in any letter case, and "" means XForwardedFor.
 func Parse(list []string, header string) (t Trusted, err error) {
+	// An empty name selects the first header of this list.
 	for _, h := range []Header{XForwardedFor, Forwarded, ProxyProtocol} {
 		if strings.EqualFold(header, string(h)) || header == "" {
 			t.Header = h
@@ -206,6 +207,7 @@ func schemeAt(lines []string, hop int) (scheme string) {
 func fromRight(lines []string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, line := range slices.Backward(lines) {
+			// Cut elements off the end of the line, until no comma is left.
 			for more := true; more; {
 				at := strings.LastIndexByte(line, ',')
 				e := strings.Trim(line[at+1:], " \t")
