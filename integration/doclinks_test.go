@@ -173,6 +173,7 @@ func (p *packageNames) addEmbedded() {
 	for outer, embedded := range p.embeds {
 		for _, inner := range embedded {
 			for name := range p.names {
+				// The name of the inner type is empty if that type belongs to another package.
 				if member, ok := strings.CutPrefix(name, inner+"."); ok && inner != "" {
 					p.names[outer+"."+member] = true
 				}

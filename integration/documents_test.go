@@ -192,6 +192,8 @@ func TestSite(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 
+	// Build a site with mistakes: dead links, a picture from another site, and two pages that
+	// README.md does not link to.
 	wrong := t.TempDir()
 	for name, text := range map[string]string{
 		"README.md":    "# Home\n\n| **Use** | |\n|---|---|\n| [a](docs/a.md) | A |\n",

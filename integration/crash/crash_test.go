@@ -256,6 +256,8 @@ func recoverTwice(ctx context.Context, p crashPoint, again *atomic.Int64) error 
 	fs := p.fs.CrashClone(memfs.Everything)
 	var mu sync.Mutex
 	var second []crashPoint
+	// The sampler chooses one in eight sync points, on average. The 2 is an arbitrary second half
+	// of the seed.
 	s := &sampler{fs: fs, local: local, boot: p.boot + 1, every: 8, replies: p.replies, seed: p.seed,
 		prefix: p.what + "; again at ", rng: rand.New(rand.NewPCG(p.seed, 2)),
 		out: func(q crashPoint) {

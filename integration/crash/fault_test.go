@@ -41,6 +41,7 @@ func TestNthOperationFails(t *testing.T) {
 	for i, way := range failingOps {
 		t.Run(way.name, func(t *testing.T) {
 			t.Parallel()
+			// The shift keeps the seeds of the kinds far apart.
 			failNth(t, seed+uint64(i)<<32, way.ops)
 		})
 	}
@@ -71,6 +72,7 @@ func failNth(t *testing.T, seed uint64, ops faultfs.Op) {
 			tries = append(tries, n+1)
 		}
 	} else {
+		// The 3 is an arbitrary second half of the seed.
 		rng := rand.New(rand.NewPCG(seed, 3))
 		for range sample {
 			tries = append(tries, 1+rng.IntN(total))

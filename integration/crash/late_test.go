@@ -63,6 +63,8 @@ func (l *lateCluster) Start(mount fsbackend.FS) (err error) {
 // Work does six random operations, and then collects garbage. It returns an error as soon as a
 // request has failed with 5xx.
 func (l *lateCluster) Work(round int) error {
+	// The only worker has the id 0. It uses few keys, so that it often overwrites them, and
+	// tolerates 5xx.
 	worker := newWorker(&client{l.w.gateway, l.h.user}, l.h, l.seed+uint64(round), 0)
 	worker.keys = 4
 	worker.faulty = true

@@ -165,6 +165,7 @@ func TestBadBodies(t *testing.T) {
 		}},
 		{"chunks cut off", 400, func(target string, b []byte) answer {
 			chunked, r := site.c.chunked(target, b)
+			// Cut the body off shortly before its end.
 			r.Body = io.NopCloser(cutBody{bytes.NewReader(chunked[:len(chunked)-90])})
 			return site.c.send(r)
 		}},
@@ -229,6 +230,7 @@ func TestAbortedUploads(t *testing.T) {
 	for _, size := range bodySizes {
 		id := site.c.begin(site, target)
 		for i := range 3 {
+			// The part numbers are 1, 1 and 2.
 			site.want(200, site.c.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", target, 1+i/2, id),
 				content(uint64(i), size).data))
 		}
@@ -420,6 +422,7 @@ func (c *client) trailing(target string, b []byte, off uint32) *http.Request {
 	fmt.Fprintf(&out, "%x\r\n", len(b))
 	out.Write(b)
 	fmt.Fprintf(&out, "\r\n0\r\nx-amz-checksum-crc32:%s\r\n\r\n",
+		// The trailer has the four bytes of the checksum in big-endian order.
 		base64.StdEncoding.EncodeToString([]byte{byte(sum >> 24), byte(sum >> 16), byte(sum >> 8), byte(sum)}))
 	return c.request("PUT", target, &out, int64(out.Len()), "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
 		"X-Amz-Decoded-Content-Length", fmt.Sprint(len(b)), "X-Amz-Trailer", "x-amz-checksum-crc32", "Content-Encoding",

@@ -97,7 +97,9 @@ func (r *pausedRun) pause(d time.Duration) (end func()) {
 	})
 }
 
-// cut returns what a power cut would leave now.
+// cut returns what a power cut would leave now. The mount keeps some of its unsynced writes, which
+// the seed chooses, and the host-local files keep all of theirs. The host recovers in its second
+// boot.
 func (r *pausedRun) cut(seed uint64) (p crashPoint) {
 	r.replies.whileLocked(func(told *history) {
 		p = crashPoint{fs: r.fs.CrashClone(memfs.Some(seed)), local: r.local.CrashClone(memfs.Everything), boot: 2,

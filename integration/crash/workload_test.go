@@ -77,6 +77,7 @@ func (w *worker) failure(what string, a answer) error {
 // setUp creates the buckets.
 func (w *worker) setUp() error {
 	for _, b := range buckets {
+		// Record the creation as requested, but not yet as acknowledged.
 		w.h.setBucket(b, false)
 		a := w.client.do("PUT", "/"+b, nil)
 

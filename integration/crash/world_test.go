@@ -72,6 +72,7 @@ func newMachine(t testing.TB) (machine, *memfs.FS) {
 		Objects: objectServers}); err != nil {
 		t.Fatal(err)
 	}
+	// The machine gets the mount, an empty host-local directory, and the boot number 1.
 	return machine{fs, memfs.New(), 1}, fs
 }
 

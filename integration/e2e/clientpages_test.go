@@ -137,6 +137,7 @@ func (p pageCommands) shell(t *testing.T, home string, env []string) *exec.Cmd {
 	cmd.Dir = home
 	cmd.Env = append(clientEnvironment(t, home), env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	// The negative pid addresses the shell's whole process group.
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd
 }
@@ -153,6 +154,7 @@ func (p pageCommands) run(t *testing.T, home string, env []string) {
 	// failure, the last piece of the output therefore belongs to the failed block.
 	printed := strings.Split(out.String(), "\036")
 	if err != nil {
+		// The call of min covers a shell that has failed after its last block.
 		failed := p.commands[min(len(printed), len(p.commands))-1]
 		t.Fatalf("%v\n%s\n%s%s", err, failed, printed[len(printed)-1], &errOut)
 	}

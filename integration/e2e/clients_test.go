@@ -126,6 +126,7 @@ func makeFiles(t *testing.T, sizes []int64) (files []file) {
 			t.Fatal(err)
 		}
 		h := sha256.New()
+		// The seed consists of the two lowest bytes of the size, and an arbitrary 7.
 		if _, err := io.CopyN(io.MultiWriter(f, h), rand.NewChaCha8([32]byte{byte(size), byte(size >> 8), 7}),
 			size); err != nil {
 			t.Fatal(err)

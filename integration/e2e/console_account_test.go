@@ -74,6 +74,8 @@ func (p *pastedClients) paste(c *tab) {
 	}
 	p.tryAWS = c.valueOf("[data-client=aws-cli] input")
 	p.tryRclone = c.valueOf("[data-client=rclone] input")
+	// Keep the parts of the suggested commands that other commands need too: aws with its flags,
+	// and the name of rclone's remote.
 	p.aws, _, _ = strings.Cut(p.tryAWS, " s3 ls")
 	p.remote = regexp.MustCompile(`ostor-\w+:`).FindString(p.tryRclone)
 }
@@ -131,6 +133,8 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	if clicks := c.await("clicks"); clicks != 3.0 {
 		t.Errorf("the key took %v clicks from the first page", clicks)
 	}
+	// The page must describe the key, with an expiry that is 30 days after the minute in which the
+	// key was made.
 	text := c.await("document.querySelector('.meaning').textContent").(string)
 	until, err := time.Parse("2 Jan 2006, 15:04 UTC.", strings.TrimPrefix(text, "Read reports/"+folder+"/, until "))
 	const defaultLifetimeDays = 30
@@ -228,6 +232,7 @@ func TestConsoleUsers(t *testing.T) {
 	c.checkUsable("editor")
 	write("#policy", "x")
 	typed := c.valueOf("#policy")
+	// The editor must name the line that has the error, even before the form is sent.
 	c.press("Line ")
 	c.press("The policy is not valid", "[value=create]")
 	if c.valueOf("#policy") != typed || c.valueOf("[name=name]") != "read-photos" {

@@ -129,6 +129,7 @@ func TestConsoleViewsCoverAllPages(t *testing.T) {
 	}
 	for _, file := range files {
 		page := strings.TrimSuffix(filepath.Base(file), ".html")
+		// The layout and the files with shared parts are no pages of their own.
 		isPart := page == "layout" || strings.HasSuffix(page, "parts")
 		if !isPart && !slices.ContainsFunc(views, func(v view) bool { return v.page == page }) {
 			t.Errorf("no test checks that the page %s fits a window: add a row to views", page)
@@ -291,10 +292,13 @@ func (c *tab) showTemplate(s *remote, page string) {
 	parsed, err := template.New("").Funcs(functions).ParseFiles(filepath.Join(consolePages, page+".html"))
 	must.Succeed(c.t, err)
 	var content strings.Builder
+	// The template "signedin" takes the address of its link Continue as its data.
 	must.Succeed(c.t, parsed.ExecuteTemplate(&content, "content", "./"))
 	text, err := json.Marshal(content.String())
 	must.Succeed(c.t, err)
 	c.open(s.console + "/login")
+	// Replace the content of the login page, and set the attribute data-page to the name of the new
+	// page.
 	c.await(fmt.Sprintf("Object.assign(document.querySelector('main'), {innerHTML: %s}).dataset.page = %q", text, page))
 }
 

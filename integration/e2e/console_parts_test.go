@@ -37,6 +37,8 @@ func TestConsoleParts(t *testing.T) {
 	c.click("[hx-get$='example=public']")
 	c.await("document.querySelector('#policy').value.includes('s3:GetObject')")
 	explained := c.await("document.querySelector('#explained').innerText").(string)
+	// Remember the element with the explanation. Once that element is replaced, its isConnected is
+	// false.
 	c.await("window.explained = document.querySelector('#explained'), true")
 	c.do("type", chromedp.SendKeys(css("#policy"), "x"))
 	c.await("!window.explained.isConnected && document.activeElement.id == 'policy'")

@@ -45,6 +45,7 @@ func startProvider(t *testing.T, dir, callback string) (issuer string) {
 	issuer = "https://" + l.Addr().String()
 	cmd := exec.Command("node", script, installed(t, "OSTOR_PROVIDER"), issuer, callback)
 	cmd.Dir = dir
+	// The provider listens on the inherited socket, which is its file descriptor 3.
 	cmd.ExtraFiles = []*os.File{socket}
 	harness.Start(t, harness.EndWithParent(cmd, syscall.SIGKILL), syscall.SIGKILL).Ready(t, "listening", rig.Timeout)
 	return issuer
@@ -115,6 +116,7 @@ func signOnJourney(c *tab, home, dir string) {
 	workAsIAMUser(c)
 	c.open(folder)
 	c.click("#rows .name a")
+	// The preview must show the uploaded drawing, which is 64 pixels wide.
 	c.await("document.querySelector('.preview img')?.naturalWidth == 64")
 	c.awaitFile("document.querySelector('.tools a.primary').href", drawing)
 

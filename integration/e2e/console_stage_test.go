@@ -169,6 +169,8 @@ func (s scene) cluster() *admin.Cluster {
 		id, name := s.host(i)
 		h := admin.Host{ID: id, Name: name, State: "active", Heartbeat: now,
 			Addresses: []string{fmt.Sprintf("tcp:[2001:db8:85a3:8d3:1319:8a2e:370:%x]:43210", i+1)}}
+		// In a cluster that is down, the last host is silent. In a cluster with notes, the second
+		// host is in maintenance.
 		if s.isDown() && i == s.hosts-1 {
 			h.State = "silent"
 			h.Drained = true
@@ -180,6 +182,7 @@ func (s scene) cluster() *admin.Cluster {
 		}
 		c.Hosts = append(c.Hosts, h)
 		for n, kind := range []string{"gateway", "name-server", "object-server", "object-server"} {
+			// The term 1<<59 only makes the id look real, such as 0800000000000001.
 			c.Services = append(c.Services, admin.Service{ID: fmt.Sprintf("%016x", 1<<59+i*4+n), Type: kind,
 				State: h.State, Host: id, HostName: name, Uptime: 3e6, Leaving: h.Drained, Names: part(4e5)})
 		}
@@ -271,6 +274,7 @@ func (s scene) config(actual []byte) *admin.Config {
 		_, name := s.host(i)
 		config.Restart = append(config.Restart, name)
 	}
+	// The first host is also the one that is silent, that waits, and that overrides each setting.
 	config.Silent = config.Restart[:1]
 	for i := range config.Settings {
 		setting := &config.Settings[i]

@@ -51,6 +51,7 @@ func TestUsageForABill(t *testing.T) {
 	// the page, but must count the one object that the earlier sections have stored.
 	day := func(n int) string { return time.Now().UTC().AddDate(0, 0, n).Format(time.DateOnly) }
 	printed := r.Fill("--from 2027-01-01 --to 2027-02-01", "--from "+day(-20)+" --to "+day(10)).
+		// The pattern matches the columns of figures, which Vary allows to differ.
 		Vary(`\d+ B \d+ \d+ \d+ B [\d.]+ k?B`).Follow("administration.md", "Get the usage for a bill")
 	if !regexp.MustCompile(`\d +6 B +1 `).MatchString(printed) {
 		t.Errorf("want one object of 6 bytes, got\n%s", printed)
@@ -101,6 +102,7 @@ func TestClientTerraformIAM(t *testing.T) {
 			apply + " -var second=true -destroy\n",
 			aws + "iam get-account-summary --query 'sum(SummaryMap.[Users,Groups,Roles,Policies,Providers])'\n",
 		},
+		// Only the output of the last command, which has the index 6, is compared.
 		shown: map[int]string{6: "0\n"},
 	}.run(t, home, append(env, "AWS_ACCESS_KEY_ID="+s.access, "AWS_SECRET_ACCESS_KEY="+s.secret,
 		"AWS_ENDPOINT_URL="+s.endpoint, "TF_VAR_endpoint="+s.endpoint))

@@ -70,6 +70,8 @@ func TestCyberduckPage(t *testing.T) {
 	part, _ := send("PUT "+upload+"&partNumber=1", "quack", "^$", "Expect: 100-continue")
 	send("GET /duck/?prefix=dir%2F&delimiter=%2F&uploads", "", "<Key>dir/a</Key>")
 	send("GET "+upload, "", "<Size>5</Size>")
+	// The ETag of a multipart object is the MD5 of the MD5s of its parts, followed by the number of
+	// parts.
 	sum := md5.Sum([]byte("quack"))
 	send("POST "+upload, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+part.Get("ETag")+
 		"</ETag></Part></CompleteMultipartUpload>", fmt.Sprintf("%x-1", md5.Sum(sum[:])))

@@ -154,6 +154,7 @@ func signedURLs(t *testing.T, s *remote) {
 	if err := os.WriteFile(src, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// sure returns a URL without the white space around it, and ends the test after an error.
 	sure := func(u string, err error) string {
 		t.Helper()
 		if err != nil {

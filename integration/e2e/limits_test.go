@@ -59,6 +59,8 @@ func TestMemory(t *testing.T) {
 				}
 				defer out.Body.Close()
 				h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+				// The wrapper hides all methods of the hash but Write, so that the copy goes
+				// through the buffer of 1 MiB.
 				n, err := io.CopyBuffer(struct{ io.Writer }{h}, out.Body, make([]byte, 1<<20))
 				if err != nil {
 					return err

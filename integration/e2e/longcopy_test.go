@@ -79,6 +79,7 @@ const silenceLimit = 20 * time.Second
 // The command-line clients get silenceLimit as their timeout, and the two Go libraries keep their
 // defaults. The AWS CLI does not retry.
 func shortTimeoutCopiers(t *testing.T, s *remote) map[string]func(key string) error {
+	// The command-line clients take the limit as a number of seconds, so remove the unit.
 	limit := strings.TrimSuffix(silenceLimit.String(), "s")
 	run := func(name string, args ...string) error {
 		_, err := s.try(t, name, args...)

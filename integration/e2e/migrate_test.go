@@ -43,6 +43,7 @@ func TestMigrate(t *testing.T) {
 // migration returns the command `ostor migrate`, with the keys of both stores in its environment.
 func migration(from, to *remote, flags ...string) *exec.Cmd {
 	cmd := to.store.Programs.Command("ostor", append([]string{"migrate", from.endpoint}, flags...)...)
+	// With an empty XDG_STATE_HOME, the command keeps the file with its progress below HOME.
 	cmd.Env = append(cmd.Env, "HOME="+to.store.Home, "XDG_STATE_HOME=", "AWS_DEFAULT_REGION=us-east-1",
 		"SOURCE_ACCESS_KEY_ID="+from.access, "SOURCE_SECRET_ACCESS_KEY="+from.secret,
 		"AWS_ACCESS_KEY_ID="+to.access, "AWS_SECRET_ACCESS_KEY="+to.secret)

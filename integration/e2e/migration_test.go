@@ -104,6 +104,9 @@ func TestMigrationFrom(t *testing.T) {
 	const many = 1010
 	slashes := []string{"dir/", "empty/", "double//slash", "end//", "dir", `back\slash`, strings.Repeat("M", 1024),
 		"../up", "a/./b", "a/.."}
+	// The field "many" makes a listing longer than one page of 1,000 keys. oddKeys are keys that
+	// the store accepts unchanged, but that rclone cannot address. settings names the bucket
+	// configurations that the store supports.
 	for name, kind := range map[string]sourceKind{
 		"MinIO": {start: func(s *otherStore) { s.startMinIO(minio) }, many: many, versions: true,
 			oddKeys: []string{"dir/", "empty/", `back\slash`}, settings: "tagging lifecycle object-lock policy"},
@@ -253,6 +256,7 @@ func (m *move) fill() {
 			}
 			_, text, err := m.askWithRetries("GET", "settings", s.name, "")
 			if err != nil || !strings.Contains(text, s.want) {
+				// Add the namespace of S3 to the first tag of the document, and send the document.
 				m.ask("PUT", "settings", s.name, strings.Replace(s.doc, ">", xmlns, 1))
 				all = false
 			}

@@ -71,6 +71,8 @@ func (w *twin) command(name string, env ...string) *exec.Cmd {
 	if name == "ostor" {
 		program = programs(w.t).Path(name)
 	}
+	// The end of the test must not kill the server through its context, because the test's cleanup
+	// stops the server with a signal.
 	cmd := w.MinIO(context.WithoutCancel(w.t.Context()), program)
 	cmd.Env = slices.Concat(cmd.Env,
 		[]string{"MINIO_CI_CD=on", "OSTOR_LOCAL_DIR=" + w.Dir + "/local", "OSTOR_RUN_DIR=" + w.Dir + "/run"}, env)

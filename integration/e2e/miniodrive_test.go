@@ -248,6 +248,8 @@ func (w *twin) answers(keys []string) (all []string) {
 		for _, v := range list.Versions {
 			all = append(all, describeVersion(t, c, b.Name, &v))
 		}
+		// Describe some of the buckets in more detail, with their delete markers, lifecycle rules
+		// and policies.
 		if slices.Contains([]string{"plain", "box", "locked", "local"}, *b.Name) {
 			all = append(all, describeBucket(t, sdk{c: c}, *b.Name)...)
 		}
@@ -302,6 +304,8 @@ func TestMinIODriveKilled(t *testing.T) {
 			w := newTwin(t).start("minio")
 			w.do("mb s/many")
 			for name, size := range map[string]int{"small": 3000, "file": 200 << 10, "parts": 17 << 20} {
+				// The object "small" is embedded in MinIO's metadata, "file" has a data file, and
+				// mc uploads "parts" in parts.
 				must.Succeed(t, os.WriteFile(w.Dir+"/"+name, bytes.Repeat([]byte(name), size)[:size], 0o600))
 				w.do("cp " + name + " s/many/" + name)
 			}

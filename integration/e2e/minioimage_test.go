@@ -23,6 +23,8 @@ func TestMinIOImageCopiesAsMC(t *testing.T) {
 	// ostor behaves as mc if it is called by that name.
 	own := filepath.Join(t.TempDir(), "mc")
 	must.Succeed(t, os.Symlink(programs(t).Path("ostor"), own))
+	// Add unusual sources: an empty and a hidden file, a name with special characters, symbolic
+	// links to a file, to a directory and to nothing, and an empty directory.
 	must.Succeed(t, os.CopyFS(w.Dir+"/src", fstest.MapFS{"empty": {}, ".hidden": {}, "ä +%#?.MOV": {Data: []byte("x")},
 		"link.md": {Data: []byte("a.txt"), Mode: os.ModeSymlink}, "linked": {Data: []byte("dir"), Mode: os.ModeSymlink},
 		"broken": {Data: []byte("nothing"), Mode: os.ModeSymlink}, "nothing-inside": {Mode: os.ModeDir}}))
@@ -34,6 +36,8 @@ func TestMinIOImageCopiesAsMC(t *testing.T) {
 		"cp --attr Cache-Control=max-age=9;room=12;Content-Type=a/b --tags a=b src/a.txt T", "mirror src T/new",
 		"mirror src/dir T/old", "mirror --overwrite src/dir/ T/old", "mirror src/a.txt T"} {
 		var got [2]string // the results of the real mc and of ostor's mc
+		// Each program gets its own bucket, which already has the object old/b.csv. A result says
+		// whether the command has succeeded, and lists the objects afterwards.
 		for j := range got {
 			bucket := fmt.Sprintf("s/box-%d-%d", i, j)
 			w.do("mb "+bucket, "cp src/a.txt "+bucket+"/old/b.csv")

@@ -98,12 +98,15 @@ func difference(theirs, ours any) string {
 	ourFields := map[string]string{}
 	flatten(theirFields, "", theirs)
 	flatten(ourFields, "", ours)
+	// If the calls have not ended with the same error code, report only the codes.
 	if theirFields[".error"] != ourFields[".error"] {
 		return fmt.Sprintf("MinIO %q, ostor %q", theirFields[".error"], ourFields[".error"])
 	}
 	var fields []string
 	for field := range theirFields {
 		if theirFields[field] != ourFields[field] {
+			// Drop the array indexes from the path, so that a field which differs in many elements
+			// is named only once.
 			fields = append(fields, strings.Trim(position.ReplaceAllString(field, ""), "."))
 		}
 	}
@@ -247,6 +250,7 @@ func drain(values []any) (all []any, err error) {
 				items = append(items, item.Interface(), item.FieldByName("Err").Interface())
 			}
 		default:
+			// Record a pointer that has a String method, such as a URL, as its text.
 			if text, ok := value.(fmt.Stringer); ok && v.Kind() == reflect.Pointer && !v.IsNil() {
 				value = text.String()
 			}
@@ -437,6 +441,8 @@ func (g *goCalls) objects(dir string) {
 	g.call("ListObjects missing", "missing")
 	g.call("ListObjectsIter", "box", minio.ListObjectsOptions{StartAfter: "file"})
 	g.call("ListUnsorted", "box", minio.ListObjectsOptions{Prefix: "dir/", Recursive: true})
+	// The arguments after the bucket are the prefix, empty starting positions, the delimiter, and
+	// the size of a page.
 	g.call("Core.ListObjects", "box", "dir/", "", "/", 10)
 	g.call("Core.ListObjectsV2", "box", "dir/", "", "", "/", 10)
 

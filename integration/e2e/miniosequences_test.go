@@ -245,6 +245,8 @@ func TestMinIOBucketPolicies(t *testing.T) {
 	for name, b := range buckets {
 		doc := strings.NewReplacer(`{"Effect"`, `{"Principal":{"AWS":["*"]},"Effect"`, ":::B", ":::"+name).
 			Replace(string(policyOf(b[1:]...)))
+		// The three requests create the bucket, set its policy and upload the object. Object lock
+		// turns versioning on.
 		for _, r := range []string{" X-Amz-Bucket-Object-Lock-Enabled:true", "?policy " + doc, "/key"} {
 			reply := sendShort(t, old, root, "PUT /"+name+r)
 			versions[name] = reply.Header.Get("X-Amz-Version-Id")

@@ -108,6 +108,7 @@ func checkTop(t *testing.T, s *remote, work func()) {
 		default:
 		}
 	}
+	// The output must show each kind of service, and the bucket "watched", which gets the requests.
 	for _, want := range []string{"S3GW", "NS", "OS", "watched"} {
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Errorf("ostor-ctl top does not show %s: %v\n%s", want, err, out)

@@ -34,6 +34,7 @@ func TestClientTerraform(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// The configuration uploads this file, which is large enough to need several parts.
 	writeClientFile(t, filepath.Join(home, "parts.bin"), strings.Repeat("p", 17<<20))
 	config, err := os.ReadFile("testdata/terraform/main.tf")
 	if err != nil {

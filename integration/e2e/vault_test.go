@@ -160,6 +160,7 @@ func (s vaultUser) read(key string) {
 func (s vaultUser) awaitStatus(want string) {
 	s.t.Helper()
 	rig.Wait.For(s.t, "the status", func() error {
+		// The command fails whenever it reports a problem, so its error is ignored.
 		out, _ := s.store.Command("ostor-ctl", "status", s.store.Dir).Output()
 		// The status has a summary, and then the problems. Each of these begins with "* ".
 		head, problems, _ := strings.Cut(string(out), "\n* ")
@@ -205,8 +206,11 @@ func TestVault(t *testing.T) {
 	// than a third of its lifetime is gone.
 	token = v.newToken(`"ttl":"1h"`)
 	v.ask("auth/token/renew", `{"token":"`+token+`","increment":"10m"}`)
+	// The result of v.use is the JSON body that names the token in a request to
+	// Vault.
 	token = v.use(token)
 	rig.Wait.Until(t, "the gateway to renew its token", func() bool {
+		// More than 600 seconds, or 10 minutes, can only be left after a renewal.
 		return v.ask("auth/token/lookup", token).Data.Left > 600
 	})
 	s.awaitStatus(noProblem)

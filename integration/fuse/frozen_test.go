@@ -204,6 +204,8 @@ func frozenNameServer(t testing.TB) waits {
 	}
 	s.NameServers[0].Freeze()
 	var wg sync.WaitGroup
+	// The list has one request of each kind. A name server embeds the object of 100 bytes, whereas
+	// the larger one needs an object server too.
 	requests := []func() (time.Duration, bool){
 		func() (time.Duration, bool) { return s.timedPut("k", 100) },
 		func() (time.Duration, bool) { return s.timedPut("k", 300_000) },

@@ -43,7 +43,8 @@ func TestOneNameServerAway(t *testing.T) {
 	long(t)
 	a := newOneAway(t)
 
-	// Find the name server that has the records of the users, and back it up.
+	// Find the name server that has the records of the users, whose keys begin with "/u/", and back
+	// that server up.
 	users := a.volume.Names[a.volume.Slots[discovery.SlotOfRecord("/u/")]]
 	backup := a.Path("backup")
 	a.Run("ostor-ctl", "backup", a.Dir, "--service", users.String(), "--output", backup)
@@ -120,6 +121,8 @@ func (a *oneAway) settle() {
 	harness.Within(time.Minute).Until(a.t, "all records on two name servers", func() bool {
 		copied := 0
 		for _, id := range a.volume.Names {
+			// A directory that cannot be read counts as empty. ReadDir sorts by name, so the newest
+			// file comes last.
 			entries, _ := os.ReadDir(filepath.Join(a.Dir, replica.Dir, id.String()))
 			if len(entries) == 0 {
 				continue

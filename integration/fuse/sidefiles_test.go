@@ -106,6 +106,7 @@ func unreleased(t testing.TB, store string) (dirs []string) {
 	ids, err := discovery.Services(fsys)
 	must.Succeed(t, err)
 	for _, id := range ids {
+		// The empty lease.Status says that there is no earlier result to reuse.
 		s, err := lease.ReadStatus(fsys, discovery.ServiceDir(id), lease.Status{})
 		must.Succeed(t, err)
 		if s.Generation > 0 && !s.Released {
@@ -119,6 +120,8 @@ func unreleased(t testing.TB, store string) (dirs []string) {
 // release all their leases.
 func (n *nas) stopCleanly(all ...*harness.Process) {
 	n.t.Helper()
+	// Signal all processes first, so that they stop at the same time. The second loop waits for
+	// each.
 	for _, p := range all {
 		p.Signal(syscall.SIGTERM)
 	}

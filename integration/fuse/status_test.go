@@ -83,6 +83,8 @@ func withStoreOnMount(t *testing.T, s *rig.Store, source, mount string) string {
 func withClassOnMount(t *testing.T, s *rig.Store, source, mount string) string {
 	s.Init()
 	dir := filepath.Join(s.Dir, "services", s.Volume.ObjectServers[0])
+	// Copy the server's directory into the mount's backing directory, which the parameter "source"
+	// names. Then bind the copy, as the mount shows it, over the original.
 	must.Succeed(t, os.CopyFS(source+"/class", os.DirFS(dir)))
 	must.Succeed(t, syscall.Mount(mount+"/class", dir, "", syscall.MS_BIND, ""))
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })

@@ -62,6 +62,8 @@ func losses(t testing.TB) []serverLoss {
 	if seed%2 == 1 {
 		one, other = other, one
 	}
+	// Each row has a name, the simulator's command that causes the fault, and the server's program.
+	// An empty command means that the test kills the server.
 	return []serverLoss{
 		{"kill", "", one},
 		{"freeze", "freeze --host 0 --drop-locks", other},

@@ -65,6 +65,7 @@ func TestTraces(t *testing.T) {
 	large := "customer-300000"
 	for key, steps := range map[string]string{small: "", large: putSteps} {
 		var size int
+		// Take the size from the end of the key. Both keys have this form, so the scan cannot fail.
 		_, _ = fmt.Sscanf(key, "customer-%d", &size)
 		put, err := c.PutObject(t.Context(),
 			&awss3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(make([]byte, size))})

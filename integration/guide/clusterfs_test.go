@@ -66,7 +66,9 @@ func (s *site) copiesOf(services string) string {
 		"-exec echo ';' | sort -u")
 }
 
-// copiesOfClass1 returns what copiesOf should return for the object servers of class 1.
+// copiesOfClass1 returns what copiesOf should return for the object servers of class 1. On MooseFS,
+// that is the name of a storage class of MooseFS. On the simulator, it is the value of the
+// attribute user.vstorage.replicas.
 func copiesOfClass1() string {
 	if realFS() != "" {
 		return "'cheap'\n"

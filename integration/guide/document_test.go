@@ -202,6 +202,7 @@ func TestEveryCommandIsRun(t *testing.T) {
 		for _, section := range transcript.Sections(t, page) {
 			all := stepsOf(section)
 			named := strings.Contains(tests.String(), `"`+page+`", "`+section.Title+`"`)
+			// The map notRun has the reason for each section that no test needs to run.
 			if len(all) > 0 && !named && notRun[section.Title] == "" {
 				t.Errorf("no test runs the commands of %q, %q, for example %s\nTestOneHost is a good place",
 					page, section.Title, all[0].Command)

@@ -50,6 +50,7 @@ func TestFourServers(t *testing.T) {
 	// Set up HAProxy on each host, and add the fourth gateway to the manual's three.
 	const lastServer = "  server host3 10.0.0.3:9000\n"
 	for _, st := range steps(t, "proxy.md", "Set up HAProxy") {
+		// The prompt "each#" makes the command run on every host.
 		st.Prompt = "each#"
 		st.Command = strings.Replace(st.Command, lastServer, lastServer+"  server host4 10.0.0.4:9000\n", 1)
 		s.do(st)

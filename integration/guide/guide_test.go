@@ -41,6 +41,7 @@ func (s *site) follow() {
 			s.Keys = harness.UserIn(s.t, out).Keys
 		}
 	}
+	// Record that the third host has no gateway.
 	s.Hosts[2].Gateway = ""
 }
 
@@ -72,6 +73,7 @@ func TestGuide(t *testing.T) {
 
 	// Add a storage class, which brings two more object servers.
 	s.do(steps(t, "reference/cluster.md", "Storage classes")...)
+	// The 13 services are eleven servers and two gateways.
 	services := 13
 	s.Hosts[0].AwaitActive(services)
 	s.checkClass(one, two, bucket)
@@ -129,6 +131,8 @@ func (s *site) checkClass(one, two *awss3.Client, bucket string) {
 			s.t.Errorf("files of the services %s have %q copies, want %q", services, copies, want)
 		}
 	}
+	// Pools are the files with the bytes of objects. Only the two object servers of class 1 may
+	// have any.
 	pools := strings.Fields(s.Hosts[2].Run("ls /mnt/cluster/ostor/services/*/gen/*/pool-*"))
 	for _, name := range pools {
 		if !strings.Contains(name, "/1000000100000000/") && !strings.Contains(name, "/1000000100000001/") {

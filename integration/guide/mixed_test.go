@@ -69,6 +69,8 @@ func (s *site) pinNameServers() []cluster.ServiceID {
 func (s *site) awaitPinned(ids []cluster.ServiceID) {
 	s.t.Helper()
 	for i, id := range ids {
+		// A row of agent-status has the id of the service's host, with which the file host-id
+		// begins.
 		s.Hosts[i].Await(`ostor-ctl agent-status | grep -E "` + id.String() +
 			` +ACTIVE .* $(head -c 16 /var/lib/ostor/local/host-id)"`)
 	}
@@ -114,6 +116,8 @@ func (s *site) deleteBuckets(l *rig.RetryingLoad, prefix string) {
 	s.t.Helper()
 	for i := range 8 {
 		name := fmt.Sprintf("%s-%d", prefix, i)
+		// The two gateways take turns: the first client in the call deletes the bucket, and the
+		// second one writes.
 		if err := deleteBucket(s.t.Context(), l.Gateways[i%2], l.Gateways[1-i%2], name); err != nil {
 			s.t.Fatalf("gateway %d deletes the bucket %s: %v", 1+i%2, name, err)
 		}

@@ -53,6 +53,7 @@ func TestOneHost(t *testing.T) {
 	s.do(steps(t, "reference/proxies.md", "The client address")...)
 	s.do(steps(t, "reference/metrics.md", "The metrics endpoint")...)
 	s.do(steps(t, "reference/cluster.md", "Without the configuration service")...)
+	// The manual's commands start nine servers and a gateway.
 	const services = 10
 	h.AwaitActive(services)
 	h.Run("ostor ns /mnt/cluster/ostor --dry-run --metrics off --service 0800000000000000")
@@ -72,6 +73,7 @@ var settingRow = regexp.MustCompile("(?m)^\\| `(\\w+\\.[\\w.]+)` \\| (\\d+) \\|"
 func documentedSettings(t *testing.T) (text string) {
 	t.Helper()
 	for _, m := range settingRow.FindAllStringSubmatch(readPage(t, "reference/configuration.md"), -1) {
+		// The two groups of the match are the name of a setting and its default.
 		text += " " + m[1] + "=" + m[2] + "\n"
 	}
 	return text

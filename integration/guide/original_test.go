@@ -102,6 +102,8 @@ func TestOriginal(t *testing.T) {
 	}
 	replace := strings.NewReplacer(pairs...)
 	s.Hosts[0].Run(fmt.Sprintf(certificate, "s3.mydomain.com", "file"))
+	// Run each command on each host of its step. The shell variables give the command the host's
+	// address and name, and a port that no other command has.
 	port := 9000
 	for _, o := range original {
 		for _, n := range o.hosts {

@@ -55,6 +55,8 @@ func upgradeHosts(t *testing.T, r releases.Release) {
 			other.Await("ostor-ctl status")
 		}
 		if h.Number == 1 {
+			// The status must name the old version for host2 and host3, and another version for
+			// host1.
 			h.Await("ostor status | grep '^hosts run .*" + r.Version + ".* on host2, host3;.* on host1$'")
 		}
 		l.Work()
@@ -103,6 +105,8 @@ func (s *site) installUnits(h *rig.Host) { h.Run("umount -l /run/units") }
 // running returns how many processes on this host run programs of a release.
 func (s *site) running(h *rig.Host, r releases.Release) int {
 	s.t.Helper()
+	// Print the pid of each process whose executable is the same file (-ef) as the release's
+	// program of that name.
 	out := h.Run("for p in $(pgrep ^ostor-); do if [ /proc/$p/exe -ef " + r.Bin(s.t) +
 		"/$(cat /proc/$p/comm) ]; then echo $p; fi; done")
 	return len(strings.Fields(out))

@@ -71,6 +71,8 @@ func holdThousands(b *testing.B, outage outage) {
 		beside += rate(b, gateway, healthy, 250*time.Millisecond) / rounds
 		alone += rate(b, other, healthy, 250*time.Millisecond) / rounds
 	}
+	// perRequest returns the KiB that a metric counts for each held request, with the other gateway
+	// as the baseline.
 	perRequest := func(metric string) float64 {
 		return (gateway.Metrics().Sum(metric) - other.Metrics().Sum(metric)) / crowd / 1024
 	}

@@ -60,6 +60,7 @@ func TestScriptsOfReleases(t *testing.T) {
 			s.values["owner"] = s.values["alice"]
 			s.run("alice CreateUser UserName=clerk") // The list expects this user to exist.
 			for _, line := range list {
+				// A line in square brackets is the heading of a topic, and no request.
 				if line[0] != '[' {
 					s.run("alice " + line)
 				}
@@ -96,6 +97,8 @@ func scriptOf(t *testing.T, r releases.Release, file string) []string {
 	if r.AtLeast(t, "0.4.0") {
 		return lines
 	}
+	// Drop the outdated lines, and rename the caller "provider" of release 0.3.0 to "operator".
+	// ${1} keeps the word "soon" before the caller.
 	lines = slices.DeleteFunc(lines, isOutdated)
 	for i, line := range lines {
 		lines[i] = operatorOfRelease.ReplaceAllString(line, "${1}operator ")

@@ -83,8 +83,12 @@ func newStore(t *testing.T) *store {
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, server.Close()) })
 	root := harness.Keys{AccessKey: server.AccessKey, SecretKey: server.SecretKey}
+	// The values are variables of the scripts. $aws, $s3 and $iam abbreviate the beginnings of
+	// ARNs.
 	s := &store{t: t, endpoint: server.Endpoint, keys: map[string]harness.Keys{"operator": root, "anonymous": {}},
 		values: map[string]string{"aws": "arn:aws:iam::aws:policy", "s3": "arn:aws:s3::", "iam": "arn:aws:iam:"}}
+	// Create each account with a script line. The end of the line, "> NAME", gives the new keys to
+	// the caller of that name.
 	for _, name := range customers {
 		s.run(`operator POST /users {"email":"` + name + `@example.com"} > ` + name)
 	}
@@ -114,6 +118,7 @@ func (s *store) startIssuer() {
 func (s *store) run(lines ...string) {
 	s.t.Helper()
 	for _, line := range lines {
+		// A line that begins with "soon" is repeated until it passes.
 		if rest, ok := strings.CutPrefix(line, "soon "); ok {
 			harness.Within(time.Minute).For(s.t, rest, func() error { return s.try(rest) })
 		} else if err := s.try(line); err != nil {
@@ -244,8 +249,9 @@ func (s *store) makeToken(name, given string) (err error) {
 	return err
 }
 
-// policyOf expands the short form of a policy to JSON. A "!" before a list of actions or resources
-// makes it NotAction or NotResource.
+// policyOf expands the short form of a policy to JSON. The short form is <<Allow ACTION,...
+// RESOURCE,... CONDITION; ...>>, in which a word such as AWS=... names principals. A "!" before a
+// list of actions or resources makes it NotAction or NotResource.
 func policyOf(short string) string {
 	// field returns a JSON field whose value is the array of the items in list.
 	field := func(name, list string) string {

@@ -47,6 +47,7 @@ func (x *Trial) stopForGood() {
 	fsys := x.observersVolume()
 	last, _, err := discovery.LastCompleteHeartbeat(fsys, x.victimID())
 	must.Succeed(x.t, err)
+	// Publish the heartbeat again, as a newer one but with an earlier time.
 	last.Seq++
 	last.Wall = last.Wall.Add(-health.RestartLimit)
 	must.Succeed(x.t, discovery.PublishHeartbeat(fsys, last))

@@ -54,6 +54,7 @@ func reserve(port int) bool {
 // and report it.
 func FindPort() (int, error) {
 	for range portCount {
+		// Try the next port of the range. After the last port, the search goes on with the first.
 		port := firstPort + (portOffset+int(portsTaken.Add(1)))%portCount
 		if !reserve(port) {
 			continue
