@@ -25,6 +25,8 @@ func TestServeAndShutdown(t *testing.T) {
 	t.Parallel()
 	c := newFake(1)
 	var logged bytes.Buffer
+	// With EmbedBytes -1, even a tiny object goes to the object server, where the test can block
+	// its read.
 	g, err := New(Options{EmbedBytes: -1, Topology: c,
 		Accounts:  fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}},
 		AccessLog: slog.New(slog.NewJSONHandler(&logged, &slog.HandlerOptions{Level: slog.LevelDebug}))})

@@ -118,6 +118,8 @@ func TestReadersOfRealSockets(t *testing.T) {
 		log := make(logLines, 1)
 		g.conns.Readers = limits
 		g.recorder.accessLog = slog.New(slog.NewTextHandler(log, nil))
+		// For TLS, take a configuration that is meant for RPC, and turn off its checks of the
+		// client's certificate.
 		if way == "TLS" {
 			g.conns.TLS = rpctest.NewAuthority(t).Config(t)
 			g.conns.TLS.ClientAuth = tls.NoClientCert

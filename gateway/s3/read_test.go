@@ -204,6 +204,8 @@ func TestNames(t *testing.T) {
 			t.Errorf("bucket %q: got %v, want %v", name, got, want)
 		}
 	}
+	// A key must be valid UTF-8 of 1 to 1024 bytes. "ä" has two bytes, and the last case is a
+	// surrogate.
 	for key, want := range map[string]error{
 		"a": nil, "..": nil, "../x": nil, "a/../../b": nil, "//": nil, "/": nil, `\`: nil, "\x00": nil, "\x01\x1f": nil,
 		"a b\n": nil, "%2e": nil, strings.Repeat("k", 1024): nil,

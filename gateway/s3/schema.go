@@ -214,6 +214,7 @@ func (e *element) enter(name string, line int, seen *childSet) (*element, error)
 				listed(c.names))
 		}
 	}
+	// seen has one bit for each child, at the child's index.
 	*seen |= 1 << i
 	return child, nil
 }
@@ -334,11 +335,14 @@ func (e *element) respell(value string) string {
 	case e.content == contentTime && strings.TrimSpace(value) == "":
 		return value
 	case e.content == contentETag:
+		// TrimETag removes the usual quotes. Respell the ETag only if further quotes remain after
+		// that.
 		if bare := etagQuotes.Replace(TrimETag(value)); bare != TrimETag(value) {
 			return QuoteETag(bare)
 		}
 		return value
 	}
+	// The element is no ETag, so it is a time.
 	t, _ := ParseISOTime(value) // element.leave reports the error if the value is no time
 	return t.Format(time.RFC3339Nano)
 }

@@ -105,6 +105,9 @@ func TestSpellingsOfXML(t *testing.T) {
 	// text.
 	with := func(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(good) }
 	const root = "<LifecycleConfiguration"
+	// Besides a byte order mark, a declaration and comments, the spellings have white space around
+	// values, CDATA, namespaces, another name of the root, and elements of MinIO that ask for
+	// nothing.
 	for _, text := range []string{
 		byteOrderMark + good, byteOrderMark + "\n" + good,
 		byteOrderMark + `<?xml version="1.0" encoding="UTF-8" standalone="yes"?>` + good,

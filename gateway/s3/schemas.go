@@ -233,7 +233,8 @@ func inventorySchema() element {
 func completeSchema() element {
 	part := group("Part", int32Of("PartNumber").must(), etagOf("ETag").must()).
 		withOthers() // clients also send back other elements of ListParts or UploadPart
-	// A part may have the checksum element of any algorithm.
+	// A part may have the checksum element of any algorithm. ChecksumCRC32 is the first algorithm
+	// in the table.
 	for _, c := range checksums[ChecksumCRC32:] {
 		part.children = append(part.children, textOf(c.element))
 	}

@@ -25,6 +25,7 @@ func TestSpellingsOfTimes(t *testing.T) {
 			t.Errorf("%q: got %v, %v", text, got, ok)
 		}
 	}
+	// A condition such as If-Modified-Since takes the formats of HTTP and of mail too.
 	for _, text := range []string{"Sat, 05 Jan 2030 08:00:00 GMT", "Sat, 5 Jan 2030 8:00:00 UTC",
 		"Sat, 05 Jan 2030 08:00:00 +0000", "05 Jan 2030 08:00:00", "Sat, 05 Jan 2030 00:00:00 PST",
 		"Sat, 05 Jan 2030 09:00:00 GMT+0100 (CET)", "Saturday, 05-Jan-30 08:00:00 GMT", "Sat Jan  5 08:00:00 2030",
@@ -33,6 +34,7 @@ func TestSpellingsOfTimes(t *testing.T) {
 			t.Errorf("%q: got %v, %v", text, got, ok)
 		}
 	}
+	// These times are incomplete, ambiguous, impossible or in an unknown format.
 	for _, text := range []string{"", "0", "2030", "20300105", "1893830400", "01/05/2030", "2030-02-30T00:00:00Z",
 		"2030-01-05T25:00:00", "2030-01-05T08", "2030-01-05 08:00:00+00:00", "Sat, 05 Jan 2030 08:00:00 IST"} {
 		if got, ok := ParseConditionTime(text); ok {
@@ -77,6 +79,7 @@ func TestEncodingsOfXML(t *testing.T) {
 		byteOrderMark + declared("UTF-8") + "<!DOCTYPE Delete []>\n" + doc: false,
 	} {
 		var got Delete
+		// 1000 is the limit for the size of the document.
 		err := DecodeXML(iotest.OneByteReader(strings.NewReader(text)), 1000, &got)
 		if !ok {
 			if !errors.Is(err, ErrMalformedXML) {
@@ -100,6 +103,7 @@ func TestSpellingsOfETags(t *testing.T) {
 	} {
 		var got Delete
 		doc := "<Delete><Object><Key>k</Key><ETag>" + text + "</ETag></Object></Delete>"
+		// 200 is the limit for the size of the document.
 		err := DecodeXML(strings.NewReader(doc), 200, &got)
 		if err != nil {
 			t.Errorf("%q: %v", text, err)
@@ -124,6 +128,9 @@ func TestSpellingsOfPostPolicies(t *testing.T) {
 	// text.
 	with := func(pairs ...string) []byte { return []byte(strings.NewReplacer(pairs...).Replace(good)) }
 	encode := base64.StdEncoding.EncodeToString
+	// The spellings are, in order: two with final commas, two other forms of the time, an escaped
+	// dollar sign, single quotes, base64 for URLs without padding, and base64 with white space in
+	// it.
 	for i, encoded := range []string{
 		encode(with("]]}", "] ,\r\n],\n}")), encode(with(`"]]`, `",]]`)), encode(with(":00Z", ":00")),
 		encode(with(":00Z", ":00.000+0000")), encode(with("$", `\$`)),
@@ -201,7 +208,7 @@ func TestFormWithMixedLines(t *testing.T) {
 	const start = "--b\nContent-Disposition: form-data; name=key\n\nk\n" +
 		"--b\nContent-Disposition: form-data; name=file\n\n"
 	// The map goes from the rest of the form to the expected file. "" means that the form is
-	// refused.
+	// refused, which happens if both the file and the boundary line after it end with CRLF.
 	for rest, want := range map[string]string{
 		"x\r\n--b--\r\n": "", "x\r\n--b\r\n\r\n\r\n--b--": "",
 		"x\r\n--b--\n": "x\r", "x\r\n--b--": "x\r", "x\n--b--\r\n": "x",

@@ -46,6 +46,7 @@ func ParseConditionTime(text string) (time.Time, bool) {
 		return t, true
 	}
 	if m := mailTime.FindStringSubmatch(strings.ToUpper(strings.TrimSpace(text))); m != nil {
+		// Groups 1 to 4 are the day, the month, the year and the time of day.
 		dateAndTime := strings.Join(m[1:5], " ")
 		zone := m[5]
 		return parseInZone("2 Jan 2006 15:04:05", dateAndTime, zone)

@@ -116,6 +116,8 @@ func Verify(r *http.Request, now time.Time, bucket string, lookup s3.Lookup) (*s
 	if err != nil {
 		return nil, err
 	}
+	// The signature and the checks use only one value of each of these headers, so refuse a second
+	// value.
 	for _, name := range [...]string{"Content-Md5", "Content-Type", "Date", "X-Amz-Date", "X-Amz-Content-Sha256"} {
 		if len(r.Header[name]) > 1 {
 			return nil, s3.ErrInvalidArgument.With("The header " + name + " is given more than once.")
@@ -167,6 +169,8 @@ func (q *request) matchesOtherSpelling(r *http.Request, amz []string, bucket, se
 	}
 	// boto3 signs /bucket/ but asks for /bucket. Both paths name the same bucket.
 	path := r.URL.EscapedPath()
+	// A bucket's path has one slash, at its start, and a name after it. The Host header must name
+	// no bucket.
 	isBucketPath := bucket == "" && len(path) > 1 && strings.LastIndexByte(path, '/') == 0
 	if isBucketPath && signedWith(path+"/") {
 		return true

@@ -188,7 +188,9 @@ func TestResource(t *testing.T) {
 		// If the first parameter selects the management API, clients sign only that parameter.
 		{"/?ostor-users&acl", "/?ostor-users", true}, {"/?acl&ostor-users", "/?ostor-users", false},
 		{"/?acl&ostor-users", "/?acl&ostor-users", true},
+		// A prefix is not signed, whatever its value looks like. Empty parameters are skipped.
 		{"/box?prefix=a%26versionId%3D1", "/box", true}, {"/box?&&acl&&", "/box?acl", true},
+		// Only a bucket's path may be signed with an additional slash at its end.
 		{"/box", "/box", true}, {"/box", "/box/", true}, {"/box?acl", "/box/?acl", true}, {"/box/", "/box/", true},
 		{"/box", "/other/", false}, {"/box/k", "/box/k/", false}, {"/", "//", false}, {"/box", "/box//", false},
 		{"/box?acl", "/box/", false},

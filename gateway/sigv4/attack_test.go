@@ -241,6 +241,7 @@ func TestAttacksOnHeaders(t *testing.T) {
 			s3.ErrAuthorizationHeaderMalformed},
 		{"signed header with a control character", auth("SignedHeaders=", "SignedHeaders=a\x7f;"),
 			s3.ErrAuthorizationHeaderMalformed},
+		// signedHeaders is the number of headers that the request has signed already.
 		{"128 signed headers", auth("SignedHeaders=", "SignedHeaders="+manyHeaders(128-signedHeaders)),
 			s3.ErrSignatureDoesNotMatch},
 		{"513 signed headers", auth("SignedHeaders=", "SignedHeaders="+manyHeaders(513-signedHeaders)),
@@ -542,6 +543,7 @@ func TestAttacksOnChunks(t *testing.T) {
 		{"final chunk dropped", chunkedHead, c[0] + c[1], s3.ErrIncompleteBody},
 		{"cut in a chunk", chunkedHead, c[0][:70], s3.ErrIncompleteBody},
 		{"cut in the final CRLF", chunkedHead, c[0] + c[1] + c[2][:len(c[2])-1], s3.ErrIncompleteBody},
+		// The data of c[0] are letters "a", and its signature begins with "ad".
 		{"byte changed", chunkedHead, strings.Replace(c[0], "\r\na", "\r\nb", 1) + c[1] + c[2],
 			s3.ErrSignatureDoesNotMatch},
 		{"signature changed", chunkedHead, strings.Replace(c[0], "=ad", "=ae", 1) + c[1] + c[2],

@@ -39,6 +39,7 @@ const (
 // mayRepeat reports whether a query parameter may appear more than once in the URL.
 func mayRepeat(u *url.URL, name string) bool {
 	switch name {
+	// tagKeys and events are lists in any request. MinIO's admin API has more such parameters.
 	case setParam, eventsParam:
 		return true
 	case "user", "users", "group", "policy":
@@ -193,6 +194,8 @@ func (c *scratch) canonical(r *http.Request, a *authorization, s spelling) {
 // appendQuery appends the parameters, sorted by their encoded names and values. It leaves out the
 // signature, which only a presigned request has.
 func (c *scratch) appendQuery(b []byte, s spelling) []byte {
+	// c.text[p.from:p.eq] is the encoded name of a parameter p, and c.text[p.eq:p.until] is its
+	// encoded value.
 	slices.SortFunc(c.params, func(p, q param) int {
 		if order := bytes.Compare(c.text[p.from:p.eq], c.text[q.from:q.eq]); order != 0 {
 			return order

@@ -51,6 +51,7 @@ func (c *chain) VerifyTrailer(sum *[sha256.Size]byte, signature []byte) bool {
 // begin starts the string to sign in c.buf, up to and including the previous signature.
 func (c *chain) begin(algorithm string) {
 	c.buf = append(c.buf[:0], algorithm...)
+	// c.scope has the lines with the time and the scope, and the line breaks around them.
 	c.buf = append(c.buf, c.scope...)
 	c.buf = hex.AppendEncode(c.buf, c.last[:])
 	c.buf = append(c.buf, '\n')

@@ -86,6 +86,7 @@ func TestForm(t *testing.T) {
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
+		// VerifyForm must return either a signature or an error.
 		if (sig == nil) != (err != nil) {
 			t.Errorf("%s: a signature of %+v came with error %v", tc.name, sig, err)
 		}

@@ -31,7 +31,8 @@ func TestSign(t *testing.T) {
 		"another query":  {func(r *http.Request) { r.URL.RawQuery = "uploads=&a=c" }, false},
 		"another value":  {func(r *http.Request) { r.Header.Set("X-Amz-Meta-A", "c") }, false},
 		"another header": {func(r *http.Request) { r.Header.Set("X-Amz-Acl", "public-read") }, false},
-		"no replica":     {func(r *http.Request) { r.Header.Del(s3.ReplicaHeader) }, false},
+		// The signature must cover ostor's header that marks a replica too.
+		"no replica": {func(r *http.Request) { r.Header.Del(s3.ReplicaHeader) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

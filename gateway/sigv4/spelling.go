@@ -63,6 +63,7 @@ func (c *scratch) otherSpellings(r *http.Request, a *authorization, usual spelli
 	// Signers and HTTP libraries disagree on whether a default port belongs to the host. Behind a
 	// proxy the scheme may be unknown, so both ports count.
 	bare := strings.TrimSuffix(strings.TrimSuffix(r.Host, ":80"), ":443")
+	// The colons of an IPv6 address stand in brackets, so only a colon after them begins a port.
 	hasPort := strings.LastIndexByte(r.Host, ':') > strings.LastIndexByte(r.Host, ']')
 	switch {
 	case bare != r.Host:

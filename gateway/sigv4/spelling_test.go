@@ -206,6 +206,8 @@ func TestSpellingsInURLs(t *testing.T) {
 		{name: "hash sent", sent: "x-amz-content-sha256:" + emptyHash + "\n", last: emptyHash,
 			payload: s3.PayloadHashed},
 		{name: "hash in the query", params: hash, last: emptyHash, payload: s3.PayloadHashed},
+		// "hash only in the query" is signed as UNSIGNED-PAYLOAD, which is tolerated. The last two
+		// cases send a header that contradicts the last line of the canonical request.
 		{name: "hash only in the query", params: hash},
 		{name: "hash switched off", params: hash, last: emptyHash, sent: "x-amz-content-sha256:UNSIGNED-PAYLOAD\n",
 			want: s3.ErrAccessDenied},

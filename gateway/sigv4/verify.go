@@ -221,6 +221,7 @@ func (c *scratch) explain(err error, r *http.Request, a *authorization, s spelli
 	if !slices.ContainsFunc(a.signed, mayBeFromProxy) {
 		canonical = bytes.Clone(c.b)
 	}
+	// stringToSign replaces the canonical request in c.b by the string to sign.
 	c.stringToSign(a)
 	return s3.Explain(err, s3.SignatureDetails(a.accessKey, hex.EncodeToString(a.signature[:]), c.b, canonical)...)
 }

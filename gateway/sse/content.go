@@ -149,6 +149,7 @@ func (r *encrypter) chunk(b []byte) []byte {
 	if r.err != nil {
 		return nil
 	}
+	// Encrypt in place, so that b has the salt, the encrypted content and the tag.
 	sealed := r.aead.Seal(content[:0], r.nonce.of(r.next), content, nil)
 	r.next++
 	return b[:saltBytes+len(sealed)]
@@ -175,6 +176,8 @@ func expectEnd(body io.Reader) error {
 
 // Seal returns the stored form of a content that fits into one chunk.
 func (c Content) Seal(content []byte) []byte {
+	// Begin with a random salt, from which the cipher is derived, and append the content as chunk
+	// 0.
 	b := make([]byte, 0, cluster.StoredBytes(c.Size))
 	b = b[:saltBytes]
 	rand.Read(b)
@@ -265,6 +268,8 @@ func (d *decrypter) open(b, chunk []byte) error {
 	if err != nil {
 		return fault.New(fault.Corrupt, "sse: chunk %d is damaged, or belongs to other content", d.next)
 	}
+	// Cut off what lies before the range, which only the first chunk can have, and what lies after
+	// the range.
 	content = content[d.skip:]
 	content = content[:min(int64(len(content)), d.left)]
 	d.next++

@@ -64,6 +64,8 @@ const SealedKeyBytes = saltBytes + keyBytes + tagBytes
 // own derived key. bound is authenticated data, which OpenKey must get too.
 func SealKey(outer []byte, use string, key Key, bound []byte) (sealed [SealedKeyBytes]byte) {
 	rand.Read(sealed[:saltBytes]) // never fails: crypto/rand, Go 1.24
+	// Append the encrypted key to the salt, directly in the array sealed. The nonce can be 0,
+	// because each random salt gives another derived key.
 	var n nonce
 	deriveCipher(outer, sealed[:saltBytes], use).Seal(sealed[:saltBytes], n.of(0), key[:], bound)
 	return sealed
@@ -81,6 +83,8 @@ func OpenKey(outer []byte, use string, sealed [SealedKeyBytes]byte, bound []byte
 func SealText(outer []byte, use, text string, bound []byte) []byte {
 	sealed := make([]byte, saltBytes, saltBytes+len(text)+tagBytes)
 	rand.Read(sealed) // never fails: crypto/rand, Go 1.24
+	// The result is the salt and the encrypted text. The nonce can be 0, because each random salt
+	// gives another derived key.
 	var n nonce
 	return deriveCipher(outer, sealed, use).Seal(sealed, n.of(0), []byte(text), bound)
 }
@@ -146,6 +150,7 @@ func (e *Envelope) appendFields(b []byte) []byte {
 	case Managed:
 		b = append(b, e.Outer[:]...)
 	case KMS:
+		// One byte has the flag BucketKey. Three texts follow, each after its length of 2 bytes.
 		shared := byte(0)
 		if e.KMS.BucketKey {
 			shared = 1
@@ -166,6 +171,8 @@ const MaxKMSText = 8 << 10
 func (e *Envelope) Encode() []byte {
 	b := make([]byte, 0, 128)
 	if e.sealedFor != (ObjectRef{}) { // the envelope of a moved object begins with its former name
+		// The former name is stored as movedVersion, the bucket's id, the length of the key, and
+		// the key.
 		b = binary.LittleEndian.AppendUint64(append(b, movedVersion), uint64(e.sealedFor.Bucket))
 		b = append(binary.LittleEndian.AppendUint16(b, uint16(len(e.sealedFor.Key))), e.sealedFor.Key...)
 	}
@@ -198,6 +205,7 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 		copy(e.Outer[:], fields)
 		fields = nil
 	case KMS:
+		// The first byte is the flag BucketKey, and must be 0 or 1.
 		if len(fields) == 0 || fields[0] > 1 {
 			return nil, errEnvelope
 		}
@@ -238,6 +246,8 @@ func cutSealedFor(b []byte) (sealedFor ObjectRef, rest []byte) {
 	if len(b) < keyOffset || b[0] != movedVersion {
 		return sealedFor, b
 	}
+	// The bucket id begins at offset 1, and the length of the key at offset 9. The key must not be
+	// empty.
 	end := keyOffset + int(binary.LittleEndian.Uint16(b[9:]))
 	if end == keyOffset || end > len(b) {
 		return sealedFor, b

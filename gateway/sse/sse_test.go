@@ -153,6 +153,7 @@ func TestBodyErrors(t *testing.T) {
 		c := Content{Key: Key{1}, Size: size}
 		plain := text(size)
 		for name, body := range map[string]io.Reader{
+			// In the case "error and data", the error comes in the same Read as the last bytes.
 			"short":          bytes.NewReader(plain[1:]),
 			"long":           io.MultiReader(bytes.NewReader(plain), strings.NewReader("x")),
 			"error":          io.MultiReader(bytes.NewReader(plain), iotest.ErrReader(failed)),
@@ -187,6 +188,8 @@ func TestEnvelope(t *testing.T) {
 	at := ObjectRef{Bucket: 7, Key: "a/b"}
 	for _, e := range envelopes() {
 		key := e.Seal(outer, at)
+		// Each call of Seal makes a new key, and stores it in e. So only the key of the last call
+		// can be read from the envelope.
 		if e.Seal(outer, at) == key {
 			t.Error("two objects have the same key")
 		}
@@ -201,6 +204,7 @@ func TestEnvelope(t *testing.T) {
 		}
 
 		for name, open := range map[string]func() (Key, bool){
+			// text is seeded by its size, so the first 32 bytes of text(33) differ from outer.
 			"another outer key": func() (Key, bool) { return read.Open(text(33)[:32], at) },
 			"another bucket":    func() (Key, bool) { return read.Open(outer, ObjectRef{8, at.Key}) },
 			"another object":    func() (Key, bool) { return read.Open(outer, ObjectRef{at.Bucket, "a/c"}) },
@@ -233,6 +237,8 @@ func TestGolden(t *testing.T) {
 	at := ObjectRef{Bucket: 7, Key: "a/b"}
 	for i, e := range envelopes() {
 		name := filepath.Join("testdata", "golden", "v1", fmt.Sprintf("%d", i))
+		// On request, write the golden files anew before reading them. The index of an envelope
+		// also serves as the part number of its content.
 		if *rewrite {
 			c := Content{Key: e.Seal(outer, at), Part: int32(i), Size: size}
 			for file, b := range map[string][]byte{"envelope": e.Encode(), "content": encrypt(t, c, text(size))} {
@@ -290,6 +296,7 @@ func FuzzDecrypt(f *testing.F) {
 		}
 		var out bytes.Buffer
 		_, err := (Content{Key: Key{1}, Size: size}).Decrypt(&out, offset, length).Write(b)
+		// Write keeps less than a whole chunk without an error, so only longer input must fail.
 		acceptedChunk := len(b) >= chunkBytes && err == nil
 		if out.Len() > 0 || acceptedChunk {
 			t.Errorf("%d bytes were accepted, %v", out.Len(), err)
@@ -364,10 +371,12 @@ func TestMovedEnvelope(t *testing.T) {
 	if got, ok := e.Open(outer, third); !ok || got != key || !bytes.Equal(e.Encode(), stored) {
 		t.Error("an envelope that has moved twice does not open, or has changed")
 	}
+	// SealAgain binds the envelope to the third object, and returns it to the usual format.
 	e.SealAgain(key, outer, third)
 	if _, ok := e.Open(outer, first); ok || e.Encode()[0] != envelopeVersion {
 		t.Error("an envelope that was sealed again is not bound to its place")
 	}
+	// Each truncated form of the stored envelope must be reported as corrupt.
 	for n := range len(stored) {
 		if _, err := DecodeEnvelope(stored[:n]); fault.KindOf(err) != fault.Corrupt {
 			t.Errorf("the first %d bytes: %v", n, err)

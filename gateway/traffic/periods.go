@@ -48,6 +48,8 @@ func parseName(name string) (p Period, err error) {
 	if ok && found {
 		p, ok = parseFile(gateway, file)
 	}
+	// Comparing the name also refuses a text without the hyphen, and any other spelling of the
+	// period.
 	if !ok || p.Name() != name {
 		return p, fault.New(fault.NotFound, "there is no usage %q", name)
 	}
@@ -200,6 +202,8 @@ func (s Periods) Each(from, to time.Time, f func(*Period)) error {
 		for _, file := range files {
 			base := strings.TrimSuffix(file, path.Ext(file))
 			p, ok := parseFile(gateway, base)
+			// Skip foreign files, further files of the last period, and periods that end outside
+			// (from, to].
 			if end := p.Start.Add(p.Length); !ok || base == last || !end.After(from) || end.After(to) {
 				continue
 			}
@@ -226,11 +230,13 @@ func (s Periods) Delete(name string) error {
 	if err != nil {
 		return err
 	}
+	// The period still grows if its time is not over, and it has a log but no sums yet.
 	if !p.Over && !exists(s.FS, p.file()+".sum") && exists(s.FS, p.file()+".log") {
 		return fault.New(fault.Denied, "%s still grows: delete it after %s", name,
 			p.Start.Add(p.Length+overAfter).Format(time.RFC3339))
 	}
 	found := false
+	// Rename the sums last, so that they replace the log if both files exist.
 	for _, extension := range []string{".log", ".sum"} {
 		switch err := s.FS.Rename(p.file()+extension, p.file()+deleted); {
 		case err == nil:

@@ -153,6 +153,7 @@ func (l *Log) Count(k Key, c Counts) {
 	}
 	n := len(l.new.counts)
 	sum, known := l.new.counts[k]
+	// If the batch has too many keys, add the counts of each further key to the empty key.
 	if !known && n >= maxKeys {
 		k = Key{}
 		sum = l.new.counts[k]
@@ -368,6 +369,8 @@ func (l *Log) makeDir() error {
 	if err := l.o.FS.MkdirAll(l.dir()); err != nil {
 		return err
 	}
+	// Make both new directories durable: Dir in the root of the file system, and the gateway's
+	// directory in Dir.
 	return errors.Join(l.o.FS.SyncDir(""), l.o.FS.SyncDir(Dir))
 }
 
@@ -439,6 +442,7 @@ func compare(a, b Item) int {
 		return c
 	}
 	if a.Created != b.Created {
+		// Clamp the difference to -1 or 1.
 		return int(min(max(a.Created-b.Created, -1), 1))
 	}
 	return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Owner, b.Owner))
@@ -454,6 +458,7 @@ func decode(b []byte, sum map[Key]Counts) (lines int) {
 		}
 		b = rest
 		var items []Item
+		// The checksum is line[:8], and covers the JSON in line[9:].
 		if len(line) < 9 || fmt.Sprintf("%08x", checksum.CRC32C(line[9:])) != string(line[:8]) ||
 			json.Unmarshal(line[9:], &items) != nil {
 			continue // skip a damaged line; the other lines are still right

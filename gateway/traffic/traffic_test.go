@@ -67,6 +67,8 @@ func TestLog(t *testing.T) {
 		if len(got) != 2 || got[a] != want[a] || got[b] != want[b] || periods != 2 {
 			t.Errorf("%+v in %d periods", got, periods)
 		}
+		// The arguments of List are the name after which it begins, the limit (0 for none), and
+		// whether it lists only the periods that are over.
 		over, _, err := Periods{fsys}.List("", 0, true)
 		if err != nil || len(over) != 1 || !over[0].Over {
 			t.Errorf("these periods are over: %+v, %v", over, err)
@@ -114,6 +116,7 @@ func TestLog(t *testing.T) {
 		if err := (Periods{fsys}).Delete(first); err != nil {
 			t.Error(err)
 		}
+		// Delete finds no period that is already deleted, and none with a malformed name.
 		for _, name := range []string{first, "x", "s3-usage-8000000000000001-../x-5"} {
 			if err := (Periods{fsys}).Delete(name); !errors.Is(err, fault.NotFound) {
 				t.Errorf("delete %s: %v", name, err)
@@ -169,6 +172,8 @@ func TestEndOfPeriod(t *testing.T) {
 		fsys := memfs.New()
 		l := open(fsys, yes)
 		defer l.Close()
+		// The periods last an hour. Count two requests a second before the first period ends, and
+		// ten a second after it. Read joins the counts of the two owners into one item.
 		begin := time.Now()
 		time.Sleep(time.Hour - time.Second)
 		l.Count(Key{Bucket: "a", Owner: 1}, Counts{Get: 1})
@@ -176,6 +181,7 @@ func TestEndOfPeriod(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		l.Count(Key{Bucket: "a", Owner: 2}, Counts{Get: 10})
 		time.Sleep(time.Minute)
+		// List all periods: from the first, without a limit, and including those that still grow.
 		all, _, err := Periods{fsys}.List("", 0, false)
 		if err != nil || len(all) != 2 {
 			t.Fatal(all, err)

@@ -76,6 +76,7 @@ func (p *Private) request(address string) (r request, err error) {
 		}
 	}
 	r.client = new(http.Client)
+	// Follow no redirect, but return the redirect as the reply.
 	r.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	if p.CAFile == "" {
 		return r, nil

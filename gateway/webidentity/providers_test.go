@@ -146,15 +146,19 @@ func TestPrivateIssuer(t *testing.T) {
 		if logged != "" {
 			isExpected = errors.Is(err, fault.Unavailable)
 		}
+		// No log may reveal the bearer token, which is "first".
 		if !isExpected || !strings.Contains(log.String(), logged) || strings.Contains(log.String(), "first") {
 			t.Errorf("%+v, keys at %s: %v, want %q in the log: %s", p, keys, err, logged, &log)
 		}
 	}
+	// With all settings, the keys are found: at the path of Kubernetes under either server's
+	// address, under the issuer's name, and on a public server.
 	wanted.Store("first")
 	try(full, server.URL+kubernetesKeys, "")
 	try(full, stranger.URL+kubernetesKeys, "")
 	try(full, issuer+"/keys", "")
 	try(full, stranger.URL+"/public", "")
+	// Verification fails for a redirect, without the token, and without the certificate authority.
 	try(full, server.URL+"/moved", "302")
 	try(Private{Issuer: issuer, URL: server.URL, CAFile: full.CAFile}, "", "oidc-token")
 	try(Private{Issuer: issuer, URL: server.URL, TokenFile: full.TokenFile}, "", "oidc-ca")
@@ -173,6 +177,8 @@ func TestPrivateIssuer(t *testing.T) {
 		t.Errorf("with a new token: %v", err)
 	}
 
+	// Check refuses an issuer that is no URL, plain HTTP, a file without a certificate, and a
+	// missing token file.
 	for _, bad := range []Private{{Issuer: "kubernetes"}, {Issuer: issuer, URL: "http://issuer.invalid"},
 		{Issuer: issuer, CAFile: full.TokenFile}, {Issuer: issuer, TokenFile: filepath.Join(dir, "none")}} {
 		if err := bad.Check(); !errors.Is(err, fault.Invalid) {

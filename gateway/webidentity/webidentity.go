@@ -159,6 +159,7 @@ func unverified(token string) (claims addressing) {
 func (v *Verifier) Verify(ctx context.Context, token, issuerURL, audience string) (map[string]any, error) {
 	issuerURL = canonical(issuerURL)
 	i := v.known(issuerURL)
+	// Fetch the issuer's keys if they were never read, or are too old.
 	if i.read.IsZero() || v.now().Sub(i.read) >= maxAge {
 		var err error
 		i, err = v.ask(ctx, issuerURL)
@@ -168,6 +169,8 @@ func (v *Verifier) Verify(ctx context.Context, token, issuerURL, audience string
 	}
 	claims, err := v.verify(ctx, token, issuerURL, audience, i.keys)
 	hasGoodSignature := err == nil || errors.Is(err, ErrExpired) || errors.Is(err, ErrAudience)
+	// New keys cannot help a token with a good signature, and an issuer is asked at most once in
+	// fetchEvery.
 	if hasGoodSignature || v.now().Sub(i.asked) < fetchEvery {
 		return claims, err
 	}
@@ -198,6 +201,8 @@ func (v *Verifier) verify(ctx context.Context, token, issuerURL, audience string
 	case err != nil:
 	case !SameIssuer(t.Issuer, issuerURL):
 		err = errors.New("it is of another issuer")
+	// A token is for the audience if its claim aud or azp names it. An empty audience matches no
+	// token.
 	case audience == "", !slices.Contains(t.Audience, audience) && claims["azp"] != audience:
 		err = ErrAudience
 	default:

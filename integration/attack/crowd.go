@@ -314,7 +314,8 @@ func putPolicy(c *crowd) error {
 	key := strings.Repeat("a", 1000)
 	c.request = c.sign("GET", bucket+"/"+key, nil)
 	pattern := `"arn:aws:s3:::crowd/` + strings.Repeat("a*", 90) + `b"`
-	// Repeat the pattern until the policy is just below the limit of 20 KiB.
+	// Repeat the pattern until the policy is just below the limit of 20 KiB. 200 bytes are left for
+	// the rest of the document, and each copy after the first needs a comma.
 	policy := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":[` + pattern +
 		strings.Repeat(","+pattern, (20<<10-200)/(len(pattern)+1)-1) + `]}]}`
 	return errors.Join(c.once(c.sign("PUT", bucket+"/"+key, make([]byte, 4<<10))),

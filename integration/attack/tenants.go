@@ -107,6 +107,7 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 		} else if ctx.Err() == nil {
 			n.replies++
 		}
+		// Open a new connection after every perConnection requests.
 		isUsedUp := ended || i%perConnection == perConnection-1
 		if k != nil && isUsedUp {
 			_ = k.Close()

@@ -39,6 +39,7 @@ type client struct {
 func (c client) head(method, target string, size int, header ...string) []byte {
 	path, query, _ := strings.Cut(target, "?")
 	r := &http.Request{Method: method, Header: http.Header{}, Host: c.Endpoint, ContentLength: int64(size)}
+	// r.URL is still nil here, so its method Parse only parses the absolute URL.
 	r.URL = must.Get(r.URL.Parse("http://" + c.Endpoint + path))
 	r.URL.RawQuery = query
 	r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")

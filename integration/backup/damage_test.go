@@ -52,6 +52,7 @@ func TestDamagedContentHeals(t *testing.T) {
 	}
 	partial.serve()
 	for _, target := range []string{"photos/holiday/large", "photos/copy"} {
+		// Ignore the error of try, because the status may be 404 or 410.
 		if r, _ := partial.try(404, "GET", target, ""); r.Status != 404 && r.Status != 410 {
 			t.Errorf("the damaged object %s has the status %d", target, r.Status)
 		}
@@ -78,6 +79,7 @@ func TestDamagedContentHeals(t *testing.T) {
 func TestAnyFileHeals(t *testing.T) {
 	h, original, want := backedUp(t)
 	first := h.snapshots(original)[0]
+	// The kinds are directories of the repository. The directory "points" has the snapshots.
 	for _, kind := range []string{"contents", "names", "points", "header"} {
 		for way, damage := range map[string]func(name, text string){
 			"flipped": func(name, text string) { flip(t, name, len(text)/3) },
@@ -116,6 +118,7 @@ func TestAnyFileHeals(t *testing.T) {
 			if report := harness.RunCombined(t, h.verifyCommand(repo)); strings.Contains(report, incomplete) {
 				t.Errorf("after the next backup: %s", report)
 			}
+			// The repair of the contents must make the first snapshot usable again.
 			if kind == "contents" {
 				h.restores(want, repo, "--at", first)
 			}

@@ -65,6 +65,7 @@ func TestUnusableDirectory(t *testing.T) {
 	missing := repository{name: h.Path("unmounted/backups")}
 	h.refusedEverywhere(missing, "does not exist|no directory")
 	same(t, filesOf(t, missing.name), nil)
+	// newHost has created "kms" as a regular file.
 	h.refusedEverywhere(repository{name: h.Path("kms")}, "not a directory")
 
 	// The repository belongs to another store.
@@ -153,6 +154,8 @@ func TestBadTargetsAndFlags(t *testing.T) {
 	next.exits(1, "not empty", next.restoreCommand(repo))
 	same(t, filesOf(t, next.Dir), facts{next.Dir + "/thesis": "the only copy"})
 
+	// Restores refuse the directory of a running store, and a misspelled bucket or prefix. Invalid
+	// values of flags exit with 2.
 	h.exits(1, "not empty", h.restoreCommand(repo))
 	h.exits(1, "fotos", h.bucketCommand(repo, "fotos"))
 	h.exits(1, "holliday", h.bucketCommand(repo, "photos/holliday/"))

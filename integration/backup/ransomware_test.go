@@ -20,6 +20,7 @@ func recipe(t *testing.T) []string {
 	must.Succeed(t, err)
 	_, section, _ := strings.Cut(string(page), "## Against ransomware\n")
 	section, _, _ = strings.Cut(section, "\n## ")
+	// A block of commands is a run of indented lines.
 	return regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, -1)
 }
 
@@ -75,6 +76,7 @@ func TestRansomware(t *testing.T) {
 			vault.delete(target)
 		}
 	}
+	// The false header has a well-formed name, with a very high serial number after the dot.
 	vault.put("vault/ostor/header/0123456789abcdef.7fffffffffff0123456789abcdef", "pay")
 
 	// The operator recovers on a new host. A plain restore fails, and points to --repository-at.
@@ -125,13 +127,15 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 		}
 	}
 
-	// With the newest snapshot hidden, only a restore that asks for the first one works.
+	// With the newest snapshot hidden, only a restore that asks for the first one works. The names
+	// of a snapshot's files have its time, with hyphens in place of colons.
 	hide(strings.ReplaceAll(newest.Time, ":", "-"))
 	h.exits(1, "behind a delete marker", h.verifyCommand(repo))
 	h.exits(1, "behind a delete marker", h.bucketCommand(repo, "photos"))
 	h.run(h.bucketCommand(repo, "photos", "--at", first.Time))
 
-	// With all snapshots hidden, a backup must not start afresh unless it is told to.
+	// With all snapshots hidden, a backup must not start afresh unless it is told to. The snapshots
+	// are in the directory "points".
 	hide("points/")
 	h.exits(1, "(?s)behind delete markers.*--new-repository", h.backupCommand(repo))
 
@@ -139,6 +143,7 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	// record of the repository.
 	const allFiles = ""
 	hide(allFiles)
+	// The store's records of its repositories are the files whose names begin with "place.".
 	for name := range filesOf(t, h.Dir+"/control/backups") {
 		if strings.Contains(name, "/place.") {
 			must.Succeed(t, os.Remove(name))

@@ -69,6 +69,7 @@ func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 			h.Programs = today
 			h.exits(1, "damaged after its deletion", h.Command("ostor-ctl", "fsck", h.Dir, "--rebuild"))
 			h.serve().do(410, "GET", "photos/film", "")
+			// The clip is the MiB of the film that begins at offset 5.
 			h.wantContent("photos/clip", film[5:][:1<<20])
 			h.Stop()
 			h.exits(0, "repaired.*photos/film", h.at(repo, "fsck", h.Dir, "--repair"))

@@ -136,6 +136,7 @@ func TestEachKindIsRepaired(t *testing.T) {
 				func() { // Let reads repair the objects: a range, the source of a copy, and whole objects.
 					h.serveWith(repo)
 					large := content("large", 1500_000)
+					// The range crosses the end of the first MiB.
 					got := h.do(206, "GET", "photos/copy", "", "Range: bytes=1048570-1048580")
 					if got.Body != large[1048570:1048581] {
 						t.Error("the range has other bytes")
@@ -259,6 +260,8 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 	}
 	rig.Wait.For(t, "the metrics", func() error {
 		text, err := harness.Metrics(h.Server.MetricsSocket)
+		// Each counter must be 1. The time of the repair is in Unix seconds, which print as
+		// 1.…e+09.
 		for _, want := range []string{`ostor_repaired_objects{file="` + saved + `",host="` + hostname + `".* 1\n`,
 			`ostor_unrepairable_objects{file="` + unsaved + `".* 1\n`, `ostor_os_repaired_objects_total.* 1\n`,
 			`ostor_repair_time_seconds{file="` + saved + `".* 1\.\d+e\+09\n`} {

@@ -153,6 +153,8 @@ func (r *rotting) save() {
 	}
 	must.Succeed(r.T, os.Mkdir(r.Path("names"), 0o700))
 	r.ctl("backup", "--all", "--contents=false", "--backup-dir", r.Path("names"))
+	// Wait for snapshots that are newer than all writes. One second is added, because the format
+	// drops fractions of a second.
 	written := time.Now().UTC().Add(time.Second).Format(time.RFC3339)
 	for range 2 { // The first backup may have started before the last write.
 		written = r.awaitSnapshot(r.repo, written)
@@ -165,6 +167,7 @@ func (r *rotting) saveFilms() {
 	for i := range 24 {
 		film := fmt.Sprint("photos/film-", i)
 		body := content(fmt.Sprint("film", i), 2<<20)
+		// Each clip starts at another, unaligned offset. Every third clip may be renamed later.
 		from := 1 + i*60_001
 		clip := &savedObject{target: fmt.Sprint("photos/clip-", i), body: body[from:][:150_000], renames: i%3 == 0}
 		r.put(film, body)
@@ -301,6 +304,8 @@ func (r *rotting) flip(rnd *rand.Rand) {
 		if err != nil { // The server has just emptied and removed the file.
 			continue
 		}
+		// Try one random offset. If the byte is zero, or cannot be read or written, the loop tries
+		// again.
 		if info, err := f.Stat(); err == nil {
 			at := rnd.Int64N(max(info.Size(), 1))
 			b := []byte{0}

@@ -308,6 +308,7 @@ func TestEvery(t *testing.T) {
 		for k := range numbers {
 			numbers[k] = harness.Decode[int](t, then.do(200, "GET", fmt.Sprint("bucket", k, "/key"), "").Body)
 		}
+		// The numbers count from 0, so a snapshot has newest+1 writes.
 		newest := slices.Max(numbers)
 		consecutive := newest-slices.Min(numbers) == keys-1
 		if !consecutive || newest+1 < least[i] {

@@ -253,6 +253,7 @@ func (l *sideLoad) rate() float64 { return float64(l.ops) / l.elapsed.Seconds() 
 // before each restart with a store that got the same objects without a restart.
 func ageRestarts(c config) error {
 	out := newTable("restarts\t   stop by\tfiles at once\tfiles when idle\tMiB\tstart ms\tits CPU ms")
+	// Four objects are uploaded before each restart, and four more after the last one.
 	sizes := make([]int, 4*(c.age.restarts+1))
 	for i := range sizes {
 		sizes[i] = sizeBetween(1<<10, 1<<20)

@@ -185,6 +185,7 @@ func useOf(dir string) (u dirUse, err error) {
 		allocated := st.Blocks * 512 // stat counts blocks of 512 bytes
 		u.all += allocated
 		u.files++
+		// u.data has all but the redo logs and the reserves.
 		if strings.HasPrefix(d.Name(), "log-") {
 			u.logs += allocated
 		} else if d.Name() != "reserve" {

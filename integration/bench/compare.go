@@ -16,6 +16,7 @@ type side struct {
 // already, and -pid names its process.
 func compare(c config) error {
 	sides := [2]side{{c.against, c}, {c.bin, c}}
+	// The literal above has set the name of the older side. Set its program too.
 	sides[0].bin = c.against
 	for i := range sides {
 		if strings.HasPrefix(sides[i].bin, "http://") {

@@ -163,6 +163,7 @@ func cpuOfEndedChildren(pid int) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+	// The program's name is in parentheses, and may have spaces, so count the fields only after it.
 	_, rest, _ := strings.Cut(string(stat), ") ")
 	// The fields cutime and cstime follow each other, and count in ticks.
 	var user, system time.Duration

@@ -514,6 +514,7 @@ func measure(c config, cl *client, r row) (*result, error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	var failed error
+	// r.pace is the rate for one host, so a cluster gets that rate for each of its hosts.
 	pacer := &pacer{perSecond: r.pace * float64(max(1, len(c.hosts)))}
 	stopReader := reader.start(cl, r)
 	begin := time.Now()

@@ -35,6 +35,8 @@ func (p *pacer) await(begin time.Time, length time.Duration) bool {
 	if p.perSecond == 0 {
 		return true
 	}
+	// Take the next request number, counted from 0, and compute how long after begin that request
+	// is due.
 	due := time.Duration(float64(p.given.Add(1)-1) / p.perSecond * float64(time.Second))
 	time.Sleep(time.Until(begin.Add(min(due, length))))
 	return due < length

@@ -357,6 +357,8 @@ func writeFiles(dir string, r row) error {
 // server's processes.
 func (s *contestant) warmUp(r row) error {
 	if r.op == "GET" {
+		// Read each object twice, because an object server of ostor caches an object only at its
+		// second read.
 		for range 2 {
 			if err := parallel(r.conns, objectsOf(r), func(i int) error {
 				return s.cl.get(context.Background(), objectPath(r.prefix(), int64(i)), r.size, io.Discard)

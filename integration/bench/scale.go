@@ -453,6 +453,8 @@ func parallel(workers, n int, f func(i int) error) error {
 	var work sync.WaitGroup
 	for w := range workers {
 		work.Go(func() {
+			// The goroutines share the counter next, from which each takes the next number,
+			// beginning with 0.
 			for i := int(next.Add(1) - 1); i < n && errs[w] == nil; i = int(next.Add(1) - 1) {
 				errs[w] = f(i)
 			}

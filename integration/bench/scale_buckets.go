@@ -86,6 +86,7 @@ func (n bucketLoad) fill(c config) error {
 		count int
 		make  func(i int) error
 	}{
+		// Each account owns bucketsOfAccount buckets, so divide by that number and round up.
 		{"accounts", (int(n) + bucketsOfAccount - 1) / bucketsOfAccount, func(i int) error {
 			owner, _ := n.ownerAndBucket(cl, i*bucketsOfAccount)
 			_, err := manage[admin.User](cl, "POST", "/users", admin.NewUser{Email: fmt.Sprintf("customer-%06d", i),

@@ -72,6 +72,8 @@ func newConsoleUsers(g *grown) (*consoleUsers, error) {
 		return nil, err
 	}
 	key, _ := hashedObject(0)
+	// The paths of the pages have the placeholders B, ID and KEY for a bucket, its owner and an
+	// object.
 	v := &consoleUsers{words: strings.NewReplacer("B", bucket, "ID", b.Owner, "KEY", key)}
 	v.operator, err = signIn(g.c)
 	if err != nil {

@@ -158,6 +158,7 @@ func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int, interrupted <-ch
 	for i := range n {
 		sum := sha256.Sum256(hashedBody(i))
 		prefix := uint64(binary.BigEndian.Uint32(sum[:]))
+		// Scale the prefix from [0, 2^32) to the index of a range.
 		r := (prefix * uint64(len(ranges))) >> 32
 		ranges[r] = append(ranges[r], uint32(i))
 	}
@@ -198,6 +199,7 @@ func fillRange(ns *nameserver.Server, b cluster.Bucket, numbers []uint32) error 
 	// The keys are hashes, so the objects that are not sorted here are in random order.
 	ordered := objects[:len(objects)*4/5]
 	slices.SortFunc(ordered, func(a, b object) int { return strings.Compare(a.key, b.key) })
+	// The first batch has all ordered objects, and the small batches follow.
 	batches := slices.AppendSeq([][]object{ordered}, slices.Chunk(objects[len(ordered):], scatteredKeys))
 	for _, some := range batches {
 		err := parallel(scatteredKeys, len(some), func(i int) error { return embed(ns, b, some[i].key, some[i].body) })

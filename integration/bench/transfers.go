@@ -142,6 +142,7 @@ const transferSpace = 2 << 30
 // measure runs all rounds of the row. It runs them in batches, each on new servers, so that the
 // uploads do not fill the disk.
 func (r *transferRun) measure() error {
+	// A batch has as many rounds as fit into transferSpace. The divisor is what one round uploads.
 	batch := max(1, transferSpace/(r.size*r.objects()*len(r.sides)*len(r.delays)))
 	for from := 0; from < r.c.rounds; from += batch {
 		err := inScope(r.c, func(c config) error { return r.measureRounds(c, from, min(from+batch, c.rounds)) })

@@ -106,6 +106,7 @@ func open(dir string) (*store, error) {
 			return nil, err
 		}
 		s.writers <- f
+		// The files for reading use O_DIRECT, which bypasses the page cache.
 		s.readers[f.Name()], err = os.OpenFile(f.Name(), os.O_RDONLY|syscall.O_DIRECT, 0)
 		if err != nil {
 			return nil, err
