@@ -48,6 +48,7 @@ func (c *call) enter() error {
 	// This memory counts against a limit if the request is held.
 	headerMemory := int64(headerBytes*len(c.r.Header) + len(c.r.RequestURI))
 	c.admission.held.From(client, headerMemory)
+	// The kind of the request is not considered yet, so every request waits as a read.
 	if err := c.enterQueue(fair.Sender{Client: client}, fair.Reads); err != nil {
 		return err
 	}
@@ -184,6 +185,7 @@ func (c *call) leave() {
 		c.admission.endBulky()
 		c.admission.endBulky = nil
 	}
+	// A watcher, which streams events or traces, stops counting against the limit of watchers.
 	if c.admission.leaveSeat != nil {
 		c.admission.leaveSeat()
 	}

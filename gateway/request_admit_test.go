@@ -167,6 +167,8 @@ func TestBulkyDocumentsAreLimited(t *testing.T) {
 		// gateway has admitted the request and begins to read its document.
 		begin := func(bucket string, size, wantStatus int, wantWait time.Duration) net.Conn {
 			t.Helper()
+			// The Content-MD5 is well formed: 16 zero bytes in base64. No document is sent, so it
+			// is never compared.
 			head := fmt.Sprintf("POST /%s?delete HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\n"+
 				"Content-MD5: %s==\r\nContent-Length: %d\r\n\r\n", bucket, strings.Repeat("A", 22), size)
 			conn, _ := listener.dial()

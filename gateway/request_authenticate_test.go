@@ -51,12 +51,14 @@ func TestAuthenticate(t *testing.T) {
 		{name: "nothing", who: anonymous},
 		{name: "header", authorization: []string{header}, who: signed},
 		{name: "URL", query: presigned("", ""), who: signed},
+		// This signature covers an additional "x" that the request does not have.
 		{name: "another signature", query: presigned("x", ""), want: s3.ErrSignatureDoesNotMatch},
 		{name: "URL with an ACL", query: presigned("x-amz-acl:private\n", "&x-amz-acl=private"), who: signed,
 			acl: "private"},
 		// The signature does not cover the parameter, so it must not become a header.
 		{name: "header, and an ACL in the query", query: "x-amz-acl=private", authorization: []string{header},
 			who: signed},
+		// The management API takes no headers from the query of a presigned URL.
 		{name: "management", query: presigned("x-amz-acl:private\n", "&x-amz-acl=private"), op: management,
 			who: signed},
 		{name: "another scheme", authorization: []string{"Bearer x"}, want: s3.ErrInvalidArgument},

@@ -8,6 +8,7 @@ func TestNoSigV2(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
+	// This form is signed with version 2. Its policy is "{}" in base64.
 	form := "--b\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\nk\r\n--b\r\nContent-Disposition: " +
 		"form-data; name=\"AWSAccessKeyId\"\r\n\r\n" + alice +
 		"\r\n--b\r\nContent-Disposition: form-data; name=\"policy\"\r\n\r\ne30=\r\n--b\r\nContent-Disposition: " +

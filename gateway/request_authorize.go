@@ -483,6 +483,8 @@ func (c *call) authorizeDeletes() error {
 		user, owner := caller.PolicyIDs()
 		cond := c.conditionsOf(&t, deleteKey)
 		values := cond.values
+		// The bucket's policy gets condition values that may hide details of a caller from another
+		// account. The caller's own policies get all values.
 		q := policy.Request{User: user, Owner: owner}
 		q.Condition = caller.ConditionFor(c.settings.Policy, c.bkt.Owner, values)
 		narrowed := *c.settings
@@ -704,6 +706,7 @@ func (c *call) sharesUpload() bool {
 			return true
 		}
 	}
+	// A grant header counts if it names anybody else, or if it cannot be parsed.
 	isOther := func(n acl.Named) bool { return n.ID != c.bkt.Owner.String() && n.ID != c.who.user.String() }
 	for i := range grantHeaders {
 		for _, v := range c.r.Header[grantHeaders[i].name] {

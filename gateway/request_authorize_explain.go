@@ -158,6 +158,7 @@ func reasonFor(r *access.Request, d decision) string {
 func askedAbout(q *admin.Question, a access.Action) (bucket, key string, conditions map[string][]string) {
 	name, isAddress := strings.CutPrefix(strings.TrimPrefix(q.Resource, "arn:aws:s3:::"), "s3://")
 	bucket, key, _ = strings.Cut(name, "/")
+	// The prefix s3:ListBucket matches the actions for listing keys, versions and uploads.
 	if !isAddress || !strings.HasPrefix(a.Name, listKeys.Name) {
 		return bucket, key, q.Conditions
 	}

@@ -313,6 +313,8 @@ func (g *Gateway) kmsKeyValues(given string) []string {
 // headers.
 func (f *conditions) uploadEncryption(key string) []string {
 	u, err := f.c.uploadOf(&f.target)
+	// Decode the stored encryption settings. e stays nil if there is no upload, or it is not
+	// encrypted.
 	var e *sse.Envelope
 	if u != nil && u.Template.Encrypted {
 		e, err = sse.DecodeEnvelope(attr(u.Template.Attrs, cluster.AttrSSE))

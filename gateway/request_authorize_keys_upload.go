@@ -106,6 +106,7 @@ func firstHeaders(e *cluster.Entry, bucketOwner cluster.UserID) (all []http.Head
 	if err != nil {
 		return nil, err
 	}
+	// An object without a stored ACL is private. Its upload may have had no ACL header at all.
 	if grants == nil {
 		grants = acl.Private(uint64(e.Owner))
 		add()

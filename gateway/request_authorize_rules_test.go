@@ -376,6 +376,7 @@ func TestAuthorizeTagCopy(t *testing.T) {
 		if err := c.authorize(); (err == nil) != mayWrite {
 			t.Errorf("%s: the copy itself: %v", actions, err)
 		}
+		// The source's entry is nil, because these policies have no condition on its tags.
 		if err := c.authorizeTagCopy(&copySource{target: c.target()}, nil); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", actions, err, want)
 		}
@@ -457,6 +458,7 @@ func TestEnterBucket(t *testing.T) {
 		s.gateway.buckets.put(c.bkt, s.gateway.clock())
 		err := c.enterBucket(t.Context())
 		usedCache := c.bkt.Epoch == 1
+		// c.fresh must be set exactly if the cached record was not used.
 		if err != nil || usedCache != tc.cached || c.fresh == tc.cached {
 			t.Errorf("%s of %d bytes: fresh %v, epoch %d, %v", tc.operation, tc.length, c.fresh, c.bkt.Epoch, err)
 		}

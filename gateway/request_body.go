@@ -91,6 +91,7 @@ func (c *call) gatherUnsized() error {
 	case len(b) > maxUnsizedBody:
 		return s3.ErrMissingContentLength
 	}
+	// Make the request look as if it had come with a Content-Length.
 	c.req.TransferEncoding = nil
 	c.req.ContentLength = int64(len(b))
 	c.req.Body = io.NopCloser(bytes.NewReader(b))
@@ -130,6 +131,7 @@ func (c *call) readSmall(body *s3.Body) (_ []byte, err error) {
 
 // readDocument verifies and decodes the XML body of a request.
 func (c *call) readDocument(maxBytes int64, v s3.Document) error {
+	// If keepDocument has already read the body, decode the bytes that it has kept.
 	if c.body.document != nil {
 		return s3.DecodeXML(bytes.NewReader(c.body.document), maxBytes, v)
 	}

@@ -237,6 +237,8 @@ func (c *call) checkHeader(name string, values []string, writes bool) error {
 		return invalidArgument("The header " + strings.ToLower(name) + " is given more than once.")
 	case name == "If-Unmodified-Since" && values[0] != "" && !c.hasDateCondition():
 		return badArgument("If-Unmodified-Since", values[0], "Write a date such as Sat, 29 Oct 1994 19:43:31 GMT.")
+	// If the rule lists the allowed values, refuse any other value, unless that value is empty or a
+	// spelling of false.
 	case rule.values != nil && values[0] != "" && !isOff(values[0]) &&
 		!slices.ContainsFunc(rule.values, func(v string) bool { return strings.EqualFold(v, values[0]) }):
 		return badArgument(strings.ToLower(name), values[0], "The value must be "+strings.Join(rule.values, " or ")+".")
@@ -306,6 +308,7 @@ func (c *call) coversBody(value string) bool {
 		return false
 	}
 	total := m[3] // the size of the whole object, if the header gives it
+	// byteRange allows at most 18 digits, so only an empty number can fail to parse.
 	first, _ := strconv.ParseInt(m[1], 10, 64)
 	last, err := strconv.ParseInt(m[2], 10, 64)
 	if err != nil { // the range has no last byte, so it goes to the end

@@ -60,6 +60,7 @@ func (o *outage) wait(ctx context.Context, call string) error {
 	}
 	defer request.End(outageService)
 	gone := request.Gone()
+	// A call that is already under way does not end when the client leaves.
 	if o.sent {
 		gone = nil // A nil channel never becomes ready.
 	}

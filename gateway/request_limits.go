@@ -77,6 +77,7 @@ func (c *call) limitRates() error {
 func (c *call) limitBucket() error {
 	c.limits.bucketOnce.Do(func() {
 		// The bucket's own limits take precedence over the defaults that its owner has for buckets.
+		// If these defaults cannot be read, the request goes on without them.
 		var defaults limits.Limits
 		if l, err := c.limitsOf(c.optionalContext(), c.bkt.Owner); err == nil {
 			defaults = l.Bucket

@@ -129,6 +129,7 @@ func (m *metrics) observe(op *operation, status int, latency time.Duration, in, 
 	}
 	ms := float64(latency) / float64(time.Millisecond)
 	o.latency.Observe(ms)
+	// GetObject also has a histogram of its own.
 	if o.get != nil {
 		o.get.Observe(ms)
 	}
@@ -232,6 +233,7 @@ type counters struct {
 	seen     atomic.Uint64 // the table's clock when these counters were last used
 }
 
+// add counts one request of a class, with the bytes that it has received and sent.
 func (c *counters) add(kind class, in, out int64) {
 	c.requests[kind].Add(1)
 	if in > 0 {

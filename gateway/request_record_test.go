@@ -113,6 +113,8 @@ func TestUsageIsBounded(t *testing.T) {
 	for w := range workers {
 		wg.Go(func() {
 			for i := range many / workers {
+				// The workers use separate ranges of user ids. They begin at 2, because 1 is the
+				// busy user.
 				request(fmt.Sprintf("bucket-%d-%d", w, i), cluster.UserID(w*many+i+2))
 				if i%100 == 0 {
 					request("busy", 1)

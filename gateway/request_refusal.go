@@ -72,8 +72,8 @@ func (c *call) explanation() (x explained) {
 	}
 	x.sender = c.tracedSender()
 
-	// Find the reason by the kind of the error. Only the bucket's own account may learn about its
-	// encryption.
+	// Find the reason by the kind of the error. A reason that concerns the bucket's encryption is
+	// private, unless the caller's account owns the bucket.
 	if k, ok := errors.AsType[*keyRefusal](err); ok {
 		x.reason = c.signatureReason(k)
 		return x

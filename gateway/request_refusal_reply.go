@@ -59,6 +59,8 @@ func (c *call) refuse(t *target, a access.Action, d decision) error {
 		return c.refuseAs(errAnonymous, t, a, d)
 	}
 	r := c.refuseAs(s3.ErrAccessDenied, t, a, d)
+	// The decision has depended on the stored object, so the refusal could reveal that the object
+	// exists.
 	if d.onObject {
 		return c.hideExistence(t, r)
 	}
@@ -111,6 +113,9 @@ func (c *call) hideExistence(t *target, r *refusal) error {
 	if !c.isInsider(t.bucket) {
 		return r // other accounts get the same plain reply for a missing key anyway
 	}
+	// A caller who may not list the key gets the error of a refused listing, and must not see the
+	// real explanation. If the right to list cannot be decided, the caller gets a plain
+	// AccessDenied.
 	switch listing, err := c.decideListing(t); {
 	case err != nil:
 		r.error = s3.ErrAccessDenied
@@ -163,6 +168,8 @@ func (c *call) explainBypass(err error, key, version string) error {
 	if decideErr != nil || d.Effect == access.Allowed {
 		return err
 	}
+	// Build a refusal that names the missing right to bypass, and keeps the reason of the lock. A
+	// caller who may learn why gets both messages.
 	r := c.refuseAs(s3.ErrLocked, &t, bypassGovernance, d)
 	r.reason = lock.reason
 	r.byLock = true

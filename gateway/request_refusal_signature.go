@@ -84,6 +84,7 @@ func (c *call) refuseKey(err error) error {
 		}
 	}
 
+	// Describe the key's owner. If none was found, describe the key as an unknown one.
 	cred.AccessKey = key
 	sender := senderOf(&cred)
 	if lookupErr != nil || sender.UserID == 0 {

@@ -177,6 +177,7 @@ func TestRefusalTellsOwnAccountWhy(t *testing.T) {
 			t.Errorf("%v: got %d %s\nwant %s", tc.ask, got.status, got.body, want)
 		}
 		namesCause := why.action == tc.action && strings.Contains(why.reason, tc.reason)
+		// 0xca is the id of carol, and 0xa11ce that of alice's account, to which carol belongs.
 		namesCarol := why.sender.AccessKey == carol && why.sender.UserID == 0xca &&
 			why.sender.AccountID == 0xa11ce && why.sender.User == "carol"
 		if !namesCause || !namesCarol || why.private {

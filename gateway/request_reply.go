@@ -229,6 +229,7 @@ func (c *call) replyXMLStatus(status int, write func(x *s3.XML)) error {
 		c.w.WriteHeader(status)
 	}
 	send(x.Bytes())
+	// Drop the function that sends to this request, before the buffer goes back to the pool.
 	x.Reset(nil)
 	return err
 }

@@ -126,6 +126,7 @@ func (c *call) failEarlyReply(doc *s3.ErrorReply) replyEnd {
 	c.w.awaitsDocument = false
 	var x s3.XML
 	doc.Write(&x)
+	// The early reply has already sent the XML declaration.
 	text := bytes.TrimPrefix(x.Bytes(), []byte(keepalive.Declaration))
 	if !c.w.early.SeesError(doc.Code, len(text)) {
 		return replyBroken

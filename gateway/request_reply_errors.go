@@ -154,6 +154,8 @@ func (c *call) fail(err error) replyEnd {
 
 // replyError sends the error e, whose cause is err, in the format of the request's API.
 func (c *call) replyError(e *s3.Error, err error) {
+	// Prepare the CORS headers that let a web page read the error, and drop the headers that the
+	// handler has set for a successful reply.
 	c.crossOriginOfRefusal(e)
 	c.clearHeaders()
 	// Set a default for Retry-After. The headers in c.headers.onError, which are set below, may
@@ -174,7 +176,8 @@ func (c *call) replyError(e *s3.Error, err error) {
 		c.showRegion()
 	}
 
-	// Each API has its own format for the body.
+	// Each API has its own format for the body. Errors in sending the reply are ignored, because
+	// the request has failed already.
 	if e.Status == http.StatusNotModified {
 		_ = c.replyEmpty(e.Status)
 		return

@@ -141,6 +141,8 @@ type countedServers struct {
 	noObjects   bool         // no object server is available
 }
 
+// NameServerOfBucket counts the call. The first c.silentNames calls get a name server that does not
+// answer.
 func (c *countedServers) NameServerOfBucket(name string) (cluster.NameServer, error) {
 	n, err := c.Topology.NameServerOfBucket(name)
 	if c.names.Add(1) <= c.silentNames {

@@ -193,6 +193,8 @@ func TestAllocations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The peer is left empty, because each run sets it anew: Restore replaces it with the client's
+	// address.
 	r := request(t, "", "X-Forwarded-For: 198.51.100.1", "X-Forwarded-Proto: , http")
 	if n := testing.AllocsPerRun(100, func() {
 		r.RemoteAddr = "127.0.0.1:40000"

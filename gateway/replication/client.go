@@ -136,6 +136,7 @@ func (w *watched) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// Close closes the body, and then calls w.closed if that is set.
 func (w *watched) Close() error {
 	if w.closed != nil {
 		defer w.closed()

@@ -412,6 +412,7 @@ func (s Status) Encode() []byte { return []byte{format, byte(s)} }
 // StatusOf returns the status in a value of cluster.AttrReplica. It returns 0 if the value is
 // missing or has an unknown format or status.
 func StatusOf(b []byte) Status {
+	// The first byte of the value is its format, and the second one is the status.
 	if len(b) < 2 || b[0] != format || int(b[1]) >= len(statusNames) {
 		return 0
 	}

@@ -66,6 +66,8 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	if err != nil {
 		return "", unreadable{err}
 	}
+	// A rule with an AccessControlTranslation names the copy's owner. Otherwise the copy gets the
+	// original's ACL, if that is replicated.
 	if rule.To.Translation != nil {
 		v.grants = http.Header{s3.ReplicaOwnerHeader: {rule.To.Translation.Owner}}
 	} else if v.keepsACL {
@@ -317,6 +319,7 @@ func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (h
 // It decodes the encoded words of RFC 2047, unless the destination is Amazon S3. Most other servers
 // would store these words as they are, which could exceed their limit for metadata.
 func (v *version) metadataValue(given string) string {
+	// A decoded text that would not arrive unchanged in a header stays encoded.
 	if text := encodedword.Decode(given); encodedword.IsLiteral(text) && !isAmazon(v.to.client.Endpoint.Hostname()) {
 		return text
 	}
@@ -484,6 +487,7 @@ func (v *version) finishUpload(ctx context.Context, rule *Rule, copied string) e
 func (v *version) fillUpload(ctx context.Context, query string, size int64) (id string, err error) {
 	var doc completeUpload
 	left := size
+	// Copy parts until all bytes are copied. Even an empty object has one part.
 	for n := 1; left > 0 || len(doc.Parts) == 0; n++ {
 		p, partSize, err := v.copyPart(ctx, n, query)
 		noSuchPart := isUnreadable(err) && s3client.Code(err) == s3.ErrInvalidPart.Code
@@ -522,6 +526,7 @@ func (v *version) addIgnored(ctx context.Context, asked http.Header, copied stri
 		asked       string // the header that sets the property in a request
 		shown       string // the header that shows it in a reply
 	}
+	// Keep only the properties that the upload has asked for.
 	all := slices.DeleteFunc([]property{
 		{"tagging", "X-Amz-Tagging", tagCountHeader},
 		{"retention", modeHeader, untilHeader},

@@ -36,6 +36,7 @@ func (r *Replicator) CheckOutside(ctx context.Context, conf *Configuration, reta
 			continue
 		}
 		asked[question] = true
+		// A destination on another server needs no source bucket, which is therefore nil.
 		to, err := r.target(ctx, nil, conf, rule.To.BucketName())
 		if err != nil {
 			continue // the first attempt to copy will report this error

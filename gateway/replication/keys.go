@@ -64,7 +64,8 @@ func (v *version) checkKey(ctx context.Context) error {
 	}
 	v.abortUpload(ctx, u.query)
 
-	// Compare the echoed key with the real one. The server may have URL-encoded it.
+	// Compare the slashes, backslashes and dots of the echoed key with those of the real one. The
+	// server may have URL-encoded the key, so a decoded key that is equal passes too.
 	decoded, _ := url.PathUnescape(u.key)
 	if u.key != "" && punctuation(u.key) != punctuation(v.key) && decoded != v.key {
 		return errKeyChanged

@@ -28,6 +28,8 @@ func (d *delivery) replicaHeaders(c *change, known string) http.Header {
 	if written.After(now.Add(replicaorder.MaxClockSkew / 2)) {
 		written = substitute.UTC()
 	}
+	// The position, by which the destination orders the copies of a key, gets the same substitute
+	// if its time is too far in the future.
 	position := replicaorder.PositionOf(d.bucket.ID, &c.entry)
 	if !replicaorder.IsPlausible(position.Time, now) {
 		position.Time = substitute

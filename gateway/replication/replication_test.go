@@ -37,11 +37,13 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		w.t.Error(err)
 	}
+	// name is the bucket of the request.
 	name := strings.Split(r.URL.Path, "/")[1]
 	reply := &http.Response{StatusCode: http.StatusOK, Header: http.Header{"X-Amz-Version-Id": {"copy"}}}
 	text := ""
 	switch {
 	case r.Method == http.MethodGet:
+		// A version id is padded with zeros, and ends with the sequence number.
 		text = strings.TrimLeft(r.URL.Query().Get("versionId"), "0")
 	case w.answer[name] != 0:
 		reply.StatusCode = w.answer[name]

@@ -214,6 +214,8 @@ func (r *Replicator) Deliver(ctx context.Context, b *cluster.Bucket, all []clust
 		if err := d.read(ctx, c); err != nil {
 			return nil, err
 		}
+		// A new version that already has copies was sent by an earlier delivery. Note for each
+		// destination the last such change, so that earlier changes are not sent there again.
 		if c.Kind == cluster.ChangeCreated {
 			for destination := range c.copies {
 				d.newest[destination] = i
@@ -429,7 +431,8 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 	}
 
 	// The destination is done with this change. Record the id of its copy, which is "" if it has
-	// none.
+	// none. The copy may also come from an earlier attempt (c.Made) or an earlier change
+	// (c.copies).
 	id = cmp.Or(id, c.Made[destination])
 	delete(c.Made, destination)
 	c.Done[destination] = cmp.Or(id, c.copies[destination])
@@ -439,6 +442,8 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 	if c.arrival == arrivedBehind {
 		return true
 	}
+	// A copy with an id has arrived even if a later step has failed. A retry for a destination that
+	// already had a copy has only sent attributes.
 	arrived := err == nil || id != ""
 	onlyRefreshed := c.Retry && c.copies[destination] != ""
 	if arrived && c.Update == "" && !onlyRefreshed {
@@ -673,6 +678,7 @@ type failure struct {
 // a retry would have failed again by now. A failure of a copy within this store is returned only if
 // there is no other.
 func (r *Replicator) Trouble() error {
+	// r.localFailure has the failures of copies within this store, so it comes second.
 	for _, f := range []*failure{r.failure.Load(), r.localFailure.Load()} {
 		// A failed change is delivered again after about cluster.TakenFor.
 		if f != nil && r.o.Clock().Sub(f.at) < 3*cluster.TakenFor {

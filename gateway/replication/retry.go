@@ -21,7 +21,8 @@ func Again(value []byte) []byte { return encodeReplica(Pending, copiesOf(value))
 // server by its URL.
 func Lacking(value []byte) (destinations []string) {
 	for destination, id := range copiesOf(value) {
-		// A destination that has refused the version is listed without a version id.
+		// A destination that has refused the version is listed without a version id. The key
+		// ofOriginal names the original of a replica, and is no destination.
 		if id != "" || destination == ofOriginal {
 			continue
 		}

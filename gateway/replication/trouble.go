@@ -21,6 +21,8 @@ import (
 // with the failed copy.
 type refusal struct{ *s3client.Refusal }
 
+// Error describes the request and the server's refusal, with advice if there is any. The message
+// and the advice are cut to 200 characters each.
 func (e refusal) Error() string {
 	text := strings.TrimSpace(fmt.Sprintf("%s %s: got %d %s %.200s", e.Method, e.Path, e.Status, e.Code,
 		strings.Map(dropControl, e.Message)))

@@ -136,6 +136,7 @@ func TestBrokenRead(t *testing.T) {
 
 	// Once the read works, the copy succeeds.
 	broken = false
+	// Without an ETag, the replicator computes the MD5 itself.
 	list[0].ETag = ""
 	if w.deliver(r, list) != 0 || w.status(1) != Completed {
 		t.Errorf("the status is %v", w.status(1))
@@ -201,6 +202,7 @@ func (w *world) deliverOutside(r *Replicator, endpoint string, c cluster.Change)
 // change's encoded [Note] if the change must be delivered again, and otherwise nil.
 func (w *world) noteOutside(r *Replicator, endpoint string, c cluster.Change) []byte {
 	w.t.Helper()
+	// Allow destinations with a private address, such as a test server on this host.
 	w.local = true
 	conf := Configuration{Targets: map[string]Target{"copies": {Endpoint: endpoint, Region: "us-east-1"}},
 		Rules: []Rule{{Prefix: new(string), Status: enabled, To: Destination{Bucket: arnPrefix + "copies"}}}}
@@ -284,6 +286,8 @@ func TestHeadersForOthers(t *testing.T) {
 		})
 		const isMarker = false
 		w.deliverOutside(r, endpoint, w.add(1, isMarker))
+		// The tags and the MD5 are those of the original that w.described serves: the tag "b c"
+		// with the value "+ü/%", and the content "secret".
 		for header, want := range map[string]string{"X-Amz-Meta-Name": name, "X-Amz-Tagging": "b%20c=%2B%C3%BC%2F%25",
 			"Content-Md5": "Xr4ilOzQ4PCOq3aQ0qbuaQ==", modeHeader: "", untilHeader: "",
 			"X-Amz-Object-Lock-Legal-Hold": "ON", "X-Amz-Meta-Lines": lines} {
@@ -530,6 +534,7 @@ func TestLikeCeph(t *testing.T) {
 		case string(body) == noRetention:
 			return replyOf(http.StatusBadRequest, "MalformedXML"), nil
 		}
+		// Record the method and the query, followed by the metadata with the tab if it was sent.
 		got = append(got, req.Method+" "+req.URL.RawQuery+req.Header.Get("X-Amz-Meta-Name"))
 		return &http.Response{StatusCode: http.StatusOK,
 			Header: http.Header{"X-Amz-Version-Id": {"v"}, "X-Amz-Tagging-Count": {"0"}},
@@ -539,6 +544,7 @@ func TestLikeCeph(t *testing.T) {
 	// Copy a multipart object. The tags and the legal hold must be sent again after the upload.
 	const isMarker = false
 	c := w.add(1, isMarker)
+	// An ETag with a dash is that of a multipart object.
 	c.ETag = "0-1"
 	w.entries[1] = cluster.Entry{Key: "k", UserMeta: []cluster.Header{{Name: "name", Value: "a\tb"}}}
 	w.deliverOutside(r, "http://s3.test", c)

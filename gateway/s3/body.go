@@ -386,6 +386,7 @@ func (b *Body) ReadAll(buf []byte) ([]byte, error) {
 
 // hash feeds p to all hashes and CRCs that are in use.
 func (b *Body) hash(p []byte) {
+	// Hash p in pieces that stay in the CPU cache while all hashes read them.
 	for len(p) > 0 {
 		q := p[:min(len(p), hashStep)]
 		p = p[len(q):]

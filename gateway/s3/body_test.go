@@ -103,6 +103,8 @@ func TestBody(t *testing.T) {
 			nil},
 		{"trailer of another", chunked(text, "x-amz-checksum-crc32:AAAAAA==\r\n"), unsigned("21"), ErrBadDigest},
 		{"trailer malformed", chunked(text, "x-amz-checksum-crc32:AAAA\r\n"), unsigned("21"), ErrBadDigest},
+		// The SDK for C++ ends an empty body with two chunks of size 0, which is accepted only for
+		// an empty body.
 		{"empty with two ends", chunked("", "x-amz-checksum-crc32:AAAAAA==\r\n"), unsigned("0"), nil},
 		{"empty with two ends and another checksum", chunked("", "x-amz-checksum-crc32:"+crc+"\r\n"), unsigned("0"),
 			ErrBadDigest},
@@ -273,6 +275,7 @@ func TestSignedChunkGrammar(t *testing.T) {
 		{"a trailer that must not be", body + trailer + "\r\n", PayloadChunked, ErrIncompleteBody},
 		{"trailer", body + trailer + "\r\n", PayloadChunkedTrailer, nil},
 		{"trailer without its signature", body + field + "\r\n", PayloadChunkedTrailer, ErrMalformedTrailer},
+		// trailer[len(field):] is the line with the trailer's signature.
 		{"signature of the trailer first", body + trailer[len(field):] + field + "\r\n", PayloadChunkedTrailer,
 			ErrMalformedTrailer},
 		{"two signatures", body + trailer + trailer[len(field):] + "\r\n", PayloadChunkedTrailer, ErrMalformedTrailer},
@@ -419,6 +422,7 @@ type pieces struct {
 	b   []byte
 }
 
+// Read returns a random number of the remaining bytes, at least one.
 func (p *pieces) Read(q []byte) (int, error) {
 	if len(p.b) == 0 {
 		return 0, io.EOF

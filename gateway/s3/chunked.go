@@ -209,6 +209,8 @@ func (c *chunkReader) readTrailer() error {
 		if err != nil {
 			return err
 		}
+		// The trailer's signature covers the SHA-256 of the checksum's line, in this canonical
+		// spelling.
 		canonical := sha256.Sum256([]byte(c.announce.Header() + ":" + c.value + "\n"))
 		if !c.verify.VerifyTrailer(&canonical, []byte(signature)) {
 			return ErrSignatureDoesNotMatch.With("The signature of the trailer does not match.")

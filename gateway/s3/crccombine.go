@@ -20,6 +20,8 @@ type crcField[T uint32 | uint64] struct {
 // newCRCField returns the crcField for the reflected polynomial of a CRC. It computes the table of
 // powers by repeated squaring.
 func newCRCField[T uint32 | uint64](poly T) *crcField[T] {
+	// In a reflected CRC, the highest bit stands for x^0, and each shift to the right multiplies by
+	// x.
 	highestBit := ^(^T(0) >> 1)
 	f := &crcField[T]{poly: poly, one: highestBit}
 	p := f.one >> 8 // x^8

@@ -154,10 +154,12 @@ type openElement struct {
 
 // Token implements xml.TokenReader.
 func (g *xmlGuard) Token() (xml.Token, error) {
+	// Return the end tag that the previous call has kept back, if there is one.
 	if tok := g.next; tok != nil {
 		g.next = nil
 		return tok, nil
 	}
+	// Renew the number of bytes that the parser may read for one token.
 	g.src.left = maxXMLToken
 	line, _ := g.in.InputPos()
 	tok, err := g.in.RawToken() // the outer decoder resolves namespaces

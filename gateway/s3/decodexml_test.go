@@ -98,6 +98,7 @@ func TestDecodeXML(t *testing.T) {
 	if err := DecodeXML(bad, 100, new(Delete)); !errors.Is(err, ErrBadDigest) {
 		t.Errorf("got %v, want BadDigest", err)
 	}
+	// DecodeXML also returns an error that comes only after a valid document, as for a wrong MD5.
 	b := NewBody(strings.NewReader(good), BodyOptions{Size: int64(len(good)), MD5: make([]byte, 16)})
 	if err := DecodeXML(b, 1000, new(Delete)); !errors.Is(err, ErrBadDigest) {
 		t.Errorf("a document with a wrong Content-MD5: %v", err)

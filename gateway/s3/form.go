@@ -189,6 +189,7 @@ func headerParameters(header string) (kind string, params map[string]string) {
 		m := looseParameter.FindStringSubmatch(rest)
 		name := strings.ToLower(m[1])
 		quotedValue, bareValue := m[2], m[3] // at most one of them is set
+		// If a parameter is repeated, its first value that is not empty counts.
 		if params[name] == "" {
 			params[name] = quotedValue + strings.TrimSpace(bareValue)
 		}

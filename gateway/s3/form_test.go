@@ -68,6 +68,7 @@ func TestFormEnd(t *testing.T) {
 		{"\r\n--bb--\r\n", ErrMalformedPOSTRequest, ErrMalformedPOSTRequest},
 		{"\r\n--a--\r\n", ErrMalformedPOSTRequest, ErrMalformedPOSTRequest},
 	} {
+		// Stream the file in reads of 1 to 11 bytes, and afterwards read it at once.
 		for piece := 1; piece < 12; piece++ {
 			f, err := openForm(formStart+"file"+tc.end, noneSmall)
 			if err != nil {
@@ -161,6 +162,7 @@ func TestFormFields(t *testing.T) {
 		{"no colon", "--b\r\nX\r\nContent-Disposition: form-data; name=a\r\n\r\n1\r\n", "", ErrMalformedPOSTRequest},
 		{"no name", "--b\r\nContent-Disposition: form-data\r\n\r\n1\r\n", "", ErrMalformedPOSTRequest},
 		{"no form-data", "--b\r\nContent-Disposition: attachment; name=a\r\n\r\n1\r\n", "", ErrMalformedPOSTRequest},
+		// [5:] cuts the boundary line off the field, so that one part has both headers.
 		{"malformed name, and a good one", "--b\r\nContent-Disposition: form-data; name\r\n" + field("a", "1")[5:], "",
 			ErrMalformedPOSTRequest},
 		{"no file", field("a", "1") + "--b--\r\n", "", ErrIncorrectNumberOfFilesInPost},
@@ -202,6 +204,7 @@ func TestOpenForm(t *testing.T) {
 		// the boundary is valid, but the body does not contain it
 		{"long boundary", typ + strings.Repeat("b", 200), 0, ErrMalformedPOSTRequest},
 		{"boundary too long", typ + strings.Repeat("b", 201), 0, ErrRequestIsNotMultiPartContent},
+		// The lengths of the next three cases are -1 (unknown), 0, and one byte too few.
 		{"no length", typ + "b", -len(formStart+end) - 1, nil},
 		{"length 0", typ + "b", -len(formStart + end), ErrMalformedPOSTRequest},
 		{"length without the end", typ + "b", -1, ErrMalformedPOSTRequest},

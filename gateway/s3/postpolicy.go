@@ -98,8 +98,8 @@ func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 		return nil, badPolicy("not base64.")
 	}
 
-	// Turn the policy into standard JSON and decode it. ParseJSON runs first, because it refuses
-	// repeated names, and says where a mistake is.
+	// Turn the policy into standard JSON in UTF-8, and decode it. ParseJSON runs first, because it
+	// refuses repeated names, and says where a mistake is.
 	var doc map[string]json.RawMessage
 	text = strictJSON(parse.Text(text))
 	if _, err := parse.ParseJSON(text); err != nil {
@@ -242,6 +242,7 @@ func policyNumber(v any) (int64, bool) {
 	switch n := v.(type) {
 	case float64:
 		n = min(n, 1<<62) // some clients send a huge number to mean "no limit"
+		// The number is whole if the conversion to an integer does not change it.
 		return int64(n), n >= 0 && n == float64(int64(n))
 	case string:
 		i, err := strconv.ParseInt(n, 10, 64)
