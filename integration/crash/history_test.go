@@ -178,6 +178,7 @@ func sorted[V any](m map[name]V) []name {
 func content(seed uint64, size int) *value {
 	b := make([]byte, size)
 	var s [32]byte
+	// Store the seed in the first eight bytes of the generator's key, in little-endian order.
 	for i := range 8 {
 		s[i] = byte(seed >> (8 * i))
 	}

@@ -375,6 +375,7 @@ func (c *client) chunked(target string, b []byte) ([]byte, *http.Request) {
 	// own.
 	date := r.Header.Get("X-Amz-Date")
 	_, signature, _ := strings.Cut(r.Header.Get("Authorization"), "Signature=")
+	// The first eight characters of the date are the day, as YYYYMMDD.
 	key := signingKey(c.user.Keys[0], date[:8])
 	var out bytes.Buffer
 	empty := sha256.Sum256(nil)

@@ -55,6 +55,8 @@ func TestConsoleFileBrowser(t *testing.T) {
 	// Rename an object. Wait for the next second first, because the dialog for viewing an earlier
 	// time takes only whole seconds.
 	time.Sleep(time.Until(before.Add(time.Second)))
+	// The dialog selects the name without its extension, so typing "Guide" asks for Guide.txt,
+	// which exists already.
 	c.do("rename", chromedp.Click(css("[data-move='docs/Members.txt']")), chromedp.KeyEvent("Guide"+kb.Enter))
 	c.awaitText("#move [role=alert]", "already has an object")
 	c.checkUsable("rename")

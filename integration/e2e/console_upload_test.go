@@ -126,6 +126,8 @@ func TestConsoleUploadQuestions(t *testing.T) {
 	} {
 		c.pauseUploads()
 		c.upload(large, answer.key)
+		// Wait until the browser has begun to send the file, so that two of its requests are
+		// delayed.
 		c.await("held.size == 2")
 		s.aws(t, "s3api", "put-object", "--bucket", "photos", "--key", "inbox/"+answer.key)
 		c.click(".brand")
@@ -141,6 +143,7 @@ func TestConsoleUploadQuestions(t *testing.T) {
 	c.pauseUploads()
 	c.upload(large, "g", "h", "i", "j", "k", "l")
 	c.await("held.size == 4")
+	// The button "✕" cancels a single upload.
 	c.choose("✕")
 	c.awaitText("#uploads", "0 of 5 files")
 	c.checkUsable("running uploads")

@@ -139,6 +139,7 @@ func TestEncryption(t *testing.T) {
 
 	t.Run("aws-sdk-go-v2", func(t *testing.T) {
 		trusting := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // a test certificate
+		// The 0 means that requests have no timeout.
 		client := harness.SDK(s.endpoint, s.keys(), harness.Over(&http.Transport{TLSClientConfig: trusting}, 0))
 		sum := md5.Sum([]byte(customer))
 		algorithm := "AES256"

@@ -191,6 +191,7 @@ func (w *twin) fillDrive() (keys []string) {
 		must.Succeed(t, err)
 		var parts []types.CompletedPart
 		for i, body := range [][]byte{text, random} {
+			// The parts have the numbers 2 and 5.
 			number := int32(2 + 3*i)
 			done, err := c.UploadPart(t.Context(), &awss3.UploadPartInput{Bucket: &up.bucket, Key: &up.key,
 				UploadId: begun.UploadId, PartNumber: &number, Body: bytes.NewReader(body), ChecksumAlgorithm: up.sum})
@@ -213,6 +214,8 @@ func (w *twin) fillDrive() (keys []string) {
 		"admin policy attach s readwrite --user member", "admin policy attach s readwrite --user disabled",
 		"admin user disable s disabled", "admin group add s careful member",
 		"admin policy attach s no-deletes --group careful")
+	// Each value names the parent user of a service account, and may add a flag for the service
+	// account's own policy.
 	for key, more := range map[string]string{"of-usual": "usual", "narrowed": "member --policy policy",
 		"of-root": w.Keys.AccessKey, "root-to-usual": w.Keys.AccessKey + " --policy policy", "switched-off": "usual"} {
 		w.do("admin user svcacct add s " + more + " --access-key " + key + " --secret-key " + secretOf(key))

@@ -188,6 +188,8 @@ func (g *goCalls) call(label string, args ...any) any {
 			in = append(in, reflect.Zero(kind))
 		}
 	}
+	// call cannot fill a variadic parameter. For such arguments, call the method directly, and pass
+	// its results to g.record.
 	if m.Type().IsVariadic() && len(args) >= m.Type().NumIn() {
 		panic("pass the last arguments of " + name + " with record")
 	}
@@ -535,6 +537,7 @@ func (g *goCalls) uploads() {
 	// Part 1 is a copy of the first 5 MiB of an object, and part 2 has three new bytes.
 	one := g.call("Core.CopyObjectPart", "box", "large", "box", "up", id, 1, 0, 5<<20).(minio.CompletePart)
 	two := g.call("Core.PutObjectPart", "box", "up", id, 2, strings.NewReader("end"), 3).(minio.ObjectPart)
+	// The 0 and the empty strings make both listings begin at the start, without a delimiter.
 	g.call("Core.ListObjectParts", "box", "up", id, 0, maxEntries)
 	g.call("Core.ListMultipartUploads", "box", "up", "", "", "", maxEntries)
 	// The next calls list the upload, complete it, abort a new upload, and try to abort the

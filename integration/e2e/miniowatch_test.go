@@ -66,6 +66,7 @@ func TestMinIOWatch(t *testing.T) {
 	}
 	got := events(newTwin(t).start("ostor"))
 	want := events(newTwin(t).start("minio"))
+	// The number of events is checked too, because two empty lists would also be equal.
 	if len(got) != 16 || !slices.Equal(got, want) {
 		t.Errorf("ostor:\n%s\nMinIO:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
@@ -92,6 +93,7 @@ func TestMinIOMirror(t *testing.T) {
 		t.Helper()
 		want := w.normalise(harness.Run(t, w.mc("ls --recursive s")))
 		rig.Wait.Until(t, "a copy of "+want, func() bool {
+			// An error needs no check, because the output then differs, and the wait goes on.
 			got, _ := harness.Output(to.mc("ls --recursive s"))
 			return to.normalise(got) == want
 		})

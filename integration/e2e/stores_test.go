@@ -136,6 +136,7 @@ func (s *remote) request(t *testing.T, region, method, path, query, body string,
 	http.Header, string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
+	// Send a Content-MD5 with each XML document, because some operations require that header.
 	if strings.HasPrefix(body, "<") {
 		headers = append(slices.Clone(headers), harness.ContentMD5(body))
 	}

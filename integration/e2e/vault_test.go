@@ -206,8 +206,7 @@ func TestVault(t *testing.T) {
 	// than a third of its lifetime is gone.
 	token = v.newToken(`"ttl":"1h"`)
 	v.ask("auth/token/renew", `{"token":"`+token+`","increment":"10m"}`)
-	// The result of v.use is the JSON body that names the token in a request to
-	// Vault.
+	// The result of v.use is the JSON body that names the token in a request to Vault.
 	token = v.use(token)
 	rig.Wait.Until(t, "the gateway to renew its token", func() bool {
 		// More than 600 seconds, or 10 minutes, can only be left after a renewal.

@@ -46,6 +46,8 @@ func TestStatusEndsWhileADiskHangs(t *testing.T) {
 
 			// The shell exits only when status has exited, and cat has seen the end of the pipe.
 			status := harness.Start(t, s.Shell("ostor status $OSTOR_MOUNT 2>&1 | cat"), syscall.SIGKILL)
+			// Register the healing again. Cleanups run in reverse order, and a process that hangs
+			// on the mount cannot be stopped until the mount is healed.
 			t.Cleanup(func() { simulator.Ctl("heal --host 0") })
 			harness.Within(2*hang).Until(t, "the end of status", ended(status))
 			if !strings.Contains(status.Printed(), test.says) {

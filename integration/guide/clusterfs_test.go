@@ -62,6 +62,7 @@ func (s *site) copiesOf(services string) string {
 	if realFS() != "" {
 		return s.Hosts[2].Run(files + "mfsgetsclass {} + | sed 's/.*: //' | sort -u")
 	}
+	// getfattr prints a value without a line break, so echo adds one.
 	return s.Hosts[2].Run(files + "getfattr --absolute-names --only-values -n user.vstorage.replicas {} ';' " +
 		"-exec echo ';' | sort -u")
 }

@@ -146,10 +146,13 @@ func (s *site) typeStep(st transcript.Step) (out string, err error) {
 	}
 	for _, h := range s.Hosts {
 		named := st.Prompt == "each#" || st.Prompt == h.Name+"#"
+		// The prompts "#" and "$" are the only ones with a single character.
 		byDefault := len(st.Prompt) == 1 && h.Number == 1
 		if !named && !byDefault {
 			continue
 		}
+		// A command that starts a server does not exit by itself, so run that command in the
+		// background.
 		if server.MatchString(st.Command) {
 			serve(h, s.home, st.Command)
 			continue

@@ -102,6 +102,8 @@ func TestGrowth(t *testing.T) {
 func newServersBesideGateways(c *rig.Cluster) (ids []string) {
 	for _, h := range c.Gateways() {
 		for _, server := range h.Services().OfType("OS").On(h) {
+			// The ids of the added object servers begin with 10000001, and those of the first ones
+			// with 10000000.
 			if strings.HasPrefix(server.ID, "10000001") {
 				ids = append(ids, server.ID)
 			}

@@ -22,6 +22,8 @@ func newPlainServers(t *testing.T, hostCount int) *site {
 	for _, h := range s.Hosts {
 		srv := filepath.Join(disks, h.Name)
 		must.Succeed(t, os.Mkdir(srv, 0o755)) //nolint:gosec // as /srv
+		// Give the host its own system files, and store the script that stands in for the units of
+		// Debian's packages.
 		h.Run(fmt.Sprintf(ownFiles, srv) + " <<'END'\n" + systemUnits + "END")
 		h.Run("hostname " + h.Name)
 	}

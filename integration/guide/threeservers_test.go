@@ -106,6 +106,8 @@ func checkHealed(stayed []*rig.Host) error {
 		if id == nil {
 			return fmt.Errorf("%s is not healed", entry)
 		}
+		// A brick keeps a link to each file under the first two pairs of digits of the file's id,
+		// and then the whole id. The command succeeds if the host's brick has no such link.
 		isAbsent := "cd /srv/disk/brick/.glusterfs && ! stat " + path.Join(id[2], id[3], id[1])
 		for _, h := range stayed {
 			if _, err := h.Try(isAbsent); err != nil {

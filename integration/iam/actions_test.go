@@ -31,6 +31,7 @@ var (
 func TestEveryAction(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)
+	// A quick run tries only one of the three accounts as the owner.
 	try := longtest.Sample(t, 3)
 	for _, owner := range customers {
 		if !try() {
@@ -55,6 +56,8 @@ func TestEveryAction(t *testing.T) {
 				switch {
 				case other == owner || makesEntity.MatchString(action):
 				case request == action:
+					// The reply must have neither the owner's id, nor the name "thing" that the
+					// list of actions gives its entities.
 					s.run(other + " " + request + " = !$owner !thing<")
 				default:
 					s.run(other + " " + request + " -> NoSuchEntity")

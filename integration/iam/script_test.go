@@ -167,6 +167,7 @@ func (s *store) try(line string) error {
 	}
 
 	reply := s.send(words)
+	// first returns the first value of a field in the reply, or "" if the reply lacks that field.
 	first := func(field *regexp.Regexp) string {
 		if match := field.FindStringSubmatch(reply.Body); match != nil {
 			return match[1]

@@ -190,6 +190,7 @@ type output struct {
 	text strings.Builder
 }
 
+// Write appends b to the collected output, and wakes a reader that waits for more.
 func (o *output) Write(b []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
