@@ -37,6 +37,8 @@ func TestPrescribedModules(t *testing.T) {
 		must.Succeed(t, err)
 		for _, imp := range file.Imports {
 			for module := range users {
+				// The added slashes let the module itself and its packages match, but no module
+				// with a longer name.
 				if strings.HasPrefix(strings.Trim(imp.Path.Value, `"`)+"/", module+"/") && imp.Name.String() != "_" {
 					users[module] = append(users[module], name)
 				}

@@ -44,6 +44,7 @@ func newLoad(t testing.TB, s *rig.Store) *load {
 	seed := testseed.New(t)
 	l := &load{t: t, client: s.SDK(harness.NoRetries), errs: make(chan error, count)}
 	for i := range count {
+		// Each worker gets its own stream of random numbers from the seed.
 		rng := rand.New(rand.NewPCG(seed, uint64(i)+2))
 		l.workers = append(l.workers, &worker{id: i, bucket: &buckets[i%2], rng: rng, state: map[string]*value{}})
 	}

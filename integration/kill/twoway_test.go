@@ -119,6 +119,8 @@ func newSide(t *testing.T) *side {
 		ModifyResponse: func(reply *http.Response) error {
 			q := reply.Request
 			f := s.executed.Load()
+			// Report each request for a replica, except the one that only begins a multipart
+			// upload.
 			if f != nil && q.Header.Get(s3.ReplicaHeader) != "" && !q.URL.Query().Has("uploads") {
 				(*f)()
 			}
@@ -185,6 +187,7 @@ func (s *side) act(h *history, rng *rand.Rand, key string) {
 	case 3:
 		err = s.upload(key, w.name)
 	case 4:
+		// The padding makes the object too large to be embedded in its entry.
 		_, err = s.send("PUT", key, w.name+strings.Repeat(" ", 200_000))
 	default:
 		_, err = s.send("PUT", key, w.name)

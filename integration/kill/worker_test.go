@@ -48,6 +48,7 @@ func (w *worker) body() []byte {
 		n = 1 + w.rng.IntN(20<<10)
 	}
 	b := make([]byte, n)
+	// Fill the body from a fast generator, which gets its seed from the worker's.
 	var s [32]byte
 	for i := range s {
 		s[i] = byte(w.rng.Uint32())
@@ -110,6 +111,7 @@ func (w *worker) multipart(ctx context.Context, c *awss3.Client, key string, v *
 	if err != nil {
 		return nil, err
 	}
+	// The first part has 5 MiB, the least that S3 allows, and the second part is a random body.
 	whole := append(bytes.Repeat([]byte{byte(w.rng.Uint32())}, 5<<20), w.body()...)
 	var parts []types.CompletedPart
 
@@ -190,6 +192,7 @@ func get(ctx context.Context, c *awss3.Client, bucket *string, key string) ([]by
 	}
 	defer out.Body.Close()
 	b, err := io.ReadAll(out.Body)
+	// An empty object must not give nil, which stands for an absent key.
 	if b == nil {
 		b = []byte{}
 	}

@@ -37,6 +37,8 @@ type site struct {
 func startSite(t *testing.T) site {
 	const hosts, nameServers, objectServers = 3, 2, 3
 	c := rig.PlainCluster(t, rig.SharedDirectory(t, hosts))
+	// All hosts share one self-signed certificate, which is also their authority. The certificate
+	// of a host must have the name URI:ostor:host.
 	cert := t.TempDir() + "/cert.pem"
 	key := t.TempDir() + "/key.pem"
 	must.Succeed(t, harness.SelfSigned(cert, key, "IP:127.0.0.1,URI:ostor:host"))
@@ -80,6 +82,7 @@ func (s site) awaitUploadsOn(h *rig.Host) {
 	const uploads, size = 8, 2 << 20
 	body := content(size)
 	s.Poll.Until(s.t, "uploads to stay on their host", func() bool {
+		// Hosts are numbered from 1.
 		before := s.stored()[h.Number-1]
 		for range uploads {
 			h.Client().Put(fmt.Sprint("/bucket/probe-", rand.Uint64()), body)
@@ -161,6 +164,7 @@ func TestOneGatewayFillsOtherServers(t *testing.T) {
 	s.awaitShares()
 	stopReading()
 
+	// The sizes are in the order of the hosts, so stored[0] belongs to the busy host.
 	if stored := s.stored(); stored[0] >= max(stored[1], stored[2]) {
 		t.Errorf("the busy host still has the fullest server: %v", stored)
 	}

@@ -31,6 +31,7 @@ type heartbeat struct {
 // newHost returns a host with a random clock rate and kind of lease, and schedules the start of its
 // agent.
 func newHost(w *World, id int) *Host {
+	// The clock's rate differs from 1 by up to clockDrift, in either direction.
 	h := &Host{w: w, id: id, boot: 1, up: true, clockRate: 1 + w.rules.clockDrift*(2*w.rand.Float64()-1)}
 	if w.chance(0.5) {
 		// Use the fastest or the slowest clock, because the extremes find most errors.
@@ -164,6 +165,7 @@ func (h *Host) ownerSeemsGone(s *Service, last int64) (gone bool, silentSince in
 		return true, now
 	case h.suspects(c.host):
 		if seen, ok := h.lastHeartbeat(c.host); ok {
+			// Convert the time of the last heartbeat to this host's clock, which has its own rate.
 			return true, now - int64(float64(h.w.now-seen.at)*h.clockRate)
 		}
 		return true, now

@@ -30,6 +30,8 @@ func (p *Process) mayGoOn() bool {
 	if p.valid() {
 		return true
 	}
+	// A lapsed lease can be renewed, unless the process exits at its deadline, its directory was
+	// replaced, or a newer claim exists.
 	return !p.host.endsAtDeadline && !p.detached && !p.service.claimedAbove(p.generation)
 }
 
@@ -95,6 +97,7 @@ func (p *Process) seesHigherClaim() bool {
 	if p.w.now < p.cachedUntil {
 		return p.cachedHigher
 	}
+	// The mutant without the rule lookUp never sees a newer claim.
 	return p.w.rules.lookUp && p.service.claimedAbove(p.generation)
 }
 

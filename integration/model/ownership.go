@@ -57,6 +57,7 @@ func (p *Process) syncClaim() {
 	if s.claims[p.generation] == nil && s.lostClaims[p.generation] == c {
 		s.claims[p.generation] = c
 	}
+	// The claim stays lost if another process has the claim of this generation.
 	c.durable = s.claims[p.generation] == c
 }
 
@@ -127,6 +128,7 @@ func (p *Process) proofOfDeath() string {
 		default:
 			return ""
 		}
+		// Keep "release" as the result only if no generation needs another proof.
 		if weakest == "" || proof != "release" {
 			weakest = proof
 		}
@@ -183,6 +185,7 @@ func (p *Process) list(begin int64, then func()) {
 		ask = func(_ func(bool), returned func()) { returned() }
 	}
 	ask(func(bool) {
+		// A claim that was made while the listing ran shows in it half of the time.
 		if w.chance(0.5) && heedsListing() {
 			superseded = superseded || p.seesHigherClaim()
 		}

@@ -167,6 +167,8 @@ func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 		from = max(from, r.root.lsn+1)
 	}
 	tail := p.readLog(m.log, from, limit)
+	// Record that this host has used the files. A mount with delayed updates may show it later
+	// changes late.
 	m.log.touched[p.host.id] = p.w.now
 	m.tree.touched[p.host.id] = p.w.now
 	r.sealed = append(r.sealed, tail)

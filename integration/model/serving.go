@@ -282,6 +282,7 @@ func (p *Process) commit() {
 		p.io(func(bool) { log.sync(p, issued) }, func() {
 			p.committing = false
 			p.durableLSN = last
+			// After the directory was replaced, the sync has not reached the log on the mount.
 			if !p.detached {
 				log.synced = last
 			}
@@ -299,6 +300,7 @@ func (p *Process) finish(batch []request) {
 			unused = append(unused, a)
 		}
 	}
+	// This mutant reuses the blocks without a check of the lease.
 	if !p.w.rules.checkBeforeReuse {
 		p.reuseAtOnce(unused)
 		unused = nil

@@ -15,6 +15,8 @@ func TestSample(t *testing.T) {
 		t.Fatal(err)
 	}
 	const file = "integration/mutate/testdata/sample/sample.go"
+	// The variable "known" stands for equivalent.txt. It excuses one mutation, and has one line
+	// that matches none.
 	known := "# A reason.\n" + file + " Check: maxSize is a tenth\n" + file + " Check: an old entry\n"
 	want := `No mutation is like this line of equivalent.txt: FILE Check: an old entry
 FILE:13: size >= instead of > maxSize (no test tries it)
@@ -42,6 +44,8 @@ func TestChoose(t *testing.T) {
 		"gateway/s3/form.go": "gateway/s3/form.go gateway/sigv4 other",
 		"pools/":             "pools other",
 	} {
+		// With -only, choose returns one part. The wanted text has that part's file or directory,
+		// and then the directories of its tests.
 		p := choose(only, "other")[0]
 		if got := strings.Join(append(p.files, p.tests...), " "); got != want {
 			t.Errorf("%s: got %s, want %s", only, got, want)

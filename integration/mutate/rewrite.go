@@ -106,6 +106,8 @@ func (r *rewriter) rewrite(p *goPackage, all []*goPackage) (map[string][]byte, e
 		}
 		files = append(files, f)
 	}
+	// The type checker calls exports for each import, to read the compiler's export data of the
+	// imported package.
 	exports := func(path string) (io.ReadCloser, error) {
 		i := slices.IndexFunc(all, func(p *goPackage) bool { return p.ImportPath == path })
 		return os.Open(all[i].Export)

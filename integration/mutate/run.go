@@ -101,6 +101,7 @@ func measure(ctx context.Context, work string, budget time.Duration, tests []*te
 			}
 			list, err := os.ReadFile(name)
 			for line := range strings.FieldsSeq(string(list)) {
+				// The test process writes only numbers to this file.
 				id, _ := strconv.Atoi(line)
 				t.reaches = append(t.reaches, id)
 			}
@@ -128,6 +129,7 @@ func run(ctx context.Context, tests []*test, timeout time.Duration, env string) 
 	for i, t := range tests {
 		names[i] = t.name
 	}
+	// The test binary ends itself after the timeout. The context kills it 5 s later if that fails.
 	ctx, cancel := context.WithTimeout(ctx, timeout+5*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, tests[0].binary, "-test.failfast", "-test.timeout", timeout.String(),
@@ -233,6 +235,7 @@ func (h *hunter) choose(id int) [][]*test {
 			tests = append(tests, t)
 		}
 	}
+	// Divide a test's cost by the number of mutations that it has noticed, plus one.
 	cost := func(t *test) time.Duration { return t.cost / time.Duration(1+t.killed) }
 	slices.SortStableFunc(tests, func(a, b *test) int { return cmp.Compare(cost(a), cost(b)) })
 	var groups [][]*test
@@ -240,6 +243,7 @@ func (h *hunter) choose(id int) [][]*test {
 	left := h.budget
 	for i, t := range tests {
 		left -= t.cost
+		// The first test runs even if it exceeds the budget.
 		if left < 0 && i > 0 {
 			break
 		}

@@ -123,6 +123,7 @@ func (r *rewriter) returnNil(n *ast.ReturnStmt, stack []ast.Node) {
 	if len(n.Results) == 0 || results.NumFields() != len(n.Results) {
 		return
 	}
+	// The parent of the return is a block, so the if would be the second to last node in stack.
 	if len(stack) > 1 {
 		if _, ok := stack[len(stack)-2].(*ast.IfStmt); ok {
 			return
@@ -160,6 +161,7 @@ func (r *rewriter) visitExpression(n ast.Expr, stack []ast.Node) bool {
 	if binary, ok := n.(*ast.BinaryExpr); ok {
 		r.moveBoundary(binary)
 	}
+	// Visit the children, unless they are the arguments of a call such as fmt.Errorf.
 	call, ok := n.(*ast.CallExpr)
 	return !ok || !r.formats(call)
 }
@@ -184,6 +186,8 @@ func (r *rewriter) changeConstant(n ast.Expr, parent ast.Node) {
 		}
 		opposite := !constant.BoolVal(t.Value)
 		id := r.add(n, "returns %t instead of %s", opposite, r.text(n))
+		// Bool takes one id for "always true" and one for "always false". It uses only the id that
+		// inverts the constant, so both can be the same.
 		r.wrap(n, fmt.Sprintf("mutant_.Bool(%d, %d, ", id, id), ")")
 		return
 	}
@@ -257,6 +261,8 @@ func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 		toFalse = toFalse && p.Op == token.LOR
 	case *ast.ForStmt:
 		toTrue = false // An endless loop would prove nothing about the tests.
+	// These statements use n as a condition or a result. An assigned value, a field or an argument
+	// is mutated only if it is a binary expression.
 	case *ast.IfStmt, *ast.CaseClause, *ast.ReturnStmt:
 	case *ast.AssignStmt, *ast.KeyValueExpr, *ast.CallExpr:
 		if !isBinary {
@@ -292,6 +298,7 @@ func (r *rewriter) moveBoundary(n *ast.BinaryExpr) {
 	}
 	id := r.add(n, "%s %s instead of %s %s", r.text(n.X), other, n.Op, r.text(n.Y))
 	equal := fmt.Sprintf("%s == %s && mutant_.On(%d)", r.source(n.X), r.source(n.Y), id)
+	// The mutation makes < and > true for equal operands, and <= and >= false.
 	if n.Op == token.LSS || n.Op == token.GTR {
 		r.wrap(n, "(", " || "+equal+")")
 	} else {

@@ -59,6 +59,7 @@ func BenchmarkNginx(b *testing.B) {
 						}
 						_ = resp.Body.Close()
 					}
+					// nginxCPU counts in units of 10 ms.
 					b.ReportMetric(float64(p.nginxCPU()-before)*10/float64(b.N), "ms-nginx/op")
 				})
 			}

@@ -65,6 +65,7 @@ func TestConsole(t *testing.T) {
 		t.Errorf("the download from %s got %s", reply.Request.URL, text)
 	}
 	_, text = ask("POST", "/buckets/downloads/share", "key=a&hours=1")
+	// The console's warning about a link would name the flag --public-url.
 	if !strings.Contains(text, `value="`+p.endpoint()+"/downloads/a?") || strings.Contains(text, "--public-url") {
 		t.Errorf("the share link is\n%s", text)
 	}

@@ -85,6 +85,7 @@ func (p *proxy) objects(c *s3.Client, bucket string) {
 		"~'()*!$&;=:@,",
 	}
 	for i, key := range keys {
+		// The size grows with each key, from a few bytes to some megabytes.
 		body := bytes.Repeat([]byte(key), 1+i*30_000)
 
 		// Over HTTPS, hide that the body can seek. The SDK then sends it in aws-chunked encoding
@@ -417,6 +418,7 @@ func TestUpdate(t *testing.T) {
 	if out := p.configure([]string{"update"}); !strings.Contains(out, "Nothing has changed") {
 		t.Errorf("without a change: %s", out)
 	}
+	// The last argument is the address of the new gateway.
 	out := p.configure([]string{"update"}, "127.0.0.1:9")
 	want := strings.Replace(before, "    keepalive 64;\n", "    server 127.0.0.1:9;\n    keepalive 64;\n", 1)
 	if got := read(); got != want || !strings.Contains(out, "nginx accepts the file") {

@@ -83,6 +83,7 @@ func (p *proxy) configure(args []string, other ...string) string {
 	// The first call writes the wrapper and the main configuration file.
 	if _, err := os.Stat(p.store.Path("bin")); err != nil {
 		must.Succeed(p.t, os.Mkdir(p.store.Path("bin"), 0o700))
+		// The wrapper removes its own directory from the front of PATH, to find the real nginx.
 		script := fmt.Sprintf("#!/bin/sh\nPATH=${PATH#*:}\nexec nginx -c %s \"$@\"\n", p.store.Path("nginx.conf"))
 		must.Succeed(p.t, os.WriteFile(p.store.Path("bin/nginx"), []byte(script), 0o700))
 		harness.WriteFile(p.t, p.store.Path("nginx.conf"), fmt.Sprintf(nginxConf, p.store.Home))

@@ -36,6 +36,7 @@ func TestWholeBackup(t *testing.T) {
 	contains(t, status(), "none of the whole store")
 
 	m.Run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
+	// The status must show a backup that is only seconds old.
 	contains(t, status(), "s ago (")
 
 	// systemd ignores a line that begins with "export". The backup must say so.
@@ -56,6 +57,7 @@ func TestWholeBackup(t *testing.T) {
 	m.Run("systemctl enable --now ostor-backup.timer ostor-backup-verify.timer", "systemctl stop ostor",
 		"systemctl enable --now "+continuous)
 	m.WantUnit("ostor-backup.timer", "ActiveState=inactive")
+	// Wait until the unit's command has logged something while the store is stopped.
 	m.AwaitJournal(continuous, "ostor-ctl[")
 	m.Run("systemctl start ostor")
 	m.awaitBackup()

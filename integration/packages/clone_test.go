@@ -51,6 +51,7 @@ func TestClone(t *testing.T) {
 
 	var banner []string
 	await(t, "the keys on the screen", func() (string, bool) {
+		// The file may not exist yet. Its text is then empty, and the wait goes on.
 		text, _ := os.ReadFile(screen)
 		banner = startBanner.FindStringSubmatch(string(text))
 		return string(text), banner != nil

@@ -88,6 +88,7 @@ func TestClusterChecks(t *testing.T) {
 		rules("delete")
 	}
 	contains(t, two.Run(joinCommand+" --dry-run"), "address   10.0.0.2 on eth0")
+	// The second search finds the temporary files with which join checks the mount.
 	if after := two.Run(listFiles + "; find /mnt/cluster -maxdepth 3 -name '._*' -o -name 'proof*'"); after != before {
 		t.Fatalf("refusals and a dry run have left files:\n%s", after)
 	}
@@ -142,11 +143,13 @@ func TestClusterCommandsAreKilled(t *testing.T) {
 	two.awaitHosts("host1 up replica, host2 up replica")
 	two.s3(k).makeBucket("first")
 	two.s3(k).put("first", "one")
+	// The repeated runs must have made only one object server, and one gateway for each host.
 	contains(t, two.Run("ostor status --json | tr -d ' \n'"),
 		`"object_servers":{"well":1,"all":1},"gateways":{"well":2,`)
 	one.killInEachStep("ostor cluster leave " + sharedStore)
 	two.awaitHosts("host2 up replica")
 	two.s3(k).check("first", "one")
+	// The host that has left must keep no private key.
 	one.Run("! grep -rl 'PRIVATE KEY' /var/lib/ostor")
 }
 

@@ -145,6 +145,7 @@ func TestOnClusterFileSystem(t *testing.T) {
 	t.Setenv("CEPH_ARGS", "--fuse_disable_pagecache=true")
 	mounts := []string{base + "/host1", base + "/host2", base + "/host3"}
 	for _, dir := range mounts {
+		// The script's command mount_host mounts the file system at the directory.
 		onHost(t, "sh", "-ec", `mkdir "$1"; bash "$0" mount_host "$1" >"$1.log" 2>&1`, script, dir)
 	}
 	t.Setenv("OSTOR_MOUNTS", strings.Join(mounts, ":"))
@@ -205,6 +206,7 @@ func TestSingleHostBecomesCluster(t *testing.T) {
 		"chown -R 1000 "+moved, "ostor cluster create --takeover "+moved)
 	one.Run("ostor cluster join " + moved + " --listen 8000")
 	one.user(one.Link.Address+":8000", k).signIn("http://10.0.0.1:8001")
+	// Joining again with another port moves both S3 and the console back.
 	one.Run("ostor cluster join " + moved + " --listen 9000")
 	one.s3(k).signIn("http://10.0.0.1:9001")
 	one.s3(k).check("first", "two")
@@ -270,6 +272,7 @@ func TestHostsWithoutConfiguration(t *testing.T) {
 	h := newFleet(t, 1).hosts[0]
 	h.Run("ostor init " + sharedStore + " --os 2")
 	h.Env = []string{"OSTOR_MOUNT=" + sharedStore}
+	// Give each agent its own host name, directories and port, so that it acts as a host.
 	for _, n := range []string{"1", "2", "3"} {
 		h.Run("systemd-run --unit agent" + n + " unshare --uts sh -c 'hostname node" + n + "; exec ostor agentd " +
 			sharedStore + " --local-dir /local" + n + " --run-dir /run/" + n + " --gateway 127.0.0.1:900" + n + "'")

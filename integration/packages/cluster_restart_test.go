@@ -55,6 +55,7 @@ func TestChangesUnderLoad(t *testing.T) {
 		defer watching.Wait()
 		defer cancel()
 		run := load.Start(ctx, what, victim)
+		// The host after the victim watches the status. Without a victim, that is the first host.
 		watching.Go(func() { s.hosts[(victim+1)%3].watchStatus(ctx, what) })
 		change()
 		report := run.Stop()

@@ -74,6 +74,8 @@ func stepsByHand(t *testing.T) []transcript.Step {
 	t.Helper()
 	all := referenceSteps(t, "reference/cluster-by-hand.md", "Set up a cluster by hand")
 	for i := range all {
+		// Drop the flag --vstorage-attr, as the manual says for file systems without such
+		// attributes.
 		all[i].Command = attributeFlag.ReplaceAllString(all[i].Command, "")
 	}
 	return slices.DeleteFunc(all, func(s transcript.Step) bool { return strings.Contains(s.Command, "nginx") })

@@ -132,6 +132,8 @@ func startProxy(t *testing.T, r recipe) proxied {
 	// adapt them to a single host.
 	i := startInternet(m)
 	i.certify(m)
+	// The manual trusts the proxy at 10.0.0.5. Here the proxy runs on the store's own machine, so
+	// trust that machine's network.
 	reader := m.reader().Fill("ostor cluster restart", "systemctl restart ostor").Fill("10.0.0.5", "10.0.0.0/24")
 	reader.Follow("proxy.md", "Prepare the gateways")
 	t.Cleanup(func() {
@@ -165,6 +167,7 @@ func (p proxied) checkMuchMetadata() {
 	for n := range 120 {
 		header = append(header, "x-amz-meta-"+strconv.Itoa(n)+": a longer value")
 	}
+	// A proxy might drop a header whose name has an underscore.
 	header = append(header, "x-amz-meta-a_b: v")
 	p.send("PUT", photosURL+"metadata", "text", header...)
 	got := p.send("GET", photosURL+"metadata", "").Header
@@ -211,6 +214,7 @@ func (p proxied) checkClientAddress() {
 		{"https", `"IpAddress":{"aws:SourceIp":"198.51.100.9"}`, false},
 		{"https", `"Bool":{"aws:SecureTransport":"true"}`, true},
 		{"http", `"Bool":{"aws:SecureTransport":"true"}`, false},
+		// Only some proxies tell the gateway the client's TLS version.
 		{"https", `"NumericEquals":{"s3:TlsVersion":"1.3"}`, p.tlsVersion},
 		{"https", `"NumericEquals":{"s3:TlsVersion":"1.1"}`, false},
 	} {

@@ -91,6 +91,8 @@ func styleOfGuide(t *testing.T) composeStyle {
 		run += "-e " + name + "=" + value + " "
 	}
 	run += "-v " + s.Volumes[0] + " " + s.Image + " " + s.Command
+	// The first word of the health check is CMD, which is no part of the command. In the options,
+	// $DIR replaces the name of the volume.
 	return composeStyle{like: "the guide", health: strings.Join(s.Healthcheck.Test[1:], " "), setUp: makeBox,
 		run: strings.NewReplacer("=admin", "=minio", "minio-password", "minio123", "s3-data", "$DIR").Replace(run)}
 }
@@ -109,6 +111,8 @@ func TestImageForMinIO(t *testing.T) {
 	must.Succeed(t, err)
 	defer drive.Close()
 	const (
+		// One style's health check has the bucket in the host name, which must resolve. The KMS key
+		// is the one with which MinIO has written the drive.
 		names = "--add-host box.minio:127.0.0.1 "
 		key   = "-e MINIO_KMS_SECRET_KEY=key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA= "
 	)

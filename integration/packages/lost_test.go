@@ -78,6 +78,7 @@ func TestLostCluster(t *testing.T) {
 	begin(t)
 	d := newGuidedDrill(t, 3)
 	d.backUpTo(onDisk)
+	// The deletion repeats until it succeeds, because running agents keep creating files.
 	const remove = "until rm -rf $OSTOR_MOUNT; do :; done"
 
 	d.empty()
@@ -198,6 +199,7 @@ func (d *guidedDrill) backUpTo(repository string) {
 	} else {
 		d.startVault()
 		d.typeOnEach(slices.Concat(transcript.Read(d.T, "backup.md", "Back up to an S3 server")...))
+		// The disk gets no more backups, so ostor status must stop reporting on that repository.
 		d.sh(0, "ostor backup "+onDisk+" --forget")
 	}
 	d.reader.Await(d.inRepository(transcript.Read(d.T, "backup.md", "See that it works"))...)

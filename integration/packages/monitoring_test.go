@@ -29,6 +29,8 @@ func TestMonitoringGuides(t *testing.T) {
 	m.Run("ostor bucket create photos", "ostor user create web --read photos",
 		"echo secret-of-web | ostor key create web --access-key web",
 		"echo secret-of-admin | ostor key create admin@ostor.local --access-key admin")
+	// printf repeats its format, and so writes two profiles: "default" with the keys of web, and
+	// "admin".
 	r.Type(onPC(`aws() { command aws --endpoint-url http://127.0.0.1:9000 "$@"; }
 		mkdir .aws; echo beach >beach.jpg
 		printf '[%s]\naws_access_key_id=%s\naws_secret_access_key=secret-of-%s\nregion=us-east-1\n' \
@@ -45,6 +47,7 @@ func onPC(command string) transcript.Step {
 
 // followMonitoring follows docs/monitoring.md on a machine whose store is on a tmpfs of 4 GiB.
 func followMonitoring(m *machine) {
+	// Sizes, percentages and the timestamps of Prometheus may differ from the page.
 	r := m.reader().Vary(`[\d.]+ [KMG]iB`, `\d+ %`, `@\[[\d.]+\]`)
 	r.Follow("monitoring.md", "Check the health of the store")
 
@@ -83,6 +86,7 @@ func asOnOldStore(r *transcript.Reader, trace string) *transcript.Reader {
 // followDenied follows docs/denied.md, in which the user web is refused an upload: first because no
 // policy allows it, and then because a bucket policy denies it.
 func followDenied(m *machine, r *transcript.Reader) {
+	// The trace must print what the manual shows, although this store has only just started.
 	asOnOldStore(r, "ostor trace --failed --since 1h --bucket photos")
 	r.MayFail("aws s3 cp").Follow("denied.md", "Find the cause")
 

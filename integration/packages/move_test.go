@@ -103,6 +103,8 @@ func TestMove(t *testing.T) {
 	w.checkAll(one.s3(k))
 	one.Run("ostor fsck --running --payloads --share 100")
 	one.awaitHosts(allUp)
+	// No replica of the configuration service may have failed to write the configuration to the
+	// mount.
 	for _, h := range s.hosts {
 		h.Run("! journalctl --unit ostor-cfgd | grep 'cannot publish'")
 	}
@@ -135,6 +137,7 @@ func (s *fleet) moveAwayAndBack(k keys) {
 	w.makeBucket("moved")
 	w.fill(60)
 	stop := w.start()
+	// The first directory is on the other file system, and the second on the original one.
 	for _, dir := range []string{newStore, "/mnt/cluster/moved"} {
 		s.Log(s.hosts[0].Run("ostor cluster move " + dir + " --finish"))
 	}

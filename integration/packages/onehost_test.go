@@ -141,6 +141,7 @@ func TestDeb(t *testing.T) {
 	if left := m.Run("find /etc /usr -name 'ostor*'"); left != "" {
 		t.Errorf("the purge has left:\n%s", left)
 	}
+	// A new installation must serve the data that the purge has left.
 	m.Run(install...)
 	u.check("first", "one")
 }
@@ -231,6 +232,8 @@ func upgradePackage(t *testing.T, r releases.Release) {
 		expectUpgraded(m)
 		u.check("first", "one")
 		u.put("after", "two")
+		// Remove the override that the broken release has needed. The new unit must work without
+		// it.
 		m.Run("systemctl revert ostor", "systemctl restart ostor")
 		u.check("after", "two")
 	})
@@ -274,6 +277,8 @@ func (m *machine) backUpByTimer(contents bool) {
 	if !contents {
 		backupSettings = slices.DeleteFunc(backupSettings,
 			func(line string) bool { return strings.HasPrefix(line, "backup-contents:") })
+		// The journal says "everything" for a name backup that is complete, and not only the
+		// changes since an earlier one.
 		done = ", everything"
 	}
 	m.Append(settings, backupSettings...)
@@ -302,6 +307,7 @@ func TestRPM(t *testing.T) {
 	install := commands(t, "reference/packages.md", "Fedora, RHEL and SUSE")
 	m.Run(install[0] + " --nodeps --force-debian")
 	m.wantManual("/usr")
+	// Start the store and show its keys, with the same commands as after installing the deb.
 	m.firstObject(installDeb(t)[1:]...)
 	m.Run("rpm -e ostor --force-debian")
 	m.WantUnit("ostor", "ActiveState=inactive", "LoadState=not-found")

@@ -66,6 +66,8 @@ func (d *drill) deleteFirst() {
 // deleteObject deletes an object by accident, and restores it from the backup.
 func (d *drill) deleteObject() {
 	d.deleteFirst()
+	// The first argument of sh is the wanted exit code. The number after a title in follow selects
+	// a code block of that section.
 	contains(d.T, d.sh(0, commands(d.T, backupReference, "Restore a bucket or prefix")...), "1 added")
 	d.checkOwners()
 	d.follow("Check one service", 0)
@@ -207,6 +209,8 @@ func (d *drill) rollBack() {
 	d.sh(0, "ostor fsck --repair --believe-orphans --orphan-age 1ms")
 	d.start()
 	const listTrash, saveObject, emptyTrash = 0, 1, 2 // the code blocks of the section "The trash"
+	// A line of the trash has an object id, and then the id of its object server, which begins with
+	// 10.
 	found := d.find(d.follow("The trash", listTrash), `([0-9a-f]{32})\s+(10[0-9a-f]{14})`)
 	object, server := found[1], found[2]
 	d.replacements = []string{"OBJECT", object, "1000000000000000", server}
@@ -219,6 +223,7 @@ func (d *drill) rollBack() {
 func (d *drill) interruptRestore() {
 	d.follow(nameBackup, 0)
 	d.stop()
+	// The variable "way" is the number of the code block in the manual's section.
 	for way := range 2 {
 		d.sh(0, "cd $OSTOR_MOUNT/volumes/*; install -o ostor /dev/null restoring.2026-12-22T10-00-00Z")
 		const refused = 1 // the exit code
@@ -281,6 +286,8 @@ func (d *drill) damageLogAndVersion() {
 // the key back from a name backup. The second makes a new one, which gives the users new access
 // keys.
 func (d *drill) loseClusterKey() {
+	// The variable "way" is the number of the remedy's code block. The second block prints the new
+	// access keys.
 	for way := range 2 {
 		d.stop()
 		d.sh(0, "rm $OSTOR_MOUNT/control/cluster.key")

@@ -46,6 +46,7 @@ func TestVersions(t *testing.T) {
 	}
 	for i := 1; i < len(order); i++ {
 		m.Run("dpkg --compare-versions " + order[i-1] + " lt " + order[i])
+		// rpm.vercmp returns -1 if its first argument is the older version.
 		contains(t, m.Run(`rpm --eval '%{lua:print(rpm.vercmp("`+order[i-1]+`", "`+order[i]+`"))}'`), "-1")
 	}
 }

@@ -144,6 +144,7 @@ func (p *progress) stopped(e event) {
 func (p *progress) endTest(e event) {
 	p.stopped(e)
 	name := e.Package + " " + e.Test
+	// Subtests, whose names have a slash, get no line.
 	if p.verbose && !strings.Contains(e.Test, "/") {
 		fmt.Fprintf(p.out, "      %s %s %.1fs\n", e.Action, name, e.Elapsed)
 	}
@@ -158,6 +159,7 @@ func (p *progress) endTest(e event) {
 	r := result{Test: name, Skipped: e.Action == "skip", Sampled: p.sampled[name]}
 	p.output[e.Package] = slices.DeleteFunc(p.output[e.Package], func(l line) bool {
 		text := strings.TrimSpace(l.text)
+		// A line that begins with "--- " is the verdict of go test, and no reason.
 		if r.Skipped && l.test == e.Test && !strings.HasPrefix(text, "--- ") {
 			r.Reason = text
 		}

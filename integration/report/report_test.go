@@ -179,6 +179,8 @@ func TestTimeOutShowsWhatHangs(t *testing.T) {
 // test attributes it to another parallel test, which passes.
 func TestReportsOfRuntimeShow(t *testing.T) {
 	t.Parallel()
+	// Each key is a report of the runtime. Its value is the output that follows the report, which
+	// must not be printed.
 	for report, after := range map[string]string{
 		"WARNING: DATA RACE\nm.TestBad()\n":                 "==================\nchatter\n",
 		"panic: boom\nm.TestBad()\n":                        "",

@@ -91,6 +91,8 @@ func TestServiceBucketHasNoName(t *testing.T) {
 				t.Errorf("%s %s shows %s", method, name, got.body)
 			}
 		}
+		// The reply for the virtual host is not checked. At the end, alice's record must be
+		// unchanged.
 		s.do(ask{method: "GET", target: "/",
 			host: strings.Trim(strings.ReplaceAll(name, "/", "."), ".") + "." + domain})
 		got := s.do(ask{method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: " + name}})

@@ -32,6 +32,7 @@ func newManaged(t *testing.T) *managed {
 	s.bucket("invoices")
 	s.want(200, "", ask{method: "PUT", target: "/invoices/a", body: "confidential"})
 	m := &managed{site: s, till: s.newUser("till", `,"owner":"`+s.alice.ID.String()+`"`)}
+	// The requests of the tests have these placeholders. "{account}" is the name of a key set.
 	m.names = strings.NewReplacer("{user}", s.alice.ID.String(), "{key}", s.alice.Keys[0].AccessKey,
 		"{bucket}", "invoices", "{account}", "backup", "{group}", "readers", "{target}", "hook", "{name}", "period",
 		"{till}", m.till.ID.String(), "{bob}", s.bob.ID.String(), "{root}", s.root.ID.String(),

@@ -500,6 +500,7 @@ func breakSignature(_ *site, w way, r *http.Request) {
 // bothMechanisms gives a request credentials both in the Authorization header and in the query.
 func bothMechanisms(s *site, w way, r *http.Request) {
 	if w.presigned {
+		// A version 2 signature has 20 bytes. Its value does not matter here.
 		r.Header.Set("Authorization", "AWS "+s.bob.Keys[0].AccessKey+":"+
 			base64.StdEncoding.EncodeToString(make([]byte, 20)))
 		return

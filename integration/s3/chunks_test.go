@@ -112,6 +112,7 @@ func TestChunkAttacks(t *testing.T) {
 		{"first dropped", func(p []string) []string { return p[1:] }, "SignatureDoesNotMatch IncompleteBody"},
 		{"last dropped", func(p []string) []string { return append(p[:len(p)-2], p[len(p)-1]) },
 			"SignatureDoesNotMatch IncompleteBody"},
+		// The end is the final empty chunk. "end cut" removes only its last CRLF.
 		{"end dropped", func(p []string) []string { return p[:len(p)-1] }, "IncompleteBody"},
 		{"end cut", func(p []string) []string {
 			p[len(p)-1] = p[len(p)-1][:len(p[len(p)-1])-2]
@@ -122,6 +123,8 @@ func TestChunkAttacks(t *testing.T) {
 			"IncompleteBody"},
 		{"end twice", func(p []string) []string { return append(p, p[len(p)-1]) }, "IncompleteBody"},
 		{"byte changed", func(p []string) []string {
+			// Replace the last byte of the second chunk's data, which comes before the closing
+			// CRLF.
 			p[1] = p[1][:len(p[1])-3] + "\x00" +
 				p[1][len(p[1])-2:]
 			return p
@@ -165,6 +168,7 @@ func TestChunkAttacks(t *testing.T) {
 			"MalformedTrailerError"},
 		{"trailer changed", func(end string) string {
 			i := strings.Index(end, "x-amz-checksum-crc32:") + len("x-amz-checksum-crc32:")
+			// A CRC32 has 8 characters in base64.
 			return end[:i] + crc32Of("another") + end[i+8:]
 		}, "SignatureDoesNotMatch"},
 		{"trailer's signature dropped", func(end string) string {

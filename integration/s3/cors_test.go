@@ -41,6 +41,7 @@ func TestCORSWithoutDefault(t *testing.T) {
 		// ordinary request gets no CORS headers.
 		s.want(400, "BadRequest", ask{method: "OPTIONS", target: preflight.target, anonymous: true})
 		allowed(s.want(403, "AccessForbidden", preflight), "", "")
+		// page[:1] is the Origin header alone.
 		allowed(s.want(200, "", ask{method: "GET", target: "/box", header: page[:1]}), "", "")
 
 		// The bucket's own CORS rule still counts.

@@ -225,6 +225,8 @@ func (w *directReply) WriteHeader(status int) {
 	w.m.now()
 }
 
+// Write keeps the body only if no memory is being measured. During a measurement, it counts the
+// bytes instead.
 func (w *directReply) Write(p []byte) (int, error) {
 	if w.m == nil {
 		w.body = append(w.body, p...)
@@ -239,6 +241,8 @@ type directBody struct {
 	m *memory
 }
 
+// Read counts the bytes of the request's body. At the end of the body, it always measures the
+// memory.
 func (b directBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err == io.EOF {

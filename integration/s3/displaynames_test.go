@@ -38,6 +38,8 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 		return clientWith(a.Keys[0].AccessKey, a.Keys[0].SecretKey)
 	}
 	const policy = `{"Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}`
+	// The labels complete the words "a key". An "account" here is a key set, and a "member" is an
+	// IAM user.
 	for _, tc := range []struct {
 		key    string
 		client *s3.Client

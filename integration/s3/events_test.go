@@ -29,6 +29,8 @@ func (heardEvents) Wants(_ *cluster.Bucket, _, key string) bool {
 }
 func (heardEvents) Active() bool { return true }
 
+// Deliver sends each change to the channel. It returns a nil note for each, which means that the
+// change needs no retry.
 func (h heardEvents) Deliver(_ context.Context, b *cluster.Bucket, all []cluster.Change) ([][]byte, error) {
 	for i := range all {
 		n, err := changes.NoteOf(&all[i])
@@ -105,6 +107,7 @@ func TestEvents(t *testing.T) {
 	next(a, changes.TagsPut, "k")
 	a = s.want(204, "", ask{method: "DELETE", target: "/box/k?tagging"})
 	next(a, changes.TagsDeleted, "k")
+	// Enable ACLs in the bucket, which the next request needs. That produces no event.
 	s.want(200, "", ask{method: "PUT", target: "/box?ownershipControls", header: []string{md5Header(ownedByWriter)},
 		body: ownedByWriter})
 	a = s.want(200, "", ask{method: "PUT", target: "/box/k?acl", header: []string{"X-Amz-Acl: private"}})

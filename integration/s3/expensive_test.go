@@ -109,6 +109,8 @@ func (s *site) expensiveDocuments() []expensive {
 	full := func(root, element string, size int) string {
 		return "<" + root + ">" + strings.Repeat(element, size/len(element)) + "</" + root + ">"
 	}
+	// The variable "parts" completes an upload with the most parts, each with an ETag and a
+	// checksum.
 	etags := slices.Repeat([]string{"&quot;" + emptyMD5 + "&quot;"}, cluster.MaxParts)
 	parts := strings.ReplaceAll(completeXML(etags...), "</ETag>",
 		"</ETag><ChecksumSHA256>47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=</ChecksumSHA256>")
@@ -119,6 +121,7 @@ func (s *site) expensiveDocuments() []expensive {
 	rule := "<Rule><Filter><And><Prefix>" + strings.Repeat("x", 400) + "</Prefix>" + tags + "</And></Filter>" +
 		"<Status>Enabled</Status><Expiration><Days>9</Days></Expiration></Rule>"
 	manyTags := "<Rule><Filter><And>" + strings.Repeat("<Tag/>", 1000) + "</And></Filter></Rule>"
+	// The variable "unknown" is the target of an upload that does not exist.
 	unknown := "/box/none?uploadId=" + strings.Repeat("0", 32)
 	return []expensive{
 		send("DeleteObjects: 150,000 keys", "POST", "/ruled?delete", full("Delete", "<Object><a/></Object>", 3_100_000),
@@ -130,6 +133,7 @@ func (s *site) expensiveDocuments() []expensive {
 			ask: ask{method: "POST", target: unknown, body: parts}, status: 404, code: "NoSuchUpload"},
 		send("CompleteMultipartUpload: empty parts", "POST", unknown,
 			full("CompleteMultipartUpload", "<Part/>", 4_100_000), malformed),
+		// The 1,000 rules are allowed. The element after the root makes the document malformed.
 		send("PutBucketLifecycleConfiguration: 1,000 rules with 10 tags", "PUT", "/ruled?lifecycle",
 			full("LifecycleConfiguration", rule, 1000*len(rule))+"<End/>", malformed),
 		send("PutBucketLifecycleConfiguration: 160,000 tags", "PUT", "/ruled?lifecycle",

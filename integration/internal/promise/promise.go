@@ -257,6 +257,7 @@ func (w *Watch) status(want State, says string) (Advice, error) {
 	if onlyError {
 		return Advice{w.T, out}, nil
 	}
+	// Take the line below the one that has the text in "says".
 	_, rest, _ := strings.Cut(out[strings.Index(out, says):], "\n")
 	text, _, _ := strings.Cut(rest, "\n")
 	return Advice{w.T, strings.TrimSpace(text)}, nil

@@ -170,6 +170,7 @@ func (h *Host) ServicePids() []int { return h.Pids("ostor-ns", "ostor-os", "osto
 func (h *Host) SignalPids(sig syscall.Signal, pids ...int) {
 	h.t.Helper()
 	if len(pids) > 0 {
+		// fmt.Sprint prints the slice as "[1 2]", so cut the brackets off.
 		h.Run(fmt.Sprintf("kill -%d %s || true", sig, strings.Trim(fmt.Sprint(pids), "[]")))
 	}
 }

@@ -120,6 +120,7 @@ func (i *IsolatedHost) shell(script string) *exec.Cmd {
 		"bash", "-ec", script)
 	cmd.Env = append(programs.Environ(), "PATH="+i.files+":"+string(programs)+":"+os.Getenv("PATH"))
 	cmd.Env = append(cmd.Env, i.Env...)
+	// The password comes twice, for commands that ask to confirm it.
 	cmd.Stdin = strings.NewReader("correct horse\ncorrect horse\n")
 	return cmd
 }

@@ -97,6 +97,8 @@ func (m *Machine) Boot() {
 	defer func() { _ = notifications.Close() }()
 
 	m.groups = makeControlGroups(m.t, name)
+	// bootScript gets the machine's directory, the control groups to join, and after "--" the flags
+	// of nspawn.
 	cmd := exec.Command("sh", slices.Concat([]string{"-ec", bootScript, m.Dir}, m.groups, []string{"--"}, m.options)...)
 	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET=@"+name)
 	nspawn, err := harness.Launch(harness.EndWithParent(cmd, syscall.SIGTERM))

@@ -31,6 +31,7 @@ func StartService(t T, command func() *exec.Cmd) *Service {
 // Start starts a service that does not run, and waits until it is ready.
 func (s *Service) Start() {
 	s.t.Helper()
+	// SIGKILL is the signal that ends the process at the end of the test.
 	s.Process = harness.Start(s.t, s.command(), syscall.SIGKILL)
 	line := s.Ready(s.t, harness.AnyLine, Timeout)[0]
 	// A server prints "ready ADDRESS", perhaps with more words. Other first lines leave Address

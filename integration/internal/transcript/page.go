@@ -57,6 +57,8 @@ func Sections(t testing.TB, page string) (all []Section) {
 		last := &all[len(all)-1]
 		// The block is either fenced or indented, so one of these two texts is empty.
 		fenced := m[2]
+		// Remove the indentation from each line. The added line break lets the first line match
+		// too, and is cut off again.
 		unindented := strings.ReplaceAll("\n"+m[3], "\n    ", "\n")[1:]
 		last.Blocks = append(last.Blocks, fenced+unindented)
 	}

@@ -55,7 +55,8 @@ const (
 	putIf kind = "put if"
 )
 
-// conditions returns the headers If-Match and If-None-Match.
+// conditions returns the headers If-Match and If-None-Match for a conditional write, which expects
+// either the ETag in s.want or no object. A header that is not needed is nil.
 func (s step) conditions() (match, noneMatch *string) {
 	switch {
 	case s.kind != putIf:

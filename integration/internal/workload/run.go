@@ -82,6 +82,7 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 			c := newClient(g)
 			// Start does not wait for the clients of a doomed gateway, which may be frozen already.
 			hasBegun := func() {}
+			// Only the clients of surviving gateways are in the group r.working.
 			if group == &r.working {
 				begun.Add(1)
 				hasBegun = begun.Done

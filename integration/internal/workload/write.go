@@ -14,6 +14,7 @@ import (
 func (w *Workload) Write(ctx context.Context, clients, changes int, cut func()) error {
 	w.runs++
 	clients *= len(w.gateways)
+	// Each client gets a list of its keys, which it keeps for later calls of Write.
 	for len(w.written) < clients {
 		w.written = append(w.written, nil)
 	}

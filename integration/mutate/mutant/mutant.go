@@ -27,6 +27,8 @@ var (
 	seen      [1 << 16]atomic.Bool
 )
 
+// init limits the memory of a process that runs with a mutation. If that fails, the tests run
+// without the limit.
 func init() {
 	if active != 0 {
 		limit := syscall.Rlimit{Cur: maxMemory, Max: maxMemory}
@@ -50,6 +52,7 @@ func openReached() *os.File {
 // On reports whether the mutation id is switched on, and records that the test has reached it. Call
 // it only where the mutation would make a difference.
 func On(id int) bool {
+	// If the test is being measured, write each id to the file once.
 	if reached != nil && !seen[id].Swap(true) {
 		fmt.Fprintln(reached, id)
 	}
