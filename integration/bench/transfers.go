@@ -287,6 +287,8 @@ func (r *transferRun) uploadUncached(cl *client) (path string, err error) {
 // delay. For each further delay it has the time, and the rate as a share of the rate with the first
 // delay.
 func (r *transferRun) print(out table) {
+	// cells returns the first columns of a line. The last two are the time in milliseconds, and the
+	// rate in MiB/s.
 	cells := func(name, side string, seconds float64) string {
 		return fmt.Sprintf("%s\t%s\t%s\t%.2f\t%.1f", r.wiring, name, side, seconds*1000,
 			float64(r.size)/(1<<20)/seconds)

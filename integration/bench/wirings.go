@@ -47,6 +47,7 @@ func (d *deployment) boot(run wiring) error {
 	if err := run(d); err != nil {
 		return err
 	}
+	// Record the store's directory and the ids of all its processes for the measurements.
 	d.c.dir = d.dir
 	d.c.pids = nil
 	for _, p := range d.running {

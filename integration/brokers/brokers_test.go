@@ -65,6 +65,7 @@ func TestBrokers(t *testing.T) {
 			stopped := make(chan struct{})
 			restart, ctx := errgroup.WithContext(t.Context())
 			for round := 0; len(pending) > 0 && ctx.Err() == nil; round++ {
+				// events/atOnce is the number of rounds if no delivery fails.
 				if round == events/atOnce/2 {
 					restart.Go(func() error {
 						b.stop()
@@ -173,12 +174,14 @@ func check(t *testing.T, messages []stored, events, keys int) {
 		if err != nil || (!repeated && !isNext) {
 			t.Fatalf("event %d of %s follows event %d", n, o.Key, last[o.Key])
 		}
+		// The id must have been seen before if, and only if, the event is a repetition.
 		if m.id == "" || ids[m.id] != repeated {
 			t.Fatalf("event %d has the id %q; repeated: %t", n, m.id, repeated)
 		}
 		last[o.Key] = n
 		ids[m.id] = true
 	}
+	// The last round of events has one for each key, so each key must have reached that round.
 	for key, n := range last {
 		if n < int64(events-keys) {
 			t.Errorf("the last event of %s is %d of %d", key, n, events)

@@ -25,6 +25,7 @@ func kafka(t *testing.T) *broker {
 	must.Succeed(t, err)
 	start := func() (err error) {
 		c, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.DataDir(dir), kfake.SyncWrites(),
+			// The topic has three partitions.
 			kfake.SeedTopics(3, "events"), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", user, secret),
 			kfake.TLS(&tls.Config{Certificates: []tls.Certificate{pair}}))
 		return err
@@ -42,6 +43,7 @@ func kafka(t *testing.T) *broker {
 			fetched := reader.PollFetches(t.Context())
 			must.Succeed(t, fetched.Err())
 			fetched.EachRecord(func(r *kgo.Record) {
+				// The only header of a record is the id of its message.
 				all = append(all, stored{string(r.Headers[0].Value), r.Value})
 				events[string(r.Value)] = true
 			})

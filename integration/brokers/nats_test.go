@@ -47,6 +47,8 @@ func jetStream(t *testing.T) *broker {
 	}
 	more := func(t *testing.T) {
 		to := func(subject string) string { return url("nats", p.port, subject) }
+		// Only with JetStream does the sender wait for a stream to store the event. So only then
+		// does it notice that the subject has no stream.
 		takes(t, to("no.stream?jetstream=0"), "k")
 		refuses(t, to("no.stream?jetstream=yes"), "no stream takes")
 		refuses(t, to("denied"), "Permissions Violation")

@@ -132,13 +132,15 @@ func (p *rabbit) test(t *testing.T) {
 	}
 	testLogin(t, url("mqtt", p.mqtt, "events/s3"))
 
-	// Let the user write only to the default exchange.
+	// Let the user write only to the default exchange. After the user and the virtual host come the
+	// patterns of what the user may configure, write and read.
 	must.Succeed(t, p.call(`rabbit_auth_backend_internal:set_permissions(<<"`+user+
 		`">>, <<"/">>, <<".*">>, <<"^amq.default$">>, <<".*">>, <<"test">>)`))
 	refuses(t, url("amqp", p.port, "?exchange=amq.topic&key=events.s3"), "ACCESS_REFUSED")
 	if try(t, url("mqtt", p.mqtt, "events/s3"), time.Second) == nil { // The broker denies it without a reply.
 		t.Error("a denied message of MQTT 3.1.1 counts as delivered")
 	}
+	// The default exchange still takes events. %2F is the escaped name of the virtual host "/".
 	takes(t, url("amqp", p.port, "%2F?key=events"), "k")
 
 	// A broker that is low on memory blocks its publishers. The timeout grows until the sender has

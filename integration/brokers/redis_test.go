@@ -17,12 +17,15 @@ import (
 // that sends Redis a command.
 func startRedis(t *testing.T, args ...string) (p *process, do func(command string, args ...any) (any, error)) {
 	p = newProcess(t)
+	// The last line of arguments defines the user: it is enabled, has this password, and may use
+	// all keys, only the channel "events", and all commands.
 	p.args = append([]string{need(t, "redis-server"), "--bind", "127.0.0.1", "--port", strconv.Itoa(p.port),
 		"--tls-port", strconv.Itoa(p.tls), "--tls-cert-file", certificate, "--tls-key-file", certificate,
 		"--tls-auth-clients", "no", "--dir", p.dir, "--appendonly", "yes",
 		"--user", user, "on", ">" + secret, "~*", "&events", "+@all"}, args...)
 	must.Succeed(t, p.start())
 	return p, func(command string, args ...any) (any, error) {
+		// Database 2 is the one to which the tests send their events.
 		c, err := redis.Dial("tcp", p.address(), redis.DialUsername(user), redis.DialPassword(secret),
 			redis.DialDatabase(2))
 		must.Succeed(t, err)
@@ -49,9 +52,13 @@ func redisList(t *testing.T) *broker {
 	}
 	return &broker{url: url("rediss", p.tls, "2?list=events"), plain: url("redis", p.port, "2?channel=events"),
 		start: p.start, stop: p.stop, read: read, more: func(t *testing.T) {
+			// The key "events" holds a list, the user may not publish to the channel "denied", and
+			// there is no database 99.
 			refuses(t, url("redis", p.port, "2?stream=events"), "WRONGTYPE")
 			refuses(t, url("redis", p.port, "2?channel=denied"), "NOPERM")
 			refuses(t, url("redis", p.port, "99?list=events"), "out of range")
+			// Redis also refuses events if its memory is full, if it is a replica, and if it has no
+			// command to log in.
 			_, err := do("CONFIG", "SET", "maxmemory", 1)
 			must.Succeed(t, err)
 			refuses(t, url("redis", p.port, "2?list=events"), "OOM")

@@ -138,6 +138,7 @@ func TestChart(t *testing.T) {
 func TestGuide(t *testing.T) {
 	t.Parallel()
 	text := read(t, "../../docs/kubernetes.md") + read(t, "../../docs/reference/helm.md")
+	// Each piece but the first begins with a block of YAML.
 	blocks := strings.Split(text, "\n```yaml\n")[1:]
 	if len(blocks) < 5 {
 		t.Fatalf("the pages have only %d blocks of YAML", len(blocks))
@@ -161,6 +162,8 @@ func TestGuide(t *testing.T) {
 // TestSchema checks that the chart's schema refuses wrong values.
 func TestSchema(t *testing.T) {
 	t.Parallel()
+	// The mistakes are a misspelt key, a cluster without hosts, a size without a unit, and two keys
+	// that the chart does not have.
 	for _, text := range []string{"cluster: {enable: true}", "cluster: {hosts: 0}", "storage: {size: 100}",
 		"rootUser: {password: secret}", "replicas: 3"} {
 		if _, err := helm(t, text, "template", "ostor"); err == nil || !strings.Contains(err.Error(), "schema") {

@@ -51,6 +51,7 @@ func TestDeclaredModes(t *testing.T) {
 // buckets, policies and keys.
 func TestWrongDeclaredValues(t *testing.T) {
 	t.Parallel()
+	// The third text is invalid because YAML reads the name "no" as a boolean.
 	for _, text := range []string{"user: []", "users: [{name: a, write: [b]}]", "users: [{name: no}]",
 		"buckets: [{name: box, quota: 10}]", "policies: [{name: a, policyFile: a.json}]", "customers: [{quota: 1TB}]",
 		"ownerKeys: [{accessKey: abc, secretKey: in-the-values}]", "ownerKeys: [{accessKey: abc, secretFile: a}]"} {

@@ -12,7 +12,8 @@ import (
 func TestIngressAllowsForHeldRequests(t *testing.T) {
 	t.Parallel()
 	const prefix = "nginx.ingress.kubernetes.io/proxy-"
-	// read and send are the expected timeouts, in seconds.
+	// The fields "read" and "send" are the expected timeouts, in seconds. The chart uses three
+	// times hold-for plus 30, and at least 300.
 	for _, tc := range []struct{ settings, annotations, read, send string }{
 		{"", "", "300", "300"},
 		{"hold-for: 0", "", "300", "300"},

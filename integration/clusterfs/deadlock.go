@@ -69,6 +69,7 @@ func readWhileOpened(writer, reader fsbackend.FS, name string) error {
 	defer f.Close()
 	var both errgroup.Group
 	both.Go(func() error {
+		// Open the file at a random moment, so that some opens come while the read is under way.
 		time.Sleep(rand.N(20 * time.Millisecond))
 		return writeLastByte(writer.Open(name))
 	})

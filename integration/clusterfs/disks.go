@@ -97,6 +97,7 @@ func (r *rack) settle() error {
 			return err
 		}
 	}
+	// Sync the file system with the images last, because the syncs of the disks write to it.
 	for _, d := range append(slices.Clone(r.disks), r.images) {
 		if _, err := command(timeout, "sync", "-f", d.dir); err != nil {
 			return err

@@ -241,6 +241,7 @@ func signalAll(sig syscall.Signal) error {
 		return errors.New("the run is not in a namespace of its own")
 	}
 	err := syscall.Kill(-1, sig)
+	// ESRCH means that there is no other process.
 	if errors.Is(err, syscall.ESRCH) {
 		return nil
 	}

@@ -43,6 +43,7 @@ func (fs *filesystem) Freeze(mount int) error {
 	return fs.script(time.Minute, "silence_client", fmt.Sprint(pid))
 }
 
+// Thaw lets the client of a mount continue after Freeze.
 func (fs *filesystem) Thaw(mount int) error {
 	if err := fs.endSilence(); err != nil {
 		return err
@@ -72,6 +73,7 @@ func (fs *filesystem) Break(mount int) error {
 
 // Mend mounts the file system again for a host, unless the host's mount still works.
 func (fs *filesystem) Mend(mount int) error {
+	// Mend itself ends the fault, so nothing is left to undo if the row fails later.
 	fs.undo = nil
 	// Give a thawed client time to send its late writes, and to learn of its eviction.
 	time.Sleep(5 * time.Second)
@@ -141,6 +143,7 @@ func (fs *filesystem) ReturnServer() error {
 	return fs.script(time.Minute, "return_storage")
 }
 
+// Used returns the bytes that count against the quota of a directory.
 func (fs *filesystem) Used(dir string) (int64, error) {
 	printed, err := command(time.Minute, "bash", fs.scriptFile(), "used", dir)
 	if err != nil {

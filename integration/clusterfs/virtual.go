@@ -35,6 +35,7 @@ func moveToMachine(cmd *exec.Cmd, mount int) {
 	if cmd.Args[0] == "bash" { // the machines have only BusyBox
 		cmd.Args[0] = "sh"
 	}
+	// The first argument only names the copy of this program, which sends the line to the machine.
 	line := rig.Quote(append(words, cmd.Args...)...)
 	cmd.Path = "/proc/self/exe"
 	cmd.Args = []string{"test-clusterfs", "-machine", machineIP(mount), "-command", line}

@@ -22,6 +22,7 @@ import (
 // it, and dismantles it.
 func cliCluster(s *cliSession) {
 	s.isolate()
+	// A command that asks for a new password reads it twice from standard input.
 	s.stdin = "a-long-password\na-long-password\n"
 	s.vars["DIR"] = s.expand("$TMP/mount/ostor")
 	// Clear OSTOR_MOUNT, so that the commands must find the storage themselves.
@@ -45,6 +46,7 @@ func cliCluster(s *cliSession) {
 	// remove it and the gateway.
 	added := s.read(ctl + "add-services -V $VOLUME --os-count 1 --no-balance" + replica)
 	s.vars["ADDED"] = regexp.MustCompile(`\b10[0-9a-f]{14}\b`).FindString(added.stdout)
+	// The added object server is the fourth active service.
 	s.await(ctl+"agent-status", "ACTIVE", 4)
 	s.shape(ctl + "balance-objects -V $VOLUME")
 	s.exact(ctl + "remove-service $ADDED" + replica)
@@ -58,6 +60,8 @@ func cliCluster(s *cliSession) {
 	s.shape(ctl + "get-config -V" + replica)
 	s.exact(ctl + "drain-host one" + replica)
 	s.exact(ctl + "undrain-host one" + replica)
+	// Add a second volume, and remove the first. The new gateway is for the second volume, whose id
+	// is 0100000000000002.
 	s.text(ctl + "add-vol --type OBJ -s $TMP/mount --os-count 1 --ns-count 1" + replica)
 	s.shape(ctl + "remove-vol $VOLUME --delete-everything-in $VOLUME" + replica)
 	s.text(ctl + "add-s3gw -a 127.0.0.1:9001 -V 0100000000000002" + replica)
@@ -157,6 +161,7 @@ func (s *cliSession) isolate() {
 	// alive. Detach them, except for a mount that holds the programs.
 	mounts, err := os.ReadFile("/proc/thread-self/mounts")
 	for line := range strings.Lines(string(mounts)) {
+		// The second field of a line is the mount point.
 		point := strings.Fields(line)[1]
 		isTemporary := strings.HasPrefix(point, os.TempDir()+"/")
 		holdsPrograms := strings.HasPrefix(string(s.store.Programs), point)

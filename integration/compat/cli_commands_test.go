@@ -46,6 +46,7 @@ func TestCommandLines(t *testing.T) {
 			c.command(name)
 		}
 		for program := range c.oldSource.Programs {
+			// c.command has already reported a program that is gone.
 			if source.Programs[program] != nil {
 				c.program(program)
 			}
@@ -292,6 +293,8 @@ func (c cliComparison) configuration(t *testing.T) {
 		if strings.HasPrefix(name, "OSTOR_") {
 			s.store.Env = append(s.store.Env, name+"=")
 		}
+		// A variable is also read if its name belongs to a configuration key, as OSTOR_HOLD_FOR
+		// does to hold-for.
 		isKey := c.source.Keys[strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(name, "OSTOR_"), "_", "-"))] != ""
 		// If the release mentioned a variable only in its help, it is enough that today's help
 		// mentions it too.

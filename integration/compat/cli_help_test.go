@@ -125,6 +125,7 @@ func (h *cliHelp) textOf(line string) string {
 	}
 	words := strings.Fields(line + " --help")
 	cmd := h.programs.Command(words[0], words[1:]...)
+	// Run the program with an empty environment. With nil, it would inherit the test's variables.
 	cmd.Env = []string{}
 	text, err := harness.Output(cmd)
 	if err != nil {
@@ -241,6 +242,7 @@ func cliParseFlag(m []string) cliFlag {
 func cliExitCodes(help string) (codes []string) {
 	_, text, _ := strings.Cut(help, "Exit codes")
 	text, _, _ = strings.Cut(text, "\n\n")
+	// Each code follows a colon or a semicolon, as in "Exit codes: 0 success; 1 failure".
 	for _, m := range regexp.MustCompile(`[:;]\s(\d+)\s`).FindAllStringSubmatch(text, -1) {
 		codes = append(codes, m[1])
 	}

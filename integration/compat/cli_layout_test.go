@@ -36,6 +36,7 @@ func layoutOf(lines []string) (tables []pipeTable, text []string) {
 		switch {
 		case line == "":
 			inTable = false
+		// A row of masked values, such as "ID KEY", is in capitals too, but is no heading.
 		case heading.MatchString(line) && !maskRow.MatchString(line):
 			inTable = true
 			tables = append(tables, pipeTable{heading: line, first: i == 0})
@@ -141,6 +142,7 @@ func TestBrokenInPipe(t *testing.T) {
 	const released = text + hosts + users
 	for now, want := range map[string]string{
 		released: "",
+		// New lines, tables and rows are allowed, and so are additions at the end of a line.
 		"total N|new|more||SENT BY||HOST REQ CPU|b N|a N N||" + users: "",
 
 		released + "||SENT BY|web N":        "the table USER REQ does not end the output",

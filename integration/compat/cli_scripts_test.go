@@ -110,6 +110,8 @@ func cliCompareResults(d *cliDifferences, release string, old, now map[string]cl
 		if is.Code != was.Code {
 			d.add(release, fmt.Sprintf("%s: the exit code is %d, not %d", line, is.Code, was.Code))
 		}
+		// d.add reports whether a difference is intended. If one is not, log today's output to help
+		// with the failure.
 		excused := true
 		for _, fact := range is.lacks(was) {
 			if !d.add(release, fmt.Sprintf("%s: %s is gone", line, fact)) {
@@ -205,6 +207,7 @@ func cliUsers(s *cliSession) {
 	s.fails("ostor-ctl put-settings ostor.nothing=1")
 	s.fails("ostor-ctl put-settings ostor.sigv2.enabled=maybe")
 	s.fails("ostor-ctl get-settings $TMP/nothing")
+	// A repair is refused while the store runs.
 	s.fails("ostor-ctl fsck --repair")
 	s.fails("ostor serve --config $TMP/nothing.yaml")
 	s.shape("ostor config")
@@ -262,6 +265,7 @@ func cliEveryday(s *cliSession) {
 	s.shape("ostor backup $DIR backup --key-file key --rate unlimited --keep 30d", "contents", "encrypted")
 	s.shape("ostor backup --list backup --key-file key", "complete", "contents")
 	s.shape("ostor restore backup $DIR --key-file key --bucket photos --as copy", "buckets", "bytes")
+	// The source and the destination are swapped, so this command must fail.
 	s.fails("ostor restore $DIR backup")
 	s.shape("ostor restore backup new --key-file key", "buckets", "bytes", "contents")
 	s.shape("ostor status --mount $DIR")
@@ -391,6 +395,8 @@ func cliDamage(t *testing.T, name string) {
 	}
 	defer f.Close()
 	b := make([]byte, 4<<20)
+	// A pool file may be shorter than the buffer, so ignore the error and use the bytes that were
+	// read.
 	n, _ := f.ReadAt(b, 0)
 	for at := 0; at < n; at += 64 << 10 {
 		if bytes.HasPrefix(b[at:], []byte("contents")) {

@@ -144,6 +144,7 @@ func (s *cliSession) shape(line string, values ...string) cliOutput {
 		return cliOutput{}
 	}
 	line += " --json"
+	// Skip the line if this version lacks its command or one of its flags.
 	if !s.has(line) {
 		return cliOutput{}
 	}
@@ -175,6 +176,7 @@ func (s *cliSession) exact(line string) cliOutput {
 // Later versions must keep these lines, but may append to them.
 func (s *cliSession) text(line string) {
 	s.t.Helper()
+	// An old release skips the line if it lacks the command or one of the flags.
 	if s.has(line) {
 		s.recordText(line, s.output(line))
 	}
@@ -239,7 +241,8 @@ func (s *cliSession) start(line string) (first cliOutput, stop func() string) {
 	return first, stop
 }
 
-// serve starts ostor serve, and sets $ENDPOINT, $ACCESS and $SECRET.
+// serve starts ostor serve, and sets $ENDPOINT, $ACCESS and $SECRET. The returned function stops
+// the server and returns its log.
 func (s *cliSession) serve() (stop func() string) {
 	s.t.Helper()
 	first, stop := s.start("ostor serve $DIR --listen 127.0.0.1:0 --json")

@@ -41,6 +41,8 @@ func cliSwitches(s *cliSession) {
 	// must have exactly the features in want: "sigv2", "cors", both or none.
 	try := func(variables, line, want string) {
 		s.t.Helper()
+		// Restore the environment afterwards. The argument is evaluated here, before the variables
+		// are added.
 		defer func(env []string) { s.store.Env = env }(s.store.Env)
 		s.store.Env = append(strings.Fields(variables), s.store.Env...)
 		s.vars["FREE"] = harness.FreeAddress(s.t)

@@ -292,6 +292,7 @@ func readFormatTable(t *testing.T) formatTable {
 				if m == nil {
 					continue // the cell is empty, so it lists no format
 				}
+				// m[1] is the name of the format, and m[2] has the numbers in its parentheses.
 				if table.cells[m[1]] == nil {
 					t.Fatalf("docs/reference/formats.md: the format %q needs a row in storedFormats", m[1])
 				}
@@ -358,6 +359,7 @@ func TestFormatTableOfReleases(t *testing.T) {
 	check := func(release string, versions formatVersions) {
 		column := slices.Index(table.releases, release)
 		for name, f := range storedFormats {
+			// The variable "first" keeps the versions that no earlier release has written.
 			first := slices.DeleteFunc(versions.of(f), func(v string) bool { return slices.Contains(written[name], v) })
 			written[name] = append(written[name], first...)
 			var listed []string

@@ -105,6 +105,7 @@ func recordMetrics(t *testing.T, v *version) metricRecord {
 		})
 	}
 	running.Wait()
+	// Let programs that have the same record of a metric share one entry.
 	for name, byProgram := range record.Metrics {
 		record.Metrics[name] = joinPrograms(byProgram)
 	}

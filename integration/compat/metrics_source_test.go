@@ -65,6 +65,7 @@ func declaredMetrics(t *testing.T, v *version) map[string]string {
 		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
 		must.Succeed(t, err)
 		ast.PreorderStack(file, nil, func(n ast.Node, stack []ast.Node) bool {
+			// Take only a string that is a metric's name as a whole.
 			if s, ok := n.(*ast.BasicLit); ok && quotedMetricName.FindString(s.Value) == s.Value {
 				all[strings.Trim(s.Value, `"`)] = metricDeclaration(stack)
 			}

@@ -123,6 +123,8 @@ func aclCases() section {
 			get("/{b}/k").by(alt).shows("x"),
 			put("/{b}/k?acl", "").with(`x-amz-grant-read: uri="` + allUsers +
 				`", id="{other}" , emailAddress={altmail}`),
+			// Replies show alt's email address instead of alt's id as the name, because the grant
+			// has named that address.
 			get("/{b}/k?acl").shows(strings.Replace(shownACL("main", allUsers, "READ", "other", "READ", "alt", "READ"),
 				"{altname}", "{altmail}", 1)),
 			get("/{b}/k").by(nobody).shows("x"),
@@ -330,6 +332,7 @@ func badACLs() []step {
 			aclDocument("{main}", strings.Replace(full, "CanonicalUser", "Group", 1))} {
 			steps = append(steps, put(target, doc).fails(400, "MalformedACLError"))
 		}
+		// These grantees are well-formed XML, but name no existing user or group.
 		for _, grantee := range []string{"_foo", "0000000000000001", allUsers + "x", "http://x/"} {
 			steps = append(steps,
 				put(target, aclDocument("{main}", grantDocument(grantee, "READ"))).fails(400, "InvalidArgument"),
@@ -370,6 +373,7 @@ func grantsToAddresses() []step {
 	named := strings.ReplaceAll(aclDocument("{main}", grantDocument("{alt}", "READ")), "</ID>",
 		"</ID><DisplayName>{othermail}</DisplayName>")
 	return []step{
+		// A bucket, an object and a copy get the grant, from a header or from a document.
 		put("/{c}", "").with(header), granted("/{c}?acl"), get("/{c}").by(alt),
 		put("/{b}?acl", document), granted("/{b}?acl"),
 		put("/{b}/k", "x").with(header), granted("/{b}/k?acl"), get("/{b}/k").by(alt),
@@ -383,8 +387,10 @@ func grantsToAddresses() []step {
 		put("/{b}/moved?acl", writtenBack), granted("/{b}/moved?acl"),
 		put("/{b}?acl", writtenBack), granted("/{b}?acl").hides("{othermail}"), byID("/{b}?acl").by(other),
 		put("/{b}?acl", writtenBack).by(other), granted("/{b}?acl"),
+		// Once the grant has been removed, a new grant by id does not bring the address back.
 		put("/{b}?acl", "").with("x-amz-acl: private"), put("/{b}?acl", writtenBack), byID("/{b}?acl"),
 		put("/{b}/k", "x"), put("/{b}/k?acl", named), byID("/{b}/k?acl").hides("{othermail}", "{altmail}"),
+		// Multipart uploads, the grants for access logs and forms take an address too.
 		post("/{b}/large?uploads", "").with(header).save("u=UploadId"),
 		put("/{b}/large?partNumber=1&uploadId={u}", "bar"),
 		post("/{b}/large?uploadId={u}", "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+barETag+
@@ -548,6 +554,7 @@ func accessCases() section {
 					may(head("/{b}"), lists),
 					may(put("/{b}/new", "newcontent"), writes),
 					may(del("/{b}/new"), writes),
+					// An anonymous client may never begin a multipart upload.
 					may(post("/{b}/new?uploads", ""), writes && w != nobody),
 					may(get("/{b}?acl"), ownerOnly),
 					may(get("/{b}/listed?acl"), ownerOnly),

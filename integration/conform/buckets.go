@@ -121,6 +121,8 @@ func bucketCases() section {
 	missing[len(missing)-1].has = nil
 	return section{"bucket", []testCase{
 		{"create again", []step{
+			// The owner may create an existing bucket again, and it keeps its objects. But the
+			// request must have the same ACL, and must ask for no setting that the bucket lacks.
 			put("/{b}/key", "content"),
 			put("/{b}", "").replyHeader("Location: /{b}", "x-amz-bucket-arn: arn:aws:s3:::{b}"),
 			head("/{b}").replyHeader("x-amz-bucket-arn: arn:aws:s3:::{b}"),

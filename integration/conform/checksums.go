@@ -268,11 +268,13 @@ func (a *algorithm) uploadSteps(full bool) []step {
 		return put("/{b}/k?partNumber="+n+"&uploadId={u}", body).with(a.header(a.text(body))).
 			replyHeader(a.header(a.text(body))).save(save + "=@Etag")
 	}
+	// named returns the XML of a part for CompleteMultipartUpload, with the checksum of body.
 	named := func(n, tag, body string) string {
 		return "<Part><PartNumber>" + n + "</PartNumber><ETag>" + tag + "</ETag>" + a.element(a.text(body)) + "</Part>"
 	}
 	doc := "<CompleteMultipartUpload>" + named("1", "{e1}", one) + named("2", "{e2}", two) + named("3", "{e3}", three) +
 		"</CompleteMultipartUpload>"
+	// In the document "wrong", part 1 has the checksum of part 2.
 	wrong := "<CompleteMultipartUpload>" + named("1", "{e1}", two) + named("2", "{e2}", two) +
 		named("3", "{e3}", three) + "</CompleteMultipartUpload>"
 	complete := post("/{b}/k?uploadId={u}", doc)
@@ -289,6 +291,8 @@ func (a *algorithm) uploadSteps(full bool) []step {
 			"</Part></CompleteMultipartUpload>").with(a.header(single))
 	}
 	last := []step{listed("").shows("<Checksum" + a.name + ">"), ranged("0-", a.text(three))}
+	// A composite upload first refuses a part without a checksum, and one with a checksum of
+	// another algorithm. It then completes with the right checksum.
 	if !full {
 		another := algCRC64
 		last[0] = listed(a.element(a.text(three))).shows("<Checksum" + a.name + ">")

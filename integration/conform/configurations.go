@@ -53,6 +53,7 @@ func configurationCases() section {
 			put("/{b}?accelerate", accelerate("enabled")).fails(400, "MalformedXML"),
 			put("/{b}?accelerate", accelerate("")).fails(400, "MalformedXML"),
 			put("/{b}?accelerate", "").fails(400, "MissingRequestBodyError"),
+			// A bucket with a dot in its name cannot be accelerated.
 			put("/{c}.dot", ""),
 			put("/{c}.dot?accelerate", accelerate("Enabled")).fails(400, "InvalidRequest"),
 			get("/{c}.dot?accelerate").hides("<Status>"),

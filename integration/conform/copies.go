@@ -91,6 +91,8 @@ func copyCases() section {
 				put("/{c}?policy", statement("Deny", `{"AWS":"{main}"}`, "s3:GetObject", "{c}/*", "")).by(alt).
 					gives(204),
 			},
+			// Neither a public ACL nor the absence of a key helps against the Deny. Below, the
+			// public ACL does not help either while ACLs are disabled.
 			refusedCopies("{c}/shown", "{c}/secret", "{c}/none"),
 			[]step{
 				del("/{c}?policy").by(alt),

@@ -291,6 +291,7 @@ func refusalsOfPages() []step {
 		put("/{b}/k?taging", "").fails(501, "NotImplemented"),
 		get("/{b}/k").with("If-Match: other").fails(412, "PreconditionFailed"),
 		get("/{b}/k").with("Range: bytes=5-").fails(416, "InvalidRange"),
+		// The form has a field for which its policy has no condition.
 		form{conditions: usual(), fields: usually("unsigned", "x")}.step().fails(403, denied),
 		post("/{b}", "--").by(nobody).with("Content-Type: multipart/form-data; boundary=b").
 			fails(400, "MalformedPOSTRequest"),

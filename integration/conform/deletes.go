@@ -89,6 +89,8 @@ func deleteCases() section {
 			remove(deletion(object("kept/k")+object("k"))).
 				shows("<Error><Key>kept/k</Key><Code>AccessDenied</Code>", "<Deleted><Key>k</Key>"),
 			get("/{b}/kept/k").exactly("x"),
+			// A delete without versioning has the value "null" in s3:versionid, so this Deny does
+			// not apply.
 			put("/{b}?policy", statement("Deny", `"*"`, "s3:DeleteObjectVersion", "{b}/*",
 				`"StringNotEquals":{"s3:versionid":"null"}`)).gives(204),
 			del("/{b}/kept/k"),
@@ -140,6 +142,8 @@ func deleteCases() section {
 			put("/{b}/k", "bar"),
 			do("DELETE", "/{b}/k").with("If-Match: badetag").fails(412, "PreconditionFailed"),
 			del("/{b}/k").with("If-Match: "+barETag, "x-amz-if-match-size: 3").replyHeader("x-amz-delete-marker: true"),
+			// The current version is a delete marker. A condition with an ETag then finds no key,
+			// but the condition "*" fails.
 			do("DELETE", "/{b}/k").with("If-Match: "+barETag).fails(404, "NoSuchKey"),
 			do("DELETE", "/{b}/k").with("If-Match: *").fails(412, "PreconditionFailed"),
 			do("DELETE", "/{b}/none").with("If-Match: *").fails(404, "NoSuchKey"),

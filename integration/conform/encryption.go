@@ -462,6 +462,8 @@ func customerKeyCases() section {
 			// Each request lacks some of the three headers of a key, or has a wrong value in one.
 			put("/{b}/k", "x").with(key[0], key[2]).fails(400, "InvalidArgument").shows(appropriate, argument),
 			put("/{b}/k", "x").with(key[2]).fails(400, "InvalidArgument").shows(appropriate),
+			// Cutting off the six characters of "AES256" leaves the algorithm's header without a
+			// value.
 			put("/{b}/k", "x").with(key[0][:len(key[0])-6]).fails(400, "InvalidArgument").shows(appropriate),
 			put("/{b}/k", "x").with(key[1:]...).fails(400, "InvalidArgument").shows("a valid encryption algorithm."),
 			put("/{b}/k", "x").with(key[0]+"0").with(key[1:]...).fails(400, "InvalidEncryptionAlgorithmError").
@@ -483,6 +485,8 @@ func customerKeyCases() section {
 			put("/{b}/k", "secret").with(key...),
 			copied.fails(400, "InvalidRequest"),
 			copied.with(customerKey("copy-source-", strings.Repeat("w", 32))...).fails(403, denied),
+			// Without a key for the destination the copy is not encrypted, so its ETag is the MD5
+			// of "secret".
 			copied.with(source...).shows("<ETag>&quot;5ebe2294ecd0e0f08eab7690d2a6ee69&quot;</ETag>").
 				replyHeader("x-amz-server-side-encryption-customer-algorithm:"),
 			get("/{b}/to").exactly("secret"),

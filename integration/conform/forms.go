@@ -174,6 +174,7 @@ func formCases() section {
 	add := func(name string, steps ...step) { cases = append(cases, testCase{name, steps}) }
 	add("anonymous",
 		bar(form{fields: plain}).fails(403, denied),
+		// The policy is "nobody" in base64. Without a signature, the form stays anonymous.
 		bar(form{fields: append(plain, "policy", "bm9ib2R5")}).fails(403, denied),
 		public,
 		bar(form{fields: plain}).replyHeader("ETag: "+barETag, "Content-Length:"),
@@ -214,6 +215,8 @@ func formCases() section {
 			read,
 			sign(form{conditions: usual(), fields: usually("x-ignore-foo", "bar")}),
 			sign(form{conditions: usual(), fields: usually(), after: []string{"submit", "Upload"}}),
+			// The server replaces ${filename} in a field with the file's name, without its
+			// directory.
 			sign(form{conditions: usual(),
 				fields:   []string{"key", "${filename}", "acl", "private", "Content-Type", "text/plain"},
 				filename: "foo.txt", file: "named"}),
@@ -231,9 +234,12 @@ func formCases() section {
 			sign(form{conditions: usual(`["starts-with","$tagging",""]`),
 				fields: usually("tagging", tagSet("a", "b"))}),
 			get("/{b}/foo.txt?tagging").shows(shownTags("a", "b")),
+			// The names of fields and operators may have any case.
 			sign(form{conditions: []string{`{"bUcKeT":"{b}"}`, `["StArTs-WiTh","$KeY","foo"]`, `{"AcL":"private"}`,
 				`["StArTs-WiTh","$CoNtEnT-TyPe","text/plain"]`, `["content-length-range",0,1024]`},
 				fields: []string{"kEy", "foo.txt", "aCl", "private", "Content-Type", "text/plain"}}),
+			// Keys may contain a backslash and a dollar sign. A policy can write the dollar sign as
+			// \$.
 			sign(form{conditions: []string{`{"bucket":"{b}"}`, `["starts-with","$key","\\$foo"]`, `{"acl":"private"}`},
 				fields: []string{"key", `\$foo.txt`, "acl", "private"}}),
 			get("/{b}/%5C%24foo.txt").shows("bar"),
@@ -242,6 +248,7 @@ func formCases() section {
 			get("/{b}/%24rose").shows("bar"),
 			sign(form{conditions: usual(`["eq","$success_action_status","201"]`),
 				fields: usually("success_action_status", "201")}).gives(201, "<Key>foo.txt</Key>"),
+			// These files of several MiB are within the range of sizes that their policies allow.
 			sign(form{conditions: []string{`{"bucket":"{b}"}`, `["starts-with","$key","foo"]`,
 				`["content-length-range",0,5242880]`}, fields: []string{"key", "foo.txt"},
 				file: strings.Repeat("foo", 1<<20)}),
@@ -249,6 +256,7 @@ func formCases() section {
 			sign(form{conditions: []string{`{"bucket":"{b}"}`, `["starts-with","$key","foo"]`,
 				`["content-length-range",4194304,12582912]`}, fields: []string{"key", "foo.txt"},
 				file: strings.Repeat("x", 4<<20+200)}),
+			// The server verifies a checksum or a Content-MD5 that the form has as a field.
 			sign(form{conditions: usual(),
 				fields: usually("x-amz-checksum-sha256", "/N4rLtulbouNPKwDUUIRJ8AEP1ocIuqFGGyjbTE=")}).
 				fails(400, "BadDigest"),
@@ -284,6 +292,8 @@ func formCases() section {
 				fails(403, denied),
 			sign(form{conditions: usual(), fields: usually("KEY", "twice")}).fails(400, "InvalidArgument"),
 			sign(form{to: "{b}/key", conditions: usual(), fields: usually()}).fails(405, "MethodNotAllowed"),
+			// In each of the next forms, the conditions and the fields do not match: a condition or
+			// a field is missing, or a value differs.
 			sign(form{conditions: []string{`["starts-with","$key","foo"]`, `{"acl":"private"}`,
 				`["starts-with","$Content-Type","text/plain"]`}, fields: usually()}).fails(403, denied),
 			sign(form{conditions: usual(`["starts-with","$x-amz-meta-foo","bar"]`), fields: usually()}).

@@ -40,13 +40,17 @@ func habitCases() section {
 			first, remove(deletion("<Quiet/>" + object("k"))).shows("<Deleted><Key>k<"), gone,
 			first, remove(deletion("<Quiet" + null + object("k", "<VersionId"+null))).shows("<Deleted>"), gone,
 			cors("<MaxAgeSeconds/>"), cors("<ID" + null + "<MaxAgeSeconds" + null),
+			// An empty element counts as false, and the value T as true.
 			put("/{b}?publicAccessBlock", "<PublicAccessBlockConfiguration><BlockPublicAcls/>"+
 				"<IgnorePublicAcls>T</IgnorePublicAcls></PublicAccessBlockConfiguration>"),
 			get("/{b}?publicAccessBlock").shows("<BlockPublicAcls>false<", "<IgnorePublicAcls>true<"),
+			// An empty size in a filter is refused.
 			put("/{b}?lifecycle", lifecycleRules(lifecycleRule("all", "<ObjectSizeGreaterThan"+null,
 				"<Expiration><Days>1</Days></Expiration>"))).fails(400, "MalformedXML"),
 		}},
 		{"roots and separators", []step{
+			// The server accepts other names for the root element, commas and a literal \n between
+			// elements, and some additional elements. But it refuses text in a lifecycle filter.
 			first, remove("<DeleteObjectsRequest>" + object("k") + "," + object("l") + "</DeleteObjectsRequest>"), gone,
 			put("/{b}?versioning", `<?xml version="1.0"?>\n<BucketVersioningConfiguration>\n\t<Status>Enabled</Status>`+
 				"</BucketVersioningConfiguration>"),
@@ -66,9 +70,12 @@ func habitCases() section {
 			get("/{b}").with("Origin: https://b.test").replyHeader("Access-Control-Allow-Origin:"),
 		}},
 		{"policies of forms", []step{
+			// An unknown member of a policy is refused only if it looks like a condition, which
+			// would not be enforced.
 			policy(`"maxSize":1`).fails(400, "InvalidPolicyDocument"), policy(`"Version":"2012-10-17"`), unchanged,
 		}},
 		{"dates", []step{
+			// The first upload succeeds despite its date, because the key does not exist yet.
 			unmodified(put("/{b}/k", "new"), past), unmodified(put("/{b}/k", "newer"), future),
 			first.with("If-Modified-Since: " + past),
 			unmodified(put("/{b}/k", "x"), "yesterday").fails(400, "InvalidArgument"),
@@ -99,6 +106,8 @@ func habitCases() section {
 			put("/{b}/k?acl", "").by(alt).with("x-amz-acl: public-read", "If-Match: other").refused(),
 			get("/{b}/k").by(nobody).refused(),
 			put("/{b}/k?acl", "").with("x-amz-acl: public-read", "If-Match: "+barETag), unchanged.by(nobody),
+			// Parts, the abort of an upload, and the creation and deletion of a bucket accept these
+			// conditions without failing.
 			begin, upload.with("If-Match: " + barETag), upload.with("If-None-Match: *"),
 			del("/{b}/k?uploadId={u}").with("If-None-Match: *"),
 			put("/{c}", "").with("If-None-Match: *"), del("/{c}").with("If-Match: *"),
@@ -117,6 +126,7 @@ func habitCases() section {
 			form{fields: []string{"key", "k"}, file: "bar"}.step().with("Content-Range: bytes 0-2/3"), unchanged,
 		}},
 		{"switches", []step{
+			// The value 1 is accepted in the bypass header, but only "true" bypasses a retention.
 			first, del("/{b}/k").with("x-amz-bypass-governance-retention: 1"), gone,
 			put("/{c}", "").with("x-amz-bucket-object-lock-enabled: true"),
 			put("/{c}/k", "bar").withMD5().save("v=@x-amz-version-id").with("x-amz-object-lock-mode: GOVERNANCE",
@@ -128,6 +138,8 @@ func habitCases() section {
 			put("/{c}x", "").with("x-amz-bucket-object-lock-enabled: 0"), del("/{c}x").body("<Delete/>"),
 		}},
 		{"empty ACLs", []step{
+			// An empty ACL header counts as absent: for a new bucket or object, for PutObjectAcl,
+			// and for the conditions of a policy.
 			put("/{c}", "").with("x-amz-acl: "),
 			first.with("x-amz-acl: ", "x-amz-grant-read: "), get("/{b}/k?acl").shows(private),
 			put("/{b}/from", "bar").with("x-amz-acl: public-read"),
@@ -142,6 +154,8 @@ func habitCases() section {
 		}},
 		{"repeated parameters", []step{
 			first.with("x-amz-acl: public-read"), put("/{b}?acl", "").with("x-amz-acl: public-read-write"),
+			// An anonymous read may repeat a parameter, and the first value counts. A deletion must
+			// not repeat one.
 			get("/{b}/k?from=mail&from=feed").by(nobody).exactly("bar"),
 			get("/{b}?prefix=k&prefix=l").by(nobody).shows("<Prefix>k</Prefix>", "<Key>k</Key>"),
 			del("/{b}/k?from=mail&from=feed").by(nobody).fails(400, "InvalidArgument"), unchanged,

@@ -58,6 +58,7 @@ func headerCases() section {
 				fails(403, "InvalidAccessKeyId"),
 			bare(put("/{b}/k", "bar"), append(stamp, "Authorization: "+scope+"00")...).
 				fails(400, "AuthorizationHeaderMalformed"),
+			// These requests have dates of their own, and take only the payload's hash from stamp.
 			bare(put("/{b}/k", "bar"), "Authorization: "+scope+noSignature,
 				"x-amz-date: "+now.Add(-time.Hour).Format("20060102T150405Z"), stamp[1]).
 				fails(403, "RequestTimeTooSkewed").

@@ -38,7 +38,8 @@ func conditionKeyCases() section {
 	mode := []string{"x-amz-object-lock-mode: GOVERNANCE", "x-amz-object-lock-retain-until-date: " + until}
 
 	// Each row has a name, an action, a condition, an allowed request and a refused one. An allowed
-	// request may still fail for another reason than its rights.
+	// request may still fail for another reason than its rights. The refused request is step{} if
+	// no request can fail the condition. The test then negates the condition instead.
 	cases := []keyCase{
 		header("s3:x-amz-storage-class", "x-amz-storage-class", "STANDARD", ""),
 		header("s3:x-amz-acl", "x-amz-acl", "private", "public-read"),

@@ -34,6 +34,8 @@ func lifecycleCases() section {
 		"<NewerNoncurrentVersions>3</NewerNoncurrentVersions></NoncurrentVersionExpiration>"
 	return section{"lifecycle", []testCase{
 		{"typos", []step{
+			// A byte order mark before the document is accepted. The typos that follow are refused,
+			// and leave this configuration in place.
 			put("/{b}?lifecycle", "\ufeff"+lifecycleRules(lifecycleRule("one", "<Prefix>logs/</Prefix>", days))),
 			malformed(one("\n<prefix>logs/</prefix>", days)).shows("line 2: prefix is not an element of Filter"),
 			malformed(one("logs/", days)),

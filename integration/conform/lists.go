@@ -19,6 +19,7 @@ func objects(keys ...string) []step {
 func listed(query string, keys, prefixes []string, more ...string) []step {
 	var steps []step
 	for _, version := range []string{"", "list-type=2"} {
+		// Trim drops the "&" if the version or the query is empty.
 		st := get("/{b}?" + strings.Trim(version+"&"+query, "&")).shows("<ListBucketResult").shows(more...)
 		for _, k := range keys {
 			st = st.shows("<Key>" + k + "</Key>")

@@ -145,6 +145,8 @@ func lockCases() section {
 		{"modes", []step{
 			locked,
 			withRetention(version, "GOVERNANCE", soon),
+			// A change from governance to compliance mode needs the bypass header, and cannot be
+			// undone.
 			retain("COMPLIANCE", soon).locked(),
 			retain("COMPLIANCE", soon).with(bypass),
 			retain("GOVERNANCE", soon).locked(),
@@ -236,6 +238,8 @@ func lockCases() section {
 		{"who can lock", []step{
 			locked,
 			put("/{c}?policy", statement("Allow", `{"AWS":"{alt}"}`, "s3:PutObject", "{c}/*", "")).gives(204),
+			// The right to upload does not include the right to set a retention or a legal hold,
+			// whether it comes from a policy or an ACL.
 			put("/{c}/k", "x").by(alt),
 			withRetention(put("/{c}/k", "x").by(alt), "COMPLIANCE", late).fails(403, denied),
 			put("/{c}/k", "x").by(alt).with("x-amz-object-lock-legal-hold: ON").fails(403, denied),

@@ -74,6 +74,8 @@ func loggingCases() section {
 				shows("The owner for the bucket to be logged and the target bucket must be the same."),
 			// Logging can be enabled before the target bucket allows the logging service to write.
 			set(prefix),
+			// A target bucket must not be Requester Pays, and its block of public ACLs also applies
+			// to the grants for the logs.
 			put("/{b}?requestPayment", payment("Requester")),
 			set(prefix).fails(400, invalid),
 			put("/{b}?requestPayment", payment("BucketOwner")),
@@ -97,6 +99,7 @@ func loggingCases() section {
 			put("/{b}?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"),
 			put("/{b}?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"+
 				"</ObjectLockConfiguration>"),
+			// A target bucket may have object lock, but no default retention.
 			set(prefix),
 			put("/{b}?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"+
 				"<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule>"+

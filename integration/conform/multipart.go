@@ -67,6 +67,7 @@ func multipartCases() section {
 				replyHeader("ETag: {etag}", "Content-Type: text/bla", "x-amz-meta-foo: bar",
 					fmt.Sprint("Content-Length: ", 10*mib+3), "x-amz-mp-parts-count:"),
 			get("/{b}").shows(fmt.Sprintf("<Size>%d</Size>", 10*mib+3)),
+			// This range has the last two bytes of part 1, and the first two of part 3.
 			get("/{b}/k").with(fmt.Sprintf("Range: bytes=%d-%d", 5*mib-2, 5*mib+1)).gives(206, "ef12").
 				replyHeader("Content-Length: 4"),
 			get("/{b}/k").with("Range: bytes=-4").gives(206, "xend"),
@@ -325,6 +326,8 @@ func uploadListCases() section {
 			},
 		)},
 		{"markers", join(begun, []step{
+			// The upload-id-marker must belong to the key in key-marker, but its upload may have
+			// ended.
 			get("/{b}?uploads&key-marker=a&upload-id-marker={z1}").fails(400, "InvalidArgument").
 				shows("<ArgumentName>upload-id-marker</ArgumentName>"),
 			get("/{b}?uploads&key-marker=none&upload-id-marker={a1}").fails(400, "InvalidArgument"),
@@ -332,7 +335,10 @@ func uploadListCases() section {
 			get("/{b}?uploads&key-marker=dir/x&upload-id-marker={x1}").times("<Upload>", 2),
 			get("/{b}?uploads&key-marker=a&upload-id-marker={x1}").fails(400, "InvalidArgument"),
 			begin("y%20y", "y2"),
+			// A client may send the key marker back URL-encoded, as it got it.
 			get("/{b}?uploads&key-marker=y%2520y&upload-id-marker={y2}&encoding-type=url").shows("{z1}"),
+			// An id without a hint of its key, as older releases made them, is accepted with any
+			// key.
 			get("/{b}?uploads&key-marker=dir/y&upload-id-marker=" + strings.Repeat("0123", 8)).shows("{z1}"),
 		})},
 		{"uploads of others", []step{

@@ -44,6 +44,8 @@ func notificationCases() section {
 			get("/{b}?notification").shows(none),
 			set(jpg, removed, tagged),
 			get("/{b}?notification").inOrder("<TopicConfiguration><Id>jpg</Id>", topic, created,
+				// The reply spells the name of the filter rule "Prefix", although the request had
+				// "prefix".
 				filter("Prefix", "images/", "Suffix", ".jpg"), "</TopicConfiguration>", removed, tagged),
 			set(rule("Topic", topic+created)),
 			get("/{b}?notification").shows(topic).hides("jpg", "<Id></Id>", "Filter"),

@@ -117,6 +117,8 @@ func objectCases() section {
 				"Expires:", "Content-Encoding:"),
 			put("/{b}/foo", "bar"),
 			get("/{b}/foo").replyHeader("x-amz-meta-meta1:"),
+			// Metadata that is not ASCII comes back as encoded words of RFC 2047. The server
+			// decodes such words in a request, and chooses the encoding of the reply itself.
 			put("/{b}/foo", "bar").with("x-amz-meta-m: Hello W\xc3\xb6rld"),
 			get("/{b}/foo").replyHeader("x-amz-meta-m: =?UTF-8?Q?Hello_W=C3=B6rld?="),
 			put("/{b}/foo", "bar").with("x-amz-meta-m: =?utf-8?q?=E6=97=A5?=", "x-amz-meta-n: =?UTF-8?Q?a_b?="),
@@ -125,6 +127,8 @@ func objectCases() section {
 			form{conditions: usual(`["starts-with","$x-amz-meta-m",""]`),
 				fields: usually("x-amz-meta-m", "Zo\u00eb\r\nand I")}.step(),
 			head("/{b}/foo.txt").replyHeader("x-amz-meta-m: =?UTF-8?Q?Zo=C3=AB=0D=0Aand_I?="),
+			// The limit of 2 KiB applies to the decoded value, in which each of these letters has
+			// two bytes.
 			put("/{b}/foo", "bar").with("x-amz-meta-m: =?UTF-8?Q?" + strings.Repeat("=C3=B6", 1023) + "?="),
 			put("/{b}/foo", "bar").with("x-amz-meta-m: =?UTF-8?Q?"+strings.Repeat("=C3=B6", 1024)+"?=").
 				fails(400, "MetadataTooLarge"),
@@ -153,10 +157,12 @@ func objectCases() section {
 			put("/{b}/"+long+"k", "x").fails(400, "KeyTooLongError").
 				shows("<Size>1025</Size><MaxSizeAllowed>1024</MaxSizeAllowed>"),
 			get("/{b}/"+long+"k").fails(400, "KeyTooLongError"),
+			// The limit counts bytes, and each of these letters has two.
 			put("/{b}/"+strings.Repeat("%C3%BC", 512), "x"),
 			put("/{b}/"+strings.Repeat("%C3%BC", 513), "x").fails(400, "KeyTooLongError"),
 		}},
 		{"invalid keys", []step{
+			// These keys are not valid UTF-8.
 			get("/{b}/%AE%8A-").fails(400, "InvalidURI").shows("<Message>Couldn't parse the specified URI.</Message>"),
 			put("/{b}/%FF", "x").fails(400, "InvalidURI"),
 			put("/{b}/a%C3", "x").fails(400, "InvalidURI"),
@@ -288,6 +294,8 @@ func readCases() section {
 			get("/{b}/k").with("Range: bytes=11-").fails(416, "InvalidRange"),
 			get("/{b}/k").with("Range: bytes=-0").fails(416, "InvalidRange"),
 			head("/{b}/k").with("Range: bytes=40-50").fails(416, ""),
+			// The server ignores a range that is malformed, has several parts or has another unit,
+			// and returns the whole object.
 			get("/{b}/k").with("Range: bytes=7-4").shows(text),
 			get("/{b}/k").with("Range: bytes=a-b").shows(text),
 			get("/{b}/k").with("Range: bytes=0-1,3-4").shows(text),
@@ -304,6 +312,8 @@ func readCases() section {
 			get("/{b}/k").with("Range: bytes=4-7", "If-Range: {tag}").gives(206, "cont"),
 			get("/{b}/k").with("Range: bytes=4-7", "If-Range: {at}").gives(206, "cont"),
 			get("/{b}/k").with("If-Range: {tag}").shows(text),
+			// If the If-Range names another ETag, a weak ETag or another date, the server ignores
+			// the range.
 			get("/{b}/k").with("Range: bytes=4-7", "If-Range: "+barETag).shows(text).
 				replyHeader("Content-Range:", "Content-Length: 11"),
 			get("/{b}/k").with("Range: bytes=4-7", "If-Range: W/{tag}").shows(text),

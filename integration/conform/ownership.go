@@ -93,11 +93,13 @@ func ownershipCases() section {
 		ownedCase("BucketOwnerPreferred"),
 		ownedCase("ObjectWriter"),
 		{"existing objects", []step{
+			// ACLs cannot be disabled while the bucket's ACL has a grant for another user.
 			put("/{b}?acl", "").with("x-amz-grant-write: id={alt}"),
 			put("/{b}?ownershipControls", ownership("BucketOwnerEnforced")).
 				fails(400, "InvalidBucketAclWithObjectOwnership"),
 			put("/{b}/k", "x").by(alt),
 			get("/{b}/k").fails(403, denied),
+			// With ACLs disabled, the object that alt has written belongs to the bucket's owner.
 			put("/{b}?acl", "").with("x-amz-acl: private"),
 			put("/{b}?ownershipControls", ownership("BucketOwnerEnforced")),
 			get("/{b}/k").shows("x"),

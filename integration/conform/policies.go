@@ -260,6 +260,8 @@ func policyCases() section {
 			put("/{b}/private/foo", "private/foo"),
 			set(allow("s3:GetObject", "{b}/*", "")),
 			put("/{c}", ""),
+			// Only the policy's resource must name the bucket {c}. The placeholder {B} keeps the
+			// source bucket out of that replacement, and becomes {b} afterwards.
 			put("/{c}?policy", strings.ReplaceAll(allow("s3:PutObject", "{b}/*",
 				`"StringLike":{"s3:x-amz-copy-source":"{B}/public/*"}`), "{b}", "{c}")).gives(204).
 				replaceContent("{B}", "{b}"),
@@ -330,6 +332,8 @@ func policyCases() section {
 			get("/{b}").by(alt).fails(403, denied),
 			get("/{b}?prefix=public/").by(alt),
 			get("/{b}?prefix=private/").by(alt).fails(403, denied),
+			// A user learns that an object is missing only if they may list its key as a prefix.
+			// Otherwise they get 403.
 			set(`{"Version":"2012-10-17","Statement":[
 				{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::{b}/*"},
 				{"Effect":"Allow","Principal":"*","Action":"s3:ListBucket","Resource":"arn:aws:s3:::{b}",

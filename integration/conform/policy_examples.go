@@ -46,11 +46,15 @@ func exampleCases() []testCase {
 			get("/{c}/k").shows("x"),
 			put("/{c}/copy", "").by(alt).with("x-amz-copy-source: {c}/k", fullControl),
 			post("/{c}/k?uploads", "").by(alt).with(fullControl).save("id=UploadId"),
+			// A part needs no ACL header if its upload had one. The id belongs to the key k, so it
+			// gives no right to another key.
 			put("/{c}/other?uploadId={id}&partNumber=1", "x").by(alt).fails(403, denied),
 			part.save("etag=@ETag"),
 			post("/{c}/k?uploadId={id}", parts).by(alt),
 			upload(fullControl, "x-amz-grant-read: id={other}").fails(403, denied),
 
+			// With only s3:PutObject, an upload may have an ACL that grants rights to nobody but
+			// the uploader and the bucket's owner.
 			policy(rule("Allow", "s3:PutObject", "")),
 			upload("x-amz-acl: private"),
 			upload("x-amz-acl: bucket-owner-read"),
@@ -86,6 +90,8 @@ func exampleCases() []testCase {
 			put("/{c}/k", "x").fails(403, denied),
 			put("/{c}/k", "x").with("If-None-Match: *"),
 			put("/{c}/copy", "").with("x-amz-copy-source: {c}/k").fails(403, denied),
+			// Only the completion creates the object, so the earlier requests of a multipart upload
+			// need no condition.
 			post("/{c}/parts?uploads", "").save("id=UploadId"),
 			put("/{c}/parts?uploadId={id}&partNumber=1", "").with("x-amz-copy-source: {c}/k"),
 			put("/{c}/parts?uploadId={id}&partNumber=1", "x").save("etag=@ETag"),
@@ -107,6 +113,8 @@ func exampleCases() []testCase {
 				`"NumericGreaterThan":{"s3:object-lock-remaining-retention-days":"200000"}`),
 				rule("Deny", "s3:PutObjectRetention", `"StringEquals":{"s3:object-lock-mode":"COMPLIANCE"}`),
 				rule("Deny", "s3:PutObjectLegalHold", `"StringEquals":{"s3:object-lock-legal-hold":"ON"}`)),
+			// The year 3000 is more than 200,000 days away. A date without a time zone must not get
+			// around the limit.
 			put("/{c}/k?retention", retained("GOVERNANCE", "3000-01-01T00:00:00Z")).withMD5().fails(403, denied),
 			put("/{c}/k?retention", retained("GOVERNANCE", "3000-01-01T00:00:00")).withMD5().fails(403, denied),
 			put("/{c}/k?retention", retained("COMPLIANCE", "2100-01-01T00:00:00Z")).withMD5().fails(403, denied),
@@ -118,6 +126,8 @@ func exampleCases() []testCase {
 				`"DateLessThan":{"s3:object-lock-retain-until-date":"2090-01-01"}`)),
 			shorten("2080").fails(403, denied),
 			shorten("2095"),
+			// A deletion sets no retention, so a date in its headers must not give the condition
+			// key a value. The Deny therefore applies.
 			policy(rule("Deny", "s3:BypassGovernanceRetention", `"Null":{"s3:object-lock-retain-until-date":true}`)),
 			head("/{c}/k").save("v=@x-amz-version-id"),
 			del("/{c}/k?versionId={v}").with("x-amz-bypass-governance-retention: true",
@@ -153,6 +163,7 @@ func exampleCases() []testCase {
 			put("/{c}/k", "x").fails(403, denied),
 			get("/{c}?versions").fails(403, denied),
 			get("/{c}?acl").fails(403, denied),
+			// A policy for the account "anonymous" is public, so BlockPublicPolicy refuses it.
 			policy(rule("Allow", "s3:*", `"StringEquals":{"aws:PrincipalAccount":"anonymous"}`)).fails(403, denied),
 		}},
 	}

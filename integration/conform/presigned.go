@@ -77,6 +77,8 @@ func (s step) presignedV2(life time.Duration) step {
 		mac := hmac.New(sha1.New, []byte(u.SecretKey))
 		// The two empty lines stand for Content-MD5 and Content-Type.
 		mac.Write([]byte(st.method + "\n\n\n" + expires + "\n" + strings.Join(amz, "") + path))
+		// Append the signature's parameters to the query. TrimPrefix drops the "&" if the query is
+		// empty.
 		st.target = path + "?" + strings.TrimPrefix(query+"&", "&") + "AWSAccessKeyId=" + u.AccessKey + "&Expires=" +
 			expires + "&Signature=" + url.QueryEscape(base64.StdEncoding.EncodeToString(mac.Sum(nil)))
 	}

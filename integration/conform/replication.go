@@ -52,6 +52,8 @@ func replicationCases() section {
 			get("/{b}?replication").shows("<Rule><ID>old</ID><Prefix></Prefix>" + on + to + "</Rule>"),
 			set(priority + "<Filter><And><Prefix>a</Prefix>" + tag + "</And></Filter>" + on + to + markers),
 			set(newer).by(alt).fails(403, denied),
+			// Only the bucket's account may configure replication, even if a policy allows the
+			// action.
 			put("/{b}?policy", allow("s3:PutReplicationConfiguration", "{b}", "")).gives(204),
 			set(newer).by(alt).fails(403, denied),
 			get("/{b}?replication").by(alt).fails(403, denied),
@@ -68,10 +70,13 @@ func replicationCases() section {
 			invalid("DeleteMarkerReplication cannot be used"+badRule, "<Prefix>a</Prefix>"+on+to+markers),
 			invalid("Delete marker replication is not supported if any Tag filter is specified.",
 				priority+"<Filter>"+tag+"</Filter>"+on+to+strings.Replace(markers, "Disabled", "Enabled", 1)),
+			// These are refused: two rules with one id, two with one priority, the bucket as its
+			// own destination, and a destination that is no ARN.
 			set("<ID>x</ID>"+newer, "<ID>x</ID>"+newer).fails(400, "InvalidArgument"),
 			set(newer, newer).fails(400, "InvalidRequest"),
 			set(strings.Replace(newer, "{c}", "{b}", 1)).fails(400, "InvalidRequest"),
 			set(strings.Replace(newer, "arn:aws:s3:::", "", 1)).fails(400, "InvalidArgument"),
+			// The first endpoint is no URL, and the second comes without keys.
 			set(newer).with("x-amz-geo-endpoint: s3.example.com").fails(400, "InvalidArgument"),
 			set(newer).with("x-amz-geo-endpoint: https://s3.example.com").fails(400, "InvalidArgument"),
 		})},

@@ -195,6 +195,8 @@ func (s *Site) do(t *testing.T, st *step) *reply {
 	}
 	var body bytes.Buffer
 	if st.method != http.MethodHead {
+		// Make room for the whole body. ReadFrom needs MinRead more bytes for the read that finds
+		// the end.
 		body.Grow(int(resp.ContentLength) + bytes.MinRead)
 	}
 	_, err = body.ReadFrom(resp.Body)

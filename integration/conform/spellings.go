@@ -28,6 +28,8 @@ func spellingCases() section {
 	// large submits a form with a file of 140,000 bytes, and with a field after the file. Its
 	// argument has the least and the greatest size that the form's policy allows.
 	large := func(limits string) step {
+		// The comma after the last condition is not valid JSON, but the server must accept it in a
+		// policy.
 		return form{conditions: []string{`{"bucket":"{b}"}`, `{"key":"k"}`, `["content-length-range",` + limits + `],`},
 			fields: []string{"key", "k"}, file: strings.Repeat("x", 140_000),
 			after: []string{"submit", "Upload"}}.step()
@@ -49,6 +51,8 @@ func spellingCases() section {
 			post("/{b}/m?uploads", "").save("u=UploadId"),
 			put(part, "").with("x-amz-copy-source: %2f{b}%2fc++"),
 			put(part, "").with("x-amz-copy-source: %2F{b}%2Fd%2Fa+b").save("e=ETag"),
+			// The server accepts a declaration with a wrong version and encoding, and extra quotes
+			// around an ETag.
 			post("/{b}/m?uploadId={u}", "\n<?xml version=\"1.1\" encoding=\"utf-16\"?>"+parts("1", `""{e}""`)),
 			get("/{b}/m").exactly("space"),
 		}},
@@ -56,6 +60,7 @@ func spellingCases() section {
 			put("/{b}?versioning", versioning("Enabled")),
 			put("/{b}/k", "old").save("v=@x-amz-version-id"), put("/{b}/k", "new"),
 			from("%2F{b}%2Fk?versionId={v}"), copied("old"),
+			// An escaped "?versionId=" names a version too, unless a key has that very name.
 			from("%2F{b}%2Fk%3FversionId%3D{v}").replyHeader("x-amz-copy-source-version-id: {v}"), copied("old"),
 			from("{b}%2Fk%3FversionId%3Dx").fails(404, "NoSuchKey"),
 			put("/{b}/k%3FversionId%3D{v}", "a key"),
@@ -87,6 +92,7 @@ func spellingCases() section {
 			put("/{c}", "").by(alt), put("/{c}/k", "").by(alt),
 			put("/{b}?policy", allow("s3:PutObject*", "{b}/*", `"StringEquals":{"s3:RequestObjectTag/a":"b"}`)).
 				gives(204),
+			// A copy ignores the tags of its request, unless the tagging directive is REPLACE.
 			from("{c}/k", "x-amz-tagging: a=b").by(alt).fails(403, denied),
 			from("{c}/k", "x-amz-tagging: a=b", "x-amz-tagging-directive: REPLACE").by(alt),
 		}},

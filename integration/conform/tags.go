@@ -86,6 +86,8 @@ func tagCases() section {
 			get("/{b}/k?tagging").shows(shownTags("bare", "", "color", "light blue", "empty", "")),
 			put("/{b}/none", "x").with("x-amz-tagging: aws:a=1").fails(400, "InvalidTag"),
 			put("/{b}/none", "x").with("x-amz-tagging: =1").fails(400, "InvalidArgument"),
+			// A header that separates its tags by a comma or a semicolon is malformed. An escaped
+			// comma is only an invalid character of the value.
 			put("/{b}/none", "x").with("x-amz-tagging: a=1,b=2").fails(400, "InvalidArgument").
 				shows("<ArgumentName>x-amz-tagging</ArgumentName><ArgumentValue>a=1,b=2</ArgumentValue>"),
 			post("/{b}/none?uploads", "").with("x-amz-tagging: z=0&a=1; b=2").fails(400, "InvalidArgument"),
@@ -133,6 +135,8 @@ func tagCases() section {
 			put("/{b}/plain", "x"),
 			put("/{c}", "").by(alt),
 			put("/{b}?policy", allow("s3:GetObject", "{b}/*", "")).gives(204),
+			// A user who may read an object but not its tags does not learn their number, and can
+			// copy the object only without its tags.
 			head("/{b}/k").replyHeader("x-amz-tagging-count: 1"),
 			head("/{b}/k").by(alt).replyHeader("x-amz-tagging-count:"),
 			get("/{b}/k").by(nobody).shows("x").replyHeader("x-amz-tagging-count:"),
@@ -145,6 +149,8 @@ func tagCases() section {
 			head("/{b}/k").by(alt).replyHeader("x-amz-tagging-count: 1"),
 			put("/{c}/l", "").by(alt).with("x-amz-copy-source: {b}/k"),
 			get("/{c}/l?tagging").by(alt).shows(shownTags("a", "1")),
+			// A copy with tags needs the right to write tags and the right to read them, even for
+			// the bucket's owner.
 			put("/{b}?policy", statement("Deny", `"*"`, "s3:PutObjectTagging", "{b}/*", "")).gives(204),
 			put("/{b}/l", "").with("x-amz-copy-source: {b}/k").fails(403, denied),
 			put("/{b}/l", "").with("x-amz-copy-source: {b}/k", "x-amz-tagging-directive: REPLACE"),

@@ -49,6 +49,8 @@ func unsupportedCases() section {
 			"Range: bytes=0-0", "x-amz-object-if-match: other",
 			"x-minio-source-deletemarker: true")},
 		{"forced deletions", []step{
+			// With this header, MinIO deletes all versions of a key and all keys in a folder. The
+			// server accepts it only where a plain delete does the same.
 			first, del("/{b}/k").with("x-minio-force-delete: true"), get("/{b}/k").fails(404, "NoSuchKey"),
 			lacking(del("/{b}/folder/").with("x-minio-force-delete: true")),
 			put("/{b}?versioning", versioning("Enabled")),
@@ -81,10 +83,13 @@ func unsupportedCases() section {
 		// The misspelled names in these and later queries are intended.
 		{"sub-resources", append(queries(lacking, "annotation&annotationName=a", "taging", "Tagging", "tags",
 			"legalhold=", "rename", "append&position=3"),
+			// An unknown parameter counts as a sub-resource if an SDK of Amazon sends it, which
+			// this header shows.
 			lacking(del("/{b}/k?future").with("amz-sdk-invocation-id: 1")), unchanged)},
 		{"reads that look like listings", []step{
 			begin, put("/{b}/k?partNumber=1&uploadId={u}", "x"), lacking(get("/{b}/k?part&partNumber=1&uploadId={u}")),
 			lacking(get("/{b}?default-storage-class")), lacking(put("/{b}?default-storage-class", "")),
+			// A policy may name these actions, although no operation of the server needs them.
 			put("/{b}?policy", allow("s3:GetIncompleteUpload", "{b}/*", "")).gives(204),
 			put("/{b}?policy", allow("s3:GetBucketDefaultStorageClass", "{b}", "")).gives(204),
 		}},
@@ -120,6 +125,8 @@ func unsupportedCases() section {
 			invalid(del("/{b}/k?verisonId=null")), invalid(del("/{b}/k?uploadID=1")),
 			invalid(put("/{b}/k?tagging&versionid=null", tagSet("a", "b"))), unchanged)},
 		{"parameters of applications", []step{
+			// These parameters and empty headers only resemble features that the server lacks, and
+			// are ignored.
 			put("/{b}/k?upload_id=7&version_id=3&uploaded=1&position=3&Policy=a&Location=b&nocache&token=", "bar"),
 			put("/{b}/k?part_number=1&x-amz-storage-class=STANDARD&x-amz-request-payer=requester", "bar").
 				with("Range: ", "Content-Range: ", "If-Unmodified-Since: "),
@@ -137,6 +144,8 @@ func unsupportedCases() section {
 			copying.body("x").fails(400, "UnexpectedContent"),
 			del("/{b}/k").body("<VersionId>1</VersionId>").fails(400, "UnexpectedContent"),
 			del("/{b}/k?tagging").body(tagSet("a", "1")).fails(400, "UnexpectedContent"),
+			// The body is in chunks, but x-amz-content-sha256 does not announce that. The server
+			// must not store the framing as content.
 			put("/{b}/k", "1\r\nx\r\n0\r\n\r\n").
 				with("Content-Encoding: aws-chunked", "x-amz-decoded-content-length: 1").fails(400, "InvalidRequest"),
 			unchanged.replyHeader("x-amz-tagging-count: 2"),

@@ -70,6 +70,8 @@ func versionCases() section {
 			enable,
 			put("/{b}/k", "one").save("v1=@X-Amz-Version-Id"),
 			suspend,
+			// While versioning is suspended, each write replaces the null version, and each delete
+			// replaces it with a delete marker. Versions with ids stay.
 			put("/{b}/k", "null").replyHeader("x-amz-version-id:"),
 			head("/{b}/k").replyHeader("x-amz-version-id: null"),
 			put("/{b}/c", "").with("x-amz-copy-source: {b}/k").

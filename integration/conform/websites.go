@@ -81,6 +81,8 @@ func websiteCases() section {
 			browse("/index.html").shows("home"),
 			browse("/docs/").shows("docs"),
 			browse("/docs?x=y").redirects(302, "/docs/"),
+			// For a key that begins with a slash, the redirect must keep the slash escaped. A
+			// browser would take //evil.test/ for another host.
 			browse("/%2Fevil.test").redirects(302, "/%2Fevil.test/"),
 			browse("/%2Fevil.test/").shows("evil"),
 			browse("/docs/a%20b").shows("0123456789"),
@@ -117,6 +119,8 @@ func websiteCases() section {
 		}},
 		{"error document", []step{
 			website(errorDocument),
+			// If the error document cannot be read, the page shows both the request's error and the
+			// document's.
 			browse("/none").gives(403, "<li>Code: AccessDenied</li>", "Retrieve a Custom Error Document</h3>",
 				"<li>Key: oops.html</li>"),
 			publicList,
@@ -125,6 +129,7 @@ func websiteCases() section {
 			browse("/none").gives(404, "<li>Code: NoSuchKey</li>", "<li>Code: AccessDenied</li>").hides("secret"),
 			publicPage("oops.html", "0123456789"),
 			put("/{b}/private", "secret"),
+			// The range and the condition of the request do not apply to the error document.
 			browse("/none").with("Range: bytes=2-4", "If-None-Match: *").gives(404, "0123456789").
 				replyHeader("Content-Type: text/html", "x-amz-error-code: NoSuchKey"),
 			browse("/private").gives(403, "0123456789").replyHeader("x-amz-error-code: AccessDenied"),

@@ -50,6 +50,7 @@ func TestPowerCut(t *testing.T) {
 				l.huge = 0
 				l.sample *= 3
 			}
+			// Adding the number of workers gives each load another seed.
 			cutPower(t, seed+uint64(l.workers), l)
 		})
 	}
@@ -99,6 +100,7 @@ func (s *sampler) hook(when string) func(op, file string) {
 		// is a copy of the history, with the replies that the clients have got so far.
 		s.replies.whileLocked(func(told *history) {
 			for k := range count {
+				// Take the three kinds of cut in turn, beginning with the random one in "first".
 				keep := []memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(s.seed + uint64(n))}[(first+k)%3]
 				p := crashPoint{fs: s.fs.CrashClone(keep), boot: s.boot, replies: told, seed: s.seed + uint64(3*n+k),
 					what: fmt.Sprintf("%spoint %d, %s %s of %s, keep %s", s.prefix, n, when, op, file,
