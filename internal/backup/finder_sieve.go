@@ -58,6 +58,7 @@ func (v *sieve) find(ctx context.Context, repo *repository.Repository, run repos
 	for _, name := range s.Names {
 		wanted = append(wanted, printOf(v, name.Content, s.Size))
 	}
+	// The sieve identifies a run by the blob number of the run's first page.
 	r := v.runs[run.Pages[0]]
 	if r == nil {
 		r = &sievedRun{}

@@ -383,6 +383,7 @@ func TestSearchOfNewObjects(t *testing.T) {
 	// Without a filter in memory, each search must read all names.
 	f.sievePrints = 0
 	later := time.Now().Add(time.Hour)
+	// Only the objects 0 to objects-1 were saved, so the backup has no copy of the upload.
 	upload := copyOf(objects, later)
 	restored := copyOf(7, later)
 	finds := func(what string, s cluster.Sought, want bool) {

@@ -155,6 +155,8 @@ func (l *life) someSnapshot() repository.SnapshotName {
 		l.backUp(faults{}, time.Time{})
 		return l.someSnapshot()
 	}
+	// Count back from the newest snapshot by a random distance whose bound is random too, which
+	// makes short distances more likely.
 	return snapshots[len(snapshots)-1-l.rand.IntN(1+l.rand.IntN(len(snapshots)))]
 }
 
@@ -318,6 +320,7 @@ func (l *life) remake(name string) {
 
 // harmStore deletes one stored object of a random version, or makes it unreadable.
 func (l *life) harmStore() {
+	// Choose the bucket "one" or "two". The third bucket is only a target of restores.
 	b := l.readState()[pick(l.rand, bucketNames[:2])]
 	key := pick(l.rand, keyNames)
 	if len(b.keys[key]) == 0 {
@@ -347,6 +350,7 @@ func (l *life) canRead(b bucketState, key string, v version) bool {
 // back.
 func (l *life) restore(f faults, at time.Time, run func(context.Context, *Restore) (*Result, error)) (bool, error) {
 	l.Helper()
+	// Turn off the fault that damages a file of the repository while the command runs.
 	f.sabotageAt = 0
 	var result *Result
 	err := l.run(f, func(ctx context.Context) error {
@@ -371,6 +375,7 @@ func (l *life) restoreBucket() {
 	if !ok {
 		return
 	}
+	// The target is most often the saved bucket itself, for which an empty name stands.
 	part := Part{From: Path{Bucket: name}, KeepNewer: l.rand.IntN(3) == 0,
 		As: Path{Bucket: pick(l.rand, []string{"", "", "", name, "copy", pick(l.rand, bucketNames)})}}
 	target := cmp.Or(part.As.Bucket, name)
@@ -506,6 +511,8 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 	if err != nil {
 		done, _ = l.restore(faults{}, snapshot.Time, store)
 	}
+	// err is the error of the first attempt. So the test fails only if the second attempt, which
+	// has no faults, was made and was not enough.
 	if !done && l.whole[snapshot.ID] && err != nil {
 		l.Fatal("rule 2: a whole backup is not restored")
 	}
@@ -524,6 +531,7 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 	for name, want := range l.states[snapshot.ID] {
 		b := got[name]
 		l.checkOwners(b)
+		// Leave the bucket's epoch out of the comparison.
 		want.Epoch = b.Epoch
 		if !reflect.DeepEqual(b, want) {
 			l.Fatalf("rule 2: the restored store has %v, want %v", b, want)
@@ -547,6 +555,8 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 func (l *life) end() {
 	for name, b := range l.readState() {
 		l.deleteBucket(name)
+		// Create the bucket again with one new object. The bucket "copy" is only a target of
+		// restores, so it stays deleted.
 		if name != "copy" {
 			l.as(b.Owner).do("PUT "+name, "")
 			l.as(b.Owner).do("PUT "+name+"/a", l.someBody())

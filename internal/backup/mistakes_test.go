@@ -81,6 +81,8 @@ func TestNewerObjectsWithLowerIDs(t *testing.T) {
 	// With KeepNewer, the newer object a stays current. Without it, the saved empty one does.
 	part := Part{From: Path{Bucket: "bucket"}}
 	for _, part.KeepNewer = range []bool{true, false} {
+		// Of the four saved versions, the first restore adds three, and keeps the newer a in front
+		// of the fourth. The second restore only makes the saved a current again.
 		want := map[Action]int64{Added: 3, Kept: 1}
 		a := "newer"
 		if !part.KeepNewer {

@@ -84,7 +84,8 @@ func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
 		t.Errorf("after a move, the schedule's repository has %d snapshots", countSnapshots(t, hidden))
 	}
 
-	// Once the files of the two repositories are merged, nothing is pruned.
+	// Once the files of the two repositories are merged, nothing is pruned. Their one and five
+	// snapshots stay, beside the two new ones.
 	must.Do(os.CopyFS(hidden, os.DirFS(below)))
 	if r := s.backUpTwice(); !r.KeepsAll || countSnapshots(t, hidden) != 8 {
 		t.Errorf("the merged repositories have %d of 8 snapshots", countSnapshots(t, hidden))
@@ -101,6 +102,7 @@ func TestRecordOfAPathPrunesNothing(t *testing.T) {
 	// Write the record that release 0.4.0 writes for a repository that its schedule has created.
 	must.Do(record(s.Env.FS, begunAtPrefix, resolvedBackendID(s.Backend)))
 	s.backUpTwice()
+	// The three old snapshots and the two new ones must all be there.
 	if countSnapshots(t, old) != 5 {
 		t.Errorf("%d of 5 snapshots are left", countSnapshots(t, old))
 	}
@@ -179,6 +181,7 @@ func TestPruneBesideAReader(t *testing.T) {
 		_, err := v.Run(t.Context(), r.Repository)
 		return err
 	}
+	// deleted restores a bucket that the newest snapshot no longer has.
 	deleted := func(r *Restore) error {
 		s.do("PUT gone", "")
 		s.do("PUT gone/a", padded(version))

@@ -139,6 +139,8 @@ func (rec *Recorder) recordCheck(problem error, makesBackups bool) error {
 // recorded failure, or because the repository was forgotten.
 func (rec *Recorder) NeedsBackup() bool {
 	failures, _ := discovery.ReadBackupFailures(rec.FS) // ostor status reports an error of this read
+	// Two causes do not count: CauseOther, which is any unclassified error, and CauseOnlyNames,
+	// which only says that the location has nothing but name backups.
 	return rec.IsForgotten() || slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool {
 		return f.Backend == rec.backendID() && f.Cause != discovery.CauseOther && f.Cause != discovery.CauseOnlyNames
 	})

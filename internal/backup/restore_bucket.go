@@ -191,6 +191,7 @@ func (r *Restore) findBucket(ctx context.Context, volume cluster.ServiceID,
 // choice.
 func (r *Restore) bucketIn(ctx context.Context, t repository.Tree, name string) (*cluster.Bucket, error) {
 	key := nameserver.BucketItem(name)
+	// Below returns a cursor, and calling that cursor reads its first entry.
 	e, err := r.Repository.Below(ctx, t, key)()
 	if e == nil || !bytes.Equal(e.Key, key) {
 		return nil, err
@@ -278,6 +279,8 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 	one.adapt = func(it *nameserver.Item) (bool, error) { return p.adapt(ctx, it) }
 	one.newID = func(cluster.ObjectID) cluster.ObjectID { return cluster.NewObjectID() }
 	one.keepNewer = p.KeepNewer
+	// If the saved ACLs are not restored, the objects that the store still has keep their present
+	// ACLs.
 	one.keepACLs = !p.restoresACLs()
 	one.versioning = p.to.Versioning
 	one.namer.buckets[p.to.ID] = p.to.Name

@@ -137,6 +137,8 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 		}
 	}()
 	lockErr := syscall.Flock(int(t.marker.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	// If the file system has no locks, the restore that has made the marker may still be running.
+	// With --takeover, the operator says that it has ended.
 	otherMayRun := begun && !c.Takeover
 	if err := checkAlone(dir, lockErr, otherMayRun); err != nil {
 		return nil, err

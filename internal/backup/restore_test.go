@@ -216,6 +216,8 @@ func TestLifecycleRulesAfterARestore(t *testing.T) {
 	// The restore must be refused if the rule keeps one noncurrent version, and work if it keeps
 	// two. fault.Other is the kind of a nil error.
 	for keep, want := range []fault.Kind{fault.Precondition, fault.Other} {
+		// Set a rule that expires noncurrent versions after one day, except for the newest keep+1
+		// of them.
 		alice.do("PUT one?lifecycle", strings.Replace(fmt.Sprintf(expireOldVersions, 1), "</NoncurrentDays>",
 			fmt.Sprint("</NoncurrentDays><NewerNoncurrentVersions>", keep+1, "</NewerNoncurrentVersions>"), 1))
 		if _, err := m.restore(bucketOne, time.Time{}); fault.KindOf(err) != want || (err == nil) != (keep == 1) {
@@ -256,6 +258,7 @@ func TestFlippedBitIsRepaired(t *testing.T) {
 		must.Do(f.Close())
 	}
 	s.start()
+	// Both a dry run and a real restore must report that a needs a repair, and that b is unchanged.
 	part := bucketOne
 	for _, part.DryRun = range []bool{true, false} {
 		if r := must.Get(restoreOf(t, s.Backend, "").Bucket(t.Context(), s.Env, part)); fmt.Sprint(r.Objects) !=

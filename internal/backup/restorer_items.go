@@ -192,6 +192,8 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 		needsOwnVersion := r.versioning != cluster.Unversioned && !r.keepNewer && r.changes(w, now) != nil
 		if isCopy(w.Item, now) && !needsOwnVersion {
 			action, err := r.refresh(ctx, w, now)
+			// If the current version has needed no repair, report what was done for the saved
+			// version instead, unless that was Kept.
 			if action == Unchanged && done != Kept {
 				action = done
 			}

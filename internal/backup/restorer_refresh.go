@@ -100,6 +100,7 @@ func (r *restorer) refill(ctx context.Context, w *work, now *nameserver.Item) (a
 		// runs.
 		o.blobs = w.objects[i].blobs
 		q := cluster.ReplaceLinkRequest{Bucket: w.In, Key: w.Entry.Key, Old: *link}
+		// The request names a version only if the link is not that of a part.
 		if len(now.Parts) == 0 {
 			q.Version = now.Entry.Version
 		}
@@ -159,6 +160,8 @@ func (r *restorer) probe(ctx context.Context, o *object) error {
 		buffers := <-r.buffers
 		defer func() { r.buffers <- buffers }()
 	}
+	// Read and verify all bytes, and only count them for the progress bar. The buffer has room for
+	// one chunk.
 	return r.volume.readAll(ctx, o, make([]byte, o.bytesOf(0, 1)), func(_ int, data []byte) error {
 		r.Bar.Add(int64(len(data)))
 		return nil

@@ -122,6 +122,7 @@ func newMemoryStore(t *testing.T) (*memoryStore, *memfs.FS) {
 		t.Fatal(err)
 	}
 	defer names.close()
+	// The zero time keeps all earlier backups, and the empty function ignores the progress.
 	r, err := backups.Run(t.Context(), s.backups, backups.Source{Backup: names.backup,
 		Volume: func() (discovery.Volume, error) { return discovery.LoadVolume(fsys, before.ID) },
 	}, time.Time{}, func(int) {})
@@ -245,7 +246,8 @@ func TestRestoreOnFullStorage(t *testing.T) {
 	full := faultfs.New(fsys, 1)
 	e := s.on(full)
 	first := s.descriptor(e).Names[0]
-	// The storage becomes full just after the first name server has got its slots back.
+	// The storage becomes full just after the first name server has got its slots back, which is at
+	// the third sync of the volume's directory. Delay only keeps the rule from failing that sync.
 	full.Add(faultfs.Rule{Ops: faultfs.OpSyncDir, Name: discovery.VolumeDir(s.volume), Skip: 2, Count: 1,
 		Delay: time.Nanosecond, Then: func() { full.SetBudget(0) }})
 	err := s.restore(e)
@@ -268,7 +270,8 @@ func TestServiceStartsDuringRestore(t *testing.T) {
 	t.Parallel()
 	s, fsys := newMemoryStore(t)
 	id := s.descriptor(s.env).Names[0]
-	// Begin a restore at the moment when the service creates its claim.
+	// Begin a restore at the moment when the service creates its claim. Delay only keeps the rule
+	// from failing that creation.
 	slow := faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "*.claim", Count: 1, Delay: time.Nanosecond,
 		Then: func() {
 			if err := discovery.BeginRestore(fsys, s.volume, time.Now()); err != nil {

@@ -138,6 +138,8 @@ func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeade
 	r.result = Result{Time: r.time, lacks: make(map[cluster.ServiceID]cluster.SlotSet)}
 	for i, s := range r.states {
 		r.bar.Title("restoring name server " + s.id.String())
+		// The variable "moved" has the slots that this name server must get from the backups of
+		// other name servers.
 		moved := &nameserver.MovedSlots{}
 		if s.state != nil {
 			moved = &s.state.Moved

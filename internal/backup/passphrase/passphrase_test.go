@@ -48,6 +48,7 @@ func TestFlawsOfKeyFiles(t *testing.T) {
 		{ageRecipient, "public"},
 		{"Public key: " + ageRecipient + "\n", "public"},
 		{"\ufeff# ours\r\n" + ageRecipient + "\r\n" + ageRecipient, "public"},
+		// A public key of age in UTF-16, with a byte order mark.
 		{"\xff\xfe" + strings.Join(strings.Split(ageRecipient, ""), "\x00") + "\x00", "public"},
 		{"age1pq1" + strings.Repeat("q", 1900), "public"},
 		{"age1yubikey1" + strings.Repeat("q", 59), "public"},
@@ -57,6 +58,8 @@ func TestFlawsOfKeyFiles(t *testing.T) {
 		{"-----BEGIN RSA PUBLIC KEY-----\n", "public"},
 		{"-----BEGIN CERTIFICATE-----\n", "public"},
 		{"-----BEGIN PGP PUBLIC KEY BLOCK-----\n", "public"},
+		// A binary key from gpg --export: a key packet of 0x33 bytes in version 4, followed by a
+		// user id packet.
 		{"\x98\x33\x04" + strings.Repeat("k", 0x32) + "\xb4" + strings.Repeat("u", 100), "public"},
 		{string(der), "public"},
 		{"AGE-SECRET-KEY-1A\nAGE-SECRET-KEY-1B\n", "several"},

@@ -76,6 +76,8 @@ func (s *blobSite) backup(repo *Repository, n int, prune bool) {
 	for range n {
 		s.blobs++
 		var sourceID SourceID
+		// The key is the counter s.blobs, written into the first 8 bytes of sourceID. So this line
+		// sets both.
 		key := binary.BigEndian.AppendUint64(sourceID[:0], s.blobs)
 		must.Get(w.Find(sourceID))
 		must.Do(run.Add(&Entry{key, sourceID[:], []Blob{must.Get(w.Put(sourceID, key))}}))
@@ -127,6 +129,7 @@ func BenchmarkManyBlobs(b *testing.B) {
 		must.Do(os.RemoveAll(s.local))
 		step("1,000 more, without the local index", func() { s.backup(s.open(), 1000, false) })
 		step("1,000 more, and a prune", func() { s.backup(s.open(), 1000, true) })
+		// Lose one pack of contents.
 		must.Do(os.Remove(must.Get(filepath.Glob(dir + "/contents/*/*"))[0]))
 		step("1,000 more, and a lost pack is healed", func() { s.backup(s.open(), 1000, false) })
 		step("verify", func() {

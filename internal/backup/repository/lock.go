@@ -100,6 +100,8 @@ func TakeLock(ctx context.Context, be backend.Backend, host cluster.HostID, loca
 	// Renew the lock regularly. Each success postpones the timer that calls lost.
 	l.expiry = time.AfterFunc(validFor, func() { lost(l.stale()) })
 	l.stop = pause.Every(renewEvery, func() {
+		// The error of a renewal is ignored, because only the age of the last successful renewal
+		// decides whether the lock is still valid.
 		_ = l.renew(ctx)
 		if l.check() == nil {
 			l.expiry.Reset(validFor - time.Since(*l.renewed.Load()))

@@ -196,6 +196,7 @@ func (r *Repository) table(ctx context.Context, p pack) ([]slot, error) {
 		}
 		size := binary.LittleEndian.Uint32(trailer[:])
 		labels := binary.LittleEndian.Uint32(trailer[4:])
+		// A row of the table has two varints, and a pack has at most packBlobs rows and labels.
 		if size > packBlobs*2*binary.MaxVarintLen64 || labels > packBlobs {
 			return nil, damaged(p.file)
 		}

@@ -158,6 +158,8 @@ func (l *packList) len(k kind) int {
 func (l *packList) ofSerial(ref Ref) []pack {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// The low bits of a blob number count within its serial, so this is the lowest number with the
+	// serial of ref.
 	first := ref &^ countMask
 	packs, known := l.recent[first]
 	if known {

@@ -81,6 +81,8 @@ func TestPinAtEachStepOfAPrune(t *testing.T) {
 			reader = s.open()
 			pin = must.Get(reader.Pin(s.Context(), reader.Snapshots()[0]))
 			must.Succeed(t, reader.Refresh(s.Context()))
+			// The error is ignored, because the prune may have removed the snapshot. snap is nil
+			// then.
 			snap, _ = reader.Snapshot(s.Context(), reader.Snapshots()[0])
 		})
 		must.Succeed(t, err)

@@ -96,6 +96,7 @@ var ErrLacking = errors.New("old backups stay, because they may have what the st
 // restored.
 func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err error) {
 	repo := w.repo
+	// Make the next check list all files, and not only a part of them as a rolling check does.
 	w.mayRoll = false
 	defer w.endRemovals(ctx)
 

@@ -78,6 +78,7 @@ func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) 
 		}
 		// If a pack has gone, a prune has probably moved its blobs. Start again with a new listing.
 		if err == nil && rd.gone.Swap(false) && listings < maxListings && !r.sparse {
+			// The loop's increment turns -1 into 0, which is the newest pack again.
 			choice = -1
 			more = true
 			listings++

@@ -33,6 +33,7 @@ type tenure struct {
 // not commit a snapshot afterwards. Reclaim needs no space in the backend.
 func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 	repo := w.repo
+	// Make the check below list all files, and not only a part of them as a rolling check does.
 	w.mayRoll = false
 	defer w.endRemovals(ctx)
 	if err := w.check(ctx); err != nil {
@@ -87,5 +88,7 @@ func (r *Repository) doubtfulBefore(ctx context.Context, snapshots []SnapshotNam
 	if len(set.broken) == 0 && !pins.reachBefore(snapshots[0]) {
 		return 0, nil
 	}
+	// Return the serial of the newest snapshot. No snapshot needs a later blob, because a snapshot
+	// gets its serial after all of its blobs.
 	return snapshots[len(snapshots)-1].files[0].serial, nil
 }

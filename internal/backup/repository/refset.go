@@ -78,6 +78,7 @@ func (s *RefSet) wordLocked(at Ref) uint64 {
 		for part := range s.older.Between(uint64(at), uint64(at)) {
 			word |= part.Value
 		}
+		// Bound the memory of the cache s.read, by emptying the cache when it is full.
 		if len(s.read) >= s.local.Limit()/4 {
 			clear(s.read)
 		}

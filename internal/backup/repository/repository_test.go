@@ -449,6 +449,8 @@ func TestLock(t *testing.T) {
 	s.backend.times[other.name] = long
 	other.renewed.Store(&long)
 	must.Succeed(t, s.backup(keepAll))
+	// The former holder wakes up. Its renewal writes a new file, but must not make the expired lock
+	// valid again.
 	must.Succeed(t, other.renew(t.Context()))
 	w, err := s.open().NewWriter(t.Context(), other)
 	must.Succeed(t, err)
@@ -511,6 +513,8 @@ func FuzzDecode(f *testing.F) {
 	var seed block
 	seed.add(&Entry{[]byte("key"), []byte("value"), []Blob{{Ref: 1 << 63}, {5, 6}}})
 	f.Add(seed.data)
+	// This seed is a valid table of two blobs, with 60 and 40 bytes. They fill the 100 bytes that
+	// decodeTable is given below.
 	f.Add([]byte{1, 60, 1, 40})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		entries, _ := decodeBlock(b)

@@ -149,6 +149,8 @@ func (b *block) add(e *Entry) {
 	}
 	b.data = binary.AppendUvarint(appendField(appendField(b.data, e.Key), e.Value), uint64(len(e.Blobs)))
 	for _, blob := range e.Blobs {
+		// A blob's number is stored as its difference from the previous number in the block. Only
+		// contents have a checksum.
 		b.data = binary.AppendVarint(b.data, int64(blob.Ref-b.lastRef))
 		b.lastRef = blob.Ref
 		if blob.Ref.kind() == contents {

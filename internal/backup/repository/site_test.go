@@ -221,6 +221,8 @@ func (s *site) backup(keep int) error {
 		}
 		s.useDisk(repo)
 	}
+	// The repository has no passphrase. If the test has set s.key, that key encrypts the files
+	// without the cost of scrypt.
 	repo.keys[0] = s.key
 	repo.tables.Limit = 1 // tables drop out of the cache, as if there were many packs
 	w, err := repo.NewWriter(ctx, l)

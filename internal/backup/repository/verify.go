@@ -333,6 +333,7 @@ func (v *verifier) findBroken(ctx context.Context, snapshots []SnapshotName) err
 		}
 		return nil
 	})
+	// Keep only the broken snapshots, in their order.
 	v.found.Broken = slices.DeleteFunc(snapshots, func(name SnapshotName) bool { return !broken[name.ID] })
 	return err
 }

@@ -53,7 +53,8 @@ func (c *sumCheck) sumOf(ref Ref, data []byte) Blob {
 func (c *sumCheck) keep(blobs []Blob) {
 	var record []byte
 	for i, b := range blobs {
-		// Write one record for each group of sumGroup consecutive blob numbers.
+		// Write one record for each group of sumGroup consecutive blob numbers. For each blob, the
+		// record has its position in the group (1 byte) and its checksum (4 bytes).
 		record = binary.LittleEndian.AppendUint32(append(record, byte(b.Ref%sumGroup)), b.Sum)
 		if i == len(blobs)-1 || blobs[i+1].Ref/sumGroup != b.Ref/sumGroup {
 			c.sums.Add(uint64(b.Ref/sumGroup), record)

@@ -67,6 +67,7 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 		r.tenure = tenure{lock: l, began: r.nextSerial()}
 	}
 	w := &Writer{repo: r, lock: l, ctx: ctx, rolling: r.rolling}
+	// Give each kind of blob its drafts, which are the buffers in which packs are assembled.
 	for k, n := range [kinds]int{contents: contentDrafts, names: 1} {
 		w.packers[k].free = make(chan *draft, n)
 		for range n {

@@ -153,6 +153,8 @@ func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
 		first := pairAt(pairs, 0)
 		last := pairAt(pairs, len(pairs)/pairBytes-1)
 		switch {
+		// The block has no pair that is less than "to", so go on with the earlier blocks. In the
+		// next case, all its pairs are less, so go on with the later ones.
 		case block > low && !first.less(to):
 			high = block - 1
 			highKey = first.Key
@@ -192,6 +194,8 @@ func (r *run) cursor() *cursor {
 	var pairs []Pair
 	return &cursor{more: func() []Pair {
 		b := r.read(room, at)
+		// Decode all pairs in b into the reused slice. The variable "at" is the index in the run at
+		// which the next call goes on reading.
 		for pairs = pairs[:0]; len(pairs) < len(b)/pairBytes; at++ {
 			pairs = append(pairs, pairAt(b, len(pairs)))
 		}
@@ -225,6 +229,7 @@ func (f filter) position(key uint64) (word, mask uint64) {
 	// The word's index ascends with the key, so adding sorted keys goes through the memory in
 	// order.
 	word, _ = bits.Mul64(key<<(64-HashBits), uint64(len(f)))
+	// Each of the key's three lowest groups of 6 bits chooses one of the word's 64 bits.
 	return word, 1<<(key%64) | 1<<(key>>6%64) | 1<<(key>>12%64)
 }
 

@@ -124,6 +124,8 @@ func (t *Table) writeState(note []byte) error {
 	if err != nil {
 		return err
 	}
+	// The file has the salt on its first line, followed by the encrypted state. Each salt gives a
+	// new key, so the nonce can always be zero.
 	salt := rand.Text()
 	sealed := newGCM(t.secret, salt).Seal([]byte(salt+"\n"), new(buffer).nonceOf(0), text, nil)
 	return atomicfile.Replace(t.statePath(), sealed, 0o600)

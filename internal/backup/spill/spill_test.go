@@ -130,6 +130,8 @@ func TestRecords(t *testing.T) {
 	t.Parallel()
 	d := &Dir{Path: t.TempDir(), Batch: 10}
 	r := d.NewRecords()
+	// want has the values of each of the keys 0 to 6. The sizes of the values vary between 0 and
+	// 2999 bytes.
 	want := [7][][]byte{}
 	for i := range 300 {
 		value := bytes.Repeat([]byte{byte(i)}, i*i%3000)

@@ -174,6 +174,7 @@ func (q *Queue) fitsAside(tenant Sender, bytes int64) bool {
 		own += t.bytes
 	}
 	left := q.maxBytes - q.aside.bytes - bytes
+	// A tenant may have up to asideRatio times as much as remains free afterwards.
 	return own/asideRatio <= left && q.fitsBoth(bytes)
 }
 

@@ -192,6 +192,8 @@ func (s *slot) keepWarm() {
 func sweep() {
 	pool.Lock()
 	defer pool.Unlock()
+	// The first pool.unused frames of pool.warm were not needed since the last sweep. All remaining
+	// frames count as unused from here on, until Alloc takes them.
 	unused := slices.Clone(pool.warm[:pool.unused])
 	pool.warm = slices.Delete(pool.warm, 0, pool.unused)
 	pool.unused = len(pool.warm)

@@ -69,6 +69,9 @@ func TestTrimmer(t *testing.T) {
 	now := time.Now()
 	used := time.Duration(0)
 	trim := trimmer{kept: 20 << 20}
+	// In each step, the time "after" passes, during which the process uses the processor for the
+	// time "working". heap is then the size of the heap in bytes, and want says whether a trim is
+	// due.
 	for _, step := range []struct {
 		what           string
 		after, working time.Duration

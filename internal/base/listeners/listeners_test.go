@@ -23,6 +23,8 @@ func socketFromChild(t *testing.T) (kept *Set, address string) {
 
 	kept = &Set{}
 	t.Cleanup(kept.Close)
+	// The set is still empty, so this opens a new socket, which plays the child's listener. The
+	// socket's name is its kind, "s3 ", followed by the address.
 	l, err := kept.Listen(net.ListenConfig{}, "s3 ", "127.0.0.1:0")
 	must.Succeed(t, err)
 	asked := make(chan error, 1)
