@@ -208,6 +208,7 @@ func (q *historySearch) sift(ctx context.Context) error {
 		}
 	}
 	runs = slices.DeleteFunc(runs, func(r repository.Run) bool { return len(r.Pages) == 0 })
+	// Among runs of equal size, the one with the higher blob number is newer, and comes first.
 	slices.SortFunc(runs, func(a, b repository.Run) int {
 		return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(b.Pages[0], a.Pages[0]))
 	})

@@ -226,6 +226,8 @@ func TestFindAfterARestore(t *testing.T) {
 	whole := noise(1, 300_000)
 	first := noise(2, 5<<20)
 	second := noise(3, 70_000)
+	// bucket returns a case that restores the given part into the same store. Each case returns the
+	// store that has the restored objects, and the bucket and prefix of their paths.
 	bucket := func(part Part) func(*store, *Restore) (*store, string) {
 		return func(s *store, r *Restore) (*store, string) {
 			must.Get(r.Bucket(s.Context(), s.Env, part))
@@ -260,6 +262,7 @@ func TestFindAfterARestore(t *testing.T) {
 			for _, key := range []string{"whole", "parts", "secret"} {
 				s.do("DELETE bucket/"+key, "")
 			}
+			// A DELETE on the URL that would complete the upload aborts the upload.
 			s.do(strings.Replace(complete, "POST", "DELETE", 1), "")
 			for range 3 {
 				s.do("PUT bucket/later", noise(6, 3000))
@@ -341,6 +344,7 @@ func TestSearchOfManyObjects(t *testing.T) {
 		f := NewFinder(e).(*Finder)
 		be := &counting{Backend: backend.Dir(e.Config.BackupDir)}
 		f.sievePrints = room
+		// Make the Finder use the counting backend, as if it had opened that backend itself.
 		f.backend.opened.Store(new(backend.Backend(be)))
 
 		// Find the objects at both ends, and on both sides of the border between two sections.

@@ -179,6 +179,8 @@ func TestOldSnapshotsStayWhileContentsAreLost(t *testing.T) {
 	s.backup()
 	s.do("PUT bucket/a", padded(2))
 	s.lose("bucket", "a")
+	// Prune twice: with the normal backend, and with a full one. Each time, both the first snapshot
+	// and one that lacks the object must be left.
 	for _, be := range []backend.Backend{s.Backend, fullBackend{s.Backend}} {
 		s.Backend = be
 		s.repo = nil

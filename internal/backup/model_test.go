@@ -184,7 +184,8 @@ func (m *model) giveAway(b cluster.Bucket, key string) {
 	body := m.newBody(3000)
 	former := b.Owner
 
-	// Begin the upload: guard a new object, and write its bytes.
+	// Begin the upload: guard a new object, and write its bytes. The two zeros are the standard
+	// storage class, and the seed for the choice of a server.
 	link := cluster.Link{Server: must.Get(m.volume.PlaceObject(0, 0)), Object: cluster.NewObjectID()}
 	keys := must.Get(m.volume.KeysFor(b.ID, key))
 	must.Do(keys.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: link, Timeout: time.Hour}))

@@ -7,6 +7,8 @@ import "testing"
 func TestKeepingAll(t *testing.T) {
 	t.Parallel()
 	const command = "ostor backup '/a --keep b' /backup"
+	// earlier has the flags of the recorded command, and "now" is the value of --keep in the failed
+	// command, or "" for none. want has the flags of the advised command.
 	for _, tc := range []struct{ earlier, now, want string }{
 		{" --keep 1d --rate 1M", "1d", " --keep 1d --rate 1M"},
 		{" --keep 1d --rate 1M", "365d", " --rate 1M --keep never"},

@@ -103,6 +103,7 @@ func TestOlderObjectOfAnotherBucket(t *testing.T) {
 	alice.do("PUT two", "")
 	alice.do("PUT two?versioning", versioned)
 	alice.do("PUT two/a", m.newBody(100))
+	// The object in the bucket "one" must get a later time than the one in "two".
 	time.Sleep(2 * time.Millisecond)
 	alice.do("PUT one/a", m.newBody(101))
 	// Wait for the snapshot's time, which is rounded up to a millisecond.

@@ -181,6 +181,8 @@ var errDamaged = errors.New("its content is damaged or missing in the backup")
 func (r *restorer) run(ctx context.Context, next repository.Cursor) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+	// The channel holds the free pairs of buffers for reading large objects. The buffers themselves
+	// are allocated at their first use.
 	r.buffers = make(chan *[2][]byte, largeWriters)
 	for range largeWriters {
 		r.buffers <- new([2][]byte)

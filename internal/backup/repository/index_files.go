@@ -59,6 +59,8 @@ func (x *index) unload() {
 // file are written again.
 func (x *index) openTable(files []file) (unread []file) {
 	unread = files
+	// The local table is encrypted with a secret that consists of the master key, if there is one,
+	// and the repository's id.
 	secret := slices.Concat(x.repo.keys[0], []byte(x.repo.ID()))
 	// The callback decides whether the saved table is used. Its argument is what saveTable has
 	// stored with the table: the number of packs, and the ids of the index files that the table
@@ -71,6 +73,8 @@ func (x *index) openTable(files []file) (unread []file) {
 			read[d.number()] = true
 		}
 		others := slices.DeleteFunc(slices.Clone(files), func(f file) bool { return read[f.id()] })
+		// If all index files that the table covers still exist, they and the others add up to the
+		// listed files.
 		someFileIsGone := len(read)+len(others) != len(files)
 		if someFileIsGone || packs-packs/4 > x.listed.len(contents) {
 			return false
@@ -116,6 +120,7 @@ func (x *index) loadFile(ctx context.Context, f file) error {
 // records in the file. A damaged file counts as empty.
 func (x *index) readFile(ctx context.Context, f file) (records []indexRecord, total int, err error) {
 	b, err := x.repo.readSealed(ctx, f)
+	// After an error b is nil, which gives no records.
 	records = decodeIndex(b)
 	total = len(records)
 	return slices.DeleteFunc(records, func(r indexRecord) bool { return !x.repo.has(r.pack) }), total, unlessDamage(err)
@@ -141,6 +146,7 @@ func (x *index) write(ctx context.Context, enough int, records ...indexRecord) e
 	x.mu.Lock()
 	b := x.unsaved
 	for _, r := range records {
+		// A record has the pack's name, the pack's size and the fingerprints.
 		b = appendField(binary.AppendUvarint(appendField(b, []byte(r.pack.name)), uint64(r.pack.size)), r.prints)
 	}
 	x.unsaved = b

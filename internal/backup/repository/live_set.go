@@ -138,6 +138,7 @@ func (r *Repository) markSnapshot(ctx context.Context, snap *Snapshot, known str
 	}
 	return r.walkSnapshot(ctx, snap, known, func(_ *Snapshot, _ cluster.ServiceID, e *Entry) error {
 		for _, b := range e.Blobs {
+			// The number 0 stands for a content that the store had lost before the backup.
 			if b.Ref != 0 {
 				live.add(b.Ref)
 			}

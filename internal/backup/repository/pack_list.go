@@ -136,6 +136,8 @@ func (p *pack) encode() []byte {
 	return binary.AppendVarint(binary.AppendVarint(b, p.size), p.touched)
 }
 
+// decodePack decodes a record that pack.encode has written. It ignores the results of the checks of
+// the name, because only valid packs are encoded.
 func decodePack(b []byte) pack {
 	d := decoder{rest: b}
 	name := string(d.field())

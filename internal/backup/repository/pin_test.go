@@ -163,6 +163,7 @@ func TestOtherDiskAtEachStepOfAPrune(t *testing.T) {
 	first.history(4)
 	for n, reached := 1, true; reached; n++ {
 		s := first.clone()
+		// The prune may fail on the other repository. Only the files that it leaves matter.
 		reached, _ = s.pruneAll(n, func() {
 			s.backend.mu.Lock()
 			defer s.backend.mu.Unlock()

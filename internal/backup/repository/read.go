@@ -30,6 +30,7 @@ func (r *Repository) Read(ctx context.Context, blobs []Blob, buffer []byte) ([][
 		return nil, err
 	}
 	for i, b := range blobs {
+		// A sum of zero means that the blob's checksum is unknown.
 		if b.Sum != 0 && b.Sum != checksum.CRC32C(data[i]) {
 			data[i] = nil
 		}
@@ -46,6 +47,8 @@ func (r *Repository) readRefs(ctx context.Context, refs []Ref, buffer []byte) ([
 	}
 	// A repository from OpenSparse knows only some packs, so search for those of the missing blobs.
 	for i, ref := range refs {
+		// The number 0 stands for a content that the store had lost before the backup, so no pack
+		// has it.
 		if blobs[i] != nil || ref == 0 {
 			continue
 		}

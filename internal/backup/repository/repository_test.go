@@ -99,6 +99,7 @@ func TestManySnapshotsNeedFewFiles(t *testing.T) {
 	}
 	s.wantIntact("at the end")
 	repo := s.open()
+	// The last backup has kept five earlier snapshots, so the index 5 is the newest snapshot.
 	snap, err := repo.Snapshot(t.Context(), repo.Snapshots()[5])
 	must.Succeed(t, err)
 	if files, _ := s.below(""); len(files) > 45 || len(snap.Files.Runs) > 12 {
@@ -472,7 +473,8 @@ func TestLockThatRunsOutEndsTheBackup(t *testing.T) {
 		if ctx.Err() != nil {
 			t.Fatal("a lock that is renewed has run out")
 		}
-		// Make all further writes fail.
+		// Make all further writes fail. The method change is used only because it takes the
+		// backend's lock, which keeps the renewals out.
 		must.Succeed(t, s.backend.change(func() { s.backend.changes = 0 }))
 		time.Sleep(validFor)
 		if fault.KindOf(context.Cause(ctx)) != fault.Stale {

@@ -36,6 +36,7 @@ func withRollingCheck(t *testing.T, test func(*site, *Repository)) {
 	must.Succeed(t, err)
 	synctest.Test(t, func(t *testing.T) {
 		s.T = t
+		// Use the default batch size for the local tables, instead of the tiny one from newSite.
 		s.batch = 0
 		s.first = time.Now().Add(-time.Hour)
 		must.Succeed(t, s.backup(keepAll))

@@ -214,6 +214,8 @@ func (r *Repository) readBlock(ctx context.Context, ref Ref) ([]Entry, error) {
 		}
 		return decodeBlock(data)
 	}
+	// Only a repository from OpenSparse caches blocks, because only its callers never modify an
+	// entry.
 	if !r.sparse {
 		return read()
 	}

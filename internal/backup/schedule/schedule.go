@@ -268,6 +268,8 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 		// retry after a random time.
 		return retry/4 + rand.N(retry/2), nil
 	case errors.Is(err, backup.ErrStopped) && time.Since(s.begun) < startTime:
+		// This process has only just started, and the store's services may still be starting. So
+		// try again soon, and report no failure.
 		return time.Second, nil
 	case errors.Is(err, repository.ErrGone):
 		// Find the passphrase again. A setting that programs parse in different ways can stand for

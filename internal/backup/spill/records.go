@@ -43,6 +43,8 @@ func (r *Records) Add(key uint64, value []byte) {
 func (r *Records) Between(first, last uint64) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for p := range r.extents.Between(first, last) {
+			// The pair's value has the offset in its high bits, and the length in the low
+			// lengthBits.
 			value := make([]byte, p.Value%(1<<lengthBits))
 			r.mu.RLock()
 			ok := r.values.readAt(value, int64(p.Value>>lengthBits))

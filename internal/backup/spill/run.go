@@ -86,6 +86,8 @@ func (r *run) readSamples() {
 	// There is one sample for each stride of blocks, and one more for the last key.
 	r.samples = make([]uint64, (r.pairBlocks()+r.stride()-1)/r.stride()+1)
 	b := make([]byte, 8*len(r.samples))
+	// The file has the pairs, then the samples, and then at least one byte of padding up to a whole
+	// block.
 	r.blocks = (r.pairs*pairBytes+int64(len(b)))/blockBytes + 1
 	if r.readAt(b, r.pairs*pairBytes) {
 		_, _ = binary.Decode(b, binary.LittleEndian, r.samples) // cannot fail, because b has the right length

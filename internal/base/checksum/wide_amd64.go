@@ -36,6 +36,7 @@ func powerOfX(n int) uint64 {
 	// The bits are in reverse order, so the highest bit stands for x^0. Each round multiplies by x.
 	r := uint32(1) << 31
 	for range n {
+		// If the bit for x^31 is shifted out, reduce the result by the polynomial.
 		r = (r >> 1) ^ ((r & 1) * crc32.Castagnoli)
 	}
 	return uint64(r) << 1

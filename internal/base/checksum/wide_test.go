@@ -33,6 +33,7 @@ func TestChunks(t *testing.T) {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 	for chunks := range 10 {
 		for _, more := range []int{0, 1, ChunkBytes - 3} {
+			// The varying offset of 0 to 3 bytes changes the alignment.
 			b := data[chunks%4:][:chunks*ChunkBytes+more]
 			want := []byte{7}
 			for c := range slices.Chunk(b, ChunkBytes) {

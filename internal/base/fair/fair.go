@@ -141,6 +141,7 @@ func New(maxRunning int, maxBytes int64) *Queue {
 		sweepAt:    maxIdle,
 		tenants:    map[Sender]*share{},
 		parts:      map[Sender]*share{},
+		// The processors count as busy if at least one goroutine for each thread is waiting to run.
 		busy: func() bool {
 			metrics.Read(runnable) // takes 0.1 µs
 			return runnable[0].Value.Uint64() >= uint64(threads)

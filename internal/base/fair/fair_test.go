@@ -19,6 +19,7 @@ import (
 // newQueue returns a queue on busy processors: n requests run, and the others wait.
 func newQueue(n int) *Queue {
 	q := New(100, 1<<30)
+	// The limit is n for reads, and twice that for writes.
 	q.minRunning = [kinds]int{n, 2 * n}
 	q.busy = func() bool { return true }
 	return q

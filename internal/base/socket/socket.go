@@ -85,6 +85,7 @@ func (s *Conn) NetConn() net.Conn { return s.Conn }
 // Read implements net.Conn. It first sends the bytes that [Conn.WriteMore] has held back, because
 // the peer may need them before it answers.
 func (s *Conn) Read(p []byte) (int, error) {
+	// The Load avoids the more costly Swap in the usual case, in which no bytes are held back.
 	if s.waiting.Load() && s.waiting.Swap(false) {
 		// Flush the bytes that WriteMore has left in the kernel. TCP_NODELAY is set already, but
 		// setting it again sends them. If that fails, the read below reports the error.
