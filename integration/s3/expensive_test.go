@@ -151,6 +151,7 @@ func (s *site) expensiveDocuments() []expensive {
 func longPolicy(before, value, after string) string {
 	var b strings.Builder
 	b.WriteString(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*",` + before)
+	// The 3 bytes leave room for the comma, and for the three digits that replace one "#".
 	for i := 0; b.Len()+len(value)+len(after)+3 < 20<<10; i++ {
 		if i > 0 {
 			b.WriteByte(',')

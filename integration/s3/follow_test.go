@@ -28,6 +28,8 @@ type reporter struct {
 	streams map[chan string]bool
 }
 
+// newReporter starts a site behind a reporter, and returns the reporter with the URL at which it
+// serves.
 func newReporter(t *testing.T) (r *reporter, url string) {
 	t.Helper()
 	r = &reporter{site: newSite(t, 1, 1), streams: map[chan string]bool{}}

@@ -42,6 +42,8 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 	// Search the console's source code for its routes, and for the names of the query parameters,
 	// form fields and JSON members that it reads.
 	patterns := s.inSource("console/*.go", `"((?:GET|POST) /[^"]*)"[:,]`)
+	// The console recognises a presigned upload by its method and query, so the search misses that
+	// route.
 	patterns = append(patterns, "PUT /upload?path=/box/k&X-Amz-Signature=a")
 	parameters := s.inSource("console/*.go", `(?:q|Query\(\))\.(?:Get|Has)\("([\w-]+)"`)
 	fields := s.inSource("console/*.go", `(?:PostFormValue\(|[fF]orm\.Get\(|[fF]orm\[|field\()"([\w-]+)"`)
@@ -213,6 +215,8 @@ func fieldsOf(form *html.Node) (values url.Values, buttons []string) {
 	return values, buttons
 }
 
+// attribute returns the value of the named attribute of an HTML element, or "" if the element has
+// none.
 func attribute(n *html.Node, name string) string {
 	for _, a := range n.Attr {
 		if a.Key == name {

@@ -43,6 +43,7 @@ var textsBySize = map[int][]hostileText{}
 // hostileTexts returns values for a URL or a form, each of at most size bytes.
 func hostileTexts(size int) []hostileText {
 	if textsBySize[size] == nil {
+		// The divisors leave room for URL escaping, which makes a text up to three times as long.
 		textsBySize[size] = []hostileText{
 			{"long", repeatTo("a", size)},
 			{"characters to escape", repeatTo(`"`, size/3)},
@@ -246,7 +247,9 @@ func hostileJSON(templates []string, sizes ...int) iter.Seq2[string, string] {
 				"many objects": "[" + repeatTo("{},", size) + "{}]",
 				"many texts":   "[" + numberedTo(`"#",`, size) + `""]`,
 				"many members": "{" + numberedTo(`"#":1,`, size) + `"":1}`,
-				"nested":       repeatTo("[", min(size/2, 9000)) + repeatTo("]", min(size/2, 9000)),
+				// The nesting stays below 10,000 levels, beyond which Go's JSON decoder refuses a
+				// document.
+				"nested": repeatTo("[", min(size/2, 9000)) + repeatTo("]", min(size/2, 9000)),
 			}
 			for _, template := range templates {
 				for how, value := range values {

@@ -130,8 +130,9 @@ func (s *frugalSite) traceOfFullLog(limit int, most budget) *route {
 func (s *frugalSite) searchOfAccessLog() *route {
 	const all = `{"log":true,"limit":10000}`
 	queries := map[string]string{
-		"all requests":     all,
-		"none that fits":   `{"log":true,"bucket":"box","statuses":["500"]}`,
+		"all requests":   all,
+		"none that fits": `{"log":true,"bucket":"box","statuses":["500"]}`,
+		// This cursor names the same position in the access log hundreds of times.
 		"a repeated place": `{"log":true,"cursor":"` + repeatTo("log:1:1,", 3000) + `log:1:1"}`,
 	}
 	valid := ask{method: "POST", target: admin.Prefix + admin.RequestsPath, who: &s.carol, body: all}

@@ -53,6 +53,8 @@ type frugalSite struct {
 	accessLog string // the file that a trace searches
 }
 
+// newFrugalSite starts a site whose gateway has the management API, a request log in memory, and an
+// empty access log that a trace can search.
 func newFrugalSite(t *testing.T) *frugalSite {
 	s := newSiteWithoutGateway(t, serversOfSite(1, 1))
 	fs := s.cluster.FS
@@ -285,6 +287,7 @@ func (s *frugalSite) minioRoutes() (routes []*route) {
 	templates := templatesOf(s.inSource(source, `json:"(\w+)`), `"user":"app","group":"app",`)
 	// The bodies of these calls are encrypted with the caller's secret key.
 	encrypted := s.inSource(source, `"((?:PUT|POST) [\w/-]+)":.*sealedBody`)
+	// The search does not find the call "GET trace", so add it.
 	for _, call := range append(s.inSource(source, `"((?:GET|PUT|POST|DELETE) [\w/-]+)":`), "GET trace") {
 		method, name, _ := strings.Cut(call, " ")
 		valid := ask{method: method, header: []string{"User-Agent: MinIO madmin-go/3"},

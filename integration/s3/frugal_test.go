@@ -158,6 +158,7 @@ func (r *route) excess(in *input) string {
 	// The total of allocated bytes is above the limit of memory in use, so it does not show whether
 	// the peak was too. Send the request again, and measure the peak, which is slow.
 	request = r.request(in.ask)
+	// The peak is measured in steps of an eighth of the memory budget.
 	if used := peakOf(most.memory/8, func() { r.serve(request) }); used > most.memory+body {
 		return fmt.Sprintf("status %d after using %d KiB besides the body", got.status, (used-body)>>10)
 	}
@@ -194,6 +195,8 @@ func (r *route) serve(request *http.Request) *countedReply {
 func (w *countedReply) Header() http.Header    { return w.header }
 func (w *countedReply) WriteHeader(status int) { w.status = status }
 
+// Write counts the bytes of the reply and discards them. It keeps only the start of the first
+// write, for error messages.
 func (w *countedReply) Write(p []byte) (int, error) {
 	if w.size == 0 {
 		w.beginning = string(p[:min(len(p), 300)])

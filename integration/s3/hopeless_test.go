@@ -101,6 +101,8 @@ func TestHopelessConfigurations(t *testing.T) {
 	// in puts a value into a document, in place of the first {}. Each case sends its document with
 	// the good value and with the bad one.
 	in := func(doc, value string) string { return strings.Replace(doc, "{}", value, 1) }
+	// The field "at" is the site that gets the request, "what" is the query that names the setting,
+	// and "code" is the error for the bad value.
 	for _, tc := range []struct {
 		at                   *site
 		what, doc, good, bad string

@@ -252,6 +252,7 @@ func TestOthersUploads(t *testing.T) {
 	if strings.Count(got.body, "<Part>") != 1 || !strings.Contains(got.body, f.etag) {
 		t.Errorf("the upload has changed: %s", got.body)
 	}
+	// Each of these part numbers is malformed, or outside the range from 1 to 10,000.
 	for _, n := range []string{"0", "10001", "-1", "+1", "1.0", "", "2147483648", "99999999999999999999", "0x1",
 		"%00"} {
 		s.want(400, "InvalidArgument", ask{method: "PUT",

@@ -63,6 +63,7 @@ func (s *site) state(bucket string) string {
 		if a.status >= 500 {
 			s.t.Errorf("GET %s%s: %d %s", bucket, q, a.status, a.body)
 		}
+		// The replacement "<$1></" empties each element that the pattern changing matches.
 		fmt.Fprintln(&out, q, a.status, strings.ReplaceAll(changing.ReplaceAllString(a.body, "<$1></"), bucket,
 			"BUCKET"))
 	}
@@ -229,7 +230,7 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 }
 
 // checkUsable checks that every name server accepts writes in the bucket. If the bucket was
-// deleted, it first creates the bucket again.
+// deleted, it first creates the bucket again. The argument "in" is not used, and may be nil.
 func (s *site) checkUsable(in *interrupted, bucket string) {
 	s.t.Helper()
 	if a := s.do(ask{method: "HEAD", target: "/" + bucket}); a.status == 404 {

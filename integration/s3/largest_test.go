@@ -200,6 +200,8 @@ func settingLimits() []limit {
 	const corsEnd = "</CORSRule></CORSConfiguration>"
 	const exposed = "<ExposeHeader>a</ExposeHeader>"
 	return []limit{
+		// The first arguments of repeated are the name of the case, the most elements allowed, the
+		// error code for one more, and the target of the request.
 		repeated("lifecycle rules", 1000, "MalformedXML", "/big?lifecycle",
 			"<LifecycleConfiguration>", "</LifecycleConfiguration>", longestLifecycleRule).slowly(),
 		repeated("replication rules", 1000, "MalformedXML", "/big?replication",
@@ -252,6 +254,8 @@ func settingLimits() []limit {
 				// towards the limit.
 				const start = `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":[`
 				const resource = `"arn:aws:s3:::big/a",`
+				// The 950 resources nearly reach the limit. The length of a last resource makes up
+				// the rest.
 				doc := start + strings.Repeat(resource, 950) + `"arn:aws:s3:::big/`
 				doc += strings.Repeat("a", n-len(doc)-len(`"]}}`)) + `"]}}`
 				indented := must.Get(json.MarshalIndent(json.RawMessage(doc), "", "    "))

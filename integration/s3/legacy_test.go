@@ -24,6 +24,8 @@ func TestLegacyManagement(t *testing.T) {
 	s := newSite(t, 2, 1)
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "12345"})
+	// These are parts of the regular expressions. The constant key matches a key pair, and captures
+	// its access key. The constant hidden matches a key pair that is shown without its secret.
 	const (
 		key     = `\{"AWSAccessKeyId":"([0-9a-f]{16}[A-Z0-9]{4})","AWSSecretAccessKey":"[A-Za-z0-9]{40}"\}`
 		hidden  = `\{"AWSAccessKeyId":"[0-9a-f]{16}[A-Z0-9]{4}"\}`
@@ -137,6 +139,8 @@ func legacyV2(s *site, method, target string, who *account.User) *http.Request {
 	date := time.Now().Format(time.RFC1123Z) // as date -R prints it
 	resource, _, _ := strings.Cut(target, "&")
 	h := hmac.New(sha1.New, []byte(who.Keys[0].Secret))
+	// The two empty lines stand for the headers Content-MD5 and Content-Type, which the request
+	// lacks.
 	h.Write([]byte(method + "\n\n\n" + date + "\n" + resource))
 	req.Header.Set("Date", date)
 	req.Header.Set("Authorization", "AWS "+who.Keys[0].AccessKey+":"+base64.StdEncoding.EncodeToString(h.Sum(nil)))

@@ -64,6 +64,7 @@ func TestSlowTransfers(t *testing.T) {
 	for range most + 20 {
 		work.Go(func() {
 			r := s.signed(ask{method: "GET", target: "/box/a"}).WithContext(ctx)
+			// The signer needed the host in the URL, but the request line must have only the path.
 			r.URL.Opaque = "/box/a"
 			resp, err := transport.RoundTrip(r)
 			if err != nil {

@@ -70,6 +70,7 @@ func TestListenShowsNoMoreThanListing(t *testing.T) {
 	// A request for events must be signed in its header. A presigned URL is refused.
 	for _, w := range ways {
 		got := s.send(w.sign(s, ask{method: "GET", target: "/box" + putEvents}, &s.alice, time.Now()))
+		// The request must succeed if and only if it is not presigned.
 		if (got.status == 200) == w.presigned {
 			t.Errorf("%s: got %d", w.name, got.status)
 		}

@@ -277,6 +277,8 @@ func TestListingOfOddKeys(t *testing.T) {
 	for range 40 {
 		b := make([]rune, 1+rng.IntN(12))
 		for i := range b {
+			// The code points below 0x300 are control characters, ASCII, and further Latin letters
+			// and signs.
 			b[i] = rune(rng.IntN(0x300))
 			for !utf8.ValidRune(b[i]) || b[i] == 0 {
 				b[i]++

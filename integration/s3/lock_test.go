@@ -74,6 +74,7 @@ type interposedKeys struct {
 	before func(call string) error
 }
 
+// UpdateEntry runs the hook k.before, and passes the call on unless the hook fails.
 func (k interposedKeys) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) (cluster.Entry, error) {
 	if err := k.before("UpdateEntry"); err != nil {
 		return cluster.Entry{}, err
@@ -86,6 +87,7 @@ type interposedNames struct {
 	before func(call string) error
 }
 
+// ApplyRecords runs the hook n.before, and passes the call on unless the hook fails.
 func (n interposedNames) ApplyRecords(ctx context.Context, changes []cluster.RecordChange) error {
 	if err := n.before("ApplyRecords"); err != nil {
 		return err
@@ -93,6 +95,7 @@ func (n interposedNames) ApplyRecords(ctx context.Context, changes []cluster.Rec
 	return n.NameServer.ApplyRecords(ctx, changes)
 }
 
+// SealBucket runs the hook n.before, and passes the call on unless the hook fails.
 func (n interposedNames) SealBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch, force bool) error {
 	if err := n.before("SealBucket"); err != nil {
 		return err

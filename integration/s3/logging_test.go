@@ -131,6 +131,7 @@ func TestAccessLogs(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/source/public", header: []string{"X-Amz-Acl: public-read"}})
 	s.want(200, "", ask{method: "GET", target: "/source/public", who: &s.bob,
 		header: []string{`User-Agent: a" 200 - "b`}})
+	// The stranger signs with bob's access key, but with a wrong secret.
 	stranger := s.bob
 	stranger.Keys = slices.Clone(stranger.Keys)
 	stranger.Keys[0].Secret += "x"

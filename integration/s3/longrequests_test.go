@@ -54,6 +54,7 @@ type stalledObjects struct {
 	s *stalled
 }
 
+// CreateObject waits while the test stalls the writes, and then passes the call on.
 func (o stalledObjects) CreateObject(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (
 	cluster.ObjectInfo, error) {
 	if err := o.s.wait(ctx); err != nil {
@@ -75,6 +76,7 @@ func (k stalledKeys) CreateEntry(ctx context.Context, r cluster.CreateEntryReque
 	return k.Keys.CreateEntry(ctx, r)
 }
 
+// CompleteUpload waits while the test stalls the name server, and then passes the call on.
 func (k stalledKeys) CompleteUpload(ctx context.Context, r cluster.CompleteUploadRequest) (cluster.Entry, error) {
 	if err := k.s.wait(ctx); err != nil {
 		return cluster.Entry{}, err
@@ -82,6 +84,7 @@ func (k stalledKeys) CompleteUpload(ctx context.Context, r cluster.CompleteUploa
 	return k.Keys.CompleteUpload(ctx, r)
 }
 
+// DeleteEntry waits while the test stalls the name server, and then passes the call on.
 func (k stalledKeys) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) (cluster.Deleted, error) {
 	if err := k.s.wait(ctx); err != nil {
 		return cluster.Deleted{}, err

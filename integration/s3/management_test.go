@@ -235,6 +235,7 @@ func TestManagementIsNotLimited(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	manage[any](s, 200, "PATCH", "/defaults", `{"user":{"requests":0.01}}`)
+	// Wait until the gateway's caches have expired, so that the limit is in force.
 	time.Sleep(account.MaxTTL)
 	for range 3 {
 		manage[any](s, 200, "GET", "/users", "")

@@ -60,6 +60,8 @@ func TestManyLongUploads(t *testing.T) {
 		first := fmt.Sprintf("/long?uploads&max-uploads=%d", limit)
 		for target, more := first, true; more; pages++ {
 			got := s.want(200, "", ask{method: "GET", target: target})
+			// The text before the first <Upload> is skipped. Each other part has one upload with
+			// its key.
 			for _, part := range strings.Split(got.body, "<Upload>")[1:] {
 				key, _, _ := strings.Cut(strings.SplitN(part, "<Key>", 2)[1], "</Key>")
 				if seen[key] {

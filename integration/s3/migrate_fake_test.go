@@ -181,6 +181,8 @@ type foreignMigration struct {
 	findings string // what the latest migration has reported, one finding on each line
 }
 
+// newForeignMigration serves the fake store f over HTTP, and returns a helper that runs migrations
+// from f to the site "to".
 func newForeignMigration(t *testing.T, to *site, f *foreignStore) *foreignMigration {
 	server := httptest.NewServer(f)
 	t.Cleanup(server.Close)

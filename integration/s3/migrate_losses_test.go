@@ -162,6 +162,8 @@ func TestMigrateFollowsHiddenVersions(t *testing.T) {
 	}
 	m := newForeignMigration(t, to, f)
 	m.follow()
+	// The listing has the key "deleted" and then the key "replaced", each with its newest version
+	// first.
 	want := []string{minioID, "null", amazonID, minioID2}
 	if got := to.versionsOf("box", ""); !slices.Equal(got, want) {
 		t.Errorf("the versions are %q, want %q\n%s", got, want, m.findings)

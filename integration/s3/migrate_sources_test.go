@@ -138,6 +138,7 @@ func TestMigrateResumesAndFollowsObjects(t *testing.T) {
 			stop()
 		}
 	}
+	// Each complete pass breaks the listings, until one of them has failed.
 	must.Succeed(t, run.Follow(ctx, migrate.Following{Every: time.Millisecond, Note: func(string) {},
 		Behind: func(migrate.Behind) {}, Synced: func(migrate.Pass) { broken.Store(!failed) }}))
 	m.has(changed)
@@ -191,8 +192,8 @@ func TestMigrateOddETags(t *testing.T) {
 		foreignUpload("small parts", []byte("abcdefg"), map[int]int{1: 3, 2: 4}), odd("too many", hex+"-20000", "x"),
 		foreignPut("wrongly listed", []byte("x")), foreignPut("xlisted without ETag", []byte("x")),
 	}
-	// Two objects are listed with a wrong or an empty ETag. A third object has a checksum, and a
-	// fourth claims to have a tag.
+	// The objects 9 ("wrongly listed") and 10 are listed with a wrong and an empty ETag. Object 6
+	// ("random, SHA256") has a checksum, and object 0 ("azure") claims to have a tag.
 	objects[9].listed = &hex
 	objects[10].listed = new(string)
 	objects[6].header.Set("X-Amz-Checksum-Sha256", base64.StdEncoding.EncodeToString(sum[:]))

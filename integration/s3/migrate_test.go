@@ -137,6 +137,7 @@ func (s *site) same(from *site, buckets ...string) {
 		got, want := s.everything(b), from.everything(b)
 		for i := range want {
 			if i >= len(got) || got[i] != want[i] {
+				// If got is too short, the message shows its last item.
 				s.t.Fatalf("bucket %s differs: got %.3000s\nwant %.3000s", b, got[min(i, len(got)-1)], want[i])
 			}
 		}
@@ -283,6 +284,8 @@ func TestMigrateFollows(t *testing.T) {
 			put(from, 200, "PUT", "/box/a", "2")
 			put(from, 204, "DELETE", "/box/a", "")
 		},
+		// The last step deletes version "2" of /box/a, which is listed right after the delete
+		// marker.
 		func() { put(from, 204, "DELETE", "/box/a?versionId="+from.versionsOf("box", "a")[1], "") },
 	}
 	ctx, stop := context.WithCancel(t.Context())
@@ -311,6 +314,7 @@ func TestMigrateFollows(t *testing.T) {
 	if pass < len(steps)+2 {
 		t.Errorf("stopped after %d passes", pass)
 	}
+	// The two notes say that each round compares all keys, and that the last comparison begins.
 	if len(notes) != 2 || !strings.Contains(notes[0], "each round compares all keys") {
 		t.Errorf("the notes are %q", notes)
 	}

@@ -29,6 +29,8 @@ type modelTour struct {
 	owner, payer *awss3.Client // the clients of alice, and of bob, who pays for his requests
 }
 
+// newModelTour returns a tour of the site s, with SDK clients for alice and bob. Both clients get
+// option as a further API option, which can add middleware to each call.
 func newModelTour(s *site, option func(*middleware.Stack) error) *modelTour {
 	secure := httptest.NewTLSServer(s.gateway) // SSE-C needs TLS
 	cleanup.Register(s.t, secure.Close)

@@ -107,6 +107,8 @@ func TestCopiesOfPiecesFail(t *testing.T) {
 			return err
 		}
 	}
+	// Each case is named after what goes wrong. In these names, "a name" is the call that stores a
+	// part or an entry at the name server.
 	for _, tc := range []struct {
 		name    string
 		onClone func(int32, func() error) error

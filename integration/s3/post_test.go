@@ -84,7 +84,8 @@ func v4Fields(u *account.User) (fields []string, conditions []string) {
 func signV4(u *account.User, fields []string, policy string) []string {
 	key := []byte("AWS4" + u.Keys[0].Secret)
 	// A chain of HMACs over the credential's date, region, service and terminator derives the
-	// signing key. One more over the policy gives the signature.
+	// signing key. One more over the policy gives the signature. fields[3] is the value of
+	// X-Amz-Credential, which has the access key before these four parts.
 	credential := fields[3]
 	for _, part := range append(strings.Split(credential, "/")[1:], policy) {
 		h := hmac.New(sha256.New, key)

@@ -29,6 +29,7 @@ func BenchmarkBoundRates(b *testing.B) {
 		n, took := loadAtLimit(b)
 		rate := float64(n) / took.Seconds()
 		b.ReportMetric(rate, "requests/s")
+		// The clients must get at least 80% of the 50 requests a second that the limit allows.
 		if rate < 50*0.8 {
 			b.Errorf("%d requests in %v, the limit is 50 a second", n, took)
 		}

@@ -19,6 +19,7 @@ func TestRefusedDeleteKeepsUploads(t *testing.T) {
 	s := newSpreadSite(t)
 	const most = 10 // more than the number of steps of a deletion
 	disturbances := map[string]func(bucket string, n int) *steps{
+		// The gateway dies before an odd step, or just after an even step.
 		"killed": func(_ string, n int) *steps { return killed(s.topology, n, n%2 == 0) },
 		"written": func(bucket string, n int) *steps {
 			return &steps{Topology: s.topology, before: func(step int) error {
@@ -63,6 +64,8 @@ func TestRefusedDeleteKeepsUploads(t *testing.T) {
 func newSpreadSite(t *testing.T) *site {
 	s := newSite(t, 2, 1)
 	volume := s.topology.Volume()
+	// The variable from is the index of a server, 0 or 1, and 1-from is the index of the other
+	// server.
 	for from, id := range volume.Names {
 		var moved cluster.SlotSet
 		here := volume.KeySlotsOf(id)

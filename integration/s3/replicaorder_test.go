@@ -29,6 +29,8 @@ func newTwoWaySites(t *testing.T) (a, b *replicatingSite) {
 		s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}})
 	}
 	for s, other := range map[*replicatingSite]*replicatingSite{a: b, b: a} {
+		// The first request stores the destination's endpoint and keys. The second request keeps
+		// them, and replaces only the rule.
 		s.replicate("box", "box", other)
 		s.want(200, "", ask{method: "PUT", target: "/box?replication", body: replicaRule("box",
 			"<SourceSelectionCriteria><ReplicaModifications><Status>Enabled</Status></ReplicaModifications>"+
@@ -301,6 +303,8 @@ func TestChangeWaitsForItsCopy(t *testing.T) {
 			a.write("x")
 			a.deliverUnheard(b)
 
+			// Change the version. The replies to the next attempt are lost too, and only the third
+			// attempt gets them.
 			target := "/box/k?" + subresource
 			body := document(0)
 			a.want(200, "", ask{method: "PUT", target: target, body: body, header: []string{md5Header(body)}})
@@ -361,6 +365,8 @@ func TestEventsOfReplicas(t *testing.T) {
 	// Version 2 arrives after version 3. The delete marker 1 is older than both, so it hides
 	// nothing. The delete marker 4 is the newest version.
 	var want []string
+	// Send each replica twice. Both rounds get the same version ids, so want has the events of one
+	// round.
 	for range 2 {
 		want = []string{changes.ObjectPut + send(200, "PUT", 3), changes.ObjectPut + send(200, "PUT", 2)}
 		send(204, "DELETE", 1)
@@ -423,7 +429,8 @@ func TestForgedReplicas(t *testing.T) {
 	s.shows("diff", 4)
 
 	// A replica that claims a position far in the future among the key's versions must not keep a
-	// client's write from becoming current.
+	// client's write from becoming current. A position has the time in milliseconds, the id of the
+	// bucket, and the id of the version.
 	const future = ": 99999999999999 ffffffffffffffff 00000000000000010000000000000001"
 	put(bob, "future", append(replicaOf(2), s3.ReplicaPositionHeader+future)...)
 	put(alice, "mine")
@@ -436,8 +443,8 @@ func TestForgedReplicas(t *testing.T) {
 	}
 	s.want(403, "AccessDenied", ask{method: "DELETE", target: "/box/k", who: &s.bob, header: replicaOf(3)})
 
-	// Carol may not mark a request as a replica. Without that mark, the other headers of replicas
-	// are ignored.
+	// Carol may not mark a request as a replica. Without that mark, which is the first header from
+	// replicaOf, the other headers of replicas are ignored.
 	s.want(403, "AccessDenied", ask{method: "PUT", target: "/box/k", who: &s.carol, header: replicaOf(3)})
 	put(carol, "plain", replicaOf(1)[1], s3.ReplicaPositionHeader+": 0 1 00000000000000010000000000000001")
 	got := s.want(200, "", ask{method: "GET", target: "/box/k", who: &s.carol})
@@ -457,6 +464,8 @@ func (t markerless) KeysFor(b cluster.BucketID, key string) (cluster.Keys, error
 
 type markerlessKeys struct{ cluster.Keys }
 
+// CreateEntry refuses a delete marker, as a name server of release 0.5.0 does. It passes all other
+// entries on.
 func (k markerlessKeys) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
 	if r.Entry.DeleteMarker {
 		return cluster.Entry{}, fault.Invalid

@@ -30,6 +30,8 @@ func TestHeadersOfReplicasGiveNoRights(t *testing.T) {
 		replica = s3.ReplicaHeader + ": 2020-01-02T03:04:05Z"
 		tags    = "<Tagging><TagSet><Tag><Key>public</Key><Value>yes</Value></Tag></TagSet></Tagging>"
 	)
+	// Bob can store a replica and tag it, but he can change neither the tags nor the retention of
+	// the original.
 	bobs(200, "", "/box/replica", "x", replica)
 	bobs(200, "", "/box/replica?tagging", tags, replica)
 	bobs(404, "NoSuchVersion", "/box/replica?tagging&versionId=null", tags, replica)

@@ -154,6 +154,8 @@ func TestUnknownKeyLooksLikeBadSignature(t *testing.T) {
 		return http.StatusText(got.status) + strings.Join(elements, "<")
 	}
 	for _, w := range ways {
+		// Send a wrong signature, a well-formed access key that does not exist, and a malformed
+		// one.
 		var shapes []string
 		for _, change := range []func(*site, way, *http.Request){breakSignature,
 			func(s *site, _ way, r *http.Request) { replaceKey(s, r, "00000000000000ffZZZZ") },

@@ -157,6 +157,8 @@ func (s *site) withJobs() *site {
 	return &other
 }
 
+// createUsers creates the accounts of the customers alice, bob and carol, and the system account
+// root.
 func (s *site) createUsers() {
 	s.t.Helper()
 	for _, u := range []struct {

@@ -108,6 +108,8 @@ type keysOnly struct {
 // methods of Keys take precedence.
 type others struct{ cluster.NameServer }
 
+// Shares returns the name servers that have keys of the bucket b, wrapped so that their calls count
+// as steps.
 func (s *steps) Shares(b cluster.BucketID) ([]cluster.Share, error) {
 	all, err := s.Topology.Shares(b)
 	out := slices.Clone(all)

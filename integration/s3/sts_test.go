@@ -378,6 +378,8 @@ func TestWebIdentity(t *testing.T) {
 		"of another provider": s.login(foreign, "id2"),
 		"another signature":   parts[0] + "." + parts[1] + "." + strings.Repeat("A", len(parts[2])),
 	} {
+		// The role does not trust the other provider, so its token is denied. The forged token is
+		// invalid.
 		code := "InvalidIdentityToken"
 		if strings.HasPrefix(what, "of") {
 			code = "AccessDenied"
@@ -414,6 +416,7 @@ func TestSTSErrors(t *testing.T) {
 		{"Action=AssumeRoleWithWebIdentity", "<Code>ValidationError</Code>", 400, form},
 		{"Action=AssumeRoleWithWebIdentity&RoleArn=%zz", "The body is no form", 400, form},
 		{strings.Repeat("x", 65<<10), "<Code>MaxMessageLengthExceeded</Code>", 400, form},
+		// Without the content type of a form, the request does not go to STS.
 		{"Action=GetCallerIdentity", "<Code>MethodNotAllowed</Code>", 405, nil},
 	} {
 		got := s.do(ask{method: "POST", target: "/", body: tc.body, header: tc.header, anonymous: true})

@@ -158,6 +158,7 @@ func TestListObjectVersions(t *testing.T) {
 		write(k, version)
 	}
 	s.versioning("box", "Enabled")
+	// Each key gets between zero and three more versions, and every second key a delete marker.
 	for i, k := range keys {
 		for range i % 4 {
 			write(k, version)
@@ -221,6 +222,7 @@ func TestListObjectVersions(t *testing.T) {
 	if n := strings.Count(done.body, "<Deleted>"); n != len(want) {
 		t.Errorf("%d versions were deleted, want %d:\n%s", n, len(want), done.body)
 	}
+	// The line of a delete marker begins with "D".
 	markers := strings.Count("\n"+strings.Join(want, "\n"), "\nD ")
 	if n := strings.Count(done.body, "<DeleteMarker>true"); n != markers {
 		t.Errorf("%d delete markers were deleted, want %d:\n%s", n, markers, done.body)

@@ -41,6 +41,7 @@ type waitCase struct {
 // other. That number decides their latency on a slow file system.
 func TestWaits(t *testing.T) {
 	t.Parallel()
+	// Each case has the object's size, and the waits of a PUT, of a PUT on FUSE, and of a GET.
 	testWaits(t, []waitCase{
 		// The smallest objects need only one durable step, which stores the name.
 		{0, 2, 2, 0}, {2 << 10, 2, 2, 0},

@@ -61,6 +61,7 @@ func TestOrderOfSettings(t *testing.T) {
 
 // combine calls f with each subset of all.
 func combine(all []string, f func([]string)) {
+	// Each value of bits is one subset: bit i says whether the subset has all[i].
 	for bits := range 1 << len(all) {
 		var subset []string
 		for i, s := range all {
@@ -80,6 +81,7 @@ func compareAddresses(t *testing.T, settings, regions, buckets []string) {
 	const defaultProfile = ""
 	p, err := profile.Load(ctx, defaultProfile)
 	must.Succeed(t, err)
+	// The empty function leaves the client's transport as it is.
 	ours, err := p.Client(ctx, func(*http.Transport) {})
 	must.Succeed(t, err)
 	loaded, err := config.LoadDefaultConfig(ctx)
@@ -115,6 +117,8 @@ func configure(t *testing.T, settings []string) {
 			must.Succeed(t, os.Unsetenv(name))
 		}
 	}
+	// The section [services own] has an endpoint for S3, which applies only with the setting
+	// "services = own".
 	lines := []string{"[services own]", "s3 =", "  endpoint_url = http://d.example",
 		"[default]", "aws_access_key_id = id", "aws_secret_access_key = secret"}
 	for _, setting := range settings {

@@ -186,6 +186,8 @@ func failsLike[In, Out any](t *testing.T, ours error, call operation[In, Out], i
 	}
 }
 
+// same fails the test if a result of our client differs from the SDK's. The argument what names the
+// result in the message.
 func same[T comparable](t *testing.T, what string, ours, theirs T) {
 	t.Helper()
 	if ours != theirs {

@@ -109,6 +109,8 @@ func TestRulesStayWhole(t *testing.T) {
 
 	p = newPair(t, answering(replicationRules))
 	copies, err := p.ours.GetBucketReplication(ctx, bucket)
+	// Our client always sends the header that asks for the destinations' servers, so the SDK must
+	// send it too.
 	conf := like(t, err, p.sdk.GetBucketReplication, &s3.GetBucketReplicationInput{Bucket: &bucket},
 		s3.WithAPIOptions(smithyhttp.SetHeaderValue(replication.ServersHeader, "true"))).ReplicationConfiguration
 	like(t, p.ours.PutBucketReplication(ctx, bucket, copies, nil), p.sdk.PutBucketReplication,

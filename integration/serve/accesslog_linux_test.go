@@ -69,6 +69,7 @@ func load(b *testing.B, s *rig.Store, q harness.Request) {
 	for range loadClients {
 		clients.Go(func() {
 			for range requestsOfClient {
+				// The request is signed only once. Each repetition needs a new reader for the body.
 				r := *signed
 				if q.Body != "" {
 					r.Body = io.NopCloser(strings.NewReader(q.Body))

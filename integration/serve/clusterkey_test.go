@@ -77,6 +77,7 @@ func replaceKey(t *testing.T, c daemon.Config, dir string) (int, error) {
 	t.Helper()
 	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
 	must.Succeed(t, err)
+	// The empty id selects the store's only volume.
 	v, err := daemon.FindVolume(e.FS, "")
 	must.Succeed(t, err)
 	changed, err := daemon.ReplaceClusterKey(t.Context(), e, v)

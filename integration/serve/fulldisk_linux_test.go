@@ -151,6 +151,7 @@ func fillDisk(t *testing.T, disk string) {
 // files on disk, and that the server answers there.
 func pingNameServer(t *testing.T, disk string) {
 	t.Helper()
+	// Read the owner record of the first name server, in its first generation.
 	b, err := os.ReadFile(filepath.Join(disk, "s3/services/0800000000000000/gen/0000000001/owner"))
 	must.Succeed(t, err)
 	owner, err := discovery.DecodeOwner(b)

@@ -188,6 +188,8 @@ func startNameServers(t *testing.T, c daemon.Config, dir string, v discovery.Vol
 	must.Succeed(t, err)
 	must.Succeed(t, e.OwnAll(t.Context(), v.Names))
 	services, err := e.StartNames(t.Context(), v, topology)
+	// Register the cleanup before the error is checked, so that the topology is closed after a
+	// failed start too.
 	t.Cleanup(func() {
 		for _, s := range services {
 			if err := s.Stop(context.Background()); err != nil {

@@ -123,6 +123,8 @@ func TestReserveOfOneExtent(t *testing.T) {
 	disk := mountDisk(t, loopDisks["btrfs"])
 	s := startLoopStore(t, disk)
 	const everyOne = 1
+	// The numbers in a call of each are the first object and the end of the range, which is
+	// excluded.
 	must.Succeed(t, s.each("PUT", 0, 10, everyOne))
 	s.Stop()
 

@@ -199,11 +199,14 @@ func sendSecrets(t *testing.T, s *rig.Store) []string {
 	sendForm(t, s, swapped, "iam", "Action=ListUsers&Version=2010-05-08")
 	sendForm(t, s, harness.Keys{}, "sts",
 		"Action=AssumeRoleWithWebIdentity&Version=2011-06-15&WebIdentityToken="+misplaced)
+	// The policy "e30=" is "{}" in base64.
 	sendUpload(t, s, map[string]string{"key": "form", "AWSAccessKeyId": misplaced, "policy": "e30=",
 		"signature": misplaced, "x-amz-security-token": misplaced})
 	sendRaw(t, s, "POST", s.Console+"/login", "access-key="+misplaced+"&secret-key="+s.Keys.AccessKey,
 		"Content-Type: application/x-www-form-urlencoded", "Origin: "+s.Console, "Sec-Fetch-Site: same-origin")
 	sendMisplacedToManagement(t, s)
+	// Only the start of the session token is returned, so that an output that has a shortened token
+	// is caught too.
 	return []string{signed.Query().Get("X-Amz-Signature"), temporary.SessionToken[:30], temporary.SecretKey}
 }
 

@@ -179,6 +179,7 @@ func TestVolumeOfAnotherOwner(t *testing.T) {
 	// that.
 	dir := t.TempDir()
 	for _, mode := range []fs.FileMode{0o755, 0o700} {
+		// The parent directory must be open too, so that the user nobody can reach dir.
 		must.Succeed(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, mode)))
 		// Use /proc/self/exe, because the real path of the test program leads through directories
 		// that only root can enter.
