@@ -21,6 +21,8 @@ func TestUnits(t *testing.T) {
 	if err != nil || len(units) != 6 {
 		t.Fatalf("got %v, %v", units, err)
 	}
+	// The expression matches the allowed command lines: a daemon without arguments, ostor serve, a
+	// backup, or a verification.
 	program := regexp.MustCompile(
 		`(?m)^ExecStart=/usr/local/bin/ostor(-\w+| serve /var/lib/ostor/data|-ctl backup --(all|verify) .*)$`)
 	for _, name := range units {
@@ -58,6 +60,7 @@ func TestUnits(t *testing.T) {
 		if err != nil || len(out) > 0 {
 			t.Errorf("verify %s: %v\n%s", name, err, out)
 		}
+		// The threshold is in tenths of the score.
 		out, err = exec.Command("systemd-analyze", "security", "--no-pager", "--offline=yes", "--threshold=20",
 			file).CombinedOutput()
 		if err != nil {

@@ -86,6 +86,7 @@ func codeLimits(src []byte, lines int, isTest bool) []int {
 		if tok == token.EOF {
 			return limits
 		}
+		// first and last are the token's first and last line, counted from 0.
 		first := file.Line(pos) - 1
 		last := first + strings.Count(text, "\n")
 		switch {

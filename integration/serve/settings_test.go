@@ -64,6 +64,8 @@ func TestGatewaySwitches(t *testing.T) {
 		header []string
 		want   int
 	}{
+		// The status 400 refuses the version of the signature. A gateway that accepted it would
+		// answer 403, because the signature is wrong.
 		{http.MethodGet, wrongV2(s3), http.StatusBadRequest},
 		{http.MethodOptions, []string{"Origin: https://a.example", "Access-Control-Request-Method: GET"},
 			http.StatusForbidden},

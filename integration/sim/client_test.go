@@ -174,6 +174,8 @@ func decode(b []byte) (int64, error) {
 // read returns the number of the last write to a key, which is a put or a delete. It returns 0 if
 // the key was never written.
 func read(get func([]byte) ([]byte, bool, error), key int) (int64, error) {
+	// A delete removes the live key, but a put leaves an old tombstone. So the live key must be
+	// tried first.
 	for _, k := range [][]byte{liveKey(key), deadKey(key)} {
 		v, ok, err := get(k)
 		if err != nil {

@@ -55,6 +55,7 @@ func (s *settings) holds() bool {
 	switch s.mutant {
 	case receiptForgotten:
 		return true
+	// The gateways hold requests in the runs with odd seeds.
 	case "", guardMadeAgain:
 		return s.seed%2 == 1
 	}

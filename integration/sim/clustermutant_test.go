@@ -267,6 +267,7 @@ func TestClusterMutants(t *testing.T) {
 // expired. These runs must still notice a mutant name server that acknowledges such a write.
 func TestLostWriteIsNotExcused(t *testing.T) {
 	longtest.Only(t, "simulates clusters")
+	// Skip the test if one of the two flags names a seed.
 	if *seedFlag+*clusterFlag != 0 {
 		t.Skip("replaying one seed")
 	}

@@ -117,6 +117,7 @@ func (w *world) fsck(ctx context.Context) {
 	clock.Advance(time.Since(w.start))
 	sum, err := fsck.Run(ctx, fsck.Options{FS: fs, Volume: w.site.volume, Payloads: true, OrphanAge: time.Millisecond,
 		Own: func(ctx context.Context, id cluster.ServiceID) (fsck.Owner, error) {
+			// No host of the run has the id 99.
 			return lease.Acquire(ctx, lease.Options{FS: fs, Dir: discovery.ServiceDir(id), Host: 99, Boot: 1,
 				Local: local, Profile: profile, Clock: clock.Uptime(), Takeover: true,
 				Logger: quiet})

@@ -96,6 +96,7 @@ func (l eventSink) Deliver(_ context.Context, b *cluster.Bucket, all []cluster.C
 			w.sleep(w.duration(unit / 4))
 		}
 	}
+	// A nil note for each change says that it is done.
 	return make([][]byte, len(all)), nil
 }
 

@@ -196,6 +196,7 @@ func (h *history) mayHave(key int, value int64) bool {
 	if value < 0 || value > int64(len(h.ops)) {
 		return false
 	}
+	// The operation with the index i writes the value i+1.
 	writer := &h.ops[value-1]
 	return writer.key == key && writer.kind != opGet && !writer.void
 }
@@ -250,6 +251,8 @@ func zones(list []porcupine.Operation) string {
 	}
 	// No forward zone may contain a backward zone.
 	for _, b := range backward {
+		// The forward zones are sorted and do not overlap. So only the last one that begins before
+		// b can contain b.
 		i, _ := slices.BinarySearchFunc(forward, b.from, func(f zone, at int64) int { return cmp.Compare(f.from, at) })
 		if i > 0 && b.to < forward[i-1].to {
 			return fmt.Sprintf("value %d was current in [%d, %d], but value %d at a time in [%d, %d]",

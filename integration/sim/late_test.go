@@ -140,6 +140,7 @@ func (s *site) fill(srv *server) {
 		if err != nil {
 			s.t.Fatal(err)
 		}
+		// Delete every third object.
 		if i%3 == 1 {
 			if err := srv.DeleteObjects(s.t.Context(), []cluster.ObjectID{id}); err != nil {
 				s.t.Fatal(err)

@@ -147,6 +147,7 @@ func (l *linearizable) settle(i int) (ok bool) {
 				}
 			}
 		}
+		// A lazy search tries unanswered writes only if nothing has fitted without them.
 		if l.lazy && len(kept) > 0 {
 			break
 		}
@@ -158,6 +159,7 @@ func (l *linearizable) settle(i int) (ok bool) {
 				if hasBit(c.used, j) {
 					continue
 				}
+				// A write that changes nothing would only be used up, so leave it out.
 				if fits, next := l.step(c.state, o); fits && next != c.state {
 					push(config{next, c.done, c.used | 1<<j})
 				}
@@ -218,7 +220,9 @@ func (k s3kind) reads() bool { return k == s3Get || k == s3Seen || k == s3NotSee
 // TestLinearizable checks the verdicts of the checker on small histories, correct and wrong.
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
-	// The operations are on one key. An operation whose ret is the value "open" never gets a reply.
+	// The operations are on one key, and call and ret are their times. id is the number of a write.
+	// out is the write that a get has found (0 for none), or the content that an s3Seen has seen.
+	// An operation whose ret is the value "open" never gets a reply.
 	open := int64(noReply)
 	for _, tc := range []struct {
 		name string

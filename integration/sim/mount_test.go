@@ -207,6 +207,7 @@ func parent(name string) string {
 
 // Create creates a file. If the file is a claim, the storage may lose power just before it appears.
 func (m *procFS) Create(name string) (fsbackend.File, error) {
+	// A value of -1 in dirty means that the file has no unsynced write.
 	f := &simFile{m: m, name: name, writable: true, dirty: -1}
 	w := m.p.w
 
@@ -260,6 +261,7 @@ func (m *procFS) Create(name string) (fsbackend.File, error) {
 // open opens an existing file. For the mutant proofOfLastOnly, a missing manifest may seem to
 // exist.
 func (m *procFS) open(name string, writable bool) (fsbackend.File, error) {
+	// A value of -1 in dirty means that the file has no unsynced write.
 	f := &simFile{m: m, name: name, writable: writable, dirty: -1}
 	err := m.readOnly(func(under *memfs.FS) (err error) {
 		f.id = m.p.w.storage.ids[name]

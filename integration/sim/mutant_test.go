@@ -107,6 +107,7 @@ func (o owner) waits() bool {
 	if o.repliesTooLong() || !o.Waits() {
 		return false
 	}
+	// These two mutants answer without the lease's own check, and so never wait for it.
 	usesOwnDeadline := w.is(deadlineFromEnd) && o.p.renewed.Load()
 	return !w.is(lapseWithoutWait) && !usesOwnDeadline
 }
@@ -116,6 +117,7 @@ func (o owner) waits() bool {
 func (o owner) Check() error {
 	switch o.p.w.mutant {
 	case lostGenerationServed:
+		// caller(2) is the function that has called Check.
 		if o.p.names != nil && strings.HasSuffix(caller(2), "(*Store).usable") && o.p.serving.Load() {
 			return nil
 		}

@@ -74,10 +74,12 @@ func (o *object) cloneOf(w *world, from *object) {
 // objectBytes returns the content of an object that is not a clone. A quarter of the objects are
 // large enough to be written straight to blocks, and the others go through the log.
 func objectBytes(value int64) []byte {
+	// The multiplications scatter the sizes of consecutive values.
 	size := 60 + int(value*131%1900)
 	if value%4 == 0 {
 		size = 3000 + int(value*977%60000)
 	}
+	// The repeated text has 20 bytes.
 	return bytes.Repeat(fmt.Appendf(nil, "%019d.", value), size/20+1)[:size]
 }
 

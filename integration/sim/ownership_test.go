@@ -88,6 +88,7 @@ func (c *campaign) run(t *testing.T) {
 			t.Run(strconv.Itoa(i), func(t *testing.T) {
 				t.Parallel()
 				for time.Since(c.began) < c.limit {
+					// n numbers the runs of both subtests from 0.
 					n := next.Add(1) - 1
 					isOver := c.most > 0 && n >= uint64(c.most)
 					if isOver || !c.one(t, c.first+n) {
@@ -132,6 +133,7 @@ func hintOf(seed uint64, want hint) hint {
 		return hintShort
 	}
 	if want == hintNone && seed%3 == 0 {
+		// Dividing by 3 first numbers these seeds consecutively, so that each hint gets its turn.
 		return hint(seed / 3 % uint64(hints))
 	}
 	return want
@@ -262,6 +264,7 @@ var mutants = []struct {
 // that are noticed quickly, or all of them with OSTOR_CRASH=long.
 func TestMutants(t *testing.T) {
 	longtest.Only(t, "simulates hundreds of runs")
+	// Skip the test if one of the two flags names a seed.
 	if *seedFlag+*clusterFlag != 0 {
 		t.Skip("replaying one seed")
 	}
@@ -273,6 +276,7 @@ func TestMutants(t *testing.T) {
 			c := &campaign{simulate: simulate, first: 1, limit: 10 * time.Minute, most: cmp.Or(m.runs, 300), units: 120,
 				mutant: m.name, hint: m.hint}
 			c.run(t)
+			// m.runs is 0 for a mutant that is noticed too rarely to demand it.
 			if m.runs == 0 && len(c.bad) == 0 {
 				t.Logf("%s: not noticed in %d runs", m.name, c.runs)
 				return

@@ -401,6 +401,7 @@ func (p *process) cleanUp() {
 		_ = p.topo.Close()
 	}
 	if p.engine != nil {
+		// Count the stores that had failed before their process died.
 		if p.store != nil && p.store.Err() != nil {
 			p.w.n.failed.Add(1)
 		}

@@ -93,6 +93,7 @@ func countOne(ctx context.Context, t cluster.Topology, name string, change bool)
 	// Change a second record too, so that the change has several records.
 	err = ns.ApplyRecords(ctx, []cluster.RecordChange{
 		{Name: name, Value: []byte("x"), Expect: r.Epoch},
+		// The second record has one of three names, so that the number of records stays small.
 		{Name: fmt.Sprintf("%s-%d", name, r.Epoch%3), Value: []byte("y"), Expect: cluster.AnyEpoch},
 	})
 	return r.Epoch + 1, true, err

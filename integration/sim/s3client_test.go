@@ -160,6 +160,7 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	select {
 	case r = <-done:
 		cause := logged.get()
+		// A write whose guard is gone has certainly not happened.
 		r.unguarded = method != "GET" && r.status > 0 && r.failed() && errors.Is(cause, fault.GuardGone)
 
 		// If gateways hold requests, a request may fail only for one of the following reasons, or
@@ -456,6 +457,7 @@ func (c *s3client) removeSome() {
 	ops := map[int]int{} // the index of each key's delete in the history
 	var doc strings.Builder
 	doc.WriteString("<Delete>")
+	// The offsets only make the three keys differ. All of them are in the bucket without versions.
 	for _, key := range []int{first, (first + 3) % plainKeys, (first + 4) % plainKeys} {
 		ops[key] = h.begin(s3op{key: key, kind: s3Delete, id: h.number()})
 		doc.WriteString("<Object><Key>" + keyIn(key) + "</Key></Object>")

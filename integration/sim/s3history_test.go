@@ -120,6 +120,7 @@ func (h *s3history) addBlob(content int64, b *blob) int64 {
 func (h *s3history) keepBlob(content int64, b *blob) int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	// A blob with this ETag is known already, so return the number of that content.
 	if known, ok := h.etags[b.etag]; ok {
 		return known
 	}
@@ -259,6 +260,7 @@ func (h *s3history) plain(state any, o *s3op) (ok bool, next any) {
 func (h *s3history) versioned(state any, o *s3op) (ok bool, next any) {
 	all := state.(string)
 	version := strconv.FormatInt(o.arg, 10) + ","
+	// The leading commas keep version 1 from matching the end of version 11.
 	at := strings.Index(","+all, ","+version) // where the version o.arg is in the state, or -1
 	switch o.kind {
 	case s3Delete:

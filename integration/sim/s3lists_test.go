@@ -135,6 +135,7 @@ func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after str
 		c.w.violation("list %s shows a key that nobody wrote: %v", s3buckets[bucket], contents)
 	}
 	for g := range groups {
+		// The keys of the clients have no other common prefixes than these two.
 		if g != "a/" && g != "b/" {
 			c.w.violation("list %s shows a prefix without a written key: %q", s3buckets[bucket], g)
 		}

@@ -148,6 +148,7 @@ func (c *s3client) copyPart(key int, upload string, number int) (part *blob, r r
 
 	// If another piece follows, mostly copy the end of this piece and the beginning of that one.
 	if piece+1 < len(b.seeds) && c.rnd.IntN(4) > 0 {
+		// Skip a random number of sixteenths of this piece's lines.
 		skippedLines := lines * c.rnd.IntN(16) / 16
 		skip = skippedLines * lineBytes
 		next := lineBytes + c.rnd.IntN(b.sizes[piece+1]-lineBytes+1)

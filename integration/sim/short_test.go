@@ -46,6 +46,7 @@ type listing struct {
 // Create drops the cached listing, as a mount does when it changes a directory itself.
 func (m *sessionFS) Create(name string) (fsbackend.File, error) {
 	f, err := m.procFS.Create(name)
+	// An evicted host keeps its stale listing.
 	if !m.p.h.isEvicted() {
 		m.claims.Store(nil)
 	}
@@ -98,12 +99,16 @@ func (h *host) isEvicted() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := time.Now()
+	// Another fault may have changed h.cut, and so have given the mount back before the eviction
+	// ends.
 	return now.Before(h.evicted) && now.Before(h.cut)
 }
 
 // suspend freezes a host. Meanwhile Go's clock on that host stops, and so do the timers of its
 // mount.
 func (h *host) suspend(d time.Duration) {
+	// Skip a suspension that would outlast the faults, or that would hit a host which is frozen
+	// already.
 	if d > time.Until(h.w.end()) || h.frozenFor() > 0 {
 		return
 	}
@@ -158,8 +163,11 @@ func (o owner) repliesTooLong() bool {
 	case !p.h.short:
 		return false
 	case p.w.is(shortClaimLongReplies):
+		// This mutant replies for as long as a long lease would be valid.
 		return o.Waits() && !o.Lapsed()
 	case p.w.is(shortFromEndOfListing):
+		// This mutant counts the short lease from the end of its last renewal, and not from the
+		// start.
 		return o.Waits() && p.h.Now() < time.Duration(p.renewedAt.Load())+profile.Short().Validity()
 	}
 	return false

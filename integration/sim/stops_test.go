@@ -58,6 +58,7 @@ func (p *process) stopBeforeClaim() {
 	if w.hint != hintClaims || !w.faulty() || p.gen.Load() > 0 {
 		return
 	}
+	// Look for a working owner whose generation is just before the one that p claims.
 	for _, q := range p.s.living() {
 		nextClaim := fsbackend.GenerationName(q.gen.Load()+1) + claimSuffix
 		if q.serving.Load() && q.valid() && strings.HasSuffix(p.claim, nextClaim) {

@@ -347,6 +347,7 @@ func newWorld(s settings) *world {
 			if w.is(clockDrift) {
 				drift = 0.25
 			}
+			// sign is 1 or -1.
 			sign := float64(1 - 2*w.below(2))
 			h.rate += drift * sign
 		}

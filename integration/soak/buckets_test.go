@@ -31,6 +31,7 @@ var (
 
 // destination returns a client of the store that has the replicas of b.
 func (u *run) destination(b *bucket) *awss3.Client {
+	// The replicas of a bucket that expires are in the second store, whose client is u.archive.
 	if b.expires {
 		return u.archive
 	}

@@ -256,6 +256,7 @@ func (c *client) dropLost(ctx context.Context, k *key, e *harness.Entry, read []
 			s = s.without(at)
 		}
 	}
+	// If the key has changed since the backup began, the parts of its upload may have been freed.
 	if s.upload != nil && k.touched {
 		ch := c.abort(ctx, k, s)
 		if err := untilAnswered(ctx, func() error { return ch.send(&ch.next) }); err != nil {

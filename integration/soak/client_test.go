@@ -154,6 +154,8 @@ func (c *client) chooseKey() *key {
 // newKey adds an unused key in the bucket b to the client's keys, with a random kind of encryption.
 func (c *client) newKey(b *bucket) *key {
 	c.made++
+	// The name has characters that need escaping in a URL: a space, a plus sign, an umlaut and a
+	// literal %2F.
 	k := &key{bucket: b, name: fmt.Sprintf("dir %d/%s+ü%%2F%d", c.r.IntN(16), c.name, c.made),
 		cipher: pick(c.r, noCipher, noCipher, noCipher, sseS3, sseS3, sseKMS, sseC)}
 
@@ -182,6 +184,7 @@ func (c *client) write(k *key, s state, ch change) error {
 	from := c.u.clock.now()
 	err := ch.send(&ch.next)
 	if k.bucket.expires {
+		// Such a key is written only once. Remember that version, even if the write gets no answer.
 		k.only, _ = ch.next.current()
 	}
 	switch {
@@ -227,5 +230,6 @@ func (c *client) returnTo(backup period, which extent) {
 	for _, k := range c.keys {
 		k.returnTo(backup, which)
 	}
+	// Stop expecting the replicas that the restore may have lost.
 	c.replicas = slices.DeleteFunc(c.replicas, func(r *replica) bool { return !r.survives(backup) })
 }

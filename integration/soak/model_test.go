@@ -175,6 +175,7 @@ func (k *key) during(p period) *key {
 	then := &key{bucket: k.bucket, name: k.name, cipher: k.cipher, only: k.only}
 	for _, s := range k.past {
 		if s.overlaps(p) {
+			// The tick 0 makes the state possible from the beginning.
 			then.mayBecome(s.state, 0)
 		}
 	}
@@ -235,6 +236,7 @@ var (
 // noise returns random bytes in which text appears once in every 256 bytes.
 func noise(text string) []byte {
 	b := make([]byte, minPart+1<<20)
+	// The length of text is the seed, so that the two buffers differ.
 	rand.NewChaCha8([32]byte{byte(len(text))}).Read(b)
 	for i := 0; i < len(b); i += 256 {
 		copy(b[i:], text)

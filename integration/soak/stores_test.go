@@ -85,6 +85,7 @@ func startStores(t *testing.T) *stores {
 func (s *stores) createFirst(t *testing.T) {
 	s.first = rig.NewStore(t, "OSTOR_PROFILE=safe", "OSTOR_MEMTABLE=2", "OSTOR_LOG_SIZE=16")
 	s.first.Env = append(s.first.Env, "OSTOR_KMS="+s.path("kms.keys"), "XDG_CACHE_HOME="+s.path(".cache"))
+	// public is a buffer of random bytes, of which any 32 can serve as the key.
 	kmsKey := base64.StdEncoding.EncodeToString(public[:32])
 	must.Succeed(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+kmsKey+"\n"), 0o600))
 
@@ -144,6 +145,7 @@ func (s *stores) config() daemon.Config {
 func (s *stores) interleaveSlots(t *testing.T) {
 	names := s.descriptor().Names
 	for i, from := range names {
+		// Server 0 gives its even slots to server 1, and server 1 gives its odd slots to server 0.
 		move := s.moveStep(from, names[1-i], func(slot int) bool { return slot%2 == i })
 		wait.For(t, "the first slot move", func() error { return move(t.Context()) })
 	}

@@ -65,6 +65,7 @@ func (w *wholeBackups) takeUnderKills(t *testing.T) {
 	if err := wait.Retry(t.Context(), func() error {
 		life := rig.Timeout // the time after which the backup is killed
 		attempts++
+		// Kill the first attempt within 500 ms, and the second within a second.
 		if attempts <= 2 && w.rounds > 1 {
 			life = time.Duration(w.r.IntN(attempts*500)) * time.Millisecond
 		}
@@ -185,6 +186,7 @@ func (w *wholeBackups) restore(t *testing.T, p *snapshot) {
 		c.s3 = u.s3
 		c.keys = p.keys[i]
 	}
+	// The second check reads the parts of the restored uploads, as completed objects.
 	u.checkBuckets(t)
 	u.completeUploads(t)
 	u.checkBuckets(t)

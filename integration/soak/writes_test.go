@@ -88,6 +88,8 @@ func (c *client) putOf(ctx context.Context, k *key, s state, size int) change {
 		Metadata: metadata(v.serial), Tagging: v.tagging(), ServerSideEncryption: k.cipher.byServer(),
 		ChecksumAlgorithm: pick(c.r, "", types.ChecksumAlgorithmCrc32c, types.ChecksumAlgorithmSha1)}
 	switch old, exists := s.current(); {
+	// The first put of c.keeper is retried until it succeeds, and a condition could refuse the
+	// retry.
 	case c.r.IntN(3) > 0 || k == c.keeper: // Send no condition.
 	case exists:
 		in.IfMatch = &old.etag

@@ -123,6 +123,7 @@ func (s *store) catalogs(archives []archive) facts {
 	f := facts{}
 	f.addJSON("repositories", list.Repositories)
 	for _, a := range archives {
+		// The facts have each string of the JSON in quotes.
 		if !slices.Contains(slices.Collect(maps.Values(f)), strconv.Quote(s.path(a.name))) {
 			s.Errorf("the store has no catalog of %s: %v", a.name, f)
 		}

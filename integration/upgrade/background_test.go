@@ -229,6 +229,7 @@ func (c client) awaitReport(text string) (key string) {
 			}
 			searched[name+etags[i]] = true
 			key = name
+			// Escape the "=" that the keys of reports can contain.
 			body := c.do(200, "GET "+strings.ReplaceAll(key, "=", "%3D"), "").body
 			if unzip, err := gzip.NewReader(strings.NewReader(body)); err == nil {
 				b, _ := io.ReadAll(unzip)

@@ -152,6 +152,7 @@ func (h *cluster) stop(s *store, signal syscall.Signal) {
 		killChildren(s, h.agent)
 	}
 	s.end(h.agent, signal)
+	// Only releases since 0.2.0 run the configuration service.
 	if s.has("0.2.0") {
 		s.end(h.cfgd, signal)
 	}

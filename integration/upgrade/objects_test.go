@@ -177,6 +177,8 @@ func versions(c client) func() {
 	c.ask(405, "GET key?versionId="+marker)
 	c.ask(404, "GET other?versionId="+gone)
 
+	// While versioning is suspended, writes replace the null version, and leave the other versions
+	// alone.
 	suspended := c.in("suspended").versioned()
 	kept := suspended.put("key", "kept").version()
 	suspended.setVersioning("Suspended")
@@ -184,6 +186,8 @@ func versions(c client) func() {
 	suspended.delete("marked")
 	suspended.askAll("?versioning", "?versions", "key")
 	return func() {
+		// After the upgrade, deleting the marker uncovers the version below it. Further changes
+		// leave the other versions alone.
 		c.delete("key?versionId=" + marker)
 		c.wantContent("key", "second")
 		c.put("key", "third")
@@ -293,6 +297,7 @@ func uploads(c client) func() {
 	summed := c.begin("summed", "X-Amz-Checksum-Algorithm: SHA256")
 	summed.add(1, small, sha256Header(small))
 	whole := c.begin("whole", "X-Amz-Checksum-Algorithm: CRC32", "X-Amz-Checksum-Type: FULL_OBJECT")
+	// y/Q5Jg== is the CRC32 of the nine digits, in base64.
 	whole.add(1, "123456789", "X-Amz-Checksum-Crc32: y/Q5Jg==")
 	unwanted := c.begin("unwanted")
 	aborted := c.begin("aborted")

@@ -125,6 +125,7 @@ func (c client) signOn(status int, person claims) *browser {
 	to, err := url.Parse(b.do(303, "GET /sign-on", "").header.Get("Location"))
 	must.Succeed(c.T, err)
 	state := to.Query().Get("state")
+	// The ID token must name the console's client id, and repeat the nonce of the redirect.
 	person["aud"] = "ostor"
 	person["nonce"] = to.Query().Get("nonce")
 	c.store.provider.codes.Store(state, person)
@@ -141,6 +142,8 @@ func (b *browser) do(status int, request, form string) reply {
 		b.Fatalf("%s at the console: status %d, want %d: %.2000s", request, r.status, status, r.body)
 	}
 	for _, cookie := range (&http.Response{Header: r.header}).Cookies() {
+		// An empty value would delete the cookie. Keep the old one, so that a test can still send
+		// the cookie of an ended session.
 		if cookie.Value != "" {
 			b.cookies[cookie.Name] = cookie.Name + "=" + cookie.Value
 		}

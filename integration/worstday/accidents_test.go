@@ -538,6 +538,7 @@ func checkListed(s *store, said string, keys []string) {
 // damage flips a bit of the object with the given content, in its pool file.
 func damage(s *store, content []byte) {
 	s.Helper()
+	// These are the ids of the store's three object servers.
 	for _, id := range []string{"1000000000000000", "1000000000000001", "1000000000000002"} {
 		for _, name := range s.files(id, "pool-*") {
 			b, err := os.ReadFile(name)

@@ -314,6 +314,7 @@ func (s *store) awaitBackup() {
 	rig.Wait.Every(time.Second).Until(s, "a verified backup", func() bool {
 		out, _ := s.Shell("ostor status").CombinedOutput() // Ignore the exit code: the store may be degraded.
 		_, verified, _ := strings.Cut(string(out), "last verified")
+		// The status shows the time of a verification as "... ago (...)".
 		return strings.Contains(verified, " ago (")
 	})
 }

@@ -225,6 +225,7 @@ var lostKey = regexp.MustCompile(`(?m)^problem\t.* key "([^"]+)".* its bytes are
 
 // damageRecord damages the checksum of a record in the middle of an object server's log.
 func (s *store) damageRecord() {
+	// The pattern "10*" matches the ids of all object servers.
 	for _, file := range s.files("10*", "log-*") {
 		b, err := os.ReadFile(file)
 		must.Succeed(s, err)

@@ -146,6 +146,7 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 	}
 	r.report.Repository = b.repo.ID()
 	r.report.KeepsAll = keepSince.IsZero()
+	// Tell the repository to keep its pins in the store, and its index on this host's disk.
 	UseStore(b.repo, b.Env.Path)
 	UseHost(b.repo, b.Env.Config)
 
@@ -188,6 +189,8 @@ func (b *Backup) closeAfter(err error) {
 	// If the repository is gone or was refused, another one may take its place in the backend
 	// before the next Run.
 	mayBeReplaced := errors.Is(err, repository.ErrGone) || errors.Is(err, fault.Exists) || errors.Is(err, fault.Denied)
+	// b.repo.Local.Err reports a failure of the repository's tables on this host, such as its
+	// index.
 	if mayBeReplaced || b.repo.Local.Err() != nil {
 		b.repo.Close()
 		b.repo = nil
@@ -278,6 +281,7 @@ func (r *run) openVolumes(ctx context.Context) error {
 			r.opened(v)
 		}
 	}
+	// err is set only if the list of volumes is unreadable or empty.
 	return err
 }
 
@@ -428,6 +432,7 @@ func (r *run) recordSnapshot(snap *repository.Snapshot) {
 			r.note("later backups will not notice if %s is emptied: %v", r.Backend, err)
 		}
 	}
+	// The snapshot lacks the KMS keys if objects need them and this backup was given no KMS.
 	if r.sawKMS && r.Env.KMS() == "" {
 		r.note("objects use SSE-KMS, and this backup has not read its keys: if they are in a file, name it with --kms")
 	}

@@ -36,6 +36,7 @@ func (b *Backup) checkUnused(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The backend still has files of a former repository, or the store remembers one there.
 	if remains || used {
 		return b.errUsed("it had some before: mount its file system, or put the files back")
 	}
@@ -174,6 +175,7 @@ func (v *volume) openUsers(ctx context.Context, e *daemon.Env) error {
 	if err != nil {
 		return err
 	}
+	// failure is the last error so far. The function returns it if no account can be decrypted.
 	records, _, failure := server.ListRecords(ctx, users, fromStart, maxUsers)
 	for _, record := range records {
 		id, _ := cluster.ParseID(strings.TrimPrefix(record.Name, users))

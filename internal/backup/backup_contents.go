@@ -168,6 +168,7 @@ func (c *copier) passOn(leave int) error {
 // finish waits for all entries, and stops the workers. It returns the error of a failed entry, or
 // else cause.
 func (c *copier) finish(cause error) error {
+	// Cancel the copier's context on return, to free its resources.
 	defer c.fail(nil)
 	c.queueBatches()
 	close(c.small)

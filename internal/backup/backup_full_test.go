@@ -59,6 +59,7 @@ func (w *world) packs() []string { return slices.Concat(w.below("contents"), w.b
 func TestBackupThatDoesNotFitLeavesNothing(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "fills several packs")
+	// The value is the time before which snapshots may be pruned. The zero time keeps all.
 	cases := map[string]time.Time{"all snapshots stay": {}, "with a limit": time.Now()}
 	for name, keepSince := range longtest.Cases(t, cases) {
 		t.Run(name, func(t *testing.T) {
@@ -212,6 +213,7 @@ func TestFullRepositoryOfAnotherBackupStaysAsItIs(t *testing.T) {
 	s, w := inWorld(t)
 	s.do("PUT bucket/big", noise(1, mebibyte))
 	s.interruptBackup(w) // These packs stand for the work of the backup that holds the lock.
+	// The host id differs from the store's, so the lock is that of another host.
 	lock := must.Get(repository.TakeLock(t.Context(), w, s.Env.Host.ID+1, t.TempDir(), func(error) {}))
 	defer lock.Release(t.Context())
 	before := slices.Sorted(maps.Keys(w.files))

@@ -47,6 +47,7 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 		if p.exact {
 			snapshot.Lost += p.lostCount
 			r.report.Lost = append(r.report.Lost, p.lost...)
+			// Record how many object servers each storage class has.
 			for _, class := range p.first.desc.Classes {
 				v.ObjectServers[class.Class] = len(class.Servers)
 			}
@@ -109,6 +110,7 @@ func (p *pass) save(ctx context.Context) (repository.Run, error) {
 			return repository.Run{}, err
 		}
 		keyBefore := p.after
+		// If no key has been handled yet, the pass begins with this cut.
 		if keyBefore == nil {
 			p.first = c
 		}
@@ -197,6 +199,7 @@ func (p *pass) compare(ctx context.Context, contents *copier, old, now *reposito
 		return err
 	}
 	p.namer.see(it)
+	// Note whether any object uses SSE-KMS, so that the backup can warn if it lacks the KMS keys.
 	if it.Entry.Encrypted && !p.sawKMS {
 		envelope, err := sse.DecodeEnvelope(cluster.GetAttribute(it.Entry.Attrs, cluster.AttrSSE))
 		p.sawKMS = err == nil && envelope.Method == sse.KMS
@@ -214,6 +217,7 @@ func (p *pass) compare(ctx context.Context, contents *copier, old, now *reposito
 // write adds an entry to the run of the pass, and counts it if contents are lost. The copier calls
 // it in the order of the keys, once the entry's contents are stored.
 func (p *pass) write(ctx context.Context, e *repository.Entry, it *nameserver.Item) error {
+	// Try a rescue only as long as few objects are lost.
 	if e.Lacks() && p.lostCount < maxLost {
 		if err := p.rescue(ctx, e, it); err != nil {
 			return err

@@ -185,6 +185,7 @@ func TestOneMoment(t *testing.T) {
 	for _, s.cutAge = range slices.Repeat([]time.Duration{20 * time.Microsecond, 0}, longtest.Size(t, 1, 2)) {
 		before := int(acknowledged.Load())
 		begun[s.backup().Snapshot.Name.Time] = before
+		// Slow the later backups down, so that the writer changes more while they run.
 		s.Rate = 300_000
 	}
 	stop()
@@ -199,6 +200,8 @@ func TestOneMoment(t *testing.T) {
 			numbers = append(numbers, must.Get(strconv.Atoi(strings.TrimSpace(back.do(fmt.Sprintf("GET bucket%d/n", n),
 				"")))))
 		}
+		// Each bucket has another number, so the numbers are consecutive if their range is
+		// buckets-1.
 		if last := slices.Max(numbers); last-slices.Min(numbers) != buckets-1 || last < begun[r.At] {
 			t.Errorf("a backup that began after %d has %v", begun[r.At], numbers)
 		}
@@ -290,6 +293,7 @@ func TestDamagedIndexIsBuiltAgain(t *testing.T) {
 	s.do("PUT bucket", "")
 	s.do("PUT bucket/a", body)
 	s.backup()
+	// Flip a bit in the first byte of the index's first file.
 	s.spoilIndex(func(int) int { return 0 })
 	s.do("PUT bucket/b", body)
 	if r := s.backup(); len(r.Notes) != 1 || r.Written > int64(len(body))/10 {
@@ -363,6 +367,7 @@ func TestContentsThatTheStoreHasLost(t *testing.T) {
 	for _, key := range []string{"saved", "parts", "copy", "new"} {
 		s.lose("bucket", key)
 	}
+	// The second backup must report the loss again, although no name has changed since the first.
 	for range 2 {
 		if r := s.backup(); r.Snapshot.Lost != 1 || fmt.Sprint(r.Lost) != "[bucket/new]" {
 			t.Errorf("%d are lost: %v", r.Snapshot.Lost, r.Lost)
@@ -438,6 +443,8 @@ func goldenBackup(t *testing.T, passphrase string, objects map[string]string) []
 		s.do("PUT "+path, content)
 	}
 	s.do("PUT bucket/encrypted", padded(2), "X-Amz-Server-Side-Encryption", "AES256")
+	// s.upload returns the request that completes the upload. Only the first of these two uploads
+	// is completed.
 	s.do(s.upload("bucket/parts", padded(3)))
 	s.upload("bucket/unfinished", padded(4))
 	s.do("PUT bucket/gone", "old")
@@ -455,7 +462,8 @@ func goldenBackup(t *testing.T, passphrase string, objects map[string]string) []
 }
 
 // TestPace checks how long one second of work on 1 MB takes at each kind of rate, beside idle and
-// busy clients.
+// busy clients. Unlimited never waits. Auto waits only if the clients send more than one request.
+// At 1000 bytes a second, the work takes 1000 seconds.
 func TestPace(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -155,6 +155,7 @@ func (c *cut) take(ctx context.Context, v *volume, since cutPositions, limit tim
 func (c *cut) checkComplete() error {
 	reports := map[cluster.ServiceID]*cluster.SlotReport{}
 	for _, s := range c.servers {
+		// A server must answer for its own records, and not for those of its partner.
 		if s.taken == nil || !s.taken.OwnRecords || s.taken.PartnerRecords {
 			return fault.New(fault.Unavailable, "name server %s and its partner are still exchanging buckets and users",
 				s.id)

@@ -28,6 +28,7 @@ import (
 func inWorld(t *testing.T) (*store, *world) {
 	t.Parallel()
 	s := serve(t, t.TempDir())
+	// The argument is the seed of the world's random numbers.
 	w := newWorld(1)
 	s.Backend = w
 	s.opened = w.connect
@@ -92,6 +93,7 @@ func healWithZeros(t *testing.T, dir string) {
 	ctx := t.Context()
 	intact := must.Get(repository.Open(ctx, backend.Dir(version1(t)), ""))
 	must.Do(os.RemoveAll(filepath.Join(dir, "contents")))
+	// The argument 1 is the id of the host.
 	lock := must.Get(repository.TakeLock(ctx, backend.Dir(dir), 1, t.TempDir(), func(error) {}))
 	defer lock.Release(ctx)
 	// Heal the removed contents from an intact copy of the repository, but with the zeros.

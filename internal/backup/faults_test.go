@@ -90,6 +90,8 @@ func (w *world) request() error {
 		w.killed = true
 		w.kill()
 	}
+	// w.backend is the share of the reads that fail halfway. Requests get no answer a quarter as
+	// often.
 	if w.killed || w.happens(w.backend/4) {
 		return fault.New(fault.Unavailable, "the backend does not answer")
 	}
@@ -204,6 +206,7 @@ func (w *world) spoil(silent bool) (what string) {
 	// Choose a file, preferring the recently changed ones. The names of its copies differ only
 	// after the last dot.
 	slices.SortFunc(names, func(a, b string) int { return int(w.files[b].touched - w.files[a].touched) })
+	// The names are sorted from new to old, and the nested IntN makes low indexes more likely.
 	chosen := names[w.rand.IntN(1+w.rand.IntN(len(names)))]
 	stem := chosen[:strings.LastIndexByte(chosen, '.')]
 	how := w.rand.IntN(3)
@@ -237,6 +240,7 @@ func (w *world) connect(v *volume) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	v.objects = faultyServers{w, v.Topology}
+	// Keep the retries short, so that the tests do not wait for servers that cannot recover.
 	v.grace = 0
 	if w.downAt > 0 {
 		v.retryPeriod = 100 * time.Millisecond
@@ -318,6 +322,7 @@ func (s faultyServer) ReadObject(ctx context.Context, id cluster.ObjectID, offse
 	} else if way != works {
 		b.Truncate(int(length / 2))
 	}
+	// A read that breaks off delivers its first half, and then fails.
 	if _, err := b.WriteTo(to); err != nil || way != breaksOff {
 		return err
 	}

@@ -82,6 +82,7 @@ func NewFinder(e *daemon.Env) cluster.Backups {
 		return nil
 	}
 	return &Finder{config: e.Config, store: e.FS, backend: newBoundedBackend(e.Config), lock: make(chan struct{}, 1),
+		// The cache keeps up to eight of the blobs that were read.
 		sievePrints: sievePrints, blobs: cache.Cache[repository.Blob, []byte]{Limit: 8}}
 }
 

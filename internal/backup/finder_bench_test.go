@@ -80,6 +80,7 @@ func benchItem(i int) (*nameserver.Item, []byte) {
 	// The multiplication makes the second half of the id look random, as in a real id.
 	binary.LittleEndian.PutUint64(id[8:], uint64(i+1)*0x9e3779b97f4a7c15)
 	data := id[4:]
+	// The bucket id 7 is arbitrary, and 1<<60 is the id of the first object server.
 	return &nameserver.Item{In: 7, Entry: cluster.Entry{Key: fmt.Sprintf("photos/2026/%05d/img-%09d.jpg", i/1000, i),
 		Version: cluster.VersionID{Generation: 1, Sequence: uint64(i + 1)}, Modified: time.UnixMilli(int64(i)),
 		Size: int64(len(data)), ETag: etagOf(string(data)), Content: cluster.Link{Server: 1 << 60, Object: id}}}, data
@@ -90,6 +91,7 @@ func benchItem(i int) (*nameserver.Item, []byte) {
 func saveObjects(b testing.TB, e *daemon.Env, n int) {
 	ctx := b.Context()
 	dir := e.Config.BackupDir
+	// The argument 1 is the id of the host. The repository gets no passphrase.
 	lock := must.Get(repository.TakeLock(ctx, backend.Dir(dir), 1, b.TempDir(), func(error) {}))
 	defer lock.Release(ctx)
 	repo := must.Get(repository.Create(ctx, lock, repository.NewID(), must.Get(identify(e.FS)), ""))

@@ -146,12 +146,16 @@ func readRange(reply *http.Response, p []byte, offset int64) error {
 	case text != "" || reply.StatusCode != http.StatusOK:
 		var last int64
 		size = -1
+		// The size may be missing from the header, but the range must be there, and must not begin
+		// after offset.
 		if n, _ := fmt.Sscanf(text, "bytes %d-%d/%d", &first, &last, &size); n < 2 || first > offset {
 			return fmt.Errorf("the reply has the range %q instead of the bytes from %d", text, offset)
 		}
 	case reply.Header.Get("ETag") == "":
+		// Every object has an ETag, but the web page of a proxy may have none.
 		return errors.New("the reply is not an object: check the endpoint and its proxy")
 	case offset > 0 && size == int64(len(p)):
+		// The body has exactly the requested length, so it may be the range and not the whole file.
 		return errors.New("the reply does not say which range it has")
 	}
 
@@ -217,6 +221,7 @@ func (b *bucket) list(ctx context.Context, query url.Values, prefix string) list
 			}
 			page = slices.Concat(pending, page)
 			slices.SortStableFunc(page, func(x, y s3client.Entry) int { return strings.Compare(x.Key, y.Key) })
+			// Move n back to the first entry of the last key, unless this page is the last.
 			n := len(page)
 			for !pages.Done && n > 0 && page[n-1].Key == page[len(page)-1].Key {
 				n--
@@ -279,6 +284,7 @@ func (b *bucket) try(ctx context.Context, q *s3client.Request, size int, read fu
 // tryOnce sends a request once, with a timeout. It replaces the error of a context by a plain
 // error, because callers would take a context's error for their own cancellation.
 func (b *bucket) tryOnce(ctx context.Context, q *s3client.Request, size int, read func(*http.Response) error) error {
+	// Allow baseTimeout, plus the time that size bytes take at the slowest accepted rate.
 	ctx, cancel := context.WithTimeout(ctx, baseTimeout+time.Duration(size/slowestRate)*time.Second)
 	defer cancel()
 	reply, err := b.client.Do(ctx, *q)

@@ -145,6 +145,7 @@ func (s *site) contents(be Backend) string {
 func TestStamps(t *testing.T) {
 	s := newSite(t)
 	for _, be := range []Backend{s, Dir(t.TempDir())} {
+		// The file is large enough that a bucket sends it with "Expect: 100-continue".
 		written, err := be.Write(t.Context(), "d/a", bytes.Repeat([]byte("a"), expectBytes+1))
 		must.Succeed(t, err)
 		files, err := be.List(t.Context(), "d")

@@ -58,6 +58,7 @@ func (d Dir) write(name string, data []byte) error {
 		err = os.Rename(f.Name(), d.path(name))
 	}
 	if err != nil {
+		// If the removal fails, the next backup removes the file.
 		_ = os.Remove(f.Name())
 		return err
 	}
