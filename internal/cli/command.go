@@ -44,6 +44,7 @@ func Version() string {
 	if version != "" {
 		return version
 	}
+	// Without build information, info is nil, which source.Of accepts.
 	info, _ := debug.ReadBuildInfo()
 	return source.Of(info)
 }
@@ -94,7 +95,8 @@ func MainOf(root *cobra.Command, family func() []*cobra.Command) {
 	os.Exit(code)
 }
 
-// execute runs a command, prints its error, and returns the exit code.
+// execute runs a command, prints its error, and returns the exit code. family returns the commands
+// among which the message about an unknown command also looks for suggestions.
 func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Command) int {
 	// Escape control characters in all output, because customers and other servers choose much of
 	// what commands print.

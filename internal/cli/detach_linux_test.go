@@ -76,6 +76,7 @@ func TestDetach(t *testing.T) {
 		code int
 		end  string // how the output must end
 	}{
+		// The command itself chooses the exit codes 5 and 6: see init.
 		"works":              {ExitOK, "first\nsecond\n"},
 		"fails":              {5, "first\nsecond\ndetached: failed\n"},
 		"reads descriptor 3": {ExitOK, "first\nsecond\ninput\n"},

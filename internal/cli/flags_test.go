@@ -92,6 +92,7 @@ func TestNoFlagEscapes(t *testing.T) {
 		}
 		return err
 	})
+	// Demand a minimum number of programs, so that the test cannot pass by finding nothing.
 	if err != nil || programs < 9 {
 		t.Errorf("found %d programs, %v", programs, err)
 	}
@@ -101,6 +102,7 @@ func TestNoFlagEscapes(t *testing.T) {
 // zone, as scripts written for 0.2.0 expect.
 func TestDayBeginsInZoneOfCaller(t *testing.T) {
 	t.Parallel()
+	// Each zone comes with the hour, in UTC, at which its day begins.
 	for zone, hour := range map[*time.Location]int{time.UTC: 0, time.FixedZone("", -5*3600): 5} {
 		got, err := ParseTime("at", "2026-12-25", time.Now().In(zone))
 		if want := time.Date(2026, 12, 25, hour, 0, 0, 0, time.UTC); err != nil || !got.Equal(want) {

@@ -77,6 +77,7 @@ func TestHintsRun(t *testing.T) {
 func TestChildOfALoneProgram(t *testing.T) {
 	dir := install(t, "ostor")
 	t.Setenv("PATH", dir)
+	// The process was started as ostor-s3gw, but its executable is ostor.
 	p := process{dir + "/ostor-s3gw", dir + "/ostor"}
 	if got := p.path(&cobra.Command{Use: "ostor-s3gw"}); got != "ostor s3gw" {
 		t.Errorf("got %s", got)

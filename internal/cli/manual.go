@@ -57,6 +57,8 @@ func manualName(c *cobra.Command) string {
 // manualPage returns the page of a command as troff.
 func manualPage(c *cobra.Command) string {
 	var b strings.Builder
+	// The title line has the name, the section of the manual, an empty date, the version, and the
+	// name of the manual.
 	fmt.Fprintf(&b, ".TH %s 1 \"\" \"ostor %s\" \"ostor\"\n", strings.ToUpper(manualName(c)), Version())
 	section := func(name string) { fmt.Fprintf(&b, ".SH %s\n", name) }
 	section("NAME")
@@ -132,6 +134,7 @@ func writeOption(b *strings.Builder, f *pflag.Flag) {
 		return
 	}
 	value, usage := pflag.UnquoteUsage(f)
+	// In troff, \fB begins bold text and \fP ends it, \- is a hyphen, and .TP begins an entry.
 	name := "\\fB\\-\\-" + escapeRoff(f.Name) + "\\fP"
 	if f.Shorthand != "" {
 		name = "\\fB\\-" + f.Shorthand + "\\fP, " + name

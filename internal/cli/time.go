@@ -21,6 +21,7 @@ func ParseTime(flag, text string, now time.Time) (time.Time, error) {
 		return t.UTC(), nil
 	}
 	t, err := parse.Past(text, now)
+	// Both Wrap and Usage return nil if err is nil.
 	return t, Usage(fault.Wrap(fault.Invalid, err, "--%s", flag))
 }
 

@@ -40,6 +40,7 @@ func TestBucketWalk(t *testing.T) {
 	// Two servers get several pages of buckets each, and the third server gets none.
 	for i := range 100 {
 		names = append(names, fmt.Sprintf("b%03d", i))
+		// Of every three buckets, the first server gets two and the second server one.
 		servers[i%3%2] = append(servers[i%3%2], names[i])
 	}
 

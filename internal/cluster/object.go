@@ -228,6 +228,7 @@ func ImportOf(attrs []Attribute) (i Imported, ok bool) {
 	if len(v) < importedIDBytes || v[0] != formatImported {
 		return i, false
 	}
+	// The format byte is followed by the field Order in 8 bytes, and then by the id.
 	order := time.UnixMilli(int64(binary.LittleEndian.Uint64(v[1:]))).UTC()
 	return Imported{ID: string(v[importedIDBytes:]), Order: order}, true
 }

@@ -125,6 +125,8 @@ func FuzzDecode(f *testing.F) {
 	f.Add(good)
 	f.Add(content)
 	f.Fuzz(func(t *testing.T, s string) {
+		// Put a header before the input, and replace the header's placeholder by the right
+		// checksum.
 		header := magic + "sample v1" + headerField
 		file := []byte(header + noSum + "\n" + s)
 		copy(file[len(header):], sumOf(file, len(header)))

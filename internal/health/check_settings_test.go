@@ -11,6 +11,8 @@ import (
 func (s sample) differ(names ...string) {
 	third := []cluster.HostID{3}
 	for _, name := range names {
+		// Hosts 1 and 2 lack the setting. Host 3 has a value of its own, which needs quotes in a
+		// shell.
 		s.Settings.Differences = append(s.Settings.Differences, Difference{settings.Get(name),
 			[]SameValue{{Hosts: []cluster.HostID{1, 2}}, {Value: "a;b", Hosts: third, Own: third}}})
 	}

@@ -52,6 +52,7 @@ func (s sample) lose(host cluster.HostID, agent AgentState, ago time.Duration) {
 	h.Agent = agent
 	h.LastHeartbeat = now.Add(-ago)
 	h.Processes = nil
+	// The replicas are in the order of the hosts, whose ids begin at 1.
 	s.Replicas[host-1].NoAnswer = errFails
 	s.set(host, Absent)
 }
@@ -138,6 +139,7 @@ func TestJudge(t *testing.T) {
 		}},
 		{"the clone of a host has another address", "well", func(s sample) { s.Host(3).AddressGone = true }},
 		{"the last step of a move", "down move-unfinished", func(s sample) {
+			// The ids of the three hosts begin at 1, and the indexes of their replicas at 0.
 			for host := range cluster.HostID(3) {
 				s.lose(host+1, Stopped, time.Hour)
 				s.Replicas[host].NoAnswer = nil
@@ -342,7 +344,7 @@ func TestExcusedHosts(t *testing.T) {
 }
 
 // TestCertificateWarning checks how long before their expiry certificates of several lifetimes
-// become a problem.
+// become a problem: 14 days before, but not before the last third of the lifetime.
 func TestCertificateWarning(t *testing.T) {
 	t.Parallel()
 	const secondsPerDay = 86400

@@ -81,6 +81,7 @@ func (t *Tx) auditValues(entities, other map[string]json.RawMessage) map[string]
 				fields[name] = fmt.Appendf(nil, `{"sha256":"%x","bytes":%d}`, sha256.Sum256(value), len(value))
 			}
 		}
+		// These three fields have the ids of policies and groups. Replace the ids by ARNs.
 		for _, name := range [...]string{"attached", "boundary", "groups"} {
 			if ids, ok := fields[name]; ok {
 				fields[name] = anyID.ReplaceAllFunc(ids, t.arnOf)

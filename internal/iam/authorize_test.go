@@ -155,6 +155,8 @@ func TestNoDenyIsLost(t *testing.T) {
 // TestCredentials checks which kinds of credentials may change an account.
 func TestCredentials(t *testing.T) {
 	t.Parallel()
+	// Each credential is of the account's root user. Stale says that the key could not be checked
+	// just now, and SignedIn that a temporary key is a console session from single sign-on.
 	for c, allowed := range map[s3.Credential]bool{
 		{Stale: true}: false, {Temporary: true}: false, {Temporary: true, SignedIn: true}: true,
 		{Expiring: true}: false, {Expiring: true, System: true}: true,

@@ -7,6 +7,7 @@ import (
 	"ostor/internal/iam/entity"
 )
 
+// TestThumbprints checks that a thumbprint may be any 40 printable characters, and need not be hex.
 func TestThumbprints(t *testing.T) {
 	for thumbprint, valid := range map[string]bool{
 		strings.Repeat("a", 40):             true,

@@ -496,6 +496,8 @@ func testSealForce(s *suite) {
 
 	const epoch = 3
 	s.no(s.ns.SealBucket(s.ctx, s.bucket, epoch, true /* force */))
+	// Every call about the bucket must fail. The zero link says that there is no guarded object to
+	// try.
 	s.closed("open", open, cluster.Link{})
 	s.collected(all) // none of the objects remains
 
@@ -590,6 +592,7 @@ func testConditionRace(s *suite) {
 	entries := make([]cluster.Entry, n)
 	for i := range entries {
 		entries[i] = s.entry("one")
+		// The sizes tell the entries of the writers apart.
 		entries[i].Size = int64(i + 1)
 	}
 	for _, e := range entries {

@@ -96,6 +96,8 @@ func testChanges(s *suite) {
 		equal(s, len(take(key)), 0)
 	}
 	done := []cluster.FinishedChange{{ID: all[0].ID}, {ID: all[1].ID, Note: []byte("later")}, {ID: all[2].ID}}
+	// The result "more" must be true, because the calls of take above have asked for the key
+	// meanwhile.
 	if !finish(key, done...) {
 		s.Error("a reader does not learn that somebody else has asked for the key")
 	}
@@ -112,6 +114,7 @@ func testChanges(s *suite) {
 	// 3. A reader that names no key gets each key once.
 	const anyKey = ""
 	if s.Advance != nil {
+		// want says for each key whether the current reader has yet to get that key.
 		want := map[string]bool{}
 		for i := range 5 {
 			name := fmt.Sprintf("d%d/k", i)

@@ -113,6 +113,7 @@ func testImported(s *suite) {
 	if from, _ := cluster.ImportOf(updated.Attrs); from.ID != "two" || updated.Latest {
 		s.Errorf("updated %+v", updated)
 	}
+	// The ids "none" and "tw", which is only a prefix of an id, must find nothing.
 	for _, id := range []string{"one", "two", "none", "tw", "marker"} {
 		at.Imported = id
 		d, err := s.ns.DeleteEntry(s.ctx, cluster.DeleteEntryRequest{LookupRequest: at,

@@ -93,10 +93,14 @@ func testLinks(s *suite) {
 	list, err := s.ns.ListLinks(s.ctx, os1, cluster.ObjectID{}, used[4])
 	s.no(err)
 	equal(s, list.Objects, used)
+	// Index identifies the state of the server's link index, and must stay the same during the
+	// listings.
 	index := list.Index
+	// A range excludes its first id and includes its last one.
 	list, err = s.ns.ListLinks(s.ctx, os1, used[1], used[3])
 	s.no(err)
 	equal(s, list.Objects, used[2:4])
+	// The list is empty for another object server, and for a range whose ends are swapped.
 	list, err = s.ns.ListLinks(s.ctx, elsewhere.Server, cluster.ObjectID{}, used[4])
 	s.no(err)
 	equal(s, len(list.Objects), 0)

@@ -266,6 +266,8 @@ func testConditions(s *suite) {
 	} {
 		for key, kind := range map[string]fault.Kind{"there": tc.there, "missing": tc.elsewhere,
 			"hidden": tc.elsewhere} {
+			// The lookup fails for a missing key, and then gives the zero entry, which can be
+			// compared too.
 			before, _ := s.lookup(key)
 			r := cluster.CreateEntryRequest{
 				Bucket:     s.bucket,

@@ -96,6 +96,7 @@ func testMultipart(s *suite) {
 	s.collected(links, append([]cluster.Link{links[0]}, links[2:]...)...) // only the replaced part is freed
 
 	r := s.complete("k", id, []cluster.Part{parts[0], parts[1], parts[3]}) // leaves out the part with the number 5
+	// A request may name the checksum of a part, which must then be that of the stored part.
 	r.Parts[1].Checksum = parts[1].Checksum
 	e, err := s.ns.CompleteUpload(s.ctx, r)
 	s.no(err)
@@ -147,6 +148,7 @@ func testMultipart(s *suite) {
 	} {
 		got, err := s.ns.Parts(s.ctx, s.bucket, "k", e.Table, tc.offset, tc.limit)
 		s.no(err)
+		// A nil slice and an empty slice count as equal.
 		if len(got) != 0 || len(tc.want) != 0 {
 			equal(s, got, tc.want)
 		}
@@ -459,8 +461,9 @@ func testInvalid(s *suite) {
 		"long ETag": {create(cluster.Entry{Key: "k", ETag: long}), fault.Invalid},
 		"long checksum": {create(cluster.Entry{Key: "k",
 			Checksum: cluster.Checksum{Algorithm: 1, Value: make([]byte, 300)}}), fault.Invalid},
-		"list no bucket":   {list(cluster.ListRequest{}), fault.Invalid},
-		"list limit":       {list(cluster.ListRequest{Bucket: s.bucket, Limit: -1}), fault.Invalid},
+		"list no bucket": {list(cluster.ListRequest{}), fault.Invalid},
+		"list limit":     {list(cluster.ListRequest{Bucket: s.bucket, Limit: -1}), fault.Invalid},
+		// A prefix may be one byte longer than a key, so this prefix is two bytes longer.
 		"list long prefix": {list(cluster.ListRequest{Bucket: s.bucket, Prefix: long + "k"}), fault.Invalid},
 		"parts offset":     {parts(-1, 0), fault.Invalid},
 		"parts past end":   {parts(math.MaxInt64, 0), fault.Invalid},

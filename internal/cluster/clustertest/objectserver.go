@@ -342,6 +342,7 @@ func (s *objectSuite) deletes() {
 // deleteMany deletes hundreds of objects with one call. The objects between them must stay intact.
 func (s *objectSuite) deleteMany() {
 	const n, keepEvery = 700, 7
+	// The objects have various sizes from 1 to 6000 bytes.
 	content := func(i int) []byte { return Content(i, 1+i*13%6000) }
 	var ids, kept []cluster.ObjectID
 	for i := range n {
@@ -497,6 +498,7 @@ func (s *objectSuite) deleteDuringRead() {
 		s.Fatal(err)
 	}
 	s.wantGone(id)
+	// These objects would overwrite the blocks if they had been freed already.
 	for i := range 4 {
 		s.create(Content(100+i, size))
 	}
@@ -654,6 +656,7 @@ func (s *objectSuite) cloneOfClone() {
 	id := s.create(data)
 	for round := range 5 {
 		from := id
+		// Each clone begins at an odd offset, except the first.
 		offset := round * 70_001
 		data = data[offset:]
 		id = s.clone(from, offset, data)

@@ -73,8 +73,8 @@ func (r *Rule) matches(v *Version) bool {
 	}
 	if f.LessThan != nil && v.Size >= *f.LessThan {
 		return false
-		// The version must have all tags of the filter.
 	}
+	// The version must have all tags of the filter.
 	return !slices.ContainsFunc(f.Tags, func(t Tag) bool { return !cluster.HasTag(v.Tags, t.Key, t.Value) })
 }
 

@@ -48,6 +48,7 @@ func TestExpiration(t *testing.T) {
 		{"prefix of the rule", []Rule{legacy}, at("2014-01-17 00:00"), "legacy"},
 		{"date", []Rule{rule("d", "", Expiration{Date: ptr(at("2013-01-01 00:00"))})}, at("2013-01-01 00:00"), "d"},
 		{"only delete markers", []Rule{rule("m", "", Expiration{ExpiredMarker: ptr(true)})}, time.Time{}, ""},
+		// A rule waits at most maxDays, which is about 274 years.
 		{"very many days", []Rule{rule("m", "", Expiration{Days: ptr(1<<31 - 1)})}, at("2287-11-01 00:00"), "m"},
 	} {
 		conf := Configuration{Rules: c.rules}

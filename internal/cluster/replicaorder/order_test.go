@@ -141,6 +141,8 @@ func TestHeaders(t *testing.T) {
 	if got, err := ParseStamp(stamp + " later"); got != s || err != nil || s.String() != stamp {
 		t.Errorf("got %v, %v, and the header %q", got, err, s)
 	}
+	// The bad texts have too few fields, a negative time, an id that is not hex, or a time that is
+	// far too large.
 	for _, bad := range []string{"", "1", "-1 9 " + id(1).String(), "1 g " + id(1).String(),
 		"999999999999999999 9 " + id(1).String()} {
 		if _, err := ParsePosition(bad); fault.KindOf(err) != fault.Invalid {

@@ -31,6 +31,7 @@ const (
 
 // Encode returns the value of cluster.AttrOrder.
 func (r Record) Encode() []byte {
+	// The value begins with the format byte and a byte of flags.
 	b := append(make([]byte, 0, recordBytes), formatOrder, 0)
 	if r.RandomETag {
 		b[1] = flagRandomETag

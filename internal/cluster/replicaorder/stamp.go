@@ -47,6 +47,7 @@ func StampOf(attrs []cluster.Attribute, of uint16) (s Stamp, ok bool) {
 	if len(b) != stampBytes || b[0] != formatOrder {
 		return s, false
 	}
+	// The format byte is followed by the time and the random number, in 8 bytes each.
 	return Stamp{Time: timeAt(b[1:]), Random: binary.LittleEndian.Uint64(b[9:])}, true
 }
 

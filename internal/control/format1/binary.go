@@ -55,6 +55,7 @@ func readVolume(b []byte) (any, error) {
 	v := volume{ID: r.id(), Epoch: r.uint64(), Created: r.time()}
 	names := r.count(maxServers)
 	classes := r.count(maxClasses)
+	// The number of slots is followed by two bytes that must be zero.
 	r.check(r.uint16() == slots && r.uint16() == 0, "number of slots")
 
 	// Read the ids of the name servers, and then the slot table. The table is converted to text, as
@@ -121,6 +122,7 @@ func parseUser(b []byte) (user, error) {
 	r.check(r.uint8() == 0 && flags&^(userSystem|userDisabled) == 0, "flags")
 	u.Email = r.text(emailBytes)
 	for range keys {
+		// A key has the end of its access key, its creation time and its encrypted secret.
 		u.Keys = append(u.Keys, key{u.ID + r.text(suffixBytes), r.time(), r.bytes(sealedBytes)})
 	}
 	return u, r.end()

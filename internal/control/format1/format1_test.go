@@ -78,6 +78,8 @@ func TestFence(t *testing.T) {
 	if !bytes.Equal(Fence(volume, epoch), fence) || !bytes.Equal(Fence(fence, epoch), fence) {
 		t.Error("the fence differs from the golden file")
 	}
+	// current is the descriptor in the current format. TestGoldenFiles checks that the translation
+	// succeeds.
 	current, _ := Translate(volume)
 	if !NeedsFence(volume) || NeedsFence(fence) || NeedsFence(current) || Fence(current, epoch) != nil {
 		t.Error("only a descriptor of version 1 needs a fence")
@@ -119,6 +121,8 @@ func TestImpossibleContent(t *testing.T) {
 		name, old, new string
 		want           error
 	}{
+		// Each row has a golden file, the bytes to replace, their replacement, and the error. In a
+		// binary file, the magic (OSTORVOL, OUSR or OINT) is followed by the version.
 		{"volume", "OSTORVOL\x01", "OSTORVOL\x02", control.ErrVersion},
 		{"volume", "OSTORVOL\x01", "OSTORVOL\x00", control.ErrContent},
 		{"volume", "\x03\x00\x02\x00\x00\x10", "\x03\x00\x01\x00\x00\x10", control.ErrContent}, // one class too few

@@ -57,6 +57,7 @@ func Announce(fsys fsbackend.FS, host cluster.HostID, until time.Time) error {
 	if err := create(fsys, name); err != nil {
 		return fmt.Errorf("announce the maintenance of host %s: %w", host, err)
 	}
+	// Remove the earlier announcements of the host, and keep only the new file.
 	return remove(fsys, host, name)
 }
 

@@ -99,6 +99,7 @@ func answerOf(reply live.Host) survey.Answer {
 		}
 	}
 	slices.Sort(versions)
+	// If no process reports a version, the host runs a release from before such reports.
 	a.Version = cmp.Or(strings.Join(slices.Compact(versions), " and "), lastWithoutVersion)
 	return a
 }

@@ -107,6 +107,7 @@ func (s *survey) isGone(h *Host, all []*Host) bool {
 // these volumes. The other hosts send their heartbeats to another storage, so they must not count
 // as missing here.
 func planOfStorage(plan *configuration.State, volumes []cluster.ServiceID) *configuration.State {
+	// All volumes are on one storage, so the first one that the configuration knows tells which.
 	for _, id := range volumes {
 		here, found := plan.Volume(id)
 		if !found {

@@ -42,6 +42,7 @@ func (s *survey) readAlarms() {
 			continue
 		}
 		alarm := health.Alarm{Host: a.Host, Target: a.Problem.Target()}
+		// An alarm that names no event target is taken to be about the KMS.
 		if alarm.Target == "" {
 			alarm.KMS = health.KMSCause(a.Problem)
 		}

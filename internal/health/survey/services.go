@@ -147,6 +147,7 @@ func (s *survey) isUnmanaged(ctx context.Context, id cluster.ServiceID) bool {
 		return false
 	}
 	d := net.Dialer{Timeout: callLimit}
+	// ReadOwner guarantees at least one address. An address has the form NETWORK:ADDRESS.
 	network, address, _ := strings.Cut(o.Addresses[0], ":")
 	c, err := d.DialContext(ctx, network, address)
 	if err != nil {
@@ -188,6 +189,7 @@ func (s *survey) noteAnswers() {
 		case service.Condition != health.Serving:
 		case hasAnswered:
 			service.Host = host
+		// Only a survey that has asked all processes can conclude anything from a missing answer.
 		case !s.Partial:
 			service.Condition = health.Mute
 		}

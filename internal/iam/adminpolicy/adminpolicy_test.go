@@ -28,6 +28,8 @@ func layer(t *testing.T, statements ...string) policy.Layer {
 	return policy.Layer{Of: "the test", Policies: []policy.Named{{Name: "the test", Policy: p}}}
 }
 
+// TestCheck checks which actions on which targets the policies and the roles of an administrator
+// allow.
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	// system returns the key of a system account with a policy.
@@ -106,6 +108,8 @@ func TestParseRoles(t *testing.T) {
 	}
 }
 
+// TestUnknownActions checks that only the patterns that match no action of ostor or MinIO are
+// reported. Letter case does not count, and the condition key admin:action is no action.
 func TestUnknownActions(t *testing.T) {
 	t.Parallel()
 	doc := `{"Statement":{"Effect":"Deny","Resource":"*","Condition":{"StringEquals":{"admin:action":"x"}},

@@ -65,6 +65,8 @@ func (c Caller) CheckOne(actions []Action, t Target) error {
 	if slices.ContainsFunc(actions, func(a Action) bool { return c.May(a, t) }) {
 		return nil
 	}
+	// No action is allowed. Take the refusal of the first action, and add the other actions to that
+	// refusal.
 	err := c.Check(actions[0], t)
 	if r, ok := errors.AsType[*Refusal](err); ok && r.Action == actions[0] && len(actions) <= maxNamed {
 		r.Others = actions[1:]

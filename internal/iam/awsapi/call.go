@@ -99,6 +99,7 @@ func (c *call) texts(name, field string) (values []string) {
 // has the index 0, and the name LIST.member.1.
 func item(list string, at int) string { return list + ".member." + strconv.Itoa(at+1) }
 
+// tags returns the tags in the parameters Tags.member.N.Key and Tags.member.N.Value.
 func (c *call) tags() (tags []entity.Tag) {
 	for i, key := range c.texts("Tags", ".Key") {
 		tags = append(tags, entity.Tag{Key: key, Value: c.form.Get(item("Tags", i) + ".Value")})

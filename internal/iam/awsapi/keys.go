@@ -58,6 +58,7 @@ func getLastUse(c *call) error {
 	if err != nil {
 		return err
 	}
+	// KeyOwner has found the user by this key, so the user has the key.
 	k, _ := e.Key(accessKey)
 	last, err := c.LastUse(k)
 	if err != nil {

@@ -145,6 +145,8 @@ func versionID(number int) string { return "v" + strconv.Itoa(number) }
 // version returns the number in the parameter VersionId, such as 2 for "v2".
 func (c *call) version() int {
 	id := c.required("VersionId")
+	// Atoi gives 0 for a text that is no number. The comparison with versionID refuses other
+	// spellings, such as "2" and "v02".
 	n, _ := strconv.Atoi(strings.TrimPrefix(id, "v"))
 	if n < 1 || versionID(n) != id {
 		c.invalid("a VersionId is v1, v2 and so on")

@@ -35,6 +35,7 @@ func document(name, policy string) Element {
 	return text(name, strings.ReplaceAll(url.QueryEscape(policy), "+", "%20"))
 }
 
+// list returns the element name, with a child "member" for each item, which show describes.
 func list[T any](name string, items []T, show func(T) Element) Element {
 	var members []Element
 	for _, v := range items {
@@ -78,6 +79,7 @@ func (c *call) showWhole(e *entity.Entity) Element {
 		all = append(all, list("Tags", e.Tags, showTag))
 	}
 	if e.Boundary != 0 {
+		// The loop runs at most once, for the policy that is the boundary.
 		for _, p := range c.resolve([]entity.ID{e.Boundary}) {
 			all = append(all, fields(text("PermissionsBoundaryType", "Policy"),
 				text("PermissionsBoundaryArn", p.ARN())).named("PermissionsBoundary"))

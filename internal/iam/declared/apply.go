@@ -262,6 +262,7 @@ func conflict(format string, args ...any) error { return fault.New(fault.Exists,
 // one, adds a field if they differ, and reports whether they do. A nil pointer wants no change.
 type diff []Field
 
+// text adds the field name to d if its value changes, and reports whether it does.
 func (d *diff) text(name, from, to string) bool {
 	if from != to {
 		*d = append(*d, Field{name, from, to})

@@ -130,6 +130,8 @@ func (want *Key) configure(k *entity.Key) (d diff) {
 	return d
 }
 
+// expiry returns the time at which a key expires as a text for the report, with the precision that
+// records store.
 func expiry(t time.Time) string {
 	if t.IsZero() {
 		return "never"

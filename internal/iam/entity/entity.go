@@ -218,5 +218,6 @@ func (e *Entity) Ref() Ref {
 	if e.IsRoot() {
 		return Ref{Kind: User}
 	}
+	// The last field is BuiltIn. Only a built-in policy has no owner.
 	return Ref{e.Kind, e.Name, e.Owner == 0}
 }

@@ -158,6 +158,7 @@ func (u *operatorView) entity() *Entity {
 		e.Name = name
 	} else if u.Owner != "" {
 		e.Name = strings.TrimSuffix(u.Email, "@"+u.Owner)
+		// An address without the suffix @ACCOUNT is that of a user whom the operator has made.
 		e.Provided = e.Name == u.Email
 	}
 	return e

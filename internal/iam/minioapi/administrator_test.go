@@ -31,6 +31,8 @@ func TestEachCallHasAnAction(t *testing.T) {
 	denied := root.newAdministrator("denied", admin.NewUser{System: true, Policy: json.RawMessage(`{"Statement":[
 		{"Effect":"Allow","Action":"*","Resource":"*"},{"Effect":"Deny","Action":"admin:*","Resource":"*"}]}`)})
 	for name := range minioapi.Calls {
+		// The name of a call is its method and path. Every call gets the same query, and the
+		// body "{}".
 		denied.want(name+"?bucket=box&users=denied&listType=all {}", 403, "denies admin:")
 	}
 	denied.want("GET /minio/admin/v3/trace?s3=true", 403, "denies admin:ServerTrace")

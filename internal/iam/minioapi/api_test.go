@@ -27,7 +27,8 @@ func TestBadInputChangesNothing(t *testing.T) {
 	t.Parallel()
 	c := fill(startStore(t), "ann")
 	before := c.state()
-	// Each request must fail with a status 4xx, and with the given text in its reply.
+	// Each request must fail with a status 4xx, and with the given text in its reply. The quotes in
+	// an argument of attach or members make two names in the request's JSON list.
 	for request, text := range map[string]string{
 		`PUT /minio/admin/v3/add-user?accessKey=new {"secretKey":"` + strings.Repeat("x", 50) + `"}`: "not encrypted",
 

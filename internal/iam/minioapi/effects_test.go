@@ -58,6 +58,8 @@ func TestChangesTakeEffect(t *testing.T) {
 
 	// Change the policies of the key's user.
 	const set = "PUT set-user-or-group-policy?userOrGroup=ann-user&policyName="
+	// The quotes in the first argument of attach make two names in the request's JSON list. The
+	// first argument of members below does the same.
 	then(403, putPolicy("no", "Deny s3:*"), attach(`no","readonly`, "ann-user"))
 	then(403, detach("readonly", "ann-user"))
 	then(403, set+"no,readwrite")
@@ -65,6 +67,7 @@ func TestChangesTakeEffect(t *testing.T) {
 	c.putInline("User", "ann-user", "no", "Deny s3:*")
 	then(403, attach("no", "ann-user"), detach("no", "ann-user"))
 	c.want("GET user-info?accessKey=ann-user", 200, `"readwrite,inline:user/no/ann-user"`)
+	// A request with an empty list of policies takes all policies away.
 	then(403, set)
 
 	// Give the rights through the user's group. Then replace the built-in policy, and delete the
@@ -147,6 +150,8 @@ func TestReplies(t *testing.T) {
 	// nothing stands between that time and the text after it.
 	for _, r := range [][2]string{
 		{entities, identities + ","},
+		// In this table, Z" is the end of a time. It shows that no other field or item stands at
+		// that place.
 		{entities + "?policy=ann-policy&user=idle", `Z",` + identities + "]"},
 		{entities + "?group=ann-group&group=ann-group", group},
 		{entities + "?user=ann-user", `"user":"ann-user","policies":["ann-policy"],"memberOfMappings":` + group},
@@ -173,7 +178,9 @@ func TestReplies(t *testing.T) {
 	// Only the key ann-own itself can name its user in this way. A request with another key finds
 	// no user with the name ann-own.
 	c.want(addKey("ann-own", "", ""), 404, "NoSuchUser")
+	// The call that adds a user cannot set a policy.
 	c.want(`PUT add-user?accessKey=new {"secretKey":"the-secret","policy":"p"}`, 501, "not supported")
+	// A request that names no user lists the service accounts of the caller's user.
 	c.as("ann-key").want("GET list-service-accounts", 200, `[{"accessKey":"ann-key"`)
 }
 

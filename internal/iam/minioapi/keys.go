@@ -108,6 +108,7 @@ func openKey(t *iam.Tx, r *request, action string) (*entity.Entity, entity.Key, 
 	if err != nil {
 		return nil, entity.Key{}, err
 	}
+	// KeyOwner has found the user by this key, so the user has the key.
 	k, _ := u.Key(accessKey)
 	if isLogin(u, k) {
 		return nil, k, fault.New(fault.NotFound, "%s is a user, not a service account", accessKey)
@@ -233,6 +234,8 @@ func impliedPolicy(t *iam.Tx, u *entity.Entity) (json.RawMessage, error) {
 	return miniopolicy.Join(docs)
 }
 
+// listKeys lists the service accounts of the user whom the query names, or else those of the
+// caller.
 func listKeys(t *iam.Tx, r *request) (map[string][]keyInfo, error) {
 	u, err := t.Keys(r.userNamed(t, r.query.Get("user")))
 	if err != nil {

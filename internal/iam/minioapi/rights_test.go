@@ -78,6 +78,7 @@ func fill(root client, name string) client {
 func (c client) state() string {
 	c.t.Helper()
 	name := c.keys.AccessKey
+	// The function fill has made three access keys: the user's login and two service accounts.
 	for _, key := range []string{"-user", "-key", "-own"} {
 		c.as(name + key).s3().run("GET /" + name + "-box/k")
 	}
@@ -109,6 +110,8 @@ func TestAccountsReachNothingOfEachOther(t *testing.T) {
 				continue
 			}
 			for _, a := range attempts {
+				// a.stranger is the status that a caller from another account must get. A
+				// successful reply must not name anything of the victim.
 				if got := c.want(a.on(victim), a.stranger, ""); a.stranger == 200 && strings.Contains(got, victim+"-") {
 					t.Errorf("%s: %s shows %s", c.keys.AccessKey, a.on(victim), got)
 				}

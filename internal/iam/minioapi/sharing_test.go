@@ -54,6 +54,8 @@ func TestNothingGetsPublic(t *testing.T) {
 	for _, name := range []string{"named", "canned", "inline", "imported", "of-root"} {
 		c := root.as(name).s3()
 		key := "/box/" + name
+		// An upload and a new bucket succeed in spite of the public ACL, but setting that ACL on an
+		// existing bucket or object is refused.
 		for path, want := range map[string]int{key: 200, "/bucket-" + name: 200, "/box?acl": 501} {
 			if got := c.publish(path); got != want {
 				t.Errorf("%s: PUT %s: got %d, want %d", name, path, got, want)

@@ -77,6 +77,7 @@ func WithinBucket(doc []byte, bucket string) []byte {
 		rewrite(s, "NotResource", resourceWithin)
 		return rewrite(s, "Action", actionWithin)
 	})
+	// A policy that would have no statement left also stays as it is.
 	if !changed || len(list) == 0 {
 		return doc
 	}
@@ -170,6 +171,7 @@ func (c *converter) bucketStatement(b *bucketStatement, bucket string) bool {
 
 	// Keep the actions that ostor's parser accepts for these resources in a bucket policy.
 	actions := slices.DeleteFunc(c.actionsMeant(s), func(a string) bool {
+		// Parse a trial statement for everybody that has only the action a.
 		one := bucketStatement{json.RawMessage(`"*"`),
 			Statement{Effect: deny, Action: texts{a}, Resource: s.Resource, NotResource: s.NotResource}}
 		_, err := policy.Parse(encode("", []bucketStatement{one}), bucket)

@@ -130,6 +130,8 @@ func (c condition) translate(deny bool) ([]condition, bool) {
 	bareOperator := strings.TrimSuffix(c.operator[strings.Index(c.operator, ":")+1:], "IfExists")
 	switch {
 	case lower == "s3:signatureage" && deny && holdsInOstor:
+		// This Deny would also match requests without a signature age, so it counts as not
+		// enforceable.
 		return nil, false
 	case holdsInOstor == holdsAtMinIO:
 	case c.operator == "Null" && holdsAtMinIO == deny:
@@ -248,6 +250,7 @@ func (c *converter) withFittingKeys(s Statement) []Statement {
 	always := s
 	always.Action = others
 	always.Condition = nil
+	// The two statements must not have the same Sid.
 	always.Sid = ""
 	return []Statement{s, always}
 }

@@ -346,6 +346,7 @@ func Encode(list []Statement) json.RawMessage { return encode(policy.MinIOID, li
 // original returns a policy document in MinIO's language with these statements.
 func original(list []Statement) json.RawMessage { return encode("", list) }
 
+// encode returns a policy document with these statements. An empty id leaves the element Id out.
 func encode[S Statement | bucketStatement](id string, list []S) json.RawMessage {
 	b, err := json.Marshal(struct {
 		Version   string

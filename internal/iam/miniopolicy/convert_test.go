@@ -142,6 +142,7 @@ func TestConvert(t *testing.T) {
 				}
 				d := p.Decide(&policy.Request{User: "0000000000000001", Action: action, Resource: resource,
 					Condition: func(key string) []string { return map[string][]string{"aws:username": {user}}[key] }})
+				// A nil policy, for a document of which no statement is left, allows nothing.
 				if (d == policy.Allow) != (want == policy.Allow) {
 					t.Errorf("%s: %s is %v in %s", tc.name, item, d, Encode(statements))
 				}
