@@ -188,12 +188,7 @@ func createBackupRecord(fsys fsbackend.FS, name string) error {
 	if err := makeDir(fsys, BackupsDir); err != nil {
 		return err
 	}
-	err := createFile(fsys, BackupsDir+"/"+name, nil)
-	if errors.Is(err, fs.ErrExist) {
-		// The process that created the file may have been interrupted before its sync.
-		return fsys.SyncDir(BackupsDir)
-	}
-	return err
+	return ensureEmptyFile(fsys, BackupsDir+"/"+name)
 }
 
 // removeBackupRecord durably removes a file from BackupsDir, if the file exists.

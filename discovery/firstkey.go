@@ -3,7 +3,6 @@ package discovery
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
@@ -20,12 +19,7 @@ func (u UnannouncedUser) name() string { return VolumeDir(u.Volume) + "/unannoun
 
 // Set durably creates the record. Call it before the first user is made.
 func (u UnannouncedUser) Set() error {
-	err := createFile(u.FS, u.name(), nil)
-	if errors.Is(err, fs.ErrExist) {
-		// The process that created the file may have been interrupted before its sync.
-		err = u.FS.SyncDir(VolumeDir(u.Volume))
-	}
-	return u.wrap(err)
+	return u.wrap(ensureEmptyFile(u.FS, u.name()))
 }
 
 // IsSet reports whether the record exists.

@@ -2,10 +2,8 @@ package discovery
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
@@ -28,8 +26,7 @@ func IsRemoved(fsys fsbackend.FS, id cluster.ServiceID) (bool, error) {
 // MarkRemoved removes a volume for everybody. Its services stop, and nobody starts them again. That
 // cannot be undone.
 func MarkRemoved(fsys fsbackend.FS, id cluster.ServiceID) error {
-	err := createFile(fsys, VolumeDir(id)+"/"+removedName, nil)
-	if err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := ensureEmptyFile(fsys, VolumeDir(id)+"/"+removedName); err != nil {
 		return fmt.Errorf("discovery: remove volume %s: %w", id, withKind(err))
 	}
 	const anyEpoch = 1 // readers ignore the epoch in the change of a volume
@@ -61,9 +58,9 @@ func HasLeft(fsys fsbackend.FS, volume, id cluster.ServiceID) (bool, error) {
 func MarkLeft(fsys fsbackend.FS, volume, id cluster.ServiceID) error {
 	err := makeDir(fsys, VolumeDir(volume)+"/"+leftDir)
 	if err == nil {
-		err = createFile(fsys, leftName(volume, id), nil)
+		err = ensureEmptyFile(fsys, leftName(volume, id))
 	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
+	if err != nil {
 		return fmt.Errorf("discovery: record that service %s was removed: %w", id, err)
 	}
 	const anyEpoch = 1 // readers ignore the epoch in the change of a volume

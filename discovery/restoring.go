@@ -31,12 +31,7 @@ const restoringLayout = "2006-01-02T15-04-05Z" // some file systems allow no col
 // replaces the records of unfinished restores, because the new restore repeats all their work.
 func BeginRestore(fsys fsbackend.FS, volume cluster.ServiceID, to time.Time) error {
 	name := restoringPrefix + to.UTC().Format(restoringLayout)
-	err := createFile(fsys, VolumeDir(volume)+"/"+name, nil)
-	if errors.Is(err, fs.ErrExist) {
-		// The process that created the file may have been interrupted before its sync.
-		err = fsys.SyncDir(VolumeDir(volume))
-	}
-	if err != nil {
+	if err := ensureEmptyFile(fsys, VolumeDir(volume)+"/"+name); err != nil {
 		return fmt.Errorf("discovery: record the restore of volume %s: %w", volume, withKind(err))
 	}
 	return removeRestoring(fsys, volume, name)

@@ -318,14 +318,19 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 // missing although it is in use.
 func (o *Options) confirmLeft(ctx context.Context) error {
 	v := o.Topology.Volume()
-	if left, err := discovery.HasLeft(o.FS, v.ID, o.Server); left || err != nil {
+	left, err := discovery.HasLeft(o.FS, v.ID, o.Server)
+	if err != nil {
 		return err
+	}
+	if left {
+		// The interrupted removal may not have synced its record that the server has left.
+		return discovery.MarkLeft(o.FS, v.ID, o.Server)
 	}
 
 	// Make all name servers refuse guards for the object server, and learn what still uses that
 	// server.
 	var use cluster.ServerUse
-	err := o.Topology.EachNameServer(func(ns cluster.NameServer) error {
+	err = o.Topology.EachNameServer(func(ns cluster.NameServer) error {
 		here, err := ns.RefuseGuards(ctx, o.Server, v.Epoch, cluster.GuardsRefused)
 		use |= here
 		return err

@@ -33,10 +33,15 @@ type Removal struct {
 func (c *Cluster) RemoveService(ctx context.Context, r Removal) (p removal.Progress, err error) {
 	id := r.Service
 	volume, left, err := c.findService(id)
+	if err != nil {
+		return p, err
+	}
 
 	// Empty the server, unless an earlier call has removed it from its volume already.
 	switch {
-	case err != nil || left:
+	case left:
+		// The earlier call may have been interrupted before it synced its record of the removal.
+		err = discovery.MarkLeft(c.FS, volume, id)
 	case id.Type() == cluster.TypeName:
 		err = c.RemoveName(ctx, volume, id, r.Progress)
 	default:
