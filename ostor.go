@@ -120,6 +120,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
+	// On failure, add advice for the operator to the error.
 	defer func() { err = daemon.WithRescued(daemon.ExplainOwner(err, c, o.Dir), o.Dir) }()
 
 	// Check the settings and the directory, and open the store.

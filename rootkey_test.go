@@ -31,6 +31,7 @@ func TestRootKey(t *testing.T) {
 		client := &s3api.Client{Endpoint: s.Endpoint, Region: c.Region, Send: testhttp.Client.Do,
 			Keys: s3client.Keys{AccessKey: key, SecretKey: secret}}
 		const limit = 100
+		// List the first page of the buckets, without a prefix.
 		got, err := client.ListBuckets(t.Context(), "", "", limit)
 		if (err == nil) != want {
 			t.Errorf("%s, %s: %v, want success: %t", key, secret, err, want)

@@ -185,6 +185,8 @@ func (w *largeWriter) nextBuffer(n int64) (*[]byte, error) {
 	// While writes of this upload are running, take a further buffer only if another concurrent
 	// write is allowed. Otherwise wait for a write to end, which gives its buffer back.
 	for w.running > 0 {
+		// The channel w.ended has the results of the writes that have ended, until waitOne takes
+		// them.
 		noneHasEnded := len(w.ended) == 0
 		if noneHasEnded && w.running < maxWrites && w.s.writing.hasRoom() {
 			if buf := w.s.bufs.trySpare(); buf != nil {

@@ -31,6 +31,7 @@ func (s *Server) createMedium(ctx context.Context, id cluster.ObjectID, size int
 	if err != nil {
 		return cluster.ObjectInfo{}, err
 	}
+	// The payload is durable in its blocks, so none is committed with the record.
 	return s.commitNew(ctx, id, rec, nil)
 }
 

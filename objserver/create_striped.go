@@ -59,6 +59,7 @@ func (s *Server) commitEarly(ctx context.Context, w *largeWriter, headers []pool
 			return err
 		}
 		h.Early = false
+		// Write the head again, followed by the unchanged extents.
 		(&objectRecord{w.id, h, [][]byte{inline}}).putHead(tx)
 		return nil
 	})

@@ -153,6 +153,7 @@ func TestCloneOfStripes(t *testing.T) {
 		}
 		crashed := s.disk.CrashClone(memfs.Nothing)
 		destroy(t, crashed, "tree", "log", "manifest")
+		// The rebuild runs in generation 2, and looks only for the clone.
 		rebuildOf(t, crashed, 2, map[cluster.ObjectID]int64{id: to - from})
 		next := openChecked(t, testOptions(crashed, &fake.Owner{Gen: 3}))
 		if err := next.Collect(t.Context()); err != nil { // moves the stripes out of their sparse files
@@ -194,6 +195,7 @@ func TestCrashInStripes(t *testing.T) {
 				continue
 			}
 			wantBytes(t, next, id, data)
+			// A header that is missing or cannot be read does not name the object.
 			if h, _, _ := next.pools.Header(blocksOf(t, next, id)[0], nil); h.Object != id {
 				withoutHeaders++
 			}

@@ -55,6 +55,7 @@ func (s *Server) deleteObjects(ctx context.Context, ids []cluster.ObjectID,
 		if err != nil {
 			return err
 		}
+		// Objects with damaged records stay. The others are deleted before that damage is reported.
 		damaged = errors.Join(damaged, bad)
 		ids = ids[n:]
 	}
@@ -94,6 +95,7 @@ func (s *Server) deleteSome(ctx context.Context, ids []cluster.ObjectID,
 				return err
 			case ok:
 				gone = append(gone, deleted)
+				// The field freed has the object's own blocks, and those of its origin.
 				blocks += len(deleted.freed[0].addrs) + len(deleted.freed[1].addrs)
 			}
 		}

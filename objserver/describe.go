@@ -171,6 +171,8 @@ func (d *Decoder) object(key, value []byte) (r Record, err error) {
 func (d *Decoder) continuation(key, value []byte) (r Record, err error) {
 	r.Object = cluster.ObjectID(key[1:])
 	n := int(binary.BigEndian.Uint16(key[objectKeyBytes:]))
+	// The continuation must belong to the object whose head was decoded last, must be the next in
+	// order, and must be one that the head announces.
 	if r.Object != d.id || n != d.next.Part/continuationExtents || n >= d.head.continuations() {
 		r.Text = fmt.Sprintf("continuation %d of object %v: %d bytes (its head was not read before)",
 			n, r.Object, len(value))

@@ -38,6 +38,7 @@ func (s *farServer) StatObject(context.Context, cluster.ObjectID) (cluster.Objec
 	return cluster.ObjectInfo{Size: int64(len(s.data)), CRC32C: checksum.CRC32C(s.data)}, nil
 }
 
+// ReadObject sends the range in several messages, and fails once s.breakAfter bytes have been sent.
 func (s *farServer) ReadObject(_ context.Context, _ cluster.ObjectID, offset, length int64, w io.Writer) error {
 	for message := range slices.Chunk(s.data[offset:offset+length], 300_000) {
 		if s.breakAfter > 0 && s.sent >= s.breakAfter {

@@ -64,6 +64,7 @@ func TestFullDiskGetsFreeBlocks(t *testing.T) {
 	fs := newFS(t)
 	s := openChecked(t, testOptions(nearlyFull{fs}, &fake.Owner{Gen: 1}))
 	data := content(1, size)
+	// allocated returns the space that the only pool file takes.
 	allocated := func() int64 {
 		info, err := fs.Stat(s.pools.Files()[0].Name(testDir))
 		if err != nil {

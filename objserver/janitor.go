@@ -121,7 +121,7 @@ func (s *Server) Collect(ctx context.Context) error {
 	}
 	defer s.leave()
 	for {
-		// unlink files as soon as they are empty, and do not skip recently used regions
+		// Unlink files as soon as they are empty, and do not skip recently used regions.
 		const idle = 1
 		if more, err := s.janitorRound(ctx, idle); !more || err != nil {
 			return err
@@ -321,6 +321,7 @@ func (s *Server) unlink(ctx context.Context, files []pools.FileID) error {
 // noRegion returns fault.Internal when a file has a region record, which says that blocks are in
 // use.
 func noRegion(tx *store.Tx, f pools.FileID) error {
+	// The range of keys from lo to hi covers the regions of the file.
 	lo := appendRegionKey(nil, pools.RegionID{FileID: f})
 	hi := appendRegionKey(nil, pools.RegionID{FileID: f, Region: 1<<32 - 1})
 	it := tx.Iter(lo, hi)

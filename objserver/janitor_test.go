@@ -188,6 +188,7 @@ func TestSlowHolesYield(t *testing.T) {
 			keep = !keep
 			return keep
 		})
+		// The client reads any one of the remaining objects.
 		id := slices.Collect(maps.Keys(left))[0]
 
 		// shareBeside calls client again and again for 3 s, and returns the share of that time that
@@ -259,6 +260,7 @@ func TestInterruptedMerges(t *testing.T) {
 	object := func(i int) []byte { return content(i, 4000<<(i%usedPools)) } // one size for each pool
 	for generation := uint64(1); generation <= 20; generation++ {
 		opts := testOptions(fs, &fake.Owner{Gen: generation})
+		// Use the default layout of pool files instead of the tiny one.
 		opts.Geometry = nil
 		s := open(t, opts)
 		for range rounds {

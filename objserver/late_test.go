@@ -37,6 +37,7 @@ func TestFailedCallsLandLate(t *testing.T) {
 				Wrap:   synctest.Test,
 			}
 			if holes {
+				// The empty pattern stands for all files.
 				o.Files = append(o.Files, "log-*", "tree-*", "")
 			}
 			latetest.Run(t, o)
@@ -78,6 +79,7 @@ func (l *lateServer) Work(int) error {
 		if err != nil {
 			return err
 		}
+		// Every second object is deleted later in this round.
 		if i%2 == 1 {
 			doomed = append(doomed, id)
 		}

@@ -278,6 +278,7 @@ var errLoanEnded = errors.New("the blocks are not pinned any more")
 
 // check returns an error when the read must end, because the pin may expire soon or ctx has ended.
 func (l *loan) check(ctx context.Context) error {
+	// l.renewed says how long after l.since the pin was last renewed.
 	sinceRenewal := time.Since(l.since) - time.Duration(l.renewed.Load())
 	if sinceRenewal >= l.n.within {
 		return errLoanEnded

@@ -23,8 +23,8 @@ func FindNewer(ctx context.Context, fsys fsbackend.FS, dir string) error {
 		return err
 	}
 
-	// Look at the headers in the pool files of all generations.
-	// ignore the error, because FindNewer ignores all damage
+	// Look at the headers in the pool files of all generations. Errors of the listings are ignored,
+	// because FindNewer ignores all damage.
 	generations, _ := fsys.List(path.Join(dir, fsbackend.GenDir))
 	for _, g := range generations {
 		gen := path.Join(dir, fsbackend.GenDir, g)

@@ -117,6 +117,7 @@ func check(t testing.TB, s *Server) {
 func settledStats(s *Server, allocated int64) Stats {
 	st := s.Stats()
 	if st.Allocated > allocated {
+		// An error is ignored, because the caller reports the figure if it is still too high.
 		_ = s.Checkpoint(context.Background())
 		st = s.Stats()
 	}
@@ -438,6 +439,7 @@ func TestSpaceComesBack(t *testing.T) {
 		if err := s.DeleteObjects(t.Context(), ids); err != nil {
 			t.Fatal(err)
 		}
+		// The rounds 0 and 1 set after[0], and all later rounds set after[1].
 		after[min(round/2, 1)] = s.Stats().Pools.FilesMade
 	}
 	if after[1] > after[0]+12 { // the later rounds may add a few files, but must reuse most

@@ -102,6 +102,7 @@ func (s *Server) freeOrphans(ctx context.Context, all bool) (r OrphanReport, err
 		return r, err
 	}
 	now := time.Now()
+	// With Abs, a full search is also due if the clock was set far back.
 	fullSearchDue := names != last.names || now.Sub(last.full).Abs() >= fullSearchEvery
 	if all || fullSearchDue {
 		all = true

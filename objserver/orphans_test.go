@@ -71,6 +71,7 @@ func orphanOptions(fs *memfs.FS, generation uint64) Options {
 func newOrphanSite(t testing.TB, names int) *orphanSite {
 	st := &orphanSite{t: t, fs: newFS(t)}
 	opts := orphanOptions(st.fs, 1)
+	// A test can delay the next check of the lease by storing a duration in st.lapse.
 	opts.Owner = &fake.Owner{Gen: 1, OnCheck: func() { time.Sleep(time.Duration(st.lapse.Swap(0))) }}
 	opts.Names = func() ([]cluster.NameServer, error) { return st.names, nil }
 	st.s = openChecked(t, opts)
@@ -198,6 +199,8 @@ type refusing struct {
 	after func()
 }
 
+// UnknownLinks returns r.err if that is set. Otherwise it asks the real name server, and then calls
+// r.after if that is set.
 func (r *refusing) UnknownLinks(ctx context.Context, server cluster.ServiceID,
 	ids []cluster.ObjectID) ([]cluster.ObjectID, error) {
 	if r.err != nil {
@@ -259,6 +262,7 @@ func TestOrphansRace(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			for i := range 30 {
 				key := "w" + string(rune('a'+w)) + string(rune('a'+rng.IntN(5)))
+				// The number of the writer and the last letter of the key choose the name server.
 				ns := st.names[(w+int(key[2]))%2]
 				data := content(w*100+i, 1+rng.IntN(9000))
 				id, err := upload(context.Background(), st.s, ns, key, data)

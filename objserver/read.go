@@ -99,6 +99,7 @@ func (s *Server) stat(id cluster.ObjectID) (info cluster.ObjectInfo, err error) 
 func (s *Server) Objects(ctx context.Context, after cluster.ObjectID,
 	fn func(id cluster.ObjectID, size, createdMs int64) bool) error {
 	return s.eachHead(ctx, after, func(id cluster.ObjectID, h *head) bool {
+		// Skip the deleted objects that are only kept for their clones.
 		return h.Sharing == isDeleted || fn(id, h.info().Size, h.CreatedMs)
 	})
 }
@@ -414,6 +415,7 @@ func (r *rangeReader) next(limit int64) (p piece, err error) {
 
 	// These are offsets in the block. The client wants the bytes from begin to stop.
 	begin := r.at - r.current.Offset
+	// Round begin down to the start of its frame.
 	frameBegin := begin &^ (frameBytes - 1)
 	frameEnd := min(frameBegin+frameBytes, r.current.Length)
 	stop := min(r.end-r.current.Offset, frameEnd)

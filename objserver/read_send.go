@@ -135,6 +135,7 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 
 	// Get a buffer. A fetch that reads ahead takes one only if the budget can spare it.
 	if !ahead {
+		// Reads begin at the start of a chunk, so round r.at down.
 		chunkBegin := r.at &^ (pools.ChunkBytes - 1)
 		f.buf = r.bufs.get(r.end - chunkBegin)
 	} else {
@@ -282,6 +283,7 @@ var errNoAnswer = fault.Wrap(fault.Unavailable, os.ErrDeadlineExceeded, "objserv
 func (r *reader) await(f *fetch) error {
 	if f.running != nil {
 		var late <-chan time.Time // stays nil, and never fires, if no timeout is needed
+		// No timer is needed if the result is already in the channel.
 		if r.timeout > 0 && len(f.running) == 0 {
 			timer := time.NewTimer(r.timeout)
 			defer timer.Stop()

@@ -174,6 +174,7 @@ func (s *spanRead) readAt(shared fsbackend.File, b []byte, off int64) (n int, er
 			s.beginRun(at, s.left-int64(n))
 		}
 		var got int
+		// Read no further than the end of the run.
 		got, err = s.file.ReadAt(b[n:min(int64(len(b)), s.runEnd-off)], at)
 		n += got
 		s.next = at + int64(got)

@@ -40,6 +40,8 @@ func (*likeCeph) OnCephFUSE() bool { return true }
 func (c *likeCeph) Create(name string) (fsbackend.File, error)   { return c.wrap(c.FS.Create(name)) }
 func (c *likeCeph) OpenRead(name string) (fsbackend.File, error) { return c.wrap(c.FS.OpenRead(name)) }
 
+// wrap wraps the result of opening a pool file, so that the file and its reads are counted. It
+// returns other files as they are.
 func (c *likeCeph) wrap(f fsbackend.File, err error) (fsbackend.File, error) {
 	if err != nil || !strings.Contains(f.Name(), "pool-") {
 		return f, err

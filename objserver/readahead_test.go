@@ -29,6 +29,7 @@ func TestReadAhead(t *testing.T) {
 	for _, c := range []struct {
 		delay          time.Duration // how long each read of the mount takes
 		buffers, cache int64         // the number of big buffers, and of frames in the read cache
+		// The first case is the fast mount, with a delay of 1 ns.
 	}{{1, 48, 0}, {roundTrip, 48, 0}, {roundTrip, 2, 0}, {roundTrip, 48, 4}} {
 		synctest.Test(t, func(t *testing.T) {
 			disk := newFS(t)

@@ -500,6 +500,7 @@ func (r *rebuild) addObject(ctx context.Context, id cluster.ObjectID, rec *recor
 		}
 		// No other object can have this block, because its header names this one.
 		isFirstBlock := i == 0
+		// No expected header is passed, because only the region records are needed here.
 		if err := r.regions.add(id, isFirstBlock, e, nil); err != nil {
 			return err
 		}

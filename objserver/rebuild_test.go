@@ -477,7 +477,8 @@ func TestRebuildAgain(t *testing.T) {
 	block := blocksOf(t, s, unreadable)[0]
 	_ = s.Close(t.Context())
 
-	// Lose the tree, and damage a block. The first rebuild loses the object of that block.
+	// Lose the tree, and damage a block 100 bytes into its payload. The first rebuild loses the
+	// object of that block.
 	at := tiny(0).BlockOffset(block.Pool, block.Block) + 100
 	destroy(t, fs, "tree-", "roots", "manifest")
 	flip(t, fs, block.Name(testDir), at)

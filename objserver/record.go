@@ -144,6 +144,7 @@ func (h head) append(b []byte) []byte {
 		}
 	}
 	le := binary.LittleEndian
+	// The zero byte here, and the four zero bytes below, are padding.
 	b = append(b, version, flags, byte(h.Sharing), 0)
 	b = le.AppendUint32(b, h.CRC)
 	b = le.AppendUint64(b, uint64(h.Size))

@@ -37,6 +37,7 @@ func recordOf(size int64) *recordBuilder { return recordLike(head{Size: size}) }
 func recordLike(h head) *recordBuilder {
 	size := h.Size
 	split := h.split()
+	// The second argument says whether the object is small. The time is arbitrary.
 	rec := newRecordBuilder(size, size <= MaxSmallBytes, time.UnixMilli(1_700_000_000_123), len(split))
 	rec.head.CRC = 0xcafef00d
 	rec.head.Striped = h.Striped
@@ -126,6 +127,8 @@ func TestRecordRoundTrip(t *testing.T) {
 	// The small blocks at the end of an object of this size begin in one continuation and end in
 	// the next.
 	sizes = append(sizes, 1001906345)
+	// These objects have 119 to 122 full blocks and a rest, so they end near the end of the second
+	// continuation.
 	for full := int64(58); full <= 61; full++ {
 		sizes = append(sizes, (full+continuationExtents)*pools.MaxBlockBytes+7<<20+3<<19+5)
 	}
@@ -240,6 +243,7 @@ func FuzzRecord(f *testing.F) {
 			string(appendContinuationKey(nil, goldenID(), 1)): part,
 		}
 		if o, ok, err := loadRecord(tx, goldenID()); err == nil && ok {
+			// Each extent has at least one byte.
 			if list, err := o.extents(); err == nil && int64(len(list)) > o.head.Size {
 				t.Errorf("%d extents for %d bytes", len(list), o.head.Size)
 			}

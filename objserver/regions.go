@@ -132,6 +132,7 @@ func (b *regionBatch) uncount(a pools.Addr) error {
 		return nil
 	}
 	if err == nil {
+		// Subtract one, but do not go below zero.
 		e.record.Objects -= min(e.record.Objects, 1)
 	}
 	return err
@@ -271,6 +272,7 @@ func (r *regionSum) isPending(bit uint32) bool {
 
 // hashHeader returns a hash of all fields of a block's header, and of the block's number.
 func (r *regionSums) hashHeader(a pools.Addr, h *pools.Header) uint64 {
+	// The object id takes the first 16 bytes, and the other fields follow without gaps.
 	var b [64]byte
 	copy(b[:], h.Object[:])
 	le := binary.LittleEndian

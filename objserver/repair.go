@@ -266,6 +266,7 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 		if err := r.s.interrupted(ctx); err != nil {
 			return nil, nil, err
 		}
+		// A block that could not be examined counts as damaged too.
 		damage = cmp.Or(damage, failure)
 		if damage == nil {
 			continue
@@ -332,6 +333,8 @@ func (r *repairRun) examine(ctx context.Context, c *copies, b movedBlock) (
 	if err != nil && !isDamage(err) {
 		return nil, nil, err
 	}
+	// Here err is nil, or the damage of the header, so it is returned as damage and not as a
+	// failure.
 	return data, err, nil
 }
 

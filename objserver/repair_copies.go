@@ -77,6 +77,7 @@ func (c *copies) read(ctx context.Context, e extent, off int64, buf []byte) (
 	// Bypass the page cache, which may have the right bytes while the disk has lost them.
 	load := func(at int, b []byte) (verified.Bytes, error) {
 		off := off + int64(at)
+		// Pass the checksums from the chunk at off on. Each chunk has 4 bytes in e.CRCs.
 		return c.s.pools.Load(pools.Direct, e.Addr, c.record.id, off, b, e.CRCs[off/pools.ChunkBytes*4:])
 	}
 	whole, damage := load(0, buf)

@@ -206,6 +206,7 @@ func (r *repairer) setRetry() time.Duration {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// Start the backoff again only if its first pause would end before the present alarm.
 	if r.newFailure && time.Until(r.retry.at) > max(r.retry.pauses.First, r.retry.least) {
 		r.retry.set(false) // clear the alarm, and reset its backoff
 	}
@@ -223,6 +224,7 @@ func (r *repairer) retriable() (ids []cluster.ObjectID, trouble error) {
 			continue
 		}
 		ids = append(ids, id)
+		// A routine failure is no trouble, nor is the answer that the backups lack the bytes.
 		if !isRoutine(u.failure) && !isAbsent(u.failure) {
 			trouble = u.failure
 		}
@@ -295,6 +297,7 @@ func (r *repairer) scan(ctx context.Context) error {
 		return err
 	}
 	r.scanned = last
+	// A zero id means that objectsIn has reached the end of the objects.
 	r.scanning.Store(!last.IsZero())
 	return nil
 }

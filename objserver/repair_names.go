@@ -45,6 +45,7 @@ func (c *copies) findNames(ctx context.Context) (failure error) {
 			}
 		}
 	}
+	// A name server that did not answer is no failure if the others have supplied all names.
 	if len(unnamed) == 0 {
 		return nil
 	}

@@ -115,6 +115,7 @@ func (c *repairRig) lastOutcome() Repair {
 	return c.outcomes[len(c.outcomes)-1]
 }
 
+// FindLinks gives each object its id as a key, except for the objects in c.unnamed.
 func (c *repairRig) FindLinks(_ context.Context, _ cluster.ServiceID, ids []cluster.ObjectID) (
 	found []cluster.Referrer, _ error) {
 	for _, id := range ids {
@@ -125,6 +126,7 @@ func (c *repairRig) FindLinks(_ context.Context, _ cluster.ServiceID, ids []clus
 	return found, nil
 }
 
+// Lookup returns the entry that the test has stored in c.current, or else an empty entry.
 func (c *repairRig) Lookup(_ context.Context, q cluster.LookupRequest) (cluster.Entry, error) {
 	if e, ok := c.current.Load(q.Key); ok {
 		return e.(cluster.Entry), nil
@@ -136,6 +138,8 @@ func (c *repairRig) ListBuckets(context.Context, cluster.ListBucketsRequest) (pa
 	return page, nil
 }
 
+// Find returns the backup of an object from c.saved. It first calls the function in c.finding, if
+// the test has set one.
 func (c *repairRig) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObject, error) {
 	if f := c.finding.Load(); f != nil {
 		if err := (*f)(ctx); err != nil {
@@ -211,6 +215,7 @@ func TestReadRepairs(t *testing.T) {
 			if !bytes.Equal(got.Bytes(), data[tc.from:][:tc.length]) {
 				c.Errorf("%+v: other bytes", tc)
 			}
+			// The count of repaired objects includes those of the earlier cases.
 			c.wantRepaired(int64(i + 1))
 			if r := c.lastOutcome(); r.Failure != nil || !slices.Contains(r.Files, file) || r.Names[0].Object != id {
 				c.Errorf("%+v: the log has %+v", tc, r)
@@ -440,6 +445,7 @@ func TestLostPoolFile(t *testing.T) {
 		},
 		"its system block": func(c *repairRig, file string) {
 			c.saved.Clear()
+			// Flip a bit of byte 100, which is in the system block.
 			must.Succeed(c, c.fs.Flip(file, 100, 1))
 			c.s.repairs.beforeScrub(c.Context())
 		},

@@ -248,6 +248,7 @@ func (p *scrubber) blocksOf(sn *store.Snapshot, id cluster.ObjectID, n int) (blo
 	if err != nil || !ok {
 		return nil, err
 	}
+	// Only a small object can have a payload that waits for the sweep.
 	if o.head.Small && o.head.continuations() == 0 {
 		payload, err := loadPending(sn, id, o.extentData[0])
 		if err != nil {

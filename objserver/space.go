@@ -30,6 +30,8 @@ func (s *Server) initSpace() {
 	s.space = space{
 		shared: tally.Tally[int64]{Store: s.store, View: s.viewAsCall, Count: s.countShared,
 			Add: func(a, b int64) int64 { return a + b }},
+		// Expected returns the space that the blocks should take. The meter uses the change of that
+		// figure to bring an earlier measurement up to date.
 		files: du.Meter{FS: s.opts.FS, Dir: s.opts.Dir, Life: s.closing, Expected: func(sparse bool) int64 {
 			b := s.blockSpace(sparse)
 			return b.Live + b.Arriving + b.Spare + b.Holes

@@ -46,6 +46,8 @@ func (c *callCounter) MkdirAll(name string) error        { return c.count().FS.M
 func (c *callCounter) List(dir string) ([]string, error) { return c.count().FS.List(dir) }
 func (c *callCounter) SyncDir(dir string) error          { return c.count().FS.SyncDir(dir) }
 
+// Stat counts the call. If c.lengths is set, it hides holes by reporting a file's length as its
+// space.
 func (c *callCounter) Stat(name string) (fsbackend.Info, error) {
 	info, err := c.count().FS.Stat(name)
 	if c.lengths {
@@ -54,6 +56,7 @@ func (c *callCounter) Stat(name string) (fsbackend.Info, error) {
 	return info, err
 }
 
+// file wraps the result of opening a file, so that the calls of that file are counted too.
 func (c *callCounter) file(f fsbackend.File, err error) (fsbackend.File, error) {
 	if err != nil {
 		return nil, err
@@ -171,6 +174,8 @@ func TestMoveTogether(t *testing.T) {
 			t.Errorf("killed %v: %d holes, although most objects are moved", killed, holes)
 		}
 		t.Logf("killed %v: %d objects moved with %d syncs and %d calls", killed, moved, syncs.Load(), calls)
+		// Many objects must have moved, with at most one sync for 20 of them, and at most one call
+		// for each.
 		if moved < 400 || syncs.Load()*20 > moved || calls > moved {
 			t.Errorf("killed %v: %d objects moved with %d syncs and %d calls", killed, moved, syncs.Load(), calls)
 		}
@@ -262,6 +267,7 @@ func TestSpaceAfterKillWithoutHoles(t *testing.T) {
 	}
 	s := open(t, options(fs, 1))
 	created := 0
+	// Keep two of every five objects.
 	left := keepSome(t, s, 256, 60_000, func() bool {
 		created++
 		return created%5 < 2

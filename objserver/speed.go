@@ -40,6 +40,7 @@ func (g *writeGauge) slow() bool { return g.level.Load() >= slowLevel }
 
 // observe counts one write, which took the given time, as slow or as fast.
 func (g *writeGauge) observe(took time.Duration) {
+	// The level moves one step up or down, and stays between 0 and twice slowLevel.
 	if took >= slowWrite {
 		g.level.Store(min(g.level.Load()+1, 2*slowLevel))
 	} else {
@@ -111,6 +112,7 @@ type mountSpeed struct {
 	bytes   int           // the bytes that direct reads have read since the last measurement
 }
 
+// speedOf returns a mountSpeed for the kind of mount that fs is, without any measurement yet.
 func speedOf(fs fsbackend.FS) *mountSpeed {
 	m := &mountSpeed{local: fsbackend.OnLocalDisk(fs), queuesWrites: fsbackend.QueuesWrites(fs)}
 	if fsbackend.OnCephFUSE(fs) {

@@ -101,6 +101,8 @@ type gateFile struct {
 	fs *gateFS
 }
 
+// wrap wraps the result of opening a file, so that f.onWrite is called before each write to that
+// file.
 func (f *gateFS) wrap(h fsbackend.File, err error) (fsbackend.File, error) {
 	if err != nil {
 		return nil, err

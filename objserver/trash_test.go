@@ -73,6 +73,7 @@ func TestTooManyUnknown(t *testing.T) {
 		tally            error               // the error of asking the other servers for their counts
 		want             error
 	}{
+		// Up to 10 orphans are plausible, or up to a tenth of the objects if that is more.
 		{objects: 3, orphans: 3},
 		{objects: 10, orphans: 10},
 		{objects: 11, orphans: 11, want: fault.Precondition},
@@ -261,6 +262,7 @@ type restorer struct {
 	restore func()
 }
 
+// UnknownLinks asks the real name server, and calls r.restore before it returns the answer.
 func (r *restorer) UnknownLinks(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (
 	[]cluster.ObjectID, error,
 ) {
@@ -274,6 +276,7 @@ func TestTrashRestoredLate(t *testing.T) {
 	st, id := trashSite(t)
 	other := create(t, st.s, content(101, 10))
 	st.free() // puts both orphans into the trash
+	// With a negative TrashFor, the time in the trash is over.
 	st.s.opts.TrashFor = -1
 
 	// Restore one of them when the name server has answered, which is just before the deletion.
@@ -309,6 +312,7 @@ func TestTrashEmptiedDuringSearch(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	rested := make(chan error)
 	go func() { rested <- st.s.restBetweenBatches(ctx, time.Hour) }()
+	// Without a list of ids, EmptyTrash applies to the whole trash.
 	if n, err := st.s.EmptyTrash(t.Context(), nil); n != 1 || err != nil {
 		t.Errorf("emptied %d, %v", n, err)
 	}

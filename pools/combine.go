@@ -67,6 +67,7 @@ func BlockCRC(crcs []byte, length int64) (crc uint32) {
 	if length > 0 {
 		crc = binary.LittleEndian.Uint32(crcs)
 	}
+	// Join the checksum of each further chunk to that of the chunks before it.
 	for off := int64(ChunkBytes); off < length; off += ChunkBytes {
 		crc = JoinCRC(crc, binary.LittleEndian.Uint32(crcs[off/ChunkBytes*4:]), min(length-off, ChunkBytes))
 	}

@@ -87,6 +87,7 @@ func (p *Pools) Unlink(id FileID) error {
 		_ = h.do(func(h fsbackend.File) error { return h.Truncate(SystemBytes) })
 		h.close()
 	}
+	// An error of closing does not matter, because the file has no block in use.
 	_ = f.close()
 	err := p.opts.FS.Remove(f.name)
 	if errors.Is(err, fs.ErrNotExist) {

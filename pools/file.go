@@ -288,6 +288,7 @@ func (s bitset) next(i, end uint32, set bool) uint32 {
 // count returns how many of the bits from first to end-1 are set.
 func (s bitset) count(first, end uint32) (n uint32) {
 	for i := first; i < end; {
+		// Take the word that has bit i, and drop its bits below i and from end on.
 		w := s[i/64] >> (i % 64)
 		span := min(64-i%64, end-i)
 		if span < 64 {

@@ -201,7 +201,7 @@ func DecodeSystem(b []byte) (System, error) {
 	s.CreatedMs = int64(le.Uint64(b[systemOffCreated:]))
 
 	// The checksum is right, but the fields must also make sense. Byte systemOffShift is log2 of
-	// the block size.
+	// the block size, which is 12 for pool 0 and grows by one with each pool.
 	poolOK := s.File.Pool < PoolCount && b[systemOffShift] == byte(12+s.File.Pool)
 	if !poolOK || int64(le.Uint32(b[systemOffAlign:])) != s.File.Pool.alignBytes() {
 		return s, fault.New(fault.Corrupt, "system block says that pool %d has blocks of 1<<%d bytes",

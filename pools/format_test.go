@@ -136,6 +136,8 @@ func TestGeometry(t *testing.T) {
 			if b%g.BlocksPerRegion == 0 && h < end {
 				t.Fatalf("%v: header table of block %d at %d begins before %d", k, b, h, end)
 			}
+			// A block is aligned to its size, or to 1 MiB if it is larger. It lies behind its
+			// header and behind the previous block.
 			if off%min(k.BlockBytes(), 1<<20) != 0 || off < h+headerBytes || off < end {
 				t.Fatalf("%v: block %d at %d, header at %d, end so far %d", k, b, off, h, end)
 			}
@@ -159,6 +161,8 @@ func TestFileNames(t *testing.T) {
 	if got, ok := parseFileName(42, id.base()); !ok || got != id {
 		t.Errorf("got %v, %v", got, ok)
 	}
+	// The first four names have a pool that does not exist, too few digits in the pool or in the
+	// number, and the number 0.
 	for _, bad := range []string{
 		"pool-12.000001", "pool-1.000001", "pool-01.1", "pool-01.000000",
 		"pool-01", "tree-000001", "pool-01.00000a", "pool-01.9999999999999",

@@ -130,6 +130,8 @@ func (l *latePools) Work(int) error {
 	// After two ticks of the clock, no region counts as used lately.
 	l.p.Age()
 	l.p.Age()
+	// Retire a file as soon as one call finds it empty. The two calls below may make up to 100
+	// holes and truncations.
 	for _, id := range l.p.RetireEmpty(1) {
 		if err := l.p.Unlink(id); err != nil {
 			return err
@@ -146,6 +148,8 @@ func (l *latePools) Work(int) error {
 // or damaged.
 func (l *latePools) Verify() error {
 	for _, it := range l.kept {
+		// Read verifies the checksums. The copy of it.Data only serves as a buffer of the right
+		// size.
 		if err := l.p.Read(it.Addr, it.Header.Object, 0, slices.Clone(it.Data), crcsOf(it.Data)); err != nil {
 			return err
 		}

@@ -104,6 +104,7 @@ func (p *Pools) CheckSystemBlocks(ctx context.Context) error {
 		if f.damage() != nil || f.busyBlocks() == 0 {
 			continue
 		}
+		// Other errors do not show that the system block is damaged, so they are ignored.
 		if _, err := readSystem(p.opts.FS, f.name); errors.Is(err, fault.Corrupt) {
 			p.noteDamage(f, &f.laterSystemErr, err)
 		}

@@ -66,6 +66,8 @@ func surplusFiles(old []*file) map[*file]bool {
 	for _, f := range old {
 		busy := f.busyBlocks()
 		kept := &fullest[f.id.Pool]
+		// The first case takes the files that are nearly empty, and the second those that have
+		// at most a quarter of their full length.
 		switch {
 		case busy <= max(f.geo.Blocks()/64, 1):
 			surplus[f] = true
@@ -112,6 +114,7 @@ func (p *Pools) BusyIn(id RegionID) []Addr {
 
 // busyAddrs returns the busy blocks from first to the end of its region. The caller holds mu.
 func (f *file) busyAddrs(first uint32) (busy []Addr) {
+	// The loop ends at the first block of the next region.
 	for b := first; b/f.geo.BlocksPerRegion == first/f.geo.BlocksPerRegion; b++ {
 		if f.busy.has(b) {
 			busy = append(busy, Addr{f.id, b})

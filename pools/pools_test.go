@@ -44,6 +44,7 @@ func newFS(t testing.TB, generations ...uint64) *memfs.FS {
 func records(addrs ...Addr) iter.Seq2[RegionID, RegionRecord] {
 	m := map[RegionID]RegionRecord{}
 	for _, a := range addrs {
+		// A region of the small geometry has 4 blocks, so its mask is a single byte.
 		id := RegionID{a.FileID, a.Block / 4}
 		r := m[id]
 		if r.Mask == nil {
@@ -362,6 +363,7 @@ func TestRetireAndUnlink(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Pool 5 has no file yet, so the reservation creates one.
 	if a := reserve(t, q, 5); a.Number != 71 {
 		t.Errorf("number %d was used before", a.Number)
 	}
@@ -372,6 +374,7 @@ func TestQuietRegions(t *testing.T) {
 	const generation, pool = 3, 0
 	p := open(t, newFS(t, generation), generation)
 	var addrs []Addr
+	// Fill two regions of four blocks each.
 	for range 8 {
 		addrs = append(addrs, reserve(t, p, pool))
 	}
@@ -403,6 +406,7 @@ func punchEmpty(t *testing.T, p *Pools, checkOwner func() error) (int, error) {
 	t.Helper()
 	p.Age()
 	p.Age()
+	// Allow up to 10 holes in this call.
 	return p.PunchEmpty(t.Context(), 10, checkOwner)
 }
 

@@ -188,6 +188,7 @@ func (f *file) reserveRun(from uint32, rule punchRule) (first, end uint32) {
 	per := f.geo.BlocksPerRegion
 	first = f.spare.next(from, f.reached, isSet)
 	for first < f.reached && !rule.due(f, first/per) {
+		// Go on at the start of the next region.
 		first = f.spare.next((first/per+1)*per, f.reached, isSet)
 	}
 	if first == f.reached {
@@ -236,6 +237,7 @@ func (f *file) releaseRun(first, end uint32, punched bool) {
 		}
 	}
 	f.free += end - first
+	// The field searchFrom is an index in the bitset busy, whose words have 64 bits.
 	f.searchFrom = min(f.searchFrom, int(first/64))
 }
 

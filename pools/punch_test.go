@@ -21,6 +21,7 @@ func fill(t *testing.T, p *Pools, k Pool, n int) (items []Payload) {
 	for i := range n {
 		items = append(items, payload(reserve(t, p, k), int(k.BlockBytes()), byte(i+1)))
 	}
+	// Sweep sorts its argument, so it gets a copy.
 	if err := p.Sweep(t.Context(), slices.Clone(items)); err != nil {
 		t.Fatal(err)
 	}

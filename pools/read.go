@@ -182,6 +182,8 @@ func (p *Pools) Header(a Addr, expected func(Header) bool) (hd Header, ok bool, 
 	if err != nil {
 		return hd, false, err
 	}
+	// Try the page cache first if the header can be judged by expected, or if the file is one that
+	// this owner writes.
 	if expected != nil || f.writable {
 		hd, ok, err = p.readHeader(f, h, fsbackend.File.ReadAt, a)
 		if err == nil && ok {

@@ -113,6 +113,7 @@ func (p *Pools) ReadHeaders(blocks []Addr, before func(bytes int) error) ([]Head
 				break
 			}
 		}
+		// The region of the first block is not known, so its header stays zero.
 		if err != nil {
 			continue
 		}

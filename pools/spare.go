@@ -22,6 +22,7 @@ func (h *holeSupport) observe(fs fsbackend.FS, name string) {
 	if h.seen.Load() {
 		return
 	}
+	// Holes are visible if the punched file takes less space than its length.
 	if info, err := fs.Stat(name); err == nil {
 		h.seen.Store(info.Alloc < info.Size)
 		h.unseen.Store(info.Alloc >= info.Size)
@@ -53,6 +54,7 @@ func (h *holeSupport) mostlyPadding(f *file) bool {
 		return false
 	}
 	busy := f.geo.Blocks() - f.free
+	// The file must have some busy blocks, but fewer than half a region.
 	if busy == 0 || 2*busy >= f.geo.BlocksPerRegion {
 		return false
 	}

@@ -61,8 +61,10 @@ func tailUnits(size int64) uint64 {
 	// power of two, so that one more block can hold them.
 	rest := units
 	for range maxTailBlocks - 1 {
+		// Clear the highest bit that is set.
 		rest &^= 1 << (bits.Len64(rest) - 1)
 	}
 	last := uint64(1) << (bits.Len64(rest) - 1)
+	// Round units up to a multiple of last.
 	return (units + last - 1) &^ (last - 1)
 }

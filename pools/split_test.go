@@ -50,6 +50,7 @@ func TestSplitProperties(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
 	sizes := []int64{1, 5 << 30}
 	for range 200_000 {
+		// The sizes spread over all orders of magnitude up to 64 MiB.
 		sizes = append(sizes, 1+rng.Int64N(1<<(1+rng.IntN(26))))
 	}
 	var buf []Pool

@@ -56,6 +56,8 @@ func (p *Pools) Stats() (s Stats) {
 		f.mu.Unlock()
 		s.PinnedBytes += pinned * f.id.Pool.BlockBytes()
 		s.SpareBytes += spare * f.id.Pool.BlockBytes()
+		// The holes are the free blocks that have no space, apart from those beyond the end of the
+		// file.
 		s.HoleBytes += max(free-spare-unreached-pinned, 0) * f.id.Pool.BlockBytes()
 		ps.Files++
 		ps.BusyBlocks += int64(f.geo.Blocks()) - free

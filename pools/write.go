@@ -152,6 +152,7 @@ func (w *Writer) file(id FileID) (*file, error) {
 		return nil, err
 	}
 	if i := slices.IndexFunc(w.files, func(o writtenFile) bool { return o.f == f }); i >= 0 {
+		// The file is about to get new bytes, which an earlier flush does not cover.
 		w.files[i].flushed = false
 	} else {
 		w.files = append(w.files, writtenFile{f: f, refusal: f.refusals.Load()})
@@ -257,6 +258,8 @@ func (p *Pools) writeAt(f *file, b []byte, off int64) error {
 	if err != nil {
 		return p.writeFailed(err, "open "+f.name)
 	}
+	// The write counts as in flight from here until writeAt returns, so that a sync can wait for
+	// its outcome.
 	defer f.inFlight.begin().Done()
 	p.n.pwrites.Add(1)
 	p.n.writtenBytes.Add(int64(len(b)))
