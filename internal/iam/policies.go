@@ -28,6 +28,7 @@ func (t *Tx) managedPolicy(r entity.Ref) (*entity.Entity, error) {
 // caller's policies see the policy's ARN as iam:PolicyARN, so they can limit which policies the
 // caller may attach.
 func (t *Tx) Attach(to, policy entity.Ref) error {
+	// Report a missing policy only if the caller is authorized. Until then, p is a placeholder.
 	p, missing := t.managedPolicy(policy)
 	e, err := t.edit(question{action: "Attach" + to.Kind.Noun() + "Policy", policy: p}, to, identityKinds...)
 	err = cmp.Or(err, missing)
@@ -44,6 +45,7 @@ func (t *Tx) Attach(to, policy entity.Ref) error {
 // Detach takes a managed policy from a user, role or group. It returns fault.NotFound if the policy
 // is not attached.
 func (t *Tx) Detach(from, policy entity.Ref) error {
+	// Report a missing policy only if the caller is authorized. Until then, p is a placeholder.
 	p, missing := t.managedPolicy(policy)
 	e, err := t.edit(question{action: "Detach" + from.Kind.Noun() + "Policy", policy: p}, from, identityKinds...)
 	err = cmp.Or(err, missing)
@@ -70,6 +72,7 @@ func without[T comparable](list []T, item T) (rest []T) {
 // SetBoundary limits a user or role to what a managed policy allows. The boundary itself allows
 // nothing.
 func (t *Tx) SetBoundary(of, policy entity.Ref) error {
+	// Report a missing policy only if the caller is authorized. Until then, p is a placeholder.
 	p, missing := t.managedPolicy(policy)
 	e, err := t.edit(question{action: "Put" + of.Kind.Noun() + "PermissionsBoundary", boundary: p}, of, principals...)
 	err = cmp.Or(err, missing)

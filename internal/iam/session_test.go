@@ -83,6 +83,7 @@ func TestRepeatsStoreNothing(t *testing.T) {
 	before := maps.Clone(s.names.m)
 	s.ok("root", steps...)
 	s.ok("root", create(ben), purge(ben))
+	// The last transaction fails, because a policy that is attached cannot be deleted.
 	if err := s.do("root", create(ben), purge(rule)); err == nil || !reflect.DeepEqual(before, s.names.m) {
 		t.Errorf("records have changed: %v", err)
 	}
@@ -115,6 +116,7 @@ func TestNothingStaysOfACustomer(t *testing.T) {
 // next one is refused.
 func TestLimits(t *testing.T) {
 	t.Parallel()
+	// long is a valid policy of about 3 kB. Its Id takes the place of the opening brace.
 	long := entity.Document{Text: `{"Id":"` + strings.Repeat("x", 3000) + `",` + doc("Allow", "*").Text[1:]}
 	// Each function adds one thing with the given name. The function's key in the map is the number
 	// of calls that must succeed.
@@ -198,6 +200,7 @@ func TestFullUserSwitchesAllKeysOff(t *testing.T) {
 			all = append(all, off...)
 		}
 	}
+	// One of the stored keys stands for all. After the switch, the record must still be full.
 	s.reads("key100", true)
 	s.ok("root", all...)
 	s.reads("key100", false)

@@ -108,6 +108,8 @@ func ParseConfig(b []byte) (Config, error) {
 // section returns a subsection, or nil if there is none with this name. Since 2019, the innermost
 // sections are stored as lists of key-value pairs.
 func (c Config) section(name string) Config {
+	// The value is either a map or a list of pairs, so at most one of these two assertions
+	// succeeds.
 	section, _ := c[name].(map[string]any)
 	pairs, _ := c[name].([]any)
 	for _, item := range pairs {
@@ -198,6 +200,8 @@ func (d *Drive) configLeftovers() ([]Leftover, error) {
 			all = append(all, Leftover{path.Join(SystemDir, name),
 				cmp.Or(configFiles[name], "this ostor does not know this file")})
 		}
+		// Any directory that reaches this point has been reported or is ignored, so do not descend
+		// into it.
 		if e != nil && e.IsDir() {
 			return fs.SkipDir
 		}

@@ -78,6 +78,7 @@ func (v *Version) withHashes(size int64) int64 {
 	if v.blockBytes == 0 || size == 0 {
 		return size
 	}
+	// The division counts the blocks, and rounds up for a partial one at the end.
 	return size + ((size-1)/v.blockBytes+1)*highwayhash.Size
 }
 

@@ -134,6 +134,7 @@ func TestDrivesOfMinIO(t *testing.T) {
 // missing or wrong, and that the error says which.
 func TestWithoutTheKey(t *testing.T) {
 	t.Parallel()
+	// The wrong key is testKey with another first digit.
 	for key, want := range map[string]string{"": "set MINIO_KMS_SECRET_KEY", "key:B" + testKey[5:]: "is another one"} {
 		d := open(t, unpack(t, "2025"), Options{KMSKey: key})
 		_, usersErr := d.Users(t.Context())
@@ -241,6 +242,7 @@ func TestOpen(t *testing.T) {
 	// A drive that has lost SystemDir looks like a folder, until the walk meets an xl.meta.
 	dir := unpack(t, "2025")
 	must.Succeed(t, os.RemoveAll(dir+"/"+SystemDir))
+	// Walk to the end, and keep the last error.
 	var last error
 	for _, last = range open(t, dir, Options{}).Keys(t.Context(), "audit", "") {
 	}
@@ -309,6 +311,7 @@ func TestFolder(t *testing.T) {
 	must.Succeed(t, errors.Join(os.Symlink("..", dir+"/box/d/up"), os.Symlink("d/e", dir+"/box/link"),
 		os.Symlink("gone", dir+"/box/nowhere"), syscall.Mkfifo(dir+"/box/pipe", 0o600)))
 	d := open(t, dir, Options{})
+	// The contents are the buckets box and thumbs.db, and the stray file top.
 	if top, err := d.Contents(); err != nil || fmt.Sprint(top) != "{[box thumbs.db] [top]}" {
 		t.Errorf("%v, %v", top, err)
 	}
@@ -365,6 +368,7 @@ func TestRemove(t *testing.T) {
 			must.Succeed(t, k.Remove())
 		}
 	}
+	// The pattern must match only the directory audit/dir/blocks/below.
 	left, err := filepath.Glob(d.Dir + "/audit/*/*/*")
 	if all := keys(t, d, "audit"); err != nil || len(left) != 1 || len(all) != 1 || all["dir/blocks/below"] == nil {
 		t.Errorf("left are %q and %v: %v", left, all, err)

@@ -235,6 +235,7 @@ func openDataKey(secret []byte, _ string, sealed []byte, context map[string]stri
 // openOldDataKey decrypts a data key of MinIO's releases before April 2021. Most of these releases
 // do not escape the context, so the unescaped form is tried first.
 func openOldDataKey(secret []byte, name string, sealed []byte, context map[string]string) ([]byte, error) {
+	// strings.Clone serves as the escape function that changes nothing.
 	if key, err := unseal(mac(secret, []byte(name+contextText(context, strings.Clone))), sealed); err == nil {
 		return key, nil
 	}

@@ -44,8 +44,11 @@ func TestGenerationsOfKeys(t *testing.T) {
 
 	// raw and escaped are the two spellings of the encryption context for this key.
 	const key, raw, escaped = "a&\fb/", `{"box":"box/a&` + "\f" + `b"}`, `{"box":"box/a\u0026\u000cb"}`
+	// The new format encrypts a data key with an IV of 16 bytes and a nonce of 12 bytes. The empty
+	// name selects AES-GCM.
 	aead, err := dataKeyCipher("", secret, iv[:16])
 	must.Succeed(t, err)
+	// sealingKeys has the key that encrypts the object key, for each method of sealing.
 	oldSealing := sha256.Sum256(slices.Concat(dataKey, iv))
 	sealingKeys := map[string][]byte{"DARE-SHA256": oldSealing[:],
 		"DAREv2-HMAC-SHA256": mac(dataKey, slices.Concat(iv, []byte("SSE-S3DAREv2-HMAC-SHA256box/a&\fb")))}

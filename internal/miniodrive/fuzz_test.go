@@ -96,6 +96,7 @@ func FuzzFSMeta(f *testing.F) {
 // configuration files. None may panic.
 func FuzzSystemFiles(f *testing.F) {
 	const key = "config/iam/service-accounts/reader/identity.json"
+	// Add the decrypted file to the corpus, and then the files as they are stored.
 	seeds(f, (*Drive).readConfig, key)
 	d := seeds(f, (*Drive).readSystem, "buckets/audit/.metadata.bin", key)
 	f.Fuzz(func(t *testing.T, b []byte) {

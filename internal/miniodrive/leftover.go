@@ -63,6 +63,7 @@ func (d *Drive) Leftovers(ctx context.Context, found func(Leftover)) error {
 		if isBucket(e.Name()) || strings.HasPrefix(e.Name(), ".") { // MinIO's scanner writes the dot files
 			return true
 		}
+		// A directory that is left of a deleted bucket matters only if it has settings.
 		return e.IsDir() && !hasSettings(filepath.Join(d.Dir, buckets, e.Name()))
 	})
 	if err != nil {
@@ -107,6 +108,8 @@ func (d *Drive) otherMetadata(ctx context.Context, dir string, found func(Leftov
 		return below
 	}
 	err := d.others(dir, unknownFile, found, func(e fs.DirEntry) bool {
+		// An unknown directory in the format FS belongs to a key or folder. Search it instead of
+		// reporting it.
 		if isKnown(e.Name()) || d.Format != FS || !e.IsDir() {
 			return isKnown(e.Name())
 		}

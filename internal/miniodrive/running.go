@@ -82,6 +82,8 @@ func serves(pid string, drive os.FileInfo) bool {
 			seen = "/proc/" + pid + "/root" + arg // MinIO may run in a container with another root
 		}
 		st, err := os.Stat(seen)
+		// This process may not look into the root of another user's process. So try the path as it
+		// is.
 		if errors.Is(err, os.ErrPermission) && filepath.IsAbs(arg) {
 			st, err = os.Stat(arg)
 		}
@@ -134,5 +136,7 @@ func (d *Drive) Doubt() time.Duration {
 	if err == nil && !st.ModTime().Before(last) {
 		return 0
 	}
+	// Return what is left of idleWrites. The upper bound is for a last write that lies in the
+	// future.
 	return min(max(idleWrites-time.Since(last), 0), idleWrites)
 }

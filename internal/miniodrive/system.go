@@ -188,6 +188,7 @@ func (b *Bucket) readQuota() {
 	}
 	doc := b.Documents["quota"]
 	err := json.Unmarshal(doc, &quota)
+	// MinIO's releases have the limit in one of two fields.
 	size := cmp.Or(quota.Size, quota.Quota)
 	if err == nil && quota.Type == "hard" { // "fifo" never refused a write: it deleted old objects
 		b.Quota = size

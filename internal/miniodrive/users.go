@@ -212,6 +212,7 @@ func (r *userReader) policy(b []byte) (any, error) {
 	if err := json.Unmarshal(b, &record); err != nil || record.Policy == nil {
 		return json.RawMessage(b), err
 	}
+	// Decode the record again, to report its unknown fields as leftovers.
 	return record.Policy, r.decode(b, &record, "version policy createdate updatedate")
 }
 

@@ -68,6 +68,7 @@ func (d *Drive) readSignOn(environ []string) (s signOn, err error) {
 	if o.NoRootAccess || cmp.Or(setting("api", "root_access"), "on") != "on" {
 		s.rootDoubt = "MinIO's root access is off"
 	}
+	// Any of these URLs names a plugin that decides in place of the policies.
 	if setting("policy_plugin", "url")+setting("policy_opa", "url")+setting("iam_opa", "url")+oldOPA.text("url") != "" {
 		s.usersDoubt = "MinIO asks a plugin what a key may do, and ignores its policies"
 		s.rootDoubt = s.usersDoubt
@@ -160,6 +161,7 @@ func (r *userReader) user(b []byte) (any, error) {
 	if r.hasStale(r.name, k.revoked) {
 		k.doubt("it or its group was deleted and made again. Remove the rights and service accounts from before that")
 	}
+	// usersDoubt concerns all users. If it is empty, the call changes nothing.
 	k.doubt(r.usersDoubt)
 	return k, nil
 }
@@ -209,6 +211,8 @@ func (k *identity) readToken() bool {
 	claim, found := k.Claims["sessionPolicy"]
 	text, _ := claim.(string)
 	policy, err := base64.StdEncoding.DecodeString(text)
+	// The token has no policy of its own if the claim is missing, or if the service account
+	// inherits its user's policy. A claim that is not Base64 is a failure in any case.
 	if !found || err != nil || k.Claims["sa-policy"] == "inherited-policy" {
 		return err == nil
 	}

@@ -157,6 +157,8 @@ func (v *Version) describeChecksum(h http.Header) bool {
 		}
 		text := base64.StdEncoding.EncodeToString(b[n : n+a.Size()])
 		kind := s3.ChecksumFullObject
+		// The checksum of a multipart object is made of those of its parts, unless it is marked as
+		// one of the whole object. A CRC64NVME always covers the whole object.
 		if bits&checksumOfParts != 0 && bits&checksumOfWhole == 0 && a != s3.ChecksumCRC64NVME {
 			text += "-" + strconv.Itoa(len(v.Parts))
 			kind = s3.ChecksumComposite

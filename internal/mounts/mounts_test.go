@@ -27,6 +27,7 @@ func judgeLine(t *testing.T, kind, options, client string) Verdict {
 			}
 		}
 	}
+	// This is a line of /proc/self/mountinfo, which writes a space as \040. The ids are arbitrary.
 	line := `40 21 0:52 / /mnt/a\040b rw shared:1 - ` + kind + " source rw," + options
 	return judge(mount{Mount: mountinfo.Parse(line)[0], proc: proc})
 }
@@ -38,6 +39,8 @@ func TestHazards(t *testing.T) {
 	mine := fmt.Sprint("user_id=", os.Getuid())
 	others := fmt.Sprint("user_id=", os.Getuid()+1)
 	for _, c := range []struct {
+		// client is the command line of the mount's client process, with a zero byte between its
+		// arguments. The mount point is "/mnt/a b".
 		kind, options, client string
 		want                  string // the ids of the hazards
 		mayCache              bool

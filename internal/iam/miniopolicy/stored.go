@@ -86,6 +86,8 @@ func isWrittenByHand(s Statement) bool {
 	// actions. The shortest such list is the one for s3:Put* on objects. So a shorter list with
 	// such an action was written by hand.
 	const shortestList = 7
+	// MinIO knows the action replicate with another meaning, so an import can have it in a short
+	// list too.
 	isLacking := func(a string) bool { return isOnlyInOstor(a) && a != replicate }
 	return len(s.Action) < shortestList && slices.ContainsFunc(s.Action, isLacking)
 }

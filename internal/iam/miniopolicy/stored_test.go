@@ -58,6 +58,8 @@ func TestCorrect(t *testing.T) {
 	const grants, sseC = " " + policy.GrantsKey + "=true", "s3:x-amz-server-side-encryption-customer-algorithm"
 	denying := func(action, condition string) string { return full + "," + when(deny, action, condition) }
 	for _, tc := range []struct{ statements, refusal, requests string }{
+		// The statement "full" allows all of S3. A request that begins with "!" must be refused,
+		// and any other must be allowed.
 		{full, "", "PutBucketAcl b, GetObjectAcl b/k, !PutBucketAcl b" + grants + ", !PutObjectAcl b/k" + grants +
 			", !PutBucketWebsite b, !PutReplicationConfiguration b, !TagResource b, PutBucketCORS b"},
 		{denying("s3:PutBucketPolicy", ""), "", "!PutBucketAcl b, !PutObjectVersionAcl b/k, GetObjectAcl b/k"},
@@ -84,6 +86,7 @@ func TestCorrect(t *testing.T) {
 		{when(allow, "s3:ListBucket", `"StringLike":{"s3:prefix":"${aws:userid}/*"}`), "",
 			"ListBucket b s3:prefix=alice/"},
 
+		// ostor cannot enforce the conditions and variables of the following rows.
 		{denying("s3:DeleteObject", `"StringEquals":{"s3:ExistingObjectTag/a":"b"}`), "s3:ExistingObjectTag/a",
 			"!DeleteObject b/k, GetObject b/k"},
 		{when(allow, "s3:PutBucketPolicy", `"StringNotLike":{"s3:prefix":"a"}`), "s3:prefix", "!PutBucketPolicy b"},
@@ -164,6 +167,8 @@ func TestConvertBucket(t *testing.T) {
 	if got, notes := ConvertBucket(named, "b"); got != nil || notes == nil {
 		t.Errorf("an Allow for a user becomes %s, %v", got, notes)
 	}
+	// Allow everything but GetObject. As at MinIO, the Deny must cover GetObjectVersion too, and
+	// the wildcard must not allow PutObjectAcl.
 	text, _ := ConvertBucket(documentOf(of("*", allow, allS3)+","+of("*", deny, getObject)), "b")
 	p, err := policy.Parse(text, "b")
 	if err != nil {

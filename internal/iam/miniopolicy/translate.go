@@ -158,6 +158,7 @@ func (c *converter) actionsOfS3(actions texts, denied bool) (left texts) {
 // although in MinIO even the action "*" on a single bucket makes an administrator.
 func (c *converter) administration(s Statement) {
 	calls := slices.DeleteFunc(slices.Clone(adminActions), func(a string) bool { return !s.concerns(a) })
+	// conditions translates the conditions of s in place, and returns false if s can never match.
 	if len(calls) == 0 || !c.conditions(&s) {
 		return
 	}
@@ -188,6 +189,7 @@ func (c *converter) information(s Statement) {
 		calls = texts{DataUsageInfo, ServerInfo, ServerTrace}
 	}
 	calls = slices.DeleteFunc(calls, func(a string) bool { return !s.concerns(a) })
+	// conditions translates the conditions of s in place, and returns false if s can never match.
 	if len(calls) > 0 && c.conditions(&s) {
 		c.out = append(c.out, Statement{Effect: s.Effect, Action: calls, Resource: texts{"*"}, Condition: s.Condition})
 	}

@@ -48,6 +48,7 @@ func Load(file string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Read the files with the client secret and the certificate authority, to report mistakes now.
 	_, err = c.secret()
 	if err == nil {
 		_, err = c.client()
@@ -168,6 +169,7 @@ func (r reader) object(n *yaml.Node, fields yamldoc.Fields, required ...string) 
 	if r.Mistakes() > before {
 		return
 	}
+	// The content of a YAML mapping has its keys and values in turn.
 	for pair := range slices.Chunk(n.Content, 2) {
 		required = slices.DeleteFunc(required, func(key string) bool { return key == fieldName(pair[0].Value) })
 	}

@@ -36,6 +36,9 @@ func TestLoad(t *testing.T) {
 		NameClaim: "preferred_username", SessionTime: 12 * time.Hour,
 		Rules: []Rule{{When: map[string][]string{"groups": {"0123", "no"}}, Account: "it@example.com",
 			Grant: Grant{Policies: []string{"readers"}}}}}
+	// The variants are: a byte order mark with CRLF, defaults that are written out, YAML's document
+	// markers, other spellings of fields and lists, URLs with a well-known path at their end, and
+	// no-break spaces.
 	for _, content := range []string{sample, "\ufeff" + strings.ReplaceAll(sample, "\n", "\r\n"),
 		sample + "session-time: 12h\n",
 		"---\n" + sample + "---\n", sample + "Create_Users: off\nscopes: openid, profile email\n",

@@ -58,8 +58,10 @@ func TestWrongDiscovery(t *testing.T) {
 // sign-in causes a request to the provider, and that Begin refuses while too many sign-ins wait.
 func TestBegin(t *testing.T) {
 	t.Parallel()
+	// The empty arguments leave the provider's configuration as it is.
 	s, requests := serviceAt(t, "", "")
 	for i := range 2 * maxWaiting {
+		// Every second attempt asks the provider to let the person sign in again.
 		again := i%2 == 0
 		earliest := time.Now().Add(AttemptTime).Unix()
 		a, address, err := s.Begin(t.Context(), again)

@@ -51,6 +51,9 @@ func TestRules(t *testing.T) {
 		text, home, sales string // what the page must say, and the users of the two accounts afterwards
 		lastStays         bool   // the session from the previous row still works
 	}{
+		// Names of groups are case-sensitive, and the rule for the group typo names a missing
+		// policy. Later rows fail because a rule needs the claim org.country, or a verified
+		// address.
 		{alice("Writers", "ops"), noRule, "", "", false},
 		{alice("writers", "typo"), "could not be set up", "", "", false},
 		{alice("sales", "ops-1", "writers"), welcome, "alice[AmazonS3FullAccess team own-keys]", "", false},
@@ -91,9 +94,13 @@ func TestNamesTakeNobodyOver(t *testing.T) {
 	w := newWorld(t, rules)
 	w.create(entity.Group, "team")
 	w.create(entity.User, "bob")
+	// In order, the names are: that of bob in another letter case, that of the root user, one that
+	// looks like an id, one with forbidden characters, and one without any allowed character.
 	for sub, name := range map[string]string{"1": "Bob", "2": home, "3": "0123456789abcdef", "4": "<c d>", "e": "李"} {
 		w.signOn(claims{"sub": sub, "preferred_username": name, "email": home, "groups": "dev"}, welcome)
 	}
+	// X stands for the suffix that makes a name unique. The last person is named after the subject
+	// "e", because the e-mail address is not verified.
 	const want = "0123456789abcdef-X[team] admin@ostor.local-X[team] bob[] Bob-X[team] c_d[team] e[team]"
 	if got := regexp.MustCompile(`-[0-9a-f]{8}\b`).ReplaceAllString(w.users(home), "-X"); got != want {
 		t.Errorf("the members are %s", got)
@@ -233,6 +240,7 @@ func TestExpiredAndForeignAttempts(t *testing.T) {
 	s := sso.New(sso.Options{Config: &sso.Config{}})
 	now := time.Now().Unix()
 	defer s.Close()
+	// The first attempt has expired. The second one has another state than the provider's answer.
 	for _, a := range []sso.Attempt{{State: "own", Expires: now}, {State: "other", Expires: now + 3600}} {
 		if _, err := s.Finish(t.Context(), a, url.Values{"state": {"own"}}); !errors.Is(err, sso.ErrNoAttempt) {
 			t.Errorf("%+v: %v", a, err)

@@ -114,7 +114,8 @@ func TestAccountPages(t *testing.T) {
 	w := newWorld(t, rules+"  - {when: {groups: leads}, account: HOME, policies: IAMFullAccess}")
 	const members, own = "/account/members", "/account/member?name=alice"
 
-	// alice may make application keys, but may not manage the account.
+	// alice may make application keys, but may not manage the account. The last argument of posts
+	// is a text that the resulting page must have, here the action that is refused.
 	b := w.signOn(alice("writers"), welcome)
 	b.posts(keysPage, "do=personal-key", "iam:CreateAccessKey")
 	b.posts(members, "name=bob", "iam:CreateUser")

@@ -57,6 +57,7 @@ func (s *Service) savePending(w *withdrawal) {
 func (s *Service) removePending(p account.Person) {
 	b := s.backlog
 	delete(b.pending, p)
+	// Accept the person's sessions and keys again.
 	s.accounts.Bar(p, false)
 	if b.dir == "" {
 		return

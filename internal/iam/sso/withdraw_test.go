@@ -34,6 +34,8 @@ func TestFailedSignInEndsOtherRights(t *testing.T) {
 		who  claims
 		text string
 	}{
+		// The rule for typo names a missing policy, that for dev a missing group, and that for lost
+		// a missing account. In the last two cases, the provider withholds the groups.
 		{alice("typo"), "could not be set up"}, {alice("dev"), "could not be set up"},
 		{alice("writers", "typo"), "could not be set up"}, {alice("lost"), "could not be set up"},
 		{left(with(alice(), claims{"email": "a@example.com", "email_verified": true})), "left out your claim groups"},
@@ -65,6 +67,7 @@ rules:
   - {when: {groups: a, tid: other}, account: HOME, policies: IAMFullAccess}
   - {when: {tid: corp}, account: HOME}
   - {when: {groups: b}, account: sales@example.com}`)
+	// With the claim hasgroups, a provider says that it has withheld the groups.
 	w.signOn(claims{"sub": "1", "tid": "corp", "hasgroups": true}, welcome)
 }
 
@@ -103,6 +106,7 @@ func (w *world) gateway() *gateway {
 func (g *gateway) start() {
 	w := g.world
 	var err error
+	// The cluster key has only zeros.
 	g.accounts, err = account.New(account.Options{Topology: &g.store, Keys: account.OneKey(make([]byte, 32))})
 	must.Succeed(w.t, err)
 	config, err := sso.Load(w.config)
@@ -220,6 +224,7 @@ func TestWithdrawalOutlastsTheProcess(t *testing.T) {
 		g.Close()
 		g.store.from.Store(0)
 		g.start()
+		// A person with unchanged claims keeps the session and the key.
 		if reflect.DeepEqual(who, alice("writers")) {
 			g.await(use, nil)
 			continue

@@ -69,6 +69,7 @@ func (c *call) checkTrust(role cluster.UserID) error {
 	if err != nil && fault.KindOf(err) != fault.NotFound {
 		return err
 	}
+	// The request serves only to find out whether a policy of the caller denies the action.
 	q := policy.Request{Action: "sts:AssumeRole", Condition: c.roleValues, Entity: &policy.Entity{
 		Accounts:  []string{cmp.Or(u.Owner, role).String()},
 		Resources: []string{"role/" + role.String(), "user/" + role.String()}}}

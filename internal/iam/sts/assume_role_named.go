@@ -35,6 +35,7 @@ func (c *call) namedRole() (entity.ARN, bool) {
 		arn.Owner = c.account
 	}
 	isRole := ok && arn.Kind == entity.Role && iam.CheckName(arn.Kind, arn.Name) == nil
+	// With the owner 0, the ARN names no account of this store.
 	return arn, isRole && arn.Owner != 0 && c.IAM != nil
 }
 
@@ -51,6 +52,7 @@ func isDummyRole(arn string) bool {
 			return true
 		}
 	}
+	// Any other ARN is a dummy if it mentions neither IAM nor a role.
 	return strings.HasPrefix(arn, "arn:") && !strings.Contains(arn, ":iam:") && !strings.Contains(arn, "role/")
 }
 

@@ -137,6 +137,7 @@ func (c *call) answer() error {
 	case "GetCallerIdentity":
 		arn := c.ARN
 		id := c.self.String()
+		// The identity of a role includes the name of its session.
 		if p := c.Caller.Profile; p != nil && p.Role {
 			arn = sessionARN(c.account, p.Name, p.Session)
 			id += ":" + p.Session

@@ -61,7 +61,8 @@ type watcher struct {
 
 // Watch makes buckets of the empty directories in a store, or in the MinIO drive that contains the
 // store. It returns after the first scan. A job in the group then polls four times a second, until
-// stop is called.
+// stop is called. stop also removes the directories that have become buckets and still wait for
+// their removal.
 func Watch(ctx context.Context, group *worker.Group, o Options) (stop func()) {
 	w := &watcher{Options: o, dir: o.Store, recent: map[string]time.Time{}}
 	if filepath.Base(o.Store) == cli.DriveStore {

@@ -48,6 +48,7 @@ func FuzzLine(f *testing.F) {
 				h = slog.NewJSONHandler(escape.Writer(&want), nil)
 			}
 			r := slog.NewRecord(noon, slog.LevelInfo, RequestMessage, 0)
+			// The text is the constant volume in hexadecimal.
 			r.AddAttrs(append(e.Fields(), slog.String("volume", "0100000000000001"))...)
 			must.Succeed(t, h.Handle(t.Context(), r))
 			// The byte 0x7f is an exception, because slog does not quote it.
@@ -101,6 +102,8 @@ func TestTornLineIsNotRead(t *testing.T) {
 			if l.read(torn+whole) == requestLine {
 				t.Errorf("a line that ends after %q is read together with the next", torn)
 			}
+			// A line that is cut within its last field can still be parsed, but then has another
+			// volume.
 			if l.read(torn) == requestLine && l.volume == volume {
 				t.Errorf("a line that ends after %q is read", torn)
 			}

@@ -91,6 +91,7 @@ func TestLogQueueWritesSoon(t *testing.T) {
 		f := &slowFile{before: func() error { return nil }}
 		q := queueOf(t, f, io.Discard)
 		defer func() { _ = q.Close() }()
+		// Let the writer finish its first round, which finds the queue empty.
 		synctest.Wait()
 		fmt.Fprintln(q, "one")
 		fmt.Fprintln(q, "two")
@@ -99,6 +100,7 @@ func TestLogQueueWritesSoon(t *testing.T) {
 		if f.content.String() != "one\ntwo\n" || f.writes != 1 {
 			t.Errorf("%d writes of %q", f.writes, f.content.String())
 		}
+		// A flush must not wait for writeDelay.
 		began := time.Now()
 		fmt.Fprintln(q, "three")
 		if err := q.flush(); err != nil || time.Since(began) > 0 || !strings.HasSuffix(f.content.String(), "three\n") {

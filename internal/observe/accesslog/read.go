@@ -180,6 +180,7 @@ func (l *line) complete() {
 // readDuration parses a duration in either form: nanoseconds, as in a JSON line, or a number with a
 // unit, as in a text line.
 func readDuration(text string) (time.Duration, error) {
+	// Each unit in which a duration is printed ends with "s", as in 1m3s or 5ms.
 	if strings.HasSuffix(text, "s") {
 		return time.ParseDuration(text)
 	}

@@ -155,6 +155,8 @@ func (s *search) readBlock(p part, end int64) (int64, error) {
 	if begin > 0 {
 		cut := bytes.IndexByte(lines, '\n') + 1
 		if cut == len(lines) { // the block has no whole line, so the file is damaged here
+			// Go on before the block, and move back by at least maxLine, so that the search makes
+			// progress.
 			return min(begin+int64(cut), end-maxLine), nil
 		}
 		lines = lines[cut:]
@@ -193,6 +195,7 @@ func (s *search) readBlock(p part, end int64) (int64, error) {
 // time range of the query. isUsual reports that the block seems to have only ordinary lines:
 // requests with access keys.
 func (s *search) survey(lines []byte) (isOld, isUsual bool) {
+	// The block ends with a newline. first and last are its outer lines, without their newlines.
 	first := lines[:bytes.IndexByte(lines, '\n')]
 	last := lines[bytes.LastIndexByte(lines[:len(lines)-1], '\n')+1 : len(lines)-1]
 	isOld = true
@@ -235,10 +238,10 @@ func (s *search) take(text []byte) {
 	s.left.parsed -= len(text)
 	l := &s.line
 	switch l.read(string(text)) {
-	case otherLine:
+	case otherLine: // a damaged or unknown line is skipped
+	case keylessLine:
 		// The older lines come from a release that did not log access keys, so the search ends
 		// here.
-	case keylessLine:
 		s.oldest = l.end
 		s.sawKeyless = true
 		s.isDone = true
@@ -272,6 +275,7 @@ func (s *search) noteOldest(t time.Time) {
 
 // reach returns how far back the log goes, as far as this page can tell.
 func (s *search) reach(parts []part) time.Time {
+	// Older lines have no access keys, and cannot be searched. So the log reaches only this far.
 	if s.sawKeyless {
 		return s.oldest
 	}

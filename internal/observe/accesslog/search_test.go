@@ -60,6 +60,8 @@ func (s *testLog) add(count int, change func(n int, e *Entry)) {
 func (s *testLog) ask(ctx context.Context, query *requests.Query) (requests.Answer, error) {
 	s.between()
 	s.pages++
+	// The question pretends that the access key in the query has the fingerprints "old" and "f1",
+	// and that the account in the query is account 1.
 	q := &requests.Question{Query: *query, Scope: s.scope, Volume: volume, Fingerprints: []string{"old", "f1"},
 		Named: requests.Sender{Account: "ada@example.com", AccountID: 1}}
 	a, err := Search(ctx, requests.LogFile{Name: "log", Host: "one", Path: s.path}, q)
@@ -150,6 +152,9 @@ func TestFilters(t *testing.T) {
 			filter requests.Filter
 			want   string
 		}{
+			// want has the numbers of the requests to find. Request 6 is a watch, which only a
+			// search for its id or its access key finds. Request 3 has an unknown key, which is
+			// found by its fingerprint.
 			{operator, requests.Filter{}, "0 1 2 3 4 5 7 8 9"},
 			{operator, requests.Filter{AccessKey: "leaked"}, "1 2 3 5 6"},
 			{operator, requests.Filter{User: "leaked"}, "1 2 3 5 6"},
@@ -224,6 +229,8 @@ func TestReach(t *testing.T) {
 	const asJSON, lostLines = false, 7
 	write(t, s.file, string(LostLine(asJSON, at(s.n), lostLines)))
 	s.add(10, nil)
+	// The first search returns all that is left, to learn the oldest request. The second one asks
+	// for an access key that nobody has used.
 	found, _ := s.search(requests.Query{Since: noon})
 	want := "The access log of one reaches back only to " + local(found[0].Time) + ".\n" +
 		"The access log of one has lost lines in this time: 7."
@@ -311,6 +318,7 @@ func TestSearchEndsAtItsTime(t *testing.T) {
 	s := newTestLog(t, 0)
 	s.add(10000, nil)
 	s.scope = requests.Scope{Account: 1}
+	// Request n ends n seconds after noon, so the search asks for the last ten requests.
 	if found, _ := s.search(requests.Query{Since: at(9990)}); len(found) != 10 || s.pages > 3 {
 		t.Errorf("%d requests on %d pages", len(found), s.pages)
 	}

@@ -132,6 +132,7 @@ func (e *encoder) optional(name, value string) {
 // word adds a field whose text ostor has chosen, so that it needs no escapes.
 func (e *encoder) word(name, value string) {
 	switch {
+	// A text line needs quotes around an empty value, which e.text adds.
 	case e.form == asAttrs || value == "":
 		e.text(name, value)
 	case e.form == asJSON:

@@ -14,6 +14,7 @@ func Backups(fsys fsbackend.FS) *metrics.Slow {
 	return &metrics.Slow{Read: func() ([]metrics.Sample, error) {
 		b, err := discovery.ReadBackupState(fsys, time.Now())
 		return []metrics.Sample{
+			// A zero time has a negative Unix time, which max turns into 0.
 			{Name: "ostor_backup_time_seconds", Kind: metrics.Gauge, Value: float64(max(b.Last.Unix(), 0)),
 				Help: "Unix time of the last good backup of the whole store; 0 = there is none"},
 			{Name: "ostor_backup_max_age_seconds", Kind: metrics.Gauge, Value: b.MaxAge().Seconds(),

@@ -40,12 +40,16 @@ func TestBackupMetrics(t *testing.T) {
 	}
 	fsys := memfs.New()
 	const twoDays, oneHour = 172800, 3600 // in seconds
+	// Without a backup, the time is 0, and the maximum age is the default.
 	check(Backups(fsys), 0, twoDays, 0)
 
+	// Record a backup that repeats every minute, and a damaged repository. So short an interval
+	// gives the lowest maximum age, one hour.
 	if err := errors.Join(discovery.RecordBackup(fsys, time.Unix(1700000000, 0), time.Minute),
 		discovery.RecordBackupDamage(fsys, "00000000000000ab", true)); err != nil {
 		t.Fatal(err)
 	}
+	// The mount hangs until mount.answer is closed.
 	mount := hangingLists{fsys, make(chan struct{})}
 	c := Backups(mount)
 	if got := metricstest.Values(t, c); len(got) != 0 {

@@ -71,6 +71,7 @@ type timedNames struct {
 
 // TimeNames returns a name server that measures its calls, and the collector of their times.
 func (s Server) TimeNames(srv *nameserver.Server) (cluster.NameServer, prometheus.Collector) {
+	// For each call, "of" takes its label in the histogram and its name in traces.
 	times, of := newLatencies("ostor_ns_req_latency_ms", "Milliseconds that a name server needed for a request.", s)
 	return &timedNames{
 		Server:   srv,
@@ -168,6 +169,7 @@ type timedObjects struct {
 
 // TimeObjects returns an object server that measures its calls, and the collector of their times.
 func (s Server) TimeObjects(srv *objserver.Server) (cluster.ObjectServer, prometheus.Collector) {
+	// For each call, "of" takes its label in the histogram and its name in traces.
 	times, of := newLatencies("ostor_os_req_latency_ms",
 		"Milliseconds that an object server needed for a request; only objects and ranges up to 128 KiB count.", s)
 	return &timedObjects{

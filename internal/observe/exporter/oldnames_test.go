@@ -88,6 +88,7 @@ var wordBreak = regexp.MustCompile(`([a-z])([A-Z])`)
 // numberFields gives each integer field in v a distinct value. It records that value in values,
 // under the metric name that 0.1.0 would give to the field.
 func numberFields(v reflect.Value, name string, values map[string]float64) {
+	// values grows with each field, so each field gets another number.
 	n := 1000 + len(values)
 	switch {
 	case v.Kind() == reflect.Struct:

@@ -161,6 +161,7 @@ func (c Cluster) askOwners(ctx context.Context, owners []discovery.Owner, names 
 		// Without an agent, the name of a host is known only if it is this host.
 		m := Host{Host: o.Host}
 		isOwnHost := c.Self != 0 && o.Host == c.Self
+		// A server that listens on a Unix socket is on this host too.
 		if isOwnHost || strings.HasPrefix(o.Addresses[0], "unix:") {
 			m.Name, _ = os.Hostname()
 		}

@@ -31,7 +31,8 @@ func sampleOf(t *testing.T, host cluster.HostID, second int64, cpuSeconds, memor
 // although their metrics have equal labels.
 func TestProcessesOfOneHost(t *testing.T) {
 	t.Parallel()
-	// In 4 s, one process uses 2 s of processor time and the other 1 s.
+	// In 4 s, one process uses 2 s of processor time and the other 1 s. The numbers of each sample
+	// are the host, the time, the processor time and the memory.
 	got := Between([]live.Host{sampleOf(t, 1, 10, 900, 1), sampleOf(t, 1, 10, 5, 1)},
 		[]live.Host{sampleOf(t, 1, 14, 902, 300), sampleOf(t, 1, 14, 6, 40)})
 	if len(got.Hosts) != 1 || got.Hosts[0].CPU != 0.75 || got.Hosts[0].Memory != 340 {

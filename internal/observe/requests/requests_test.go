@@ -74,6 +74,7 @@ func TestSelection(t *testing.T) {
 		{operator, Filter{User: "ann@example.com/web"}, "2 3"},
 		{operator, Filter{User: "WEB2"}, "3"},
 		{operator, Filter{User: "anonymous"}, "5"},
+		// This name is as long as an id, but is none.
 		{operator, Filter{User: "a-name-of-16-abc"}, ""},
 		{operator, Filter{Bucket: "a", Prefix: "x/"}, "1"},
 		{operator, Filter{Operation: "s3:putobject"}, "2"},
@@ -96,6 +97,7 @@ func TestSelection(t *testing.T) {
 		if got := ids(ask(l, tc.scope, live)); got != tc.want {
 			t.Errorf("%+v watches %+v: got %q, want %q", tc.scope, tc.filter, got, tc.want)
 		}
+		// A query for past requests must find the same ids, without the 6.
 		want := strings.Join(strings.Fields(strings.ReplaceAll(tc.want, "6", "")), " ")
 		if got := ids(ask(l, tc.scope, Query{Filter: tc.filter})); got != want {
 			t.Errorf("%+v looks back for %+v: got %q, want %q", tc.scope, tc.filter, got, want)
@@ -188,6 +190,8 @@ func TestMemoryIsBoundedAndShared(t *testing.T) {
 		add(l, Request{ID: fmt.Sprint("flood", i), Sender: bob, Status: 404, Key: long[:i%30*i]})
 	}
 	check()
+	// The requests 1 to 7 come from fill. The log does not keep request 6, which is neither slow
+	// nor failed.
 	if got := ids(ask(l, operator, Query{Limit: MaxLimit})); !strings.HasPrefix(got, "1 2 3 4 5 7 flood") ||
 		!strings.HasSuffix(got, "flood29999") {
 		t.Errorf("a flood has displaced other requests: %.100s", got)
@@ -230,6 +234,8 @@ func TestWatcherThatDoesNotRead(t *testing.T) {
 	if !medianFits || !p95Fits || load.Senders["bob@example.com"] != load.Requests {
 		t.Errorf("the load is %+v", load)
 	}
+	// The account must learn nothing of the others' requests, and the operator must not get them
+	// twice.
 	if a := ask(l, own, q); a.Omitted != 0 || a.Load.Requests != 0 {
 		t.Errorf("an account learns of others: %+v", a)
 	}
@@ -272,6 +278,7 @@ func TestFurtherWatchersBlindNobody(t *testing.T) {
 				t.Errorf("watcher %d of %+v gets %q", i, scope, got)
 			}
 		}
+		// Only the owner of the watch "0" can end it, and so make room for the watch "late".
 		ask(l, Scope{Account: 0xb}, Query{Watch: "0", End: true})
 		if !ask(l, scope, Query{Watch: "late"}).Full {
 			t.Errorf("another account has ended a watch of %+v", scope)

@@ -72,6 +72,8 @@ func TestSearchOfSeveralHosts(t *testing.T) {
 // refused.
 func TestImpossibleSearches(t *testing.T) {
 	t.Parallel()
+	// A search of the log cannot be a watch, and a cursor needs Log. The last three cursors lack
+	// the position, have a negative offset, and end with an empty item.
 	for _, q := range []Query{{Log: true, Watch: "w"}, {Cursor: "a:1:1"}, {Log: true, Cursor: "a"},
 		{Log: true, Cursor: "a:1:-1"}, {Log: true, Cursor: "a:1:1,"}} {
 		if fault.KindOf(q.Check()) != fault.Invalid {

@@ -93,6 +93,7 @@ func (w *watch) add(r *Request) {
 		t.failed++
 	}
 	t.durations[durationBucket(r.Duration)]++
+	// Once maxSenders senders are known, only their requests are still counted by sender.
 	if who := (Sender{Account: r.Account, User: r.User}); len(t.senders) < maxSenders || t.senders[who] > 0 {
 		t.senders[who]++
 	}

@@ -119,6 +119,7 @@ func newClient(to string, env func(string) string, log *slog.Logger) (*client, e
 		}
 	}
 	if text := setting("TIMEOUT"); text != "" {
+		// The limit of 31 bits keeps the duration from overflowing.
 		ms, err := strconv.ParseUint(text, 10, 31)
 		if err != nil || ms == 0 {
 			return nil, fault.New(fault.Invalid, "OTEL_EXPORTER_OTLP_TIMEOUT is %q: want milliseconds", text)

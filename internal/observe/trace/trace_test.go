@@ -68,6 +68,8 @@ func TestSampling(t *testing.T) {
 		{"", "", "", requests, requests, 0},
 		{"always_off", "", client(1), 0, 0, 0},
 		{"parentbased_always_off", "", "", 0, 0, 0},
+		// Ten requests a second may continue a client's trace. The bound of 100 allows for a slow
+		// test.
 		{"parentbased_always_off", "", client(1), 10, 100, 100},
 		// A last digit of 0 says that the client does not record the trace.
 		{"parentbased_always_off", "", strings.TrimSuffix(client(1), "1") + "0", 0, 0, 0},
@@ -128,6 +130,7 @@ func TestManySteps(t *testing.T) {
 	}
 	request.End(nil)
 	tracer.Close()
+	// At most, there are the span of the request, its 100 steps, and 100 spans of the callee.
 	if n := len(collector.Spans()); n < 100 || n > 201 {
 		t.Errorf("%d spans", n)
 	}
@@ -136,6 +139,7 @@ func TestManySteps(t *testing.T) {
 // TestLostCollector sends thousands of spans while the collector hangs, refuses them, or is
 // unreachable. Requests must not wait, and the log must have one line.
 func TestLostCollector(t *testing.T) {
+	// Let the SDK send its spans after 1 ms.
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "1")
 	end := make(chan struct{})
 	hangs := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

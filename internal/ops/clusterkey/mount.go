@@ -118,6 +118,7 @@ func nextKeyFile(m fsbackend.FS) (string, error) {
 	for _, name := range append(ready, files...) {
 		number = max(number, keyNumber(name, path.Base(FirstFile)))
 	}
+	// The number stays 0 if the mount has no key yet. The file of key 1 has no number in its name.
 	if number == 0 {
 		return FirstFile, err
 	}

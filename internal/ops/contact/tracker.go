@@ -96,6 +96,7 @@ func (t *Tracker) isFresh(now time.Duration, p *peer) bool {
 // say whether each host lives according to the heartbeats.
 func (t *Tracker) BeginRound(now time.Duration, hosts map[cluster.HostID]bool) (call []cluster.HostID) {
 	t.setHosts(now, hosts)
+	// If more than two rounds have passed since the last one began, this agent itself has paused.
 	hasPaused := t.roundAt != 0 && now-t.roundAt > 2*t.round
 	if hasPaused {
 		t.restartSilences(now)
@@ -249,7 +250,8 @@ func (t *Tracker) IsSilent(now time.Duration, host cluster.HostID) bool {
 	return p != nil && p.silentFor(now) >= t.rounds(namedAfter)
 }
 
-// Silences lists the hosts that this host does not hear, for the field Silent of its Report.
+// Silences lists the hosts that this host has not heard for at least namedAfter rounds, for the
+// field Silent of its Report.
 func (t *Tracker) Silences(now time.Duration) (all []Silence) {
 	for _, id := range slices.Sorted(maps.Keys(t.peers)) {
 		if p := t.peers[id]; t.isNamed(now, p) {
@@ -269,6 +271,7 @@ const ProofHeartbeats = 2
 // in this host's network. It reports true once for each silence.
 func (t *Tracker) NeedsProof(now time.Duration) (needed bool) {
 	for _, p := range t.peers {
+		// A host that has never sent a report calls for no proof.
 		if p.reportedAt != 0 && !p.proven && p.silentFor(now) >= t.rounds(proofAfter) {
 			p.proven = true
 			needed = true

@@ -217,6 +217,7 @@ func TestWhoFences(t *testing.T) {
 		prepare func(*network)
 		want    cluster.HostID
 	}{
+		// In the names of the cases, "it" is host 1.
 		{"the first one that can", func(n *network) { n.reports[2].CanFence = false }, 3},
 		{"nobody can", func(n *network) {
 			n.reports[2].CanFence = false
@@ -288,6 +289,8 @@ func TestCallsDoNotGrowWithTheCluster(t *testing.T) {
 	n := newNetwork(12)
 	n.isolate(1)
 	n.run(lostAfter)
+	// Repair the network, and wait until the silence is forgotten. Then count the calls of the 12
+	// hosts in 10 rounds.
 	n.isolate()
 	n.run(2 * freshFor)
 	n.calls = 0

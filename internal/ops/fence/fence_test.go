@@ -64,6 +64,8 @@ esac`
 // of the error.
 func TestFindAddress(t *testing.T) {
 	install(t, "ceph", cephScript)
+	// Client 8 has the nonce 0. Client 9 is on no monitor that answers, and the first monitor is
+	// down.
 	for client, want := range map[contact.CephClient]string{
 		{Cluster: "f", ID: 7}: "10.0.0.3:0/99",
 		{Cluster: "f", ID: 8}: "not the address of a single client",
@@ -89,6 +91,7 @@ func TestOnlyOneClientIsBlocklisted(t *testing.T) {
 		target := Target{Client: contact.CephClient{Cluster: cluster, ID: 7, Address: address}}
 		return Ceph{"fencer"}.Fence(t.Context(), contact.CephClient{Cluster: "f"}, target)
 	}
+	// None of these addresses names exactly one client, so ceph must not run for any of them.
 	for _, address := range []string{"", "10.0.0.3", "10.0.0.3:0/0", "0.0.0.0:0/5", "--help", "10.0.0.3:0/5 86400"} {
 		if fence("f", address) == nil {
 			t.Errorf("the address %q is accepted", address)

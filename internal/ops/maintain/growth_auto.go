@@ -123,6 +123,7 @@ func (g *Grower) addToConfiguration(ctx context.Context, volume cluster.ServiceI
 		return err
 	}
 	c, err := g.Client(s)
+	// The client is nil if this host has not joined the cluster.
 	if err != nil || c == nil {
 		return err
 	}

@@ -109,6 +109,7 @@ func TestInterrupted(t *testing.T) {
 		g    discovery.Growth
 		want []cluster.ServiceID
 	}{
+		// The missing servers are returned only if the growth asks for exactly as many.
 		{discovery.Growth{Names: 1, Objects: 1}, []cluster.ServiceID{3, 12}},
 		{discovery.Growth{Names: 2, Objects: 1}, nil},
 		{discovery.Growth{Names: 1, Objects: 1, Class: 1}, nil},

@@ -91,6 +91,7 @@ func (c *Cluster) CancelRemoval(ctx context.Context, id cluster.ServiceID) (volu
 // findService returns the volume of a service. The result "left" reports that the service was
 // removed from it.
 func (c *Cluster) findService(id cluster.ServiceID) (volume cluster.ServiceID, left bool, err error) {
+	// If a volume has recorded the removal of the service, return that volume.
 	volume, err = discovery.LeftVolume(c.FS, id)
 	if fault.KindOf(err) != fault.NotFound {
 		return volume, err == nil, err
@@ -131,6 +132,7 @@ func (c *Cluster) emptyObjectServer(ctx context.Context, volume cluster.ServiceI
 		return p, err
 	}
 	defer func() { err = errors.Join(err, t.Close()) }()
+	// A negative MaxLoss means that no object may be lost.
 	p, err = removal.Server(ctx, removal.Options{FS: c.FS, Topology: t, Server: r.Service,
 		AcceptLoss: r.MaxLoss >= 0, MaxLoss: r.MaxLoss, Report: r.Moving})
 	// fault.Exists means that another command has removed the server already.

@@ -86,6 +86,7 @@ func Open(o Options) (_ *Move, err error) {
 			return nil, err
 		}
 	}
+	// A new move begins in the stage Copying, and a continued one keeps its stage.
 	m.stage = max(stage, Copying)
 
 	// Write the record to the new directory too, which marks that directory as the target of this
@@ -129,6 +130,7 @@ func Check(o Options) error {
 		return fault.New(fault.Precondition, "%s lacks the store that has moved there: mount its file system", o.To)
 	}
 	for _, name := range names {
+		// An interrupted Open may have left the unfinished record of the move.
 		if !fsbackend.IsClutter(name) && name != arrivalFile+partialSuffix {
 			return fault.New(fault.Precondition, "%s holds other files (%q): name an empty or new directory",
 				o.To, name)
@@ -232,10 +234,12 @@ func (m *Move) releasedGenerations() (map[cluster.ServiceID]uint64, error) {
 	}
 	generations := map[cluster.ServiceID]uint64{}
 	for _, id := range ids {
+		// The empty Status says that no earlier result is known.
 		s, err := lease.ReadStatus(m.Source, discovery.ServiceDir(id), lease.Status{})
 		if err != nil {
 			return nil, err
 		}
+		// A server with the generation 0 has never run.
 		if s.Generation != 0 && !s.Released {
 			return nil, fault.New(fault.Busy, "server %s still runs, or has not stopped in order", id)
 		}

@@ -123,6 +123,7 @@ func (c *Collector) Wait(what string, enough func([]Span) bool) []Span {
 	c.t.Helper()
 	late := time.After(time.Minute)
 	for {
+		// Take the channel before the spans, so that no batch that arrives in between is missed.
 		c.mu.Lock()
 		more := c.more
 		c.mu.Unlock()
