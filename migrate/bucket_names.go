@@ -55,6 +55,7 @@ func (s *Store) checkReadable(ctx context.Context, bucket string) error {
 	}
 	q := request{method: http.MethodGet, bucket: bucket, query: url.Values{"max-keys": {"1"}}}
 	_, _, err := s.send(ctx, q, nil, nil)
+	// If the access key may not list objects, it is enough that it may list versions.
 	if s3client.IsForbidden(err) {
 		q.query.Set("versions", "")
 		if _, _, other := s.send(ctx, q, nil, nil); other == nil {

@@ -20,6 +20,8 @@ type settings struct {
 	puts []string
 }
 
+// ServeHTTP stores the document of a PUT, and answers any other request with the stored document or
+// refusal. The query, such as "policy=", names the document.
 func (s *settings) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimSuffix(r.URL.RawQuery, "=")
 	if r.Method == http.MethodPut {
@@ -61,6 +63,7 @@ func TestWaysToSayNone(t *testing.T) {
 			t.Errorf("%s: %q, %v", tc, doc, err)
 		}
 	}
+	// Each round assigns another reply directly to the store's document "versioning".
 	for _, docs["versioning"] = range []string{"501", "<V><Status>Off</Status></V>"} {
 		if status, err := s.versioningOf(t.Context(), "b"); status != "" || err != nil {
 			t.Errorf("%s: %q, %v", docs["versioning"], status, err)

@@ -56,6 +56,8 @@ func NewStoreWithCAs(endpoint, region string, roots *x509.CertPool,
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.MaxIdleConnsPerHost = 256
 	t.ResponseHeaderTimeout = 5 * time.Minute
+	// Without DisableCompression, the transport would ask for gzip and decompress replies, so a
+	// copy could get other bytes than are stored.
 	t.DisableCompression = true
 	t.DialContext = (&net.Dialer{Timeout: 20 * time.Second}).DialContext
 	t.TLSClientConfig = &tls.Config{RootCAs: roots}

@@ -114,6 +114,7 @@ func (c *copier) copy(ctx context.Context, o *object) error {
 	if codeOf(err) == s3.ErrInvalidBucketState.Code && o.ID != nullID {
 		// An error of versioningOf can be ignored: the put below would meet the same error.
 		if status, _ := c.to.versioningOf(ctx, o.bucket); status == "" {
+			// The limit of 1 reports this finding only once for each bucket.
 			c.noteFew(Finding{Bucket: o.bucket, What: "versioning",
 				Reason: "the source lists version ids, so the copy of the bucket gets versioning"}, 1)
 			if err := c.to.put(ctx, o.bucket, "versioning",
@@ -311,6 +312,7 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 	}
 	locked := h.Get("X-Amz-Object-Lock-Mode")+h.Get("X-Amz-Object-Lock-Legal-Hold") != ""
 	prefersChecksum := random && sum.text != ""
+	// The PUT of a locked object needs a digest even if the bytes need no verification.
 	needsDigest := locked || !c.isVerified(o)
 	if digest != nil && needsDigest && !prefersChecksum {
 		h.Set("Content-MD5", base64.StdEncoding.EncodeToString(digest))

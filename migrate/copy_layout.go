@@ -59,6 +59,8 @@ func (s *Store) layoutOf(ctx context.Context, o *object) (layout, error) {
 		return evenLayout(o.Size, smallPartBytes), nil
 	case n <= 1 && o.Size <= cluster.MaxPutBytes, o.Size == 0:
 		l := evenLayout(o.Size, cluster.MaxPutBytes)
+		// A single piece has the original's layout, unless the object is empty and has several
+		// parts.
 		l.guessed = n > 1
 		return l, nil
 	case n <= 1 || n > cluster.MaxParts:
@@ -96,6 +98,7 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 	var parts []piece
 	offset := int64(0)
 	last := 0 // the number of the last part that was found
+	// gap is how far beyond the last part the search goes before it gives up.
 	gap := maxFirstGap
 	heeded := false // the store has shown that it does not ignore partNumber
 	for number := 1; offset < o.Size; number++ {

@@ -35,6 +35,7 @@ func TestLayoutsFit(t *testing.T) {
 // guessed right.
 func TestLikelyParts(t *testing.T) {
 	t.Parallel()
+	// The size of the object is in bytes, and that of a part in MiB.
 	for _, tc := range []struct{ size, part int64 }{{20<<20 + 1, 8}, {23 << 20, 5}, {110 << 20, 15}, {17 << 20, 16},
 		{21 << 20, 7}} {
 		if got := likelyPartBytes(tc.size, divideUp(tc.size, tc.part<<20)); got != tc.part<<20 {

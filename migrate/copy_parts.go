@@ -19,6 +19,9 @@ import (
 // the bytes are checked.
 func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, plan layout, sum checksum) error {
 	o := from.object
+	// complete has the headers of the request that completes the upload. verified says whether
+	// something other than the ETag vouches for the bytes, and kept whether the copy keeps the
+	// source's checksum.
 	complete := from.identity()
 	verified, kept := sum.forUpload(h, complete, plan, partsOf(from.etag()))
 	t := &transfer{copier: c, from: from, plan: plan, parts: make([]uploadedPart, len(plan.pieces)),
@@ -33,6 +36,8 @@ func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, p
 	if want != nil {
 		t.whole = md5.New()
 	}
+	// sameParts says whether the copy has the parts of the original. An original without parts has
+	// none to lose.
 	sameParts := plan.isOriginal() || partsOf(from.etag()) == 0
 	err := c.upload(ctx, o, h, complete, func(id string) ([]uploadedPart, error) {
 		if err := t.run(ctx, id); err != nil {
@@ -143,6 +148,7 @@ func (t *transfer) run(ctx context.Context, id string) error {
 		all.Go(func() error {
 			defer func() { <-t.copier.parts }()
 			return retry(ctx, func() error {
+				// The last argument asks for a range request.
 				body, err := t.from.read(ctx, pieces[i].offset, pieces[i].size, true)
 				if err != nil {
 					return err
@@ -200,6 +206,8 @@ func newPartSums(sizes []int64) *partSums {
 // Write hashes b, and finishes each part whose end it reaches. It ignores bytes after the last
 // part.
 func (s *partSums) Write(b []byte) (int, error) {
+	// s.left has the number of bytes that each remaining part still lacks, and s.done the MD5s of
+	// the finished parts.
 	for rest := b; len(s.left) > 0; {
 		n := min(int64(len(rest)), s.left[0])
 		_, _ = s.md5.Write(rest[:n]) // never fails

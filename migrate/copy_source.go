@@ -147,6 +147,7 @@ func (f *original) isEncrypted() bool {
 // hasRanges reports whether the source answers a request for a range with that range. After an
 // error the answer is no, which only makes the copy slower.
 func (f *original) hasRanges(ctx context.Context) bool {
+	// On a drive, a read can begin only at the start of a part, so ranges need several parts.
 	if f.store.drive != nil {
 		return len(f.stored.Parts) > 1
 	}
@@ -300,6 +301,8 @@ type content struct {
 	close   func()
 }
 
+// Read returns the bytes up to the offset c.end, and then io.EOF. It returns errOtherSize if the
+// reply ends too early, or goes on behind the end of the object.
 func (c *content) Read(p []byte) (n int, err error) {
 	if c.at < c.end {
 		n, err = c.Reader.Read(p[:min(int64(len(p)), c.end-c.at)])

@@ -54,6 +54,7 @@ func (m *Migration) driveBuckets() ([]string, error) {
 			m.counts.failed.Add(1)
 		}
 	}
+	// If the user has selected buckets, ignore everything else at the top of the drive.
 	if len(m.Buckets) > 0 {
 		top = miniodrive.Contents{Buckets: distinct(m.Buckets)}
 	}
@@ -113,6 +114,7 @@ func (m *Migration) listDrive(ctx context.Context, bucket, after string) *driveL
 
 // key returns the next key with its versions, or nil at the end of the bucket.
 func (l *driveListing) key() (*listedKey, error) {
+	// At the end of the bucket, stored and err are both nil.
 	stored, err, _ := l.next()
 	if stored == nil {
 		return nil, err

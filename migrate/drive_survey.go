@@ -147,6 +147,7 @@ func (m *Migration) beginLeftBehind(ctx context.Context, buckets []string) error
 			m.find(Finding{Bucket: name, What: LeftBehind, Reason: lost})
 		}
 	}
+	// If the user has selected buckets, do not report the other files of the drive.
 	if len(m.Buckets) > 0 {
 		return nil
 	}
@@ -158,6 +159,7 @@ func (m *Migration) beginLeftBehind(ctx context.Context, buckets []string) error
 // dryRunDrive is DryRun for a drive.
 func (m *Migration) dryRunDrive(ctx context.Context, buckets []string) (Report, error) {
 	for _, b := range buckets {
+		// The argument true says that this is a dry run.
 		if err := m.examine(ctx, b, true); err != nil {
 			return Report{}, err
 		}

@@ -95,7 +95,9 @@ func (m *Migration) Follow(ctx context.Context, o Following) error {
 	}
 	m.Bar.Finish()
 
-	// Repeat the passes until ctx ends. Meanwhile the workers copy the reported changes.
+	// Repeat the passes until ctx ends. Meanwhile the workers copy the reported changes, and the
+	// backlog is reported at intervals. pause.Every starts these reports now, and the deferred call
+	// stops them.
 	defer pause.Every(o.Every, f.reportBacklog)()
 	for {
 		p, err := f.pass(ctx, laterPass)
@@ -139,6 +141,7 @@ func (f *follower) synced(p *Pass) {
 	f.counts.copied.Add(-p.Copied)
 	f.counts.deleted.Add(-p.Deleted)
 	f.counts.failed.Add(-p.Failed)
+	// Migration.mu serialises the calls of the user's callbacks.
 	f.Migration.mu.Lock()
 	defer f.Migration.mu.Unlock()
 	f.o.Synced(*p)
@@ -207,6 +210,7 @@ func (f *follower) finish(ctx context.Context, first []string) error {
 		if slices.Contains(first, b) {
 			continue
 		}
+		// The argument false says that this is no dry run.
 		if err := errors.Join(f.configure(ctx, b), f.examine(ctx, b, false)); err != nil {
 			return err
 		}
@@ -270,6 +274,7 @@ func (f *follower) failKey(bucket, key string) {
 	if len(f.waiting)+len(f.failed) < maxWaiting {
 		f.failed[change{bucket: bucket, key: key}] = true
 	} else {
+		// There is no room to remember the key, so the next pass over all keys must find it.
 		f.missed = true
 		f.full = true
 	}
@@ -372,6 +377,7 @@ func (f *follower) connect(now bool) (before bool) {
 	defer f.mu.Unlock()
 	before = f.connected
 	if now {
+		// A connection has succeeded, so the source is known to report its changes.
 		f.reports = true
 		f.missed = true // the source does not report what changed before the connection began
 		pause.Wake(f.wake)
@@ -398,6 +404,8 @@ func (f *follower) add(e *event) {
 	f.mu.Lock()
 	f.newest = time.Now()
 	wasFull := f.full
+	// If the queue has no room, the change is dropped. Wake the follower for a pass over all keys,
+	// which will find the change.
 	if !f.put(c) {
 		f.full = true
 		f.missed = true
@@ -494,6 +502,7 @@ func (f *follower) copyChange(ctx context.Context, c change) error {
 	if f.copyKey(ctx, f.copier, c.bucket, &job{pair: p}, deletions) {
 		return errReported
 	}
+	// c.version is set only if the change concerns the tags or locks of that version.
 	if c.version == "" || p.from == nil || p.to == nil {
 		return nil
 	}
@@ -574,6 +583,7 @@ func (f *follower) reportBacklog() {
 	f.backlog = b
 	f.mu.Unlock()
 	if changed {
+		// Migration.mu serialises the calls of the user's callbacks.
 		f.Migration.mu.Lock()
 		defer f.Migration.mu.Unlock()
 		f.o.Behind(b)

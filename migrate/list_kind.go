@@ -108,7 +108,8 @@ func lacksListing(err error) bool {
 
 // firstKey returns the first key of a listing, "" if it is empty.
 func (s *Store) firstKey(ctx context.Context, bucket string, kind listingKind) (string, error) {
-	// Ask for two keys, because MinIO treats max-keys=1 as a lookup of the prefix itself.
+	// Ask for two keys, because MinIO treats max-keys=1 as a lookup of the prefix itself. If that
+	// page is empty and the listing goes on, use pages of the usual size.
 	for p := s.pager(bucket, kind.query("", 2)); !p.Done; p.Query.Set("max-keys", strconv.Itoa(copyPage)) {
 		all, err := nextPage(ctx, p)
 		if err != nil {

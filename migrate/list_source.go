@@ -120,6 +120,8 @@ func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
 
 		// The listing of versions should have shown the key, so ask for its versions directly.
 		k, err := l.askFor(ctx, byObjects)
+		// Remember the first key that has versions although the listing of versions has left it
+		// out. checkSkipped examines that key later.
 		if k != nil && k != byObjects && l.skipped == "" {
 			l.skipped = k.name
 		}

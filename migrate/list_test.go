@@ -42,6 +42,7 @@ func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	root := "ListVersionsResult"
 	element := "Version"
+	// A key marker may have a suffix like MinIO's, which is no part of the key.
 	after, _, _ := strings.Cut(q.Get("key-marker"), "[minio_cache:")
 	switch {
 	case r.Method == http.MethodHead:
@@ -140,8 +141,9 @@ func TestMarkers(t *testing.T) {
 func TestMarkersThatLeadNowhere(t *testing.T) {
 	t.Parallel()
 	for name, marker := range map[string]func(string) string{
-		"none":      func(string) string { return "" },
-		"the same":  func(string) string { return "a" },
+		"none":     func(string) string { return "" },
+		"the same": func(string) string { return "a" },
+		// The marker after "a" skips to "c", and the marker after "c" leads back to "b".
 		"backwards": func(k string) string { return map[string]string{"a": "b", "c": "a"}[k] },
 	} {
 		s := storeOf(t, &lister{keys: []string{"a", "b", "c", "d"}, key: url.QueryEscape, marker: marker})

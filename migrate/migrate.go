@@ -144,6 +144,7 @@ func (m *Migration) DryRun(ctx context.Context) (Report, error) {
 		return m.dryRunDrive(ctx, buckets)
 	}
 	for _, b := range buckets {
+		// The argument true says that this is a dry run.
 		if err := m.examine(ctx, b, true); err != nil {
 			return Report{}, err
 		}
@@ -252,6 +253,7 @@ func (m *Migration) copyObjects(ctx context.Context, buckets []string) (*state, 
 // attention.
 func (m *Migration) configureAll(ctx context.Context, buckets []string) error {
 	for _, b := range buckets {
+		// The argument false says that this is no dry run.
 		if err := errors.Join(m.configure(ctx, b), m.examine(ctx, b, false)); err != nil {
 			return err
 		}
@@ -298,6 +300,7 @@ func (m *Migration) copyAll(ctx context.Context, buckets []string, state *state,
 
 // copier returns a copier with the options of m, which records its running uploads in state.
 func (m *Migration) copier(state *state) *copier {
+	// parts is how many parts may be copied at once.
 	parts := m.Workers
 	if m.importing != nil {
 		parts = maxStreams
@@ -317,6 +320,7 @@ func (m *Migration) estimate(ctx context.Context, buckets []string, state *state
 		err := m.each(ctx, b, state.after(b), func(k *listedKey) {
 			total += k.bytes()
 			if time.Since(last) > time.Second {
+				// Show the sum so far as a lower bound. Only the total after the loop is final.
 				m.Bar.SetTotal(total, false)
 				last = time.Now()
 			}

@@ -98,6 +98,7 @@ func (m *Migration) settleETags(ctx context.Context, bucket string, p pair) {
 		h, _, err := m.From.send(ctx, request{method: http.MethodHead, bucket: bucket, key: o.key, query: o.query()},
 			nil, nil)
 		if etag := p.to.versions[i].ETag; err == nil && strongETag(h) == etag {
+			// o has only a copy of the version, so find the version in p to correct it there.
 			p.from.versions[slices.Index(p.from.versions, o.version)].ETag = etag
 		}
 	}

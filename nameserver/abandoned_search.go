@@ -190,6 +190,7 @@ func (a *abandonedSearch) isLeftToBucket(u idleUpload) bool {
 	if !ok {
 		return true
 	}
+	// The time is zero if no rule aborts the upload.
 	at, _ := b.rules.AbortsUpload(u.key, u.last, a.s.opts.Lifecycle.Day())
 	return !at.IsZero()
 }

@@ -170,6 +170,7 @@ func TestAbandonedWithLargeRules(t *testing.T) {
 func TestAbandonedStaysIfRulesAreUnreadable(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, time.Hour)
+	// A single byte of 255 is no valid encoding of lifecycle rules.
 	u.bucket.Attrs = cluster.SetAttribute(u.bucket.Attrs, cluster.AttrLifecycle, []byte{255})
 	u.bucket = must.Get(u.s.UpdateBucket(t.Context(), u.bucket))
 	u.begin("key")

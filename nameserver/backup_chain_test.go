@@ -202,6 +202,7 @@ func TestBackupWhileFull(t *testing.T) {
 	fs.SetRefusing(true)
 	b := backupAfter(t, s, &backedUp{})
 	fs.SetRefusing(false)
+	// A backup without an id is a full one that no later backup can continue.
 	if b.ID != (BackupID{}) || entriesOf(t, b.chain[0]) != entriesOf(t, b.state) {
 		t.Errorf("got %+v", b.BackupReport)
 	}
@@ -247,12 +248,14 @@ func TestBackupChainDamage(t *testing.T) {
 	refused("without the first", c[1:]...)
 	refused("without the second", c[0], c[2], c[3])
 	refused("in another order", c[0], c[2], c[1], c[3])
+	// Damage the third backup at about 50 offsets, by a flipped bit and by truncation.
 	for i := 0; i < len(c[2]); i += 1 + len(c[2])/50 {
 		flipped := bytes.Clone(c[2])
 		flipped[i] ^= 0x10
 		refused(fmt.Sprintf("flip at %d", i), c[0], c[1], flipped, c[3])
 		refused(fmt.Sprintf("cut at %d", i), c[0], c[1], c[2][:i], c[3])
 	}
+	// An incremental backup cannot be read without its base.
 	if _, err := ReadBackup(bytes.NewReader(c[1]), nil); !errors.Is(err, fault.Invalid) {
 		t.Errorf("changes without their base: %v", err)
 	}

@@ -271,6 +271,8 @@ func goldenBackup(t testing.TB) []byte {
 	return b.Bytes()
 }
 
+// TestGoldenBackup compares a full backup with its golden file, and reads the header and the three
+// entries from that file.
 func TestGoldenBackup(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join("testdata", "golden", "v1", "backup")

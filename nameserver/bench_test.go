@@ -90,12 +90,16 @@ func BenchmarkGuard(b *testing.B) {
 	for i := 0; b.Loop(); i++ {
 		l := cluster.Link{Server: 1, Object: cluster.ObjectID{1, byte(i), byte(i >> 8), byte(i >> 16)}}
 		err := s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: "dir01/object-001000", Content: l, Timeout: time.Hour})
+		// The guards never end, so a long run reaches maxGuards, and further guards are refused as
+		// unavailable.
 		if err != nil && fault.KindOf(err) != fault.Unavailable {
 			b.Fatal(err)
 		}
 	}
 }
 
+// BenchmarkDelete measures DeleteEntry with many parallel clients. All of them go through the keys
+// of benchServer in the same order, so many calls find their key deleted already.
 func BenchmarkDelete(b *testing.B) {
 	_, s := benchServer(b)
 	b.ReportAllocs()
@@ -124,6 +128,8 @@ func BenchmarkLookup(b *testing.B) {
 	}
 }
 
+// BenchmarkList100 measures listings of 100 keys. They begin only within the first 99,000 of the
+// 100,000 keys, so that each page is full.
 func BenchmarkList100(b *testing.B) {
 	_, s := benchServer(b)
 	b.ReportAllocs()

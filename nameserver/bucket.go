@@ -262,6 +262,7 @@ func (r *records) ListOwned(ctx context.Context, q cluster.ListBucketsRequest) (
 			// An index entry with details is longer than its format byte.
 			if len(value) > 1 {
 				b, err := table.DecodeOwned(value, name)
+				// The size of the attributes is 0, because an OwnedBucket has none.
 				return b, 0, err
 			}
 			// Release 0.1.0 wrote this index entry without details, so read the bucket's record.

@@ -150,6 +150,7 @@ func TestLargeValueWithOneDown(t *testing.T) {
 		b := must.Get(ns.CreateBucket(ctx, cluster.Bucket{Name: "box", ID: 7, Owner: 5}))
 		value := largeValue("first", 2<<20)
 		b = must.Get(setRules(ctx, ns, b, value))
+		// Each server is down twice.
 		for _, id := range slices.Concat(v.ids, v.ids) {
 			v.awaitIdle()
 			v.kill(id)
@@ -179,6 +180,7 @@ func TestDamagedPiece(t *testing.T) {
 	value := largeValue("a", 100<<10)
 	b := must.Get(s.CreateBucket(ctx, cluster.Bucket{Name: "box", ID: 7, Owner: 5}))
 	b = must.Get(setRules(ctx, s, b, value))
+	// The first round gives the first piece other bytes, and the second round deletes the piece.
 	for _, piece := range [][]byte{largeValue("b", overflow.RecordBytes), nil} {
 		must.Succeed(t, s.ApplyRecords(ctx, []cluster.RecordChange{{Name: overflow.RefTo(value).PieceName("box", 0),
 			Value: piece, Expect: cluster.AnyEpoch}}))
@@ -201,6 +203,7 @@ func TestLifecycleWithThousandRules(t *testing.T) {
 		rules[i] = rule(fmt.Sprintf("%0200d/", i), lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}})
 	}
 	l.setRules(t, rules...)
+	// The id of each rule is its prefix, so two of these keys match the first and the last rule.
 	for _, key := range []string{rules[0].ID + "a", rules[999].ID + "a", "stays"} {
 		l.put(t, key, noTag, size)
 	}

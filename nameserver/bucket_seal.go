@@ -166,6 +166,8 @@ func (s *Server) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch cl
 		}
 		// Remove one batch of the content. repeat calls this function again until none is left.
 		if old.Sealed() {
+			// unsealWipes selects all tables except that of the queued changes, which must still be
+			// delivered.
 			if next, done, err := s.wipeBucket(tx, id, unsealWipes, at); err != nil || !done {
 				return next, false, err
 			}

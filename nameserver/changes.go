@@ -157,6 +157,7 @@ func (c *changeLog) keep(k takenKey, now int64) {
 	if t := c.taken[k]; t != nil {
 		t.since = now
 	} else {
+		// While the server did not know the reader, further changes may have come, so set "more".
 		c.taken[k] = &takenChanges{since: now, more: true}
 	}
 }
@@ -446,6 +447,7 @@ func (s *Server) FinishChanges(ctx context.Context, r cluster.FinishChangesReque
 		if err := s.checkKey(tx, r.Bucket, r.Key); err != nil {
 			return err
 		}
+		// Frees lets the batch be accepted on a full disk.
 		tx.Frees()
 		for i := range r.Changes {
 			if err := finishChange(tx, &r, &r.Changes[i]); err != nil {

@@ -431,6 +431,8 @@ func TestEveryChangeIsHeard(t *testing.T) {
 	for round := range 6 {
 		from := round % 2
 		here := v.sites[from].opts.Moves.Assigned()
+		// Move either the even or the odd slots of the server, or all its slots if that half is
+		// empty.
 		moving := halfOf(here, r.IntN(2))
 		if moving.Empty() {
 			moving = here

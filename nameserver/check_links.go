@@ -85,6 +85,7 @@ func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer 
 		return nil
 	}
 	if c.exact == nil {
+		// The second argument is a detail to compare besides the key. Links have none.
 		c.links.Add(table.LinkKey(l), 0)
 		return nil
 	}

@@ -102,6 +102,7 @@ func (s *Server) addCutLinks(ctx context.Context, snap *store.Snapshot, tag byte
 			return false
 		}
 		const rowsPerClockCheck = 64
+		// Read the clock only at every 64th row.
 		checksClock := p.Rows%rowsPerClockCheck == rowsPerClockCheck-1
 		if len(p.Links) >= cutLinksPerPage || (checksClock && time.Since(begun) >= cluster.CheckTimeSlice) {
 			p.Next = bytes.Clone(it.Key())

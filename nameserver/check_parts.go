@@ -136,6 +136,7 @@ func (c *checker) partsOf(bucket cluster.BucketID, key string, id cluster.Upload
 	it := c.snap.Iter(u.prefix, k)
 	defer it.Close()
 	if !it.Next() && !wiped {
+		// The second argument is a detail to compare besides the key. Uploads have none.
 		c.groups.Add(u.prefix, 0)
 	}
 
@@ -179,6 +180,7 @@ func (c *checker) addPartReferrer(bucket cluster.BucketID, p *cluster.Part, of f
 // Such a link is in the link index even if no version refers to it.
 func (c *checker) addStoredPartLink(l cluster.Link) {
 	if c.exact == nil {
+		// The second argument is a detail to compare besides the key. Links have none.
 		c.links.Add(table.LinkKey(l), 0)
 	} else if c.examinesLink(l) {
 		c.allowInIndex(l)

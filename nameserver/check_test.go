@@ -106,7 +106,8 @@ func TestCheckFindsDamage(t *testing.T) {
 			defer func() { _ = s.Close(ctxb) }()
 
 			// Start from an intact server with a bucket, two versions of a key, and an upload with
-			// a part.
+			// a part. Bucket 1 is added to the index of seals in memory, because one case writes a
+			// seal directly, and a real seal would be in that index.
 			s.seals.add(1)
 			old := put(t, st, s, 1, "k", cluster.VersioningEnabled)
 			cur := put(t, st, s, 1, "k", cluster.VersioningEnabled)
@@ -191,6 +192,8 @@ func TestDescribe(t *testing.T) {
 		want  string
 	}{
 		{table.StringKey(table.TagBucket, "photos"), "bucket", `bucket "photos"`},
+		// The value of an entry in the index by owner is not decoded. Any example whose first byte
+		// is a known format will do.
 		{table.OwnerKey(5, "photos"), "seal", `has bucket "photos"`},
 		{table.GuardKey(link), "guard", "guard of object 01"},
 		{table.BackupsKey, "backups", "can continue: 2"},

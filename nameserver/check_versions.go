@@ -60,6 +60,7 @@ func (c *checker) head(bucket cluster.BucketID, key string, h table.Head, peek f
 	if err := c.version(name, h.Entry); err != nil {
 		return err
 	}
+	// The last argument of countVersion says whether the version is the current one.
 	if err := c.countVersion(bucket, key, h.Entry, true); err != nil {
 		return err
 	}

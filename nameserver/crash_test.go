@@ -50,6 +50,7 @@ func recoverAndCompare(t *testing.T, p crashPoint, d *driver, models []*clustert
 	entries := read(t, s, d.bucket)
 	got := dump(t, entries)
 	matched := false
+	// Try the models after p.acked steps and, if there is a further step, after that one.
 	for _, m := range models[p.acked:min(p.acked+2, len(models))] {
 		matched = matched || dump(t, modelEntries(m)) == got
 	}
@@ -124,6 +125,8 @@ func TestCrashAtEverySync(t *testing.T) {
 			keep := [...]memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(seed + uint64(len(points)))}
 			states = append(states, mem.CrashClone(memfs.Everything))
 			for i := range keep {
+				// Choose one of the states so far as the stale page cache. The choice depends only
+				// on the seed and on the number of the power cut.
 				random := seed>>8 + uint64(7*len(points))
 				cached := states[random%uint64(len(states))]
 				points = append(points, crashPoint{fs: stalefs.Old(mem.CrashClone(keep[i]), cached),
@@ -198,6 +201,7 @@ func TestEveryIOError(t *testing.T) {
 				next.apply(m, v)
 				acked++
 			}
+			// Let the checkpoint meet the failing operation too. Its error does not matter.
 			_ = s.Flush(ctxb)
 			st.kill(s)
 		}

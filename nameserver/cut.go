@@ -110,6 +110,7 @@ func (c *cut) pause(ctx context.Context, st *store.Store, limit time.Duration) e
 	}
 	// Either the timer or c.resume ends the pause, whichever comes first.
 	timer := time.AfterFunc(limit, resume)
+	// c.resume returns false if the timer has ended the pause already.
 	c.resume = func() bool {
 		inTime := timer.Stop()
 		if inTime {

@@ -83,7 +83,8 @@ func (j *journal) openStore(ctx context.Context, o store.Options) (*store.Store,
 	}
 
 	// A journal exists. Record the keys that the replay of the log changes, and then all later
-	// ones.
+	// ones. The store calls Replay when it begins to replay the log after a root. Replay turns the
+	// journal on from there, and returns the function that gets each changed key.
 	o.Replay = func(root store.Position) func(uint64, []byte) {
 		j.reset(true, root)
 		return j.note

@@ -187,6 +187,7 @@ func (d journalFiles) write(s journalSpan, changes journalChanges) error {
 }
 
 func (d journalFiles) read(s journalSpan) (journalChanges, error) {
+	// The last argument is the greatest size of a file that is read.
 	b, err := fsbackend.ReadFile(d.fs, d.path(s), 2*journalBytes)
 	if err != nil {
 		return nil, err

@@ -25,6 +25,7 @@ type journalSite struct {
 	s *Server
 }
 
+// newJournalSite marks the test as parallel, and opens a name server on a new site.
 func newJournalSite(t *testing.T) *journalSite {
 	t.Parallel()
 	const noCleanStop = false
@@ -113,6 +114,7 @@ func TestJournalOutlivesItsServer(t *testing.T) {
 			changed[i] = map[string]bool{}
 		}
 	}
+	// A new journal file includes the changes of a small previous one, so few files remain.
 	if len(j.files()) > 2 {
 		t.Errorf("a few changes take the files %q", j.files())
 	}
@@ -131,6 +133,7 @@ func TestJournalWithAGap(t *testing.T) {
 			f, err := j.fs.Open(j.s.journal.files.dir + "/" + j.files()[0])
 			must.Succeed(j, err)
 			defer f.Close()
+			// The offset is arbitrary, because the file's checksum covers all its bytes.
 			_, err = f.WriteAt([]byte("damage"), 30)
 			must.Succeed(j, err)
 		},
@@ -139,6 +142,7 @@ func TestJournalWithAGap(t *testing.T) {
 			j.s.journal.reset(off, store.Position{})
 		},
 		"a file that cannot be written": func(j *journalSite, _ *cluster.CutPosition) {
+			// Every creation of a journal file fails. The number 1 is a seed.
 			j.s.journal.files.fs = faultfs.New(j.fs, 1, faultfs.Rule{Ops: faultfs.OpCreate})
 		},
 		"a move of slots": func(j *journalSite, _ *cluster.CutPosition) {
@@ -189,6 +193,7 @@ func TestJournalForgets(t *testing.T) {
 		positions = append(positions, j.position())
 		change()
 	}
+	// Of the 20 positions, only about the last ten are still within the journal's reach.
 	if j.knows(positions[5]) || !j.knows(positions[12]) || len(j.files()) > 11 {
 		t.Errorf("a full journal must know its last changes, and no others; it has %q", j.files())
 	}

@@ -102,6 +102,7 @@ func TestCutGoesOnAfterEachItem(t *testing.T) {
 	t.Parallel()
 	const bucket = 1
 	st, s := openDelayed(t)
+	// The two cuts of this test have the ids 1 and 2.
 	first := newCut(t, s, 1, cluster.CutPosition{})
 	// Each of six keys gets three versions, an upload and a record. That makes 30 items.
 	for _, key := range []string{"a", "a\x00", "a\x00\x01o", "a/", "ao", "b"} {
@@ -145,6 +146,7 @@ func FuzzItem(f *testing.F) {
 		Parts: []cluster.Part{{Number: 1}}}).Version()
 	f.Add(seed.Key, seed.Value)
 	f.Fuzz(func(t *testing.T, key, value []byte) {
+		// firstStoreKey only must not panic.
 		_, _ = firstStoreKey(table.TagUpload, key)
 		if it, err := DecodeItem(key, value); err == nil && it.Kind == ItemCurrent && checkItem(it) == nil {
 			if _, err := DecodeItem(it.Version().Key, it.Version().Value); err != nil {

@@ -219,6 +219,7 @@ func describeOfKey(tag byte, key, value []byte) (string, error) {
 		c, err := decodeChange(key, value)
 		return fmt.Sprintf("change %s of %s at %s: kind %d, version %s", c.ID, where, c.Time, c.Kind, c.Version), err
 	case table.TagUpload:
+		// The rest of the store key is the upload's id.
 		if len(rest) != 16 {
 			return "", table.ErrMalformed
 		}

@@ -49,6 +49,8 @@ func TestFeedHasExpirations(t *testing.T) {
 	l.pass(t)
 	l.put(t, "in/new", noTag, size)
 	l.put(t, "out", noTag, size)
+	// feedSince asks only for the prefix "in/", so the feed has the expiry of "in/old" and the
+	// creation of "in/new".
 	got, err := l.feedSince(t, from)
 	if err != nil || !slices.Equal(got, []cluster.FeedKind{cluster.FeedRemoved, cluster.FeedCreated}) {
 		t.Errorf("got %v, %v", got, err)

@@ -156,6 +156,8 @@ func formats() map[string]formatExample {
 		}},
 		"lifecycle-state": {night.encode(), night, func(b []byte) (any, error) { return decodeLifecycleState(b) }},
 		"usage-state":     {counting.encode(), counting, func(b []byte) (any, error) { return decodeUsageState(b) }},
+		// The example "seal" has format 1, which is not written any more: the format and the state,
+		// without an epoch.
 		"seal": {
 			[]byte{1, 1},
 			table.Seal{State: table.SealedForced},

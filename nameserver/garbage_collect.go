@@ -61,6 +61,7 @@ func (s *Server) CollectNow(ctx context.Context) error {
 	if err := s.expireNow(ctx); err != nil {
 		return err
 	}
+	// The argument true makes this a manual pass.
 	_, err := s.collectDue(ctx, true)
 	return err
 }
@@ -135,6 +136,7 @@ func (s *Server) garbageServers() (ids []cluster.ServiceID, err error) {
 				return table.ErrMalformed
 			}
 			ids = append(ids, id)
+			// Seek to the entries of the next server, unless id+1 would overflow.
 			ok = id != math.MaxUint64 && seekNext(it, table.GarbagePrefix(id+1))
 		}
 		return it.Err()

@@ -76,6 +76,7 @@ func TestUnconfirmed(t *testing.T) {
 		remove(t, s, bucket, "k")
 		b := backupOf(t, s)
 		st.kill(s)
+		// Make the names unconfirmed, either by a restore or with the option NamesLost.
 		if restored {
 			if _, err := st.restore(b); err != nil {
 				t.Fatal(err)

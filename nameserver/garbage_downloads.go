@@ -128,6 +128,8 @@ func (t *downloadTable) running() downloadSet {
 	for _, l := range t.lists {
 		for _, d := range l.downloads {
 			all[d] = true
+			// A Download without a version stands for the whole bucket, and keeps the content of a
+			// deleted bucket.
 			all[cluster.Download{Bucket: d.Bucket}] = true
 		}
 	}

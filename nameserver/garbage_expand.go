@@ -160,6 +160,7 @@ func (s *Server) expandBucket(ctx context.Context, q *queueEntry) error {
 		// Remove one batch of the content. If the bucket is not sealed any more, UnsealBucket has
 		// removed the content already.
 		if v.Sealed() {
+			// len(wipeOrder) asks to empty all tables, including that of the queued changes.
 			if next, done, err := s.wipeBucket(tx, q.Bucket, len(wipeOrder), at); err != nil || !done {
 				return next, false, err
 			}

@@ -158,6 +158,7 @@ func (x *suspectedOrphans) start(server cluster.ServiceID, ids []cluster.ObjectI
 
 // has reports whether an object is suspected to be an orphan, so that a guard for it is refused.
 func (x *suspectedOrphans) has(l cluster.Link) bool {
+	// x.busy is the number of batches of suspects. Without any, there is no need to take the lock.
 	if x.busy.Load() == 0 {
 		return false
 	}

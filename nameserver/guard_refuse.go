@@ -132,6 +132,7 @@ func (s *Server) orderGuards(ctx context.Context, server cluster.ServiceID, o gu
 					"epoch %d, this one is of epoch %d", server, old.epoch, o.epoch)
 			}
 		}
+		// Frees lets the batch be accepted on a full disk.
 		tx.Frees()
 		tx.Put(key, o.encode())
 		s.refused.add(server) // tell the index in memory that this server has an entry

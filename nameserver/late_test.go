@@ -48,6 +48,8 @@ type lateServer struct {
 	released bool // the last server was closed without an error
 }
 
+// Start opens a name server on the mount. The start counts as one after a clean stop only if the
+// previous server was closed without an error.
 func (l *lateServer) Start(mount fsbackend.FS) (err error) {
 	l.st.fs = mount
 	l.s, err = l.st.open(ctxb, l.released)

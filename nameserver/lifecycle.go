@@ -98,8 +98,8 @@ func (s *Server) lifecycleJob() worker.Job {
 	if err != nil {
 		s.log.Warn("the pass for lifecycle rules begins again", logkey.Error, err)
 	}
-	// passIfDue returns the pause until its next call. Pauses are at most a tenth of a day, for the
-	// case that a setting has made days very short.
+	// passIfDue returns the pause until its next call. While no pass is due, and after an error,
+	// the pause is at most a tenth of a day, because a setting can make days very short.
 	passIfDue := func(ctx context.Context) (time.Duration, error) {
 		day := s.opts.Lifecycle.Day()
 		now := s.opts.Clock().Add(-time.Duration(spread * float64(day)))
@@ -182,6 +182,7 @@ func (s *Server) loadLifecycle() (st lifecycleState, err error) {
 
 func (s *Server) saveLifecycle(ctx context.Context, st *lifecycleState) error {
 	return s.store.Update(ctx, func(tx *store.Tx) error {
+		// Frees lets the batch be accepted on a full disk.
 		tx.Frees()
 		tx.Put(table.LifecycleKey, st.encode())
 		return nil

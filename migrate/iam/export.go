@@ -77,6 +77,7 @@ type status bool
 // UnmarshalText implements encoding.TextUnmarshaler. An unknown status is an error, because taking
 // it for "enabled" could let somebody in.
 func (s *status) UnmarshalText(text []byte) error {
+	// A status is true for an entity that is disabled.
 	switch strings.ToLower(string(text)) {
 	case "", "enabled", "on":
 		*s = false
@@ -134,6 +135,8 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 		}
 		left -= int64(len(b))
 		b = parse.Text(b) // an editor may have added a byte order mark
+		// ParseJSON refuses what Unmarshal would silently accept: duplicate names, and invalid
+		// UTF-8.
 		_, err = parse.ParseJSON(b)
 		if err == nil {
 			err = json.Unmarshal(b, to)

@@ -36,6 +36,8 @@ func pack(t testing.TB, files ...string) []byte {
 // and policies.
 func TestRead(t *testing.T) {
 	t.Parallel()
+	// Each year names a folder of testdata, and comes with the number of service accounts in that
+	// export.
 	for year, keys := range map[string]int{"2022": 1, "2025": 8} {
 		var b bytes.Buffer
 		z := zip.NewWriter(&b)

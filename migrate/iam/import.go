@@ -87,6 +87,7 @@ func Import(ctx context.Context, send admin.Sender, e *Export, o Options) (*Repo
 	if err != nil {
 		return nil, err
 	}
+	// Only an IAM user or a role has an Owner. The import needs the root user of an account.
 	if owner.Owner != "" || owner.Disabled {
 		return nil, fault.New(fault.Invalid, "user %s is disabled or is a member: choose a user who can own "+
 			"buckets", owner.Email)
@@ -362,6 +363,7 @@ func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 	// The access key identifies the user: it may be the root user's, an existing user's, or new.
 	u := i.keyOwners[m.key.AccessKey]
 	hasKey := func(k admin.Key) bool { return k.AccessKey == m.key.AccessKey }
+	// Check the user's own policy and groups, still without key sets.
 	err := i.checkRights(m, nil)
 	switch {
 	case err != nil:
@@ -419,6 +421,8 @@ func (i *importer) checkRights(m *wantedUser, sets []account.NewKeySet) error {
 	}
 	var groups []account.Group
 	for _, at := range m.groups {
+		// i.placed has the name of each group in ostor, or "" if the import of the group has
+		// failed.
 		if i.placed[at] != "" {
 			groups = append(groups, account.Group{Name: i.placed[at], Policy: i.groups[at].policy})
 		}
@@ -456,6 +460,8 @@ func keySetOf(u *admin.User, accessKey string) *admin.Account {
 func (i *importer) groupsOf(m *wantedUser) ([]string, error) {
 	names := []string{}
 	for _, at := range m.groups {
+		// i.placed has the name of each group in ostor, or "" if the import of the group has
+		// failed.
 		switch {
 		case i.placed[at] != "":
 			names = append(names, i.placed[at])
@@ -484,6 +490,7 @@ func (i *importer) newUser(ctx context.Context, m *wantedUser) (*admin.User, err
 		if err != nil {
 			return nil, err
 		}
+		// i.taken also has the names of groups. A space in front marks the name of a user.
 		if other != nil || i.taken[" "+strings.ToLower(name)] {
 			taken = fault.New(fault.Exists,
 				"there is a user %s already. gen-access-key -k can give them this access key", name)

@@ -114,6 +114,7 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 			continue
 		}
 		for _, policy := range e.userPolicies[name].names() {
+			// The mapping names a single policy, so s has at most one list of statements.
 			if s := p.policies(mapping{policy}, m.what, converted, attached); len(s) > 0 {
 				m.groups = append(m.groups, p.group(policy, s[0]))
 			}
@@ -150,6 +151,7 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 func (p *plan) policies(m mapping, of string, converted map[string][]statement, attached map[string]bool) (
 	all [][]statement) {
 	for _, written := range m.names() {
+		// Look the name up as it is written, and otherwise without the spaces around it.
 		name := written
 		if _, ok := converted[name]; !ok {
 			name = strings.TrimSpace(name)
@@ -220,6 +222,8 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 	lacksExpiry := false
 	for _, key := range sortedKeys(e.keys) {
 		k := e.keys[key]
+		// The candidates for the key set's name are the service account's name, if it has one, and
+		// then its access key.
 		a := wantedAccount{what: "service account " + key, key: account.NewKey{AccessKey: key, Secret: k.SecretKey},
 			disabled: bool(k.Disabled), doubt: p.doubt(e, key, &k),
 			names: slices.DeleteFunc([]string{allowedName(k.Name), cmp.Or(allowedName(key), "key")},

@@ -52,6 +52,8 @@ func (k *serviceAccount) claimedTime(name string) (t time.Time, ok bool) {
 	if seconds == 0 || seconds > year9999 {
 		return t, err == nil
 	}
+	// Any time before 1970 counts as one second before it, so that a huge negative number cannot
+	// overflow.
 	return time.Unix(int64(max(seconds, -1)), 0).UTC(), err == nil
 }
 
@@ -95,6 +97,8 @@ func (k *serviceAccount) tokenDoubt(now time.Time) string {
 			return "MinIO refuses the time " + name + " in its token"
 		}
 	}
+	// The claim "sa-policy" says whether the service account inherits its user's policy, or has its
+	// own.
 	kind, hasKind := k.Claims["sa-policy"].(string)
 	hasInlinePolicy := len(k.SessionPolicy) > 0 && string(k.SessionPolicy) != "null"
 	hasPolicy := k.Claims["sessionPolicy"] != nil || hasInlinePolicy

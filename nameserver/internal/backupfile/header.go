@@ -126,6 +126,7 @@ func decodeHeader(b []byte) (h Header, err error) {
 	if le.Uint32(b[44:]) != checksum.CRC32C(b[:44]) {
 		return h, fault.New(fault.Corrupt, "the checksum of the backup's header does not match")
 	}
+	// The bytes 10 to 15 and 40 to 43 are reserved.
 	reservedIsZero := le.Uint32(b[10:]) == 0 && le.Uint16(b[14:]) == 0 && le.Uint32(b[40:]) == 0
 	if v := le.Uint16(b[8:]); v != wholeVersion && v != partVersion {
 		return h, fault.UnknownVersion("the backup", v)

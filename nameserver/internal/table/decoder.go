@@ -132,6 +132,7 @@ func (d *Decoder) Text() string {
 	n := d.uvarint()
 	at := d.off
 	p := d.take(n)
+	// After intern, d.s is a copy of the buffer, and a part of that string needs no allocation.
 	if d.s != "" && p != nil {
 		return d.s[at : at+int(n)]
 	}

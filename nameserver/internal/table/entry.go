@@ -115,6 +115,8 @@ type RawEntry []byte
 
 // RawEntryOf checks the fixed part of an encoded entry. The result shares memory with b.
 func RawEntryOf(b []byte) (RawEntry, error) {
+	// Refuse an entry that is too short, or has an unknown format, flag or form of ETag.
+	// etagMD5Parts is the highest known form.
 	if len(b) < entryFixedBytes || b[0] != formatEntry || b[entryFlagsOffset]&^knownEntryFlags != 0 ||
 		b[entryFormOffset] > etagMD5Parts {
 		return nil, undecodableEntry(b)

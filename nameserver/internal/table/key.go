@@ -222,6 +222,8 @@ func AppendServiceID(k []byte, id cluster.ServiceID) []byte {
 
 // ServerOfGarbageKey returns the object server in a key of TagGarbage.
 func ServerOfGarbageKey(k []byte) (cluster.ServiceID, bool) {
+	// An entry that came from another name server has that server's id, of 8 bytes, at the end of
+	// its key.
 	validLength := len(k) == GarbageKeyBytes || len(k) == GarbageKeyBytes+8
 	if !validLength || k[0] != TagGarbage {
 		return 0, false
