@@ -44,6 +44,8 @@ func (w *lifecycleWalk) unsent(r reader, key string) unsentChanges {
 // has reports whether a version may have a change that waits for replication. The first call reads
 // the queue.
 func (u *unsentChanges) has(v cluster.VersionID) bool {
+	// u.from is nil once the queue has been read. If it could not be read completely, every version
+	// counts as having a change.
 	if u.from != nil {
 		u.all = !u.read()
 		u.from = nil

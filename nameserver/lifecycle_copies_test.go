@@ -113,6 +113,8 @@ func TestLifecycleWaitsForChanges(t *testing.T) {
 		Versioning:    cluster.VersioningEnabled, Modified: l.clock.Now(), Notes: notes}); err != nil {
 		t.Fatal(err)
 	}
+	// Only the versions with a queued change are left, and the delete marker that the rule has
+	// added to "k".
 	want := []string{"gone marker", "k marker", "k"}
 	if got := l.runPasses(t); !slices.Equal(got, want) {
 		t.Errorf("while the changes wait: got %q, want %q", got, want)

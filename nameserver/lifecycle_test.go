@@ -86,7 +86,8 @@ func (l *lifecycleSite) setRules(t *testing.T, rules ...lifecycle.Rule) {
 func (l *lifecycleSite) put(t *testing.T, key, tag string, size int, attrs ...cluster.Attribute) cluster.Entry {
 	t.Helper()
 	if tag != "" {
-		// This is the stored form of a single tag. Its key and its value each follow their length.
+		// This is the stored form of a single tag: the format byte 1, and then the key and the
+		// value, each after its length.
 		value := append([]byte{1, 1, 'k', byte(len(tag))}, tag...)
 		attrs = append([]cluster.Attribute{{ID: cluster.AttrTags, Value: value}}, attrs...)
 	}
@@ -387,6 +388,8 @@ func TestLifecycleOfLargeKey(t *testing.T) {
 	l.clock.Advance(2 * day)
 	l.pass(t)
 	left := l.list(t)
+	// The listing begins with the four newest versions of "key", newest first. The slice "all" has
+	// the oldest first.
 	for i, e := range left[:min(4, len(left))] {
 		if e.Version != all[len(all)-1-i] {
 			t.Errorf("version %d is %s, want %s", i, e.Version, all[len(all)-1-i])
@@ -413,6 +416,8 @@ func TestLifecycleUploads(t *testing.T) {
 	for _, key := range []string{"other", "tmp/a", "tmp/x/b", "z"} {
 		begin(key)
 	}
+	// The uploads so far will be three days old during the pass, and so are due. The upload
+	// "tmp/new" will be only one day old.
 	l.clock.Advance(2 * day)
 	begin("tmp/new")
 	l.clock.Advance(day)

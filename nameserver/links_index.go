@@ -75,6 +75,7 @@ func decodeLinkName(b []byte) (linkName, error) {
 	if len(b) < linkNameFixedBytes || b[0] != table.FormatLink || len(b) > linkNameFixedBytes+cluster.MaxKeyBytes {
 		return linkName{}, fault.Undecodable("an entry of the link index", b, table.FormatLink)
 	}
+	// The format byte is followed by the bucket's id in 8 bytes, and then by the object key.
 	return linkName{cluster.BucketID(binary.LittleEndian.Uint64(b[1:])), string(b[linkNameFixedBytes:])}, nil
 }
 
@@ -110,6 +111,8 @@ func decodeIndexState(b []byte) (st indexState, err error) {
 	if len(b) < indexStateFixedBytes || b[0] != table.FormatIndexState {
 		return st, fault.Undecodable("the state of the link index", b, table.FormatIndexState)
 	}
+	// After the format byte, the generation and the number have 8 bytes each. Any further bytes are
+	// the store key at which the build of the index continues.
 	st.generation = binary.LittleEndian.Uint64(b[1:])
 	st.number = binary.LittleEndian.Uint64(b[9:])
 	if len(b) > indexStateFixedBytes {
@@ -200,8 +203,8 @@ func (s *Server) openIndex(ctx context.Context) error {
 			return err
 		}
 
-		// Build the index anew if there is none, or if an owner has served without keeping it up to
-		// date.
+		// Build the index anew if there is none, which the number 0 shows, or if an owner has
+		// served without keeping it up to date.
 		sameIndex := st.generation == s.generation && st.number != 0
 		if s.opts.Served > st.generation || st.number == 0 {
 			st = s.newIndex()
@@ -277,6 +280,7 @@ func (s *Server) indexJob() worker.Job {
 			logged = time.Now()
 			s.log.Info("building the link index", logkey.Count, n)
 		}
+		// Rest in proportion to the time that the step has taken.
 		return indexRest * time.Since(now), nil
 	}
 

@@ -59,6 +59,7 @@ func TestIndexWhileNamesMove(t *testing.T) {
 	for round := range rounds {
 		st := newSite(memfs.New())
 		const noDelay = -1 // A delay of 0 would mean the default.
+		// Every second round has a garbage delay.
 		st.opts.GarbageDelay = []time.Duration{noDelay, time.Minute}[round%2]
 		d := &driver{st: st, r: r, bucket: 1}
 		s := st.mustOpen(t, noCleanStop)
@@ -67,6 +68,7 @@ func TestIndexWhileNamesMove(t *testing.T) {
 		for range 30 {
 			request()
 		}
+		// Build the index in steps of one to six rows, with up to three requests after each step.
 		for building := true; building; building = s.indexer.active.Load() {
 			if err := stepIndex(s, 1+r.IntN(6)); err != nil {
 				t.Fatal(err)
@@ -289,6 +291,7 @@ func TestLinkCosts(t *testing.T) {
 		l := put(t, st, s, bucket, fmt.Sprintf("dir%d/key%d", i%10, i), cluster.Unversioned).Content
 		ids = append(ids, l.Object)
 		server = l.Server
+		// After 300 names, measure the costs for the first time. The calls need sorted ids.
 		if i == 299 {
 			slices.SortFunc(ids, compareIDs)
 			first = costs()

@@ -200,6 +200,7 @@ func (l *linkReplacer) completed(tx *store.Tx, r *cluster.ReplaceLinkRequest, id
 	if _, running, err := tx.Get(table.UploadKey(r.Bucket, r.Key, id)); running || err != nil {
 		return err
 	}
+	// The part table of a completed upload has the id of that upload.
 	return scan(tx, table.TablePrefix(r.Bucket, r.Key, cluster.ObjectID(id)), func(k, v []byte) error {
 		if !bytes.Contains(v, l.old.Object[:]) {
 			return nil

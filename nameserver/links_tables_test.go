@@ -49,6 +49,7 @@ func TestLinksOfDeletedParts(t *testing.T) {
 		versions = slices.Delete(versions, i, i+1)
 		parts = slices.Delete(parts, i, i+1)
 		newCut(t, s, cutID, cluster.CutPosition{})
+		// Take a cut, and read the links of all its slots.
 		page, err := s.CutLinks(ctxb, cluster.ReadCutRequest{ID: cutID, Slots: allSlotsBut(&cluster.SlotSet{})})
 		must.Succeed(t, err)
 		cutSteps(t, s, cluster.CutRequest{ID: cutID}, cluster.CutClose)

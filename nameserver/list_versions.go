@@ -68,6 +68,7 @@ func (s *Server) ListVersions(ctx context.Context, r cluster.ListVersionsRequest
 			// if the page ended at this version, or at an older one of the same key.
 			listed := insideKey && key == r.KeyMarker && h.Entry.Version().Compare(r.VersionMarker) >= 0
 			if !listed {
+				// The argument true says that this is the current version.
 				if full, err := w.addVersion(h.Entry, key, true); full || err != nil {
 					return err
 				}
@@ -108,6 +109,7 @@ func (w *versionWalk) addPrefix(prefix string) (ok bool) {
 	w.page.Next = prefix
 	w.page.NextVersion = cluster.VersionID{}
 	w.count(len(prefix))
+	// The iterator over noncurrent versions may be past the prefix already, and must not go back.
 	if next := w.afterPrefix(table.TagVersion, prefix); w.oldOK && bytes.Compare(w.olds.Key(), next) < 0 {
 		w.oldOK = seekNext(w.olds, next)
 	}

@@ -47,6 +47,7 @@ func (s *Server) TakeRates(_ context.Context, claims []cluster.RateClaim) ([]clu
 	}
 	for i := range claims {
 		c := &claims[i]
+		// The field Of is the name of the rate limit.
 		validName := len(c.Of) > 0 && len(c.Of) <= cluster.MaxKeyBytes
 		// A NaN is refused too, because every comparison with it is false.
 		validNumbers := c.Rate > 0 && c.Least >= 0 && c.Want >= c.Least && !math.IsInf(c.Rate+c.Want, 0)
@@ -71,6 +72,8 @@ func (t *rateTable) take(claims []cluster.RateClaim, now time.Time) []cluster.Ra
 		}
 		b.advance(now)
 		b.rate = c.Rate // an administrator may have changed the rate
+		// A token bucket holds the tokens of one second, but at least one token. Drop the excess if
+		// the rate has been lowered.
 		b.left = min(b.left, max(b.rate, 1))
 		got := min(c.Want, max(b.left, 0))
 		missing := c.Want - got

@@ -117,6 +117,7 @@ func (r receiptRecords) Get(key []byte) (value []byte, ok bool, err error) {
 	if err != nil || !ok {
 		return nil, false, err
 	}
+	// The name of the record is its store key without the tag of the table.
 	record, err := table.DecodeRecord(value, string(key[1:]))
 	return record.Value, true, err
 }
@@ -251,6 +252,8 @@ func (r *receiptRange) findOld(ctx context.Context) error {
 		if r.unchanged(string(k), v) {
 			old = append(old, string(k))
 		}
+		// Remember only the first bytes of a receipt. They include the ticket's number, and so show
+		// whether the receipt has changed.
 		seen[string(k)] = bytes.Clone(v[:min(len(v), receiptHead)])
 		return nil
 	})

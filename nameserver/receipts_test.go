@@ -104,6 +104,7 @@ func (v *farVolume) publish(id cluster.ServiceID) {
 	claim, err := v.fs.Create(dir + "/gen/" + fsbackend.GenerationName(g) + ".claim")
 	must.Succeed(v.t, err)
 	must.Succeed(v.t, claim.Close())
+	// The address is a placeholder, because the gateway of a farVolume calls the servers directly.
 	must.Succeed(v.t, discovery.PublishOwner(v.fs, dir,
 		discovery.Owner{Service: id, Host: 1, Generation: cluster.Generation(g), Addresses: []string{"line"}}))
 }

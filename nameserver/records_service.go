@@ -66,6 +66,7 @@ func (r *records) ListRecords(ctx context.Context, prefix, after string, limit i
 			if err := ctx.Err(); err != nil {
 				return err
 			}
+			// The name of the record is its store key without the tag of the table.
 			record, err := table.DecodeRecord(it.Value(), string(it.Key()[1:]))
 			if err != nil {
 				return err

@@ -44,6 +44,7 @@ const testFailoverTimeout = 200 * time.Millisecond
 // those that are running, and stops them.
 func newVolume(t testing.TB, names int) *volume {
 	t.Helper()
+	// The garbage delay -1 means that there is none.
 	v := &volume{t: t, fs: memfs.New(), links: clustertest.NewLinks(), clock: fake.NewClock(), garbageDelay: -1,
 		servers: map[cluster.ServiceID]*Server{}, owners: map[cluster.ServiceID]*fake.Owner{}}
 	made, err := discovery.CreateVolume(v.fs, discovery.VolumeSpec{Names: names, Objects: 1})
@@ -180,6 +181,8 @@ func oneDown(t *testing.T) {
 	ctx := t.Context()
 	v := newVolume(t, nameServers)
 	v.settle()
+	// Back up the first server now. The loop below restores it from this backup, which lacks all
+	// buckets and users.
 	var backup bytes.Buffer
 	_, err := v.servers[v.ids[0]].Backup(ctx, v.ids[0], &backup)
 	must.Succeed(t, err)
@@ -299,6 +302,7 @@ func upgradeWithoutPartners(t *testing.T) {
 	for _, id := range v.ids {
 		v.start(id)
 	}
+	// Kill each server in turn. Its partner must then answer for its bucket and its record.
 	for i, id := range v.ids {
 		v.awaitIdle()
 		v.kill(id)

@@ -140,6 +140,7 @@ func TestGuardReadsAhead(t *testing.T) {
 		})
 		creates += reads
 	}
+	// At least every second Guard must read a page, but at most one CreateEntry in twenty.
 	if guards < puts/2 || creates > puts/20 {
 		t.Errorf("%d PUTs made %d reads in Guard and %d in CreateEntry, want most of them in Guard",
 			puts, guards, creates)
@@ -160,6 +161,7 @@ func TestListCost(t *testing.T) {
 	put(t, c.st, c.Server, 1, "logs/0030000/late", unversioned)
 	put(t, c.st, c.Server, 1, "z", unversioned)
 
+	// list returns a function that sends the request to bucket 1, and checks the size of the page.
 	list := func(r cluster.ListRequest, entries, prefixes int) func() {
 		r.Bucket = 1
 		return func() { c.list(r, entries, prefixes) }
@@ -299,6 +301,8 @@ func TestVersionCost(t *testing.T) {
 	c.limit("deletion of a version", 0, 6, func() { remove(versions[n/2]) })
 	// Version n/2 was removed above. A listing must accept it as its marker all the same.
 	for _, at := range []int{0, 1, n / 2, n - 1000, n - 1} {
+		// The listing goes from the newest version to the oldest, so the versions 0 to at-1 follow
+		// the marker.
 		want := min(at, 1000)
 		if at > n/2 && at-n/2 <= 1000 {
 			want-- // the page would have included the removed version
@@ -360,6 +364,8 @@ func TestDeletedCost(t *testing.T) {
 	if err := errors.Join(err, c.RecountUsage(ctxb)); err != nil {
 		t.Fatal(err)
 	}
+	// list returns a function that lists a bucket with a delimiter, and expects the given number of
+	// entries and no common prefixes.
 	list := func(bucket cluster.BucketID, entries int) func() {
 		return func() { c.list(cluster.ListRequest{Bucket: bucket, Delimiter: "/"}, entries, 0) }
 	}

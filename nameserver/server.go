@@ -251,6 +251,7 @@ func (s *Server) loadIndexes() error {
 // loadGuards adds all guards to their index.
 func (s *Server) loadGuards() error {
 	return s.view(func(snap *store.Snapshot) error {
+		// Refuse to start on the files of an unfinished restore.
 		if err := checkRestored(snap); err != nil {
 			return err
 		}
@@ -278,6 +279,7 @@ func (s *Server) loadGuards() error {
 // lease must not be released. Later calls return fault.Unavailable.
 func (s *Server) Close(ctx context.Context) error {
 	s.stop()
+	// Make the updates fail that wait for free space, so that the work below can end.
 	s.store.StopWaiting()
 	s.closeRecords()
 	s.jobs.Stop()
@@ -409,6 +411,7 @@ type cancelCheck struct {
 	calls int
 }
 
+// err returns the error of the context in every 1024th call, and nil in all others.
 func (c *cancelCheck) err() error {
 	c.calls++
 	if c.calls%1024 != 0 {

@@ -35,6 +35,7 @@ type site struct {
 // The server will delete garbage without a delay.
 func newSite(fs fsbackend.FS) *site {
 	_ = fs.MkdirAll(testDir) // if this fails, Open fails too
+	// Sync the two directories above testDir, so that it survives a simulated crash.
 	_ = fs.SyncDir("")
 	_ = fs.SyncDir("services")
 	return &site{fs: fs, links: clustertest.NewLinks(), clock: fake.NewClock(),
@@ -70,6 +71,7 @@ func (st *site) mustOpen(t testing.TB, clean bool) *Server {
 	}
 	cleanup.Register(t, func() {
 		err := s.Check(context.Background())
+		// These two errors come from a server that the test has closed or killed.
 		closed := errors.Is(err, fault.Unavailable) || errors.Is(err, fault.Stale)
 		if err != nil && !closed {
 			t.Errorf("check: %v", err)

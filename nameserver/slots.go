@@ -339,6 +339,8 @@ func (s *Server) loadSlots(ctx context.Context) error {
 				missing.Len())
 		}
 		return s.changeSlots(ctx, func(_ *store.Tx, st *slotState) error {
+			// All other slots count as away, and the field "entries" marks their entries for
+			// removal.
 			away := allSlotsBut(&here)
 			*st = slotState{placement: s.opts.Moves.Placement, versions: st.versions, away: away, entries: away}
 			return nil

@@ -40,6 +40,8 @@ func (s *Server) balanceJob() worker.Job {
 			switch possible, err := s.balance(ctx, splitEntries); {
 			case fault.KindOf(err) == fault.Busy: // as when another move is running
 				return balanceEvery, nil
+			// A move is needed, but no choice of slots would help. So wait longer before the next
+			// try.
 			case err == nil && !possible:
 				return balancePause, nil
 			default:

@@ -207,6 +207,8 @@ func (c *slotCopier) read(ctx context.Context) (entries []cluster.ReplicaEntry, 
 // passed reports whether the copy of the tables has got beyond a store key. A change of a later key
 // need not be sent, because the copy will read that key anyway.
 func (c *slotCopier) passed(k []byte) bool {
+	// The tables are copied in the order of sentTables, and c.table is the index of the current
+	// one.
 	i := bytes.IndexByte(sentTables[:], k[0])
 	if i != c.table {
 		return i < c.table
@@ -251,6 +253,7 @@ func (c *slotCopier) handOver(ctx context.Context) error {
 	if taken {
 		s.log.Info("moved slots to another name server", "to", c.m.to.String(), logkey.Count, c.m.slots.Len(),
 			"pause", pause)
+		// The argument true says that the receiver has taken the slots.
 		return s.endMove(ctx, true)
 	}
 
@@ -359,6 +362,8 @@ func (p *slotPage) addNext(ctx context.Context) (table int, next []byte, err err
 	canceled := cancelCheck{ctx: ctx}
 	placement := p.c.s.slots.state.Load().placement
 	rows := 0
+	// The variable "table" is an index in sentTables. Continue where the last page has stopped, and
+	// read each later table from its beginning.
 	for table, next = p.c.table, p.c.next; table < copiedTables; table, next = table+1, nil {
 		tag := sentTables[table]
 		if next == nil {

@@ -126,6 +126,7 @@ func (s *Server) MoveSlots(ctx context.Context, slots cluster.SlotSet, to cluste
 	}
 	_, err = s.sendSlots(ctx, &m, cluster.SlotMessage{Step: cluster.SlotsOffer, Slots: m.slots})
 	refused := err != nil && fault.KindOf(err) != fault.Unavailable
+	// The second argument says that the receiver has accepted the offer.
 	if err := s.offered(&m, err == nil, refused); err != nil {
 		return err
 	}
@@ -402,6 +403,7 @@ func (s *Server) copySlots(ctx context.Context) error {
 		if err := c.page(ctx); err != nil {
 			return err
 		}
+		// Rest in proportion to the time that the page has taken.
 		if err := pause.For(ctx, moveRest*time.Since(begun)); err != nil {
 			return err
 		}

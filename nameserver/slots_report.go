@@ -147,6 +147,8 @@ func ReadBackupSlots(r io.Reader) (*cluster.SlotReport, error) {
 		switch {
 		case err != nil:
 			return nil, err
+		// Each item of a backup covers the keys from d.Key to d.Last, which differ only for a range
+		// that has not changed since the base.
 		case !more || bytes.Compare(d.Key, table.SlotsKey) > 0: // the backup has no slot state
 			return &cluster.SlotReport{}, nil
 		case bytes.Compare(d.Last, table.SlotsKey) < 0: // the slot state is still to come

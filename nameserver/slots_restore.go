@@ -40,7 +40,8 @@ func (m *MovedSlots) borrowed() (slots cluster.SlotSet) {
 // from the slot table.
 func restoredSlots(old []byte, moved *MovedSlots) *slotState {
 	st := &slotState{restored: true}
-	// Begin with what the server's own backup had.
+	// Begin with what the server's own backup had. If that has no slot state, or one that does not
+	// decode, begin with an empty state.
 	if before, err := decodeSlotState(old); err == nil {
 		r := before.report()
 		st.placement = before.placement
@@ -66,7 +67,8 @@ func restoredSlots(old []byte, moved *MovedSlots) *slotState {
 	return st
 }
 
-// isInSlots reports whether an entry belongs to one of slots, and would move with it.
+// isInSlots reports whether an entry belongs to one of slots, and would move with it. If so, the
+// first result has the entry's slot, bucket and object key.
 func isInSlots(p discovery.KeyPlacement, slots *cluster.SlotSet, k, v []byte) (entrySlot, bool) {
 	// The first byte of a store key is the tag of its table.
 	if slots.Empty() || !slices.Contains(sentTables[:], k[0]) {
@@ -127,6 +129,7 @@ func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, fr
 			k = table.AppendServiceID(bytes.Clone(k), h.Service)
 		}
 		tx.Put(k, v)
+		// An entry of a queue of changes counts towards that queue's stored length, so add it.
 		if k[0] == table.TagChange {
 			return countChange(tx, k, 1)
 		}

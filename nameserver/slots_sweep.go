@@ -145,6 +145,7 @@ func (s *Server) sweepTable(ctx context.Context, tag byte, slots *cluster.SlotSe
 		begun := time.Now()
 		at := next
 		err := s.store.Update(ctx, func(tx *store.Tx) (err error) {
+			// Let the engine accept this batch even if the file system is full.
 			tx.Frees()
 			next, err = s.sweepStep(tx, tag, at, slots)
 			return err
@@ -203,6 +204,8 @@ func (s *Server) sweepStep(tx *store.Tx, tag byte, at []byte, old *cluster.SlotS
 				// orphan.
 				putLink(tx, l, n.linkName)
 			}
+			// An entry of a queue of changes counts towards that queue's stored length, so subtract
+			// it.
 			if tag == table.TagChange {
 				if err := countChange(tx, k, -1); err != nil {
 					return nil, err

@@ -25,6 +25,7 @@ func TestTwoSweeps(t *testing.T) {
 	)
 	v := newSlotVolume(t, slotsPerBucket)
 	s := v.servers[0].Load()
+	// names stores 20,000 names that end with the suffix, in 100 directories.
 	names := func(suffix string) {
 		for i := range 10 {
 			fill(t, s, bucket, 2000, func(n int) string { return fmt.Sprintf("d%d/%d-%d%s", n%100, i, n, suffix) })
@@ -120,6 +121,7 @@ func TestToolBeforeCount(t *testing.T) {
 	// removed.
 	v.changeState(t, firstServer, func(tx *store.Tx, st *slotState) {
 		tx.Delete(table.UsageStateKey)
+		// A slot is in st.entries while its entries wait for their removal.
 		st.entries = st.away
 	})
 	v.withTool(t, firstServer, func(s *Server) {
@@ -233,6 +235,7 @@ func TestStaleCountersOfMovedSlots(t *testing.T) {
 				tx.Put([]byte(k), row)
 			}
 		}
+		// Also mark the counters as incomplete, with a recount that has not begun yet.
 		tx.Put(table.UsageStateKey, (&usageState{generation: 1, placement: 64, next: countStart}).encode())
 	})
 	v.open(t, firstServer, noCleanStop)

@@ -167,6 +167,7 @@ func (v *slotVolume) late(to cluster.ServiceID, m cluster.SlotMessage) *cluster.
 	if v.lose == nil || len(sent)%3 != 0 {
 		return nil
 	}
+	// The choice varies with the number of messages: it is two to six places from the end.
 	return &sent[max(0, len(sent)-2-len(sent)%5)]
 }
 
@@ -263,6 +264,7 @@ func TestMoveSlots(t *testing.T) {
 		firstServer  = 0
 		secondServer = 1
 	)
+	// The keys of the bucket use all slots (placement 0), or only 64 of them.
 	for _, placement := range []discovery.KeyPlacement{0, 64} {
 		t.Run(fmt.Sprint(placement), func(t *testing.T) {
 			t.Parallel()
@@ -351,6 +353,7 @@ type slotClient struct {
 func (c *slotClient) step(t *testing.T) {
 	c.n++
 	key := fmt.Sprintf("d%d/%d/k%d", c.r.IntN(40), c.id, c.r.IntN(8))
+	// Choose one of the three states of versioning.
 	versioning := cluster.Versioning(c.r.IntN(3))
 	if c.r.IntN(4) == 0 {
 		err := c.v.call(c.bucket, key, func(s *Server) error {
@@ -378,6 +381,7 @@ func (c *slotClient) step(t *testing.T) {
 			return err
 		})
 	} else {
+		// The object is on one of two object servers.
 		e.Content = c.v.sites[0].links.Make(uint64(1 + c.r.IntN(2)))
 		e.Size = 1
 		r.Entry = e
@@ -406,6 +410,7 @@ func (c *slotClient) check(t *testing.T) {
 			e, _, err = s.ReadEntry(ctxb, cluster.LookupRequest{Bucket: c.bucket, Key: key})
 			return err
 		})
+		// The empty ETag in c.want says that the client has deleted the key.
 		gone := errors.Is(err, fault.NotFound) || e.DeleteMarker
 		if etag == "" && !gone {
 			t.Errorf("%q has ETag %q, %v, want it deleted", key, e.ETag, err)
@@ -683,6 +688,7 @@ func TestCollectorLeavesClosedSlots(t *testing.T) {
 	if n := queueLength(t, a); err != nil || n != 1 {
 		t.Errorf("%d entries are in the garbage queue, %v; want 1", n, err)
 	}
+	// Stop losing messages, and let the move end.
 	open.Store(true)
 	v.move(t, firstServer, everySlot)
 }
@@ -834,6 +840,7 @@ func TestLeavingServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("marked", true)
+	// MarkName has raised the volume's epoch by one, and DropName needs the present epoch.
 	if err := discovery.DropName(fsys, v.ID, added[0], v.Epoch+1); err != nil {
 		t.Fatal(err)
 	}
@@ -869,7 +876,8 @@ func TestTwoSources(t *testing.T) {
 	b := v.servers[1].Load()
 	id := cluster.MoveID{Generation: 1, Number: 1}
 	// The test plays both sources. Each offers a slot, sends one entry, and cancels its move.
-	// Server a only provides the entries.
+	// Server a only provides the entries, and nameB+1 is the id of a third server that does not
+	// exist.
 	for i, from := range []cluster.ServiceID{nameA, nameB + 1} {
 		key := fmt.Sprintf("dir%d/k", i)
 		put(t, v.sites[0], a, bucket, key, cluster.Unversioned)

@@ -60,6 +60,7 @@ func TestSlowReads(t *testing.T) {
 					t.Error(err)
 				}
 			})
+			// Storing the bytes takes a random time between a quarter of storeTime and all of it.
 			time.Sleep(storeTime/4 + time.Duration(rng.Int64N(int64(storeTime*3/4))))
 			guard.Wait()
 			if _, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket, Entry: e}); err != nil {
@@ -92,6 +93,8 @@ func TestSlowReads(t *testing.T) {
 			work.Wait()
 			reads = fs.Seen(faultfs.OpRead) - reads
 			t.Logf("%s: %d PUTs, %d reads", delay, n, reads)
+			// The comparison means something only if many PUTs have had to read, and a checkpoint
+			// has run.
 			if made := s.Stats().Store.Checkpoints - checkpoints; int(reads) < n/2 || made == 0 {
 				t.Errorf("%d PUTs made %d reads and %d checkpoints, so the test has tested little", n, reads, made)
 			}

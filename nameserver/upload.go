@@ -364,6 +364,7 @@ func (s *Server) endUpload(tx *store.Tx, usage *usageEditor, id cluster.UploadID
 	if err != nil {
 		return err
 	}
+	// Subtract one upload, and the bytes of its parts.
 	usage.upload(id, class, -1, -size)
 	tx.Delete(table.UploadKey(usage.bucket, usage.key, id))
 	const manyLinks = 0 // in place of an object server, for an entry that stands for many links

@@ -34,6 +34,7 @@ func TestLargestUpload(t *testing.T) {
 	st.opts.LogBytes = 0
 	st.opts.GarbageDelay = time.Hour
 	s := st.mustOpen(t, noCleanStop)
+	// The key is as long as possible, and consists of bytes that need escaping in store keys.
 	key := strings.Repeat("\x00", cluster.MaxKeyBytes)
 	id := cluster.NewUploadID()
 	if err := s.CreateUpload(ctxb, bucket, cluster.Upload{ID: id, Key: key, Initiated: when}); err != nil {
@@ -45,6 +46,7 @@ func TestLargestUpload(t *testing.T) {
 			Value: bytes.Repeat([]byte{1}, table.MaxChecksumBytes)}}
 	for i := range n {
 		p.Number = i + 1
+		// Spread the parts over three object servers.
 		p.Content = st.links.Make(uint64(1 + i%3))
 		g := cluster.Guard{Bucket: bucket, Key: key, Content: p.Content, Timeout: time.Hour}
 		if err := s.Guard(ctxb, g); err != nil {
@@ -202,6 +204,7 @@ func TestCreateFromTooManyPieces(t *testing.T) {
 	r := cluster.CreateEntryRequest{Bucket: 1, Entry: cluster.Entry{Key: key, Modified: when, ETag: "e"}}
 	var parts []cluster.Part
 	var links []cluster.Link
+	// The entry has nine parts of 1000 pieces, each piece with a guard.
 	for i := range int32(9) {
 		p := cluster.Part{Number: i + 1, Size: cluster.MinPartBytes, ETag: "e", Modified: when}
 		p.SetObjects(newPieces(1000, p.Size))

@@ -89,6 +89,7 @@ func (u *usageRow) advance(now int64) {
 	// figures up to its end.
 	if hour := now / hourMs; hour > u.changed/hourMs {
 		begin := hour * hourMs
+		// The two fields are the peak, and the area in byte-hours.
 		u.last = hourUse{bytes, float64(bytes)}
 		if hour == u.changed/hourMs+1 {
 			u.last = hourUse{u.hour.peak, u.hour.area + areaOf(bytes, begin-u.changed)}
@@ -161,6 +162,7 @@ func (u *usageRow) decode(b []byte) error {
 		d.Fail()
 	}
 	u.changed = int64(d.Number())
+	// Each hour has its peak, and then its area in byte-hours.
 	u.hour = hourUse{d.Number(), math.Float64frombits(d.U64())}
 	u.last = hourUse{d.Number(), math.Float64frombits(d.U64())}
 	// The classes must ascend, so next is the lowest class that may follow.

@@ -39,6 +39,8 @@ func (c *closings) note(key []byte, row *usageRow, now int64) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// c.hours is a ring with one element for each recent hour. Clear the element if it still
+	// belongs to an earlier hour.
 	h := &c.hours[hour%closedHours]
 	if h.before != hour {
 		*h = closedRows{before: hour, rows: map[string]cluster.Closing{}}

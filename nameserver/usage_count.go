@@ -53,6 +53,8 @@ func decodeUsageState(b []byte) (st usageState, err error) {
 	if len(b) < usageStateFixedBytes || b[0] != table.FormatUsageState {
 		return st, fault.Undecodable("the state of the counters", b, table.FormatUsageState)
 	}
+	// After the format byte, the generation has 8 bytes and the placement has 2. Any further bytes
+	// are the store key at which the recount continues.
 	st.generation = binary.LittleEndian.Uint64(b[1:])
 	st.placement = discovery.KeyPlacement(binary.LittleEndian.Uint16(b[9:]))
 	if len(b) > usageStateFixedBytes {
@@ -101,6 +103,8 @@ func (s *Server) openUsage(tx *store.Tx) error {
 
 // resetUsage marks the counters as incomplete, so that usageJob counts all names again.
 func (s *Server) resetUsage(tx *store.Tx) error {
+	// Give the recount a new number. A number other than 0 in counting says that a recount is
+	// running.
 	s.usage.counting.Store(s.usage.resets.Add(1))
 	st, err := getUsageState(tx)
 	st.next = countStart
@@ -111,6 +115,7 @@ func (s *Server) resetUsage(tx *store.Tx) error {
 // countAgain resets the counters in a transaction of its own, and wakes usageJob to rebuild them.
 func (s *Server) countAgain(ctx context.Context) error {
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
+		// Let the engine accept this batch even if the file system is full.
 		tx.Frees()
 		return s.resetUsage(tx)
 	})
@@ -156,6 +161,7 @@ func (s *Server) usageJob() worker.Job {
 			logged = time.Now()
 			s.log.Info("counting what buckets use")
 		}
+		// Rest in proportion to the time that the step has taken.
 		return indexRest * time.Since(now), nil
 	}
 	return worker.Job{Name: "usage-count", Wake: s.usage.wake, Run: step,
@@ -199,6 +205,7 @@ func (s *Server) countSome(ctx context.Context, rows int) (done bool, err error)
 	}
 	reset := s.usage.counting.Load() // identifies the recount that this step belongs to
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
+		// Let the engine accept this batch even if the file system is full.
 		tx.Frees()
 		st, err := getUsageState(tx)
 		done = st.complete()
@@ -316,6 +323,7 @@ func (c *countStep) entry(k, v []byte) (skip []byte, parts int, err error) {
 	// The entry is a version or an upload.
 	row := c.row(bucket, key)
 	if k[0] != table.TagUpload {
+		// A damaged version is not counted. A version in the table of heads is a current one.
 		if e, err := rawVersion(k[0], v); err == nil {
 			row.addVersion(e, k[0] == table.TagHead, 1)
 		}

@@ -193,6 +193,7 @@ func TestCountWhileNamesChange(t *testing.T) {
 		for range 30 {
 			request()
 		}
+		// Count again in steps of one to six rows, with up to three requests after each step.
 		rows := 1 + r.IntN(6)
 		if err := resetUsage(s); err != nil {
 			t.Fatal(err)

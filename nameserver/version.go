@@ -154,6 +154,7 @@ func (k *keyEditor) removeNoncurrentNull() error {
 	if k.head.Null.IsZero() {
 		return nil
 	}
+	// The argument false asks for the version by its id, which the head records.
 	old, _, err := k.find(k.head.Null, false)
 	if err != nil {
 		return err
@@ -161,6 +162,7 @@ func (k *keyEditor) removeNoncurrentNull() error {
 	if old == nil {
 		return fault.New(fault.Corrupt, "key %q refers to version %s, which does not exist", k.key, k.head.Null)
 	}
+	// The argument false says that a retention in governance mode may not be bypassed.
 	if err := k.checkRemoval(old, false); err != nil {
 		return err
 	}
@@ -215,6 +217,7 @@ func (k *keyEditor) remove(e table.RawEntry, current bool) error {
 
 	// Remove the current version. If it was the only one, the key disappears.
 	k.discard(e)
+	// Subtract one current version from the usage counters.
 	k.usage.version(e, true, -1)
 	next, err := k.newestBefore(e.Version())
 	if err != nil {
@@ -251,6 +254,8 @@ func (k *keyEditor) remove(e table.RawEntry, current bool) error {
 // leaves a tombstone in the memtable. From the first version, every further deletion would walk
 // over all these tombstones.
 func (k *keyEditor) newestBefore(v cluster.VersionID) (table.RawEntry, error) {
+	// Versions are sorted newest first, so the older ones begin just after the store key of v.
+	// Appending a zero byte gives the first possible key after it.
 	after := append(table.VersionKey(k.bucket, k.key, v), 0)
 	it := k.tx.Iter(after, table.Successor(table.NameKey(table.TagVersion, k.bucket, k.key, 0)))
 	defer it.Close()
@@ -273,6 +278,7 @@ func (k *keyEditor) checkRemoval(e table.RawEntry, bypass bool) error {
 	if e.DeleteMarker() {
 		return nil
 	}
+	// Only the attributes are needed, so the entry is decoded without its key.
 	full, err := table.DecodeEntry(e, "", table.DetailAll)
 	if err != nil {
 		return err

@@ -120,6 +120,8 @@ func (k *keyEditor) importedVersion(ms int64) (cluster.VersionID, error) {
 		return cluster.VersionID{}, fault.New(fault.Invalid, "an imported version cannot be of %s",
 			table.FromMillis(ms))
 	}
+	// The sequence has the time in its high bits, and a number within the millisecond in its low
+	// bits.
 	first := uint64(ms) << importNumberBits
 	newest := k.head.Entry
 	if newest == nil {

@@ -136,7 +136,8 @@ func (k *keyEditor) putBehind(e, current *cluster.Entry) (err error) {
 	// for lifecycle rules, the replica has been noncurrent since this time
 	r.Hidden = current.Modified
 	ms := table.Millis(r.Time)
-	// If the current version has an id of generation 0 too, the replica's id must be lower.
+	// If the current version has an id of generation 0 too, the replica's id must be lower. Such an
+	// id has its time, in milliseconds, in the high bits of the sequence.
 	if current.Version.Generation == 0 {
 		ms = min(ms, int64(current.Version.Sequence>>importNumberBits)-1)
 	}
@@ -231,6 +232,8 @@ func isReplicated(notes []cluster.Note) bool {
 func stampUpdate(e *cluster.Entry, set []cluster.Attribute, now time.Time) (
 	stamped []cluster.Attribute, outdated bool) {
 	i := slices.IndexFunc(set, func(a cluster.Attribute) bool { return replicaorder.IsStamped(a.ID) })
+	// A change needs no stamp if it has none of these attributes, or if the version has no
+	// replication status.
 	if i < 0 || cluster.GetAttribute(e.Attrs, cluster.AttrReplica) == nil {
 		return set, false
 	}

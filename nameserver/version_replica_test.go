@@ -195,6 +195,7 @@ func TestLateReplicaInALargeTree(t *testing.T) {
 	var others []string
 	// In the tree, these keys separate the bucket's usage counters from the replica's key.
 	for i := range 2000 {
+		// Each key has about 1000 bytes, and sorts before the replica's key "k".
 		key := fmt.Sprintf("a%01000d", i)
 		r.create(cluster.Entry{Key: key, ETag: "other", Modified: r.clock.Now()})
 		others = append(others, key)

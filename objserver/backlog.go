@@ -31,6 +31,8 @@ func (b *backlog) hasRoom() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.ageLocked()
+	// The bytes under way may be minBacklog, and in addition what the mount transfers in
+	// backlogTime at its measured rate.
 	return float64(b.underWay) < minBacklog+b.rate*backlogTime.Seconds()
 }
 
@@ -47,6 +49,7 @@ func (b *backlog) end(bytes int) {
 	defer b.mu.Unlock()
 	b.ageLocked()
 	b.underWay -= bytes
+	// b.rate is a moving average in bytes per second, over about the time rateMemory.
 	b.rate += float64(bytes) / rateMemory.Seconds()
 }
 

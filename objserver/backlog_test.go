@@ -16,8 +16,8 @@ func TestNarrowMount(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "uploads 72 MiB")
 	synctest.Test(t, func(t *testing.T) {
-		// Each read or write holds link as a lock for 100 ms. With pieces of 1 MiB, that makes 10
-		// MiB/s.
+		// Each read or write holds the channel "link" as a lock for 100 ms. With pieces of 1 MiB,
+		// that makes 10 MiB/s. The rule's Delay of 1 ns only keeps the rule from failing the call.
 		link := make(chan struct{}, 1)
 		longest := time.Duration(0)
 		opts := testOptions(faultfs.New(newFS(t), 1, faultfs.Rule{

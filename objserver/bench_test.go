@@ -99,6 +99,7 @@ func BenchmarkRead(b *testing.B) {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
 			s := diskServer(b)
 			var ids []cluster.ObjectID
+			// Create 1000 objects, or as many as fit into 256 MiB.
 			for i := range min(1000, 256<<20/size) {
 				ids = append(ids, create(b, s, content(i, size)))
 			}

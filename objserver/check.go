@@ -231,6 +231,7 @@ func (c *checker) checkObjects(ctx context.Context) error {
 	err = c.eachObject(ctx, func(key, value []byte) error {
 		switch len(key) {
 		case objectKeyBytes:
+			// The key has the prefix of object records in its first byte, and then the object's id.
 			return c.checkObject(cluster.ObjectID(key[1:]), value, pending)
 		case continuationKeyBytes:
 			continuations.Add(1)
@@ -300,6 +301,7 @@ func (c *checker) decode(id cluster.ObjectID, value []byte) (o objectRecord, lis
 	}
 	o = objectRecord{id, h, [][]byte{inline}}
 	if n := h.continuations(); n > 0 {
+		// The last two arguments are the numbers of the first and the last continuation to read.
 		o.extentData, err = loadContinuations(c.sn, id, 0, n-1)
 		if err != nil {
 			return o, nil, err
@@ -499,6 +501,7 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 				CRCs: binary.LittleEndian.AppendUint32(nil, h.CRC)})
 			continue
 		}
+		// The argument of beforeRead is not used.
 		if err := beforeRead(0); err != nil {
 			return false, err
 		}
@@ -537,6 +540,7 @@ func (c *checker) examineSuspects(ctx context.Context) error {
 			if len(key) != objectKeyBytes { // a continuation is read together with its object record
 				return nil
 			}
+			// The key has the prefix of object records in its first byte, and then the object's id.
 			o, list, err := c.decode(cluster.ObjectID(key[1:]), value)
 			if err != nil {
 				return nil //nolint:nilerr // checkObject has reported it

@@ -270,7 +270,8 @@ func (c *blockChecker) checkHeaders(ctx context.Context, blocks []scrubbedBlock,
 		return err
 	}
 	for i, b := range blocks {
-		// If a header differs, verifyHeader reads it again and describes the damage.
+		// If a header differs, verifyHeader reads it again and describes the damage. b.object is
+		// the index in errs of the block's object, and b.i is the block's number in that object.
 		if want := expectedHeader(b.record, b.i, b.extent); errs[b.object] == nil && headers[i] != want {
 			errs[b.object] = c.s.verifyHeader(b.record, b.extent, want)
 		}
@@ -289,6 +290,7 @@ func (c *blockChecker) checkGaps(ctx context.Context, blocks []scrubbedBlock, er
 	if err != nil {
 		return err
 	}
+	// Each gap is an index in blocks. Skip the blocks of objects that have an error already.
 	for _, i := range gaps {
 		if b := blocks[i]; errs[b.object] == nil {
 			errs[b.object] = c.scrubBlock(ctx, b.record, b.i, b.extent)

@@ -254,6 +254,8 @@ func (s *Server) rangeCRC(ctx context.Context, loc *location, length int64) (crc
 		if err != nil {
 			return 0, err
 		}
+		// p describes one chunk. p.take of its p.length bytes are in the range, after the first
+		// p.skip.
 		sum := binary.LittleEndian.Uint32(p.crcs)
 		if p.take < p.length { // the range has only a part of this chunk, so read that part
 			if err := s.interrupted(ctx); err != nil {
@@ -334,6 +336,7 @@ func removeClone(tx putter, batch *regionBatch, id cluster.ObjectID, o origin) (
 	// If blocks of a deleted origin become free, load its whole record for their addresses.
 	record := objectRecord{o.Object, h, [][]byte{inline}}
 	var list []extent
+	// A count of 0 means that no clone needs the block any more.
 	frees := h.Sharing == isDeleted && slices.Contains(c.needs[first:end], 0)
 	if frees {
 		record, _, err = loadRecord(tx, o.Object)

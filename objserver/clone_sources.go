@@ -70,6 +70,7 @@ func decodeSources(v []byte) (all []formerSource, err error) {
 	if len(v) == 0 {
 		return nil, nil
 	}
+	// A valid length is that of whole sources, plus 1 for the version byte.
 	if v[0] != sourcesVersion || len(v)%sourceBytes != 1 {
 		return nil, fault.Undecodable("the sources record", v, sourcesVersion)
 	}

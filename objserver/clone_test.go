@@ -236,6 +236,8 @@ func TestDeleteCloneInDamagedTree(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// The pages of the tree are in the files tree-*. Damage one page at a time, in a new copy
+		// of the file system.
 		for page := int64(0); strings.HasPrefix(name, "tree-") && page*pageBytes < info.Size; page++ {
 			damaged := fs.CrashClone(memfs.Everything)
 			flip(t, damaged, dir+"/"+name, page*pageBytes+100)
@@ -250,6 +252,7 @@ func TestDeleteCloneInDamagedTree(t *testing.T) {
 // TestCloneChecks damages the records of clones. Check must find that.
 func TestCloneChecks(t *testing.T) {
 	t.Parallel()
+	// Each function damages the records in one way. It gets the origin, and one of its two clones.
 	for name, damage := range map[string]func(tx putter, from, id cluster.ObjectID){
 		"one clone too few": func(tx putter, from, _ cluster.ObjectID) {
 			tx.Put(appendClonesKey(nil, from), (&clones{total: 1, needs: []uint32{1, 1}}).encode())

@@ -380,6 +380,8 @@ func TestReadErrors(t *testing.T) {
 // Owner.Fail.
 func TestFailedSync(t *testing.T) {
 	t.Parallel()
+	// The cases are: a sync that fails although it took effect, a sync that fails without effect,
+	// and a write that fails.
 	for _, rule := range []faultfs.Rule{
 		{Ops: faultfs.OpDatasync, Name: "pool-*", Count: 1, Land: faultfs.Whole},
 		{Ops: faultfs.OpDatasync, Name: "pool-*", Count: 1},

@@ -59,6 +59,7 @@ func (c *Client) BackupSince(ctx context.Context, base [backupIDBytes]byte, w io
 // backup downloads a backup to w. base is the id of the backup to continue, or nil for a full one.
 func (c *Client) backup(ctx context.Context, base []byte, w io.Writer) error {
 	const unknownSize = -1
+	// The last argument is the buffer for a reply, and none is needed.
 	if _, err := c.rpc.Download(ctx, wire.OpBackup, base, w, unknownSize, nil); err != nil {
 		return fmt.Errorf("%s: %w", wire.OpName(wire.OpBackup), err)
 	}

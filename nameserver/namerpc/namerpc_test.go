@@ -192,6 +192,7 @@ func (c *counting) run(t *testing.T, w int, stop <-chan struct{}) {
 			return
 		default:
 		}
+		// The records of the writers 0, 1 and 2 have the prefixes /a/, /b/ and /c/.
 		name := fmt.Sprintf("/%c/%08d", 'a'+w, i)
 		if err := c.ns.ApplyRecords(context.Background(),
 			[]cluster.RecordChange{{Name: name, Value: bytes.Repeat([]byte{byte(i)}, 100)}}); err != nil {
@@ -290,6 +291,8 @@ func TestLiveBackup(t *testing.T) {
 					w, got[w], b.before[w], b.after[w])
 			}
 		}
+		// Each writer sends its record number i only after the previous writer's was acknowledged.
+		// So no writer may have more records than the previous one.
 		if got[1] > got[0] || got[2] > got[1] {
 			t.Errorf("backup %d: %v: a record is there without one that was acknowledged before it was sent", n, got)
 		}

@@ -48,6 +48,8 @@ func (d *doubt) noteKey(key []byte) {
 
 // noteRange records that the read has asked for the keys in [lo, hi).
 func (d *doubt) noteRange(lo, hi []byte) {
+	// d.keys is sorted, so the range has a key in doubt if the first key at or after lo is below
+	// hi.
 	first, _ := slices.BinarySearchFunc(d.keys, lo, bytes.Compare)
 	if first < len(d.keys) && bytes.Compare(d.keys[first], hi) < 0 {
 		d.touched = true

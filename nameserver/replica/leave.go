@@ -36,6 +36,7 @@ func (m *Member) Leave(ctx context.Context) {
 		m.log.Debug("the partner does not expect the stop", "term", s.term, logkey.Error, err)
 		return
 	}
+	// Stay a moment longer, for messages that are still on their way.
 	_ = pause.For(ctx, m.opts.Patience/stayFor) // ignore a cancelled wait: the member stops in either case
 }
 

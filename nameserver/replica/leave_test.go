@@ -83,6 +83,7 @@ func TestReturnDelaysNobody(t *testing.T) {
 // TestLeaveKeepsTerm stops and restarts members while no request comes. The term must go on, so
 // that both copies stay valid.
 func TestLeaveKeepsTerm(t *testing.T) {
+	// Each case lists the sides that stop, and then start again, in that order.
 	for _, order := range [][]int{{0}, {1}, {0, 1}, {1, 0}} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, p *pair) {

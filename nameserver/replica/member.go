@@ -204,6 +204,7 @@ func (m *Member) jobName(what string) string {
 // setState makes a state durable, and only then makes it this member's current state.
 func (m *Member) setState(s state) error {
 	err := m.opts.Update(context.WithoutCancel(m.run), func(tx *store.Tx) error {
+		// Let the engine accept this batch even if the file system is full.
 		tx.Frees()
 		tx.Put(m.opts.State, s.encode())
 		return nil
@@ -498,6 +499,8 @@ func (m *Member) maintenanceJob() worker.Job {
 			}
 			last = now
 			err := m.logFailure(m.maintainOnce(&c, now))
+			// The next round begins at the next multiple of step. Subtract the time that this round
+			// has taken.
 			return untilMultiple(now, step) - time.Since(now), err
 		}}
 }

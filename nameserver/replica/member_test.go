@@ -689,8 +689,9 @@ func TestTermOfFormerProcess(t *testing.T) {
 						time.Sleep(4 * failoverTimeout)
 					}
 
-					// End the term on the mount in the name of one side. The members find that out
-					// at their start, or else with their next periodic check.
+					// End the term on the mount in the name of one side. Side 0 is the home of the
+					// records. The members find that out at their start, or else with their next
+					// periodic check.
 					if won, err := home.terms.end(before.term, side == 0); err != nil || !won {
 						t.Fatalf("the term was not ended: %v, %v", won, err)
 					}

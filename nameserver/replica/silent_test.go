@@ -43,6 +43,7 @@ func onCephFS(t *testing.T, run func(t *testing.T, p *pair, mounts [2]*cephlike.
 // reads.
 func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 	t.Parallel()
+	// The index of a name is the number of the side that has this role.
 	for lost, name := range []string{"primary", "backup"} {
 		t.Run(name, func(t *testing.T) {
 			onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
@@ -97,6 +98,7 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 // it again at once, and not only with the next regular run of capabilityJob.
 func TestReadsGoOnRightAfterANewTerm(t *testing.T) {
 	t.Parallel()
+	// The index of a name is the number of that side.
 	for lost, name := range []string{"home", "partner"} {
 		// Try several moments within the interval of capabilityJob.
 		for phase := time.Duration(0); phase < capabilityEvery*failoverTimeout; phase += failoverTimeout / 2 {
@@ -164,6 +166,7 @@ func losePrimaryDuring(p *pair, primaryMount *cephlike.Mount, entries ...cluster
 // The backup cannot know whether the change took effect, so it must refuse to read the counter.
 func TestBackupDoesNotShowAChangeInDoubt(t *testing.T) {
 	onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
+		// An entry without a value deletes its key.
 		backup := losePrimaryDuring(p, mounts[0], cluster.ReplicaEntry{Key: key})
 		if n, err := backup.get(t.Context()); !errors.Is(err, fault.Elsewhere) {
 			t.Errorf("a read returns %d, %v; want fault.Elsewhere", n, err)
@@ -224,6 +227,7 @@ func TestBackupShowsTheRecordsBesideAChangeInDoubt(t *testing.T) {
 // Although the two cannot reach each other, the thawed side must not answer with its old records.
 func TestFrozenMemberFindsTheEndOfItsTerm(t *testing.T) {
 	t.Parallel()
+	// The index of a name is the number of the side that has this role.
 	for frozen, name := range []string{"primary", "backup"} {
 		t.Run(name, func(t *testing.T) {
 			onCephFS(t, func(t *testing.T, p *pair, _ [2]*cephlike.Mount) {

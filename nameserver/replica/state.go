@@ -54,6 +54,7 @@ func decodeState(b []byte) (s state, err error) {
 		return s, fault.Undecodable("replica: the state", b, stateFormat)
 	}
 	s.role = role(b[1])
+	// After the format and the role, which have one byte each, come three numbers of 8 bytes.
 	for i, v := range [...]*uint64{&s.term, &s.seq, &s.nonce} {
 		*v = binary.LittleEndian.Uint64(b[2+8*i:])
 	}

@@ -29,6 +29,7 @@ func (v View) Iter(lo, hi []byte) Iter {
 	if v.doubt != nil {
 		v.doubt.noteRange(lo, hi)
 	}
+	// The second field is the length of the prefix, which the iterator strips from its keys.
 	return Iter{v.sn.Iter(join(v.prefix, lo), join(v.prefix, hi)), len(v.prefix)}
 }
 
@@ -123,6 +124,7 @@ func (v View) entries(lo, hi []byte, limit int) (list []cluster.ReplicaEntry, en
 	it := v.Iter(lo, hi)
 	defer it.Close()
 	for size := 0; it.Next(); {
+		// Copy the value so that an empty one is not nil, which would mean a deletion.
 		e := cluster.ReplicaEntry{Key: bytes.Clone(it.Key()), Value: append([]byte{}, it.Value()...)}
 		list = append(list, e)
 		size += len(e.Key) + len(e.Value)
