@@ -77,6 +77,8 @@ func (m *Migration) prepareACL(ctx context.Context, bucket string) error {
 	// target while the objects are copied.
 	block, err := m.From.get(ctx, bucket, blockName)
 	if err == nil {
+		// forExisting keeps only the flags that disable existing grants. The other flags would make
+		// the target refuse the grants that are copied later.
 		err = m.To.putIfAbsent(ctx, bucket, blockName, forExisting(block))
 	}
 	if err != nil && !s3client.IsForbidden(err) {
@@ -107,6 +109,7 @@ func (m *Migration) prepareACL(ctx context.Context, bucket string) error {
 	}
 	_, _, err = m.To.send(ctx, request{method: http.MethodPut, bucket: bucket, query: url.Values{"acl": {""}},
 		header: http.Header{"X-Amz-Acl": {name}}}, nil, nil)
+	// codeOf is empty unless the error is a refusal by the target.
 	if codeOf(err) != "" {
 		m.find(Finding{Bucket: bucket, What: "ACL", Reason: "the target refuses " + name + ": " + err.Error()})
 		return nil

@@ -45,6 +45,8 @@ func adaptLifecycle(root *element) {
 		removeUnset(rule)
 	}
 	adaptFilters(root)
+	// Remove MinIO's two actions from each rule. Drop a rule only if that removal has left it
+	// without an action.
 	root.Children = slices.DeleteFunc(root.Children, func(rule *element) bool {
 		removed := rule.remove("DelMarkerExpiration")
 		// An Expiration that had nothing but ExpiredObjectAllVersions is removed as a whole.
@@ -151,6 +153,7 @@ func hasAction(rule *element) bool {
 // leaves out a Filter that is empty.
 func adaptFilters(root *element) {
 	rules := slices.DeleteFunc(slices.Clone(root.Children), func(e *element) bool { return e.XMLName.Local != "Rule" })
+	// Give each rule a Filter, unless all rules have only a Prefix.
 	lifecycle.GiveFiltersTo(rules, func(rule *element) (prefix, filter bool) {
 		return rule.child("Prefix") != nil, rule.child("Filter") != nil
 	}, withFilter)

@@ -181,6 +181,7 @@ func (c *Client) Highest() uint64 { return c.highest.Load() }
 // occupy waits for one of the MaxConns permits of queue, which is c.slots or c.small. A free permit
 // goes to the user who has the fewest. The errors of occupy are marked NotExecuted.
 func (c *Client) occupy(ctx context.Context, queue *fair.Queue) (p fair.Permit, err error) {
+	// All calls enter the queue as the same kind, fair.Reads, whether they read or write.
 	if err := p.Enter(ctx, queue, fair.Sender{User: fair.UserOf(ctx)}, fair.Reads); err != nil {
 		return p, refusal{
 			fault.Wrap(fault.Unavailable, cmp.Or(context.Cause(ctx), err), "rpc: wait for a connection to %s",

@@ -26,6 +26,8 @@ func TestGoldenHeader(t *testing.T) {
 	h := header{kind: typeRequest, flags: flagBody, code: 28, length: 300, request: 0xabc, generation: 7}
 	var b [headerBytes]byte
 	h.put(&b)
+	// The first piece has the magic, the version, the type, the flags and a reserved byte. The
+	// other pieces are the code, the length, the checksum, the request id and the generation.
 	const want = "4f5201030100" + "1c00" + "2c010000" + "2d3bda43" + "bc0a000000000000" + "0700000000000000"
 	if got := hex.EncodeToString(b[:]); got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -55,8 +57,11 @@ func TestDocumented(t *testing.T) {
 	}
 	for _, m := range regexp.MustCompile(`(?m)^\tflag(\w+) += 1 << (\d)`).FindAllSubmatch(source, -1) {
 		name := strings.ToLower(strings.Replace(string(m[1]), "CRC", " CRC", 1))
+		// m[2] is the single digit of the shift, so the first column gets the flag's value.
 		want[fmt.Sprintf("| %d | %s |", 1<<(m[2][0]-'0'), name)] = true
 	}
+	// Make sure that the patterns have found all constants. The types are numbered from 1 to
+	// lastType, and each flag is one bit of knownFlags.
 	if len(want) != int(lastType)+bits.OnesCount8(knownFlags) {
 		t.Fatalf("found %d types and flags in frame.go: %v", len(want), want)
 	}
@@ -106,6 +111,7 @@ func FuzzHeader(f *testing.F) {
 
 // FuzzError checks that decodeError keeps the kind of an error, whatever its payload is.
 func FuzzError(f *testing.F) {
+	// The number 7 is fault.Corrupt.
 	f.Add(uint16(7), appendError(nil, &fault.Corruption{File: "f", Offset: 3, What: "w", Want: "x", Got: "y"}))
 	f.Fuzz(func(t *testing.T, kind uint16, b []byte) {
 		if err := decodeError(fault.Kind(kind), b); fault.KindOf(err) != fault.Kind(kind) {
@@ -200,6 +206,8 @@ func TestBadFrames(t *testing.T) {
 		{"4 GiB", true, encoded(header{kind: typeRequest, length: 1<<32 - 1}, nil), false, fault.Invalid},
 		{"unknown type", true, encoded(header{kind: lastType + 1}, nil), false, fault.Invalid},
 		{"type 0", true, encoded(header{}, nil), false, fault.Invalid},
+		// In a header, byte 5 is reserved for more flags, byte 2 is the version, and byte 20 lies
+		// in the request id.
 		{"unknown flag", true, encoded(header{kind: typePing}, func(b []byte) { b[5] = 1 }), false, fault.Invalid},
 		{"unknown version", true, encoded(header{kind: typePing}, func(b []byte) { b[2] = 2 }), false, fault.Invalid},
 		{"damaged", true, encoded(header{kind: typePing}, func(b []byte) { b[20] ^= 1 }), false, fault.Invalid},

@@ -741,7 +741,8 @@ func TestSlowPeers(t *testing.T) {
 			}
 			close(stop)
 		}()
-		// The writer blocks until the server has given up.
+		// Ask for 1 GiB in writes of 1 MiB. The writer blocks until the server has given up. The
+		// size -1 means that the size is not known.
 		_, err := c.Download(t.Context(), opSend, fmt.Appendf(nil, "%d %d", 1<<30, 1<<20),
 			writerFunc(func(p []byte) (int, error) {
 				<-stop

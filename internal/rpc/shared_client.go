@@ -333,6 +333,7 @@ func (sc *sharedConn) cancel(s *sharedCall) {
 	go func() {
 		first := sc.out.begin()
 		sc.out.add(h, nil, nil)
+		// Ignore the error, because a failed write closes the connection.
 		_ = sc.out.end(first)
 	}()
 }

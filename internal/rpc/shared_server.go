@@ -113,6 +113,8 @@ func (c *serverConn) serveShared(ctx context.Context) error {
 // interrupts a read by setting a deadline.
 func (s *sharedServer) buffer(n uint32) error {
 	for again := false; ; again = true {
+		// readRest sets the read deadline unless n bytes are buffered. It reads only the length
+		// from its header argument.
 		s.readRest(header{length: n}, s.s.opts.IOTimeout)
 		_, err := s.br.Peek(int(n))
 		if err == nil || again || !timedOut(err) {
@@ -281,5 +283,6 @@ func (s *sharedServer) refuse(number, requestID uint64, why error) {
 	first := s.out.begin()
 	s.out.add(header{kind: typeError, flags: flagRefused, code: uint16(fault.KindOf(why)), request: requestID,
 		generation: number}, nil, appendError(nil, why))
+	// Ignore the error, because a failed write closes the connection.
 	_ = s.out.end(first)
 }

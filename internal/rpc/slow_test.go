@@ -21,6 +21,8 @@ type stalledBody struct {
 	release <-chan struct{}
 }
 
+// Read returns the first half of 1 MiB, waits until b.release is closed, and then returns the
+// second half. It leaves the bytes in p as they are.
 func (b *stalledBody) Read(p []byte) (int, error) {
 	const size = 1 << 20
 	const half = size / 2

@@ -35,6 +35,8 @@ func (p *pipes) Accept() (net.Conn, error) {
 	}
 }
 
+// dial connects to the network in memory. It waits until Accept takes the other end of the
+// connection.
 func (p *pipes) dial(context.Context, string) (net.Conn, error) {
 	client, server := net.Pipe()
 	select {
@@ -113,6 +115,7 @@ func TestAwaitUploads(t *testing.T) {
 						time.Sleep(u.begins)
 						first := io.LimitReader(zeroReader{}, dataBytes) // a whole message, so that the call begins
 						body := io.MultiReader(first, lateEnd(u.takes))
+						// The size -1 means that the size of the body is not known.
 						if _, err := client().Upload(t.Context(), opSum, nil, body, -1, nil); err != nil {
 							t.Error(err)
 						}
@@ -145,6 +148,8 @@ func TestCutCallsAreUnavailable(t *testing.T) {
 			return fault.Wrap(fault.Internal, ctx.Err(), "interrupted")
 		})
 		var calls sync.WaitGroup
+		// run starts a call in the background, and returns when that call is blocked. The call must
+		// end with a broken connection.
 		run := func(name string, call func() ([]byte, error)) {
 			calls.Go(func() {
 				if _, err := call(); fault.KindOf(err) != fault.Unavailable || errors.Is(err, context.Canceled) {
@@ -156,6 +161,8 @@ func TestCutCallsAreUnavailable(t *testing.T) {
 		for range 50 {
 			c := client()
 			ctx := t.Context()
+			// The first call of a client gets its own connection. The second runs beside the first,
+			// and so uses the shared connection.
 			run("call", func() ([]byte, error) { return c.Call(ctx, opWait, nil, nil) })
 			run("shared call", func() ([]byte, error) { return c.Call(ctx, opWait, nil, nil) })
 			run("download", func() ([]byte, error) { return c.DownloadPart(ctx, opSend, nil, io.Discard, -1, nil) })

@@ -34,6 +34,7 @@ func TestTLS(t *testing.T) {
 		t.Errorf("upload: got %q, %v", got, err)
 	}
 	var n counter
+	// Download 3,000,000 bytes in writes of 1 MiB. The size -1 means that the size is not known.
 	if _, err := c.Download(t.Context(), opSend, []byte("3000000 1048576"), &n, -1, nil); err != nil || n != 3000000 {
 		t.Errorf("download: got %d, %v", n, err)
 	}
@@ -226,6 +227,8 @@ type fullListener struct {
 	calls int
 }
 
+// Accept accepts connections, except in its second call. That call waits until l.full is closed,
+// and then fails as if the process had too many open files.
 func (l *fullListener) Accept() (net.Conn, error) {
 	l.calls++
 	if l.calls == 2 {

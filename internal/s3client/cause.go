@@ -60,6 +60,8 @@ func (e *Refusal) Cause() Cause {
 	}
 	full := fullCode.MatchString(e.Code) || fullMessage.MatchString(message)
 	reads := e.Method == http.MethodGet || e.Method == http.MethodHead
+	// Another region in the reply counts as the cause only for a status up to 403, such as a
+	// redirect or a bad request.
 	namesOtherRegion := e.Region != "" && e.Region != e.signedFor && e.Status <= http.StatusForbidden
 	blamesRegion := e.Code == "AuthorizationHeaderMalformed" && strings.Contains(e.Message, "region")
 	switch {

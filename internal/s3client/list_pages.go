@@ -128,6 +128,8 @@ func (p *Pager) request(ctx context.Context, query url.Values) (*versionsDocumen
 	if err := p.get(ctx, query, &doc); err != nil {
 		return nil, err
 	}
+	// Refuse a document that is no listing, or that lists objects where versions were requested, or
+	// the reverse.
 	switch root := doc.XMLName.Local; {
 	case !listingRoot.MatchString(root), query.Has("versions") != doc.hasVersions():
 		return nil, fault.Wrap(fault.Corrupt, ErrOtherReply, "%s answers with %q", p.server, root)

@@ -109,6 +109,7 @@ func Undisguised(text string) string {
 	// Each part but the first begins with the two hex digits of an escaped byte.
 	parts := strings.Split(text, string(Disguise))
 	for i := 1; i < len(parts); i++ {
+		// Replace the two digits with their byte. The part can be empty, and then so is b.
 		if b, err := hex.DecodeString(parts[i][:min(2, len(parts[i]))]); err == nil {
 			parts[i] = string(b) + parts[i][2*len(b):]
 		}

@@ -150,6 +150,7 @@ func onOrOff(text string) (int64, error) {
 
 // notNegative parses a whole number that is not negative and fits into an int64.
 func notNegative(text string) (int64, error) {
+	// Parse the text as unsigned first, only to get the error for a negative number.
 	if _, err := parse.Whole[uint64](text); err != nil {
 		return 0, err
 	}
@@ -249,6 +250,7 @@ func checkDomain(domain string) error {
 	switch base, wildcard := strings.CutPrefix(domain, "*."); {
 	case wildcard:
 		return fault.New(fault.Invalid, "%q has a wildcard; write only the part after the bucket, %q", domain, base)
+	// The words true and false are valid host names, but here they are probably a mistake.
 	case !hostName.MatchString(domain) || isBoolean(domain):
 		return fault.New(fault.Invalid, "%q is not a domain; write one such as s3.example.com, without a scheme or a "+
 			"port, and an international one in its form xn--", domain)

@@ -96,6 +96,8 @@ func TestOpenRefuses(t *testing.T) {
 		to             string
 		source, target fsbackend.FS
 	}{
+		// o.Source has the record of the move to /new, and o.Target is marked as the copy of that
+		// move.
 		"another destination":       {"/other", o.Source, memfs.New()},
 		"a directory with files":    {"/new", memfs.New(), used},
 		"the copy of another store": {"/new", memfs.New(), o.Target},

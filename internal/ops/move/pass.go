@@ -222,6 +222,8 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 
 // leavesOut reports whether a file of the old store is not to be copied.
 func (p *pass) leavesOut(name string) bool {
+	// The files that record the redundancy of the originals are copied only if the copy gets the
+	// same redundancy.
 	if matches(name, attributeFiles) {
 		return p.SetAttributes == nil
 	}

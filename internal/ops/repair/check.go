@@ -47,6 +47,7 @@ func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progre
 	o.RepairLog = func(id cluster.ServiceID) objserver.RepairLog { return logs[id] }
 
 	err = withVolume(ctx, &counted, o, func(o fsck.Options) error {
+		// Remove the saved states of interrupted checks, because repairs make their findings stale.
 		forgetChecks(e, o.Volume.ID)
 		s, err := fsck.Run(ctx, o, found)
 		if err != nil {

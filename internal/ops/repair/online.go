@@ -77,6 +77,7 @@ func CheckRunning(ctx context.Context, e *daemon.Env, o fsck.OnlineOptions, rest
 	}
 	s, err := fsck.RunOnline(ctx, o, st, found)
 	if err != nil {
+		// Step is 0 if the check has not begun, and then there is no progress to save.
 		if st.Step > 0 && file.save(st) {
 			note("the check is not finished. Run the same command again to continue it")
 		}

@@ -226,6 +226,7 @@ func TestTwoOperators(t *testing.T) {
 		// rollout must neither forget nor skip that host.
 		must.Succeed(t, discovery.PublishHeartbeat(c.fs,
 			discovery.Heartbeat{Host: 2, Boot: 1, Seq: 2, Hostname: "host2", Leaving: true, Wall: time.Now().UTC()}))
+		// The new agent of host2 sends its first heartbeat while the second rollout waits.
 		time.AfterFunc(restartTime/2, func() { c.hosts[1].beat(3) })
 		second := c.rollout("bob@host2")
 		second.Hosts = []string{"host3", "host2"}

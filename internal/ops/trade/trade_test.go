@@ -81,6 +81,7 @@ func TestDue(t *testing.T) {
 			t.Errorf("%s: due is %v", step.name, due)
 		}
 		if due {
+			// The server of the other host always stays empty.
 			p.Choose(step.own, Sizes{3: 0}, oneClass)
 		}
 	}

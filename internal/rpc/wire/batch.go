@@ -47,6 +47,7 @@ var batches = sync.Pool{New: func() any { return new([cluster.MaxBatchBytes]byte
 
 // ReadObjects implements cluster.BatchReader.
 func (s ObjectServer) ReadObjects(ctx context.Context, objects []cluster.SizedObject, p []byte) (int, error) {
+	// The buffer begins with p[:0] and gets at most len(p) bytes, so the download fills p in place.
 	w := &exactWriter{w: bytes.NewBuffer(p[:0]), left: int64(len(p))}
 	request := encode(nil, &objects, readObjects.request)
 	if _, err := s.To.Download(ctx, readObjects.code, request, w, w.left, nil); err != nil {

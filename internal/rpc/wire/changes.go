@@ -23,6 +23,7 @@ func notes(c *codec, v *[]cluster.Note) {
 	}
 }
 
+// change encodes or decodes a cluster.Change.
 func change(c *codec, v *cluster.Change) {
 	version(c, &v.ID)
 	u8(c, &v.Kind)

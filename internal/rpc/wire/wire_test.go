@@ -154,6 +154,7 @@ func fill(r *rand.Rand, v reflect.Value, full bool, message string) {
 		v.SetInt(x)
 	default: // unsigned integers
 		bits := v.Type().Bits()
+		// Keep only as many random bits as the type has.
 		v.SetUint(r.Uint64() >> (64 - bits))
 	}
 }
@@ -318,11 +319,15 @@ func TestMalformed(t *testing.T) {
 		name string
 		err  error
 	}{
+		// A list or a string begins with its length as a varint. The first three lengths are 2^30,
+		// 2^64-1, and 1 in two bytes.
 		{"huge length", errorOf(decode([]byte{0x80, 0x80, 0x80, 0x80, 4}, objectIDs))},
 		{"length of 2^63", errorOf(decode(append(bytes.Repeat([]byte{0xff}, 9), 1), objectIDs))},
 		{"length with needless bytes", errorOf(decode(append([]byte{0x81, 0}, oneID...), objectIDs))},
 		{"string beyond the end", errorOf(decode([]byte{5, 'a'}, (*codec).string))},
 		{"bool of 2", errorOf(decode([]byte{2}, (*codec).bool))},
+		// The flags of an entry follow its version id of 16 bytes, and use only the four lowest
+		// bits.
 		{"unknown bits", errorOf(decode(append(oneID, bytes.Repeat([]byte{0xf8}, 200)...), entry))},
 		{"no bytes", errorOf(decode(nil, entry))},
 	} {

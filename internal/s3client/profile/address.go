@@ -69,6 +69,8 @@ func (l locator) locate(ctx context.Context, bucket, region string) (url.URL, er
 	return url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimSuffix(u.Path, "/") + "/" + bucket}, nil
 }
 
+// atAmazon returns the URL of a bucket at Amazon S3. The bucket's name goes into the host name if
+// it can be part of one, and otherwise into the path.
 func (l locator) atAmazon(ctx context.Context, bucket, region string) (url.URL, error) {
 	if !hostLabel.MatchString(region) {
 		return url.URL{}, ruleError("Invalid region: region was not a valid DNS name.")

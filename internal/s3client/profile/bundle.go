@@ -44,6 +44,7 @@ func readBundle(ofProfile string) (Bundle, error) {
 	return b, nil
 }
 
+// readCertificates returns the content of a PEM file, and fails unless the file has a certificate.
 func readCertificates(path string) ([]byte, error) {
 	name, err := parse.Path(path)
 	if err != nil {

@@ -131,6 +131,7 @@ func (f *files) read(chosen, usual string, optional bool) error {
 // package, which limits their sizes.
 func (f *files) load(ctx context.Context, named string) (aws.Config, error) {
 	return config.LoadDefaultConfig(ctx, config.WithSharedConfigProfile(named), config.WithLogger(logging.Nop{}),
+		// f.forSDK has the configuration file first, and the credentials file second.
 		config.WithSharedConfigFiles(f.forSDK[:1]), config.WithSharedCredentialsFiles(f.forSDK[1:]),
 		config.WithHTTPClient(awshttp.NewBuildableClient()), f.withBundle,
 		config.WithWebIdentityRoleCredentialOptions(func(o *stscreds.WebIdentityRoleOptions) {
@@ -190,12 +191,15 @@ func (f *files) examine(name, text string) string {
 		if m := sectionLine.FindStringSubmatch(line); m != nil {
 			inProfile = m[1] == f.profile
 		}
+		// The group of bundleLine is the value. Cut a comment off the value, and remove the quotes.
 		if m := bundleLine.FindStringSubmatch(line); inProfile && m != nil {
 			f.caBundle = strings.Trim(comment.Split(m[1], 2)[0], " \t\"'")
 		}
 		if inProfile && endpointLine.MatchString(line) {
 			f.endpoint = where
 		}
+		// In a match of secretLine, m[1] is the name with its = or :, and m[2] is the rest of the
+		// line without leading spaces.
 		m := secretLine.FindStringSubmatch(line)
 		if m == nil {
 			continue

@@ -73,6 +73,8 @@ func describe(t *testing.T, name string) string {
 // part have mistakes, whose errors must not contain the secret key "hush".
 func TestFilesAsPeopleSaveThem(t *testing.T) {
 	const want = "http://127.0.0.1:1/files/k eu-1 id hush."
+	// The function "with" returns the usual profile after replacements. Its arguments are pairs of
+	// an old and a new text.
 	with := func(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(usual) }
 	wide, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\uFEFF"+with("\n", "\r\n"))))
 	for name, tc := range map[string]struct{ config, credentials, want string }{
@@ -83,16 +85,17 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"UTF-16":          {string(wide), "", want},
 		"CRLF":            {with("\n", "\r\n"), "", want},
 		"comments":        {with("\n", " # why\n"), "", want},
-		"quotes":          {with("= ", `= "`, "]\n", "]\n", "\n", "\"\n"), "", want},
-		"indented":        {with("\n", "\n  "), "", want},
-		"settings of s3":  {with(server, "s3 =\n  max_concurrent_requests = 2\n"+server), "", want},
-		"services":        {with(server, "services = s\n") + "[services s]\ns3 =\n  " + server, "", want},
-		"slash":           {with(":1", ":1/"), "", want},
-		"path":            {with(":1", ":1/s3/"), "", ":1/s3/files/k "},
-		"# in a secret":   {with("hush", "a#b;c$d"), "", " a#b;c$d."},
-		"# first":         {with("hush", "#a;b"), "", " #a;b."},
-		"Amazon":          {with(server, ""), "", "https://files.s3.eu-1.amazonaws.com/k "},
-		"China":           {with(server, "", "eu-1", "cn-north-1"), "", "//files.s3.cn-north-1.amazonaws.com.cn/k "},
+		// Put each value in quotes. The second pair keeps a quote out of the section's header.
+		"quotes":         {with("= ", `= "`, "]\n", "]\n", "\n", "\"\n"), "", want},
+		"indented":       {with("\n", "\n  "), "", want},
+		"settings of s3": {with(server, "s3 =\n  max_concurrent_requests = 2\n"+server), "", want},
+		"services":       {with(server, "services = s\n") + "[services s]\ns3 =\n  " + server, "", want},
+		"slash":          {with(":1", ":1/"), "", want},
+		"path":           {with(":1", ":1/s3/"), "", ":1/s3/files/k "},
+		"# in a secret":  {with("hush", "a#b;c$d"), "", " a#b;c$d."},
+		"# first":        {with("hush", "#a;b"), "", " #a;b."},
+		"Amazon":         {with(server, ""), "", "https://files.s3.eu-1.amazonaws.com/k "},
+		"China":          {with(server, "", "eu-1", "cn-north-1"), "", "//files.s3.cn-north-1.amazonaws.com.cn/k "},
 		"FIPS, dual stack": {with(server, "use_fips_endpoint = true\nuse_dualstack_endpoint = true\n"), "",
 			"https://files.s3-fips.dualstack.eu-1.amazonaws.com/k "},
 		"process": {with(keys, `credential_process = echo '{"Version":1,"AccessKeyId":"id","SecretAccessKey":"hush"}'`),
@@ -141,6 +144,7 @@ func TestNamedProfileComesFirst(t *testing.T) {
 // TestUnreadableFile checks that a configuration file which cannot be read is an error, because it
 // may have had an endpoint. It is no error if the environment has the keys and the endpoint.
 func TestUnreadableFile(t *testing.T) {
+	// The configuration file cannot be read, because its path names a directory.
 	setUp(t, "", "[vault]\n"+keys, "AWS_CONFIG_FILE="+t.TempDir(), "AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=b")
 	for _, name := range []string{"vault", ""} {
 		if got := describe(t, name); !strings.Contains(got, "is a directory") {
@@ -179,6 +183,7 @@ func TestCABundle(t *testing.T) {
 		t.Fatal(err)
 	}
 	config := head + keys + "endpoint_url = " + s.URL + "\n"
+	// Each case is an extra line for the profile, and the environment variables to set.
 	for line, variables := range map[string][]string{"ca_bundle = " + bundle: nil, "": {"AWS_CA_BUNDLE=" + bundle}} {
 		setUp(t, config+line, "", variables...)
 		p, err := Load(t.Context(), "vault")

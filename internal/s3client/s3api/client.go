@@ -125,6 +125,8 @@ func expectedSize(r *http.Request, response *http.Response) int64 {
 	if r.Method == http.MethodHead {
 		return 0
 	}
+	// bytes.Buffer.ReadFrom grows a buffer that has fewer than bytes.MinRead spare bytes.
+	// ContentLength is -1 if the length is unknown, which gives a small buffer.
 	return min(response.ContentLength, most) + bytes.MinRead
 }
 
@@ -177,6 +179,8 @@ func (c *Client) newRequest(ctx context.Context, q *request) (*http.Request, err
 	}
 	query := url.Values{}
 	maps.Copy(query, q.query)
+	// With the operation's name in x-id, the gateway can refuse a request that a missing parameter
+	// would turn into another operation.
 	if slices.Contains(namedInQuery, q.operation) {
 		query.Set("x-id", q.operation)
 	}

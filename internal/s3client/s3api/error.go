@@ -20,6 +20,8 @@ type Error struct {
 	Code, Message string
 }
 
+// refusal returns the error for a reply that has refused the request. If the reply has no error
+// document, the code is made from the status, such as NotFound for 404.
 func (q *request) refusal(status int, got reply) *Error {
 	var doc struct{ Code, Message string }
 	_ = s3client.Unmarshal(got.body, &doc) // without a document the status says enough

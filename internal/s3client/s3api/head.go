@@ -58,6 +58,7 @@ func (c *Client) HeadPart(ctx context.Context, o Object, number int32, h http.He
 	return c.head(ctx, o.request("HeadObject", http.MethodHead, h).withPart(number))
 }
 
+// head sends a request, and returns the object's properties from the headers of the reply.
 func (c *Client) head(ctx context.Context, q *request) (*Head, error) {
 	got, err := c.send(ctx, q)
 	if err != nil {
@@ -70,6 +71,7 @@ func (c *Client) head(ctx context.Context, q *request) (*Head, error) {
 	return head, nil
 }
 
+// parseHead reads the properties of an object from the headers of a reply.
 func parseHead(h http.Header) (*Head, error) {
 	get := func(name string) string { return strings.TrimSpace(h.Get(name)) }
 	size, err := strconv.ParseInt(get("Content-Length"), 10, 64)

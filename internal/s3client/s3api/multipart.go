@@ -75,6 +75,7 @@ func (c *Client) CompleteMultipartUpload(ctx context.Context, u Upload, parts []
 	}
 	q := u.request("CompleteMultipartUpload", http.MethodPost, h).withDocument(list.XMLRoot(), list)
 	q.checksum = false // S3 would take a checksum of the body for that of the object
+	// Decode the reply, so that a reply which has broken off does not count as a success.
 	return c.call(ctx, q, &confirmation{})
 }
 

@@ -16,6 +16,7 @@ type Object struct {
 	Version string `xml:"VersionId,omitempty"` // "" for the current version
 }
 
+// request returns a request for an operation on the object, with a copy of the headers in h.
 func (o Object) request(operation, method string, h http.Header) *request {
 	q := &request{operation: operation, method: method, bucket: o.Bucket, key: &o.Key,
 		query: Params("versionId", o.Version), header: http.Header{}}

@@ -39,6 +39,8 @@ func (c *Client) PresignUploadPart(ctx context.Context, u Upload, number int32, 
 	return c.presign(ctx, u.request("UploadPart", http.MethodPut, nil).withPart(number), lasts)
 }
 
+// presign returns a URL that carries the request and its signature, and that is valid for the
+// duration "lasts".
 func (c *Client) presign(ctx context.Context, q *request, lasts time.Duration) (string, error) {
 	q.query.Set("X-Amz-Expires", strconv.Itoa(int(lasts/time.Second)))
 	r, err := c.newRequest(ctx, q)

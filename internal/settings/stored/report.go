@@ -117,6 +117,7 @@ func reportNumbers(fsys fsbackend.FS, host cluster.HostID) (numbers []uint64, _ 
 	}
 	for _, name := range names {
 		digits, isReport := strings.CutPrefix(name, ReportPrefix)
+		// Accept only numbers of 63 bits, so that Publish can add 1 without an overflow.
 		if n, err := strconv.ParseUint(digits, 10, 63); isReport && err == nil {
 			numbers = append(numbers, n)
 		}

@@ -187,6 +187,7 @@ func TestLongValue(t *testing.T) {
 	t.Parallel()
 	long := "/" + strings.Repeat("ü", 400)
 	store := newStore(t, map[string]string{"backup-dir": long})
+	// Change another setting. The long value must survive that.
 	s, err := discovery.PutSettings(store.FS, discovery.Setting{Key: discovery.SettingSigV2, Value: "0"})
 	must.Succeed(t, err)
 	if got := s.ForHosts(); len(got) != 1 || got["backup-dir"] != long || len(s.All()) != len(discovery.KnownSettings) {

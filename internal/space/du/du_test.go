@@ -19,6 +19,7 @@ type flat struct {
 }
 
 func (f *flat) Stat(name string) (fsbackend.Info, error) {
+	// The empty name is the directory itself. Every other name is a file in that directory.
 	if name == "" {
 		return fsbackend.Info{Dir: true}, nil
 	}
@@ -26,6 +27,7 @@ func (f *flat) Stat(name string) (fsbackend.Info, error) {
 }
 
 func (f *flat) List(string) (names []string, err error) {
+	// The test locks f.hang to make a listing hang.
 	f.hang.Lock()
 	defer f.hang.Unlock()
 	for i := range f.files {

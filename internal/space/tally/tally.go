@@ -52,6 +52,8 @@ func (t *Tally[T]) Change(tx *store.Tx, change T) {
 	tx.OnAppend(func(lsn uint64) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
+		// c.early is not nil until the count has taken its snapshot. Only then is it known which
+		// changes the snapshot contains, so keep them by their LSN until then.
 		if c.early != nil {
 			c.early[lsn] = append(c.early[lsn], change)
 		} else {

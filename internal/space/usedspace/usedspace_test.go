@@ -27,6 +27,8 @@ func TestAddUpSpace(t *testing.T) {
 		objects     objects
 		sizes, note string
 	}{
+		// The sizes are those of current objects, old versions, uploads, trash, waiting to be freed
+		// and overhead. Holes and shared bytes follow only if there are any.
 		{"all answer", names{n, n}, objects{o, o}, "2000 400 68 100 134 14898 1600 -200", ""},
 		{"no names", nil, objects{o}, "unknown unknown unknown 50 unknown unknown 800 -100", ""},
 		{"no objects", names{n}, nil, "1000 200 unknown unknown unknown unknown", ""},
@@ -63,6 +65,7 @@ func TestSpaceNeedsEachServer(t *testing.T) {
 	t.Parallel()
 	for want, failure := range map[string]error{"runs an older release": fault.NotSupported,
 		"is still counting": fault.Busy, "does not answer": context.DeadlineExceeded} {
+		// Only the server with the id 1 fails. The printed form of that id ends in "01".
 		answers, err := askServers(t.Context(), "server", []cluster.ServiceID{0, 1, 2},
 			func(_ context.Context, id cluster.ServiceID) (int, error) { return 1, []error{nil, failure, nil}[id] })
 		if answers != nil || err == nil || !strings.Contains(err.Error(), "01 "+want) {

@@ -230,6 +230,7 @@ func (f *file) countWrite(p []byte, off int64) error {
 	// Each page gives up its old space, and gets new space.
 	for page := first; page < end; page++ {
 		fs.drop(in, page)
+		// The slice "written" is the part of p that falls into this page.
 		written := p[max(page*pageBytes-off, 0):min((page+1)*pageBytes-off, int64(len(p)))]
 		// A whole page of zeros takes no space.
 		if bytes.Count(written, []byte{0}) < pageBytes {
@@ -300,6 +301,7 @@ func (f *file) locked(do func()) {
 
 // Extents gives [fsbackend.WriteApart] control over the extents of the file.
 func (f *file) Extents() fsbackend.Extents {
+	// Only a file system that keeps whole extents and does not hide its type offers that control.
 	if !f.fs.opts.WholeExtents || f.fs.opts.Unnamed {
 		return nil
 	}

@@ -39,6 +39,8 @@ func check[T any](t *testing.T, read func(string) (T, error), cases map[string]s
 	}
 }
 
+// TestNumbers checks the parsers of numbers and booleans. Each map leads from an input to its
+// result. A value that begins with "!" is a part of the expected error.
 func TestNumbers(t *testing.T) {
 	t.Parallel()
 	check(t, Whole[int64], map[string]string{
@@ -80,6 +82,8 @@ func TestSizes(t *testing.T) {
 	}
 }
 
+// TestDurations checks how durations are read and printed. In the maps for reading, a value that
+// begins with "!" is a part of the expected error.
 func TestDurations(t *testing.T) {
 	t.Parallel()
 	check(t, Duration, map[string]string{
@@ -98,6 +102,8 @@ func TestDurations(t *testing.T) {
 	}
 }
 
+// TestTimes checks how Past and Future read times and durations. Each map leads from an input to
+// its result. A value that begins with "!" is a part of the expected error.
 func TestTimes(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 12, 26, 7, 0, 0, 0, time.FixedZone("", -5*3600))

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// TestRounding checks how each size is printed by DecimalSize, BinarySize and ColumnSize, in that
+// order.
 func TestRounding(t *testing.T) {
 	t.Parallel()
 	for bytes, want := range map[int64][3]string{

@@ -84,6 +84,7 @@ func TestParse(t *testing.T) {
 // compared with all others.
 func TestManyKeys(t *testing.T) {
 	t.Parallel()
+	// All keys are brought in by the merge key <<, and none of them is a known field.
 	root, err := Parse([]byte("<<:\n" + lines("  key%d: %d", 200_000)))
 	if err != nil {
 		t.Fatal(err)

@@ -48,6 +48,7 @@ func run(arguments []string) error {
 			return fmt.Errorf("release %s: %w", version, err)
 		}
 	}
+	// The package variable "meant" lists the differences from the releases that are intended.
 	if problems := check(today, releases, meant); len(problems) > 0 {
 		return errors.New(strings.Join(problems, "\n"))
 	}

@@ -127,6 +127,8 @@ func TestAliasedType(t *testing.T) {
 	releases := map[string]module{"0.2.0": compile(t, "\npackage m/store\n"+definitions+uses)}
 	moved := "\npackage m/internal/keys\n" + definitions + "\npackage m/store\nimport \"m/internal/keys\"\n" +
 		"type Key = keys.Key\ntype Kind = keys.Kind\nconst Plain = keys.Plain\n" + uses
+	// Each case replaces the text old with new in the moved source. want is a part of the reported
+	// problem, or "" for no problem.
 	for _, c := range []struct{ old, new, want string }{
 		{"(kind Kind)", "(other Kind)", ""},
 		{"Name string", "Name, Owner string", ""},
@@ -151,6 +153,8 @@ func TestRenamedType(t *testing.T) {
 	releases := map[string]module{"0.2.0": compile(t, source)}
 	renamed := strings.NewReplacer("type Server interface", "type Server = Service\ntype Service interface",
 		"core.Server", "core.Service").Replace(source)
+	// Each case replaces the text old with new in the renamed source. want is a part of the
+	// reported problem, or "" for no problem.
 	for _, c := range []struct{ old, new, want string }{
 		{"", "", ""},
 		{"type Server = Service\n", "", "Open: changed"},

@@ -108,6 +108,7 @@ func (s *site) render(p *page) ([]byte, error) {
 	// they are the header of nothing.
 	content := strings.NewReplacer("<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>",
 		"<th></th>", "<td></td>").Replace(body.String())
+	// Let a browser break long names in table cells, such as GetObject, before each inner capital.
 	content = cell.ReplaceAllStringFunc(content, func(text string) string {
 		return hump.ReplaceAllString(text, "$1<wbr>$2")
 	})
@@ -259,6 +260,7 @@ func writeSession(w util.BufWriter, code string) {
 		// Find out whether the next line still belongs to this command.
 		isCommandLine := promptText != "" || continued
 		if file := hereDocument.FindStringSubmatch(line); isCommandLine && file != nil {
+			// The group of hereDocument is the word that ends the here-document, such as END.
 			end = file[1] + "\n"
 		} else if line == end {
 			end = ""

@@ -139,6 +139,7 @@ func (s *site) content(source string) ([]byte, error) {
 		return text, err
 	}
 	dir := path.Dir(source)
+	// Glob fails only for a malformed pattern, and then finds no names.
 	names, _ := fs.Glob(s.dir, dir+"/*.md")
 	if len(names) == 0 {
 		return nil, err
@@ -201,6 +202,7 @@ func (s *site) readRow(start *page, row ast.Node) {
 			if n.Parent() == row.FirstChild() {
 				p.About = plain(row.LastChild(), start.text)
 			}
+			// A page without a description is a part of an earlier page.
 			p.Part = p.About == ""
 			g.Pages = append(g.Pages, p)
 		}

@@ -44,6 +44,7 @@ func (s *site) searchData() ([]byte, error) {
 		for n := p.root.FirstChild(); n != nil; n = n.NextSibling() {
 			h, ok := n.(*ast.Heading)
 			if ok && h.Level <= 3 {
+				// The fields are ID, Page, Heading, URL, Text, Code and Weight.
 				next := section{len(all), p.Label(), plain(h, p.text), p.out + "#" + idOf(h), "", "", weight}
 				if h.Level == 1 {
 					next.URL = p.out

@@ -16,6 +16,7 @@ import (
 
 func main() {
 	end := slices.Index(os.Args, "--")
+	// At least one platform must come before the "--", and at least one package after it.
 	if end < 2 || end == len(os.Args)-1 {
 		fmt.Fprintln(os.Stderr, "usage: typecheck GOOS/GOARCH... -- PACKAGES...")
 		os.Exit(2)
