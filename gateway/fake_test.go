@@ -30,6 +30,7 @@ type fakeCluster struct {
 
 	// A test can set these hooks. If a hook returns an error, the call fails with that error.
 	onRead   func(cluster.Link) error   // runs before each read of an object
+	onLookup func() error               // runs before each Lookup
 	onGuard  func() error               // runs before each Guard
 	onCreate func() error               // runs before each CreateEntry
 	refuse   map[cluster.ServiceID]bool // the object servers that are unavailable
@@ -334,6 +335,11 @@ func (n *fakeNames) ReadEntry(ctx context.Context, r cluster.LookupRequest) (clu
 func (n *fakeNames) Lookup(_ context.Context, r cluster.LookupRequest) (cluster.Entry, error) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
+	if n.c.onLookup != nil {
+		if err := n.c.onLookup(); err != nil {
+			return cluster.Entry{}, err
+		}
+	}
 	if n.c.sealed[r.Bucket] {
 		return cluster.Entry{}, fault.NoBucket
 	}

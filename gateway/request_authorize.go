@@ -138,7 +138,11 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 	if d.Rule == access.ImplicitDeny {
 		// Nothing allows the action itself, but an action of replication may be allowed in its
 		// place.
-		if replicate, ok := cond.replicationFor(a); ok {
+		replicate, ok := cond.replicationFor(a)
+		if cond.err != nil {
+			return decision{}, cond.err
+		}
+		if ok {
 			second, err := c.decide(t, replicate)
 			// The result depends on the stored object if either decision has read that object.
 			second.onObject = second.onObject || d.onObject

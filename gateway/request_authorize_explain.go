@@ -79,7 +79,8 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 
 	// Finish a decision that depends on the upload or the object, as the handler would.
 	r := c.accessRequest(&t, action)
-	r.Condition = c.conditionsOf(&t, action).values
+	cond := c.conditionsOf(&t, action)
+	r.Condition = cond.values
 	switch d.Effect {
 	case access.AskUpload:
 		return admin.Explanation{Rule: string(d.Rule), Reason: "only the user that started the upload may do it"}, nil
@@ -88,7 +89,10 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 			return admin.Explanation{}, fault.New(fault.Invalid, "%s is done to an object: name one, as in %s/KEY",
 				action.Name, bucket)
 		}
-		e := c.conditionsOf(&t, action).lookup()
+		e := cond.lookup()
+		if cond.err != nil {
+			return admin.Explanation{}, cond.err
+		}
 		if e.Key == "" { // the entry is zero if the object does not exist
 			return admin.Explanation{}, fault.New(fault.NotFound, "there is no object %q in bucket %s", key, bucket)
 		}
