@@ -255,7 +255,7 @@ func TestCloneChecks(t *testing.T) {
 	// Each function damages the records in one way. It gets the origin, and one of its two clones.
 	for name, damage := range map[string]func(tx putter, from, id cluster.ObjectID){
 		"one clone too few": func(tx putter, from, _ cluster.ObjectID) {
-			tx.Put(appendClonesKey(nil, from), (&clones{total: 1, needs: []uint32{1, 1}}).encode())
+			tx.Put(appendClonesKey(nil, from), (&clones{total: 1, needs: []uint32{1, 1, 1}}).encode())
 		},
 		"no clones record": func(tx putter, from, _ cluster.ObjectID) { tx.Delete(appendClonesKey(nil, from)) },
 		"no name":          func(tx putter, from, id cluster.ObjectID) { tx.Delete(appendCloneKey(nil, from, id)) },

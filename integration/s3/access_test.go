@@ -91,11 +91,12 @@ func TestServiceBucketHasNoName(t *testing.T) {
 				t.Errorf("%s %s shows %s", method, name, got.body)
 			}
 		}
-		// The reply for the virtual host is not checked. At the end, alice's record must be
-		// unchanged.
-		s.do(ask{method: "GET", target: "/",
-			host: strings.Trim(strings.ReplaceAll(name, "/", "."), ".") + "." + domain})
-		got := s.do(ask{method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: " + name}})
+		virtualHost := strings.Trim(strings.ReplaceAll(name, "/", "."), ".") + "." + domain
+		got := s.do(ask{method: "GET", target: "/", host: virtualHost})
+		if got.status >= 500 || strings.Contains(got.body, user+"</Key>") {
+			t.Errorf("GET of host %s: %d %s", virtualHost, got.status, got.body)
+		}
+		got = s.do(ask{method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: " + name}})
 		copiedFromOutside := got.status < 400 && !belowBox
 		if copiedFromOutside || got.status >= 500 {
 			t.Errorf("copy of %s: %d %s", name, got.status, got.body)

@@ -206,7 +206,7 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 					if got := s.state(bucket); got != old && got != done && !in.partly {
 						t.Errorf("killed at step %d, after it: %v: got\n%s\nwant\n%s\nor\n%s", n, after, got, old, done)
 					}
-					s.checkUsable(in, bucket)
+					s.checkUsable(bucket)
 					again := s.do(in.ask(bucket, upload))
 					// checkUsable has written objects, so the bucket cannot be deleted again.
 					if in.name == "DeleteBucket" && again.status == 409 {
@@ -230,8 +230,8 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 }
 
 // checkUsable checks that every name server accepts writes in the bucket. If the bucket was
-// deleted, it first creates the bucket again. The argument "in" is not used, and may be nil.
-func (s *site) checkUsable(in *interrupted, bucket string) {
+// deleted, it first creates the bucket again.
+func (s *site) checkUsable(bucket string) {
 	s.t.Helper()
 	if a := s.do(ask{method: "HEAD", target: "/" + bucket}); a.status == 404 {
 		s.want(200, "", ask{method: "PUT", target: "/" + bucket})
@@ -384,7 +384,7 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 				got.code())
 		}
 	}
-	s.checkUsable(nil, in.bucket)
+	s.checkUsable(in.bucket)
 	return first, secondSteps.taken() >= in.m
 }
 
@@ -450,7 +450,7 @@ func TestFinishersRace(t *testing.T) {
 			if forced && begun && a.status != 404 {
 				t.Errorf("step %d: a forced deletion was not finished: %d", n, a.status)
 			}
-			s.checkUsable(nil, bucket)
+			s.checkUsable(bucket)
 		}
 	}
 }

@@ -322,7 +322,7 @@ func TestMalformed(t *testing.T) {
 		// A list or a string begins with its length as a varint. The first three lengths are 2^30,
 		// 2^64-1, and 1 in two bytes.
 		{"huge length", errorOf(decode([]byte{0x80, 0x80, 0x80, 0x80, 4}, objectIDs))},
-		{"length of 2^63", errorOf(decode(append(bytes.Repeat([]byte{0xff}, 9), 1), objectIDs))},
+		{"length of 2^64-1", errorOf(decode(append(bytes.Repeat([]byte{0xff}, 9), 1), objectIDs))},
 		{"length with needless bytes", errorOf(decode(append([]byte{0x81, 0}, oneID...), objectIDs))},
 		{"string beyond the end", errorOf(decode([]byte{5, 'a'}, (*codec).string))},
 		{"bool of 2", errorOf(decode([]byte{2}, (*codec).bool))},
