@@ -23,8 +23,8 @@ func defragOptions(fs *memfs.FS, generation uint64) Options {
 	return opts
 }
 
-// createSparse creates n objects and deletes most of them at random, so that every region keeps
-// some. It returns the remaining objects with the seeds of their content.
+// createSparse creates n objects and deletes most of them at random, so that the rest is spread
+// thinly over the regions. It returns the remaining objects with the seeds of their content.
 func createSparse(t testing.TB, s *Server, rng *rand.Rand, size, n int) map[cluster.ObjectID]int {
 	t.Helper()
 	left := map[cluster.ObjectID]int{}

@@ -84,9 +84,9 @@ func (f *cephFile) ReadAt(p []byte, off int64) (int, error) {
 			// A request that is not sequential ends the read-ahead.
 			f.ahead = 0
 			f.window = 0
+		} else if f.next >= f.ahead-f.window/2 {
 			// Half of the last read-ahead is consumed, so read ahead again, by twice as much but at
 			// most 16 MiB.
-		} else if f.next >= f.ahead-f.window/2 {
 			f.window = min(max(2*f.window, cephRequest), 16<<20)
 			f.ahead = max(f.ahead, f.next) + f.window
 			f.fetch(f.ahead-f.window, f.ahead)

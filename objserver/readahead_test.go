@@ -26,10 +26,10 @@ func TestReadAhead(t *testing.T) {
 	// Each range is an offset and a length.
 	ranges := [][2]int64{{0, size}, {1, size - 1}, {pools.ChunkBytes - 1, 3 << 20}, {4<<20 + 77, 5 << 20},
 		{0, pieceBytes}, {pieceBytes - 1, pieceBytes + 2}, {size - 1, 1}}
+	// The first case is the fast mount, with a delay of 1 ns.
 	for _, c := range []struct {
 		delay          time.Duration // how long each read of the mount takes
 		buffers, cache int64         // the number of big buffers, and of frames in the read cache
-		// The first case is the fast mount, with a delay of 1 ns.
 	}{{1, 48, 0}, {roundTrip, 48, 0}, {roundTrip, 2, 0}, {roundTrip, 48, 4}} {
 		synctest.Test(t, func(t *testing.T) {
 			disk := newFS(t)

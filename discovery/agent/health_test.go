@@ -47,7 +47,6 @@ func TestHealthOfLargeCluster(t *testing.T) {
 		for i := range 10 {
 			b := discovery.Heartbeat{Host: cluster.HostID(i + 1), Boot: 1, Seq: 1, Wall: time.Now()}
 			for _, ids := range [][]cluster.ServiceID{v.Names, v.Objects()} {
-				// Each of the two lists has n/2 servers, so a tenth of a list is n/20.
 				for _, id := range ids[i*n/20 : (i+1)*n/20] {
 					b.Running = append(b.Running, discovery.Running{Service: id, Condition: discovery.Active})
 				}

@@ -227,8 +227,8 @@ func byID(w *work, id string) cluster.LookupRequest {
 	q := cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key, Null: id == ""}
 	if v, err := cluster.ParseVersionID(id); err == nil {
 		q.Version = v
-		// An id in another form belongs to a version that was imported from another store.
 	} else if id != "" {
+		// An id in another form belongs to a version that was imported from another store.
 		q.Version = cluster.NoVersion
 		q.Imported = id
 	}

@@ -16,10 +16,10 @@ import (
 // another user.
 func TestCallsOfOtherUsers(t *testing.T) {
 	t.Parallel()
+	// A service accepts its own user, and root, whose id is 0.
 	for _, tc := range []struct {
 		peer, self int
 		want       bool
-		// A service accepts its own user, and root, whose id is 0.
 	}{{1000, 1000, true}, {0, 1000, true}, {0, 0, true}, {1001, 1000, false}, {1000, 0, false}} {
 		if got := mayCall(tc.peer, tc.self); got != tc.want {
 			t.Errorf("user %d calls a service of user %d: %v", tc.peer, tc.self, got)

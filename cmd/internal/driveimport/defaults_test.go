@@ -23,8 +23,6 @@ func (s *site) wantsExpiry(seconds int, note string) {
 	if got := settings.Number(discovery.SettingAbandonedUploads); got != seconds {
 		s.Errorf("the setting is %d, want %d", got, seconds)
 	}
-	// The report must also leave out MinIO's own name of the setting, and must list each of MinIO's
-	// other defaults once.
 	report := s.report()
 	if !strings.Contains(report, note) || strings.Contains(report, "abandoned uploads") != (note != "") ||
 		strings.Contains(report, "stale_uploads_expiry") {

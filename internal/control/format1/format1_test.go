@@ -121,8 +121,6 @@ func TestImpossibleContent(t *testing.T) {
 		name, old, new string
 		want           error
 	}{
-		// Each row has a golden file, the bytes to replace, their replacement, and the error. In a
-		// binary file, the magic (OSTORVOL, OUSR or OINT) is followed by the version.
 		{"volume", "OSTORVOL\x01", "OSTORVOL\x02", control.ErrVersion},
 		{"volume", "OSTORVOL\x01", "OSTORVOL\x00", control.ErrContent},
 		{"volume", "\x03\x00\x02\x00\x00\x10", "\x03\x00\x01\x00\x00\x10", control.ErrContent}, // one class too few

@@ -74,7 +74,6 @@ func DecodeReceipt(b []byte) (number uint64, r cluster.Receipt, err error) {
 	r.Found = b[1]&receiptFound != 0
 	r.DeleteMarker = b[1]&receiptDeleteMarker != 0
 	r.Null = b[1]&receiptNull != 0
-	// The version id follows the format, the flags and the 8 bytes of the ticket's number.
 	r.Version.Generation = binary.LittleEndian.Uint64(b[10:])
 	r.Version.Sequence = binary.LittleEndian.Uint64(b[18:])
 	// Any further bytes are a whole entry.
