@@ -51,7 +51,8 @@ func (s *Setup) checkOtherCluster() error {
 func (s *Setup) checkReplicaIsNeedless() error {
 	const giveUp = "If that whole cluster is lost, run ostor cluster leave --lost first"
 	// ReadState works on a temporary copy of the replica.
-	scratch, err := os.MkdirTemp(filepath.Split(replicaCopies))
+	parent, pattern := filepath.Split(replicaCopies)
+	scratch, err := os.MkdirTemp(parent, pattern)
 	if err != nil {
 		return err
 	}
@@ -63,15 +64,18 @@ func (s *Setup) checkReplicaIsNeedless() error {
 	case err != nil:
 		return refuse("cannot tell whether this host's former cluster needs the replica in %s (%v). %s",
 			daemon.ConfigurationDir, err, giveUp)
-	case slices.ContainsFunc(state.Volumes, func(v configuration.Volume) bool {
-		return v.Storage != state.Volumes[0].Storage
-	}):
+	case spanStorages(state.Volumes):
 		return refuse("this host's cluster has further file systems, which need its replica. To give the restored "+
 			"store back to that cluster, run ostor ctl init-storage -n %s -s %s --directory %s, and then ostor "+
 			"cluster join. %s", hostOf(s.replica.Address), cli.Quote(filepath.Dir(s.Dir)),
 			cli.Quote(filepath.Base(s.Dir)), giveUp)
 	}
 	return nil
+}
+
+// spanStorages reports whether the volumes are on more than one storage.
+func spanStorages(volumes []configuration.Volume) bool {
+	return slices.ContainsFunc(volumes, func(v configuration.Volume) bool { return v.Storage != volumes[0].Storage })
 }
 
 // planEndOfServe plans to disable ostor.service, which would share its directories with the agent.

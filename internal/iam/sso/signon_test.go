@@ -176,11 +176,15 @@ func TestUserinfo(t *testing.T) {
 	t.Parallel()
 	b := newWorld(t, rules).browser()
 	token := claims{"sub": "1", "azp": "ostor"}
-	// The first userinfo has a number where a boolean belongs. The second sign-in returns with the
-	// parameter iss, with which a provider may name itself. The empty arguments name no page to
-	// open afterwards.
-	b.expect(b.begin(answer{token: alice("writers"), info: claims{"email_verified": 7}}, ""), invalid)
-	b.expect(b.begin(answer{token: token, info: alice("writers")}, "")+"&iss="+b.idp.URL, welcome)
+	const noNextPage = ""
+
+	malformed := claims{"email_verified": 7} // a number where a boolean belongs
+	callback := b.begin(answer{token: alice("writers"), info: malformed}, noNextPage)
+	b.expect(callback, invalid)
+
+	// A provider may name itself in the parameter iss of its callback, as this one does.
+	callback = b.begin(answer{token: token, info: alice("writers")}, noNextPage)
+	b.expect(callback+"&iss="+b.idp.URL, welcome)
 }
 
 // TestSession checks where a sign-in leads, which pages its session can open, and that signing out
