@@ -8,17 +8,17 @@ import (
 )
 
 // acls stores a bucket and objects with canned ACLs and with grants to single users.
-func acls(c client) func() {
+func acls(c client) checkAfterUpgrade {
 	owner := c.newUser("owner")
 	guest := c.newUser("guest")
-	c = c.as(owner).create("X-Amz-Grant-Full-Control: id="+owner.id, "X-Amz-Grant-Write: id="+guest.id)
+	c = c.as(owner).createBucket("X-Amz-Grant-Full-Control: id="+owner.id, "X-Amz-Grant-Write: id="+guest.id)
 	c.put("private", "x")
 	c.put("public", "x", "X-Amz-Acl: public-read")
 	c.put("users", "x", "X-Amz-Acl: authenticated-read")
 	c.put("granted", "x")
 	c.put("granted?acl", "", "X-Amz-Grant-Read: id="+guest.id, "X-Amz-Grant-Read-Acp: id="+owner.id)
 	c.as(guest).put("of-guest", "x", "X-Amz-Acl: bucket-owner-read")
-	c.askAll("/", "", "?acl", "private?acl", "public?acl", "users?acl", "granted?acl", "of-guest")
+	c.askAll("/", bucketListing, "?acl", "private?acl", "public?acl", "users?acl", "granted?acl", "of-guest")
 	c.as(guest).askAll("granted", "users", "of-guest?acl")
 	c.as(guest).ask(403, "GET private")
 	c.as(guest).ask(403, "GET ")
@@ -37,11 +37,11 @@ func acls(c client) func() {
 
 // addressees stores ACLs with grants to an email address. After the upgrade, the ACLs must still
 // show that address to the account that named it.
-func addressees(c client) func() {
+func addressees(c client) checkAfterUpgrade {
 	owner := c.newUser("owner")
 	guest := c.newUser("guest")
 	grants := []string{"X-Amz-Grant-Full-Control: id=" + owner.id, "X-Amz-Grant-Read: emailAddress=" + guest.email}
-	c = c.as(owner).create(grants...)
+	c = c.as(owner).createBucket(grants...)
 	c.put("key", "x", grants...)
 	c.await(200, "GET ?acl", guest.email)
 	c.await(200, "GET key?acl", guest.email)
@@ -66,9 +66,9 @@ func (c client) setPolicy(statements ...string) {
 
 // policies stores a bucket policy with conditions and variables. After the upgrade, the policy must
 // still apply until it is deleted.
-func policies(c client) func() {
+func policies(c client) checkAfterUpgrade {
 	guest := c.as(c.newUser("guest"))
-	c.create().put("open/a", "x")
+	c.createBucket().put("open/a", "x")
 	c.put("open/secret", "x", "X-Amz-Tagging: level=secret")
 	c.put("closed", "x")
 
@@ -96,11 +96,11 @@ func policies(c client) func() {
 
 // ownership stores the settings besides ACLs and policies that control access to a bucket: object
 // ownership, the public access block, and Requester Pays.
-func ownership(c client) func() {
-	enforced := c.in("enforced").create("X-Amz-Object-Ownership: BucketOwnerEnforced")
+func ownership(c client) checkAfterUpgrade {
+	enforced := c.in("enforced").createBucket("X-Amz-Object-Ownership: BucketOwnerEnforced")
 	enforced.askAll("?ownershipControls")
 
-	blocked := c.in("blocked").create()
+	blocked := c.in("blocked").createBucket()
 	blocked.put("key", "x", "X-Amz-Acl: public-read")
 	blocked.put("?publicAccessBlock", "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls>"+
 		"<IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>")
@@ -108,7 +108,7 @@ func ownership(c client) func() {
 	blocked.anonymous().ask(403, "GET key")
 
 	guest := c.as(c.newUser("guest"))
-	c.create().put("key", "x", "X-Amz-Acl: authenticated-read")
+	c.createBucket().put("key", "x", "X-Amz-Acl: authenticated-read")
 	c.put("?requestPayment", "<RequestPaymentConfiguration><Payer>Requester</Payer></RequestPaymentConfiguration>")
 	c.askAll("?requestPayment")
 	guest.ask(403, "GET key")
@@ -126,9 +126,9 @@ func ownership(c client) func() {
 
 // cors stores a CORS configuration. After the upgrade, it must give the same answers to preflight
 // requests, and can be deleted.
-func cors(c client) func() {
+func cors(c client) checkAfterUpgrade {
 	const origin = "Origin: https://app.example.com"
-	c.create().put("?cors", "<CORSConfiguration><CORSRule><ID>app</ID><AllowedOrigin>https://*.example.com"+
+	c.createBucket().put("?cors", "<CORSConfiguration><CORSRule><ID>app</ID><AllowedOrigin>https://*.example.com"+
 		"</AllowedOrigin><AllowedMethod>GET</AllowedMethod><AllowedMethod>PUT</AllowedMethod><AllowedHeader>*"+
 		"</AllowedHeader><ExposeHeader>ETag</ExposeHeader><MaxAgeSeconds>77</MaxAgeSeconds></CORSRule>"+
 		"</CORSConfiguration>")
@@ -145,12 +145,13 @@ const websiteDomain = "web.test"
 
 // websites stores a website with an index, an error page and redirects. After the upgrade, it must
 // serve the old pages and a new one.
-func websites(c client) func() {
+func websites(c client) checkAfterUpgrade {
 	const public = "X-Amz-Acl: public-read"
-	c.create(public).put("?website", "<WebsiteConfiguration><IndexDocument><Suffix>index</Suffix></IndexDocument>"+
-		"<ErrorDocument><Key>error</Key></ErrorDocument><RoutingRules><RoutingRule><Condition><KeyPrefixEquals>old/"+
-		"</KeyPrefixEquals></Condition><Redirect><ReplaceKeyPrefixWith>new/</ReplaceKeyPrefixWith></Redirect>"+
-		"</RoutingRule></RoutingRules></WebsiteConfiguration>")
+	c.createBucket(public).put("?website",
+		"<WebsiteConfiguration><IndexDocument><Suffix>index</Suffix></IndexDocument>"+
+			"<ErrorDocument><Key>error</Key></ErrorDocument><RoutingRules><RoutingRule><Condition><KeyPrefixEquals>old/"+
+			"</KeyPrefixEquals></Condition><Redirect><ReplaceKeyPrefixWith>new/</ReplaceKeyPrefixWith></Redirect>"+
+			"</RoutingRule></RoutingRules></WebsiteConfiguration>")
 	c.put("index", "welcome", public)
 	c.put("error", "sorry", public)
 	c.put("moved", "", public, "X-Amz-Website-Redirect-Location: /index")
@@ -167,8 +168,8 @@ func websites(c client) func() {
 
 // configurations stores the small bucket configurations that have no test of their own in this
 // package, such as accelerate and metrics. The returned function changes them after the upgrade.
-func configurations(c client) func() {
-	c.create()
+func configurations(c client) checkAfterUpgrade {
+	c.createBucket()
 	documents := map[string]string{
 		"?abac":           "<AbacStatus><Status>Enabled</Status></AbacStatus>",
 		"?accelerate":     "<AccelerateConfiguration><Status>Enabled</Status></AccelerateConfiguration>",
@@ -195,8 +196,8 @@ func configurations(c client) func() {
 
 // largeSettings stores lifecycle rules and a website configuration that are too large to fit into
 // the name server's record of their bucket. After the upgrade, they can be replaced and deleted.
-func largeSettings(c client) func() {
-	c.create()
+func largeSettings(c client) checkAfterUpgrade {
+	c.createBucket()
 	// rules returns a lifecycle configuration with 1000 rules, whose ids begin with id.
 	rules := func(id string) string {
 		var all strings.Builder

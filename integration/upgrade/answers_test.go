@@ -76,8 +76,11 @@ func (c client) ask(status int, request string, header ...string) *question {
 		send: func() (reply, error) { return c.send(request, "", header...) }})
 }
 
+// bucketListing is the target of a GET that lists the client's bucket.
+const bucketListing = ""
+
 // askAll registers a GET of each target, whose reply must have the status 200, and must be the same
-// before and after the upgrade. The target "" lists the client's bucket.
+// before and after the upgrade.
 func (c client) askAll(targets ...string) {
 	for _, target := range targets {
 		c.ask(200, "GET "+target)

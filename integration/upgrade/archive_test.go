@@ -39,7 +39,7 @@ func backupsOfRelease(s *store) {
 	// The object in this bucket tells the backups apart. It differs in each of them, so it is left
 	// out of the answers that are compared.
 	c := s.client("changing").manager()
-	c = c.as(c.newUser("owner")).create()
+	c = c.as(c.newUser("owner")).createBucket()
 	version := func(name string) string { return content(name, 70_000) }
 
 	// The release makes two backups in each repository.
@@ -133,9 +133,9 @@ func (s *store) catalogs(archives []archive) facts {
 
 // restoredAs stores an encrypted object that a restore has copied into a bucket with another name.
 // The encryption envelope of that copy still names the original bucket.
-func restoredAs(c client) func() {
+func restoredAs(c client) checkAfterUpgrade {
 	body := content("restored", 100_000)
-	c = c.as(c.newUser("owner")).create()
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put("key", body, "X-Amz-Server-Side-Encryption: AES256")
 	a := archive{store: c.store, name: c.name()}
 	restored := c.in("copy")

@@ -79,8 +79,8 @@ func containsAll(text string, parts []string) bool {
 // events stores notification rules for two targets. The early target gets its events from the
 // release. The late target refuses them until after the upgrade, so today's programs must deliver
 // them.
-func events(c client) func() {
-	c.create()
+func events(c client) checkAfterUpgrade {
+	c.createBucket()
 	var rules string
 	for _, kind := range []string{"early", "late"} {
 		target := kind + "-" + c.name()
@@ -122,9 +122,9 @@ func events(c client) func() {
 
 // minioEvents stores a notification rule with an ARN in MinIO's form, and an undelivered event for
 // that rule.
-func minioEvents(c client) func() {
+func minioEvents(c client) checkAfterUpgrade {
 	target := "late-" + c.name()
-	c.create().put(api+"/targets/"+target, fmt.Sprintf(`{"url":"%s/%s"}`, c.store.receivers.webhook.URL, target))
+	c.createBucket().put(api+"/targets/"+target, fmt.Sprintf(`{"url":"%s/%s"}`, c.store.receivers.webhook.URL, target))
 	c.put("?notification", "<NotificationConfiguration><QueueConfiguration><Queue>arn:minio:sqs::"+target+
 		":webhook</Queue><Event>s3:ObjectCreated:*</Event></QueueConfiguration></NotificationConfiguration>")
 	c.put("key", content("event", 4321))
@@ -142,7 +142,7 @@ func minioEvents(c client) func() {
 // replication stores two replicated buckets. The replicas of the near bucket are complete, in the
 // same store. Those of the far bucket are pending, because their endpoint refuses writes until
 // after the upgrade.
-func replication(c client) func() {
+func replication(c client) checkAfterUpgrade {
 	c = c.as(c.newUser("owner"))
 	// replicate creates a bucket and its destination, sets up replication between them, and stores
 	// an object.
@@ -192,8 +192,8 @@ func replication(c client) func() {
 
 // lifecycle stores a lifecycle rule that expires objects at once, and rules that do not come due
 // during the test. In this store a lifecycle day lasts one second.
-func lifecycle(c client) func() {
-	c.create().put("?lifecycle", "<LifecycleConfiguration><Rule><ID>soon</ID><Status>Enabled</Status><Filter>"+
+func lifecycle(c client) checkAfterUpgrade {
+	c.createBucket().put("?lifecycle", "<LifecycleConfiguration><Rule><ID>soon</ID><Status>Enabled</Status><Filter>"+
 		"<Tag><Key>life</Key><Value>short</Value></Tag></Filter><Expiration><Days>1</Days></Expiration></Rule>"+
 		"<Rule><ID>late</ID><Status>Enabled</Status><Filter><And><Prefix>late</Prefix><ObjectSizeGreaterThan>1"+
 		"</ObjectSizeGreaterThan></And></Filter><Expiration><Days>30000</Days></Expiration>"+
@@ -205,7 +205,7 @@ func lifecycle(c client) func() {
 	c.put("tagged-later", "x")
 	c.put("expired", content("expired", 5000), "X-Amz-Tagging: life=short")
 	c.await(404, "HEAD expired", "")
-	c.askAll("?lifecycle", "", "late", c.begin("upload").target)
+	c.askAll("?lifecycle", bucketListing, "late", c.begin("upload").target)
 	return func() {
 		// The release's rule must also expire an object that gets its tag after the upgrade.
 		c.put("tagged-later?tagging", tagging("life", "short"))
@@ -247,7 +247,7 @@ func (c client) awaitReport(text string) (key string) {
 // reports creates a bucket whose policy lets an AWS service principal write to it, and returns a
 // client for that bucket.
 func (c client) reports(service string) client {
-	target := c.in("reports").create()
+	target := c.in("reports").createBucket()
 	target.setPolicy(`{"Effect":"Allow","Principal":{"Service":"` + service +
 		`"},"Action":"s3:PutObject","Resource":"BUCKET/*"}`)
 	return target
@@ -255,9 +255,9 @@ func (c client) reports(service string) client {
 
 // inventory stores an inventory configuration, and waits for its first report. After the upgrade, a
 // later report must list a new object.
-func inventory(c client) func() {
+func inventory(c client) checkAfterUpgrade {
 	target := c.reports("s3.amazonaws.com")
-	c.create().put("of-the-release", "x")
+	c.createBucket().put("of-the-release", "x")
 	c.do(204, "PUT ?inventory&id=all", "<InventoryConfiguration><Id>all</Id><IsEnabled>true</IsEnabled><Destination>"+
 		"<S3BucketDestination><Bucket>arn:aws:s3:::"+target.bucket+"</Bucket><Format>CSV</Format>"+
 		"</S3BucketDestination></Destination><Schedule><Frequency>Daily</Frequency></Schedule><IncludedObjectVersions>"+
@@ -273,9 +273,9 @@ func inventory(c client) func() {
 
 // bucketLogs enables the access log of a bucket, and waits for its first log object. After the
 // upgrade, that object must be unchanged, and new requests must be logged.
-func bucketLogs(c client) func() {
+func bucketLogs(c client) checkAfterUpgrade {
 	target := c.reports("logging.s3.amazonaws.com")
-	c.create().put("?logging", "<BucketLoggingStatus><LoggingEnabled><TargetBucket>"+target.bucket+
+	c.createBucket().put("?logging", "<BucketLoggingStatus><LoggingEnabled><TargetBucket>"+target.bucket+
 		"</TargetBucket><TargetPrefix>access/</TargetPrefix></LoggingEnabled></BucketLoggingStatus>")
 	c.put("of-the-release", "x")
 	log := target.awaitReport("of-the-release")

@@ -61,8 +61,8 @@ func (c client) in(suffix string) client {
 	return c
 }
 
-// create creates the client's bucket.
-func (c client) create(header ...string) client {
+// createBucket creates the client's bucket.
+func (c client) createBucket(header ...string) client {
 	c.Helper()
 	const bucketItself, noBody = "", ""
 	c.put(bucketItself, noBody, header...)
@@ -72,7 +72,7 @@ func (c client) create(header ...string) client {
 // versioned creates the client's bucket, and enables its versioning.
 func (c client) versioned() client {
 	c.Helper()
-	c.create().setVersioning("Enabled")
+	c.createBucket().setVersioning("Enabled")
 	return c
 }
 

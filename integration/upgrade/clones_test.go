@@ -24,7 +24,7 @@ func TestClonesOfReleases(t *testing.T) {
 
 		// Copy a clip out of a film, and delete the film. Its blocks stay, because the clip shares
 		// them.
-		c := s.client("clones").manager().create()
+		c := s.client("clones").manager().createBucket()
 		film := content("film", 4<<20)
 		clip := film[5 : 1<<20]
 		c.put("film", film)

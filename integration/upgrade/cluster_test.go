@@ -169,7 +169,7 @@ func killChildren(s *store, agent *rig.Service) {
 
 // configuration checks that today's programs can change the cluster configuration of the release,
 // with the password and the certificates that the release stored.
-func configuration(c client) func() {
+func configuration(c client) checkAfterUpgrade {
 	h := c.store.host.(*cluster)
 	// Until a replica of the configuration service is elected leader, it shows the configuration of
 	// its last snapshot. So repeat the command until its output matches.
@@ -185,10 +185,10 @@ func configuration(c client) func() {
 }
 
 // classes stores objects in a second storage class. A lifecycle rule moves one of them there.
-func classes(c client) func() {
+func classes(c client) checkAfterUpgrade {
 	const class = "X-Amz-Storage-Class: STANDARD_IA"
 	body := content("class", 9000)
-	c.create().put("put", body, class)
+	c.createBucket().put("put", body, class)
 	running := c.begin("upload", class)
 	running.add(1, body)
 
@@ -203,7 +203,7 @@ func classes(c client) func() {
 		c.delete("?lifecycle")
 		c.askAll("moved")
 	}
-	c.askAll("", "?uploads", "put")
+	c.askAll(bucketListing, "?uploads", "put")
 	return func() {
 		running.complete()
 		c.await(200, "HEAD upload", "STANDARD_IA")

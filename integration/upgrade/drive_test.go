@@ -35,7 +35,7 @@ func TestImportedDrive(t *testing.T) {
 		history := s.bucketOfDrive("history")
 		audit.delete("a.b") // a second import would bring this object back
 		audit.ask(404, "GET a.b")
-		audit.askAll("/", "", "?policy", "a", "a?tagging", "folder/", "dir/empty", "sse-s3.txt", "sse-kms")
+		audit.askAll("/", bucketListing, "?policy", "a", "a?tagging", "folder/", "dir/empty", "sse-s3.txt", "sse-kms")
 		audit.ask(206, "GET dir/parts.txt?partNumber=2")
 		audit.ask(200, "GET "+mc+"get-bucket-quota?bucket=audit", mcAgent)
 		audit.anonymous().askAll("dir/blocks")

@@ -7,6 +7,9 @@ import (
 	"testing"
 )
 
+// checkAfterUpgrade continues to use a feature with today's programs, once the store is upgraded.
+type checkAfterUpgrade func()
+
 // feature is a function of ostor that stores something, with the code that tests it across an
 // upgrade.
 type feature struct {
@@ -14,9 +17,8 @@ type feature struct {
 	since string // the first release that has the feature
 
 	// fill uses the feature with the programs of the release, and registers the requests whose
-	// replies must survive the upgrade. It returns a function that continues to use the feature
-	// with today's programs.
-	fill func(client) (goOn func())
+	// replies must survive the upgrade.
+	fill func(client) checkAfterUpgrade
 
 	// alone says that the feature affects the whole store. Its function fill then runs only in the
 	// first round, after those of the other features, and while none of them runs.
@@ -108,7 +110,7 @@ type part struct {
 	store      *store
 	feature    feature
 	round      round
-	goOn       func()
+	goOn       checkAfterUpgrade
 }
 
 func (p *part) name() string { return p.feature.name + "-" + string(p.round) }

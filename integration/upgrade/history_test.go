@@ -12,8 +12,8 @@ import (
 
 // history stores one hour of usage history, with the traffic up to the store's last stop. After the
 // upgrade, the history of a user must outlive their bucket.
-func history(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func history(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put("key", content("history", 4321))
 
 	// A helper program records the current hour in the usage history, without waiting for the hour

@@ -19,9 +19,9 @@ const (
 // iamUsers stores an IAM user with tags, keys, a group, an inline policy and a permissions
 // boundary. It also deletes a user. The returned function runs after the upgrade, and goes on using
 // these users.
-func iamUsers(c client) func() {
+func iamUsers(c client) checkAfterUpgrade {
 	const app = "&UserName=app"
-	c = c.as(c.newUser("owner")).create()
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put("key", "x")
 	boundary := c.iam(200, "CreatePolicy&PolicyName=objects&PolicyDocument="+allow("s3:*Object", "*")).element("Arn")
 	c.iam(200, "CreateUser&UserName=old&Tags.member.1.Key=team&Tags.member.1.Value=blue&PermissionsBoundary="+boundary)
@@ -64,8 +64,8 @@ func iamUsers(c client) func() {
 
 // iamPolicies stores a managed policy whose default version is not its newest, and attaches a
 // built-in policy to a user.
-func iamPolicies(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func iamPolicies(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 
 	// Version vN of the policy allows reading only the object vN. v2 becomes the default, and v4 is
 	// deleted.
@@ -107,9 +107,9 @@ func iamPolicies(c client) func() {
 // iamRoles stores a role that trusts a user, and gets temporary keys for that role. After the
 // upgrade, these keys must keep following the role's policies, and only the trusted user may assume
 // the role.
-func iamRoles(c client) func() {
+func iamRoles(c client) checkAfterUpgrade {
 	const role = "&RoleName=auditor"
-	c = c.as(c.newUser("owner")).create()
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put("key", "x")
 	trusted := c.iam(200, "CreateUser&UserName=trusted").element("Arn")
 	c.iam(200, "CreateUser&UserName=other")
@@ -138,8 +138,8 @@ func iamRoles(c client) func() {
 
 // sessionTags gets temporary keys with a session tag and a source identity. Their session token has
 // format version 2.
-func sessionTags(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func sessionTags(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put("blue/key", "x")
 	c.put("red/key", "x")
 	trusted := c.iam(200, "CreateUser&UserName=trusted").element("Arn")
@@ -172,8 +172,8 @@ func sessionTags(c client) func() {
 
 // endedSessions disables an access key and enables it again. The temporary keys that were requested
 // with it before must stay revoked, and those that are requested afterwards must work.
-func endedSessions(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func endedSessions(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put("key", "x")
 	c.iam(200, "CreateUser&UserName=app")
 	c.iam(200, "PutUserPolicy&UserName=app&PolicyName=read&PolicyDocument="+url.QueryEscape(readOnly))
@@ -203,8 +203,8 @@ func endedSessions(c client) func() {
 
 // iamProviders stores an OpenID provider and a role that trusts it, and exchanges an ID token for
 // temporary keys.
-func iamProviders(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func iamProviders(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	issuer := c.store.provider
 	arn := c.iam(200, "CreateOpenIDConnectProvider&Url="+issuer.URL+"&ClientIDList.member.1=app&Tags.member.1.Key=team"+
 		"&ThumbprintList.member.1="+strings.Repeat("ab", 20)).element("OpenIDConnectProviderArn")
@@ -244,8 +244,8 @@ func iamProviders(c client) func() {
 
 // principals stores a bucket policy that names an IAM user, and then renames that user. The policy
 // must go on applying to the renamed user, and not to a new user with the old name.
-func principals(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func principals(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put("key", "x")
 	arn := c.iam(200, "CreateUser&UserName=app").element("Arn")
 	c.setPolicy(`{"Effect":"Allow","Principal":{"AWS":"` + arn + `"},"Action":"s3:GetObject","Resource":"BUCKET/*"}`)
@@ -267,8 +267,8 @@ func principals(c client) func() {
 
 // minioAdmin stores what only MinIO's admin API can create: the original text of a policy that
 // ostor has translated, a disabled user and a disabled group.
-func minioAdmin(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func minioAdmin(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put("key", "x")
 	c.put(mc+"add-canned-policy?name=read", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
 		`"Action":["s3:GetObject","s3:ListBucket"],"Resource":["`+c.arn("/*")+`"]}]}`, mcAgent)
@@ -301,8 +301,8 @@ func minioAdmin(c client) func() {
 
 // minioSharing stores a MinIO policy that allows s3:*. Release 0.3.0 translated it in a way that
 // lets the user make a bucket public with an ACL. Today's programs must refuse that.
-func minioSharing(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func minioSharing(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put(mc+"add-canned-policy?name=team", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
 		`"Action":["s3:*"],"Resource":["`+c.arn("/*")+`"]},{"Effect":"Deny","Action":["s3:PutBucketPolicy"],`+
 		`"Resource":["`+c.arn("")+`"]}]}`, mcAgent)

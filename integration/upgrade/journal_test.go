@@ -22,7 +22,7 @@ func TestJournalsOfReleases(t *testing.T) {
 		s.host.create(s)
 		s.host.start(s)
 		backups := archive{store: s, name: "backups"}
-		c := s.client("journal").manager().create()
+		c := s.client("journal").manager().createBucket()
 		keys := []string{"same"}
 		for _, r := range []round{inTree, inLog} {
 			keys = append(keys, "changed-"+string(r), "deleted-"+string(r))
@@ -45,7 +45,7 @@ func TestJournalsOfReleases(t *testing.T) {
 		s.hasFiles(nameServerJournals)
 		s.host.start(s)
 		change(inLog)
-		c.askAll("", "same", "changed-tree", "changed-log", "added-tree", "added-log")
+		c.askAll(bucketListing, "same", "changed-tree", "changed-log", "added-tree", "added-log")
 		s.record()
 		s.host.stop(s, syscall.SIGKILL)
 

@@ -28,8 +28,8 @@ func (s *store) putSettings() {
 
 // settings checks that the cluster settings which putSettings has stored stay in effect after the
 // upgrade.
-func settings(c client) func() {
-	c.create().store.askCommand("ostor-ctl", "get-settings", "--json")
+func settings(c client) checkAfterUpgrade {
+	c.createBucket().store.askCommand("ostor-ctl", "get-settings", "--json")
 
 	// The settings switch off the default CORS rule and signature version 2, so both requests fail.
 	c.anonymous().ask(403, "OPTIONS key", "Origin: https://example.com", "Access-Control-Request-Method: GET")
@@ -46,7 +46,7 @@ func settings(c client) func() {
 
 // quotas stores quotas and rate limits for a user and a bucket, and some objects that count against
 // the quotas.
-func quotas(c client) func() {
+func quotas(c client) checkAfterUpgrade {
 	c = c.as(c.newUser("owner")).versioned()
 
 	// The two versions and the part use 12,000 bytes, of the user's quota of 20,000.
@@ -81,7 +81,7 @@ func quotas(c client) func() {
 
 // defaults stores the default limits of users and buckets. After the upgrade, removing one of them
 // must keep the other.
-func defaults(c client) func() {
+func defaults(c client) checkAfterUpgrade {
 	c.do(200, "PATCH "+api+"/defaults", `{"user":{"quotaBytes":100000000000},"bucket":{"list":100000}}`)
 	c.askAll(api+"/defaults", api+"/info", api+"/targets", api+"/groups")
 	return func() {
@@ -92,10 +92,10 @@ func defaults(c client) func() {
 
 // newOwner gives a bucket to another account. The stored ACLs of its objects still name the former
 // owner.
-func newOwner(c client) func() {
+func newOwner(c client) checkAfterUpgrade {
 	former := c.as(c.newUser("former"))
 	next := c.as(c.newUser("next"))
-	former.create().put("key", "x")
+	former.createBucket().put("key", "x")
 	c.manage("change-bucket-owner", "-b", c.bucket, "-e", next.user.email)
 	next.await(200, "GET key", "")
 	next.askAll("/", "key", "key?acl")
@@ -106,7 +106,7 @@ func newOwner(c client) func() {
 
 // audit checks that today's entries in the audit log continue the hash chain that the release has
 // written.
-func audit(c client) func() {
+func audit(c client) checkAfterUpgrade {
 	u := c.newUser("subject")
 	c.do(200, "PATCH "+api+"/users/"+u.id, `{"limits":{"get":5}}`)
 	c.await(200, "GET "+api+"/audit?text="+u.id, u.email)
@@ -126,7 +126,7 @@ func audit(c client) func() {
 
 // traffic checks that the request counts of a finished period survive the upgrade. It restarts the
 // gateway first, because a stop finishes the current period.
-func traffic(c client) func() {
+func traffic(c client) checkAfterUpgrade {
 	c.store.host.stop(c.store, syscall.SIGTERM)
 	c.store.host.start(c.store)
 	var list struct{ Periods []struct{ Name string } }
@@ -144,7 +144,7 @@ func nameServer(i int) string { return fmt.Sprintf("08%014x", i) }
 
 // movedSlots moves slots from the first name server to the second, both before and after the
 // upgrade.
-func movedSlots(c client) func() {
+func movedSlots(c client) checkAfterUpgrade {
 	move := func(count string) {
 		_, err := c.store.output("ostor-ctl", "slots", "move", "--service", nameServer(0), "--to", nameServer(1),
 			"--count", count)
@@ -157,7 +157,7 @@ func movedSlots(c client) func() {
 // rotatedKey rotates the cluster key, both before and after the upgrade. So the release leaves
 // objects and sessions that are encrypted with the original key, and users that are encrypted with
 // the key from the first rotation.
-func rotatedKey(c client) func() {
+func rotatedKey(c client) checkAfterUpgrade {
 	rotate := func() {
 		_, err := c.store.output("ostor-ctl", "rotate-cluster-key")
 		must.Succeed(c.T, err)

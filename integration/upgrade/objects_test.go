@@ -16,8 +16,8 @@ const (
 )
 
 // sizes stores embedded objects, objects in a block of each size, and an object in several blocks.
-func sizes(c client) func() {
-	c.create()
+func sizes(c client) checkAfterUpgrade {
+	c.createBucket()
 
 	// Only the first round stores objects up to the largest block size. The key of each object is
 	// its size.
@@ -36,7 +36,7 @@ func sizes(c client) func() {
 		c.askAll(fmt.Sprint(size))
 	}
 	c.ask(206, "GET 1048576", "Range: bytes=65000-140000")
-	c.askAll("", "?list-type=2&fetch-owner=true", "?location")
+	c.askAll(bucketListing, "?list-type=2&fetch-owner=true", "?location")
 	return func() {
 		// Replace an embedded object with a larger one and the other way round, and delete one.
 		c.put("1", content("larger", 9000))
@@ -57,8 +57,8 @@ func sizes(c client) func() {
 
 // metadata stores objects with many headers and unusual keys, and more names than fit on one page
 // of a B+tree.
-func metadata(c client) func() {
-	c.create()
+func metadata(c client) checkAfterUpgrade {
+	c.createBucket()
 	keys := []string{"plain", "a%20b/%C3%A4%E2%82%AC", "dir/", "dir/deep/er", strings.Repeat("k", 1024)}
 	for _, key := range keys {
 		c.put(key, content(key, 100), "Content-Type: text/x-odd", "Cache-Control: max-age=7", "Content-Language: de",
@@ -91,8 +91,8 @@ func tagging(key, value string) string {
 
 // tags stores tags of a bucket and of objects. After the upgrade, changing the tags of an object
 // must keep its content.
-func tags(c client) func() {
-	c.create().do(204, "PUT ?tagging", tagging("team", "blue"))
+func tags(c client) checkAfterUpgrade {
+	c.createBucket().do(204, "PUT ?tagging", tagging("team", "blue"))
 	c.put("by-header", "x", "X-Amz-Tagging: a=1&b=two%20words&empty=")
 	c.put("later", content("later", 5000))
 	c.put("later?tagging", tagging("c", "3"))
@@ -108,14 +108,14 @@ func tags(c client) func() {
 }
 
 // checksums stores objects with the checksum algorithms that every release has.
-func checksums(c client) func() {
+func checksums(c client) checkAfterUpgrade {
 	return withChecksums(c, "CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256")
 }
 
 // newerChecksums stores objects with the checksum algorithms that 0.2.0 has added, and a bucket
 // whose objects get random ETags.
-func newerChecksums(c client) func() {
-	random := c.in("random").create()
+func newerChecksums(c client) checkAfterUpgrade {
+	random := c.in("random").createBucket()
 	random.do(204, "PUT ?tagging", tagging("ostor:etag", "random"))
 	random.put("key", content("random", 5000))
 	random.askAll("key", "?tagging")
@@ -131,9 +131,9 @@ func newerChecksums(c client) func() {
 
 // withChecksums stores objects with a checksum of each algorithm. It lets the server compute each
 // checksum for a copy, and then sends that checksum with an upload.
-func withChecksums(c client, algorithms ...string) func() {
+func withChecksums(c client, algorithms ...string) checkAfterUpgrade {
 	body := content("sum", 3000)
-	c.create().put("source", body)
+	c.createBucket().put("source", body)
 	sums := map[string]string{}
 	for _, algorithm := range algorithms {
 		sums[algorithm] = c.put(algorithm, "", c.source("source"), "X-Amz-Checksum-Algorithm: "+algorithm).
@@ -162,8 +162,8 @@ func (c client) source(key string) string { return "X-Amz-Copy-Source: /" + c.bu
 // versions stores versions and delete markers in a bucket with versioning, and in one whose
 // versioning is suspended. After the upgrade, versions can be added and deleted, and the others
 // stay.
-func versions(c client) func() {
-	c.create().put("key", "null version")
+func versions(c client) checkAfterUpgrade {
+	c.createBucket().put("key", "null version")
 	c.setVersioning("Enabled")
 	first := c.put("key", content("first", 5000), "X-Amz-Tagging: v=1").version()
 	second := c.put("key", "second").version()
@@ -171,7 +171,7 @@ func versions(c client) func() {
 	gone := c.put("other", "gone").version()
 	c.put("other", "stays")
 	c.delete("other?versionId=" + gone)
-	c.askAll("?versioning", "?versions", "", "other", "key?versionId=null", "key?versionId="+first,
+	c.askAll("?versioning", "?versions", bucketListing, "other", "key?versionId=null", "key?versionId="+first,
 		"key?tagging&versionId="+first, "?versions&key-marker=key&version-id-marker="+second)
 	c.ask(404, "GET key")
 	c.ask(405, "GET key?versionId="+marker)
@@ -202,9 +202,9 @@ func versions(c client) func() {
 
 // locks stores object versions with each kind of object lock. After the upgrade, each must still be
 // protected from deletion.
-func locks(c client) func() {
+func locks(c client) checkAfterUpgrade {
 	const bypass, until = "X-Amz-Bypass-Governance-Retention: true", "2099-01-02T03:04:05Z"
-	c.create("X-Amz-Bucket-Object-Lock-Enabled: true")
+	c.createBucket("X-Amz-Bucket-Object-Lock-Enabled: true")
 	// lock stores a version with these headers, and returns the target that names this version.
 	lock := func(key string, header ...string) string {
 		return key + "?versionId=" + c.put(key, "x", with(header, "Content-MD5: "+md5Of("x"))...).version()
@@ -278,8 +278,8 @@ func sha256Header(body string) string {
 
 // uploads stores a completed multipart upload, an aborted one, and several that are still in
 // progress at the upgrade.
-func uploads(c client) func() {
-	c.create()
+func uploads(c client) checkAfterUpgrade {
+	c.createBucket()
 	large := content("large", minPart)
 	small := content("small", 7000)
 	done := c.begin("done", "X-Amz-Checksum-Algorithm: SHA256", "X-Amz-Meta-Kind: done")
@@ -304,7 +304,7 @@ func uploads(c client) func() {
 	unwanted.add(1, small)
 	aborted.add(1, small)
 	c.delete(aborted.target)
-	c.askAll("", "?uploads", running.target, summed.target, whole.target)
+	c.askAll(bucketListing, "?uploads", running.target, summed.target, whole.target)
 	c.ask(404, "GET "+aborted.target)
 	return func() {
 		// The uploads complete with the parts, metadata, tags, ACL and checksums that the release
@@ -326,9 +326,9 @@ func uploads(c client) func() {
 
 // copies stores copies of an object, which share its blocks if the release supports that. Deleting
 // some of them after the upgrade must not free the blocks that the others need.
-func copies(c client) func() {
+func copies(c client) checkAfterUpgrade {
 	body := content("shared", 300_000)
-	c.create().put("source", body)
+	c.createBucket().put("source", body)
 	for _, key := range []string{"a", "b", "early"} {
 		c.put(key, "", c.source("source"))
 	}
@@ -351,24 +351,24 @@ func copies(c client) func() {
 
 // deleted stores the traces of deletions: uncollected garbage, a deleted bucket, and a new bucket
 // with the name of a deleted one.
-func deleted(c client) func() {
+func deleted(c client) checkAfterUpgrade {
 	gone := c.in("gone")
 	// Fill two buckets and delete them, with an upload still in progress. The target "" is the
 	// bucket itself.
 	for _, b := range []client{c, gone} {
-		b.create().put("old", content("old", 20_000))
+		b.createBucket().put("old", content("old", 20_000))
 		b.begin("upload").add(1, content("part", 20_000))
 		b.delete("old")
 		b.delete("")
 	}
 
 	// The first bucket is created again, and must have nothing of its predecessor.
-	c.create().put("new", "x")
-	c.askAll("", "?uploads")
+	c.createBucket().put("new", "x")
+	c.askAll(bucketListing, "?uploads")
 	c.ask(404, "GET old")
 	gone.ask(404, "GET ")
 	return func() {
-		gone.create().do(404, "GET old", "")
+		gone.createBucket().do(404, "GET old", "")
 		// The bucket that the release has created again cannot be deleted until it is empty.
 		c.do(409, "DELETE ", "")
 		c.delete("new")
@@ -377,7 +377,7 @@ func deleted(c client) func() {
 }
 
 // encryption stores objects and multipart uploads with each kind of server-side encryption.
-func encryption(c client) func() {
+func encryption(c client) checkAfterUpgrade {
 	const sse = "X-Amz-Server-Side-Encryption"
 	key := content("customer", 32)
 	customer := []string{sse + "-Customer-Algorithm: AES256", sse + "-Customer-Key-Md5: " + md5Of(key),
@@ -395,7 +395,7 @@ func encryption(c client) func() {
 	}
 
 	// For each kind, store a large and a small object, a completed upload and one in progress.
-	c.create()
+	c.createBucket()
 	body := content("secret", 150_000) // this size gives three encrypted chunks of up to 64 KiB
 	running := map[string]*upload{}
 	for name, kind := range kinds {
@@ -413,7 +413,7 @@ func encryption(c client) func() {
 	}
 	c.put("?encryption", "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>"+
 		"AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>")
-	c.askAll("?encryption", "")
+	c.askAll("?encryption", bucketListing)
 	c.ask(400, "GET customer")
 	return func() {
 		for name, kind := range kinds {

@@ -26,7 +26,7 @@ func TestRepairsOfReleases(t *testing.T) {
 		startWithBackups := func() { server.startWith(s, "--backup-dir", s.path(backups.name)) }
 		server.create(s)
 		server.start(s)
-		c := s.client("repairs").manager().create()
+		c := s.client("repairs").manager().createBucket()
 		// The release will repair the object "early", and today's programs will repair the object
 		// "late". "early" has two blocks, of which only the first gets damaged.
 		early := content("early", 9<<20)
@@ -34,7 +34,7 @@ func TestRepairsOfReleases(t *testing.T) {
 		c.put("early", early)
 		c.put("copy", "", c.source("early"))
 		c.put("late", late)
-		c.askAll("", "early", "copy", "late")
+		c.askAll(bucketListing, "early", "copy", "late")
 		s.record()
 		backups.backUp()
 		server.stop(s, syscall.SIGTERM)

@@ -27,8 +27,8 @@ import (
 
 // signOn stores IAM users that single sign-on has created, and their console sessions. One of them,
 // Carol, loses her access at a later sign-in.
-func signOn(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func signOn(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put("key", "x")
 	c.iam(200, "CreateGroup&GroupName=staff")
 	c.iam(200, "PutGroupPolicy&GroupName=staff&PolicyName=write&PolicyDocument="+allow("s3:PutObject", "*"))
@@ -77,8 +77,8 @@ func signOn(c client) func() {
 
 // signOuts stores two console sessions that began with a login by access key. One has signed out,
 // and the other is still open. The console answers a session that has ended with a redirect, 303.
-func signOuts(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func signOuts(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	logIn := func() *browser {
 		b := c.browser()
 		form := url.Values{"access-key": {c.user.accessKey}, "secret-key": {c.user.secretKey}}

@@ -40,14 +40,14 @@ func TestSlowMount(t *testing.T) {
 
 // stripes stores an object that consists only of stripes, an object that begins with whole blocks,
 // and a copy that shares some stripes with its source.
-func stripes(c client) func() {
-	c.create()
+func stripes(c client) checkAfterUpgrade {
+	c.createBucket()
 	short := c.putStriped("short", 3<<20)
 	long := c.putStriped("long", 33<<20)
 	part := c.begin("range")
 	part.add(1, "", c.source("short"), "X-Amz-Copy-Source-Range: bytes=1000000-2199999")
 	part.complete()
-	c.askAll("", "short", "long", "range")
+	c.askAll(bucketListing, "short", "long", "range")
 	// This range spans the border at 16 MiB, where the whole blocks end and the stripes begin.
 	c.ask(206, "GET long", fmt.Sprintf("Range: bytes=%d-%d", 15<<20, 18<<20))
 	return func() {

@@ -62,7 +62,7 @@ func (c client) newKey(u user) user {
 // firstUser checks that the user whom ostor serve has created is an administrator after the
 // upgrade. It registers the answers that the upgrade must not change, and returns the checks to run
 // after the upgrade.
-func firstUser(c client) func() {
+func firstUser(c client) checkAfterUpgrade {
 	c.askAll("/")
 	c.store.askCommand("ostor-s3-admin", "query-users", "--json")
 	return func() {
@@ -72,7 +72,7 @@ func firstUser(c client) func() {
 }
 
 // users stores a user with a revoked key, a disabled user and a system user, and deletes a user.
-func users(c client) func() {
+func users(c client) checkAfterUpgrade {
 	revoked := c.newUser("keys")
 	disabled := c.newUser("disabled")
 	removed := c.newUser("removed")
@@ -85,9 +85,9 @@ func users(c client) func() {
 	third := c.newKey(revoked)
 	c.manage("disable-user", "-e", disabled.email)
 	c.manage("delete-user", "-e", removed.email)
-	c = c.as(second).create()
+	c = c.as(second).createBucket()
 	c.askAll("/")
-	c.as(third).askAll("")
+	c.as(third).askAll(bucketListing)
 	for _, u := range []user{revoked, disabled, removed} {
 		c.as(u).ask(403, "GET /")
 	}
@@ -116,8 +116,8 @@ const readOnly = `{"Statement":[{"Effect":"Allow","Action":["s3:Get*","s3:List*"
 
 // accounts stores a key set with a policy, and an imported access key with an expiry date. The
 // management API calls a key set an account.
-func accounts(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func accounts(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	path := api + "/users/" + c.user.id
 	var made struct {
 		Keys []struct{ AccessKey, SecretKey string }
@@ -130,8 +130,8 @@ func accounts(c client) func() {
 		imported.user.secretKey+`","expires":"2099-12-31T00:00:00Z"}`)
 	c.manager().askAll(path, path+"/accounts/reader", api+"/users?key="+imported.user.accessKey,
 		"/?ostor-users&emailAddress="+c.user.email)
-	reader.askAll("")
-	imported.askAll("")
+	reader.askAll(bucketListing)
+	imported.askAll(bucketListing)
 	return func() {
 		imported.put("key", "x")
 		reader.do(403, "PUT key", "x")
@@ -142,8 +142,8 @@ func accounts(c client) func() {
 
 // teams stores an IAM user whom the operator has created in an account, with an operator group and
 // an inline policy.
-func teams(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func teams(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put("key", "x")
 	iamUser := c.as(c.newUser("member", "--owner", c.user.email))
 	path := api + "/users/" + iamUser.user.id
@@ -175,8 +175,8 @@ func teams(c client) func() {
 
 // selfService stores a user, a group and a policy that an account has created for itself with the
 // IAM API. The returned function runs after the upgrade, and goes on using them.
-func selfService(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func selfService(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	c.put("key", "x")
 	c.iam(200, "CreateUser&UserName=app")
 	return readThroughGroup(c, c.keyOf("app"), "app")
@@ -185,7 +185,7 @@ func selfService(c client) func() {
 // readThroughGroup uses the IAM API to put a user into a group that may read. It returns a function
 // that checks that the user can read, removes them from the group, and checks that they cannot read
 // any more.
-func readThroughGroup(owner, iamUser client, name string) func() {
+func readThroughGroup(owner, iamUser client, name string) checkAfterUpgrade {
 	arn := owner.iam(200, "CreatePolicy&PolicyName=p&PolicyDocument="+url.QueryEscape(readOnly)).element("Arn")
 	owner.iam(200, "CreateGroup&GroupName=g")
 	owner.iam(200, "AttachGroupPolicy&GroupName=g&PolicyArn="+arn)
@@ -199,8 +199,8 @@ func readThroughGroup(owner, iamUser client, name string) func() {
 
 // temporaryKeys stores the trust relationships of an account, and gets temporary keys with
 // GetSessionToken and AssumeRole.
-func temporaryKeys(c client) func() {
-	c = c.as(c.newUser("owner")).create()
+func temporaryKeys(c client) checkAfterUpgrade {
+	c = c.as(c.newUser("owner")).createBucket()
 	guest := c.as(c.newUser("guest"))
 
 	// The account trusts the guest and an OpenID issuer. The issuer is never contacted.
@@ -214,8 +214,8 @@ func temporaryKeys(c client) func() {
 	reader := guest.session(assume + "&Policy=" + url.QueryEscape(readOnly))
 	// The target "" lists the bucket. Each temporary key must get the same listing after the
 	// upgrade.
-	own.askAll("")
-	reader.askAll("")
+	own.askAll(bucketListing)
+	reader.askAll(bucketListing)
 	c.manager().askAll(api + "/users/" + c.user.id)
 	// The returned function runs after the upgrade. The temporary keys must have kept their rights.
 	return func() {

@@ -24,7 +24,7 @@ func TestWaitingWithdrawal(t *testing.T) {
 		// Carol signs in as a member of the team, and gets an access key. The rules of single
 		// sign-on expect a client with the name sign-on.
 		c := s.client("sign-on")
-		c = c.as(c.newUser("owner")).create()
+		c = c.as(c.newUser("owner")).createBucket()
 		c.iam(200, "CreateGroup&GroupName=staff")
 		carol := func(team string) claims { return claims{"sub": "1", "preferred_username": "carol", "team": team} }
 		c.signOn(200, carol(c.name()))

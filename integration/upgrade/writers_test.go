@@ -15,7 +15,7 @@ type acknowledged map[string]int
 // bucket is left out of the answers that are compared.
 func (s *store) prepareWriters() {
 	s.writer = s.writers().newUser("writer")
-	s.writers().create()
+	s.writers().createBucket()
 }
 
 // writers returns the client with which writeUntil keeps the store busy.
