@@ -44,7 +44,8 @@ func CheckService(fsys fsbackend.FS, id cluster.ServiceID) (ServiceHistory, erro
 // directory cannot be the one from which the service has served, CheckFiles returns the history
 // together with fault.Precondition. That error names the remedy.
 func CheckFiles(fsys fsbackend.FS, id cluster.ServiceID) (ServiceHistory, error) {
-	// The service's own volume file names the volume. If that file is missing, the descriptors do.
+	// The file "volume" in the service's directory names the volume. If that file is missing,
+	// search all volumes for the service.
 	volume, err := VolumeOf(fsys, id)
 	noVolumeFile := errors.Is(err, fault.NotFound)
 	if noVolumeFile {

@@ -236,7 +236,7 @@ func TestTornRootSlots(t *testing.T) {
 		}
 	}
 
-	// Generation 7 has no ring, which is no error.
+	// Generation 7 has no file with roots. NewestRoot then finds no root, and returns no error.
 	if _, ok, err := NewestRoot(fs, testDir, 7); ok || err != nil {
 		t.Errorf("no ring: %v, %v", ok, err)
 	}

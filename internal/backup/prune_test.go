@@ -31,8 +31,9 @@ func countSnapshots(t *testing.T, disk string) int {
 	return len(must.Get(repository.Open(t.Context(), backend.Dir(disk), "")).Snapshots())
 }
 
-// withOldDisk returns a store whose scheduled backups keep only the last snapshot, and a disk with
-// three snapshots that a command has made.
+// withOldDisk returns a store whose scheduled backups keep only the last snapshot, and go to the
+// path at, where nothing is mounted yet. The directory old stands for a disk with three snapshots
+// that a command has made.
 func withOldDisk(t *testing.T) (s *store, at mountPoint, old string) {
 	t.Parallel()
 	s = serve(t, t.TempDir())

@@ -47,13 +47,14 @@ type history struct {
 	modified time.Time
 
 	mu sync.Mutex
-	// behind says that the saved versions go behind all versions of the store. It is valid once
-	// decided is set.
+	// behind says that the saved versions are restored as older than all versions that the store
+	// has of this key. It is valid once decided is set.
 	decided, behind bool
 }
 
-// goesBehind reports whether the saved versions of a key must go behind the store's versions, so
-// that none gets in front of a version that the snapshot lacks. The first call for a key decides.
+// goesBehind reports whether the saved versions of a key must be restored as older than the store's
+// versions, so that none becomes newer than a version that the snapshot lacks. The first call for a
+// key decides.
 func (r *restorer) goesBehind(ctx context.Context, w *work, keyExists bool) (behind bool, err error) {
 	h := w.history
 	h.mu.Lock()

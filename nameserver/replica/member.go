@@ -564,6 +564,8 @@ func (m *Member) maintainOnce(c *copier, now time.Time) error {
 		// Ask the backup whether it follows. That also keeps it from taking over.
 		return m.confirm(m.run)
 	case s.role == backup && (ending || silence > m.opts.Patience):
+		// Take over, because the primary is silent, or because an earlier attempt to end the term
+		// may have created its file on the mount already.
 		m.log.Warn("no message from the primary, taking over", "term", s.term)
 		return m.endTerm(s.term)
 	case s.role == restored:

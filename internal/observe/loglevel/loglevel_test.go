@@ -8,7 +8,7 @@ import (
 )
 
 // TestFilter checks that a filtered logger, even one with attributes and groups, follows the levels
-// that a parent sends. The last valid line counts.
+// that the parent process sends, one on each line. The last valid level counts.
 func TestFilter(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder

@@ -8,7 +8,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// EncodeBucket returns the value of TagBucket.
+// EncodeBucket returns the value that is stored under a key of TagBucket.
 func EncodeBucket(b *cluster.Bucket) []byte {
 	out := append(make([]byte, 0, 64), formatBucket, byte(b.Versioning))
 	out = binary.LittleEndian.AppendUint64(out, uint64(b.ID))
@@ -38,7 +38,7 @@ func DecodeBucket(b []byte, name string) (cluster.Bucket, error) {
 	return out, nil
 }
 
-// EncodeOwned returns the value of TagOwner for a bucket.
+// EncodeOwned returns the value that is stored under a key of TagOwner for a bucket.
 func EncodeOwned(b *cluster.Bucket) []byte {
 	out := append(make([]byte, 0, 32), FormatOwned)
 	out = binary.LittleEndian.AppendUint64(out, uint64(b.ID))
@@ -61,8 +61,8 @@ func DecodeOwned(b []byte, name string) (cluster.OwnedBucket, error) {
 	return out, nil
 }
 
-// Seal is the value of TagSeal. It says whether a bucket is closed or sealed for its deletion, or
-// that such a seal was taken back.
+// Seal is the value that is stored under a key of TagSeal. It says whether a bucket is closed or
+// sealed for its deletion, or that such a seal was taken back.
 type Seal struct {
 	State SealState
 	// Epoch is the epoch of the bucket's record that the seal is for. If the seal was taken back,
@@ -85,8 +85,8 @@ const (
 // SealedForced.
 func (v Seal) Sealed() bool { return v.State <= SealedForced }
 
-// Encode returns the value of TagSeal. The state Closed has a format of its own, because older
-// releases do not know it.
+// Encode returns the value that is stored under a key of TagSeal. The state Closed has a format of
+// its own, because older releases do not know it.
 func (v Seal) Encode() []byte {
 	format := byte(formatSeal)
 	if v.State == Closed {
@@ -95,7 +95,7 @@ func (v Seal) Encode() []byte {
 	return binary.LittleEndian.AppendUint64([]byte{format, byte(v.State)}, uint64(v.Epoch))
 }
 
-// DecodeSeal decodes a value of TagSeal, of any format.
+// DecodeSeal decodes a value that is stored under a key of TagSeal, of any format.
 func DecodeSeal(b []byte) (Seal, error) {
 	if len(b) == 2 && b[0] == 1 && b[1] <= byte(SealedForced) { // format 1 has no epoch, which counts as 0
 		return Seal{State: SealState(b[1])}, nil

@@ -7,15 +7,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// Guard is the value of TagGuard.
+// Guard is the value that is stored under a key of TagGuard.
 type Guard struct {
 	Deadline int64 // milliseconds since 1970, by the server's clock
 	Bucket   cluster.BucketID
 	Key      string
 }
 
-// Encode returns the value of TagGuard: the format, the deadline and the bucket in 17 bytes, and
-// then the key.
+// Encode returns the value that is stored under a key of TagGuard: the format, the deadline and the
+// bucket in 17 bytes, and then the key.
 func (g Guard) Encode() []byte {
 	b := append(make([]byte, 0, 17+len(g.Key)), formatGuard)
 	b = binary.LittleEndian.AppendUint64(b, uint64(g.Deadline))
@@ -23,7 +23,7 @@ func (g Guard) Encode() []byte {
 	return append(b, g.Key...)
 }
 
-// DecodeGuard decodes a value of TagGuard.
+// DecodeGuard decodes a value that is stored under a key of TagGuard.
 func DecodeGuard(b []byte) (Guard, error) {
 	// The fixed fields take 17 bytes, and the key has at least one.
 	if len(b) < 18 || b[0] != formatGuard || len(b) > 17+cluster.MaxKeyBytes {
@@ -61,7 +61,7 @@ const (
 	FromPart  GarbageSource = 3 // a part of an upload of the key
 )
 
-// Garbage is the value of TagGarbage.
+// Garbage is the value that is stored under a key of TagGarbage.
 type Garbage struct {
 	Kind    GarbageKind
 	Source  GarbageSource
@@ -74,7 +74,8 @@ type Garbage struct {
 
 const garbageFixedBytes = 51
 
-// Encode returns g as a value of TagGarbage: its fixed fields, followed by the key.
+// Encode returns g as a value that is stored under a key of TagGarbage: its fixed fields, followed
+// by the key.
 func (g *Garbage) Encode() []byte {
 	b := append(make([]byte, 0, garbageFixedBytes+len(g.Key)), formatGarbage, byte(g.Kind), byte(g.Source))
 	b = binary.LittleEndian.AppendUint64(b, uint64(g.Due))
@@ -85,7 +86,7 @@ func (g *Garbage) Encode() []byte {
 	return append(b, g.Key...)
 }
 
-// DecodeGarbage decodes a value of TagGarbage.
+// DecodeGarbage decodes a value that is stored under a key of TagGarbage.
 func DecodeGarbage(b []byte) (g Garbage, err error) {
 	d := Decoder{b: b}
 	if d.U8() != formatGarbage {

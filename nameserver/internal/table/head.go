@@ -7,7 +7,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Head is the value of TagHead: the current version of a key.
+// Head is the value that is stored under a key of TagHead: the current version of a key.
 type Head struct {
 	// Null is the id of the key's null version if that is noncurrent. Otherwise it is zero.
 	Null  cluster.VersionID
@@ -36,7 +36,7 @@ func HeadOf(entry RawEntry, null cluster.VersionID) []byte {
 	return append(b, entry...)
 }
 
-// DecodeHead decodes a value of TagHead. The entry shares memory with b.
+// DecodeHead decodes a value that is stored under a key of TagHead. The entry shares memory with b.
 func DecodeHead(b []byte) (h Head, err error) {
 	if len(b) < HeadPrefixBytes || b[0] != FormatHead {
 		return h, fault.Undecodable("the head", b, FormatHead)

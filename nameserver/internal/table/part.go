@@ -87,7 +87,7 @@ func (d *Decoder) pieces(size int64) []cluster.Piece {
 	return pieces
 }
 
-// EncodePart returns the value of TagPart.
+// EncodePart returns the value that is stored under a key of TagPart.
 func EncodePart(p *cluster.Part) []byte {
 	b := append(make([]byte, 0, 128), formatPart)
 	return appendPart(b, p)

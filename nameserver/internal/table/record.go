@@ -8,7 +8,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// EncodeRecord returns the value of TagRecord.
+// EncodeRecord returns the value that is stored under a key of TagRecord.
 func EncodeRecord(epoch cluster.Epoch, value []byte) []byte {
 	b := append(make([]byte, 0, 9+len(value)), formatRecord)
 	b = binary.LittleEndian.AppendUint64(b, uint64(epoch))

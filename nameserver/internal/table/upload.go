@@ -7,7 +7,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// EncodeUpload returns the value of TagUpload.
+// EncodeUpload returns the value that is stored under a key of TagUpload.
 func EncodeUpload(u *cluster.Upload) []byte {
 	// The 17 bytes are the format, the time of the start and the owner.
 	b := append(make([]byte, 0, 17+EntryBytes(&u.Template)), formatUpload)
