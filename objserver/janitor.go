@@ -185,7 +185,9 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 		s.pools.Age()
 		j.aged = now
 	}
-	if idle == 1 { // Collect does not skip recently used regions
+	// Only Collect passes an idle of 1. It must also free the regions that were used a moment ago,
+	// so age the pools twice more.
+	if idle == 1 {
 		s.pools.Age()
 		s.pools.Age()
 	}

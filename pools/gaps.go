@@ -7,7 +7,7 @@ import (
 
 // FindGaps returns the indexes of the blocks whose payload reaches beyond the end of its file, or
 // into a hole. A file that was cut short has such blocks, although their headers may be intact. If
-// later blocks were written after the cut, the lost payloads are holes.
+// later blocks were written after the power cut, the lost payloads are holes.
 //
 // The blocks are sorted by address, and need no CRCs. FindGaps reads no payload, so only a read can
 // confirm the damage. It leaves out files that cannot be opened.

@@ -24,8 +24,8 @@ import (
 
 // TestCrashAtEverySync runs three owners one after the other, and cuts the power before and after
 // each of their syncs. Each owner's machine also sleeps for each of the times in pauses. Random
-// parts of the unsynced data survive a cut. The next owner on the host must always succeed. Its
-// generation must be higher than any that has served, and it may inherit only after a release.
+// parts of the unsynced data survive a power cut. The next owner on the host must always succeed.
+// Its generation must be higher than any that has served, and it may inherit only after a release.
 func TestCrashAtEverySync(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

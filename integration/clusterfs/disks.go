@@ -190,8 +190,8 @@ func (r *rack) writeControls() error {
 }
 
 // checkControls reports whether the last power cut has dropped all unsynced changes that
-// writeControls has made, and removes what is left of them. It returns an error if the cut has
-// harmed a file that was synced.
+// writeControls has made, and removes what is left of them. It returns an error if the power cut
+// has harmed a file that was synced.
 func (r *rack) checkControls() (dropped bool, err error) {
 	dropped = true
 	for _, d := range r.disks {
@@ -200,7 +200,7 @@ func (r *rack) checkControls() (dropped bool, err error) {
 			return false, err
 		}
 		if d == r.idle && bytes.Equal(synced, newBytes) {
-			// The direct write has survived the cut.
+			// The direct write has survived the power cut.
 			dropped = false
 		} else if !bytes.Equal(synced, oldBytes) {
 			return false, fmt.Errorf("the cut has changed a file on %s that was synced", d.dir)

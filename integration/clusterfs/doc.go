@@ -65,11 +65,11 @@
 // synced, even their write caches.
 //
 // Clients write, overwrite and delete objects of all sizes, also in parts and in versioned buckets.
-// Each cut follows an acknowledgement at once. Afterwards the store must start, every acknowledged
-// change must be there, and fsck --payloads must find no problem. Control files on each disk prove
-// that the cut has really lost what was not synced; if it has not, the cut is repeated. One more
-// cut comes after ostor has stopped, and shows whether the sync of a directory makes its names
-// durable.
+// Each power cut follows an acknowledgement at once. Afterwards the store must start, every
+// acknowledged change must be there, and fsck --payloads must find no problem. Control files on
+// each disk prove that the power cut has really lost what was not synced; if it has not, the power
+// cut is repeated. One more cut comes after ostor has stopped, and shows whether the sync of a
+// directory makes its names durable.
 //
 // The run ends with a line that has the acknowledged and the lost objects. MooseFS may lose objects
 // or the whole store, as the manual says. There the test requires only that ostor has warned, and

@@ -296,8 +296,8 @@ func (t *powerTest) releaseMounts() error {
 }
 
 // countCut counts the last cut if it has dropped the unsynced control files. They survive if the
-// kernel has written its caches just before the cut, by itself or because another program on this
-// machine has called sync(2).
+// kernel has written its caches just before the power cut, by itself or because another program on
+// this machine has called sync(2).
 func (t *powerTest) countCut() error {
 	dropped, err := t.rack.checkControls()
 	if err != nil {
@@ -353,8 +353,8 @@ func (t *powerTest) cutStopped() error {
 	for _, h := range t.cluster.Hosts {
 		h.StopAgent()
 	}
-	// Repeat the cut until one has really dropped the unsynced data. Each cut also tests whether
-	// synced names survive.
+	// Repeat the power cut until one has really dropped the unsynced data. Each power cut also
+	// tests whether synced names survive.
 	before := t.cuts
 	for t.cuts == before {
 		if err := t.fs.changeNames(); err != nil {

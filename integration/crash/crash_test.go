@@ -41,7 +41,8 @@ func TestPowerCut(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 
-			// OSTOR_CRASH=long tries every cut. A quick run does less work, and tries fewer cuts.
+			// OSTOR_CRASH=long tries every power cut. A quick run does less work, and tries fewer
+			// power cuts.
 			switch {
 			case long():
 				l.sample = 1
@@ -57,7 +58,7 @@ func TestPowerCut(t *testing.T) {
 }
 
 // sampler simulates power cuts at a sample of the sync points of a file system. It clones the state
-// that each cut would leave, while the cluster runs on.
+// that each power cut would leave, while the cluster runs on.
 type sampler struct {
 	fs      *memfs.FS // the mount
 	local   *memfs.FS // the host-local files
@@ -100,7 +101,8 @@ func (s *sampler) hook(when string) func(op, file string) {
 		// is a copy of the history, with the replies that the clients have got so far.
 		s.replies.whileLocked(func(told *history) {
 			for k := range count {
-				// Take the three kinds of cut in turn, beginning with the random one in "first".
+				// Take the three kinds of power cut in turn, beginning with the random one in
+				// "first".
 				keep := []memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(s.seed + uint64(n))}[(first+k)%3]
 				p := crashPoint{fs: s.fs.CrashClone(keep), boot: s.boot, replies: told, seed: s.seed + uint64(3*n+k),
 					what: fmt.Sprintf("%spoint %d, %s %s of %s, keep %s", s.prefix, n, when, op, file,
@@ -144,7 +146,7 @@ func (s *sampler) watch(on bool) {
 }
 
 // cutPower runs a workload, and simulates power cuts at a sample of its syncs. While the workload
-// goes on, it checks the recovery from each cut on a clone of the files.
+// goes on, it checks the recovery from each power cut on a clone of the files.
 func cutPower(t *testing.T, seed uint64, l workload) {
 	ctx := t.Context()
 	m, fs := newMachine(t)
@@ -152,8 +154,8 @@ func cutPower(t *testing.T, seed uint64, l workload) {
 	var tried, again atomic.Int64
 	var checkers sync.WaitGroup
 
-	// The checkers recover from the cuts. Start more of them than there are processors, because a
-	// recovery may wait for a lease.
+	// The checkers recover from the power cuts. Start more of them than there are processors,
+	// because a recovery may wait for a lease.
 	for range min(4*runtime.GOMAXPROCS(0), 16) {
 		checkers.Go(func() {
 			for p := range points {

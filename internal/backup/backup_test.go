@@ -242,8 +242,8 @@ func TestChangesAcrossARestart(t *testing.T) {
 	restored(t, restoreOf(t, s.Backend, "")).has(want)
 }
 
-// TestFirstBackupWritesNamesOnce checks that a first backup with two passes keeps them as two runs.
-// Merging them into one would write all names again.
+// TestFirstBackupWritesNamesOnce checks that a first backup with two passes keeps them as two
+// sorted runs of names. Merging them into one would write all names again.
 func TestFirstBackupWritesNamesOnce(t *testing.T) {
 	t.Parallel()
 	s := serve(t, t.TempDir())
@@ -254,8 +254,10 @@ func TestFirstBackupWritesNamesOnce(t *testing.T) {
 	// Delete an object when the backup first asks for an object server. The first pass has taken
 	// its cut by then, so a second pass must save the deletion.
 	change := sync.OnceFunc(func() { s.do("DELETE bucket/0", "") })
-	s.cutAge = 20 * time.Microsecond
 	s.opened = func(v *volume) { v.objects = hookedServers{v.objects, change} }
+
+	// A backup begins another pass when its cut gets too old. Let that happen at once.
+	s.cutAge = 20 * time.Microsecond
 	if runs := s.backup().Snapshot.Volumes[0].Tree.Runs; len(runs) != 2 {
 		t.Errorf("the passes have become the runs %v", runs)
 	}

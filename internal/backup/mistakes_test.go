@@ -73,30 +73,33 @@ func TestNewerObjectsWithLowerIDs(t *testing.T) {
 	for _, request := range []string{"PUT bucket/a", "PUT bucket/a", "PUT bucket/b", "DELETE bucket/b"} {
 		old.do(request, "")
 	}
+	saved := old.backup().Snapshot
+
 	// Wait for the snapshot's time, which is rounded up, so that the next objects are newer.
-	time.Sleep(time.Until(old.backup().Snapshot.Name.Time))
+	time.Sleep(time.Until(saved.Name.Time))
 	s.do("PUT bucket/a", "newer")
 	s.do("PUT bucket/b", "newer")
 
-	// With KeepNewer, the newer object a stays current. Without it, the saved empty one does.
-	part := Part{From: Path{Bucket: "bucket"}}
-	for _, part.KeepNewer = range []bool{true, false} {
-		// Of the four saved versions, the first restore adds three, and keeps the newer a in front
-		// of the fourth. The second restore only makes the saved a current again.
-		want := map[Action]int64{Added: 3, Kept: 1}
-		a := "newer"
-		if !part.KeepNewer {
-			want = map[Action]int64{Covered: 1, Unchanged: 3}
-			a = ""
-		}
-		for _, part.DryRun = range []bool{true, false} {
+	// restore restores the bucket into s, and checks how many of the four saved versions get each
+	// action. A dry run before it must report the same numbers.
+	restore := func(part Part, want map[Action]int64) {
+		part.From = Path{Bucket: "bucket"}
+		for _, dryRun := range []bool{true, false} {
+			part.DryRun = dryRun
 			r := must.Get(restoreOf(t, old.Backend, "").Bucket(t.Context(), s.Env, part))
 			if !maps.Equal(r.Objects, want) {
 				t.Errorf("%+v: %v, want %v", part, r.Objects, want)
 			}
 		}
-		s.has(map[string]string{"bucket/a": a, "bucket/b": "newer"})
 	}
+
+	// With KeepNewer, three versions are added. The fourth does not displace the newer object a.
+	restore(Part{KeepNewer: true}, map[Action]int64{Added: 3, Kept: 1})
+	s.has(map[string]string{"bucket/a": "newer", "bucket/b": "newer"})
+
+	// A second restore without KeepNewer only makes the saved, empty object a current again.
+	restore(Part{}, map[Action]int64{Covered: 1, Unchanged: 3})
+	s.has(map[string]string{"bucket/a": "", "bucket/b": "newer"})
 }
 
 // TestWhereACLsReturn checks into which target buckets a restore brings back the ACLs of objects.

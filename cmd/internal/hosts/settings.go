@@ -197,8 +197,8 @@ func (s *Setup) chooseConsole() (err error) {
 	if isOperators && configured == "" {
 		configured = daemon.NoConsole
 	}
-	// Without --console, keep the configured value, unless ostor chose it beside an S3 address that
-	// now changes.
+	// Without --console, keep the configured address of the console. But if ostor has derived that
+	// address from the S3 address, and the S3 address changes, derive it again.
 	if isOperators || s.Listen == s.old.Listen || old == daemon.NoConsole {
 		s.Console = cmp.Or(s.Console, configured)
 	}

@@ -63,6 +63,8 @@ type verb struct {
 // newVerb returns a subcommand for a command such as ostor bucket. use is its name, followed by a
 // placeholder for each argument, as in "show BUCKET".
 func newVerb(open opener, use, short, long string, examples ...string) *verb {
+	// newCommand inserts the placeholder [DIR] at the first space. So give it a space even if the
+	// verb has no arguments, and trim that space afterwards.
 	name, wanted, _ := strings.Cut(use, " ")
 	s := newCommand(open, &cobra.Command{Use: name + " " + wanted, Short: short, Long: long,
 		Example: "  " + strings.Join(examples, "\n  ")})

@@ -134,8 +134,8 @@ func (t *Trail) counts(e *audit.Entry) bool {
 	})
 }
 
-// add records the effects of an audit entry that is the thief's, and the new means of access that
-// these effects give to the thief.
+// add records the effects of a change that the thief of the leaked key has made. It also records
+// the new means of access that these effects give to the thief, such as a second key.
 func (t *Trail) add(e *audit.Entry) {
 	// Keep a copy of the entry without its large fields.
 	short := *e
@@ -157,15 +157,18 @@ func (t *Trail) add(e *audit.Entry) {
 			// differ, it may seem to be used before this entry created it.
 			t.open(w, e.Time.Add(-clockError))
 		}
+
+		// Keep one item for each spot, which is a part of a thing, such as a bucket's policy.
 		known := t.spots[effect.Spot]
 		switch {
 		case known == nil && len(t.spots) >= MaxSpots && effect.Kind != footprint.Key:
+			// There is no room for the item. Only access keys are recorded beyond the limit.
 			t.Incomplete = true
 		case known == nil:
 			t.spots[effect.Spot] = &Item{Effect: effect, Last: &short}
 		case e.State == audit.Done || known.Last.State != audit.Done:
-			// A later change replaces an earlier one, but a failed change never replaces a
-			// successful one.
+			// Remember the state in which the later change has left the spot. But a failed change
+			// never replaces a successful one.
 			known.Is = effect.Is
 			known.Last = &short
 		}
