@@ -13,13 +13,15 @@ import (
 	"ostor/gateway/s3"
 )
 
-// TestRefusedUploadIsRead checks that the gateway discards the body of a refused upload before it
-// closes the connection, because some clients read the reply only after they have sent their body.
-// It stops discarding if the client stalls or takes too long, and at a shutdown.
+// TestRefusedUploadIsRead checks that the gateway reads and discards the body of a refused upload
+// before it closes the connection, because some clients read the reply only after they have sent
+// their body. The gateway must stop reading if the client stalls or takes too long, and at a
+// shutdown.
 func TestRefusedUploadIsRead(t *testing.T) {
 	t.Parallel()
-	// The gateway discards a body for at most 30 seconds. The 16 pieces take longer than that in
-	// the case "too long", although each of them arrives in time.
+	// The gateway discards a body for at most 30 seconds. The client sends its body in 16 pieces.
+	// In the case "too long", each piece arrives in time, but all pieces together take longer than
+	// the 30 seconds.
 	const size, piece = 1 << 20, 64 << 10
 	const lingerStall = 5 * time.Second // how long the gateway waits for each further piece
 	head := fmt.Sprintf("PUT /box/k HTTP/1.1\r\nHost: h\r\nAuthorization: wrong\r\nContent-Length: %d\r\n\r\n", size)
@@ -38,7 +40,8 @@ func TestRefusedUploadIsRead(t *testing.T) {
 			const objectSize = 10
 			g, listener, server := slowSite(t, objectSize)
 			conn, _ := listener.dial()
-			// A pipe has no buffer, so the client must read this reply before it can send the body.
+			// The connection is a pipe without a buffer, so the client must read the gateway's
+			// refusal before it can send the body.
 			if status := askOver(t, conn, head); status != http.StatusBadRequest {
 				t.Fatalf("%s: got %d", tc.name, status)
 			}
@@ -92,8 +95,13 @@ func TestCORSOfBusyGateway(t *testing.T) {
 		return w.Header().Get("Access-Control-Allow-Origin")
 	}
 
-	// The first SlowDown finds no record in the cache, and so allows no origin. The wrong signature
-	// makes the gateway read the record, which the second SlowDown then finds in the cache.
+	// Remove the bucket from the gateway's cache, and then let the gateway refuse three requests:
+	//
+	//  1. For the error SlowDown, the gateway looks for the bucket's CORS rules only in the cache.
+	//     The bucket is not there, so the reply allows no origin.
+	//  2. For the error SignatureDoesNotMatch, the gateway reads the bucket from the name server,
+	//     and caches the bucket. The default CORS rules allow all origins.
+	//  3. For another SlowDown, the bucket is in the cache, so this reply allows all origins too.
 	s.gateway.buckets.forget("box")
 	for i, step := range []struct {
 		refusal *s3.Error

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	lifecycleRows  = 4096 // entries that one step reads
-	lifecycleFound = 512  // names that one step changes
+	lifecycleRows  = 4096 // the most entries that one step of a walk reads
+	lifecycleFound = 512  // a step ends once it has found this many names to change
 )
 
 // lifecycleTables are the tables that a lifecycle pass walks over, ascending. The table of
@@ -46,7 +46,9 @@ const (
 	dueClass                     // move a version to another storage class
 )
 
-// lifecycleWalk walks over the names of a bucket.
+// lifecycleWalk walks over the names of a bucket, and finds the names to which a lifecycle rule
+// applies. The walk is divided into steps. A step is full, and ends, when it has read lifecycleRows
+// entries or found lifecycleFound names.
 type lifecycleWalk struct {
 	s        *Server
 	clock    lifecycleClock
@@ -76,19 +78,20 @@ type noncurrentCursor struct {
 	// current version at the start of the walk.
 	since time.Time
 
-	// newer has the most recently passed versions that have not expired, but at most
-	// lifecycleWalk.keep of them.
+	// newer has the ids of the noncurrent versions that the walk has passed, and that stay. A rule
+	// that keeps a number of newer versions counts these ids. Only the last lifecycleWalk.keep ids
+	// are stored.
 	newer []cluster.VersionID
 }
 
-// pass advances the position past the version e. If stays is set, e has not expired, and is added
-// to at.newer, which holds the versions that were added last. The parameter "keep" limits their
-// number.
+// pass advances the cursor past the version e. The parameter "stays" says that e will not be
+// removed. pass then appends the id of e to at.newer, and drops ids from the front of that list, so
+// that the list has at most "keep" ids.
 func (at *noncurrentCursor) pass(e *cluster.Entry, stays bool, keep int) {
 	at.last = e.Version
 	at.since = e.Modified
 	if stays && keep > 0 {
-		// Drop the oldest ids, so that at most keep remain with the new one.
+		// Drop the ids that were added first, so that at most keep ids remain with the new one.
 		at.newer = append(at.newer[max(0, len(at.newer)+1-keep):], e.Version)
 	}
 }
@@ -168,7 +171,8 @@ func (w *lifecycleWalk) step() error {
 func (w *lifecycleWalk) full() bool { return w.rows >= lifecycleRows || len(w.found) >= lifecycleFound }
 
 // walk applies the rules to the entries of a table in [lo, hi), and collects what is due. If the
-// step gets full, walk returns the store key with which the next step continues.
+// step reaches one of its limits (w.full), walk returns the store key with which the next step
+// continues.
 func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (next []byte, err error) {
 	it := snap.Iter(lo, hi)
 	defer it.Close()
@@ -198,15 +202,15 @@ func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (nex
 		if more && bytes.Compare(versions.Key(), name) < 0 { // skip the versions of keys that were left out
 			more = seekNext(versions, name)
 		}
-		// w.versions says where the last step stopped inside this key. Clear it even if the key is
-		// damaged. Otherwise the test of w.versions.key below would end every later step at this
-		// key.
+		// The cursor w.versions says where the last step stopped among the versions of this key.
+		// Clear the cursor even if the key is damaged. Otherwise the test of w.versions.key below
+		// would end every later step at this key.
 		at := w.versions
 		w.versions = noncurrentCursor{}
 		if h, err := table.DecodeHead(it.Value()); err == nil {
 			more = w.key(snap, key, h.Entry, at, versions, name, more)
 		}
-		if w.versions.key != "" { // the step got full between two versions of this key
+		if w.versions.key != "" { // the step has reached a limit between two versions of this key
 			return bytes.Clone(it.Key()), nil
 		}
 	}
@@ -241,13 +245,17 @@ func (w *lifecycleWalk) upload(key string, id, value []byte) {
 // key finds the versions of one object key to which a rule applies, and adds them to w.found.
 //
 //   - current is the key's current version.
-//   - at is where the last step has stopped. It counts only if it is inside this key.
-//   - versions is an iterator that stands at the key's first noncurrent version, if there is one.
-//   - name is the prefix of the store keys of these versions.
-//   - more says whether the iterator is at an entry, and the result says the same after the call.
+//   - at is the cursor that the previous step of the walk has saved. If that step has stopped among
+//     the versions of this key, the method continues there. Otherwise the cursor is ignored.
+//   - versions is an iterator over the table of noncurrent versions, which the caller uses for all
+//     keys. The iterator stands at this key's newest noncurrent version, if the key has one.
+//   - name is the prefix that the store keys of this key's noncurrent versions have in common.
+//   - more is false if the iterator is exhausted. The method advances the iterator, and so returns
+//     the new value of more, which the caller passes in for the next key.
 //
-// If the step gets full, key sets w.versions to the position with which the next step continues. It
-// skips a damaged version and all older ones.
+// If the step reaches one of its limits (w.full), the method saves its cursor for the next step in
+// w.versions. That field is not the iterator of the same name. A damaged version and all older
+// versions of the key are skipped.
 func (w *lifecycleWalk) key(
 	snap *store.Snapshot, key string, current table.RawEntry, at noncurrentCursor,
 	versions *store.Iter, name []byte, more bool,
@@ -277,11 +285,12 @@ func (w *lifecycleWalk) key(
 		more = seekNext(versions, append(table.VersionKey(w.bucket.ID, key, at.last), 0))
 	}
 
-	// The expired noncurrent versions are collected as a range, in one dueName.
-	expiring := -1 // index of the open range in w.found, or -1
+	// Go through the noncurrent versions, from the newest to the oldest. Expired versions are not
+	// listed one by one: a single element of w.found describes a range of them.
+	expiring := -1 // index in w.found of the range that can still be extended, or -1
 	for ; has(); more = versions.Next() {
 		if w.full() {
-			w.versions = at
+			w.versions = at // save the cursor for the next step
 			return more
 		}
 		w.rows++
@@ -293,20 +302,25 @@ func (w *lifecycleWalk) key(
 		due := expired || class > 0
 		switch {
 		case due && unsent.has(e.Version):
-			// The version must stay until it is replicated. End the open range, so that no range
-			// includes the version.
+			// The version must stay until it is replicated. Stop extending the current range, so
+			// that no range includes the version.
 			expired = false
 			expiring = -1
 		case expired && expiring < 0: // begin a new range
 			expiring = len(w.found)
+			// expireNoncurrent applies the rules to the range again before it removes versions. It
+			// starts from f.before, a copy of the cursor as it stands before the range. The copy
+			// gets its own list of the newer versions that stay.
 			f := dueName{kind: dueNoncurrent, key: key, first: e.Version, version: e.Version, before: at}
 			f.before.newer = slices.Clone(at.newer)
 			w.found = append(w.found, f)
-		case expired: // extend the open range
+		case expired: // extend the current range to this version
 			w.found[expiring].version = e.Version
 		case class > 0:
 			w.found = append(w.found, dueName{kind: dueClass, key: key, version: e.Version, class: class})
 		}
+		// Advance the cursor. A version that stays is noted in at.newer, because a rule may keep a
+		// number of newer versions, up to w.keep.
 		at.pass(&e, !expired, w.keep)
 	}
 	return more

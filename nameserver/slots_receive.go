@@ -67,10 +67,10 @@ func (s *Server) ReceiveSlots(ctx context.Context, m cluster.SlotMessage) (r clu
 	return r, fault.New(fault.Invalid, "step %d of a move is not known", m.Step)
 }
 
-// lastFill identifies the last SlotsFill message, a page of entries, that this server has
-// processed, and has its result. A message can arrive twice, because the source sends it again
-// after a lost reply. The duplicate may even arrive after later messages, and its entries are then
-// stale.
+// lastFill identifies the last SlotsFill message that this server has processed, and has the result
+// of that message. Such a message carries one page of entries. A message can arrive twice, because
+// the source sends it again after a lost reply. The duplicate may even arrive after later messages,
+// and its entries are then stale.
 type lastFill struct {
 	// from is the source. It is needed because two sources can use the same id for their moves.
 	from cluster.ServiceID
@@ -124,7 +124,8 @@ func (s *Server) acceptOffer(ctx context.Context, m *cluster.SlotMessage, st *sl
 		st = s.slots.state.Load()
 	}
 
-	// Only one move can be received at a time, and only into slots of which nothing is here.
+	// Only one move can be received at a time. And this server must neither serve the offered
+	// slots, nor still have entries or links of them from an earlier time.
 	for i := range st.in {
 		if st.in[i].state == receiving {
 			return fault.New(fault.Busy, "name server %s is receiving slots from %s", s.opts.Moves.Self, st.in[i].from)
@@ -186,7 +187,7 @@ func (st *slotState) cancel(m *incomingMove) {
 }
 
 // cancelMove stores that this server will never take the slots of a move. Only then may the source
-// open them again (invariant 1 of slots.go).
+// answer requests for these slots again (invariant 1 of slots.go).
 func (s *Server) cancelMove(ctx context.Context, m *cluster.SlotMessage, last *incomingMove) error {
 	if last.id == m.Move && last.state == cancelled {
 		return nil
@@ -362,19 +363,25 @@ func removeReplaced(tx *store.Tx, replaced []replacedVersion) error {
 	return nil
 }
 
-// takeSlots applies the last changes of a move. In the same batch it stores that this server serves
-// the slots.
+// takeSlots ends a move of slots to this server. m is the last message from the source, the name
+// server that has had the slots. In one batch, takeSlots applies the entries of m, and stores that
+// this server serves the slots.
 func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *incomingMove) error {
 	if err := s.readyToMove(); err != nil {
 		return err
 	}
 
-	// Take over the source's restrictions. The source's names may be complete only since a later
-	// time than this server's. And gateways may be downloading the source's keys, or working on
-	// their queued changes, without this server knowing it yet.
+	// The variable "names" is this server's completeness record. Objects that were created before
+	// names.sinceMs may have lost their names, and so are never reported as orphans. m.Since is the
+	// same time for the source. Keep the later of the two times.
 	names := *s.completeness.Load()
 	names.sinceMs = max(names.sinceMs, m.Since)
+	// Gateways may be downloading objects of the moved keys. Make the garbage collector wait, so
+	// that the gateways can report their downloads to this server.
 	s.downloads.expectLists()
+	// Gateways may also be working on queued changes of the moved keys, so keep these changes from
+	// new readers for a while. m.Versions is the generation that the source puts into its version
+	// ids, so the ids of all these changes are below the generation m.Versions + 1.
 	s.changes.inherit(inheritance{slots: new(move.slots), below: cluster.VersionID{Generation: m.Versions + 1},
 		since: s.now()})
 	err := s.changeSlots(ctx, func(tx *store.Tx, st *slotState) error {
@@ -386,15 +393,19 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 		st.received.AddAll(&move.slots)
 		st.unpublished.AddAll(&move.slots)
 		st.setIncoming(incomingMove{from: m.From, id: m.Move, state: taken})
-		// New versions must sort after all versions of the source (invariant 3 of slots.go).
+		// New versions must sort after all versions of the source (invariant 3 of slots.go). This
+		// server puts the generation s.generation + st.versions into its version ids. Raise the
+		// offset st.versions, if necessary, so that this generation is higher than the source's.
 		if m.Versions >= s.generation+st.versions {
 			st.versions = m.Versions + 1 - s.generation
 		}
-		if m.Seq == 0 { // the source's usage counters were incomplete, so count all names here
+		// In the last message of a move, Seq is a flag and not a sequence number. 0 says that the
+		// source's usage counters were incomplete, so this server must count all its names again.
+		if m.Seq == 0 {
 			return s.resetUsage(tx)
 		}
-		// Refuse the slots while this server is recounting, because it would count their names
-		// twice.
+		// The source has sent complete usage counters for the slots. Refuse the slots if this
+		// server is recounting, because the recount would add their names a second time.
 		if used, err := getUsageState(tx); err != nil || !used.complete() {
 			return cmp.Or(err, errCounting)
 		}

@@ -70,8 +70,8 @@ func flip(t testing.TB, fs *memfs.FS, name string, off int64) {
 	}
 }
 
-// wantedOf returns the objects of a history that name servers would refer to, with their sizes, as
-// RebuildOptions.Wanted has them.
+// wantedOf returns a value for RebuildOptions.Wanted. The map has the size of each object of a
+// test's history to which a name server would refer.
 func wantedOf(objects map[cluster.ObjectID]modelObject) map[cluster.ObjectID]int64 {
 	m := map[cluster.ObjectID]int64{}
 	for id, p := range objects {
@@ -99,8 +99,9 @@ func rebuildOf(t testing.TB, fs fsbackend.FS, generation uint64, wanted map[clus
 
 // usedServer runs a server for three generations, and leaves the last one open, so that a copy of
 // fs looks like a crash. Each generation does the given number of random steps, and creates one
-// object of each of sizes. Some objects were deleted or moved, and some payloads are only in the
-// log. It returns the history and the next generation.
+// object for each element of sizes. Afterwards some objects are deleted or moved, and some payloads
+// are only in the log. usedServer returns the history of the objects, and the number of the next
+// generation.
 func usedServer(t testing.TB, fs *memfs.FS, seed uint64, steps int, sizes ...int) (h *history, next uint64) {
 	t.Helper()
 	h = newHistory()
@@ -254,13 +255,15 @@ func TestRebuildCrash(t *testing.T) {
 		stride = 1
 	}
 
-	// hook returns a callback for syncs, which keeps a crashed copy at every stride-th point.
+	// Each sync has two crash points, one before it and one after it. hook returns a callback that
+	// counts these points. Whenever the count is a multiple of stride, the callback keeps a copy of
+	// the file system as a power cut would leave it.
 	hook := func(when string) func(op, name string) {
 		return func(op, name string) {
 			mu.Lock()
 			defer mu.Unlock()
-			// Never skip the syncs that make the new generation valid: advance to the next multiple
-			// of stride.
+			// Never skip the syncs that make the new generation valid. For these syncs, advance the
+			// count so that the increment below reaches a multiple of stride.
 			if name == testDir+"/"+fsbackend.GenDir || strings.HasSuffix(name, fsbackend.GenerationName(next)) ||
 				strings.HasSuffix(name, "manifest") {
 				points += stride - 1 - points%stride
@@ -315,8 +318,9 @@ func TestRebuildCrash(t *testing.T) {
 	t.Logf("%d crashes, %d of them after Adopt", len(crashes), adopted)
 }
 
-// TestRebuildDamage damages a header, a payload, and a log record in a segment with a damaged
-// header. Only the three objects that these belong to may be lost.
+// TestRebuildDamage damages the block header of one object, the payload of a second object, and the
+// log record of a third. It also damages the header of the log segment that has this record. The
+// rebuild may lose only these three objects.
 func TestRebuildDamage(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
@@ -461,9 +465,9 @@ func TestRebuildConflict(t *testing.T) {
 	wantBytes(t, s, ids[0], content(0, 5000))
 }
 
-// TestRebuildAgain checks that a later rebuild recovers an object whose block could not be read the
-// first time. Meanwhile the service has worked and the janitor has run. The old files are removed
-// when an administrator accepts the loss.
+// TestRebuildAgain checks that a second rebuild recovers an object whose block the first rebuild
+// could not read. Between the two rebuilds, the server works and its janitor runs. The janitor may
+// remove the pool file with that block only after an administrator has called store.AcceptLoss.
 func TestRebuildAgain(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
@@ -512,7 +516,9 @@ func TestRebuildAgain(t *testing.T) {
 	s = open(t, crashOptions(fs, &fake.Owner{Gen: 5}))
 	wantBytes(t, s, unreadable, content(1, 40_000))
 
-	// Delete the object. Once the loss is accepted, the janitor must remove the old file.
+	// The first rebuild has lost an object, and so has protected the files of earlier generations
+	// from removal. Delete the recovered object, so that no object needs the old pool file. Then
+	// end the protection with store.AcceptLoss. The janitor must then remove the pool file.
 	err := errors.Join(s.DeleteObjects(t.Context(), []cluster.ObjectID{unreadable}), s.Close(t.Context()))
 	if err != nil {
 		t.Fatal(err)

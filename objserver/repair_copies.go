@@ -16,12 +16,13 @@ import (
 	"ostor/pools"
 )
 
-// A repair looks for the bytes of a damaged chunk under the names of the object and of its clones,
-// and then anywhere in the backups. The bytes count as verified in either of two cases:
+// A repair takes the bytes of a damaged chunk from the backups. It first looks up the names (bucket
+// and key) that the object and its clones have in the store. If that fails, it searches all
+// snapshots, under any name. The bytes count as verified in either of two cases:
 //
-//  1. The chunk has the checksum in the record again.
-//  2. The bytes come from the backup of a clone, and that backup has the checksum in the clone's
-//     record. The clone need not cover the whole chunk.
+//  1. With these bytes, the chunk matches its checksum in the object's record.
+//  2. The bytes come from the backup of a clone, and that backup matches the checksum in the
+//     clone's record. The clone need not cover the whole chunk.
 //
 // The blocks of a deleted origin can have bytes that no clone needs, and so no backup has. Such a
 // block is repaired with zeros in the place of these bytes, and is hollow from then on: its record
@@ -35,8 +36,9 @@ import (
 var (
 	errNoBackups = fault.New(fault.NotFound, "the setting backup-dir names no backups")
 	errNotSaved  = fault.New(fault.NotFound, "the backup has other bytes")
-	// These two failures are temporary. An object without a name is garbage, which is deleted soon,
-	// or an upload, which will get its name. A name server that does not answer will come back.
+	// The next two failures are temporary. An object without a name is either garbage, which is
+	// deleted soon, or an upload, which will get its name. A name server that does not answer will
+	// come back.
 	errUnnamed          = fault.New(fault.Unavailable, "no backup has it under a name that it has now")
 	errNamesUnreachable = fault.New(fault.Unavailable, "a name server does not answer")
 )
@@ -60,7 +62,9 @@ type copies struct {
 // share is an object whose backup may have a range of the damaged object's bytes. It is the damaged
 // object itself, one of its clones, or an earlier clone from which one of these was made.
 type share struct {
-	cluster.Sought // what to look for; Anywhere says that the last search was not only by name
+	// Sought describes this object for Backups.Find. Its field Anywhere says whether the last
+	// search covered all snapshots and all names.
+	cluster.Sought
 
 	offset  int64               // where this object's bytes begin in the damaged object
 	deleted bool                // nobody reads this object any more, but a backup may have it
@@ -160,8 +164,8 @@ func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 		return nil
 	}
 
-	// First search the backups under the names of these objects, and then anywhere, which is
-	// slower.
+	// First look up the names of these objects in the backups. Then search all snapshots under any
+	// name, which is slower.
 	for _, anywhere := range []bool{false, true} {
 		for _, s := range c.shares {
 			_, overlap := k.partOf(s)
@@ -212,8 +216,10 @@ func preferTemporary(earlier, later error) error {
 // isAbsent reports whether the backups have answered, and lack the bytes for now.
 func isAbsent(failure error) bool { return fault.KindOf(failure) == fault.NotFound }
 
-// fetch reads the part of a damaged chunk that lies within the object s from a backup of s, into
-// k.guess. anywhere allows searching the backups beyond the names of s.
+// fetch copies bytes from a backup of the object s into k.guess. It copies the range that s has in
+// common with the damaged chunk k. The parameter "anywhere" says where to look for the backup. If
+// it is false, fetch looks only under the names (bucket and key) that s has in the store. If it is
+// true, fetch may also search older snapshots, and under any other name.
 func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) error {
 	if err := c.find(ctx, s, anywhere); err != nil {
 		return err
@@ -222,9 +228,9 @@ func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) e
 	offset := k.offset + int64(from) - s.offset // where that part begins in s
 	source, sum := cluster.VerifiedOf(s.saved)
 
-	// If the whole backup of s has the checksum of s, its bytes count as verified, and go straight
-	// into k.patch. That is only needed if the chunk's own checksum cannot verify them, because s
-	// has only a part of the chunk, or the chunk is hollow.
+	// If the whole backup of s matches the checksum of s, the backup's bytes count as verified, and
+	// go straight into k.patch. That shortcut is needed only if the chunk's own checksum cannot
+	// verify the bytes, because s has only a part of the chunk, or because the chunk is hollow.
 	isVerifiedCopy := source != nil && sum == s.CRC32C
 	chunkSumDecides := n >= len(k.guess) && !k.hollow
 	vouches := isVerifiedCopy && !chunkSumDecides
@@ -249,7 +255,7 @@ func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) e
 
 // find looks for a backup of the object s, and stores the result in s. A later call searches again
 // only if the search under the object's names has found nothing, and the parameter "anywhere"
-// allows a wider search. So it does not retry after a temporary error.
+// allows a search of all snapshots under any name. So find does not retry after a temporary error.
 func (c *copies) find(ctx context.Context, s *share, anywhere bool) error {
 	if c.Backups == nil {
 		return errNoBackups
@@ -319,8 +325,8 @@ func (c *copies) loadShares() (shares []*share, err error) {
 		})
 	})
 	for _, s := range former {
-		// A former source counts as deleted. If it still exists, it was added as a clone above, and
-		// add skips it.
+		// former has the earlier clones from which the listed clones were made. Add them as deleted
+		// objects. An earlier clone that still exists was added above, so add skips it here.
 		const deleted = true
 		add(s.id, cluster.ObjectInfo{Size: s.Size, CRC32C: s.CRC}, s.Offset, deleted)
 	}

@@ -15,14 +15,15 @@ import (
 )
 
 // On some mounts, a host keeps seeing the old bytes of a file that another host overwrites. An
-// agent finds out once after its start whether its mount is one of them. It asks another agent to
-// write a number to a file, reads the file, asks it to overwrite the number, and reads it again.
+// agent tests its mount for this fault once after its start. The agent asks the agent of another
+// host to write a number to a file, and reads the file. Then it has the other agent overwrite the
+// number, and reads the file again.
 //
-// Services always read the files of other hosts uncached. The result is logged for administrators,
-// and ostor status reports a mount on which even these reads get old bytes.
+// The result of the test is logged for administrators. Services always read the files of other
+// hosts uncached, and ostor status reports a mount on which even uncached reads get old bytes.
 //
-// The other host never writes while this one reads through its cache, because both could hang for
-// ever on ceph-fuse 16.
+// The other host never writes while the testing host reads through its cache, because both hosts
+// could hang for ever on ceph-fuse 16.
 
 // OverwrittenPrefix begins the names of the files with which agents test their mounts. Each file is
 // in the directory of the host that writes it.
@@ -31,8 +32,8 @@ const OverwrittenPrefix = "overwritten."
 // maxOverwritten limits the files that an agent keeps open for other hosts.
 const maxOverwritten = 16
 
-// overwrittenName returns the path of the file with which one host tests its mount. The id of that
-// host is reader, and writer is the id of the host that writes the file.
+// overwrittenName returns the path of a test file. The host writer writes the file, and the host
+// reader reads the file to test its own mount.
 func overwrittenName(writer, reader cluster.HostID) string {
 	return discovery.HostsDir + "/" + writer.String() + "/" + OverwrittenPrefix + reader.String()
 }
@@ -103,8 +104,9 @@ func (a *Agent) tryOverwrites(ctx context.Context, last discovery.Heartbeat) (Vi
 	const removeFile = 0 // Asked to write this number, the other host removes the file.
 	defer func() { _ = write(removeFile) }()
 	view := ViewOld
-	// The first round fills the cache with the number 1. The second round overwrites it with 2, and
-	// finds the first way of reading that sees the new number.
+	// In the first round, the other host writes the number 1, and a read brings that number into
+	// this host's cache. In the second round, the other host overwrites the number with 2, and this
+	// host finds the first way of reading that sees the new number.
 	for n := uint64(1); n <= 2; n++ {
 		if err := write(n); err != nil {
 			return ViewUnknown, err
@@ -136,9 +138,14 @@ func (a *Agent) tryOverwrites(ctx context.Context, last discovery.Heartbeat) (Vi
 	return view, nil
 }
 
-// tryMountWithOthers tests the mount with the help of other hosts, until ctx ends. Whenever such a
-// test is due, it tests that the mount lists their new files at once. It also tests that the mount
-// shows their overwrites, until one test has completed, and logs the result.
+// tryMountWithOthers runs two different tests of the mount with the help of other hosts. It returns
+// when ctx ends.
+//
+//   - The test of new names checks that this host lists a file as soon as another host has created
+//     the file. This test runs after the agent's start, and again after a file was listed late.
+//   - The test of overwrites checks that this host reads the bytes that another host has
+//     overwritten. This test is tried until it has once run without an error. Its result is logged,
+//     and stored in a.view.
 func (a *Agent) tryMountWithOthers(ctx context.Context) {
 	triedOverwrites := false
 	for a.opts.Overwrite != nil && pause.For(ctx, 2*a.opts.Unit) == nil {
@@ -161,8 +168,8 @@ func (a *Agent) tryMountWithOthers(ctx context.Context) {
 	}
 }
 
-// withAnyOther calls try with the last heartbeat of one other living host after the other, until
-// try returns nil. Each call has a timeout of 4N.
+// withAnyOther calls try for each of the other living hosts in turn, until try returns nil. try
+// gets the last heartbeat of the host. Each call has a timeout of four times Options.Unit.
 func (a *Agent) withAnyOther(ctx context.Context, try func(context.Context, discovery.Heartbeat) error) {
 	for _, last := range a.others() {
 		limited, cancel := context.WithTimeout(ctx, 4*a.opts.Unit)

@@ -58,7 +58,7 @@ func TestShortLog(t *testing.T) {
 			t.Errorf("inspect: %v, damage %v", err, damage)
 		}
 
-		// Once the loss is accepted, the store starts without the second record.
+		// After a call of AcceptLoss, the store must start without the second record.
 		if err := AcceptLoss(old, testDir); err != nil {
 			t.Errorf("accept the loss: %v", err)
 		}

@@ -13,8 +13,9 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// compareSettings uses both clients to write the settings of a bucket that the console replaces as
-// a whole. It also compares their errors for a missing bucket.
+// compareSettings checks that our client and the SDK send the same requests to set a bucket's
+// versioning, object lock, encryption, public access block and tags. It then checks that the two
+// clients report the same errors when they read or delete settings of a missing bucket.
 func compareSettings(t *testing.T, p *pair, bucket string) {
 	ctx := t.Context()
 	err := p.ours.Versioning(bucket).Put(ctx, messages.VersioningConfiguration{Status: s3api.Enabled})
@@ -47,8 +48,8 @@ func compareSettings(t *testing.T, p *pair, bucket string) {
 	like(t, err, p.sdk.PutBucketTagging, &s3.PutBucketTaggingInput{Bucket: &bucket,
 		Tagging: &types.Tagging{TagSet: []types.Tag{{Key: new("a"), Value: new("b")}}}})
 
-	// The errors must name the same operations as the SDK's, because the console derives the name
-	// of a missing permission from the operation.
+	// The errors of our client must name the same operations as the errors of the SDK, because the
+	// console derives the name of a missing permission from the operation.
 	none := "missing"
 	_, err = p.ours.Versioning(none).Get(ctx)
 	failsLike(t, err, p.sdk.GetBucketVersioning, &s3.GetBucketVersioningInput{Bucket: &none})
@@ -79,8 +80,8 @@ func TestRulesStayWhole(t *testing.T) {
 	ctx := t.Context()
 	bucket := "box"
 
-	// Each phase lets our client and the SDK read one kind of configuration, and write it back.
-	// like repeats our client's call with the SDK.
+	// Each of the following blocks lets our client and the SDK read one kind of configuration, and
+	// write it back. The function like repeats our client's call with the SDK.
 	p := newPair(t, answering(lifecycleRules))
 	lifecycle, err := p.ours.Lifecycle(bucket).Get(ctx)
 	rules := like(t, err, p.sdk.GetBucketLifecycleConfiguration,
@@ -109,8 +110,8 @@ func TestRulesStayWhole(t *testing.T) {
 
 	p = newPair(t, answering(replicationRules))
 	copies, err := p.ours.GetBucketReplication(ctx, bucket)
-	// Our client always sends the header that asks for the destinations' servers, so the SDK must
-	// send it too.
+	// Our client always sends a header that asks for the server of each replication destination, so
+	// the SDK must send that header too.
 	conf := like(t, err, p.sdk.GetBucketReplication, &s3.GetBucketReplicationInput{Bucket: &bucket},
 		s3.WithAPIOptions(smithyhttp.SetHeaderValue(replication.ServersHeader, "true"))).ReplicationConfiguration
 	like(t, p.ours.PutBucketReplication(ctx, bucket, copies, nil), p.sdk.PutBucketReplication,

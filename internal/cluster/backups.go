@@ -24,7 +24,8 @@ type Sought struct {
 	ObjectInfo
 	NoSum bool // the object's checksum is lost too, so the field CRC32C is not valid
 	Names []ObjectName
-	// Anywhere extends the search beyond Names, and to older snapshots. That takes longer.
+	// Anywhere lets Find also search older snapshots, and under names that are not in the field
+	// Names. That search takes longer.
 	Anywhere bool
 	// Deprecated: Renamed means the same as Anywhere.
 	Renamed bool

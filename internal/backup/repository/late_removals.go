@@ -39,8 +39,8 @@ const noticeStem = "removing"
 // removals is what a Writer knows about removals of packs that have failed and may still happen.
 type removals struct {
 	earlier []file // the notices of pending removals that earlier Writers have left
-	// The removals in the earlier notices can hit only blobs with a serial below this one. It is 0
-	// if there are no such notices.
+	// The removals in the earlier notices can hit only blobs whose serial (see Ref) is lower than
+	// the field before. The field is 0 if there are no such notices.
 	before uint64
 
 	// live returns the live set of all snapshots. It computes the set at its first call.

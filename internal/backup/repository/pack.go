@@ -11,9 +11,10 @@ import (
 	"ostor/internal/base/checksum"
 )
 
-// Ref is the number of a blob. From the highest bit down, it has the blob's kind (1 bit), a serial
-// (47 bits) and a counter (16 bits). It never changes. Zero stands for bytes that the store had
-// lost.
+// Ref is the number of a blob, and never changes. From the highest bit down, a Ref has the blob's
+// kind (1 bit), a serial (47 bits) and a counter (16 bits). The serial is a sequence number that a
+// Writer takes from nextSerial whenever it begins a pack. The counter numbers the blobs of that
+// pack. The Ref 0 stands for bytes that the store had lost.
 //
 // Entries refer to numbers and not to hashes, so a restore needs no index, and blobs that were
 // written together are read together.
@@ -57,12 +58,12 @@ type slot struct {
 	offset, length uint32 // in bytes; the length includes the tag that verifies the blob
 }
 
-// SourceID identifies a content by where it was in the store, so that it can be found without
-// reading it. Zero means unknown.
+// SourceID identifies the bytes of a blob by their object and position in the store, so that a
+// backup can find the blob without reading these bytes again. Zero means unknown.
 type SourceID [16]byte
 
-// label describes one content in a pack. It lets a later backup find that content again, by its
-// source id or its hash.
+// label describes a blob that holds bytes of an object. With the label, a later backup can find the
+// blob by its source id or its hash, and need not store the same bytes again.
 type label struct {
 	ref      Ref
 	sourceID SourceID
@@ -73,13 +74,13 @@ type label struct {
 // meaningless, because the hash of such a label has no CRC32C at its end.
 func (l *label) blob() Blob { return Blob{l.ref, binary.LittleEndian.Uint32(l.hash[blakeBytes:])} }
 
-// hashOf returns the hash of a content in the current format and in format version 1. Both use
-// BLAKE3. They must resist collisions, because users choose the contents, and SHA-256 would take
-// almost half of a backup's CPU time.
+// hashOf returns the hash of a blob's bytes in the current format and in format version 1. Both
+// hashes use BLAKE3. They must resist collisions, because users choose the bytes, and SHA-256 would
+// take almost half of a backup's CPU time.
 func hashOf(data []byte) (hash, v1 [hashBytes]byte) {
 	v1 = blake3.Sum256(data)
-	// The current hash is that of version 1, with its last four bytes replaced by the content's
-	// CRC32C.
+	// The current hash is that of version 1, with its last four bytes replaced by the CRC32C of
+	// data.
 	hash = v1
 	binary.LittleEndian.PutUint32(hash[blakeBytes:], checksum.CRC32C(data))
 	return hash, v1
@@ -102,9 +103,11 @@ func labelsBytes(n int) int64 {
 
 // draft is a pack that is being filled in memory.
 type draft struct {
-	data   []byte
-	slots  []slot
-	labels []label // only for contents
+	data  []byte
+	slots []slot
+	// labels has the source id and the hash of each blob, if the pack holds the bytes of objects.
+	// A pack of names has no labels.
+	labels []label
 }
 
 // add appends a blob. Its number must be higher than the numbers of the blobs before it.
@@ -152,8 +155,8 @@ func (r *Repository) writePack(ctx context.Context, d *draft) (p pack, err error
 func (d *draft) seal(b []byte, s sealer) []byte {
 	le := binary.LittleEndian
 
-	// Protect the blobs, and append the table. For each blob it has the difference from the
-	// previous blob number, and the length.
+	// Protect the blobs, and append the table. For each blob, the table has the difference from the
+	// previous blob number, and the blob's length.
 	start := len(b)
 	before := Ref(0)
 	for _, at := range d.slots {

@@ -16,16 +16,17 @@ import (
 	"ostor/internal/backup/spill"
 )
 
-// packList has the packs of one listing, and those that were written since. Their ranges of blob
-// numbers can overlap. That happens after a repair has put lost blobs back, after a rewrite was
-// killed, and for the two copies of names. Any intact copy of a blob will do.
+// packList has the packs that one listing of the repository has found, and the packs that were
+// written since. Their ranges of blob numbers can overlap. That happens after a repair has put lost
+// blobs back, after a rewrite of packs was killed, and because each pack of names is stored twice.
+// Any intact copy of a blob will do.
 type packList struct {
 	number  int64          // 1 for the first listing, and so on; 0 if the packs were never listed
 	byFirst *spill.Records // all packs, by the number of their first blob
 
-	// byPrefix has the packs whose blobs span several serials. The key is the bit prefix that all
-	// blob numbers of the pack share (prefixKey). So a few lookups find all packs that cover a
-	// blob, however far before the blob they begin.
+	// byPrefix has the packs whose first and last blob numbers differ in more than their counters
+	// (see Ref). The key is the bit prefix that all blob numbers of the pack share (prefixKey). So
+	// a few lookups find all packs that cover a blob, however far before the blob they begin.
 	byPrefix *spill.Records
 
 	mu     sync.Mutex
@@ -112,8 +113,9 @@ func (l *packList) add(p pack) {
 	dir := path.Dir(p.name)
 	l.byFirst.Add(uint64(p.first), record)
 	delete(l.recent, p.first&^countMask)
-	// width counts the low bits in which the pack's blob numbers can differ. If these reach into
-	// the serial, a lookup by the first blob would miss the pack, so index it by its prefix too.
+	// width counts the low bits in which the pack's blob numbers can differ. If these are more bits
+	// than the counter of a Ref has, ofSerial would not find the pack in l.byFirst for all of its
+	// blobs. So index such a pack by its prefix too.
 	if width := bits.Len64(uint64(p.first ^ p.last)); width > countBits {
 		l.byPrefix.Add(prefixKey(p.first, width), record)
 		if !slices.Contains(l.widths, width) {
@@ -155,21 +157,21 @@ func (l *packList) len(k kind) int {
 	return l.count[k]
 }
 
-// ofSerial returns the packs that may hold blobs with the same serial as ref, the newest pack
-// first.
+// ofSerial returns the packs that may hold the blob ref, or any blob that was first written in the
+// same pack as ref. The numbers of these blobs have the same upper bits, called the serial, and
+// differ only in their counters (see Ref). The newest pack comes first.
 func (l *packList) ofSerial(ref Ref) []pack {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// The low bits of a blob number count within its serial, so this is the lowest number with the
-	// serial of ref.
+	// Clear the counter, to get the lowest blob number that has the serial of ref.
 	first := ref &^ countMask
 	packs, known := l.recent[first]
 	if known {
 		return packs
 	}
 
-	// Collect the packs that begin within this serial, and then those that begin earlier and reach
-	// into it.
+	// Collect the packs whose first blob has this serial. Then add the packs that begin with a
+	// lower serial, and whose range of blob numbers reaches this serial.
 	for b := range l.byFirst.Between(uint64(first), uint64(first|countMask)) {
 		packs = append(packs, decodePack(b))
 	}

@@ -53,7 +53,8 @@ func FuzzRecord(f *testing.F) {
 }
 
 // TestIsSealed checks which files count as final: pools and trees from before the home generation,
-// files with sums of usage whose usage log is gone, and audit logs of earlier months.
+// a gateway's usage totals (.sum) once the log of the same period (.log) is gone, and audit logs of
+// earlier months.
 func TestIsSealed(t *testing.T) {
 	const server = "services/1000000000000000/gen/"
 	for _, c := range []struct {

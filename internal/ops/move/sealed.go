@@ -14,8 +14,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Patterns for the files that make up nearly all bytes of a store. Each such file is sealed sooner
-// or later.
+// These patterns match the files that make up nearly all bytes of a store. Each such file is sealed
+// sooner or later, which means that its bytes stop changing.
 const (
 	poolFiles  = servicesDir + "/*/" + fsbackend.GenDir + "/*/pool-*"
 	treeFiles  = servicesDir + "/*/" + fsbackend.GenDir + "/*/tree-*"
@@ -24,7 +24,7 @@ const (
 )
 
 // canBeSealed reports whether a file is of a kind that stops changing at some point: a pool, a
-// tree, a file with sums of usage, or an audit log.
+// tree, a file with a gateway's totals of requests and bytes, or an audit log.
 func canBeSealed(name string) bool {
 	return matches(name, poolFiles, treeFiles, usageFiles, auditFiles)
 }
@@ -38,7 +38,8 @@ func matches(name string, patterns ...string) bool {
 }
 
 // isSealed reports whether the bytes of a file can no longer change. siblings are the sorted names
-// in its directory. home is the home generation of its server, or 0 if that is not known.
+// in the file's directory. home is the home generation of the server to which the file belongs, or
+// 0 if that generation is not known.
 func isSealed(name string, siblings []string, home uint64) bool {
 	base := path.Base(name)
 	switch {
@@ -49,7 +50,9 @@ func isSealed(name string, siblings []string, home uint64) bool {
 		homeName := fsbackend.GenerationName(home)
 		return len(generation) == len(homeName) && generation < homeName
 	case matches(name, usageFiles):
-		// The sums of a period are final once its log is gone.
+		// A gateway counts the requests and bytes of each period of time in a .log file. When the
+		// period ends, the gateway writes the totals to a .sum file, and then removes the .log
+		// file. So the .sum file is final once the .log file is gone.
 		_, hasLog := slices.BinarySearch(siblings, strings.TrimSuffix(base, ".sum")+".log")
 		return !hasLog
 	case matches(name, auditFiles):
