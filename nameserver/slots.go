@@ -339,8 +339,9 @@ func (s *Server) loadSlots(ctx context.Context) error {
 				missing.Len())
 		}
 		return s.changeSlots(ctx, func(_ *store.Tx, st *slotState) error {
-			// All other slots count as away, and the field "entries" marks their entries for
-			// removal.
+			// Every slot that the slot table does not give to this server becomes away. The field
+			// "entries" gets the same slots, so that their entries will be removed from this
+			// server.
 			away := allSlotsBut(&here)
 			*st = slotState{placement: s.opts.Moves.Placement, versions: st.versions, away: away, entries: away}
 			return nil

@@ -107,8 +107,8 @@ func (k *keyEditor) findFirstCopy(replica *cluster.Entry, seemsNew bool) (*clust
 	return nil, it.Err()
 }
 
-// asFirstCopy returns the decoded version stored, if replica is a second copy of it. Otherwise it
-// returns nil.
+// asFirstCopy checks whether replica is a second copy of the version in the parameter "stored". If
+// so, asFirstCopy returns that version in decoded form. Otherwise it returns nil.
 func (k *keyEditor) asFirstCopy(stored table.RawEntry, replica *cluster.Entry) (*cluster.Entry, error) {
 	if !stored.Modified().Equal(replica.Modified) { // most versions differ in their time, and need not be decoded
 		return nil, nil

@@ -441,8 +441,9 @@ func (p *placement) unable() (n int) {
 	return n
 }
 
-// isFree reports whether a host may take a service that this agent does not have. It also tracks in
-// p.free for how long no host has run the service.
+// isFree reports whether the service s is free, which means that a host may take it. s must be a
+// service that this agent does not have. isFree also updates the entry of s in p.free, which says
+// since when no host has run the service, and since when the service has been free.
 func (p *placement) isFree(now time.Duration, s serviceState) bool {
 	h := p.hosts[s.host]
 	if h != nil && h.live && h.beat.Lists(s.id) && s.host != p.self {

@@ -165,8 +165,10 @@ func TestReadersSeeDurableGroups(t *testing.T) {
 			synctest.Wait()
 		}
 
-		// Every hour, count the keys that readers see, until they see all six. The last groups must
-		// not appear together with the first.
+		// Every hour, count the keys that readers see, until they see all six. The records of the
+		// five updates become durable in three groups, one group after the other, so the count must
+		// rise in steps. A jump from one or two keys to all six means that readers have seen a
+		// group too early.
 		for seen := 1; seen < 6; time.Sleep(time.Hour) {
 			synctest.Wait()
 			// contents calls Check, which compares what readers see with what is durable.

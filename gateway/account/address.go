@@ -20,9 +20,11 @@ import (
 )
 
 // An e-mail address has many spellings, which differ in case, in the normal form of Unicode, or in
-// invisible characters. All of them name the same user. The name of the address's index record
-// keeps the spelling, except for the case of ASCII letters. A volume may still have several users
-// with spellings of one address. Each of them is then found by their own spelling.
+// invisible characters. All of them name the same user, and the function folded turns all of them
+// into one text, the folded address. An index has one record for each address, with the id of its
+// user. The name of that record keeps the spelling, except for the case of ASCII letters. A volume
+// may still have several users with spellings of one address. Each of these users is then found by
+// their own spelling.
 
 // ErrAmbiguousEmail is wrapped by the error that FindEmail returns if several users match an
 // address.
@@ -90,7 +92,8 @@ func (a *Accounts) otherSpellings(ctx context.Context, email string) (found []cl
 	const pageSize = 100
 	want := folded(email)
 
-	// Find the ASCII spelling, if the address has one and it is not the given spelling.
+	// Look up the ASCII spelling, if the address has one. Skip this lookup if the given spelling is
+	// ASCII, because the caller has then made the same lookup.
 	if isASCII(want) && !isASCII(email) && len(want) <= maxEmailBytes {
 		if r, err := a.record(ctx, mailName(want)); err == nil {
 			found = append(found, r)
@@ -99,12 +102,21 @@ func (a *Accounts) otherSpellings(ctx context.Context, email string) (found []cl
 		}
 	}
 
-	// Find the other spellings, by trying each position i for their first non-ASCII byte.
-	after := "" // all names up to this one have been checked
+	// Find the non-ASCII spellings, by trying each position i for their first non-ASCII byte. Each
+	// position gives a prefix of record names, such as "%", "a%" and "an%" (after mailPrefix) for
+	// the address "ann@example.com".
+	//
+	// These prefixes come in ascending order, because "%" sorts before all characters that are not
+	// escaped. So one listing of the whole index, which only moves forward, serves all prefixes.
+	// The listing skips ahead to each prefix that it has not reached yet. A page can extend beyond
+	// the names with the current prefix, and then saves the calls for the prefixes that it passes.
+	after := "" // the last name that was listed; the cursor that all prefixes share
 	for i := 0; i <= min(len(want), maxEmailBytes) && isASCII(want[:i]); i++ {
 		prefix := mailName(want[:i]) + "%"
-		// List pages until the listing has passed all names that begin with prefix.
+		// List pages while the cursor is before the names that begin with prefix, or among them. If
+		// an earlier page has passed these names, they have been checked, and nothing is listed.
 		for after < prefix || strings.HasPrefix(after, prefix) {
+			// Skip ahead to prefix, or continue at the cursor if the cursor is further on.
 			page, more, err := a.list(ctx, mailPrefix, max(after, prefix), pageSize)
 			if err != nil {
 				return nil, err
@@ -116,6 +128,8 @@ func (a *Accounts) otherSpellings(ctx context.Context, email string) (found []cl
 				}
 				after = r.Name
 			}
+			// If the listing has reached the end of the whole index, no names are left for the
+			// later prefixes either.
 			if !more {
 				return found, nil
 			}

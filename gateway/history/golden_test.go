@@ -8,7 +8,8 @@ import (
 )
 
 // TestGoldenFields checks that the JSON of the stored records does not change. The state is checked
-// with a census, and without one, as a small volume writes it.
+// twice: with the field Census, which has the usage summary of a volume with many buckets, and
+// without that field, as any other volume stores the state.
 func TestGoldenFields(t *testing.T) {
 	t.Parallel()
 	goldentest.CheckJSON[state](t, "state-0.5.0")

@@ -52,9 +52,10 @@ const (
 	maxLateness = 4 * interval     // a pass that is later than this does not record the size of the storage
 )
 
-// A volume with more than censusFrom times Options.Small buckets stores the census of its last full
-// pass: its totals, and its largest buckets and accounts. A smaller volume is counted whenever
-// somebody asks.
+// A census has the total usage of a volume, and its largest buckets and accounts. Every full pass
+// computes a census, but stores it only if the volume has more than censusFrom times Options.Small
+// buckets. If no census is stored, the management API adds up the usage of all buckets for each
+// request for the usage summary.
 const censusFrom = 10
 
 // Recorder writes the histories. [Recorder.Start] starts its job, and Close waits for it.
@@ -107,7 +108,8 @@ func (r *Recorder) round(ctx context.Context) (time.Duration, error) {
 	return interval, err
 }
 
-// Close stops the Recorder and waits for it. Another gateway continues.
+// Close stops the job of the Recorder, and waits for that job to end. Another gateway then
+// continues to record.
 func (r *Recorder) Close() { r.jobs.Stop() }
 
 // Jobs describes the background job.
@@ -119,7 +121,7 @@ type sums struct {
 	full        bool                        // all buckets are read
 	users       map[cluster.UserID]*userSum // the sums of the buckets that were read, by owner
 	total       *userSum                    // the sum of all users
-	census      census.Counter
+	census      census.Counter              // finds the total usage and the largest consumers
 }
 
 // userSum is what a pass has found for the buckets of one user, or of the whole volume.
@@ -194,7 +196,8 @@ func (t hourly) addAll(o hourly) {
 	}
 }
 
-// Record records the last hour that has ended, unless that was done, or another gateway does it.
+// Record records the last hour that has ended. It does nothing if that hour is recorded already, or
+// if another gateway is recording it.
 func (r *Recorder) Record(ctx context.Context) error {
 	// "unchanged" is the time for which this gateway has seen the same state.
 	s, unchanged, found, err := r.election.Read(ctx)
@@ -212,9 +215,9 @@ func (r *Recorder) Record(ctx context.Context) error {
 		return nil
 	}
 
-	// Read all buckets in three cases: in a small volume, in the first pass of a day, and after an
-	// unfinished pass. An unfinished pass may have recorded buckets, but not yet the sums of their
-	// owners.
+	// Read all buckets in three cases: if the volume has at most Options.Small buckets, in the
+	// first pass of a day, and after an unfinished pass. An unfinished pass may have recorded
+	// buckets, but not yet the sums of their owners.
 	full := !s.Done || s.Buckets <= r.o.Small || s.Day != hour/24
 
 	// Writing the state claims the pass for this gateway.
@@ -241,7 +244,8 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 		return err
 	}
 
-	// A full pass records every bucket, and does the daily chores.
+	// A full pass records every bucket, and searches for deleted buckets that still have a history.
+	// The first full pass of a day also removes the records of accounts that were deleted long ago.
 	if full {
 		next, err := r.o.Buckets()
 		if err != nil {
@@ -259,7 +263,9 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 		s.Census = r.sum.census.Result(r.o.Clock(), census.Top)
 		s.Day = s.Hour / 24
 		s.Buckets = s.Census.Total.Buckets
-		// A small volume stores no census, because it is counted whenever somebody asks.
+		// Store the census (the total usage, and the largest buckets and accounts) only if the
+		// volume has many buckets. Without a stored census, the management API computes these
+		// figures for each request.
 		if s.Buckets <= censusFrom*r.o.Small {
 			s.Census = nil
 		}

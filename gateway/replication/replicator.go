@@ -35,8 +35,9 @@ type Options struct {
 	Local func(ctx context.Context, owner cluster.UserID) (http.RoundTripper, error)
 	// Secret decrypts the secret of a target.
 	Secret func(ctx context.Context, t *Target) (string, error)
-	// Entry returns the version of a change, and SetReplica stores its cluster.AttrReplica. Both
-	// return fault.NotFound when the version does not exist any more.
+	// Entry returns the version of a change, and SetReplica stores the attribute
+	// cluster.AttrReplica of that version. Both return fault.NotFound when the version does not
+	// exist any more.
 	Entry      func(ctx context.Context, c *cluster.Change) (cluster.Entry, error)
 	SetReplica func(ctx context.Context, c *cluster.Change, value []byte) error
 	// Versions lists the versions of a key, the newest first. Changes with Note.Retry need it.
@@ -68,8 +69,8 @@ type Replicator struct {
 	pausedDestinations expiringSet // destinations that get no requests for a while after a failure
 	pausedKeys         expiringSet // keys that are not sent to a destination for a while after a failure
 	encrypting         expiringSet // destinations that have passed checkEncryption
-	// keepingKeys has the pairs of a destination and a kind of unusual key that it stores
-	// unchanged: see checkKey.
+	// keepingKeys has pairs of a destination and a kind of unusual key. A pair says that the
+	// destination stores such keys unchanged: see checkKey.
 	keepingKeys expiringSet
 
 	// localFailure is the last failure of a copy to a bucket of this store. failure is the last
@@ -287,26 +288,29 @@ func (d *delivery) postpone() {
 	}
 }
 
-// read loads the version of a change and its known copies. It sets c.gone if the version does not
-// exist any more.
+// read loads the version of a change into c.entry, and the known copies of that version into
+// c.copies. If the version does not exist any more, read sets c.gone and returns nil. If read
+// returns an error, c.entry and c.copies are not valid.
 func (d *delivery) read(ctx context.Context, c *change) (err error) {
 	c.entry, err = d.r.o.Entry(ctx, c.Change)
 	c.gone = fault.KindOf(err) == fault.NotFound
 	if c.gone {
 		return nil
 	}
+	// Any other error of Entry stays in err, and the last line returns it. The steps in between run
+	// even after such an error, and change only c.copies.
 	c.copies = Copies{}
 	status := cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica)
 	if err := fault.CheckValue("the replication status", status, format); err != nil {
 		return err // the change waits for a gateway whose release can read this status
 	}
 	maps.Copy(c.copies, copiesOf(status))
-	// The version's attribute lists its copies only once all of them are made. Until then, take
-	// them from the earlier change that is still making them.
+	// The replication status of the version lists the copies only once all of them are made. Until
+	// then, take the copies from the earlier change that is still making them.
 	if first := d.unfinished(c); first != nil {
 		maps.Copy(c.copies, first.Done)
 	}
-	return err
+	return err // the error of Entry, or nil
 }
 
 // unfinished returns an earlier change of this delivery that is still copying the version of c, or
@@ -527,6 +531,7 @@ func (d *delivery) isOvertaken(ctx context.Context, c *change) (bool, error) {
 	if fault.KindOf(err) == fault.NotFound {
 		return false, nil
 	}
+	// Any other error of Entry is returned here, and the first result then means nothing.
 	return len(copiesOf(cluster.GetAttribute(newest.Attrs, cluster.AttrReplica))) > 0, err
 }
 
@@ -630,8 +635,9 @@ func (d *delivery) rulesFor(c *change) (rules []*Rule) {
 // isOutside reports whether the destination of a rule is on another server.
 func (c *Configuration) isOutside(r *Rule) bool { return c.Targets[r.To.BucketName()].Endpoint != "" }
 
-// keepsACL reports whether the copies of a rule get the ACL of their original. They do not on other
-// servers, which have other users, or if the rule gives them to the destination's owner.
+// keepsACL reports whether the copies that a rule makes get the ACL of their original. Copies on
+// another server do not get the ACL, because that server has other users. Neither do copies that
+// the rule gives to the destination's owner.
 func (c *Configuration) keepsACL(r *Rule) bool { return !c.isOutside(r) && r.To.Translation == nil }
 
 // destination returns the name under which [Note] and [Copies] record a destination bucket:

@@ -56,8 +56,9 @@ func TestEveryAction(t *testing.T) {
 				switch {
 				case other == owner || makesEntity.MatchString(action):
 				case request == action:
-					// The reply must have neither the owner's id, nor the name "thing" that the
-					// list of actions gives its entities.
+					// Each "!" marks a text that the reply must not contain. The first text is the
+					// id of the owner's account. The second is "thing", the name that the owner's
+					// entities have in testdata/actions.list.
 					s.run(other + " " + request + " = !$owner !thing<")
 				default:
 					s.run(other + " " + request + " -> NoSuchEntity")

@@ -232,9 +232,10 @@ type landed struct {
 	Landed int `json:"landed"` // number of delayed operations that the request has done or dropped
 }
 
-// each calls the function do for the given host, or for all hosts with AllHosts. That function
-// returns how many delayed operations it has performed or dropped. The result is the sum over the
-// hosts.
+// each calls the function "do" for the given host, or for all hosts if host is AllHosts. That
+// function returns how many delayed operations it has performed or dropped. The result is the sum
+// of these numbers. For an unknown host, pick returns an error and no hosts, so "do" is not called,
+// and the last line returns that error.
 func (c *Cluster) each(host int, do func(*simHost) int) (landed, error) {
 	hosts, err := c.pick(host)
 	var n landed

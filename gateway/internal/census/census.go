@@ -1,6 +1,6 @@
 // Package census adds up what all buckets of a volume use, and finds the largest buckets and
-// accounts. Its memory grows with the number of accounts, but not of buckets. It has no goroutines
-// and no locks.
+// accounts. The result is called a census. The memory that a census takes grows with the number of
+// accounts, but not with the number of buckets. The package has no goroutines and no locks.
 package census
 
 import (

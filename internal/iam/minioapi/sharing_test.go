@@ -35,13 +35,17 @@ func TestNothingGetsPublic(t *testing.T) {
 	stranger.keys = s3client.Keys{}
 	rootUser.s3().run("PUT /box")
 
-	// Get s3:* in three ways through mc: by an own policy, by a built-in one, and by a key's
-	// policy.
+	// Grant s3:* in three ways through the API that mc uses. The user "named" gets a custom policy,
+	// the user "canned" gets a built-in policy, and the access key "inline" has a policy of its
+	// own.
 	rootUser.run(putPolicy("all", "Allow s3:*"), addUser("named"), attach("all", "named"), addUser("canned"),
 		attach("readwrite", "canned"), addKey("owner", "inline", `,"policy":`+policyOf("Allow s3:*")))
 
-	// Two more users have the policy that an import of an earlier release has stored. The user
-	// "native" has the same text, but has an e-mail address, and so does not count as imported.
+	// Create three more users, all with the policy that an import from MinIO stored in an earlier
+	// release. The map has the access key and the e-mail address of each user. ostor takes the
+	// users with the keys "imported" and "of-root" for imported ones, because their addresses have
+	// no "@". The third user, with the key "native", has a real address, and so does not count as
+	// imported.
 	const ofOldImport = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:*"],` +
 		`"Resource":["arn:aws:s3:::*"]}]}`
 	for key, address := range map[string]string{"imported": "imported", "of-root": "backup", "native": "a@b.org"} {
@@ -75,7 +79,8 @@ func TestNothingGetsPublic(t *testing.T) {
 		}
 	}
 
-	// The same ACL does work for a user who is not from MinIO.
+	// The ACL public-read does make an object public for the user "native", who does not count as
+	// imported from MinIO.
 	root.as("native").publish("/box/native")
 	stranger.want("GET /box/native", 200, "")
 

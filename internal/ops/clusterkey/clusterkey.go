@@ -98,8 +98,9 @@ func FilesOf(keys [][]byte) map[string][]byte {
 	return files
 }
 
-// Init creates the cluster key on the mount when there is none. For local keys it only checks that
-// they can be loaded. shared says that other hosts may call Init at the same time.
+// Init creates the cluster key on the mount when there is none. If the keys are in local files
+// (s.Local is set), Init only checks that they can be loaded. shared says that other hosts may call
+// Init at the same time.
 func (s Store) Init(shared bool) error {
 	if s.Local != "" {
 		_, err := s.Load()
@@ -121,8 +122,9 @@ func (s Store) Init(shared bool) error {
 	return err
 }
 
-// Add creates a new key, which becomes the newest one. For local keys, the administrator has added
-// the file already, and Add only makes that file durable.
+// Add creates a new key, which becomes the newest one. If the keys are in local files (s.Local is
+// set), the administrator has added the file of the new key already, and Add only makes that file
+// durable.
 func (s Store) Add() error {
 	if s.Local != "" {
 		return syncNewestKey(s.Local)
@@ -130,10 +132,13 @@ func (s Store) Add() error {
 	return addClusterKey(s.FS)
 }
 
-// ReplaceLost creates a new key in place of the newest key, which is lost. It calls adopt with the
-// remaining keys and the new key. Only when adopt has succeeded does the new file get its final
-// name. After an interruption, the next call continues with the same key. For local keys, the
-// administrator has provided the new key, and ReplaceLost only calls adopt.
+// ReplaceLost creates a new key in place of the newest key, which is lost. It writes the new key to
+// a file with a temporary name, and calls adopt with the remaining keys and the new key. Only when
+// adopt has succeeded does ReplaceLost give that file its final name. After an interruption, the
+// next call continues with the key in the temporary file.
+//
+// If the keys are in local files (s.Local is set), the administrator has provided the new key, and
+// ReplaceLost only calls adopt.
 func (s Store) ReplaceLost(adopt func(keys [][]byte) error) error {
 	if s.Local != "" {
 		keys, err := s.Load()

@@ -56,8 +56,8 @@ func (k Keys) Rotate(ctx context.Context, with WithAccounts, endSessions bool, p
 			return fmt.Errorf("volume %s: %w", id, err)
 		}
 	}
-	// With local keys, Add creates no key. If no user's secret had to be encrypted again either,
-	// the administrator has not provided a new key.
+	// If the cluster keys are in local files instead of on the mount, Add creates no key. If no
+	// user's secret had to be encrypted again either, the administrator has not provided a new key.
 	if changed == 0 && k.Store.Local != "" {
 		return fault.New(fault.Invalid, "the newest key is in use already: first copy a new one, 32 random bytes, to "+
 			"%s-N on all hosts, with the next free number N", k.Store.Local)
