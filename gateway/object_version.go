@@ -15,8 +15,9 @@ import (
 // into a version of a key. It also has the code that this step shares with other changes of
 // objects.
 
-// createVersion creates the version e, whose bytes are stored already. This is the point of no
-// return. In the same step, the name server queues the change for events and replication.
+// createVersion creates the version e, whose bytes are stored already. The creation is the
+// request's point of no return. In the same step, the name server queues the change for events and
+// replication.
 func (c *call) createVersion(
 	to content.Target, kept content.Stored, e cluster.Entry, cond cluster.Condition, event string,
 ) (cluster.Entry, error) {
@@ -114,11 +115,13 @@ func (fromClient) etag(computed string) string { return computed }
 // annotate implements [versionSource]. If a replication rule selects the version, it adds the
 // status PENDING, and returns the note that asks the name server to queue the version.
 func (fromClient) annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
-	// Return early if the bucket has no replication and the version has no replication status.
-	// Otherwise replicate may change e.Attrs, so the attributes are read after the call.
+	// There is nothing to replicate if the bucket has no replication configuration and the version
+	// has no replication status.
 	if attr(c.bkt.Attrs, cluster.AttrReplication) == nil && attr(e.Attrs, cluster.AttrReplica) == nil {
 		return e.Attrs, nil
 	}
+	// The method c.replicate may change e.Attrs, so it must run before e.Attrs is read for the
+	// result.
 	notes := c.replicate(&e)
 	return e.Attrs, notes
 }
@@ -161,7 +164,8 @@ func (g *Gateway) modified() time.Time { return g.clock().UTC().Truncate(time.Mi
 // change. The name server stores the notes together with the change, and wakeJobs must be called
 // afterwards.
 //
-// Several goroutines of a DeleteObjects call notesFor at the same time, so it must not modify c.
+// notesFor must not modify c, because several goroutines of one DeleteObjects request run notesFor
+// at the same time.
 func (c *call) notesFor(event, key string) []cluster.Note {
 	return c.notesForVersion(event, &cluster.LookupRequest{Key: key})
 }

@@ -14,8 +14,9 @@ func TestUnlinkBesideCleanup(t *testing.T) {
 	const oldGeneration, home, pool, seed = 3, 4, 0, 1
 	mount := newFS(t, oldGeneration, home)
 	old := reserve(t, open(t, mount, oldGeneration), pool).FileID
-	// The rule's function Then runs when the removal of the pool file has taken effect. Without the
-	// tiny delay, the rule would make the removal fail.
+	// The callback Then of the faultfs.Rule below runs when the removal of the pool file has taken
+	// effect. The tiny Delay lets the removal succeed: a rule with neither Delay nor Err would
+	// inject EIO.
 	p := open(t, faultfs.New(mount, seed, faultfs.Rule{Ops: faultfs.OpRemove, Delay: 1, Then: func() {
 		if err := mount.Remove(fsbackend.GenerationDir(testDir, oldGeneration)); err != nil {
 			t.Error(err)
@@ -44,8 +45,9 @@ func TestOpenBesideUnlink(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	// The rule calls unlink right after the old generation's directory has been listed. Without the
-	// tiny delay, the rule would make the listing fail.
+	// The faultfs.Rule below calls unlink right after the old generation's directory has been
+	// listed. The tiny Delay lets the listing succeed: a rule with neither Delay nor Err would
+	// inject EIO.
 	p := open(t, faultfs.New(mount, seed,
 		faultfs.Rule{Ops: faultfs.OpList, Name: fsbackend.GenerationName(oldGeneration), Delay: 1, Then: unlink}), home)
 	if ids := p.Files(); len(ids) > 0 {

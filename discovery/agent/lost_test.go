@@ -75,7 +75,8 @@ func (h *simHost) withSession(mount fsbackend.FS) fsbackend.FS {
 	return sessionFS{mount, h}
 }
 
-// cutPower silences a host on the network and on the mount.
+// cutPower simulates a power cut: the host stops answering on the network, and stops using the
+// mount.
 func (h *simHost) cutPower() {
 	h.s.setNetwork(h)
 	h.deaf.Store(true)
@@ -115,8 +116,9 @@ func (s *simulation) wantTakeoverWithin(from *simHost, limit time.Duration) {
 	}
 }
 
-// TestLostHostIsReplacedQuickly cuts the power of a host. The others must notice that over the
-// network within 2N, and take over without a fence.
+// TestLostHostIsReplacedQuickly cuts the power of a host. The other hosts must notice the loss over
+// the network within 2N, where N is the time unit of the leases. They must take over the services
+// without fencing the lost host.
 func TestLostHostIsReplacedQuickly(t *testing.T) {
 	const hostCount, nameServers, objectServers = 3, 3, 6
 	kind := setup{quick: true}
@@ -172,7 +174,7 @@ func TestHostIsFencedWithoutAHoldOnItsDirectory(t *testing.T) {
 	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.settle()
 		lost := s.hosts[2]
-		// By changing its own directory, the host gives up its capability on it.
+		// By changing its own directory, the host gives up its CephFS capability on that directory.
 		if err := discovery.TouchHost(lost.client, lost.id, lost.id); err != nil {
 			t.Fatal(err)
 		}
@@ -228,6 +230,10 @@ func TestQuickClusterIsNotNervous(t *testing.T) {
 			time.Sleep(unit)
 		}
 	}
+	// In these faults, s.setNetwork cuts the given hosts off from the network, and reconnects all
+	// other hosts. Without arguments, s.setNetwork reconnects every host. The method freeze makes
+	// the mount of a host hang until heal is called. s.hosts is a map by host id, and the ids are
+	// 1, 2 and 3.
 	for name, fault := range map[string]func(*simulation){
 		"the file system stalls": func(s *simulation) { stall(s, func() { time.Sleep(24 * unit) }) },
 		"a host loses its network for a while": func(s *simulation) {
@@ -247,6 +253,8 @@ func TestQuickClusterIsNotNervous(t *testing.T) {
 		},
 		"a switch reboots, and one host returns late": func(s *simulation) {
 			stall(s, func() {
+				// Cut off all three hosts. Then reconnect all but host 2, which returns only after
+				// the mounts have recovered.
 				s.setNetwork(s.hosts[1], s.hosts[2], s.hosts[3])
 				time.Sleep(12 * unit)
 				s.setNetwork(s.hosts[2])
@@ -265,6 +273,7 @@ func TestQuickClusterIsNotNervous(t *testing.T) {
 					if n := s.moves() - before; n != 0 {
 						t.Errorf("%d services have moved", n)
 					}
+					// Without arguments, wantFenced checks that nobody has tried to fence a host.
 					s.wantFenced()
 				})
 			})
@@ -310,8 +319,8 @@ func TestFrozenProcessesAreNotFenced(t *testing.T) {
 }
 
 // TestHostWithoutItsMountLeavesTheFenceToOthers loses host 2 while the mount of host 1 hangs. Host
-// 1 has the lowest id and would fence, but host 3 must do it instead. Host 1 must not repeat the
-// fence when its mount is back.
+// 1 has the lowest id and would normally fence host 2, but host 3 must do so instead. Host 1 must
+// not repeat the fence when its mount is back.
 func TestHostWithoutItsMountLeavesTheFenceToOthers(t *testing.T) {
 	const hostCount, nameServers, objectServers = 3, 1, 2
 	kind := setup{quick: true, onCephFS: true, fences: true}
@@ -329,7 +338,7 @@ func TestHostWithoutItsMountLeavesTheFenceToOthers(t *testing.T) {
 }
 
 // TestOlderAgentKeepsItsTimes loses a host with an agent of an older release. The takeover must
-// wait for its long leases, and nobody may fence it.
+// wait for that agent's long leases, and nobody may fence the host.
 func TestOlderAgentKeepsItsTimes(t *testing.T) {
 	const hostCount, nameServers, objectServers = 3, 1, 2
 	kind := setup{quick: true, fences: true}

@@ -370,6 +370,8 @@ func TestWholeNetworkIsLost(t *testing.T) {
 			before[id] = h.agent.Load().Stats()
 		}
 		for range rounds {
+			// Cut every host off from the others. The second call of setNetwork, without arguments,
+			// connects all hosts again.
 			s.setNetwork(s.hosts[1], s.hosts[2], s.hosts[3])
 			time.Sleep(100 * unit)
 			for id, h := range s.hosts {
@@ -473,6 +475,7 @@ func TestHealthyHostsKeepServices(t *testing.T) {
 		run  func(s *simulation)
 	}{
 		{"a short cut", func(s *simulation) {
+			// Cut host 2 off from the network, and later connect all hosts again.
 			s.setNetwork(s.hosts[2])
 			time.Sleep(4 * unit)
 			s.setNetwork()

@@ -245,7 +245,8 @@ func TestRegisterBootTogether(t *testing.T) {
 	}
 
 	// The first process registers the boot just after the second has listed the empty directory.
-	// The rule has a tiny delay only so that it calls Then without making the listing fail.
+	// The callback Then of a faultfs.Rule acts as the first process. The tiny Delay lets the
+	// listing succeed: a rule with neither Delay nor Err would inject EIO.
 	var first uint64
 	slow := faultfs.New(f, 1, faultfs.Rule{Ops: faultfs.OpList, Delay: time.Nanosecond, Then: func() {
 		var err error

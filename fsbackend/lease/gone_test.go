@@ -21,8 +21,9 @@ func TestManifestDisappears(t *testing.T) {
 			}
 		}
 		// The removal shows either as ESTALE from the sync, as on NFS, or as a missing directory
-		// after the manifest was opened. The second rule has a tiny delay only so that it calls
-		// Then without making the open fail.
+		// after the manifest was opened. Each faultfs.Rule below simulates one of these cases. In
+		// the second rule, the tiny Delay lets the open succeed: a rule with neither Delay nor Err
+		// would inject EIO.
 		for _, rule := range []faultfs.Rule{
 			{Ops: faultfs.OpSync, Name: fsbackend.ManifestName, Err: syscall.ESTALE},
 			{Ops: faultfs.OpOpen, Name: fsbackend.ManifestName, Delay: 1, Then: remove},

@@ -261,8 +261,9 @@ func TestLostClaim(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var other *Lease
 
-		// Host 2 makes its claim just after host 1 has listed gen/. The rule has a tiny delay only
-		// so that it calls Then without making the listing fail.
+		// Host 2 makes its claim just after host 1 has listed gen/, in the callback Then of a
+		// faultfs.Rule. The tiny Delay lets the listing succeed: a rule with neither Delay nor Err
+		// would inject EIO.
 		f := faultfs.New(w.fs, 1)
 		f.Add(faultfs.Rule{Ops: faultfs.OpList, Name: "gen", Count: 1, Delay: time.Nanosecond,
 			Then: func() { other = w.acquire(w.options(2)) }})

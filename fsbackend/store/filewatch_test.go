@@ -158,8 +158,8 @@ func TestFileWatchWaitsForWrites(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fsys := faultfs.New(newFS(t), 1)
 				s, _ := watchedStore(t, fsys)
-				// Wait for the log's spare segment. Otherwise the rule could hit the sync of that
-				// segment.
+				// Wait until the log has created its spare segment. Otherwise the faultfs.Rule
+				// below could delay the sync of that segment.
 				synctest.Wait()
 				fsys.Add(faultfs.Rule{Ops: faultfs.Syncs, Name: files, Count: 1, Delay: hang})
 				var work sync.WaitGroup
@@ -171,8 +171,9 @@ func TestFileWatchWaitsForWrites(t *testing.T) {
 				})
 				time.Sleep(time.Second) // by then the sync hangs
 
-				// Count the opens of these files while a check runs. The rule has a tiny delay only
-				// so that it calls Then without making the open fail.
+				// Count how often a check opens the files. For that, add a faultfs.Rule whose
+				// callback Then runs after each open. The tiny Delay lets the open succeed: a rule
+				// with neither Delay nor Err would inject EIO.
 				var opens atomic.Int64
 				fsys.Add(faultfs.Rule{Ops: faultfs.OpOpen, Name: files, Delay: 1, Then: func() { opens.Add(1) }})
 				work.Go(func() {
@@ -219,8 +220,8 @@ func TestFileWatchOnAFullDisk(t *testing.T) {
 	}
 }
 
-// TestFileWatchKeepsItsRate counts the bytes that the checks of an idle store read in an hour. They
-// must read the tree several times, but keep to watchRate.
+// TestFileWatchKeepsItsRate counts the bytes that the checks of an idle store read in an hour. The
+// checks must read the tree several times, but must not read faster than watchRate allows.
 func TestFileWatchKeepsItsRate(t *testing.T) {
 	t.Parallel()
 	fsys, counters := fsbackend.Count(newFS(t))

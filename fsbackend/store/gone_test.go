@@ -16,7 +16,8 @@ import (
 // as the late cleanup of a former owner does.
 func removeAfter(t *testing.T, fsys fsbackend.FS, op faultfs.Op, name string) faultfs.Rule {
 	dir := fsbackend.GenerationDir(testDir, 1)
-	// The tiny delay only makes the rule fire: the operation itself succeeds.
+	// The tiny Delay lets the operation succeed: a rule with neither Delay nor Err would inject
+	// EIO.
 	return faultfs.Rule{Ops: op, Name: name, Count: 1, Delay: 1, Then: func() {
 		names, err := fsys.List(dir)
 		for _, name := range names {

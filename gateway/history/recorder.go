@@ -36,8 +36,8 @@ type Options struct {
 	Buckets func() (next func(context.Context) (*cluster.Bucket, error), err error)
 	// Space returns the free and the whole size of the storage.
 	Space func() (free, size uint64, err error)
-	// Small is the number of buckets up to which every hourly pass reads all of them. 0 means 1000,
-	// which fit into one call.
+	// If the volume has at most Small buckets, every hourly pass reads all of them. 0 means 1000,
+	// which is as many buckets as fit into one call.
 	Small  int64
 	Clock  func() time.Time // nil = time.Now
 	Logger *slog.Logger
@@ -91,7 +91,7 @@ func New(o Options) *Recorder {
 		election: &leader.Election[state]{Topology: o.Topology, Record: stateName, Clock: o.Clock}}
 }
 
-// Start begins to record.
+// Start starts the background job that records the histories.
 func (r *Recorder) Start() {
 	r.jobs.Start(context.Background(), worker.Job{Name: "usage-history", First: interval, Run: r.round,
 		Log: r.o.Logger, Warning: "cannot record the history of usage yet, will retry",
@@ -354,7 +354,8 @@ func (r *Recorder) find(ctx context.Context, name string) (*cluster.Bucket, erro
 }
 
 // buckets records the buckets that the iterator "next" returns, and removes them from the map
-// "used". Between two pages it pauses for as long as a page took, so that clients hardly notice.
+// "used". It reads the buckets in pages. Between two pages it pauses for as long as a page took, so
+// that the pass hardly slows down the requests of clients.
 func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Context) (*cluster.Bucket, error),
 	used map[string]bucketTraffic) error {
 	for more := true; more; {
@@ -419,7 +420,8 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 		return err
 	}
 
-	// In the sums, take the old size from the old owner, and give the new size to the present one.
+	// In the sums, subtract the old size from the old owner, and add the new size to the present
+	// owner.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -533,24 +535,27 @@ func (r *Recorder) add(ctx context.Context, to subject, hour int64, u *userSum) 
 	})
 }
 
-// totals records the size of the storage, which can only be measured as it is now. So totals
-// records nothing if the pass comes late, or if the volume may have been created after the end of
-// the hour.
+// totals records the used and the total space of the storage for the hour s.Hour. The space can be
+// measured only for the present moment, and not for the end of that hour. So totals records nothing
+// if the pass runs more than maxLateness after that hour, or if the volume may have been created
+// after that hour.
 func (r *Recorder) totals(ctx context.Context, s *state) error {
 	hour := s.Hour
 	// The volume may be new if no pass has ended before, and this pass has found neither data nor
-	// traffic.
+	// traffic. The value size{} means no bytes and no objects.
 	isNew := s.Counted == 0 && r.sum.total.size == size{} && len(r.sum.total.traffic) == 0
 	if isNew || r.o.Clock().Sub(time.Unix((hour+1)*3600, 0)) > maxLateness {
 		return nil
 	}
+	// From here on, "size" is the total space of the storage in bytes, and not the type size.
 	free, size, err := r.o.Space()
 	if err != nil || size == 0 {
 		return err
 	}
 	return r.change(ctx, spaceSeries, func(s *Series) bool {
-		// This series uses the field Bytes for the used space, and the field Objects for the total
-		// space.
+		// In this callback, s is the series of the storage's space, and not the state of the pass.
+		// The series keeps the used space in the field Bytes, and the total space in the field
+		// Objects.
 		return s.record(hour, int64(size-min(free, size)), int64(size), nil)
 	})
 }

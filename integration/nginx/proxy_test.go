@@ -76,14 +76,15 @@ func startProxy(t testing.TB, secure bool, flags []string, other ...string) *pro
 }
 
 // configure runs ostor-configure-nginx for the store's gateway and the other gateways, and returns
-// its output. It puts a wrapper for nginx first in PATH, so that the command's `nginx -t` tests the
-// configuration of this proxy.
+// the command's output. It puts a wrapper script named nginx first in PATH, so that the command's
+// `nginx -t` tests the configuration of this proxy.
 func (p *proxy) configure(args []string, other ...string) string {
 	p.t.Helper()
-	// The first call writes the wrapper and the main configuration file.
+	// The first call of configure writes bin/nginx, a shell script that runs the real nginx with
+	// this proxy's main configuration file. That call also writes this file, nginx.conf.
 	if _, err := os.Stat(p.store.Path("bin")); err != nil {
 		must.Succeed(p.t, os.Mkdir(p.store.Path("bin"), 0o700))
-		// The wrapper removes its own directory from the front of PATH, to find the real nginx.
+		// The script removes its own directory from the front of PATH, to find the real nginx.
 		script := fmt.Sprintf("#!/bin/sh\nPATH=${PATH#*:}\nexec nginx -c %s \"$@\"\n", p.store.Path("nginx.conf"))
 		must.Succeed(p.t, os.WriteFile(p.store.Path("bin/nginx"), []byte(script), 0o700))
 		harness.WriteFile(p.t, p.store.Path("nginx.conf"), fmt.Sprintf(nginxConf, p.store.Home))
@@ -117,8 +118,8 @@ http {
 }
 `
 
-// startNginx starts nginx in the foreground, and waits until it can serve requests. A failed test
-// shows its log.
+// startNginx starts nginx in the foreground, and waits until nginx can serve requests. If the test
+// fails, the error log of nginx is printed.
 func (p *proxy) startNginx() {
 	p.t.Helper()
 	args := []string{"-c", p.store.Path("nginx.conf"), "-g", "daemon off;"}
@@ -145,8 +146,8 @@ func (p *proxy) waitFor(address string) {
 	rig.Wait.For(p.t, "nginx", func() error { return harness.Accepts(address) })
 }
 
-// addHTTP makes nginx serve HTTP beside HTTPS, with a line that an administrator would add. It
-// returns the address.
+// addHTTP makes nginx serve HTTP beside HTTPS, with a configuration line that an administrator
+// would add. It returns the address at which nginx serves HTTP.
 func (p *proxy) addHTTP() string {
 	p.t.Helper()
 	address := harness.FreeAddress(p.t)
@@ -162,7 +163,8 @@ func (p *proxy) addHTTP() string {
 func (p *proxy) address() string { return harness.Loopback(p.port) }
 
 // certificate writes a self-signed certificate and its key to s3.crt and s3.key, and lets the
-// test's clients trust it. It is valid for the domains of the API, the websites and the console.
+// test's clients trust the certificate. The certificate is valid for the domains of the API, the
+// websites and the console.
 func (p *proxy) certificate() {
 	p.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

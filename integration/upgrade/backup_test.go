@@ -10,15 +10,17 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// backUp makes name backups of the running store, after the release has used its features for the
-// first or the second time, as r says. If the release can, it backs up all name servers to a
-// directory, where the first backup is full and the second is incremental. The second time, it also
-// backs up each name server to its own file.
+// backUp backs up the name servers of the running store. The release uses its features in two
+// rounds, first inTree and then inLog, and r is the round that has just ended. After each round, a
+// release from 0.2.0 on backs up all name servers to one directory, where the first backup is full
+// and the second is incremental. After the second round, every release backs up each name server to
+// a file of its own.
 func (s *store) backUp(r round) {
 	if s.has("0.2.0") {
 		s.rig.Run("ostor-ctl", "backup", s.mount(), "--all", "--running", "--backup-dir", s.path("backups"))
 	}
-	// inLog is the second round.
+	// The backups to files are made only after the second round. That round is named inLog because
+	// its data is only in the redo logs if the release is killed.
 	if r != inLog {
 		return
 	}
@@ -47,8 +49,8 @@ func (s *store) restoreLost() {
 	s.checkRestored()
 }
 
-// checkRestored rebuilds and checks the store after a restore of its names. The store must then
-// give the recorded answers. It is stopped again afterwards.
+// checkRestored rebuilds and checks the store after a restore of its name servers. It then starts
+// the store, checks that the store gives the recorded answers, and stops the store again.
 func (s *store) checkRestored() {
 	s.rig.Run("ostor-ctl", "fsck", s.mount(), "--rebuild")
 	s.host.start(s)

@@ -15,7 +15,8 @@ func (m *Member) Handle(ctx context.Context, msg cluster.ReplicaMessage) (r clus
 	if err := m.checkMessage(&msg); err != nil {
 		return r, err
 	}
-	// Questions and the announcement of a stop are answered from memory.
+	// Some messages are answered from memory: those that ask for this member's role or whether it
+	// still follows, and the announcement of a stop.
 	switch msg.Kind {
 	case cluster.ReplicaAsk, cluster.ReplicaFollow, cluster.ReplicaResume:
 		// View checks after the call that this process still owns the name server.

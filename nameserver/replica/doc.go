@@ -49,9 +49,9 @@
 //     until the term ends. A backup shows the keys of the last change only if the primary has
 //     confirmed that it has stored that change too. Otherwise the primary could end the term
 //     without a change that a client has read (silent.go, doubt.go).
-//  7. A primary sends no question to its backup while its lease waits for a renewal. Otherwise a
-//     process whose mount hangs would answer no request, and still keep the backup from taking
-//     over.
+//  7. While a primary's lease waits for a renewal, the primary does not ask whether its backup
+//     still follows. Otherwise a process whose mount hangs would answer no request, and still keep
+//     the backup from taking over.
 //
 // In addition, each reply comes after a check of the owner's deadline, as everywhere (package
 // lease).

@@ -26,7 +26,7 @@ type Member struct {
 	run   context.Context // ends when Close begins
 	stop  context.CancelFunc
 	jobs  worker.Group
-	work  sync.WaitGroup // counts the goroutines that send questions to the backup
+	work  sync.WaitGroup // counts the goroutines that ask whether the backup still follows
 
 	// busy is a lock of capacity 1. It is held while a change, a page of a copy or a new role is
 	// written.
@@ -42,13 +42,13 @@ type Member struct {
 
 	mu     sync.Mutex
 	state  state // as it is stored
-	closed bool  // Close has begun, so no more questions go to the backup
+	closed bool  // Close has begun, so this member stops asking whether its backup still follows
 
 	roleSince time.Time // when this member got its role
 	demotions uint64    // how often this member has stopped answering requests
 
-	// unheard is set while the role is only known from the store, and the partner has not agreed to
-	// it yet.
+	// unheard is set while this member knows its role only from its store, and the partner has not
+	// agreed to that role yet.
 	unheard bool
 	// confirmed is set in a primary once its backup has agreed to follow this process in this role.
 	confirmed bool
@@ -73,7 +73,7 @@ type Member struct {
 	copyErr       error  // the error of the last copy to the partner, or nil
 
 	readable readable  // what a backup may show while its primary is silent
-	next     *question // the question to the backup that has not been sent yet, or nil
+	next     *question // the unsent message that asks whether the backup still follows, or nil
 	waiting  []*change // the calls of Update that wait for a batch
 }
 
@@ -431,7 +431,8 @@ func (m *Member) storeLocked(b *batch) error {
 		return err
 	}
 
-	// The backup has the change already. Remember it, so that it is stored before the next one.
+	// The backup has the change already. If this member has failed to store the change, remember
+	// the batch, so that it is stored before the next one.
 	if err != nil {
 		m.unstored = b
 		return fault.Wrap(fault.Unavailable, err, "replica: only the backup has the change")
@@ -440,8 +441,8 @@ func (m *Member) storeLocked(b *batch) error {
 	defer m.mu.Unlock()
 	m.state = s
 	if m.opts.FreshNames && !m.closed {
-		// Ask the backup whether it follows. That question also tells it that the change is stored
-		// here too, so that it may show the change's keys to readers.
+		// Ask the backup whether it still follows. That message also tells the backup that the
+		// change is stored here too, so that the backup may show the change's keys to readers.
 		m.nextQuestionLocked()
 	}
 	return nil
@@ -561,7 +562,8 @@ func (m *Member) maintainOnce(c *copier, now time.Time) error {
 		// primary again.
 		return m.handBack(s.term)
 	case s.role == primary && silence >= m.opts.Patience/4:
-		// Ask the backup whether it follows. That also keeps it from taking over.
+		// Ask the backup whether it still follows. That message also keeps the backup from taking
+		// over.
 		return m.confirm(m.run)
 	case s.role == backup && (ending || silence > m.opts.Patience):
 		// Take over, because the primary is silent, or because an earlier attempt to end the term
@@ -572,17 +574,18 @@ func (m *Member) maintainOnce(c *copier, now time.Time) error {
 		// Use the restored records if the partner has no better ones.
 		return m.useRestored()
 	case s.role == none && steady && m.isHome():
-		// No copy has come from the partner for a while. It may have none either.
+		// No copy has come from the partner for a while. The partner may lack the records too.
 		return m.reportLoss()
 	}
 	return nil
 }
 
 // termJob checks on the mount whether the term has ended. A former process of this member can end
-// it at any time, if that process has lost the name server to this one and does not know it yet.
-// The partner could then never take over, because it could not end the term itself.
+// the term at any time, if that process does not know yet that the present process has taken over
+// the name server. The partner could then never take over, because the partner could not end the
+// term itself.
 //
-// This is not part of maintenanceJob, because a slow mount must not delay the messages to the
+// This check is not part of maintenanceJob, because a slow mount must not delay the messages to the
 // partner.
 func (m *Member) termJob() worker.Job {
 	return worker.Job{Name: m.jobName("term"), First: m.opts.Patience,

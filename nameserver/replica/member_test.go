@@ -559,8 +559,9 @@ func TestHomeBecomesPrimaryAgain(t *testing.T) {
 	})
 }
 
-// TestReadDuringHandBack starts a read whose question to the backup is still queued when the
-// members exchange their roles. That question must not end the new term.
+// TestReadDuringHandBack starts a read, for which the primary must ask whether its backup still
+// follows. That question is still queued when the members exchange their roles, and must not end
+// the new term.
 func TestReadDuringHandBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
@@ -574,8 +575,8 @@ func TestReadDuringHandBack(t *testing.T) {
 		partner := p.sides[1].process.Load()
 		term := partner.currentState().term
 
-		// Hold the lock for questions to the backup, so that the read's question must wait.
-		// Meanwhile, exchange the roles.
+		// Hold the lock partner.asking, so that the read must wait before it can ask whether the
+		// backup still follows. Meanwhile, exchange the roles.
 		partner.asking <- struct{}{}
 		read := make(chan error)
 		go func() {

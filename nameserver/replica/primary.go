@@ -38,8 +38,8 @@ func (m *Member) confirm(ctx context.Context) error {
 	}
 }
 
-// nextQuestionLocked returns the next question that will be sent to the backup, and creates it if
-// there is none yet. mu is held.
+// nextQuestionLocked returns the next message that will ask the backup whether it still follows,
+// and creates that message if there is none yet. mu is held.
 func (m *Member) nextQuestionLocked() *question {
 	if m.next == nil {
 		q := &question{done: make(chan struct{})}
@@ -58,8 +58,8 @@ type question struct {
 	err  error // set before done is closed
 }
 
-// ask sends a question to the backup, and ends the term if the backup does not follow. Readers that
-// arrive once the question is on its way need the next question.
+// ask sends the question q, which asks the backup whether it still follows, and ends the term if
+// the backup does not follow. Readers that arrive once q is on its way need the next question.
 func (m *Member) ask(q *question) {
 	m.asking <- struct{}{} // a lock: only one question is sent at a time
 	defer func() { <-m.asking }()
@@ -160,8 +160,8 @@ func (m *Member) endTerm(term uint64) error {
 
 // endTermLocked is endTerm for a caller that holds the lock m.busy.
 func (m *Member) endTermLocked(term uint64) error {
-	// If this member is closing, do not end the term. Close cancels the question to the backup, so
-	// a missing answer proves nothing.
+	// If this member is closing, do not end the term. Close cancels the call that asks whether the
+	// backup still follows, so a missing answer proves nothing.
 	if m.run.Err() != nil {
 		return errClosed
 	}
@@ -345,7 +345,7 @@ func (m *Member) useRestored() error {
 		return err
 	}
 
-	// Take the lock m.busy, and check that the role has not changed during the question.
+	// Take the lock m.busy, and check that this member's role has not changed during askRole.
 	m.busy <- struct{}{}
 	defer func() { <-m.busy }()
 	newest, err := m.terms.newest()

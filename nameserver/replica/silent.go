@@ -47,7 +47,8 @@ func (m *Member) confirmRead(ctx context.Context) error {
 		return m.confirm(ctx)
 	}
 
-	// Ask the backup first, unless it is known to be silent. Go on only if the question times out.
+	// First ask the backup whether it still follows, unless the backup is known to be silent. Go on
+	// only if that call times out.
 	if !m.partnerIsSilent() {
 		brief, cancel := context.WithTimeout(ctx, m.eighths(answerWithin))
 		defer cancel()

@@ -28,12 +28,12 @@ import (
 type Client struct {
 	Address string // the address of a replica; "" = find one
 	Dir     string // the directory of this host's replica, which need not exist
-	// Password asks the user for the password of the configuration service. It is called when this
-	// host has no certificate.
+	// Password asks the user for the password of the configuration service. It is called when the
+	// client uses no certificate, or when the certificate is not enough for a request.
 	Password func(address string) (string, error)
-	// Store is an ostor directory with a configuration. If it is set, the client finds the replicas
-	// there. Instead of asking for the password, it then logs in by proving that it can write to
-	// that directory.
+	// Store is an ostor directory with a configuration. If Store is set, the client finds the
+	// replicas there. Instead of asking for the password, the client then logs in by proving that
+	// it can write to that directory.
 	Store       string
 	MaxReplicas int // as in cfgd.Client
 	// Warn gets errors that do not make a call fail.
@@ -67,17 +67,21 @@ func (c *Client) State(ctx context.Context) (*configuration.State, error) {
 	return client.State(ctx)
 }
 
-// connect returns a client for the configuration service. It logs in with the certificate of this
-// host, or with the password.
+// connect returns a client for the configuration service. If c.Store is set, [ConnectByStore] makes
+// the client. Otherwise the client presents this host's certificate, and logs in with the password
+// if there is no certificate or if the certificate is not enough for a request.
 func (c *Client) connect(ctx context.Context) (*cfgd.Client, error) {
 	if c.Store != "" {
 		return ConnectByStore(c.Store)
 	}
+	// newClient sets up the login with the password. The flag c.stranger means that the client must
+	// use only the password, so the client gets no certificate in that case.
 	client, err := c.newClient(ctx)
 	if err != nil || c.stranger {
 		return client, err
 	}
-	// Use the certificate of this host's replica, or else the one of its membership.
+	// If this host has a replica of the configuration service, use the replica's certificate.
+	// Otherwise use the certificate that the host got when it was added to the cluster, if any.
 	if _, err := cfgd.ReadReplica(c.Dir); err == nil {
 		client.Security, err = cfgd.Credentials(c.Dir)
 		if err != nil {
@@ -159,7 +163,8 @@ func (c *Client) newClient(ctx context.Context) (*cfgd.Client, error) {
 	return client, nil
 }
 
-// publishedAddresses returns the addresses of replicas that the mounts of this host name.
+// publishedAddresses returns the addresses of the configuration service's replicas, as they are
+// published on the mounts of this host.
 func publishedAddresses(ctx context.Context) (list []string, err error) {
 	mounted, err := daemon.FindStorages(ctx)
 	if err != nil {

@@ -55,6 +55,7 @@ func (c *Client) Join(ctx context.Context, self configuration.Replica) (*configu
 	if err := checkLocalDisk(c.Dir); err != nil {
 		return nil, err
 	}
+	// Log in with the password, and not with this host's certificate.
 	c.stranger = true
 	client, err := c.connect(ctx)
 	if err != nil {

@@ -111,8 +111,9 @@ func (p *purge) run(ctx context.Context, dryRun, yes bool) error {
 	return p.finished(has)
 }
 
-// repeat finishes the purge of an account that is already deleted. It sends the deletion again,
-// because an earlier run may have been interrupted before it removed the groups and policies.
+// repeat finishes the purge of an account that is already deleted. It sends the request to delete
+// the account again, because an earlier run may have been interrupted before the account's groups
+// and policies were removed.
 func (p *purge) repeat(ctx context.Context, dryRun bool) error {
 	if !dryRun {
 		if _, err := call[struct{}](ctx, p.c, "DELETE", p.path(), nil); err != nil && !isMissing(err) {
@@ -176,7 +177,8 @@ func (p *purge) confirm(has *holdings, yes bool) error {
 			"--dry-run to see only what would go"))
 	}
 	if *p.asJSON || !progress.IsTerminal(p.OutOrStdout()) {
-		// The operator has not seen the preview on the standard output, so show it here.
+		// The operator has not seen the preview on the standard output, so show the preview on the
+		// standard error.
 		if err := has.table().write(p.ErrOrStderr()); err != nil {
 			return err
 		}
@@ -310,8 +312,8 @@ func (p *purge) deleteBucket(ctx context.Context, b *bucketToPurge, bar *progres
 }
 
 // tryDeleteBucket makes one attempt to delete a bucket with its contents. It does nothing if the
-// bucket belongs to another account by now. Each deletion carries the bucket's ETag, so it fails if
-// the owner changes meanwhile.
+// bucket has been given to another account. Each deletion carries the bucket's ETag, so the
+// deletion fails if the owner changes meanwhile.
 func (p *purge) tryDeleteBucket(ctx context.Context, b *bucketToPurge, bar *progress.Bar) error {
 	path := "/buckets/" + url.PathEscape(b.Name)
 	const anyETag = ""
@@ -328,8 +330,9 @@ func (p *purge) tryDeleteBucket(ctx context.Context, b *bucketToPurge, bar *prog
 	}
 
 	// With object lock, a version can become protected at any time. So delete the versions page by
-	// page, and then the bucket only if it is empty. The position of a page needs no escaping in a
-	// URL.
+	// page, and then delete the bucket only if it is empty. The variable "after" is the cursor that
+	// the previous reply has given for the next page. The cursor has only URL-safe characters, so
+	// it goes into the query unescaped.
 	for after, more := "", true; more; more = after != "" {
 		page, _, err := callIf[admin.DeletedPage](ctx, p.c, "DELETE", path+"/versions?after="+after, etag, nil)
 		if err != nil {

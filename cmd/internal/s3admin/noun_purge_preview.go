@@ -109,8 +109,9 @@ func (p *purge) searchLocks(ctx context.Context, has *holdings) error {
 	const isFinal = true // the total is not just a lower bound, so the bar may estimate the end
 	bar.SetTotal(total, isFinal)
 	for _, b := range buckets {
-		// Read page after page, until a page names no next position. Positions need no escaping in
-		// a URL.
+		// Read page after page, until a reply names no next page. The variable "after" is the
+		// cursor that the previous reply has given for the next page. The cursor has only URL-safe
+		// characters, so it goes into the query unescaped.
 		for after, more := "", true; more; more = after != "" {
 			path := "/buckets/" + url.PathEscape(b.Name) + "/locks?after=" + after
 			page, err := call[admin.LockPage](ctx, p.c, "GET", path, nil)

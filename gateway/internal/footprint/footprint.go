@@ -75,8 +75,8 @@ type Spot struct {
 // Whole returns the Spot without a part, whose digest says whether t exists at all.
 func (t Thing) Whole() Spot { return Spot{Thing: t} }
 
-// Compare orders spots by their thing first, so that the parts of a thing directly follow the spot
-// for the thing as a whole.
+// Compare orders values of Spot by their thing first, so that the parts of a thing directly follow
+// the Spot that stands for the thing as a whole.
 func (s Spot) Compare(o Spot) int {
 	return cmp.Or(cmp.Compare(s.Kind, o.Kind), cmp.Compare(s.Account, o.Account), cmp.Compare(s.Name, o.Name),
 		cmp.Compare(s.ID, o.ID), cmp.Compare(s.Part, o.Part), cmp.Compare(s.Item, o.Item))
@@ -94,8 +94,8 @@ type Effect struct {
 // them, and for each of their parts that exists.
 type Print map[Spot]string
 
-// Add stores the digest of a value's JSON for a spot. It ignores an empty value, such as false or
-// an empty list, so that such a spot does not exist.
+// Add stores the digest of a value's JSON for the thing or part that s names. Add ignores an empty
+// value, such as false or an empty list, so that a part with such a value counts as absent.
 func (p Print) Add(s Spot, value any) {
 	text, err := json.Marshal(value)
 	if err != nil {

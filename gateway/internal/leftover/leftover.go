@@ -1,23 +1,31 @@
-// Package leftover finds what a leaked access key has left behind. It reads the effects of the
-// key's changes in the audit log, and compares them with the store. It has no goroutines and no
-// locks.
+// Package leftover finds the changes that a thief has made with a leaked access key, and that are
+// still in effect. It reads the effects of the changes in the audit log, and compares them with the
+// store. The package has no goroutines and no locks.
+//
+// A "thing" is an access key, a user, a bucket or the like. A "part" is one of a thing's
+// properties, such as the policy of a bucket.
 //
 // # Rules
 //
-//  1. A change counts if the key or one of its temporary keys has signed it.
+//  1. A change counts as the thief's if the leaked key or one of its temporary keys has signed the
+//     request.
 //
-//  2. It also counts if it comes from something that such a change has opened: a key that was made
-//     or got another secret, a user or role that was made, or temporary keys of a user or role
-//     whose trust was changed.
+//  2. The thief's changes can give the thief further means of access. A change that is made with
+//     one of those means counts as the thief's too. There are three kinds. The first is an access
+//     key that the thief has created, or whose secret the thief has replaced. The second is an
+//     account, user or role that the thief has created. The third is the temporary keys of a user
+//     or role, if the thief has changed who may get such keys.
 //
 //     Why: a thief first makes a second way in, and does the rest through it.
 //
-//  3. The store decides what is left, and not the later entries of the log.
+//  3. The current state of the store decides whether a change is still in effect. Later entries of
+//     the audit log do not decide that.
 //
 //     Why: a restore, or a gateway of an older release, changes the store without such entries.
 //
-//  4. A change stays in the list even if somebody has changed the same spot again, unless the spot
-//     is gone or is as it was at first.
+//  4. A change of the thief is reported even if somebody else has changed the same part again. The
+//     change is not reported if that part has been removed since, or if the part has the value that
+//     it had before the thief's first change.
 //
 //     Why: that person may have edited a policy, and overlooked the thief's statement.
 package leftover
@@ -48,9 +56,9 @@ type Trail struct {
 	// Unfinished has the changes whose effects the audit log does not tell: it has only their
 	// beginning, or their effects could not be read.
 	Unfinished []*audit.Entry
-	// Incomplete says that some changes were left out, because more than [MaxSpots] spots were
-	// changed. A spot is one part of a user, a bucket or the like, such as its policy. Changes of
-	// access keys are never left out.
+	// Incomplete says that some changes were left out, because the thief has changed more than
+	// [MaxSpots] parts of users, buckets and other things. Changes of access keys are never left
+	// out.
 	Incomplete bool
 
 	key   string            // the leaked access key
@@ -60,8 +68,9 @@ type Trail struct {
 	begun map[string]*audit.Entry // the changes that have begun and not ended, by the id of their entry
 }
 
-// way is a means of access that the thief may have: the leaked key itself, or something that a
-// change has opened (rule 2 in the package comment). Only one of its fields is set.
+// way is a means of access that the thief may have: the leaked key itself, or a further means that
+// one of the thief's changes has provided (rule 2 in the package comment). Only one of its fields
+// is set.
 type way struct {
 	key       string
 	user      string // all keys of this user or role
@@ -88,7 +97,7 @@ const (
 // access key, or with the keys, users and roles that stem from it.
 func Follow(log Log, accessKey string, since time.Time) (*Trail, error) {
 	t := &Trail{key: accessKey, ways: map[way]time.Time{}}
-	// The call sets t.grown, so the loop makes a first pass.
+	// The method open sets t.grown, so the loop below makes at least one pass.
 	t.open(way{key: accessKey}, since)
 	// If the clocks of hosts differ, a new key can appear in the log before the change that made
 	// it. So read the log again until a pass finds no new means of access.
@@ -154,11 +163,12 @@ func (t *Trail) add(e *audit.Entry) {
 		}
 		if w, ok := opens(&effect); ok {
 			// Let the new means of access count from a little earlier. If the clocks of hosts
-			// differ, it may seem to be used before this entry created it.
+			// differ, the log may show a use of that means before the entry that has created it.
 			t.open(w, e.Time.Add(-clockError))
 		}
 
-		// Keep one item for each spot, which is a part of a thing, such as a bucket's policy.
+		// Keep one item for each changed part of a thing, such as a bucket's policy. The field
+		// effect.Spot names that part.
 		known := t.spots[effect.Spot]
 		switch {
 		case known == nil && len(t.spots) >= MaxSpots && effect.Kind != footprint.Key:
@@ -167,7 +177,7 @@ func (t *Trail) add(e *audit.Entry) {
 		case known == nil:
 			t.spots[effect.Spot] = &Item{Effect: effect, Last: &short}
 		case e.State == audit.Done || known.Last.State != audit.Done:
-			// Remember the state in which the later change has left the spot. But a failed change
+			// Remember the state in which the later change has left the part. But a failed change
 			// never replaces a successful one.
 			known.Is = effect.Is
 			known.Last = &short
@@ -219,7 +229,7 @@ func (t *Trail) Users() (ids []string) {
 // Left returns the changes that still show in the store. Keys come first, because they are the most
 // urgent, and then the rest by time.
 func (t *Trail) Left(ctx context.Context, store Store) (left []*Item, _ error) {
-	// Spots are sorted by their thing, so each thing is read from the store only once.
+	// The changed parts are sorted by their thing, so each thing is read from the store only once.
 	var thing footprint.Thing
 	var current footprint.Print
 	for _, spot := range slices.SortedFunc(maps.Keys(t.spots), footprint.Spot.Compare) {

@@ -17,8 +17,8 @@ var (
 	noon   = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 )
 
-// change returns an audit entry in which an access key changes the spot s. The parameters "was" and
-// "is" are the spot's digests before and after the change.
+// change returns an audit entry in which an access key changes s, which is a thing or one of its
+// parts. The parameters "was" and "is" are the digests of s before and after the change.
 func change(key string, state audit.State, s footprint.Spot, was, is string) *audit.Entry {
 	return &audit.Entry{Time: noon, State: state, AccessKey: key,
 		Effects: []footprint.Effect{{Spot: s, Was: was, Is: is}}}

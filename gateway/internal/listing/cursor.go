@@ -8,8 +8,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Cursor returns the position after a version, for the pages of the management API. It needs no
-// escaping in a URL.
+// Cursor returns the string with which a client of the management API continues a listing after the
+// given version. The string has only URL-safe characters, so it needs no escaping in a query.
 func Cursor(key string, version cluster.VersionID) string {
 	return version.String() + "." + base64.RawURLEncoding.EncodeToString([]byte(key))
 }

@@ -301,7 +301,8 @@ func TestFileIsPrunedDuringItsRestore(t *testing.T) {
 		t.Fatal(files, err)
 	}
 	// Remove the file when the restore claims the name server, which is after the verification. The
-	// tiny delay keeps the rule from making the claim fail.
+	// callback Then of a faultfs.Rule does the removal. The tiny Delay lets the claim succeed: a
+	// rule with neither Delay nor Err would inject EIO.
 	e := s.on(faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "*.claim", Delay: 1,
 		Then: func() { _ = os.Remove(files[0]) }}))
 	if _, err := FromFile(t.Context(), e, id, files[0]); err != nil {
