@@ -79,6 +79,7 @@ func (s *Session) admit(settings Settings) error {
 	case c == nil: // the operator or an administrator
 		const wholeAccount = 0
 		return s.permit(adminpolicy.GetAccount, wholeAccount)
+	// The key may have been revoked, because its record cannot be read at the moment.
 	case c.Stale:
 		return fault.New(fault.Unavailable, "the access key cannot be checked at the moment: try again")
 	case settings.Off && !s.isOperator():

@@ -94,7 +94,10 @@ func (s *Service) Shown(ctx context.Context, p *policy.Policy, doc []byte) ([]by
 		if err != nil {
 			return "", err
 		}
-		const noAccount = 0 // so an ARN must name its account by id
+		// Find out what the text names at present. The variable "store" is the ARN's account, and
+		// namesake is the user or role that has the ARN's name. Each is nil if it does not exist.
+		// Without a default account, the ARN must name its account by id.
+		const noAccount = 0
 		arn, _ := entity.ParseARN(text, noAccount)
 		store, namesake, err := s.locate(ctx, arn)
 		if err != nil {

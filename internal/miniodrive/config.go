@@ -242,9 +242,12 @@ func (c Config) leftovers(section string) (all []Leftover) {
 	}
 	var changed []string
 	for _, name := range slices.Sorted(maps.Keys(c)) {
-		full := strings.TrimSuffix(strings.TrimPrefix(section+":"+name, ":"), ":_") // such as "api:root_access"
+		// The variable "full" is the path of the setting or subsection, such as "api:root_access".
+		// It has no leading colon, and omits "_", which is MinIO's name for the default subsection.
+		full := strings.TrimSuffix(strings.TrimPrefix(section+":"+name, ":"), ":_")
 		value := c.text(name)
 		switch inner := c.section(name); {
+		// These settings need no report: they are imported, or only tune MinIO's internals.
 		case idleSettings.MatchString(full):
 		case inner != nil:
 			all = append(all, inner.leftovers(full)...)

@@ -273,6 +273,8 @@ func contextText(context map[string]string, escape func(string) string) string {
 func escapeJSON(text string) string {
 	var b []byte
 	for at, r := range text {
+		// The range yields RuneError both for a byte that is not UTF-8 and for a real U+FFFD. Only
+		// the first is invalid.
 		isInvalid := r == utf8.RuneError && !strings.HasPrefix(text[at:], string(utf8.RuneError))
 		// Five characters have a short escape, such as \n. short is the index of r among them.
 		switch short := strings.IndexRune("\"\\\n\r\t", r); {

@@ -175,7 +175,9 @@ func (v *Version) describeChecksum(h http.Header) bool {
 // Remove deletes all versions of the key from the drive, and no other file. After a crash the key
 // is whole or gone, and at worst some of its files are left.
 func (k *Key) Remove() error {
-	// Make the key disappear durably before its parts go, so that no crash leaves it half deleted.
+	// k.entry is the file or directory that makes the key exist, and k.rest has the files of its
+	// parts. Make the key disappear durably before its parts go, so that no crash leaves it half
+	// deleted.
 	if err := os.Remove(k.entry); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

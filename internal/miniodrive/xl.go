@@ -197,6 +197,7 @@ func (r *record) check() error {
 	case r.blockBytes <= 0, len(r.partSizes) != len(r.partNumbers), len(r.partNumbers) == 0 && r.size != 0:
 		return damaged("its xl.meta contradicts itself")
 	}
+	// The sizes of the parts must add up to the size of the object.
 	left := r.size
 	for _, size := range r.partSizes {
 		if size < 0 || size > min(left, maxObjectBytes) {

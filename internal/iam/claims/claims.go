@@ -48,8 +48,8 @@ func Texts(value any) (texts []string) {
 	case bool:
 		return []string{strconv.FormatBool(v)}
 	case float64:
-		// Drop a number that is too large to be exact. It may have been rounded to the id of
-		// somebody else.
+		// A float64 holds integers exactly only below 2^53. Drop a larger number, because it may
+		// have been rounded to the id of somebody else.
 		if math.Abs(v) < 1<<53 {
 			return []string{strconv.FormatFloat(v, 'f', -1, 64)}
 		}

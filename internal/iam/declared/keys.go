@@ -63,6 +63,8 @@ func (p *pass) applyKey(identity *entity.Entity, user string, want *Key) (Action
 	// Entities have no secrets, so ask the store whether the key has the wanted secret already.
 	sameSecret, err := p.service.Accounts.HasKey(p.ctx, identity.ID,
 		account.NewKey{AccessKey: want.Name, Secret: want.SecretKey, Expires: k.Expires})
+	// Give k the wanted values, and collect the differences in d. A changed secret is reported with
+	// placeholders. If HasKey has failed, nothing is stored.
 	d := want.configure(&k)
 	if !sameSecret {
 		d.text("secret", "(old)", "(new)")

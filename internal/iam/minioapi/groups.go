@@ -45,6 +45,8 @@ func join(t *iam.Tx, group string, users []string) error {
 // with this name, which an import may have made. A missing IAM group is an error only if one of the
 // users was not in the operator group either.
 func leave(t *iam.Tx, group string, users []string) error {
+	// The error "missing" is nil if the IAM group exists. Otherwise it is kept for the first user
+	// who is not in the operator group either.
 	_, missing := get(t, entity.Group.Named(group), "RemoveUserFromGroup")
 	if missing != nil && !errors.Is(missing, fault.NotFound) {
 		return missing

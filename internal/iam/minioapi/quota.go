@@ -33,6 +33,7 @@ var errNoBucket = &s3.Error{Code: "NoSuchBucket", Status: http.StatusNotFound,
 
 // setQuota sets or removes the limit for the size of a bucket. Only an administrator may do that.
 func setQuota(r *request) (any, error) {
+	// A stale caller is one whose key may have been revoked, because its record cannot be read.
 	if !adminpolicy.IsAdministrator(r.Caller) || r.Caller.Stale {
 		return nil, fault.New(fault.Denied, "only a system account or another administrator sets quotas")
 	}
@@ -43,6 +44,7 @@ func setQuota(r *request) (any, error) {
 	if err := r.decode(&q); err != nil {
 		return nil, err
 	}
+	// Older clients send the size in the field Quota.
 	bytes := cmp.Or(q.Size, q.Quota)
 	limitsRate := q.Rate != 0 || q.Requests != 0
 	isSoft := bytes != 0 && q.Type != hardQuota

@@ -447,6 +447,8 @@ func (c *converter) actionsMeant(s *Statement) (all texts) {
 	// At MinIO, a statement that names s3:GetObjectVersion is about s3:GetObject too.
 	aboutReading := has(getObject) || slices.Contains(s.Action, getObjectVersion)
 	for _, a := range allActions {
+		// isVersion says that a is an action on an object's version. checkedInstead is then the
+		// matching action on the object.
 		checkedInstead, isVersion := versionActions[a]
 		var isMeant bool
 		switch {

@@ -113,6 +113,8 @@ func (c *converter) translate(s Statement) {
 
 // storage translates what a statement says about S3, and adds the result to c.out.
 func (c *converter) storage(s Statement) {
+	// Keep only the actions of S3 in both lists, but remember whether the statement had a
+	// NotAction.
 	excepts := len(s.NotAction) > 0
 	s.Action = c.actionsOfS3(s.Action, s.Denies())
 	const denied = false // a NotAction denies none of the actions that it lists

@@ -149,6 +149,7 @@ func (r reader) conditions(n *yaml.Node) map[string][]string {
 		name := parse.Trim(pair[0].Value)
 		value := yamldoc.Target(pair[1])
 		if !yamldoc.IsNull(value) {
+			// Read the claim's value, a text or a list of texts, into patterns.
 			r.list(&patterns)(value)
 		}
 		if len(patterns) == 0 {

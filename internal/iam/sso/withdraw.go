@@ -173,7 +173,8 @@ func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 		return unlessMissing(err)
 	}
 
-	// Find the person's user, and see whether the withdrawal spares them.
+	// Find the person's user. The variable "keeps" says that the user has exactly the grant
+	// w.unless, and so keeps their access.
 	var user *entity.Entity
 	var keeps bool
 	err = s.change(ctx, accountID, func(t *iam.Tx) (err error) {

@@ -98,7 +98,8 @@ func (c *call) assumeRoleWithWebIdentity() error {
 		return errToken.With(iam.Sentence(err))
 	}
 
-	// RoleArn has the id of a user. Try each trust of that user that names the token's issuer.
+	// The variable "role" is the id of a user. Try each trust of that user that names the token's
+	// issuer. If no trust accepts the token, the caller gets the error in "refused".
 	refused := errNoRole
 	u, err := c.Accounts.Describe(ctx, role)
 	if err != nil && fault.KindOf(err) != fault.NotFound {

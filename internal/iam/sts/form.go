@@ -89,6 +89,7 @@ func (c *call) attributes() (a iam.Attributes, _ error) {
 		if !c.Form.Has(tag+".Key") || !c.Form.Has(tag+".Value") {
 			return a, invalid(tag + " needs a Key and a Value.")
 		}
+		// Each tag has two parameters, Key and Value. Add the tag only once, at its Key.
 		if name == tag+".Key" {
 			a.Tags = append(a.Tags, entity.Tag{Key: c.Form.Get(name), Value: c.Form.Get(tag + ".Value")})
 		}

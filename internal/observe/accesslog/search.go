@@ -147,6 +147,7 @@ func (s *search) readBlock(p part, end int64) (int64, error) {
 	if err != nil && !errors.Is(err, io.EOF) { // somebody may have truncated the file
 		return 0, err
 	}
+	// Charge the block to the number of bytes that this page of the search may still read.
 	s.left.read -= blockSize
 
 	// Keep only whole lines: drop the incomplete line at the end, and the line that may have begun
@@ -166,7 +167,9 @@ func (s *search) readBlock(p part, end int64) (int64, error) {
 		return 0, nil
 	}
 
-	// Skip a block of ordinary lines if it lacks the words of the query.
+	// isOld says that the block is older than the query's time range. isUsual says that it seems to
+	// have only requests with access keys. Skip such a usual block if it lacks the words of the
+	// query.
 	isOld, isUsual := s.survey(lines)
 	if isUsual && !s.hasWords(lines) {
 		lines = nil

@@ -40,6 +40,8 @@ func (r *Request) durations() [8]*time.Duration {
 // appendRecord appends the record of a request to b.
 func appendRecord(b []byte, r *Request) []byte {
 	begin := len(b)
+	// Collect the booleans as bits of one number. A request without a Why is written with an empty
+	// one, and without the bit hasWhy.
 	why := Why{}
 	flags := uint64(0)
 	if r.Why != nil {

@@ -261,6 +261,7 @@ func (d *Log) updateRecord(repairs []*objserver.Repair) error {
 	record.Volume = d.o.Volume
 	for _, r := range repairs {
 		switch {
+		// The damage remains in an object that has a name, so the operator should know of it.
 		case isLasting(r):
 			record.AddUnrepaired(discovery.UnrepairedObject{DamagePlace: d.location(r.File), Name: nameOf(r),
 				Object: r.Names[0].Object.String(), Reason: r.Failure.Error()})

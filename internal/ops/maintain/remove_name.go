@@ -43,6 +43,8 @@ func (c *Cluster) RemoveName(ctx context.Context, volume, id cluster.ServiceID, 
 		if err != nil {
 			return err
 		}
+		// Ask the server what it still stores. The variable "status" will say why the removal must
+		// wait for another round.
 		var status string
 		left, err := c.Leftovers(ctx, id)
 		switch {

@@ -93,6 +93,7 @@ func (p *pass) run(ctx context.Context) (Copied, error) {
 			return Copied{}, err
 		}
 	}
+	// Tell the callback p.total how many bytes this pass will copy.
 	if p.total != nil {
 		var sum int64
 		for _, f := range p.files {
