@@ -181,6 +181,7 @@ func (t *Tx) askPolicies(q question, e *entity.Entity) (err error) {
 		}
 	}
 	r := request("iam:"+q.action, e, func(key string) []string { return q.values(key, e, t.caller.Condition) })
+	// t.work adds up what evaluating the caller's policies has cost in this transaction.
 	r.Work = &t.work
 	if t.work.Load() > maxWork {
 		return fault.New(fault.TooLarge, "your policies take too long for this request")

@@ -93,6 +93,7 @@ func (t *Tx) authorizeNew(d *entity.Details, boundary entity.Ref) (id entity.ID,
 	// A missing boundary is reported last, so that only an authorized caller learns of it.
 	var missing error
 	if boundary != (entity.Ref{}) && d.Kind.IsPrincipal() {
+		// If the policy is missing, q.boundary gets a placeholder, so it is never nil.
 		q.boundary, missing = t.managedPolicy(boundary)
 		id = q.boundary.ID
 	}

@@ -49,6 +49,8 @@ func (v *Version) isEncrypted() bool {
 // unlock decrypts the object key of an encrypted version into v.objectKey, and replaces v.ETag by
 // the ETag that clients see. It does nothing for a version that is not encrypted.
 func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
+	// MinIO stores the object key "sealed", that is, encrypted. These are its names for the two
+	// algorithms with which it does that.
 	const sealing, oldSealing = "DAREv2-HMAC-SHA256", "DARE-SHA256"
 	method := "SSE-S3"
 	sealed := v.meta[metaSealedS3]
@@ -75,6 +77,8 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 	if context == nil {
 		context = map[string]string{}
 	}
+	// As in MinIO, the context maps the bucket's name to the object's path, unless the client's
+	// context has an entry with that name.
 	name := path.Join(bucket, key)
 	if _, ok := context[bucket]; !ok {
 		context[bucket] = name

@@ -173,6 +173,8 @@ func (r *userReader) serviceAccount(b []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// k.doubt records a reason why MinIO may refuse the key. r.rootDoubt is such a reason for all
+	// service accounts of the root user, or "".
 	if k.Parent == r.root {
 		k.doubt(r.rootDoubt)
 	}

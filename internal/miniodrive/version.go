@@ -90,7 +90,8 @@ func (d *Drive) decode(v *Version, bucket, key string) error {
 		return unsupported("it is compressed with %.40q, which this ostor does not know", method)
 	}
 
-	// Find the size of each part as clients see it, and add them up.
+	// Find the size of each part as clients see it, and add them up. The variable "total" is the
+	// object's size according to its metadata, which only a compressed object needs.
 	total, totalErr := strconv.ParseInt(v.meta[metaSize], 10, 64)
 	for i := range v.Parts {
 		// The size of a compressed part is known only from the metadata. For an object with one

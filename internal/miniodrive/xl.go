@@ -222,6 +222,8 @@ func (r *record) locate(dir string) []Part {
 			parts[i].Size = r.plainSizes[i]
 		}
 	}
+	// Only an object with one part can be inline. inlineAt is the offset of the inline data in
+	// xl.meta, or 0 if there is none.
 	if len(parts) != 1 || r.inlineAt == 0 {
 		return parts
 	}

@@ -123,11 +123,14 @@ func (r *run) applyAccount() error {
 	switch {
 	case err != nil:
 		return err
+	// Only an IAM user or role has an owner, which is its account.
 	case r.root.Owner != 0:
 		return conflict("this is a user in account %s, not an account", r.root.Owner)
 	case first && action == Update && !r.root.System: // a customer must not get the first user's entries
 		return conflict("this address belongs to a customer, not to the first user")
 	}
+	// d.quota records in d how the wanted quota differs from the present one, and reports whether
+	// it does.
 	var d diff
 	if d.quota(r.root.Limits.QuotaBytes, r.Account.Quota) && !r.DryRun {
 		err = r.operator.SetQuota(r.ctx, r.root.ID, *r.Account.Quota)

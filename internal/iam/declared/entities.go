@@ -186,9 +186,12 @@ func (p *pass) applyEntry(s *step) error {
 		// The entry is compared with an empty entity, so that the report lists all its settings.
 		e = &entity.Entity{Kind: s.kind, Name: s.Name}
 		err = p.create(s)
+	// The request may only create things, and the entity exists already.
 	case p.OnlyNew:
 		err = errNotNew
 	default:
+		// An existing entity may be changed only if its description says that apply has made it, or
+		// if the entry adopts it.
 		err = s.checkManaged(e.Description)
 	}
 	if err != nil {

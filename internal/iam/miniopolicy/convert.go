@@ -127,6 +127,9 @@ func convert(doc json.RawMessage) *converter {
 		switch name := unknownElement(elements[i]); {
 		case name == "":
 			before := len(c.out)
+			// Split off the actions whose requests never have a key of the statement's conditions.
+			// Then translate what each resulting statement says about managing users, about
+			// information on the server, and about S3.
 			for _, s := range c.withFittingKeys(list[i]) {
 				// Keep a Deny of administration, because the user may get rights to manage keys or
 				// users later.

@@ -64,6 +64,8 @@ func (c *Config) decide(p person) (account string, sum Grant, _ error) {
 	withheld := claims.Withheld(p)
 	for i := range c.Rules {
 		r := &c.Rules[i]
+		// The variable "can" says that the rule matches, or might match. In the second case,
+		// "unknown" names the withheld claim on which that depends.
 		can, unknown := r.matches(p, withheld)
 		forOtherAccount := account != "" && !strings.EqualFold(r.Account, account)
 		if !can || forOtherAccount {
@@ -74,6 +76,8 @@ func (c *Config) decide(p person) (account string, sum Grant, _ error) {
 				"You may be in too many groups. Ask the operator.", unknown)
 		}
 		account = cmp.Or(account, r.Account)
+		// Add the rule's grant to those of the earlier rules. The first rule that names a user in
+		// its field Member decides as whom the person signs in.
 		sum = Grant{Member: cmp.Or(sum.Member, r.Member), Groups: union(sum.Groups, r.Groups),
 			Policies: union(sum.Policies, r.Policies), OwnKeys: sum.OwnKeys || r.OwnKeys,
 			AdminRoles: union(sum.AdminRoles, r.AdminRoles)}

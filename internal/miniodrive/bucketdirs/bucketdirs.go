@@ -136,6 +136,8 @@ func (w *watcher) scan(ctx context.Context) error {
 			return err
 		}
 	}
+	// Skip the drive's own directories, and those that have got their bucket already. Of the
+	// latter, w.kept has those that will stay, and w.recent those that wait for their removal.
 	skip := append(strings.Fields(string(ofDrive)), w.kept...)
 	for _, name := range List(w.dir) {
 		if _, isRecent := w.recent[name]; isRecent || slices.Contains(skip, name) || w.isInUse(name) {

@@ -53,12 +53,14 @@ func (l *line) read(text string) kind {
 
 	// Tell the kind of the line from the fields that it has.
 	switch {
+	// The line has no time.
 	case l.end.IsZero():
 		return otherLine
 	case l.message == lostMessage:
 		return lostLine
 	case l.message != RequestMessage:
 		return otherLine
+	// The line lacks the field for the access key, which older releases did not write.
 	case !l.hasKey:
 		return keylessLine
 	case l.volume == 0 || l.Status < http.StatusContinue:

@@ -238,6 +238,8 @@ func (s *search) hasWords(text []byte) bool {
 // take parses a line, and adds it to the page if it matches the question. It also notes lines that
 // report lost lines, or that have no access key.
 func (s *search) take(text []byte) {
+	// s.left is what remains of the page's budget, in bytes. It has one limit for the lines that
+	// are parsed, and one for the lines that match.
 	s.left.parsed -= len(text)
 	l := &s.line
 	switch l.read(string(text)) {
@@ -254,6 +256,8 @@ func (s *search) take(text []byte) {
 		}
 	case requestLine:
 		s.noteOldest(l.end)
+		// Skip a request to another volume, a request that only watches others, and a request that
+		// does not match the question.
 		if uint64(l.volume) != s.question.Volume || s.isNoise(l) || !s.Select(&l.Request, s.host) {
 			return
 		}

@@ -66,6 +66,8 @@ func (l *Log) Add(r *Request) {
 	if !r.Failed() && !r.IsSlow() {
 		return
 	}
+	// The requests of one account with one status share a queue. When memory is short, the largest
+	// queues lose records first.
 	key := shareKey{r.AccountID, r.Status}
 	share := l.shares[key]
 	if share == nil {

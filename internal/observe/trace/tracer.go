@@ -137,7 +137,8 @@ func (t *Tracer) Request(ctx context.Context, header http.Header) (context.Conte
 	var links []otel.Link
 
 	// If the client records a trace, continue that trace. If too many requests have done so in this
-	// second, only add a link to the client's trace.
+	// second, only add a link to the client's trace. t.joins says that the client's decision counts
+	// even for a request that was not sampled here.
 	hasClientTrace := len(header["Traceparent"]) > 0
 	if hasClientTrace && (traced || t.joins) {
 		c := otel.SpanContextFromContext(propagation.TraceContext{}.Extract(parent, propagation.HeaderCarrier(header)))

@@ -41,6 +41,9 @@ func (t *Tracker) Losses(now time.Duration, own Report) (all []Loss) {
 // should fence it.
 func (t *Tracker) judge(now time.Duration, own Report, id cluster.HostID) (_ Loss, isLost bool) {
 	p := t.peers[id]
+	// The host can be lost only if its last report has allowed that (Quick, rule 4), if it has been
+	// silent here for long enough (rule 2), and if no extra rounds remain that it got while this
+	// agent had no majority (rule 6).
 	if !p.report.Quick || p.silentFor(now) < t.rounds(lostAfter) || now < p.excusedUntil {
 		return Loss{}, false
 	}
@@ -64,12 +67,15 @@ func (t *Tracker) judge(now time.Duration, own Report, id cluster.HostID) (_ Los
 		if !isSilent || silence.Rounds < voteAfter {
 			return Loss{}, false
 		}
+		// Find the number of the first heartbeat that would prove that the host lives after all.
 		loss.ProofFrom = max(loss.ProofFrom, silence.Heartbeat+ProofHeartbeats)
 		// Never fence a machine that refuses connections, because it runs. And never fence a CephFS
 		// client that a living host uses too.
 		if silence.Refused || voter.Client.Is(loss.Client) {
 			mayFence = false
 		}
+		// Choose the voter with the lowest id among those that can fence, and to which the silent
+		// host's last report has allowed that (Quick).
 		canFence := voter.CanFence && silence.Quick
 		hasLowestID := loss.Fencer == 0 || voter.Host < loss.Fencer
 		if canFence && hasLowestID {
