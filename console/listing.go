@@ -95,7 +95,8 @@ func (l *listing) take(page *listReply) (all []entry) {
 		all = append(all, entry{Key: decoded(f), Folder: true})
 	}
 	// The versions of a key come newest first. Choose the first one that is not newer than l.at,
-	// and skip the rest. chosen is the last key for which that has happened.
+	// the time at which the bucket is shown, and skip the rest. The variable "chosen" is the last
+	// key for which a version was chosen.
 	var chosen string
 	for i := range page.Elements {
 		e := page.Elements[i].entry
@@ -114,6 +115,7 @@ func (l *listing) take(page *listReply) (all []entry) {
 		if !l.deep && isFolder(e.Key) {
 			e = entry{Key: e.Key, Folder: true, Deleted: e.Deleted}
 		}
+		// l.deleted says whether the listing includes deleted objects.
 		if !e.Deleted || l.deleted {
 			all = append(all, e)
 		}

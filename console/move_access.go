@@ -55,6 +55,7 @@ func (m *mover) grantsOf(ctx context.Context, key string) (grants, error) {
 	all := grants{}
 	for _, g := range acl.Grants {
 		header := "X-Amz-Grant-" + strings.ReplaceAll(g.Permission, "_", "-")
+		// Append the grantee. TrimPrefix removes the comma before the first grantee of a header.
 		all[header] = strings.TrimPrefix(all[header]+","+granteeInHeader(g.Grantee), ",")
 	}
 	return all, nil

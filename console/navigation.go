@@ -38,6 +38,7 @@ func appendSection(items []navItem, heading string, links []navItem) []navItem {
 // ownAccountPages returns the links to those pages of the user's own account that the user is
 // offered.
 func (req *request) ownAccountPages() (links []navItem) {
+	// These pages need a gateway that can run IAM transactions in the user's own account.
 	if _, ok := req.Gateway.(selfService); !ok {
 		return nil
 	}

@@ -66,7 +66,7 @@ func (req *request) listAccounts() error {
 	names := fullNames{}
 	for i := range list.Users {
 		row := accountRow{User: list.Users[i], Name: names.of(req, &list.Users[i])}
-		// Only users and roles have an owner, which is their account.
+		// Only users and roles have an owner, which is their account. Their rows get a link.
 		if row.Owner != "" {
 			row.Link = new(linkOf(&row.User))
 		}

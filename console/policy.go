@@ -130,6 +130,8 @@ func explain(doc []byte, at policyScope) (all []meaning) {
 		if m.Deny {
 			verb = " may not "
 		}
+		// The functions what, where and when put the statement's actions, resources and conditions
+		// into words.
 		m.Text = who + verb + what(s) + where(s, at) + when(s) + "."
 		all = append(all, m)
 	}

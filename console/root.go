@@ -67,7 +67,7 @@ func (c *Console) withoutPrefix(r *http.Request) (_ *http.Request, moved string)
 		}
 	}
 
-	// No route fits, so the request will get a 404.
+	// No route fits, so the request will get a 404. Remove at least the usual prefix, "/console".
 	if rest, ok := strings.CutPrefix(whole, usualPrefix+"/"); ok {
 		whole = "/" + rest
 	}

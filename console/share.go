@@ -50,6 +50,7 @@ func (req *request) share() error {
 			"Download the object, and upload it with another name.")
 	}
 	object := req.object(key, req.r.PostFormValue("version"))
+	// maxPrefix is the greatest length of a key. It also serves as the limit for a version id.
 	if len(object.Key) > maxPrefix || len(object.Version) > maxPrefix {
 		return errTooMuch
 	}
@@ -73,6 +74,8 @@ func (req *request) share() error {
 		return err
 	}
 	p.URL = signed
+	// Browsers remove the segments "." and ".." from a path. To keep them, escape the key's
+	// slashes.
 	if slices.ContainsFunc(strings.Split(key, "/"), isDots) {
 		p.URL = asOneSegment(signed, p.Endpoint.URL+"/"+bucket+"/")
 	}

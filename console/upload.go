@@ -104,6 +104,7 @@ func (req *request) beginUpload() error {
 	}
 	const noVersion = ""
 	object := req.object(u.Key, noVersion)
+	// The headers of the write have If-None-Match if an existing object must be kept (u.Keep).
 	h := u.condition()
 	if u.Type != "" {
 		h.Set("Content-Type", u.Type)

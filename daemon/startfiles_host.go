@@ -148,6 +148,8 @@ func checkAll(all []*hostFiles) (errs error) {
 // check compares the files with their last good contents. If they have changed and are valid, it
 // remembers the new contents. If they are not valid, it returns an error with advice.
 func (h *hostFiles) check() error {
+	// "now" has the current contents of the files, and h.known their last good contents. The first
+	// path names the files in the error if their file system hangs.
 	now, err := stall.Call(h.paths[0], h.read)
 	if err != nil {
 		return err
@@ -165,6 +167,8 @@ func (h *hostFiles) check() error {
 	case err != nil:
 		return h.report(now, err)
 	}
+	// The files are valid. Remember their contents, and remove the copies of the last good contents
+	// that this process has saved while the files were damaged.
 	if len(now) > 0 {
 		h.known = now
 	}

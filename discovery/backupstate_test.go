@@ -23,6 +23,7 @@ func sampleFailure() BackupFailure {
 // repository.
 func TestOlderRepository(t *testing.T) {
 	t.Parallel()
+	// Each case has the runner of the old repository.
 	for name, c := range map[string]struct {
 		runner  BackupRunner
 		overdue bool

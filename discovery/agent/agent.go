@@ -162,7 +162,8 @@ func New(o Options) (*Agent, error) {
 		accepted: map[cluster.ServiceID]serviceState{},
 		jobs:     map[cluster.ServiceID]*job{},
 		ended:    map[cluster.ServiceID]time.Duration{},
-		names:    newNames{testsDue: 1},
+		// The mount must pass one test of whether it shows new file names of other hosts at once.
+		names: newNames{testsDue: 1},
 	}
 	a.placement = newPlacement(o.Host, o.Unit, a.now())
 	a.network = network{unit: o.Unit, peers: map[cluster.HostID]*peer{}}
@@ -371,6 +372,7 @@ func (a *Agent) step() {
 
 	// Take the services that other hosts have offered to this one.
 	take := func(s serviceState) {
+		// The retry time "forever" marks a job whose process is being started.
 		j := &job{id: s.id, retry: forever}
 		a.jobs[s.id] = j
 		begin = append(begin, launch{j, a.startLocked(j, s)})
@@ -392,6 +394,7 @@ func (a *Agent) step() {
 			// services.
 			pause.Wake(a.pollNow)
 		}
+		// Log the hosts that have become able or unable to start services.
 		for _, h := range d.changed {
 			a.logAbility(h)
 		}
@@ -418,6 +421,7 @@ func (a *Agent) step() {
 		// Stop the services that this host gives up because it has lost its network.
 		for _, id := range d.leave {
 			switch j := a.jobs[id]; {
+			// Skip a service that has no job here, or that was asked to stop already.
 			case j == nil || j.stopping != 0:
 			case j.isIdle():
 				delete(a.jobs, id)
@@ -514,12 +518,15 @@ func (a *Agent) startLocked(j *job, s serviceState) Start {
 // restartLocked reports whether to start the process of a job again, and how. It forgets the job
 // when another host has claimed the service, and some time after this host gave it up.
 func (a *Agent) restartLocked(now time.Duration, j *job) (Start, bool) {
+	// Do not start a process while one runs, while one is being started (j.retry is then
+	// "forever"), or before the time of the next attempt.
 	if j.proc != nil || j.retry == forever || now < j.retry {
 		return Start{}, false
 	}
 
 	// A gateway never moves to another host, so its claims need no check.
 	if j.gateway != nil {
+		// The start counts as a restart if an earlier process of the gateway has ended.
 		if a.ended[j.id] != 0 {
 			j.restarts++
 			a.stats.Restarts++
@@ -544,7 +551,8 @@ func (a *Agent) restartLocked(now time.Duration, j *job) (Start, bool) {
 		return Start{}, false
 	}
 
-	// j.after is the generation of the newest claim before the last start.
+	// The service has moved if its newest claim is another host's, and was made after this host's
+	// last start. j.after is the generation of the newest claim before that start.
 	s, found := a.serviceLocked(j.id)
 	claimedElsewhere := s.host != a.opts.Host && s.generation != j.after
 	if !found || claimedElsewhere {
@@ -575,7 +583,9 @@ func (a *Agent) stopAll() (err error) {
 	a.mu.Lock()
 	killsBefore := a.stats.Kills
 	a.leaving = true
-	order := []bool{!a.gatewaysLast, a.gatewaysLast} // true for the gateways, false for the servers
+	// The stop has two phases. In this list, true stands for the phase of the gateways, and false
+	// for that of the servers.
+	order := []bool{!a.gatewaysLast, a.gatewaysLast}
 	a.mu.Unlock()
 	a.actSoon()
 	for _, gateways := range order {

@@ -57,7 +57,8 @@ func (a *Agent) keepContact(ctx context.Context) {
 	}
 }
 
-// beginRound begins a round of calls, and returns the last heartbeats of the hosts to call.
+// beginRound begins a round of the calls with which agents detect lost hosts. It returns the last
+// heartbeats of the hosts to call.
 func (a *Agent) beginRound() (due []discovery.Heartbeat) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -73,7 +74,8 @@ func (a *Agent) beginRound() (due []discovery.Heartbeat) {
 	}
 
 	// If another host is silent, this host may be the one that nobody hears. So it publishes extra
-	// heartbeats, which prove on the mount that it lives.
+	// heartbeats, which prove on the mount that it lives. a.begun is the number of the newest
+	// heartbeat, and those up to a.proofUpTo follow without a pause.
 	if a.contacts.NeedsProof(now) {
 		a.proofUpTo = a.begun + contact.ProofHeartbeats
 		pause.Wake(a.beatNow)
@@ -142,6 +144,7 @@ func (a *Agent) contactReportLocked() contact.Report {
 func (a *Agent) noteLosses() (toFence contact.Loss, isDue bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// The option Quick turns on the detection of lost hosts over the network.
 	if !a.opts.Quick {
 		return toFence, false
 	}
@@ -164,7 +167,9 @@ func (a *Agent) noteLosses() (toFence contact.Loss, isDue bool) {
 			pause.Wake(a.beatNow)
 			pause.Wake(a.pollNow)
 		}
-		// Begin a fence if this host is the chosen one, and has no other fence under way.
+		// Begin a fence if this host is the chosen one, the lost host still needs a fence, and no
+		// other fence is under way here. The fence begins with a check of the mount, which counts
+		// as stuck from the time stuckAt on.
 		if loss.Fencer == a.opts.Host && !s.fenceSettled && !a.fencing.runs {
 			a.fencing.runs = true
 			a.fencing.stuckAt = now + a.rounds(askMountWithin)

@@ -26,6 +26,7 @@ const quickRetries = 4
 // publishHeartbeats publishes a heartbeat every 2N and soon after each change. When ctx ends, it
 // publishes a last heartbeat, which says that the host leaves.
 func (a *Agent) publishHeartbeats(ctx context.Context) {
+	// seq is the number of the last heartbeat, which publish advances.
 	var seq uint64
 	failures := 0 // consecutive failures
 	for leaving := false; ; {
@@ -34,7 +35,8 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 		begin := a.now()
 		if err := a.publish(&seq, leaving); err == nil {
 			failures = 0
-			// A heartbeat whose write took long is stale already, so the next one follows at once.
+			// The next heartbeat follows at once if this one took so long to write that it is stale
+			// already, or if this host must prove that it lives to hosts that may not hear it.
 			isOld := a.now()-begin >= longGap*a.opts.Unit
 			if isOld || a.owesProof() {
 				wait = 0

@@ -241,6 +241,8 @@ func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 	out := hostSet{}
 	sides := map[cluster.HostID]side{}
 	for h, m := range members {
+		// "others" is the number of serving hosts besides h, and "missed" counts those of them from
+		// which h is separated.
 		missed := 0
 		others := len(serving) - 1
 		if m.cutOff {

@@ -99,6 +99,8 @@ func hostRows(files *survey.Files) (rows []HostRow) {
 		switch {
 		case h.Silent:
 			r.Status = StatusSilent
+		// The host has lost its network (CutOff), or most other hosts cannot use its services
+		// (Apart).
 		case h.CutOff || h.Apart:
 			r.Status = StatusFailed
 			r.Trouble = cmp.Or(r.Trouble, "it can't reach the other hosts")

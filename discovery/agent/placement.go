@@ -315,13 +315,14 @@ func (p *placement) isLiving(id cluster.HostID, polledAt time.Duration) bool {
 	s := p.hosts[id]
 	own := p.hosts[p.self]
 	switch {
+	// The host has a recent heartbeat, and is not known to be lost on the network.
 	case s.alive(polledAt, p.unitsOf(s, suspectAfter)) && !s.isLost():
 		return true
 	case s.beat.Leaving || id == p.self:
 		return false
 	case own == nil || min(polledAt, own.heard) < p.deadline(s):
-		// This host may be at fault for the silence, so keep the last decision on whether the other
-		// host lives.
+		// This host has not both polled and published a heartbeat since the other host's deadline.
+		// So this host may be at fault for the silence, and keeps its last decision, s.live.
 		return s.live
 	}
 	return false

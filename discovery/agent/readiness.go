@@ -85,6 +85,7 @@ func (a *Agent) hasUnpublishedStartLocked() bool {
 // servesLocked reports whether a server serves on this host, or on another one that lives.
 func (a *Agent) servesLocked(id cluster.ServiceID) bool {
 	if j := a.jobs[id]; j != nil && j.serving {
+		// The field stopping is 0 unless the job was asked to stop.
 		return j.stopping == 0
 	}
 	for host, s := range a.placement.hosts {

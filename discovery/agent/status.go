@@ -89,6 +89,7 @@ func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
 func serviceRow(fsys fsbackend.FS, s serviceState, beats map[cluster.HostID]discovery.Heartbeat, now time.Time) Row {
 	// A claimed service counts as moving, unless the heartbeats tell more.
 	row := Row{Service: s.id, Status: StatusMoving, Host: s.host}
+	// Generation 0 means that the service has never been claimed.
 	if s.generation == 0 || s.released {
 		row.Status = StatusStopped
 	}
@@ -105,6 +106,8 @@ func serviceRow(fsys fsbackend.FS, s serviceState, beats map[cluster.HostID]disc
 		return row
 	}
 	row.Hostname = b.Hostname
+	// If the owner's heartbeat lists the service, take the row from the heartbeat. The last
+	// argument of rowOf says whether the heartbeat is so old that the host counts as silent.
 	for _, r := range b.Running {
 		if r.Service == s.id && !s.released {
 			return rowOf(&b, r, now, now.Sub(b.Wall) >= survey.SilentFor)

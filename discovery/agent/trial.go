@@ -107,6 +107,8 @@ func (a *Agent) trialDue() cluster.ServiceID {
 	if id != 0 && !slices.ContainsFunc(a.services, func(s serviceState) bool { return s.id == id }) {
 		// The service was removed, so its trials would always fail. Use another service instead.
 		if len(a.services) == 0 {
+			// No service is left to try, so forget the last failure, which keeps servers from
+			// starting.
 			a.trials.cause = ""
 			return 0
 		}

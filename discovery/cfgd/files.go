@@ -154,7 +154,8 @@ func Rebuild(dir string, self configuration.Replica, p Published, password func(
 		newest = own
 	}
 
-	// A storage that was not read could have an even newer configuration.
+	// A storage that was not read could have an even newer configuration. p.Incomplete says that
+	// the operator accepts this risk.
 	for _, t := range newest.Storages {
 		if !p.Incomplete && !slices.Contains(p.Storages, t.URI) {
 			return nil, fault.New(

@@ -325,6 +325,7 @@ func (r *Replica) publish(ctx context.Context, s *configuration.State) (done boo
 	newest, err := r.opts.Publish(limited, s)
 	mountIsAhead := newest != nil && newest.Epoch > s.Epoch
 	switch {
+	// lostTo returns an error if the published configuration shows a rebuild without this replica.
 	case r.lostTo(newest) != nil:
 		r.fail(r.lostTo(newest))
 	case mountIsAhead && r.raft.State() == raft.Leader && r.machine.State() == s:
