@@ -243,6 +243,7 @@ func (d *Dir) chain(f *File) ([]*File, error) {
 			return nil, f.Err
 		}
 		files = append(files, f)
+		// A file without a base is a full backup, and so the start of the chain.
 		if f.Base == (nameserver.BackupID{}) {
 			slices.Reverse(files)
 			return files, nil

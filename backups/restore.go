@@ -52,9 +52,12 @@ func (d *Dir) All(at time.Time) (*Point, []State, error) {
 	const allServers = 0
 	for i := len(d.points) - 1; i >= 0; i-- {
 		p := &d.points[i]
+		// The field Newer is an error if a newer ostor wrote a file of the point. This program
+		// cannot restore such a point.
 		if p.Newer != nil && !p.Time.After(at) {
 			return nil, nil, d.withPossibleTimes(p.Newer, allServers)
 		}
+		// A point without a Volume lacks some name servers.
 		if p.Volume == nil || p.Time.After(at) {
 			continue
 		}
@@ -133,7 +136,9 @@ const mostTimes = 8
 // is 0, it adds the times to which all name servers can be restored together.
 func (d *Dir) withPossibleTimes(err error, id cluster.ServiceID) error {
 	var times []string
-	// Collect the times, the newest first.
+	// Collect the times, the newest first. One name server needs a backup in the point that can be
+	// restored. All name servers together need a point that has them all, which is one with a
+	// Volume.
 	for i := range d.points {
 		p := &d.points[len(d.points)-1-i]
 		if f := p.file(id); f != nil {

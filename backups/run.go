@@ -346,6 +346,7 @@ func (d *Dir) base(id cluster.ServiceID, now time.Time) (none nameserver.BackupI
 	if f == nil || f.ID == none {
 		return none
 	}
+	// The chain begins with the full backup. Its other files hold the changes up to f.
 	chain, err := d.chain(f)
 	if err != nil || now.Sub(chain[0].time) >= everythingAfter {
 		return none

@@ -19,6 +19,8 @@ import (
 // errors.
 func (d *Dir) readChains(ctx context.Context, files []*File) (damage error) {
 	for _, f := range files {
+		// Verify the full backup and the changes up to f. Stop at the first error, whether it comes
+		// from finding these files or from reading one.
 		chain, err := d.chain(f)
 		for _, part := range chain {
 			if err != nil || ctx.Err() != nil {

@@ -122,6 +122,7 @@ func strayFiles() (found []warning) {
 	if base, err := os.UserConfigDir(); err == nil && os.Getenv(noUserDir) == "" {
 		dir := filepath.Join(base, "ostor")
 		elsewhere = append(elsewhere, base, dir)
+		// The user's directory exists, but is not among the directories that are read.
 		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) && !slices.Contains(read, dir) {
 			add("root reads no such files, and other users only their own", filepath.Join(dir, dropInDir, "*.y*ml"))
 		}

@@ -72,6 +72,7 @@ func (m *MinIOVariables) ReadFile(inImage bool) error {
 		}
 		return nil
 	}
+	// In the container image, look for the file where MinIO's image would find it.
 	if inImage {
 		file = cmp.Or(findFile("CONFIG_ENV"), file)
 	}
@@ -291,6 +292,8 @@ func (m *MinIOVariables) WarnOfOthers(log *slog.Logger) {
 			continue
 		}
 		hasEffect := slices.Contains(m.used, name) || slices.Contains(fromMinIO, settings.Spelled(name))
+		// A variable is foreign if OSTOR_IGNORE_VARIABLES lists it, or if Kubernetes or Docker has
+		// set it to announce a service.
 		isForeign := slices.Contains(ignored(), variable) || ofPlatform.MatchString(pair)
 		if !hasEffect && !isForeign {
 			log.Warn("ignoring a variable of MinIO", "variable", variable, "advice", adviceForMinIO(name))

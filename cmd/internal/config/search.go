@@ -72,6 +72,7 @@ func searchDirs() []string {
 // is out of reach: a service may have no home directory, or a sandbox that hides it.
 func userDir(uid int) (dir string, ok bool) {
 	base, err := os.UserConfigDir()
+	// Tests set the variable that noUserDir names, to keep a developer's own settings out.
 	if uid == 0 || err != nil || os.Getenv(noUserDir) != "" {
 		return "", false
 	}

@@ -98,6 +98,8 @@ func findUnknown() (warnings []warning) {
 		rest, ours := strings.CutPrefix(settings.Capitals(strings.Trim(variable, "\ufeff ")), prefix)
 		name := settings.Spelled(rest)
 		isRead := variable == prefix+rest && slices.Contains(known, name)
+		// Do not warn of the variables that OSTOR_IGNORE_VARIABLES lists, nor of those that
+		// Kubernetes and Docker set to announce a service.
 		if ours && !isRead && !slices.Contains(others, variable) && !ofPlatform.MatchString(pair) {
 			advice := adviceForVariable(name, known)
 			warnings = append(warnings, warning{"ignoring an unknown variable", variable, advice})

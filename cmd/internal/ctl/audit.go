@@ -148,6 +148,7 @@ func selectPeople(ctx context.Context, q *auditquery.Query, people *auditNames, 
 		// and not a user.
 		return nil
 	}
+	// Look the subject up as an account or user, so that the query selects the entries about them.
 	var err error
 	q.About, err = people.find(ctx, q.Subject)
 	if errors.Is(err, fault.Invalid) {
@@ -191,6 +192,8 @@ func printEntry(w io.Writer, e *audit.Entry) error {
 		by = e.User + " " + by
 	}
 	line := fmt.Sprintf("%s  %-7s  %s %s  by %s", e.Time.Format(time.RFC3339), e.State, e.Action, e.Subject, by)
+	// The entry of a repair lists the repaired files in the field After. For any other completed
+	// change, show the old and new values.
 	var repair struct{ Files []string }
 	if e.Via == audit.ViaRepair && json.Unmarshal(e.After, &repair) == nil {
 		line += "  in " + strings.Join(repair.Files, ", ")
@@ -200,6 +203,7 @@ func printEntry(w io.Writer, e *audit.Entry) error {
 	if e.Error != "" {
 		line += "  " + e.Error
 	}
+	// Skipped counts the earlier refused requests that got no line of their own.
 	if e.Skipped > 0 {
 		line += fmt.Sprintf("  (and %d more since the last line)", e.Skipped)
 	}

@@ -77,6 +77,7 @@ func (n *auditNames) who(ctx context.Context, e *former.Entity) admin.Who {
 // a deletion. It returns fault.Invalid if text is ambiguous: if it matches users whose full names,
 // with the account, differ.
 func (n *auditNames) find(ctx context.Context, text string) ([]admin.Who, error) {
+	// Ask the running store first. It knows only the accounts and users that still exist.
 	living, storeErr := n.store.find(ctx, text)
 	if errors.Is(storeErr, fault.Invalid) {
 		return nil, storeErr

@@ -120,6 +120,8 @@ func verifyRepository(args []string, c daemon.Config, out result, share float64)
 		return err
 	}
 
+	// Ask the next backup to heal the damage, by writing a note into the repository. The variable
+	// "next" tells the operator what follows.
 	next := "the next backup heals what the store still has"
 	if isPast {
 		next = "try an earlier --repository-at"

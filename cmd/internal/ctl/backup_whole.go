@@ -49,6 +49,8 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 		return err
 	}
 	if b.Every > 0 {
+		// blameKey turns the error for a bad passphrase into a usage error, so that systemd does
+		// not restart the command.
 		return blameKey(backupEvery(ctx, b, rec, out))
 	}
 	keepSince, err := cli.ParseTime("backup-keep", e.Config.BackupKeep, time.Now())

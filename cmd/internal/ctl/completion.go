@@ -74,11 +74,13 @@ func addCompletion(cmd *cobra.Command) {
 		if cmd.Flags().Lookup(name) == nil {
 			continue
 		}
+		// A key of the form "COMMAND --FLAG" overrides the flag's completer for one command.
 		if special := flagCompleters[cmd.Name()+" --"+name]; special != nil {
 			complete = special
 		}
 		must(cmd.RegisterFlagCompletionFunc(name, func(_ *cobra.Command, args []string, _ string) (
 			[]string, cobra.ShellCompDirective) {
+			// The completer takes the store's directory from the arguments, so pass --mount as one.
 			if cmd.Flags().Changed(cli.MountFlag) {
 				args = []string{cmd.Flag(cli.MountFlag).Value.String()}
 			}

@@ -127,6 +127,7 @@ failed; 2 wrong usage.`,
 		if o.OrphanAge <= 0 {
 			return cli.Usage(fault.New(fault.Invalid, "--orphan-age is %s: want more than 0", o.OrphanAge))
 		}
+		// Refuse --repair, --rebuild and --takeover together with --running.
 		err = needs(cmd, "a stopped volume: leave out --running", !online.only, "repair", "rebuild", "takeover")
 		if err != nil {
 			return err
@@ -138,10 +139,12 @@ failed; 2 wrong usage.`,
 		if err != nil {
 			return err
 		}
+		// Add advice to an error about the permissions of files.
 		defer func() { err = explainOwner(err, e.Config, args) }()
 		limitMemory()
 
-		// Without --service, check the whole volume.
+		// Without --service, check the whole volume. WithRescued adds advice if ostor has saved a
+		// copy of a damaged file. With --json, printNewer reports data that a newer ostor wrote.
 		if e.Config.Service == "" {
 			err := runFsck(cmd, e, o, online, asJSON)
 			return printNewer(cmd.OutOrStdout(), asJSON, daemon.WithRescued(err, e.Path))

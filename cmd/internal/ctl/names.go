@@ -32,6 +32,8 @@ func (d *nameBook) namesOf(ctx context.Context, ids ...string) admin.Names {
 	if d.known == nil {
 		d.known = admin.Names{}
 	}
+	// Collect the ids that are not in the cache. Skip each text that is not an id in its exact
+	// spelling.
 	var missing []cluster.UserID
 	for _, text := range ids {
 		_, known := d.known[text]

@@ -36,6 +36,7 @@ func warnOfNeighbours(cmd *cobra.Command, w io.Writer, part *backup.Part, n back
 	if n.More {
 		others += " and more"
 	}
+	// Prepare the flags that would select only the folder, for the advice.
 	flags := "--bucket " + cli.Quote(part.From.String()+"/")
 	if part.As.Prefix != "" {
 		flags += " --as " + cli.Quote(part.As.String()+"/")

@@ -182,11 +182,14 @@ func (f *contentFlags) restoreBucket(e *daemon.Env, out result, at time.Time) er
 	if err := part.Check(); err != nil {
 		return cli.Usage(err)
 	}
+	// Refuse an --as that names no bucket.
 	if err := needs(out.cmd, "a name", part.As.Bucket != "", "as"); err != nil {
 		return err
 	}
 	mayAsk := !f.yes && isInteractive(out)
 	done, err := f.restore(e.Config, out, at, func(r *backup.Restore) (*backup.Result, error) {
+		// Warn if the prefix also selects folders or objects with longer names, as run1 selects
+		// run10/.
 		r.Neighbours = func(n backup.Neighbours) error {
 			return warnOfNeighbours(out.cmd, r.Bar.Above(out.cmd.ErrOrStderr()), &part, n, mayAsk)
 		}
@@ -249,6 +252,7 @@ func (f *contentFlags) run(args []string, settings func() (daemon.Config, error)
 	if err != nil {
 		return true, err
 	}
+	// Refuse the flags that apply only to a bucket, unless --bucket is given.
 	if err := needs(cmd, "--bucket", cmd.Flags().Changed("bucket"), "as", "dry-run", "keep-newer",
 		"yes"); err != nil {
 		return true, err
@@ -269,6 +273,7 @@ func (f *contentFlags) run(args []string, settings func() (daemon.Config, error)
 	if fromSnapshot {
 		return true, f.restoreStore(dir, c, out, limit)
 	}
+	// Without a snapshot, --all uses a name backup, which cannot bring back a lost store.
 	storeIsLost := all && c.BackupDir != "" && fault.KindOf(daemon.IsStore(dir)) == fault.NotFound
 	if storeIsLost {
 		if _, err := os.ReadDir(c.BackupDir); err != nil {

@@ -173,6 +173,8 @@ func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings 
 		// may be no argument.
 		found = new(strings.Join(args, ""))
 	}
+	// Explain why the store could not be read. If the mount hangs, withHeldHere adds how many
+	// requests the gateways of this host hold.
 	if err != nil && found != nil {
 		err = explainUnread(withHeldHere(ctx, err, settings), *found)
 	}

@@ -55,6 +55,8 @@ and exits.
 			return cli.Usage(fault.New(fault.Invalid,
 				"--sort needs the name of a column, and --interval at least 100ms"))
 		}
+		// Open the store, but give up if the mount hangs. withHeldHere then adds to the error how
+		// many requests the gateways of this host hold.
 		e, err := awaitMount(cmd.Context(), statusLimit, func(context.Context) (*daemon.Env, error) {
 			return openEnv(cmd, args, settings)
 		})

@@ -209,7 +209,8 @@ func (o oddities) version() *stored {
 		v.meta["etag"] = "00112233445566778899aabbccddeeff"
 	}
 
-	// Sometimes damage the content. The right ETag and an old time make the damage detectable.
+	// If versions that cannot be imported are wanted, sometimes damage the content. The right ETag
+	// and an old time make the damage detectable.
 	if o.refusable && o.IntN(15) == 0 && len(v.parts) == 1 && len(v.content()) > 0 {
 		v.damaged = true
 		v.meta["etag"] = sum

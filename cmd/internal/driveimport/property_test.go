@@ -147,7 +147,8 @@ func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding
 	if slices.ContainsFunc(found, func(f migrate.Finding) bool { return f.What == migrate.NotCopied }) {
 		return
 	}
-	// Check each version against the findings that are about it.
+	// Check each version. The variable "named" collects the reasons of the findings about the
+	// version.
 	for _, v := range versions {
 		named := ""
 		for _, f := range found {

@@ -26,8 +26,9 @@ func (s *Setup) chooseAddress() error {
 		return err
 	}
 
-	// kept is the address that the cluster already knows for this host: from its membership, or
-	// else from its replica of the configuration.
+	// The variable "kept" is the address that the cluster already knows for this host: from the
+	// host's membership, or else from its replica of the configuration. If the host has the files
+	// of a membership but is no member, its replica counts only if it belongs to this cluster.
 	kept := ""
 	if s.isMember() {
 		kept = hostOf(s.member.Address)
@@ -40,6 +41,7 @@ func (s *Setup) chooseAddress() error {
 		former = kept
 		kept = ""
 	}
+	// Keep the known address, unless --address names another one.
 	wantsOther := s.Address != "" && s.Address != kept
 	if kept != "" && !wantsOther {
 		s.Address = kept
@@ -84,6 +86,7 @@ func (s *Setup) pickNetwork(all []Network) (Network, error) {
 		return Network{}, refuse("this host has no network that others could reach: connect it, or name an --address")
 	case len(list) == 1:
 		return list[0], nil
+	// There are several networks. The field Ask is nil if the operator cannot be asked to choose.
 	case s.Ask == nil:
 		return Network{}, cli.Usage(refuse("this host has several networks: %s. Name its address in the internal "+
 			"network with --address", listOf(list)))
@@ -125,6 +128,7 @@ func likely(all []Network, peers []string) (list []Network) {
 		isSecond := slices.ContainsFunc(list, func(first Network) bool {
 			return first.Interface == n.Interface && first.Prefix.Contains(n.Prefix.Addr())
 		})
+		// Also skip the bridges that only connect the containers or virtual machines of this host.
 		if n.Prefix.Addr().IsGlobalUnicast() && !isSecond && !forGuests.MatchString(n.Interface) {
 			list = append(list, n)
 		}

@@ -97,6 +97,7 @@ func (s *Setup) checkDirectory() error {
 		return refuse("%s is on the root file system of this host: mount the cluster file system, and name a "+
 			"directory on it. If the other hosts do share this directory, add --new", s.Dir)
 	}
+	// This host is a member of a cluster in the same directory, but the directory has no store.
 	if s.member.Address != "" && parse.SamePath(s.member.Mount, s.Dir) && daemon.IsStore(s.Dir) != nil {
 		return refuse("the store of this host's cluster is gone from %s: mount its file system, or run ostor "+
 			"restore. To begin again with an empty store, add --new", s.Dir)
@@ -181,6 +182,7 @@ func (s *Setup) chooseServers(ctx context.Context, n NewStore) (isNew bool, err 
 	objects := len(v.Objects())
 	s.choose("servers", describe(names, objects), "the store keeps its servers, data and keys")
 	switch {
+	// The flags ask for other numbers of servers than the store has.
 	case n.Names != 0 && n.Names != names, n.Objects != 0 && n.Objects != objects:
 		s.note("The numbers of servers apply only to a new store. Add servers with ostor ctl add-services.")
 	case objects < wantedReplicas && n.Objects == 0:
@@ -196,6 +198,7 @@ func (s *Setup) chooseServers(ctx context.Context, n NewStore) (isNew bool, err 
 	if err := s.checkKeyFiles(); err != nil {
 		return false, err
 	}
+	// Refuse a store whose restore has not finished.
 	return false, discovery.CheckRestored(s.fs, v.ID)
 }
 

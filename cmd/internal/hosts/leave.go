@@ -31,7 +31,9 @@ func Leave(ctx context.Context, o Options) (*Plan, error) {
 		return nil, refuse("this host belongs to the cluster in %s, not to one in %s", s.member.Mount, s.Dir)
 	}
 
-	// The cluster knows this host if it has sent a heartbeat, or if the configuration lists it.
+	// The cluster knows this host if the host has sent a heartbeat, or if the configuration lists
+	// the host, which isPlanned reports. member.Address is empty if the host's own files record no
+	// membership.
 	lastHeartbeat, err := discovery.LastHeartbeat(s.fs, s.id)
 	if err != nil {
 		return nil, err

@@ -48,6 +48,7 @@ func (s *Setup) checkMount(ctx context.Context, user *serviceUser, verdict mount
 	case s.state != nil && st.Uid != user.Uid:
 		problems = append(problems, refuse("the store belongs to user %d, but ostor is user %d on this host. Give it "+
 			"the same id as on the other hosts: usermod --uid %[1]d ostor", st.Uid, user.Uid))
+	// As the user ostor, test(1) cannot enter the parent directory, or cannot see the directory.
 	case user.lacks(ctx, "-x", filepath.Dir(s.Dir)), user.lacks(ctx, "-d", dir):
 		problems = append(problems, refuse("the user ostor cannot reach %s: give it the right x for each directory "+
 			"above, and give a FUSE mount the option allow_other", s.Dir))

@@ -100,6 +100,8 @@ func Move(ctx context.Context, o Options, w MoveOptions) (*Relocation, error) {
 		r.add("copy the store while clients work", r.copyInRounds)
 	}
 	if w.Finish && stage != move.Done {
+		// If one of these two steps fails, resumingAfter lets the cluster continue in the old
+		// directory.
 		r.add("stop the cluster", r.resumingAfter(r.stop))
 		r.add("copy the rest, and retire "+r.Dir, r.resumingAfter(r.copyRest))
 	}

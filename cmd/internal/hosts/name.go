@@ -33,6 +33,8 @@ func (s *Setup) chooseName() error {
 		return cli.Usage(refuse("%.50q is no name for a host: give --hostname one with letters, digits, hyphens and "+
 			"dots, such as node1.example.com", s.Name))
 	}
+	// Tell the operator if a member gets a new name, or keeps one that is not the system's. The
+	// last argument of choose gives the reason, and the flag that changes the name.
 	if s.isMember() && s.Name != s.member.Name {
 		s.choose("name", s.Name, "was "+s.member.Name+"; --hostname")
 	} else if isKept && s.Name != system && isHostName(system) {

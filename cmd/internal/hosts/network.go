@@ -53,12 +53,14 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 		s3 = []string{s.Settings.Listen}
 		console = []string{s.Settings.Console, consoleBeside(s.Settings.Listen)}
 	}
+	// isAmong reports whether the port of an address is the port of one of our own addresses.
 	isAmong := func(address string, ours []string) bool {
 		// If this host's former cluster is lost, the ports of its gateways are unknown. Assume then
 		// that any port in use is one of them.
 		isUnknown := s.member.Address != "" && !s.wasAdded()
 		return isUnknown || slices.ContainsFunc(ours, func(a string) bool { return portOf(a) == portOf(address) })
 	}
+	// A port below 1024 can be used only if the agent's unit has the capability for it.
 	mayBind := strings.Contains(agentUnit.property(ctx, "AmbientCapabilities"), "cap_net_bind_service")
 
 	// Try to listen on each address. The field "otherwise" names the flag with which the operator

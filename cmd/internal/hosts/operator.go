@@ -85,6 +85,8 @@ func isOperator(u account.User) bool { return u.System && len(u.Roles) == 0 && !
 // first account if there is neither.
 func (s *Setup) operatorIn(ctx context.Context, accounts *account.Accounts) (account.User, error) {
 	first, findErr := accounts.FindEmail(ctx, ostor.FirstUser)
+	// Return if the lookup has failed for another reason than a missing account, or if the first
+	// account is an operator.
 	if unlessMissing(findErr) != nil || isOperator(first) {
 		return first, findErr
 	}

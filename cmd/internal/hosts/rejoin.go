@@ -239,8 +239,10 @@ func (s *Setup) renumberSettings() error {
 	var problems []error
 	check := func(name string, address *string) {
 		switch {
+		// Sources.Ports lists the settings that were given as a port alone.
 		case slices.Contains(c.Sources.Ports, name):
 			*address = s.renumbered(*address)
+		// The map "overrides" says where the operator has made a setting on this host.
 		case overrides[name] != "" && daemon.IsForeignAddress(*address):
 			problems = append(problems, refuse("the setting %s is %s, but this host does not have that address: "+
 				"change it in %s. The port alone, %s, stands for the address of each host",

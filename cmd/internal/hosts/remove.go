@@ -41,7 +41,8 @@ func Remove(ctx context.Context, o Options, host string) (*Plan, error) {
 		return nil, refuse("%s sends heartbeats: run ostor cluster leave there, or turn it off first", host)
 	}
 
-	// Remove the host's replica, if the configuration lists the host or its replica.
+	// If the configuration lists the host or its replica, remove the replica. planQuorum first
+	// makes sure that enough replicas run to change the configuration.
 	if s.isPlanned(row.Host) {
 		if err := s.planQuorum(ctx, &view); err != nil {
 			return nil, err
@@ -265,6 +266,7 @@ func (s *site) awaitTakeover(ctx context.Context, id cluster.HostID) error {
 	return await(ctx, func() error {
 		rows, err := agent.Status(s.fs, time.Now())
 		for _, r := range rows {
+			// A row with the service id 0 describes a host, and not a service.
 			isServer := r.Service != 0 && r.Service.Type() != cluster.TypeGateway
 			isOnItsWay := r.Status == agent.StatusMoving || r.Status == agent.StatusStarting
 			isPending := r.Host == id || isOnItsWay
