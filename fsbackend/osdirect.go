@@ -51,8 +51,9 @@ func (f *osHandle) WriteDirectAt(p []byte, off int64) (int, error) {
 	if d == nil { // The file has no descriptor for direct I/O.
 		return f.WriteAt(p, off)
 	}
-	// Check that the cache shows direct writes, unless that is proven already. An appending write
-	// needs no check, because the cache has no old bytes for its range.
+	// Check that the cache shows direct writes, unless a buffered read has seen one already. An
+	// appending write needs no check, because the cache has no old bytes for its range. The file is
+	// known to be no longer than endBefore only once a read has hit its end (sawEnd).
 	endBefore := f.direct.grow(off + int64(len(p)))
 	appends := endBefore <= off && f.direct.sawEnd.Load()
 	if !appends && !f.direct.visible.Load() {

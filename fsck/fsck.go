@@ -454,7 +454,7 @@ func (r *run) checkServers(ctx context.Context) error {
 		}
 	}
 	if r.wanted != nil {
-		return nil // collectNames has checked the name servers
+		return nil // For a rebuild, collectNames has set r.wanted and checked the name servers.
 	}
 	for _, id := range r.o.Volume.Names {
 		if n := r.names[id]; n != nil {

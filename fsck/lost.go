@@ -98,6 +98,8 @@ func (r *run) recordLosses(ctx context.Context) error {
 	} else {
 		err = r.replaceLosses(nil)
 	}
+	// awaitsSearch is true if a name server was restored, and nobody has searched for its moved
+	// objects yet.
 	if lost > 0 && !r.o.Rebuild && r.awaitsSearch() {
 		r.problem(r.o.Volume.ID, notRepaired,
 			fault.New(fault.Precondition, "names were restored, and the missing bytes may "+

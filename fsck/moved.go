@@ -113,6 +113,8 @@ func (r *run) namesAreSound(ctx context.Context) bool {
 // their blocks. A header has the object's id, and with it the lineage: the part of an id that a
 // move keeps.
 func (r *run) rebuildMoved(ctx context.Context) error {
+	// r.wanted has the objects that a rebuild must recover. It is nil if the names could not be
+	// collected.
 	if !r.o.Rebuild || r.wanted == nil {
 		return nil
 	}
@@ -136,6 +138,8 @@ func (r *run) rebuildMoved(ctx context.Context) error {
 			continue
 		}
 		r.begin("search the free blocks of object server %s for objects that have moved", id)
+		// EachTrace reports the object of each block that was ever written, even of a freed one.
+		// Add those with a lost lineage to r.wanted, and skip the rebuild if none was added.
 		before := len(r.wanted[id])
 		err := s.EachTrace(ctx, func(o cluster.ObjectID) {
 			if lost[relocate.LineageOf(o)] {
@@ -369,6 +373,7 @@ func (s *search) byLineage(ctx context.Context, o cluster.Piece) (from cluster.L
 		return from, false
 	}
 	var first cluster.ObjectInfo
+	// The candidates are sorted newest first, so the first one that fits is the result.
 	for _, c := range s.lineages[relocate.LineageOf(o.Content.Object)] {
 		info, err := s.objects[c.link.Server].StatObject(ctx, c.link.Object)
 		switch {

@@ -218,6 +218,8 @@ func (o *Options) checkPermitted(s generations, takeover bool) error {
 		if f.hadRelease {
 			continue
 		}
+		// Look for a proof that this former owner has ended. The field "readable" says whether its
+		// claim could be read.
 		p, err := o.findProof(f)
 		if err != nil {
 			return err
@@ -321,6 +323,8 @@ func (l *Lease) start(ctx context.Context) error {
 // owner's claim became durable.
 func (l *Lease) waitForFormerOwners(ctx context.Context, s generations, claimed time.Duration) error {
 	o := &l.opts
+	// The time units N of the former owners decide how long to wait. The wait is at least that of
+	// the profile which limits this owner's own replies.
 	own := o.replyProfile()
 	until := claimed + s.wait(own, o.Profile)
 	logged := false
@@ -347,7 +351,8 @@ func (l *Lease) waitForFormerOwners(ctx context.Context, s generations, claimed 
 		}
 		alive = rest
 
-		// Stop if this owner has lost its own lease meanwhile.
+		// Stop if this owner has lost its own lease meanwhile. If the lease has only lapsed, wait
+		// for its renewal.
 		if err := l.await(ctx); err != nil {
 			return err
 		}

@@ -69,6 +69,7 @@ func (o *Options) checkMountForTakeover(s generations) error {
 	if err != nil || !needed {
 		return err
 	}
+	// o.NoTakeover is an error that says why this mount is not safe for a takeover.
 	if o.NoTakeover != nil {
 		return o.NoTakeover
 	}

@@ -96,6 +96,7 @@ func ReadStatus(fsys fsbackend.FS, dir string, known Status) (Status, error) {
 	claim, err := readRecord(fsys, o.claimName(s.Generation), kindClaim, serviceID(dir), s.Generation)
 	if err == nil {
 		s.Host = claim.host
+		// The claim has the owner's N, the unit of time for leases.
 		s.Profile = Profile{claim.n}
 		s.Released = released && o.wasReleased(formerOwner{generation: s.Generation, claim: claim, readable: true})
 	}

@@ -33,6 +33,7 @@ func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 	// use next.
 	for i := range rest {
 		e := &rest[i]
+		// A segment is still needed if it has records above the LSN o.Obsolete.
 		isNeeded := e.Valid && e.Last > o.Obsolete
 		if i == newest || isNeeded {
 			continue

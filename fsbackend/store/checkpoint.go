@@ -469,6 +469,8 @@ func (s *Store) freeze(ctx context.Context) (epoch uint64, err error) {
 func (s *Store) waitCheckpoint(ctx context.Context, epoch uint64) error {
 	for {
 		s.mu.Lock()
+		// s.ckpt.done is the epoch of the last memtable that the tree contains. s.ckpt.stuck is the
+		// error of a checkpoint that must be tried again.
 		done := s.ckpt.done >= epoch
 		stuck := s.ckpt.stuck
 		changed := s.changed

@@ -24,7 +24,9 @@ func (s *Store) Close(ctx context.Context) error {
 		return s.Err()
 	}
 
-	// Make the last checkpoint, stop the goroutines, and flush the log.
+	// Make the last checkpoint, stop the goroutines, and flush the log. After StopWaiting, the log
+	// fails on a full file system instead of waiting for room. The flag "prepared" is set by
+	// PrepareClose.
 	s.redo.StopWaiting()
 	if s.Err() == nil && s.redo.Full() == nil && !s.prepared.Load() {
 		if err := s.Checkpoint(ctx); err != nil && s.Err() == nil {

@@ -76,6 +76,8 @@ func (in *Inspected) read(ctx context.Context, fsys fsbackend.FS, dir string, fn
 	if err != nil {
 		return err
 	}
+	// Start from the newest root of the home generation, or else from the root in the manifest
+	// (m.Base).
 	root, ok, err := btree.NewestRoot(fsys, dir, m.Home)
 	if err != nil {
 		return err
@@ -111,6 +113,8 @@ func (in *Inspected) read(ctx context.Context, fsys fsbackend.FS, dir string, fn
 		damage(err)
 		return nil
 	}
+	// If the home generation has neither a log nor a root, its other files show whether it has lost
+	// its log or has never begun one.
 	if len(in.Files) == 0 && in.Root.Generation != m.Home {
 		if err := logLost(fsys, fsbackend.GenerationDir(dir, m.Home)); err != nil {
 			damage(err)
@@ -144,7 +148,8 @@ func (in *Inspected) read(ctx context.Context, fsys fsbackend.FS, dir string, fn
 		}
 	}
 
-	// Check that the end of the log is not missing.
+	// Check that the end of the log is not missing: no segment without a valid header may have
+	// later records, and the log must reach the high-water mark.
 	if err := redolog.CheckUnused(fsys, in.Files, m.Home, in.Last); err != nil {
 		damage(err)
 	}

@@ -95,6 +95,8 @@ func (it *Iter) Next() bool {
 // choose finds the smallest key at which a layer stands, and sets it.current to the newest layer
 // that has this key. It returns false when no key is left below it.hi.
 func (it *Iter) choose() bool {
+	// The sources are the iterator's positions in the layers, newest layer first. A source that is
+	// not "ok" is at its end. Among equal keys, the first source wins.
 	it.current = -1
 	var least []byte
 	for i := range it.sources {

@@ -179,7 +179,8 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		return err
 	}
 
-	// Open the tree, and publish the recovered state to readers.
+	// Open the tree, and publish the recovered state to readers. The files of older generations are
+	// kept during a rebuild (Anew), and while the file KeepName exists.
 	kept, err := KeepsOld(o.FS, o.Dir)
 	if err != nil {
 		return err
@@ -209,6 +210,7 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 	// Prepare the checkpointer's state, which the log's callbacks use.
 	s.ckpt.kick = make(chan struct{}, 1)
 	s.ckpt.tidy.finished = make(chan struct{}, 1)
+	// Set the first pause between the tries to create the reserve.
 	s.restartPauses(firstRestore)
 	s.ckpt.reserveFile = newReserveFile(o.FS, fsbackend.GenerationDir(o.Dir, s.home), o.MemtableBytes)
 	s.ckpt.reserveLock = make(chan struct{}, 1)

@@ -73,6 +73,7 @@ func (s *Store) applySome(ctx context.Context, t *memTree, wanted func(*entry) b
 	if t == nil {
 		return nil
 	}
+	// The next piece begins at the key "from", and has at most "size" changes.
 	var from []byte
 	for size := largestPiece; ; {
 		piece, err := s.nextPiece(t, from, size, wanted)

@@ -265,6 +265,7 @@ func deleteInAllLeaves(t *testing.T, prior uint64, delay time.Duration) {
 	wantContents(t, s, want)
 	mustClose(t, s)
 	for _, cut := range cuts {
+		// The capacity 0 removes the limit.
 		cut.SetCapacity(0)
 		s = mustOpen(t, smallOptions(cut, &fake.Owner{Gen: 3}))
 		wantContents(t, s, afterDeletions)

@@ -65,6 +65,8 @@ func TestSlowReads(t *testing.T) {
 			})
 		}
 		work.Wait()
+		// An update runs again if its page was not in memory. At least half of the updates must
+		// have done so, or else the test has measured too few reads.
 		reruns := s.Stats().Reruns
 		took := time.Since(begun)
 		if limit := each * 4 * delay; took > limit || reruns < writers*each/2 {

@@ -427,12 +427,14 @@ func (s *Store) waitRoomLocked(ctx context.Context, freesSpace bool) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
+	// If no checkpoint is running and the active memtable has records, start a checkpoint.
 	if s.frozen == nil && s.active.last != 0 {
 		s.freezeLocked() // the checkpoint will let the log recycle segments
 	}
 
 	// Refuse the batch if checkpoints keep failing, or if the file system is full and no checkpoint
-	// is about to make room.
+	// is about to make room. The channel "room" is closed when the log may have room again. The
+	// error "full" is not nil if the log could not create its last new segment.
 	room, full := s.redo.RoomLocked()
 	if stuck := s.ckpt.stuck; stuck != nil {
 		// If the checkpoint fails because the tree is damaged, the log may still grow up to its
@@ -442,6 +444,7 @@ func (s *Store) waitRoomLocked(ctx context.Context, freesSpace bool) error {
 			return fault.Wrap(stuckKind(stuck), stuck, "store: the log is full and cannot be emptied")
 		}
 	}
+	// While the reserve is not at its full size, only a batch that frees space may wait.
 	if !s.ckpt.reserve && !freesSpace {
 		return errFull
 	}

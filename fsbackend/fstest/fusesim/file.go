@@ -218,7 +218,8 @@ func (f *file) writePart(data []byte, off int64, land string) {
 
 // write writes data at off. An appending file ignores off.
 func (f *file) write(data []byte, off int64) syscall.Errno {
-	// Without shared state, write straight to the file in the source directory.
+	// If the hosts share no state of the file (f.in), write straight to the file in the source
+	// directory.
 	if f.in == nil {
 		fd, ok := f.PassthroughFd()
 		if !ok {
@@ -242,6 +243,8 @@ func (f *file) write(data []byte, off int64) syscall.Errno {
 	at := int64(-1) // a negative offset means the real end of the file
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	// With LostAppend, write where this host believes the file to end, even if other hosts have
+	// appended since.
 	if f.host.sim.opts.LostAppend {
 		at = f.end
 	}

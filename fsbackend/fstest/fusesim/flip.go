@@ -51,6 +51,8 @@ func (c *Cluster) flip(q Request) (flipped, error) {
 		}
 		defer func() { _ = at.Close() }()
 	}
+	// The range begins at q.Off and has q.Len bytes. If q.Len is 0, the range goes to the end of
+	// the file.
 	length := st.Size - q.Off
 	if q.Len > 0 {
 		length = min(length, q.Len)

@@ -290,6 +290,7 @@ func (n *names) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (l
 	for _, name := range sorted {
 		err = errors.Join(err, n.restore(name, want[name]))
 	}
+	// The operations of the failed hosts are dropped, so release their references to files.
 	for _, op := range n.ops {
 		if failed(op.host) {
 			n.unrefOp(op)

@@ -268,6 +268,7 @@ func (f *FS) rename(from, to string) error {
 	case old.isDir() && len(old.names) > 0:
 		return syscall.ENOTEMPTY
 	}
+	// Remove the old name and set the new name, in one operation.
 	f.change(nameChange{fromDir, fromBase, nil}, nameChange{toDir, toBase, n})
 	if old != nil {
 		f.unlink(old)
