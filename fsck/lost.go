@@ -157,6 +157,8 @@ func (r *run) noteDamaged(l cluster.Link) {
 // and those of damaged objects. It removes the old records of each kind that the check has fully
 // examined, and keeps the others.
 func (r *run) replaceLosses(missing []loss.Record) error {
+	// The function "checked" reports whether this check has fully examined what an old record says.
+	// Such a record is removed, unless the check has found the same loss again.
 	checked := func(m loss.Record) bool {
 		switch {
 		case r.unopened:
@@ -166,13 +168,19 @@ func (r *run) replaceLosses(missing []loss.Record) error {
 			// suspicion in the file identity of each service.
 			return false
 		case m.Kind == loss.Restored:
+			// The record asks for a search for moved objects. That search has covered all services,
+			// or is needless because no object is missing.
 			return r.searched || len(missing) == 0
 		case m.Kind == loss.Damaged:
+			// Only a check that reads the payloads finds damaged objects.
 			return r.o.Payloads
 		case m.Kind == loss.Unconfirmed:
+			// The record stays only while its name server still waits for an administrator to
+			// confirm its names.
 			return r.names[m.Service] == nil || r.names[m.Service].Unconfirmed() == nil
 		}
 		return true
 	}
+	// r.unreadable has the records for the damaged objects.
 	return r.lossDir().Replace(checked, append(missing, r.unreadable...))
 }

@@ -82,6 +82,7 @@ func hasMD5(c *relocate.Content) bool {
 
 // plain finds the moved object of an unencrypted version or part that consists of one object.
 func (s *search) plain(ctx context.Context, c *relocate.Content) []cluster.Link {
+	// x has the candidates: the objects that have no name, and the size of a lost object.
 	x := &s.contents
 	if len(x.bySize[c.Size]) == 0 {
 		return nil
@@ -96,6 +97,8 @@ func (s *search) plain(ctx context.Context, c *relocate.Content) []cluster.Link 
 			}
 		}
 	}
+	// The ETag of such a version or part is the MD5 of its bytes. Take the first candidate with
+	// that MD5 that also has the right checksum, if c has a checksum.
 	same := x.byMD5[c.Size][c.ETag]
 	for i, l := range same {
 		if c.Checksum.Algorithm == cluster.ChecksumNone || s.matches(ctx, c, []cluster.Link{l}, nil) {

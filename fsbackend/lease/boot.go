@@ -79,8 +79,8 @@ func registerBoot(fsys fsbackend.FS, hostDir, id string, last Boot) (uint64, err
 		highest = max(highest, number)
 	}
 
-	// This boot has no file yet. Take a number above all those that the mount or the host
-	// remembers.
+	// This boot has no file yet. Take a number above all those on the mount, and above that of the
+	// last boot that the host remembers (the argument "last").
 	next := max(highest, last.Number) + 1
 	// If this boot had a file that has been removed since, keep its number.
 	if last.ID == id && last.Number > highest {

@@ -189,6 +189,7 @@ func (o *Options) findProof(f formerOwner) (proof, error) {
 			// A sandbox does not see the locks of other sandboxes, so the owner may still run in
 			// another sandbox.
 		case exists:
+			// The file is still there, but nobody has it locked.
 			return exited, nil
 		case o.Boot > f.claim.boot:
 			return rebooted, nil

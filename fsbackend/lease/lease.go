@@ -425,6 +425,8 @@ func (l *Lease) renewUntilEnd(ctx context.Context) {
 			failingSince = now
 		}
 		failing = err != nil
+		// Renewals keep failing if they have failed for as long as the lease is valid, less one
+		// renewal interval.
 		keepsFailing := failing && now-failingSince >= p.Validity()-p.Renewal()
 		next = p.Renewal()
 		switch {

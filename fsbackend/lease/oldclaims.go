@@ -96,7 +96,8 @@ func (l *Lease) removeClaims(ctx context.Context, end uint64) error {
 		if !ok || g >= end || !isLeaseFile(suffix) {
 			continue
 		}
-		// Keep a recent claim of another host. Claims must be removed in order, so stop there.
+		// Keep a claim of another host for foreignClaims generations, because that host needs the
+		// claim to find its host-local lock file. Claims must be removed in order, so stop there.
 		isRecentClaim := suffix == claimSuffix && g+foreignClaims >= l.claim.generation
 		if isRecentClaim && !o.claimedHere(g, g+1) {
 			return nil

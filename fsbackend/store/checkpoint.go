@@ -187,6 +187,8 @@ func stuckKind(err error) fault.Kind {
 // frees space of the reserve for that. Unless the checkpoint fails, it then tries to create the
 // reserve again if that is missing.
 func (s *Store) checkpointOrReserve(ctx context.Context) error {
+	// Do not retry a checkpoint that would only take the space which the log needs to record
+	// deletions.
 	if err := s.yieldToLog(); err != nil {
 		return err
 	}
@@ -198,6 +200,8 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// After each checkpoint, restore a reserve that has become shorter without the store's
+	// knowledge.
 	if madeCheckpoint := s.counters.checkpoints.Load() > before; madeCheckpoint {
 		if err := s.checkReserve(); err != nil {
 			return err

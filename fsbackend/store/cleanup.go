@@ -132,6 +132,8 @@ func (s *Store) removeGeneration(g uint64) error {
 			return err
 		}
 	}
+	// On CephFS the empty directory stays until Close, because its removal could block the renewals
+	// of the lease.
 	if s.postponeRemoval(g) {
 		return nil
 	}

@@ -72,6 +72,8 @@ func (s *Store) tidyIfCrowded(ctx context.Context) {
 		crashed[seg.Header.Home] = true
 	}
 	s.mu.Unlock()
+	// s.manifest is the generation whose manifest describes the files. Do nothing if that is fewer
+	// than crowdedStarts generations after the oldest one that was not cleaned up.
 	if s.manifest < oldest+crowdedStarts {
 		return
 	}

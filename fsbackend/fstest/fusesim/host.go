@@ -262,6 +262,7 @@ func (h *simHost) run(
 	ctx context.Context, boot uint64, op faultfs.Op, do func() syscall.Errno,
 	late func() func() syscall.Errno, names ...string,
 ) syscall.Errno {
+	// The verdict v says what a rule still demands of this operation.
 	v, errno := h.enter(ctx, op, late, names...)
 	switch {
 	case errno != fs.OK:
@@ -274,6 +275,7 @@ func (h *simHost) run(
 	case v.failsWithoutEffect():
 		return v.errno
 	}
+	// Keep power cuts away while the operation runs.
 	h.sim.gate.RLock()
 	defer h.sim.gate.RUnlock()
 	if errno := h.alive(boot); errno != fs.OK {

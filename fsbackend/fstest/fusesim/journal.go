@@ -191,6 +191,8 @@ func (in *inode) read(host int, p []byte, off int64) (int, syscall.Errno) {
 	if n < len(p) && err != nil && err != io.EOF {
 		return 0, errnoFrom(err)
 	}
+	// in.recent has the overwrites that other hosts do not see yet. Drop those that are older than
+	// Options.StaleOverwrite, and so have become visible.
 	if len(in.recent) > 0 {
 		in.recent = slices.DeleteFunc(in.recent,
 			func(e entry) bool { return time.Since(e.at) > in.sim.opts.StaleOverwrite })

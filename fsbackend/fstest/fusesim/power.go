@@ -67,6 +67,7 @@ func (c *Cluster) Power(host int, keep Keep, seed uint64) (Lost, error) {
 	n, e := s.names.revert(failed, keep, rnd)
 	lost.Names = n
 	err = errors.Join(err, e)
+	// Release the references that s.all has taken.
 	for _, in := range inodes {
 		in.drop()
 	}

@@ -190,6 +190,8 @@ func (in *inode) closeUnused(force bool) {
 	s := in.sim
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	// in.entries has the unsynced changes, and in.c is the file's content. A file that still has a
+	// name stays open, so that a power cut can undo these changes.
 	if len(in.entries) > 0 && in.c != nil {
 		links, err := in.c.Links()
 		hasName := err == nil && links > 0

@@ -440,6 +440,7 @@ func (c *Cluster) Mend(n int) (mended, error) {
 func (in *inode) mend(m *mended) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	// Only a file whose content is kept in the directories of Options.Stores has copies.
 	c, ok := in.c.(*copies)
 	if !ok {
 		return nil

@@ -95,6 +95,7 @@ func (o fileOp) applySome(v *view, r *rand.Rand) {
 	case fate == whole || o.kind != opWrite:
 		o.apply(v)
 	default:
+		// Tear the write: each of its sectors reaches the disk or not, at random.
 		size := v.size
 		for off := o.off; off < o.end; {
 			to := min(o.end, (off/sector+1)*sector)
