@@ -62,14 +62,16 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
+		// A chunk of size 0 ends the body.
 		if size == 0 {
 			return 0, c.end()
 		}
+		// c.want is the number of bytes that the whole body still lacks.
 		if size > c.want {
 			return 0, malformedChunk("it is longer than x-amz-decoded-content-length")
 		}
-		// Another chunk with data follows. So the previous chunk, whose size is still in c.size,
-		// was not the last one and must not be small.
+		// If the chunks are signed, only the last chunk with data may be small. Another chunk with
+		// data follows here, so check the previous chunk, whose size is still in c.size.
 		if c.verify != nil && c.chunks > 1 && c.size < minSignedChunk {
 			return 0, Explain(ErrInvalidChunkSize, Detail{"Chunk", strconv.Itoa(c.chunks)},
 				Detail{"BadChunkSize", strconv.FormatInt(c.size, 10)})

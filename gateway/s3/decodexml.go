@@ -181,6 +181,7 @@ func (g *xmlGuard) Token() (xml.Token, error) {
 		err = g.end(t, line)
 	case xml.CharData:
 		tok, err = g.text(t, line)
+	// A comment counts as one item toward the document's limit.
 	case xml.Comment:
 		err = g.count(1, line)
 	case xml.Directive: // <!DOCTYPE, <!ENTITY
@@ -216,6 +217,7 @@ func (g *xmlGuard) start(t xml.StartElement, line int) error {
 	case g.depth == maxXMLDepth:
 		return malformedAt(line, "the document has more than %d levels", maxXMLDepth)
 	}
+	// The element and each of its attributes count toward the document's limit of items.
 	if err := g.count(1+len(t.Attr), line); err != nil {
 		return err
 	}
@@ -337,6 +339,8 @@ func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
 	// Between elements, white space and stray separators are tolerated.
 	case len(trimmed) == 0, strings.Trim(separators.Replace(string(trimmed)), xmlSpace) == "":
 		if bytes.ContainsRune(trimmed, ',') {
+			// Remember the comma, because the end tag is refused if the element has a comma but no
+			// children.
 			g.open[g.depth].comma = true
 		}
 		return t, nil

@@ -112,7 +112,8 @@ func OpenForm(contentType string, length int64, body io.Reader, small int64) (*F
 
 // readFields reads the form up to the first byte of the file.
 func (f *Form) readFields() error {
-	// Skip any preamble, up to the first line with the boundary.
+	// Skip any preamble, up to the first line with the boundary. That line is the delimiter without
+	// its leading line ending.
 	boundary := string(f.delim[len("\r\n"):])
 	for line := ""; line != boundary; {
 		raw, err := f.rawLine()

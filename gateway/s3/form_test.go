@@ -112,7 +112,8 @@ func TestFormCut(t *testing.T) {
 		os.ErrDeadlineExceeded: ErrRequestTimeout, io.ErrUnexpectedEOF: ErrIncompleteBody, io.EOF: ErrIncompleteBody,
 	} {
 		for at := range text {
-			// With small set to -1 the file is streamed, and otherwise it is read at once.
+			// "small" is the size up to which a form is read at once. So with -1 the file is
+			// streamed.
 			for _, small := range []int64{-1, 1 << 10} {
 				body := io.MultiReader(strings.NewReader(text[:at]), iotest.ErrReader(cause))
 				f, err := OpenForm("multipart/form-data; boundary=b", int64(len(text)), body, small)

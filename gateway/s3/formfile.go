@@ -107,6 +107,7 @@ func (r *formContent) scan() (int, error) {
 			return 0, ErrMalformedPOSTRequest
 		}
 	}
+	// The file has ended, so read past the rest of the form.
 	return 0, r.skipEnd()
 }
 

@@ -90,6 +90,7 @@ func FuzzRange(f *testing.F) {
 	f.Add("bytes=-99999999999999999999", int64(5<<40))
 	f.Add("bytes=9223372036854775807-", int64(0))
 	f.Fuzz(func(t *testing.T, header string, size int64) {
+		// 5 TiB is the largest object that the test tries.
 		if size < 0 || size > 5<<40 {
 			t.Skip()
 		}

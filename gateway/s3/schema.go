@@ -207,7 +207,8 @@ func (e *element) enter(name string, line int, seen *childSet) (*element, error)
 	if seen.has(i) && !child.repeats {
 		return nil, malformedAt(line, "%s is repeated. %s takes only one", name, e.name)
 	}
-	// Refuse the child if a sibling that excludes it has been seen.
+	// A choice is a set of children of which e may have only one. Refuse the child if another child
+	// of the same choice has been seen.
 	for _, c := range e.choices {
 		if other := e.chosen(c, *seen); other != "" && slices.Contains(c.names, name) {
 			return nil, malformedAt(line, "%s has both %s and %s. It takes only one of %s", e.name, other, name,

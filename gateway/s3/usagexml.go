@@ -52,6 +52,7 @@ func (r *UsageResult) Write(x *XML) {
 		b := &r.Buckets[i]
 		x.Open("Entry")
 		x.Text("Bucket", b.Name)
+		// A bucket is hidden if the caller may not know its size.
 		if !b.Hidden {
 			x.Int("Bytes", b.Bytes)
 			x.Int("Bytes_Rounded", roundUpTo4KiB(b.Bytes))

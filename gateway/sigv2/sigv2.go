@@ -175,7 +175,8 @@ func (q *request) matchesOtherSpelling(r *http.Request, amz []string, bucket, se
 	if isBucketPath && signedWith(path+"/") {
 		return true
 	}
-	// In a request with x-amz-date, the line for Date should be empty, but some clients fill it.
+	// In a request with x-amz-date, the line for Date in the string to sign (q.date) should be
+	// empty, but some clients fill it.
 	if date := r.Header.Get("Date"); q.date == "" && date != "" {
 		q.date = date
 		return signedWith(path)
@@ -215,6 +216,8 @@ func (q *request) parseQuery(raw string) error {
 					" is given more than once.")
 			}
 		}
+		// Subresources are signed with their decoded values, so a value such as "x&acl" would be
+		// signed like two parameters.
 		if subresources[name] && hasSubresource(value) {
 			return s3.ErrInvalidArgument.With("The value of query parameter " + name + " looks like another parameter.")
 		}

@@ -96,6 +96,7 @@ func parseHeader(h http.Header) (a authorization, err error) {
 		case strings.EqualFold(name, "Signature"):
 			field = &signature
 		}
+		// Refuse a field that is unknown, repeated or empty.
 		if field == nil || *field != "" || value == "" {
 			return a, headerError("it must have exactly the fields Credential, SignedHeaders and Signature, each " +
 				"once and not empty")

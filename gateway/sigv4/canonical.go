@@ -102,7 +102,8 @@ func (c *scratch) parseQuery(u *url.URL) error {
 			}
 		}
 
-		// Keep the name and the value also in the encoding of the canonical request.
+		// Append the name and the value to c.text, encoded as in the canonical request. p.from,
+		// p.eq and p.until are the offsets of the name, the value and the end.
 		const keepSlash = false
 		p.from = len(c.text)
 		c.text = appendEncoded(c.text, p.name, keepSlash)
@@ -192,7 +193,8 @@ func (c *scratch) canonical(r *http.Request, a *authorization, s spelling) {
 }
 
 // appendQuery appends the parameters, sorted by their encoded names and values. It leaves out the
-// signature, which only a presigned request has.
+// signature, which only a presigned request has. s may choose another order for the values of a
+// repeated parameter.
 func (c *scratch) appendQuery(b []byte, s spelling) []byte {
 	// c.text[p.from:p.eq] is the encoded name of a parameter p, and c.text[p.eq:p.until] is its
 	// encoded value.

@@ -246,7 +246,8 @@ func (v *Verifier) checkDate(a *authorization, h http.Header, sig *s3.Signature,
 		return s3.ErrAccessDenied.With("X-Amz-Date is given more than once.")
 	case len(d) == 1:
 		sig.Time, err = parseAmzDate(d[0])
-		// The string to sign needs the time in timeFormat, so another format is converted.
+		// The string to sign needs the time in timeFormat, so another format is converted. A parse
+		// error is handled after the switch.
 		if len(d[0]) == len(timeFormat) {
 			a.time = d[0]
 		} else {

@@ -296,6 +296,7 @@ func FuzzTamper(f *testing.F) {
 		meta := func(r *http.Request) { r.Header.Set("X-Amz-Meta-A", "b") }
 		r := signed(t, "GET", target, "", meta)
 		if presigned {
+			// The URL is valid for 60 seconds.
 			r = presignedRequest(t, "GET", target, "60", meta)
 		}
 		if _, err := v.Verify(r, exampleTime, exampleLookup); err != nil {

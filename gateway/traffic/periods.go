@@ -93,6 +93,8 @@ func (s Periods) List(after string, limit int, over bool) (periods []Period, mor
 			return nil, false, err
 		}
 		for i, file := range files {
+			// A period has a .log file while it grows, and a .sum file with its totals once it is
+			// over. Strip either extension to get the base name.
 			base, isLog := strings.CutSuffix(file, ".log")
 			base, isSum := strings.CutSuffix(base, ".sum")
 			p, ok := parseFile(gateway, base)
@@ -103,7 +105,8 @@ func (s Periods) List(after string, limit int, over bool) (periods []Period, mor
 			if over && !p.Over {
 				continue
 			}
-			// If a period has both a log and its sums, list only the sums, which are the next file.
+			// If a period has both a .log and a .sum file, list only the .sum file, which comes
+			// next.
 			if isLog && i+1 < len(files) && files[i+1] == base+".sum" {
 				continue
 			}
@@ -172,8 +175,9 @@ func (s Periods) readItems(p *Period, extensions ...string) (found bool, err err
 			return false, err
 		}
 		found = true
-		// A .sum file without a valid line may be unfinished, so go on to the log. A log is used
-		// even if it is empty.
+		// decode adds the file's counts to sum, and returns the number of valid lines. A .sum file
+		// has the final totals, but without a valid line it may be unfinished, so go on to the next
+		// file. A log is used even if it is empty.
 		if decode(b, sum) > 0 || extension == ".log" {
 			p.Over = p.Over || extension == ".sum"
 			break
@@ -208,8 +212,9 @@ func (s Periods) Each(from, to time.Time, f func(*Period)) error {
 				continue
 			}
 			last = base
-			// Try the .sum file twice, because the gateway may replace the log by the sums between
-			// the reads.
+			// A gateway appends counts to the period's .log file, and finally replaces that file by
+			// a .sum file with the totals. Try the .sum file twice, because the replacement may
+			// happen between the reads.
 			if _, err := s.readItems(&p, ".sum", ".log", deleted, ".sum"); err != nil {
 				return err
 			}

@@ -143,7 +143,8 @@ func (l *Log) Count(k Key, c Counts) {
 	l.mu.Lock()
 	now := l.o.Now()
 
-	// When a period has ended, keep its counts apart from the new ones.
+	// The batch l.new collects the counts since the last write. When its period has ended, move it
+	// to l.ended and begin another batch, unless l.ended still waits to be written.
 	if l.ended.counts == nil && !now.Before(l.new.end) {
 		l.ended = l.new
 		l.new = batch{}
@@ -162,7 +163,8 @@ func (l *Log) Count(k Key, c Counts) {
 	l.new.counts[k] = sum
 	l.mu.Unlock()
 
-	// Wake the job for the first count, and again if the map threatens to overflow.
+	// Wake the job that writes the log at the first count, and again if the map threatens to
+	// overflow.
 	isHalfFull := n == maxKeys/2 && !known
 	if n == 0 || isHalfFull {
 		pause.Wake(l.wake)
@@ -259,8 +261,9 @@ func (l *Log) bookedAt() time.Time {
 	return l.counted
 }
 
-// write writes and syncs l.line. A retry counts nothing twice, because it writes the same bytes at
-// the same offset.
+// write appends l.line to the log of the current period, and syncs the log. It first begins a
+// period if there is none. A retry counts nothing twice, because it writes the same bytes at the
+// same offset.
 func (l *Log) write() error {
 	if l.name == "" {
 		if err := l.beginPeriod(); err != nil {
@@ -269,7 +272,8 @@ func (l *Log) write() error {
 	}
 	if l.file == nil {
 		f, err := l.o.FS.Open(l.name + ".log")
-		if errors.Is(err, fs.ErrNotExist) { // somebody has read and deleted the period
+		// If somebody has read and deleted the period, forget the period and the unwritten line.
+		if errors.Is(err, fs.ErrNotExist) {
 			l.name = ""
 			l.line = nil
 			l.added = nil
@@ -289,7 +293,8 @@ func (l *Log) write() error {
 		return err
 	}
 
-	// The line is durable, so add it to the sums of the period, unless they have too many keys.
+	// The line is durable. Add its counts, which are in l.added, to the totals of the period. The
+	// totals are given up (set to nil) once they have too many keys.
 	l.size += int64(len(l.line))
 	if l.total != nil {
 		for k, c := range l.added {

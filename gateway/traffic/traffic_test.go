@@ -56,7 +56,8 @@ func TestLog(t *testing.T) {
 		a := Key{Bucket: "a", Created: 5, User: 7}
 		b := Key{Bucket: "b"}
 
-		// After 100 minutes the first period is over, and the second still grows.
+		// A period lasts an hour. So after 100 minutes the first period is over, and the second
+		// still grows.
 		for i := range 5 {
 			l.Count(a, Counts{Get: 1, Out: 10})
 			l.Count(b, Counts{Put: 1, In: int64(i)})
@@ -122,7 +123,7 @@ func TestLog(t *testing.T) {
 				t.Errorf("delete %s: %v", name, err)
 			}
 		}
-		// Files that are older than Keep are removed.
+		// The log keeps its files for three hours, so the two old periods are removed.
 		time.Sleep(10 * time.Hour)
 		l = open(fsys, yes)
 		l.Count(b, Counts{Get: 1})

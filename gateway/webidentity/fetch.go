@@ -72,6 +72,7 @@ func signingKeys(set []json.RawMessage) (keys []crypto.PublicKey) {
 		if json.Unmarshal(text, &fields) != nil {
 			continue
 		}
+		// These fields hold the key's certificates, their thumbprints and their URL.
 		for _, name := range [...]string{"x5c", "x5t", "x5t#S256", "x5u"} {
 			delete(fields, name)
 		}
@@ -91,6 +92,7 @@ func signingKeys(set []json.RawMessage) (keys []crypto.PublicKey) {
 // get fetches the JSON document at the URL "address", and decodes it into the argument "to". The
 // argument "over" replaces the HTTP transport, unless it is nil. Errors never quote the document.
 func (p *Private) get(ctx context.Context, over http.RoundTripper, address string, to any) error {
+	// Choose the HTTP client and the bearer token for the address.
 	how, err := p.request(address)
 	if err != nil {
 		return err

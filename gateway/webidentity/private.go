@@ -70,6 +70,7 @@ type request struct {
 func (p *Private) request(address string) (r request, err error) {
 	own := sameOrigin(address, p.base())
 	if own && p.TokenFile != "" {
+		// stall.Call gives up after a timeout if the file's mount hangs.
 		r.token, err = stall.Call(p.TokenFile, func() (string, error) { return parse.SecretFile(p.TokenFile) })
 		if err != nil {
 			return r, err

@@ -198,6 +198,7 @@ func (v *Verifier) verify(ctx context.Context, token, issuerURL, audience string
 	switch _, expired := errors.AsType[*oidc.TokenExpiredError](err); {
 	case expired:
 		err = ErrExpired
+	// The library has refused the token, so keep its error.
 	case err != nil:
 	case !SameIssuer(t.Issuer, issuerURL):
 		err = errors.New("it is of another issuer")

@@ -84,10 +84,11 @@ func (s *server) startAndStop() error {
 	return p.Stop(syscall.SIGTERM, timeout)
 }
 
-// plant moves the named file or directory out of the store, puts a link in its place, and starts
-// the server. If the name does not exist, the link points to an empty directory. plant returns what
-// the server has changed outside of the store. With an empty name it plants no link, and the server
-// must start.
+// plant moves the named file or directory out of the store, puts a symbolic link in its place, and
+// starts the server. If the name does not exist, the link points to an empty directory. plant
+// returns the name of a file that the server has changed outside of the store, "the directory" if
+// files have vanished there, or "" if nothing has changed. With an empty name it plants no link,
+// and the server must start.
 func (s *server) plant(name string) (changed string, err error) {
 	if name == "" {
 		return "", s.startAndStop()

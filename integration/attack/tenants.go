@@ -70,8 +70,8 @@ func (t tenant) requests(c client) (bucket []byte, all [][]byte) {
 	return c.sign("PUT", name, nil), all
 }
 
-// work sends the requests in a loop until ctx is cancelled. It waits for the reply to the last
-// request.
+// work sends the requests in a loop until ctx is cancelled, and returns the tenant's waiting times,
+// successes and errors. It waits for the reply to the last request.
 func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice) {
 	var k *conn // nil while the tenant has no connection
 	defer func() {

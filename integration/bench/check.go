@@ -34,8 +34,9 @@ const checkedBytes = 100
 
 func checkedContent(int) []byte { return zeroes[:checkedBytes] }
 
-// runCheck grows a stopped volume to each number of objects in the flag -check, and measures both
-// checks at each size. It then measures fsck on a running store of the largest size.
+// runCheck grows a stopped volume to each number of objects in the flag -check, and measures the
+// commands "fsck" and "inspect check" at each size. It then measures fsck on a running store of the
+// largest size.
 func runCheck(c config) error {
 	parent := c.tempDir()
 	dir := filepath.Join(parent, "ostor")

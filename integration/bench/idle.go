@@ -114,7 +114,8 @@ func idleCost(c config, n int) (cost hostCost, err error) {
 }
 
 // runOthers makes the services with these ids look as if they ran on other hosts, until the caller
-// calls stop.
+// calls stop. It claims each service for a fake host, answers pings for it, and publishes the
+// heartbeats of the fake hosts.
 func runOthers(ctx context.Context, fsys fsbackend.FS, dir string, v discovery.Volume, ids []cluster.ServiceID) (
 	stop func(), err error) {
 	address := "unix:" + dir + "/others.sock"

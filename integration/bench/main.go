@@ -432,6 +432,7 @@ func measure(c config, cl *client, r row) (*result, error) {
 	}
 	n := objectsOf(r)
 	readsObjects := r.op != "PUT"
+	// The objects exist already after the first round, or if the caller has uploaded them.
 	isPrepared := r.round > 0 || r.warm
 	if r.op == "DELETE" || (readsObjects && !isPrepared) {
 		if err := prepare(cl, prefix, randomBytes(r.size), n); err != nil {
@@ -442,7 +443,8 @@ func measure(c config, cl *client, r row) (*result, error) {
 	// next is the number of the last request that has begun. keys counts the keys in complete
 	// listings.
 	var next, uploads, bytesStored, keys atomic.Int64
-	var reader follower // reads the newest upload meanwhile, if the row asks for that
+	// If the row asks for it, the follower keeps reading the newest upload during the measurement.
+	var reader follower
 	// one sends request number i of the row.
 	one := func(ctx context.Context, i int64, body []byte) error {
 		key := objectPath(prefix, i%int64(n))
@@ -483,7 +485,8 @@ func measure(c config, cl *client, r row) (*result, error) {
 		return errors.New("unknown operation")
 	}
 
-	// Warm up the connections and the server.
+	// Warm up the server and up to 8 connections, unless the caller has done so. A DELETE row has
+	// no warm-up.
 	for i := range int64(min(r.conns, 8)) {
 		if r.op != "DELETE" && !r.warm {
 			if err := one(context.Background(), i, bodies[0]); err != nil {
@@ -506,6 +509,7 @@ func measure(c config, cl *client, r row) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The client is this process. Its CPU time is measured too.
 	client, err := cpuTime(os.Getpid())
 	if err != nil {
 		return nil, err

@@ -156,10 +156,12 @@ func (r *transferRun) measure() error {
 // measureRounds starts new servers, and runs the rounds whose numbers are in the range [from, to).
 func (r *transferRun) measureRounds(c config, from, to int) error {
 	dir := c.tempDir()
+	// Put the stores on a simulated mount that can add delays, unless -transfers is "none".
 	if c.transfers != noMount {
 		r.mount = mountSlow(c, dir)
 		dir = r.mount.Mounts()[0]
 	}
+	// Each side is one of the versions of ostor that are compared. Start servers for each side.
 	clients := make([]*client, len(r.sides))
 	for i, s := range r.sides {
 		s.mount = dir

@@ -109,6 +109,7 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	if fs.local() || fs.virtual() { // a second virtual machine would double the time of a run
 		fs.hosts = 1
 	}
+	// The script of the file system prints the disks that it needs, one on each line.
 	disks, err := command(hangTimeout, "bash", fs.scriptFile(), "disks")
 	if err != nil {
 		return nil, err
@@ -130,6 +131,7 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	if err := fs.start("up"); err != nil {
 		return nil, err
 	}
+	// Sync the disks, so that a power cut cannot undo the setup.
 	if err := t.rack.settle(); err != nil {
 		return nil, err
 	}
@@ -148,6 +150,7 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	const nameServers, objectServers = 2, 2
 	t.cluster.Start(nameServers, objectServers)
 	t.clients = t.cluster.LoadWith(workload.Options{Seed: c.seed})
+	// ostor must have warned about the mount if, and only if, a power cut can harm a store on it.
 	var logs strings.Builder
 	for _, h := range t.cluster.Hosts {
 		logs.WriteString(h.Log())

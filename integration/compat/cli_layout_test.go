@@ -64,6 +64,8 @@ func brokenInPipe(command string, was, is []string) []string {
 	if len(was) == 1 && !strings.Contains(was[0], " ") && !slices.Equal(was, is) {
 		return []string{"the output is not only " + was[0]}
 	}
+	// Compare the tables first. For a command whose output differs in each run, only the headings
+	// of its tables are compared.
 	oldTables, oldText := layoutOf(was)
 	tables, text := layoutOf(is)
 	stableRows := !changingRows.MatchString(command)
@@ -82,6 +84,7 @@ func brokenInPipe(command string, was, is []string) []string {
 		switch {
 		case !slices.ContainsFunc(text, beginsWith(line)):
 			facts = append(facts, "the line "+line+" is gone")
+		// The order of this command's lines is random, so it is enough that the line exists.
 		case !ordered:
 		case at < 0 || lostFirstPosition:
 			facts = append(facts, "the line "+line+" has moved")

@@ -93,8 +93,9 @@ func cliReadSource(t *testing.T, v *version) *cliSource {
 		byDirectory[dir] = source.Programs[program]
 	}
 	v.walk(t, func(name string) {
-		// Find the program to which the file belongs, if any. Files are known by the path that they
-		// have today.
+		// Find the program to which the file belongs, if any, by the path that the file has today.
+		// cliParts assigns some files and directories to a program. Any other file belongs to the
+		// program in its own directory.
 		moved := releases.Today(name)
 		owner := byDirectory[cmp.Or(cliParts[moved], cliParts[path.Dir(moved)], path.Dir(moved))]
 		isTestHelper := owner == nil && strings.HasPrefix(name, "integration/")
@@ -170,8 +171,11 @@ func (p *cliProgramSource) read(n ast.Node) bool {
 			p.Fields.add(cliLiteral(index.Index), "")
 		}
 	case *ast.CompositeLit:
-		// Programs also build JSON from literals of the types fields, field and map[string]any.
-		// These show the name of a field, but not its kind, which is recorded as "".
+		// Programs also build JSON from literals. In a literal of the type "fields" or
+		// map[string]any, each key is the name of a JSON field. In a literal of the type "field",
+		// the first element is the name. No literal shows the kind of a field's value, so "" is
+		// recorded. The variable "kind" holds the literal's Go type, and "elements" its keyed
+		// elements.
 		kind := ""
 		elements := map[string]ast.Expr{}
 		if n.Type != nil {
@@ -191,7 +195,7 @@ func (p *cliProgramSource) read(n ast.Node) bool {
 			p.Fields.add(cliLiteral(n.Elts[0]), "")
 		}
 
-		// The first word of Use is the name of a cobra command.
+		// Record a cobra command that is hidden or deprecated. Its name is the first word of Use.
 		isHidden := elements["Hidden"] != nil || elements["Deprecated"] != nil
 		if kind == "cobra.Command" && isHidden {
 			name, _, _ := strings.Cut(cliLiteral(elements["Use"]), " ")

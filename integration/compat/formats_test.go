@@ -316,7 +316,9 @@ func TestFormatTable(t *testing.T) {
 	table := readFormatTable(t)
 	source := readFormatSource(t, today(t))
 
-	// Check each known format, and cross its versions off those that the source has.
+	// Check each known format. A probe names a place in the source that defines a version, such as
+	// PACKAGE:CONSTANT. "unlisted" begins with all probes that the source has, and loses those of
+	// each known format.
 	unlisted := maps.Clone(source.versions)
 	for name, f := range storedFormats {
 		for _, v := range source.versions.of(f) {

@@ -517,6 +517,7 @@ func accessCases() section {
 				put("/{b}/listed?acl", "").with("x-amz-acl: " + object),
 				put("/{b}/plain", "barcontent"),
 			}
+			// The user main owns the bucket, alt is another account, and nobody is anonymous.
 			for _, w := range []who{main, alt, nobody} {
 				// may sends a step as the user w. The step must succeed if w owns the bucket or the
 				// ACL allows it, and must be refused otherwise.

@@ -6,7 +6,9 @@ import (
 	"strings"
 )
 
-// copyCases test CopyObject.
+// copyCases test CopyObject. In the steps, {b} is a bucket that exists already, and {c} one that
+// does not. An expected header without a value, such as "Cache-Control:", must be absent from the
+// reply.
 func copyCases() section {
 	// from copies source to the key "to", with further request headers.
 	from := func(source string, more ...string) step {

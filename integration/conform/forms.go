@@ -74,8 +74,9 @@ func (f form) step() step {
 	return st
 }
 
-// signed returns the names and values of the form fields that carry the policy and its signature.
-// It returns nil for a form without a policy.
+// signed returns the names and values of the form fields that carry the policy and its signature,
+// in one list in which each name is followed by its value. It returns nil for a form without a
+// policy. expand replaces placeholders such as {b} in the policy.
 func (f form) signed(u *User, expand func(string) string) []string {
 	if f.conditions == nil && f.document == "" && f.encoded == "" {
 		return nil
@@ -100,7 +101,8 @@ func (f form) signed(u *User, expand func(string) string) []string {
 		}
 	}
 
-	// Build the policy, and encode it.
+	// Build the policy and encode it in base64, unless the form supplies its own document or its
+	// own encoded policy.
 	expires := now.Add(life).Format("2006-01-02T15:04:05Z")
 	doc := f.document
 	if doc == "" {
