@@ -133,6 +133,8 @@ func TestHostileNames(t *testing.T) {
 	}
 	before := bobs()
 	tried := 0
+	// try sends a request. The reply must be no server error, and must not have "s3cr3t", which is
+	// the content of bob's object.
 	try := func(a ask) {
 		t.Helper()
 		got := s.do(a)

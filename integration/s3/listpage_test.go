@@ -61,6 +61,7 @@ func seePage(t *testing.T, base, body string) pageSeen {
 			if n.Data == "style" {
 				p.style = n.FirstChild.Data
 			}
+			// The page has each name of a bucket, folder or object in a <bdi> element.
 			if n.Data == "bdi" && n.FirstChild != nil {
 				p.texts[n.FirstChild.Data] = true
 			}
@@ -325,6 +326,8 @@ func TestListingOfOddKeys(t *testing.T) {
 				continue
 			}
 			rest := strings.TrimPrefix(l, "http://h")
+			// A link to the path of the bucket leads to another page of the listing. Any other link
+			// must lead to a stored object.
 			if u.Path == "/odd" {
 				todo = append(todo, rest)
 				continue

@@ -186,6 +186,7 @@ func TestAccessLogs(t *testing.T) {
 			}
 		}
 	}
+	// Check the further fields of the lines of the bucket "source". l[0] is the whole line.
 	for _, l := range lines {
 		if l[logBucket] != "source" {
 			t.Errorf("a line of another bucket: %s", l[0])

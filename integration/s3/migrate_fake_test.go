@@ -69,6 +69,7 @@ func (f *foreignStore) set(objects ...*foreignObject) {
 // ServeHTTP answers ListBuckets, listings of objects, and reads of objects. It refuses tags, ACLs,
 // listings of versions and all bucket settings as not implemented.
 func (f *foreignStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// A test can set f.quirk to change the request, or to answer it instead of the store.
 	if f.quirk != nil && f.quirk(w, r) {
 		return
 	}

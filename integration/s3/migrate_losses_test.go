@@ -108,6 +108,7 @@ func TestMigrateOddNames(t *testing.T) {
 			fmt.Fprint(w, "</ListVersionsResult>")
 			return true
 		}})
+	// The argument true makes the migration read the copied bytes back.
 	if r := m.run(true); r.Copied != 3 || r.Failed+r.Different > 0 || !strings.Contains(m.findings, "gets versioning") {
 		t.Fatalf("%+v\n%s", r, m.findings)
 	}

@@ -158,6 +158,7 @@ func TestCopiesOfPiecesFail(t *testing.T) {
 			part := ask{method: "PUT", target: "/box/to?partNumber=1&uploadId=" + id, header: []string{
 				"X-Amz-Copy-Source: /box/from", fmt.Sprintf("X-Amz-Copy-Source-Range: bytes=100-%d", 3*len(body)-101)}}
 			got := other.do(part)
+			// A copy has succeeded only if the body of its reply has an ETag element.
 			failed := got.between("ETag") == ""
 			if failed != tc.fails {
 				t.Fatalf("the copy of a range: %d %s", got.status, got.body)

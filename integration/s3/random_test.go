@@ -96,6 +96,7 @@ func (g *generator) chance(percent int) bool { return g.rng.IntN(100) < percent 
 func (g *generator) next() ask {
 	a := pick(g, g.samples).ask
 	a.header = append([]string(nil), a.header...)
+	// The argument of g.chance is in percent.
 	if g.chance(25) {
 		a.method = pick(g, []string{"GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS", "PATCH", "BREW"})
 	}

@@ -136,9 +136,12 @@ func TestRetryFailedCopies(t *testing.T) {
 	const failed = "/buckets/box/failed-copies"
 	manage[problem](s.site, 400, "GET", failed+"?after=k", "")
 	page, _ := manage[admin.FailedCopyPage](s.site, 200, "GET", failed, "")
+	// The search has looked at all three versions of the bucket.
 	if len(page.Copies) != 2 || page.Searched != 3 || page.Next != "" {
 		t.Fatalf("got %+v", page)
 	}
+	// The list is sorted by key, so the old version of "k" comes first. The field Lacking names the
+	// destinations that do not have the version.
 	c := page.Copies[0]
 	isOldVersion := c.Key == "k" && c.VersionID == old && !c.Current
 	if !isOldVersion || c.Status != "FAILED" || !slices.Equal(c.Lacking, []string{"copies"}) {

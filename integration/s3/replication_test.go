@@ -303,6 +303,7 @@ func TestReplication(t *testing.T) {
 	manage[problem](a.site, 400, "POST", "/buckets/old/replicate", "")
 	to := admin.ReplicationTarget{Bucket: "new", Endpoint: b.gateway.URL, AccessKey: b.alice.Keys[0].AccessKey,
 		SecretKey: "wrong"}
+	// set sends the replication target "to", and expects the given status.
 	set := func(status int) {
 		t.Helper()
 		text, err := json.Marshal(to)

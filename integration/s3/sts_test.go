@@ -111,6 +111,7 @@ func TestSessionToken(t *testing.T) {
 	// A session token works only with its own access key.
 	other, err := client.GetSessionToken(ctx, &sts.GetSessionTokenInput{})
 	must.Succeed(t, err)
+	// The changed token is the right one with four characters replaced.
 	for what, token := range map[string]string{"another token": *other.Credentials.SessionToken, "no token": "",
 		"a changed token": (*c.SessionToken)[:40] + "AAAA" + (*c.SessionToken)[44:], "nonsense": "x"} {
 		_, err := s.s3With(c.AccessKeyId, c.SecretAccessKey, &token).GetObject(ctx, in)

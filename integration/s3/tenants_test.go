@@ -27,7 +27,8 @@ func TestTenants(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: "/secret-" + name, who: u})
 		s.want(200, "", ask{method: "PUT", target: "/secret-" + name + "/a", body: "12345", who: u})
 	}
-	// state returns all that the management API shows of accounts, buckets and settings.
+	// state returns all that the management API shows of accounts, buckets and settings. It leaves
+	// out the usage of the last hour, which changes by itself.
 	state := func() (all string) {
 		for _, path := range []string{"/users", "/buckets", "/defaults", "/settings", "/config"} {
 			_, got := manage[any](s, 200, "GET", path, "")
@@ -45,6 +46,8 @@ func TestTenants(t *testing.T) {
 			for _, r := range s.administration(other, victim) {
 				for _, a := range spellings(r, "secret-"+other) {
 					a.who = u
+					// Send the request with each kind of signature. No reply may reveal the
+					// victim's id, email, bucket or secret key.
 					refused += s.attack(a, victim.ID.String(), victim.Email, "secret-"+other, victim.Keys[0].Secret)
 				}
 			}

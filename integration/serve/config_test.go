@@ -71,6 +71,8 @@ func TestConfigAgreesWithTheStart(t *testing.T) {
 	programs := rig.Today(t)
 	cert, key, err := harness.LoopbackCertificate()
 	must.Succeed(t, err)
+	// "lines" are lines of a configuration file, and "refusing" names the servers that must not
+	// start with them.
 	for lines, refusing := range configCases {
 		t.Run(lines, func(t *testing.T) {
 			t.Parallel()

@@ -341,6 +341,8 @@ const clients = 8
 // runCluster runs three phases: the setup without faults, a time with faults, and a calm time in
 // which everything must work again.
 func (w *world) runCluster(ctx context.Context) {
+	// w.end is the time at which the faults stop. Remember it, so that the faults can last for the
+	// same time after the setup.
 	end := w.end()
 	w.setEnd(w.start) // no faults during the setup
 	for _, h := range w.hosts {

@@ -41,6 +41,7 @@ func (w *world) checkConverged(ctx context.Context) {
 	for key := range allKeys {
 		w.checkExpired(key, c.get(key))
 	}
+	// Each listing chooses its bucket and its parameters at random.
 	for range 4 {
 		c.list()
 	}

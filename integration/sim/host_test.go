@@ -163,6 +163,7 @@ func (h *host) agent(ctx context.Context, s *service) {
 	// With these hints, two hosts claim a service at about the same time.
 	claimsRace := w.hint == hintCuts || w.hint == hintClaims
 	for w.sleep(3*unit/10 + w.duration(unit/2)) {
+		// The agent can do nothing while its host is frozen or has lost the mount.
 		if h.frozenFor() > 0 || h.mountCut() > 0 {
 			continue
 		}
@@ -181,6 +182,8 @@ func (h *host) agent(ctx context.Context, s *service) {
 			return p.h != h && p.h.answers() && !p.isFrozen()
 		})
 		h.mu.Lock()
+		// h.seen has the last time at which the service was alive elsewhere, or else the time of
+		// the first look.
 		if aliveElsewhere || h.seen[s].IsZero() {
 			h.seen[s] = time.Now()
 		}
@@ -212,6 +215,7 @@ func (h *host) agent(ctx context.Context, s *service) {
 				suspicionChance = 0.2
 			}
 		}
+		// With a false suspicion, the agent acts as if the owner had been silent for 4N.
 		if !wantsService && w.faulty() && w.chance(suspicionChance) {
 			wantsService = true
 			silent = max(silent, 4*unit)
@@ -347,7 +351,9 @@ func (w *world) inject() {
 			defer h.mu.Unlock()
 			return h.procs[w.svcs[w.below(len(w.svcs))]]
 		}
-		every(25*unit, func() { // freeze the whole host, or one process
+		// Freeze the whole host, or one process. Here and below, w.fault returns a random duration
+		// for a fault.
+		every(25*unit, func() {
 			d := w.fault(30 * unit)
 			if p := some(); p != nil && w.chance(0.4) {
 				p.freeze(d)

@@ -77,11 +77,13 @@ func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 		switch {
 		case !called && e.o.ret == noReply: // an unanswered write begins
 			slot[e.o] = -1 // such a write never returns, so it needs no index
+			// A configuration tracks the unanswered writes in a bit set of 64 bits.
 			if len(l.unsure) == 64 {
 				return tooHard, e.o
 			}
 			l.unsure = append(l.unsure, e.o)
 		case !called: // another operation begins, and gets the first free index in l.open
+			// l.slots has a bit for each index that is in use.
 			i = bits.TrailingZeros64(^l.slots)
 			if i == len(l.open) {
 				return tooHard, e.o
@@ -90,12 +92,16 @@ func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 			l.open[i] = e.o
 			slot[e.o] = i
 		default: // an operation returns, so it must have happened, and its index becomes free
+			// Keep only the configurations in which the operation has happened. settle fails if
+			// there are too many to try.
 			if !l.settle(i) {
 				return tooHard, e.o
 			}
 			if len(l.configs) == 0 {
 				return doesNotFit, e.o
 			}
+			// Clear the operation's bit everywhere, and drop the configurations that are then
+			// redundant.
 			l.slots &^= 1 << i
 			for n := range l.configs {
 				l.configs[n].done &^= 1 << i

@@ -232,6 +232,7 @@ func (m *procFS) Create(name string) (fsbackend.File, error) {
 	err := m.changeNames([]string{parent(name)}, func(under *memfs.FS) (err error) {
 		if cut {
 			w.n.cuts.Add(1)
+			// The random number is the seed that decides which unsynced changes survive.
 			w.storage.powerCutLocked(uint64(w.below(1<<30)), lost)
 			under = w.storage.fs
 			w.logf("the storage loses power as %s lands", name)
@@ -553,9 +554,12 @@ func (f *simFile) Datasync() error {
 	if w.is(replyBeforeDurable) && f.m.p.names != nil && strings.HasPrefix(path.Base(f.name), "log-") {
 		return nil
 	}
+	// f.m.change adds the delays and faults of the mount, and f.at takes the storage's lock.
 	return f.m.change(func() error {
 		return f.at(func() error {
 			s := w.storage
+			// f.dirty is the storage's epoch at the first unsynced write, or -1 without such a
+			// write. Each power cut begins a new epoch.
 			dirtySince := f.dirty
 			wasDirty := dirtySince >= 0
 			f.dirty = -1

@@ -158,6 +158,8 @@ func (o owner) Inherits() (uint64, bool) {
 	isPrevious := newest == p.gen.Load()-1
 	diedHere := prior != nil && prior.h == p.h && !prior.released.Load()
 	deathIsProven := isPrevious && diedHere && !p.waited
+	// Each mutant inherits in one forbidden case: always, after a wait for the former owner, after
+	// a reboot of the host, or after an exit of the process without a reboot.
 	switch p.w.mutant {
 	case sharedFiles:
 		return newest, newest > 0

@@ -201,6 +201,7 @@ func (c *simConn) Read(b []byte) (int, error) {
 		if err := c.p.pause(); err != nil {
 			return 0, err
 		}
+		// If no bytes have arrived, "wait" is the time until the next try.
 		n, wait, err := c.take(b)
 		if n > 0 || err != nil {
 			return n, err
@@ -293,6 +294,7 @@ func (c *simConn) Write(b []byte) (int, error) {
 		s.mu.Unlock()
 		return 0, syscall.EPIPE
 	}
+	// s.write is the writer's deadline, or zero if there is none.
 	if !s.write.IsZero() && !time.Now().Before(s.write) {
 		s.mu.Unlock()
 		return 0, os.ErrDeadlineExceeded

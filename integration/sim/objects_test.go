@@ -131,6 +131,7 @@ func (s *service) objectRequest(ctx context.Context, p *process, kind opKind) {
 	s.mu.Unlock()
 
 	w.n.ops.Add(1)
+	// Wait while the process is frozen. Then admit counts the request in p.running.
 	if p.pause() != nil || !p.admit() {
 		// The process is dead or has stopped serving, so the request has not begun.
 		const hadNoEffect = true

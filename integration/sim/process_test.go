@@ -267,6 +267,7 @@ func (p *process) checkpoints() {
 			timer.Stop()
 			return
 		}
+		// p.pause waits while the process is frozen. Both calls fail if the process has died.
 		if p.pause() != nil || !p.lockWriter() {
 			return
 		}
@@ -277,6 +278,8 @@ func (p *process) checkpoints() {
 			freezeChance = 0.2
 		}
 		if p.w.faulty() && p.w.chance(freezeChance) {
+			// The freeze begins after a short delay, and ends with the time of faults at the
+			// latest.
 			time.AfterFunc(p.w.duration(unit/4),
 				func() { p.freeze(min(6*unit+p.w.duration(12*unit), time.Until(p.w.end()))) })
 		}

@@ -543,6 +543,9 @@ func (c *s3client) copy(from, to int) {
 	if seen <= 0 || from == to { // seen is not positive if the source is absent or unknown
 		return
 	}
+	// The history gives a number to each write and to each content. "seen" is the write that the
+	// read has found, and "id" is the copy's own write. "content" is the source's content, and
+	// "written" is the content that the copy will have.
 	content := h.contentOf(seen)
 	id := h.number()
 	written := content
@@ -558,6 +561,7 @@ func (c *s3client) copy(from, to int) {
 	}
 	h.writes(id, written)
 
+	// "call" is the history's time at which the copy begins.
 	call := h.tick()
 	op := h.begin(s3op{key: to, kind: s3Put, id: id})
 	r := c.do("PUT", keyName(to), nil, append(append(opHeader(id), algorithm...), "X-Amz-Copy-Source", keyName(from),
@@ -572,6 +576,7 @@ func (c *s3client) copy(from, to int) {
 	// the source.
 	switch {
 	case r.conditionFailed():
+		// The copy has written nothing, and shows that the source had another content.
 		h.void(op)
 		h.saw(s3op{key: from, kind: s3NotSeen, arg: content}, call)
 		return

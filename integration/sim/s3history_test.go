@@ -395,8 +395,10 @@ func (h *s3history) relevant(ops []*s3op) (some []*s3op) {
 	for _, o := range ops {
 		switch {
 		case o.kind == s3Seen:
+			// A listing or a copy has returned the number of a content.
 			shown[o.out] = true
 		case o.kind == s3Get || o.kind == s3GetVersion:
+			// A get has returned the number of a write, which h.contents maps to its content.
 			shown[h.contents[o.out]] = true
 		case o.refused, o.kind == s3NotSeen, o.kind == s3PutMatch:
 			lastCondition = max(lastCondition, o.ret)

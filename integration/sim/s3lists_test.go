@@ -45,6 +45,8 @@ func (c *s3client) list() {
 		call := c.w.site.s3.tick()
 		r := c.do("GET", "/"+s3buckets[bucket]+"?"+strings.ReplaceAll(q.Encode(), "+", "%20"), nil)
 		if !r.ok() {
+			// Faults explain a missing reply, a 5xx status, and a request that was not sent. Any
+			// other failure is a violation.
 			if !r.unknown() && r.status != notSent {
 				c.w.violation("list %s: %v", s3buckets[bucket], r)
 			}
@@ -55,6 +57,7 @@ func (c *s3client) list() {
 			c.w.violation("list %s: %v: %v", s3buckets[bucket], err, r)
 			return
 		}
+		// Check the page and record its reads in the history. "last" is the page's last name.
 		last := c.covered(bucket, &p, prefix, delimiter, after, call)
 		if !p.IsTruncated {
 			return

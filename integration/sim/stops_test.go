@@ -105,6 +105,7 @@ func (w *world) sleeper() {
 		w.logf("host %d sleeps", h.id)
 		h.freeze(asleep)
 		h.mu.Lock()
+		// The field "cut" is the time at which the host gets its mount back.
 		h.cut = time.Now().Add(asleep + blind)
 		h.mu.Unlock()
 		if !w.sleep(asleep) {
@@ -168,6 +169,7 @@ func (l *lateNames) CreateEntry(ctx context.Context, r cluster.CreateEntryReques
 		share = 0.5
 		spread = unit / 2
 	}
+	// Most calls pass at once. Only the chosen share of them is delayed, while the faults last.
 	if !w.faulty() || !w.chance(share) {
 		return l.NameServer.CreateEntry(ctx, r)
 	}

@@ -216,6 +216,8 @@ func matchUpload(want *upload, listed []harness.Upload) (*upload, error) {
 		return nil, fmt.Errorf("it has %d running uploads (want one: %t)", len(listed), want != nil)
 	}
 	got := listed[0]
+	// The expected id is empty if the reply that had it was lost. An empty id matches any upload,
+	// and an empty ETag any part of the right size.
 	wrongID := want.id != "" && want.id != got.ID
 	if wrongID || len(want.parts) != len(got.Parts) {
 		return nil, fmt.Errorf("it has upload %s with %d parts, want %s with %d", got.ID, len(got.Parts), want.id,

@@ -105,6 +105,7 @@ func (c *copier) add(e *repository.Entry, it *nameserver.Item) error {
 	j := &job{entry: e, item: it}
 	for _, o := range objects {
 		t := &transfer{object: o}
+		// t.tasks counts the unfinished tasks of the object, and j.tasks those of the whole entry.
 		t.tasks.Store(int32((len(o.blobs) + rangeChunks - 1) / rangeChunks))
 		for first := 0; first < len(o.blobs); first += rangeChunks {
 			j.tasks.Add(1)
@@ -118,6 +119,8 @@ func (c *copier) add(e *repository.Entry, it *nameserver.Item) error {
 	if c.waitingBytes <= maxWaiting {
 		return context.Cause(c.ctx)
 	}
+	// Tiny objects wait in batches that are not full yet. Hand these to the workers, or passOn
+	// would wait for them forever.
 	c.queueBatches()
 	return c.passOn(maxWaiting / 2)
 }

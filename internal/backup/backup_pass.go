@@ -198,6 +198,7 @@ func (p *pass) compare(ctx context.Context, contents *copier, old, now *reposito
 	if err := p.pace.wait(ctx, 0); err != nil {
 		return err
 	}
+	// If the item is a bucket, remember its name.
 	p.namer.see(it)
 	// Note whether any object uses SSE-KMS, so that the backup can warn if it lacks the KMS keys.
 	if it.Entry.Encrypted && !p.sawKMS {
@@ -208,6 +209,7 @@ func (p *pass) compare(ctx context.Context, contents *copier, old, now *reposito
 	if len(it.Data) > inlineBytes {
 		now.Value = now.Value[:len(now.Value)-len(it.Data)]
 	}
+	// An unchanged entry needs no saving, unless its saved contents are lost or may be wrong.
 	if old != nil && bytes.Equal(old.Value, now.Value) && p.writer.CanKeep(old) {
 		return nil
 	}

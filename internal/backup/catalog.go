@@ -53,6 +53,7 @@ func (r *run) catalog(ctx context.Context) (c discovery.Catalog, err error) {
 			c.Snapshots = append(c.Snapshots, s)
 			continue
 		}
+		// Read the snapshot from the repository, and leave it out if it is damaged.
 		switch s, err := r.repo.Snapshot(ctx, name); {
 		case err == nil:
 			c.Snapshots = append(c.Snapshots, catalogEntry(s))

@@ -97,6 +97,7 @@ func (v *volume) lookup(ctx context.Context, q cluster.LookupRequest) (it *names
 		it.Parts = append(it.Parts, parts...)
 		offset = parts[len(parts)-1].Offset + parts[len(parts)-1].Size
 	}
+	// The error comes from the read of the entry or of its parts.
 	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.NoBucket {
 		return nil, nil
 	}

@@ -133,6 +133,7 @@ func (d digest) refute(ctx context.Context, repo *repository.Repository,
 	blobs []repository.Blob) ([]repository.Ref, error) {
 	const enoughOfATag = 8 // this many random bytes are practically never all zero
 	var doubtful []repository.Ref
+	// h stays nil if there is no digest to compare with.
 	var h hash.Hash
 	if d.value != nil {
 		h = d.algorithm.NewHash()
@@ -148,6 +149,7 @@ func (d digest) refute(ctx context.Context, repo *repository.Repository,
 		}
 		// Without a digest, a very short blob proves nothing: a few random bytes can all be zero.
 		canJudge := h != nil || len(data[0]) >= enoughOfATag
+		// A blob is doubtful if it has no checksum and ends in zeros.
 		if canJudge && b.Doubtful(data[0]) {
 			doubtful = append(doubtful, b.Ref)
 		}

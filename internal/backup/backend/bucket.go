@@ -199,6 +199,7 @@ func (b *bucket) list(ctx context.Context, query url.Values, prefix string) list
 	query.Set("prefix", prefix)
 	pages := s3client.NewPager("the server", query, func(ctx context.Context, query url.Values, doc any) error {
 		q := b.request(http.MethodGet, "", query)
+		// The 0 is the number of bytes of contents to transfer, and a listing has none.
 		return b.try(ctx, q, 0, func(reply *http.Response) error {
 			// Clear what a failed attempt may have decoded into doc.
 			reflect.ValueOf(doc).Elem().SetZero()
