@@ -239,6 +239,8 @@ func (g *Gateway) logExpiry(b *cluster.Bucket, c *cluster.Change, n *changes.Not
 	r := bucketlog.Record{Owner: b.Owner.String(), Bucket: b.Name, Time: c.Time, Requester: "AmazonS3",
 		RequestID: c.ID.String(), Operation: operation, Key: c.Key, Status: noStatus, Size: c.Size, HostID: g.ids.host}
 	if c.Kind == cluster.ChangeMoved {
+		// The object has moved to another storage class. Some classes have their own name for that
+		// operation.
 		r.Operation = cmp.Or(transitions[storageClass(c.StorageClass)], operation)
 	}
 	if b.Versioning != cluster.Unversioned && !c.Version.IsZero() {

@@ -200,6 +200,7 @@ func (c *call) crossOriginOfRefusal(e *s3.Error) {
 	switch {
 	case e.Code == s3.ErrNoSuchBucket.Code || e.Code == s3.ErrInvalidBucketName.Code ||
 		s3.CheckExistingBucketName(c.bucket) != nil:
+		// There is no such bucket, so the default CORS configuration applies.
 		b = noBucket
 	case e.Status >= http.StatusInternalServerError && e.Status != http.StatusNotImplemented:
 		// The server is busy or failing, so use only the cache.

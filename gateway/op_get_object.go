@@ -319,6 +319,8 @@ func (g *Gateway) askedRange(ctx context.Context, c *call, e *cluster.Entry) (wa
 		case err != nil:
 			return wantedRange{}, outOfRange(err, header, e.Size)
 		case partial && c.showsChecksum(e):
+			// The reply can have a checksum only if the range is exactly one part, so look for that
+			// part.
 			part, err := c.partOfRange(ctx, e, rng)
 			return wantedRange{Range: rng, partial: true, part: part}, err
 		case partial:

@@ -99,6 +99,7 @@ func (r *report) add(ctx context.Context, objects []*cluster.Entry) error {
 			var err error
 			about.expires, err = r.from.Expires(ctx, r.source, e)
 			if err != nil {
+				// Wrapping errPass ends the pass, so that the next pass tries this bucket again.
 				return fmt.Errorf("%w: %w", errPass, err)
 			}
 		}

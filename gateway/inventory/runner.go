@@ -105,6 +105,8 @@ func (r *Runner) interval() time.Duration { return max(r.o.Day()/288, time.Secon
 func (r *Runner) pass(ctx context.Context) error {
 	ctx = hold.With(ctx, hold.LongWait(ctx))
 	length := r.o.Day()
+	// s records how far the inventories of a day have got. "unchanged" is the time for which this
+	// gateway has seen no change in that record.
 	s, unchanged, _, err := r.election.Read(ctx)
 	if err != nil {
 		return err

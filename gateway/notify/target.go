@@ -136,9 +136,11 @@ func parseTarget(t *account.Target) (*protocol, *address, error) {
 	}
 	a := &address{user: u.User.Username(), secret: t.Secret, path: strings.TrimPrefix(u.Path, "/"), query: u.Query(),
 		url: t.URL}
+	// p.path says what the path must name, such as "topic". It is empty if the path is optional.
 	if p.path != "" && a.path == "" {
 		return bad("the URL needs a %s: %s://HOST/%s", p.path, scheme, strings.ToUpper(p.path))
 	}
+	// With p.users, the protocol takes the secret as the password of a user.
 	if p.users && a.user == "" && a.secret != "" {
 		return bad("the secret needs a user: %s://USER@HOST/", scheme)
 	}
@@ -168,6 +170,8 @@ func parseTarget(t *account.Target) (*protocol, *address, error) {
 	if a.isWebhook() {
 		return p, a, nil
 	}
+	// The URL must have exactly one of the parameters in p.oneOf, if the protocol has any.
+	// "selected" counts them.
 	selected := 0
 	for name := range a.query {
 		switch {

@@ -127,6 +127,7 @@ func (l lifecycleCheck) rule(r *lifecycle.Rule) error {
 	if err := positive(*r.AbortUploads.Days, "DaysAfterInitiation", "AbortIncompleteMultipartUpload"); err != nil {
 		return err
 	}
+	// The rule aborts uploads, so it must not filter by tags or by object size.
 	return refuseConditions(r, "AbortIncompleteMultipartUpload")
 }
 

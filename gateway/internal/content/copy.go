@@ -188,7 +188,9 @@ func (s *Store) copyBytes(
 		return Stored{embed: data}, err
 	}
 
-	// Try to clone the source.
+	// Try to clone the source, unless the caller has ruled that out by clearing from.objects. The
+	// variable "kept" says where the copy is stored, and stays empty unless all objects were
+	// cloned.
 	var kept Stored
 	if from.objects != nil {
 		clones, err := s.cloneObjects(ctx, from.objects, to)
@@ -210,6 +212,7 @@ func (s *Store) copyBytes(
 	// Read the bytes. Without a clone they must be stored. With a clone they are read only because
 	// they must pass through the function "wrap".
 	read := func(ctx context.Context, w io.Writer) error { return s.Read(ctx, c.From, r.Offset, r.Length, w) }
+	// The function "watch" wraps the bytes of one attempt, and reports their progress from 0.
 	watched := &progressReader{progress: c.Progress}
 	watch := func(body io.Reader) io.Reader {
 		watched.Reader = body

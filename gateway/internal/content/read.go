@@ -62,6 +62,8 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 		if cipherKey != nil {
 			offset, length, w = decrypt(sse.Content{Key: *cipherKey, Size: e.Size}, offset, length, w)
 		}
+		// The callback fetches the current link, in case the bytes move to another server during
+		// the read.
 		return s.readLink(ctx, e.Content, offset, length, w, func() (cluster.Link, error) {
 			current, err := s.LookupAgain(ctx, bucket, e)
 			return current.Content, err
@@ -112,6 +114,7 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 				if cipherKey != nil {
 					at, size, w = decrypt(sse.Content{Key: *cipherKey, Part: p.Number, Size: p.Size}, skip, n, w)
 				}
+				// The callback fetches this one part again, in case its bytes move during the read.
 				return s.readPart(ctx, p, at, size, w, func() ([]cluster.Part, error) {
 					return ns.Parts(ctx, bucket, e.Key, e.Table, p.Offset+skip, 1)
 				})

@@ -117,18 +117,20 @@ func (r *Request) Begin(service uint64) bool {
 	room := r.room
 	room.mu.Lock()
 	defer room.mu.Unlock()
-	// Mark the request as troubled, unless it has ended. The swap also fails if an earlier call has
-	// set that mark.
+	// Set the state "troubled", which says that a call has asked to wait, unless the request has
+	// ended. The swap also fails if an earlier call has set that state.
 	if !r.state.CompareAndSwap(running, troubled) && r.state.Load() == ended {
 		return false
 	}
 	w := r.waitLocked()
+	// Refuse if the gateway shuts down, or if the request has been told to stop waiting.
 	if room.closed || w.over {
 		return false
 	}
 	if len(w.calls) == 0 {
-		// This is the first call that waits, so set the request aside. Each request counts with at
-		// least Memory/Most bytes, so that the queue's bound on bytes also bounds their number.
+		// This is the first call that waits, so set the request aside. opts.Memory bounds the bytes
+		// of all held requests, and opts.Most their number. The queue knows only the bound on
+		// bytes, so each request counts with at least Memory/Most bytes.
 		bytes := max(requestBytes+r.kept.Load(), room.opts.Memory/int64(room.opts.Most))
 		if !room.opts.Queue.SetAside(r.permit, fair.Sender{User: r.user.Load(), Client: r.client}, bytes) {
 			w.refused = true

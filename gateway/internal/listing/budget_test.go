@@ -171,6 +171,7 @@ func TestRandomMarkers(t *testing.T) {
 	t.Parallel()
 	random := testseed.Rand(t)
 	for range 300 {
+		// Make up to four fake name servers, and a request with a small limit.
 		servers := make([]*aged, 1+random.IntN(4))
 		for i := range servers {
 			servers[i] = new(aged)
