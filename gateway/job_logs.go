@@ -200,7 +200,8 @@ func (o *operation) logName() string {
 	case "UploadPartCopy":
 		return "REST.COPY.PART"
 	}
-	// o.request has the form "GET /bucket?acl".
+	// o.request has the form "GET /bucket?acl". Unless logResources has a name for the part after
+	// the method, the log uses the name of the subresource, here "acl".
 	method, target, _ := strings.Cut(o.request, " ")
 	resource, ok := logResources[target]
 	if !ok {

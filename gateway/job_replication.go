@@ -113,6 +113,8 @@ func (c *call) replicationRules() (conf *replication.Configuration, unknown bool
 // returns a note, which asks the name server to queue the version for replication. Otherwise it
 // returns nil.
 func (c *call) replicate(e *cluster.Entry) []cluster.Note {
+	// "unknown" says that the rules cannot be read at the moment. The version is then queued
+	// anyway, and the replicator applies the rules later.
 	conf, unknown := c.replicationRules()
 	// A multipart upload is PENDING already if a rule selected it when it began. It must be queued
 	// even if the configuration has been removed since.
@@ -120,6 +122,7 @@ func (c *call) replicate(e *cluster.Entry) []cluster.Note {
 	if conf == nil && !pending {
 		return nil
 	}
+	// Get the facts by which rules select a version: its tags, and whether it has SSE-KMS.
 	facts, replicable := noteOf(e)
 	if !replicable {
 		return nil
@@ -547,6 +550,7 @@ func (g *Gateway) replicateEntry(
 	// Do not write the status of a version that is PENDING already. A change that was queued
 	// earlier may set it to COMPLETED at any time.
 	if !pending && !e.DeleteMarker {
+		// Again returns the status PENDING, with the replicas that the old status lists.
 		r.Set = []cluster.Attribute{
 			{ID: cluster.AttrReplica, Value: replication.Again(attr(e.Attrs, cluster.AttrReplica))}}
 	}

@@ -126,6 +126,8 @@ func isForeignVersion(v string) bool {
 			return false
 		}
 	}
+	// A timestamp has at least 10 digits, as Unix seconds do. Any other id needs at least 16
+	// characters.
 	isTimestamp := len(v) >= 10 && strings.Trim(v, "0123456789") == ""
 	longEnough := len(v) >= 16 || isTimestamp
 	return longEnough && len(v) <= 128 && !strings.ContainsFunc(v, isForbiddenInVersion)

@@ -121,6 +121,7 @@ func (c *call) writeMetadata() (metadata, error) {
 	m.owner = owner
 	if grants != nil {
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrACL, grants)
+		// Also store which grantees the request has named by their e-mail addresses.
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrAddressees, bucketconf.EncodeAddressees(c.write.addressed))
 	}
 

@@ -96,7 +96,8 @@ func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) err
 		return err
 	}
 
-	// Update the record, and start over whenever another gateway has changed it first.
+	// Update the record, and start over whenever another gateway has changed it first, which the
+	// name server reports as fault.Stale.
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	b := *c.bkt

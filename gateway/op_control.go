@@ -104,6 +104,7 @@ func (c *call) failControl(e *s3.Error, err error) {
 	case errors.Is(e, s3.ErrNoSuchBucket):
 		e = errNoSuchResource
 	case errors.Is(e, s3.ErrNotImplemented) && c.op == otherControl:
+		// The request is for an operation of S3 Control that ostor does not have.
 		e = errOtherControl
 	// Give a plain AccessDenied the message of Amazon, which Terraform looks for.
 	case e == s3.ErrAccessDenied && c.sig != nil && c.bkt != nil:

@@ -62,6 +62,8 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+	// "replace" and "retag" say that the copy gets its metadata or its tags from the request, and
+	// not from the source.
 	replace, retag, err := c.copyDirectives()
 	if err != nil {
 		return err
@@ -110,7 +112,9 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 		if err != nil {
 			return err
 		}
-		plan.silent = plan.silent || c.needsETagHeader() // the ETag is not known before the end
+		// The reply must not begin early if it needs the header ETag, which is known only at the
+		// end.
+		plan.silent = plan.silent || c.needsETagHeader()
 		return c.keepAliveFor(plan, func() (err error) {
 			// Keep the parts of a multipart object, unless the request asks for a new checksum.
 			if algorithm == s3.ChecksumNone && from.PartCount > 1 {
@@ -153,6 +157,7 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 		Modified: e.Modified, ETag: e.ETag, Checksum: namedChecksum(e.Checksum, int(e.PartCount)),
 		ChecksumType: checksumType(e.Checksum),
 	}
+	// Some clients expect the ETag in a header too.
 	if c.dialect().copyETag {
 		c.set("ETag", s3.QuoteETag(e.ETag))
 	}
@@ -321,6 +326,7 @@ func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use 
 			}
 			return c.hideMissing(&src.target, s3.ErrNoSuchKey)
 		}
+		// Check the caller's right to read this version, and then the conditions of the copy.
 		if err := c.checkObject(&src.target, readObject, src.decision, &e); err != nil {
 			return err
 		}

@@ -55,6 +55,7 @@ func (g *Gateway) deleteObject(c *call) error {
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	deleted, err := c.deleteOrReplicate(ctx, r)
+	// For "If-Match: *", a delete marker fails the condition, and does not count as a missing key.
 	if r.Condition.IfMatch == "*" && errors.Is(err, s3.ErrNoSuchKey) && c.isDeleteMarker(r.LookupRequest) {
 		return s3.ErrPreconditionFailed // S3 User Guide, "How to perform conditional deletes"
 	}

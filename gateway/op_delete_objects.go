@@ -147,6 +147,7 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 		return fail(err)
 	}
 	var err error
+	// Find out whether the deletion may bypass a governance retention.
 	r.Bypass, err = c.bypasses(o.Key, o.VersionID)
 	if err != nil {
 		return fail(err)
@@ -167,6 +168,7 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 		out.DeleteMarker = true
 		out.DeleteMarkerVersionID = deletedVersion(d)
 		if r.Imported != "" {
+			// Clients know an imported version by its id in the other store.
 			out.DeleteMarkerVersionID = r.Imported
 		}
 	}

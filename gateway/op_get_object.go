@@ -272,6 +272,7 @@ func (c *call) readConditions(e *cluster.Entry) error {
 	if c.bkt.Versioning != cluster.Unversioned {
 		c.errorHeader("x-amz-version-id", versionID(e))
 	}
+	// The response-* parameters of the request may override the two headers for caches.
 	setIfForCaches := func(name, value string) {
 		if name == "Cache-Control" || name == "Expires" {
 			c.errorHeader(name, value)

@@ -66,7 +66,9 @@ func (c *call) selectBuckets(r cluster.ListBucketsRequest, scope bucketScope) (
 	all []cluster.OwnedBucket, after string, err error) {
 	limit := r.Limit
 	region := c.query.get("bucket-region")
-	// A caller who may not see any bucket gets AccessDenied in place of an empty first page.
+	// With the scope usableBuckets, the list has only the buckets that the caller may use. A caller
+	// who may use none gets AccessDenied in place of an empty first page. seesNone stays true until
+	// such a bucket is found.
 	seesNone := scope == usableBuckets && r.After == ""
 	budget := c.listingBudget()
 	for {

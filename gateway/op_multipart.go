@@ -182,6 +182,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	case unmet != nil:
 		return unmet
 	default:
+		// Get the notes that queue the new version for replication.
 		_, replicationNotes := c.write.source.annotate(c, u.Template)
 		r.Notes = append(r.Notes, replicationNotes...)
 		// The completion needs no SSE-C key, but one that is sent must be the right one.
@@ -190,6 +191,8 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 				return err
 			}
 		}
+		// Describe the version that the upload will become, so that the reply's headers can be set
+		// before it exists.
 		planned := u.Template
 		planned.Key = c.key
 		planned.Modified = r.Modified
@@ -212,6 +215,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		return err
 	})
 	if err != nil {
+		// The failure is no error if the request only repeats an import that has succeeded.
 		const anySize = -1
 		e, err = c.write.source.repeated(ctx, c, ns, anySize, etag, explainLock(err))
 		if err == nil {

@@ -67,6 +67,8 @@ func (c *call) completeChecksum(
 		if given.Algorithm != partAlgorithm {
 			given = s3.Checksum{}
 		}
+		// If the parts' checksums cannot be combined into one of the full object, the object gets a
+		// composite checksum, but only if the client has sent one.
 		if given.Algorithm == s3.ChecksumNone && !partAlgorithm.FullObject() {
 			return cluster.Checksum{}, size, nil // the object gets no checksum
 		}

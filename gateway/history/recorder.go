@@ -477,10 +477,12 @@ func (r *Recorder) findDeleted(ctx context.Context, s *state, used map[string]bu
 	})
 }
 
-// users records all users whose sums have changed.
+// users adds the hour s.Hour to the series of each user in r.sum, which has the sizes and the
+// traffic that this pass has added up from the buckets. It then does the same for the volume.
 func (r *Recorder) users(ctx context.Context, s *state) error {
-	// A user whose buckets are all gone has no sum yet. So after a full pass, look at the series of
-	// all users.
+	// A user whose buckets are all gone is missing from r.sum. So after a pass that has read all
+	// buckets, look at the stored series of all users. The name of a series ends with the user's
+	// id.
 	if r.sum.full {
 		err := r.each(ctx, usersDir, func(name string, had *Series) error {
 			id, err := cluster.ParseID(name[strings.LastIndexByte(name, '/')+1:])

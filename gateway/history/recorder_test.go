@@ -160,6 +160,7 @@ func TestRecorder(t *testing.T) {
 		// gateway tries first, and is killed.
 		s.now = s.now.Add(time.Hour + 3*time.Minute)
 		if r.IntN(3) == 0 {
+			// The gateway is killed after up to nine changes of records.
 			left := &atomic.Int64{}
 			left.Store(r.Int64N(10))
 			_ = s.recorder(dying{s.Topology, left}).Record(ctx) // fails, unless the pass ends before the kill
@@ -169,6 +170,7 @@ func TestRecorder(t *testing.T) {
 		}
 		s.now = s.now.Add(-3 * time.Minute)
 		reader := Reader{s}
+		// Check the histories only if the hour that has just ended is recorded.
 		if last, err := reader.LastHour(ctx); err != nil || last != s.now.Unix()/3600-1 {
 			must.Succeed(t, err)
 			continue // the other gateways still wait for the one that was killed

@@ -67,6 +67,7 @@ func (s *Series) record(hour, bytes, objects int64, traffic hourly) (changed boo
 			changed = true
 		}
 	}
+	// The given hour gets a point only if the sizes have changed, or if it had traffic.
 	p := Point{hour, bytes, objects, traffic[hour]}
 	same := bytes == before.Bytes && objects == before.Objects
 	switch {
@@ -220,6 +221,7 @@ func decode(b []byte) (s Series, err error) {
 	if b[0] != formatVersion {
 		return s, fault.UnknownVersion("history: a record", b[0])
 	}
+	// The format version is followed by two ids of 8 bytes each.
 	s.Bucket = cluster.BucketID(binary.LittleEndian.Uint64(b[1:]))
 	s.Owner = cluster.UserID(binary.LittleEndian.Uint64(b[9:]))
 
@@ -264,6 +266,8 @@ func decode(b []byte) (s Series, err error) {
 // or when the free bytes would last for more than ten years.
 func (s *Series) FullAt(now time.Time, free int64) (full time.Time, perDay int64, found bool) {
 	const every, days = 6, 28 // a sample every 6 hours, for 28 days
+	// Get hourly samples up to the last hour that has ended, and compare every sixth sample with
+	// each later sixth one.
 	all := s.Samples(now.Add(-days*24*time.Hour), now, time.Hour, now.Unix()/3600-1)
 	var rates []float64 // bytes an hour
 	grown := 0

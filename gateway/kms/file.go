@@ -61,6 +61,7 @@ func (f File) read(name string) (keys [][]byte, err error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Unavailable, err, "kms: read the keys")
 	}
+	// Each line has the name of a key and the key in Base64, unless it is empty or a comment.
 	number := 0
 	for line := range strings.Lines(string(b)) {
 		number++

@@ -105,6 +105,7 @@ func (w *Watch) note(name string, err error) {
 		w.suspect.Store(true)
 		pause.Wake(w.wake)
 	case errors.Is(err, fault.Denied) && time.Since(w.denied) >= deniedEvery:
+		// Warn of a denied key at most once in the time deniedEvery.
 		w.denied = time.Now()
 		w.log.Warn("the policy of the token for Vault denies a key, so the client gets AccessDenied", logkey.Error, err)
 	}

@@ -129,6 +129,8 @@ func (l *Limits) Changed(c Change) (Limits, error) {
 	rates := map[string]**float64{"requests": &out.Requests, "get": &out.Get, "put": &out.Put, "list": &out.List,
 		"delete": &out.Delete}
 	for name, v := range c {
+		// A known name is in exactly one of the two maps, so either "count" or "rate" points to its
+		// field.
 		switch count, rate := counts[strings.ToLower(name)], rates[strings.ToLower(name)]; {
 		case count == nil && rate == nil:
 			return Limits{}, fault.New(fault.Invalid, "there is no limit %q: want quotaBytes, quotaObjects, requests, "+

@@ -42,12 +42,14 @@ func (c Change) SetText(name, text string, bare int64) error {
 		n, err = parse.Size(text, parse.Unit(bare))
 		v = float64(n)
 	case "quotaobjects":
+		// Accept a count such as "1,000 objects": drop the word and the commas.
 		n, err = parse.Between(ungrouped(objects.ReplaceAllString(text, "")), 0, int64(math.MaxInt64))
 		v = float64(n)
 	case "bytesout", "bytesin":
 		n, err = bandwidth(text, parse.Unit(bare))
 		v = float64(n)
 	default: // all other limits are requests a second
+		// Accept a rate such as "1,000 ops/s": drop the unit and the commas.
 		v, err = parse.Decimal(ungrouped(perSecond.ReplaceAllString(text, "")))
 		if err == nil && (v < 0 || v > MaxRate) {
 			err = fault.New(fault.Invalid, "%q is not allowed; write a number from 0 to %.0f", text, MaxRate)

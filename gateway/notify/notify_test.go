@@ -286,6 +286,7 @@ func TestDeliver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Each change must have reached the working target, and be left over for the failing one.
 	for i := range changes {
 		if !left[i] || !slices.Equal(changes[i].Done, []string{DoneID("good")}) {
 			t.Errorf("change %d: left %v, done %q", i, left[i], changes[i].Done)

@@ -147,6 +147,8 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 				// With an ARN of MinIO, the target's name can differ from the one in the rule.
 				queue.target = out.target.Name
 			}
+			// "name" is the name under which the rule asks for this event, or "" if the rule does
+			// not ask for it.
 			name := rule.match(names, c.Key)
 			if name == "" || slices.Contains(c.Done, DoneID(queue.target)) {
 				continue
@@ -175,6 +177,7 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 			sent := 0
 			for ; sent < len(items); sent++ {
 				err := outlets[l.target].send(ctx, &items[sent].message)
+				// A message that the target refuses for good counts as sent.
 				if err != nil && !isRefused(err) {
 					break // the lane's later messages must wait, to stay in order
 				}

@@ -143,6 +143,8 @@ func (s *Store) findOriginal(ctx context.Context, bucket cluster.BucketID, e *cl
 			o.etag = p.ETag
 			o.checksum = p.Checksum
 		}
+		// A part is stored in one or more objects. "begin" is the offset in the version at which
+		// the next of these objects begins.
 		for i := range parts {
 			begin := parts[i].Offset
 			for l, size := range parts[i].Objects {

@@ -34,7 +34,8 @@ func (s *Store) CopyParts(ctx context.Context, c Copy) (Copied, error) {
 		err = s.cloneParts(ctx, parts, copies, to)
 	}
 
-	// Copy the bytes of the parts that were not cloned.
+	// Copy the bytes of the parts that were not cloned. The first error, also one from cloning,
+	// skips all further work, and is handled at the end, where the guards are dropped.
 	sameETags := true
 	for i := 0; i < len(copies) && err == nil; i++ {
 		p := &copies[i]

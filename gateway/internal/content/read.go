@@ -99,6 +99,7 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 		stretches := make([]stretch, 0, len(parts))
 		for i := 0; i < len(parts) && length > 0; i++ {
 			p := &parts[i]
+			// "skip" is the number of bytes of the part that come before the rest of the range.
 			skip := offset - p.Offset
 			if skip < 0 || skip > p.Size {
 				return fault.New(

@@ -51,6 +51,7 @@ func (s *Store) commitGuarded(
 			s.dropGuard(ctx, to, old...)
 			return err
 		}
+		// A guard was lost. Give up if the request cannot be held, or has used all of its tries.
 		if !canHold(ctx) || try == commitTries {
 			s.discard(ctx, to, old...)
 			return err

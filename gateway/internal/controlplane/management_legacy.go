@@ -42,6 +42,8 @@ func (a *APIs) ManageLegacy(r *Request, l Legacy) error {
 		if resource != l.Query.Names()[0] {
 			return s3.ErrAccessDenied
 		}
+		// So allow version 2 only over a safe connection, and only if the setting for unsigned
+		// management requests is on (l.Unsigned).
 		safeConnection := r.HTTP.TLS != nil || isLocal(r.HTTP)
 		if !l.Unsigned || !safeConnection {
 			return s3.ErrAccessDenied.With("Signature version 2 does not protect the parameters of this request. Use " +

@@ -140,6 +140,8 @@ func (t *Table) tick() {
 	if t.ctx.Err() != nil {
 		return
 	}
+	// Find the downloads that have run long enough to be reported, by name server. t.lists has what
+	// was last sent to each server.
 	wanted := t.oldDownloads()
 	for server := range wanted {
 		if t.lists[server] == nil {

@@ -151,6 +151,8 @@ func (t *Trail) add(e *audit.Entry) {
 	short.Before = nil
 	short.After = nil
 	short.Effects = nil
+	// An entry in the state Begun only announces a change. Keep it until the entry with the outcome
+	// follows.
 	if e.State == audit.Begun {
 		t.begun[e.ID] = &short
 		return
@@ -177,8 +179,8 @@ func (t *Trail) add(e *audit.Entry) {
 		case known == nil:
 			t.spots[effect.Spot] = &Item{Effect: effect, Last: &short}
 		case e.State == audit.Done || known.Last.State != audit.Done:
-			// Remember the state in which the later change has left the part. But a failed change
-			// never replaces a successful one.
+			// The part has an item already. Update its field Is, which is the digest of the part
+			// after the thief's last change. But a failed change never replaces a successful one.
 			known.Is = effect.Is
 			known.Last = &short
 		}
@@ -192,13 +194,16 @@ func opens(e *footprint.Effect) (way, bool) {
 	// An empty Part means the thing as a whole, so such an effect has created or replaced the
 	// thing.
 	switch {
-	case e.Is == "": // something was removed
+	case e.Is == "": // there is no digest after the change, so something was removed
 		return way{}, false
 	case e.Kind == footprint.Key:
+		// The thief has a key that they have created, or whose secret they have changed.
 		return way{key: e.Name}, e.Part == "" || e.Part == footprint.Secret
 	case e.Part == footprint.Trust, e.Part == footprint.Trusts:
+		// The thief has changed who may get temporary keys of a role or user.
 		return way{temporary: e.ID}, true
 	}
+	// The thief can use all keys of an account, user or role that they have created.
 	return way{user: e.ID}, isPrincipal && e.Part == ""
 }
 
@@ -265,6 +270,8 @@ func (t *Trail) Left(ctx context.Context, store Store) (left []*Item, _ error) {
 // current fingerprint of the changed thing. A change that somebody has overwritten still counts,
 // unless it was undone or removed (rule 4 in the package comment).
 func (t *Trail) isLeft(item *Item, now footprint.Print) bool {
+	// Compare three digests of the changed part: the current one, item.Was from before the thief's
+	// change, and item.Is from after it. An empty digest means that the part does not exist.
 	current := now[item.Spot]
 	isPart := item.Part != ""
 	switch {

@@ -50,6 +50,7 @@ func (s *rowStream[T]) head() (name string, prefix bool) {
 // reads further pages until the stream has an item or has ended.
 func (s *rowStream[T]) ready(ctx context.Context, passed string, limit int) (err error) {
 	for {
+		// s.p is the index of the stream's next common prefix.
 		for passed != "" && s.p < len(s.page.prefixes) && s.page.prefixes[s.p] <= passed {
 			s.p++
 		}
@@ -124,6 +125,8 @@ func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (o
 				prefix = isPrefix
 			}
 		}
+		// Stop when all streams have ended, or when the page is full. In the second case, the item
+		// that was found shows that another page follows.
 		out.more = least != nil && out.size.full()
 		if least == nil || out.more {
 			return out, nil

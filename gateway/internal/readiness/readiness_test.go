@@ -126,7 +126,9 @@ func TestReadyWhileRequestsAreHeld(t *testing.T) {
 						t.Errorf("ready for %s, want %s", got, tc.readyFor)
 					}
 
-					// End the fault, and let the cached result of the check expire.
+					// End the fault, and let the cached result of the check expire. The constant
+					// readyFor, unlike the field of the test case, is the time for which a result
+					// is cached.
 					for _, b := range []*atomic.Bool{&s.hangs, &s.mountLost, &s.cutOff, &s.stalled} {
 						b.Store(false)
 					}

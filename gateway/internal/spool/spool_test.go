@@ -204,6 +204,7 @@ func TestWithoutCopy(t *testing.T) {
 			// Read two bodies, each in two halves.
 			const lend = true
 			for range 2 {
+				// The constant "lend" makes send read into the body's own buffer.
 				b := f.Keep(bytes.NewReader(data), int64(len(data)))
 				first, _ := send(b, 4*chunkBytes, lend)
 				if c.midway != nil {
