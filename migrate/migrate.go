@@ -405,6 +405,8 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 			}
 		}
 	}
+	// j.from is the key at the source, and j.to the key at the target. A key that only the target
+	// has needs no copy.
 	if j.from == nil {
 		return false
 	}
@@ -434,6 +436,8 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 		default:
 			m.fail(bucket, o.key, &o.version, err)
 			failed = true
+			// o.stored is nil unless the source is a drive. Only with a drive may the newer
+			// versions still be copied after a failure.
 			if o.stored == nil || !m.continuesAfter(ctx, c, j.from, o, err) {
 				return true
 			}
@@ -515,6 +519,8 @@ func (m *Migration) deleteCopy(ctx context.Context, bucket string, j *job, v *ve
 	// may have been read before the version was written.
 	_, _, err := m.From.send(ctx, request{method: http.MethodHead, bucket: bucket, key: o.key, query: o.query()}, nil,
 		nil)
+	// A Refusal is an error reply of the source. Only the status 404 shows that the version is
+	// gone.
 	switch e, refused := errors.AsType[*s3client.Refusal](err); {
 	case !refused:
 		return err // nil if the source has the version
@@ -548,6 +554,8 @@ func (m *Migration) compareAll(ctx context.Context, buckets []string) error {
 	m.counts.versions.Store(0)
 	m.counts.bytes.Store(0)
 	m.counts.newer.Store(0)
+	// If the source is a drive, also report what the copy cannot take along, such as some settings
+	// of buckets. The deferred function turns these reports off again.
 	if err := m.beginLeftBehind(ctx, buckets); err != nil {
 		return err
 	}
@@ -561,6 +569,8 @@ func (m *Migration) compareAll(ctx context.Context, buckets []string) error {
 			}
 			m.count(p.from)
 			for o := range missing(b, p) {
+				// A null version that a client has overwritten at the target is only counted. It is
+				// no difference.
 				if hasNewer(p, o) {
 					m.counts.newer.Add(1)
 					continue

@@ -84,6 +84,8 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 // the reply has the ETag of the copy, the source's listing is wrong, and settleETags corrects the
 // ETag in p. After an error the versions still count as different.
 func (m *Migration) settleETags(ctx context.Context, bucket string, p pair) {
+	// There is nothing to do unless both sides have the key, and the source is a server.
+	// p.from.stored is set only if the source is a drive.
 	if p.from == nil || p.to == nil || p.from.stored != nil {
 		return
 	}

@@ -174,6 +174,8 @@ func (s *state) begin(bucket string) *window { return &window{state: s, bucket: 
 func (w *window) add(name string) (done func(failed bool) error) {
 	k := &running{name: name}
 	w.mu.Lock()
+	// Once the window has maxWindow keys, it takes no further key, even when it has room again. The
+	// saved state must not advance past a key that the window has not tracked.
 	w.full = w.full || len(w.keys) == maxWindow
 	if !w.full {
 		w.keys = append(w.keys, k)
@@ -193,6 +195,7 @@ func (w *window) add(name string) (done func(failed bool) error) {
 			}
 			w.keys = w.keys[1:]
 		}
+		// Write the state to its file, but at most once in saveEvery.
 		if time.Since(w.saved) < saveEvery {
 			return nil
 		}

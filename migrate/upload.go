@@ -157,6 +157,8 @@ func (s *Store) abortOwn(ctx context.Context, u upload) error {
 		if err != nil {
 			return err
 		}
+		// The variable "last" is the id of the last upload of this page, after which the next page
+		// begins. The search ends at the first upload of another key.
 		last := ""
 		for _, found := range doc.Uploads {
 			if s3client.Undisguised(found.Key) != u.Key {

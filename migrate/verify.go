@@ -42,8 +42,9 @@ func (c *copier) verify(ctx context.Context, o *object) error {
 			return nil
 		}
 
-		// The ETag proves nothing, so hash the source. If the source decompresses the object, ask
-		// again for the stored bytes.
+		// The ETag proves nothing, so hash the source. A reply of another size suggests that the
+		// source has decompressed the object. Then ask again with o.packed set, which requests the
+		// stored bytes.
 		err = c.readAll(ctx, c.from, o, ofSource)
 		if errors.Is(err, errOtherSize) {
 			o.packed = true

@@ -55,6 +55,7 @@ func layOut(b *cluster.Bucket) (layout, error) {
 		return layout{}, fault.New(fault.TooLarge, "the attributes of bucket %q exceed %d bytes", b.Name,
 			overflow.MaxShownBytes)
 	}
+	// If the record fits as it is, no value needs to be moved.
 	l := layout{attrs: b.Attrs}
 	if size <= overflow.RecordBytes {
 		return l, nil

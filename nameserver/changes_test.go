@@ -482,6 +482,7 @@ func TestEveryChangeIsHeard(t *testing.T) {
 			}
 		}
 	}
+	// The test proves little unless there were enough writes, and some change was reported twice.
 	if writes < 100 || h.twice == 0 {
 		t.Errorf("%d writes, %d changes were reported twice: too few for a test", writes, h.twice)
 	}

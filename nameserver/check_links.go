@@ -55,9 +55,10 @@ func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 		return err
 	}
 
-	// In the first pass, the part table or the upload adds its hash to the sums, and the queue's
-	// entry must subtract it again. But the table adds nothing once the collector has removed its
-	// first chunk, and the upload adds nothing once all its parts are gone. Then subtract nothing.
+	// The first pass, in which c.exact is nil, only compares sums of hashes. The part table or the
+	// upload adds the hash of its prefix to c.groups, and the queue's entry must subtract that hash
+	// again. But the table adds nothing once the collector has removed its first chunk, and the
+	// upload adds nothing once all its parts are gone. Then subtract nothing.
 	if c.exact == nil {
 		it := c.snap.Iter(prefix, table.Successor(prefix))
 		defer it.Close()
@@ -67,7 +68,9 @@ func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 		return it.Err()
 	}
 
-	// An exact pass records the prefix. The value false says that no version is known to use it.
+	// If the sums have differed, later passes collect the prefixes themselves, each pass a share of
+	// them. Record this prefix if it is in the share of the running pass. The value false says that
+	// no version is known to use the prefix.
 	if c.examinesGroup(prefix) {
 		c.mu.Lock()
 		defer c.mu.Unlock()

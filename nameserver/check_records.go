@@ -141,6 +141,8 @@ func (c *checker) seals() error {
 		if err != nil {
 			return err
 		}
+		// Report any one of the remaining buckets. The numbers passed to violated are those of the
+		// invariants in the list in check.go.
 		for id, tag := range wiped {
 			return violated(8, "sealed bucket %s has entries in table %c and is not in the garbage queue", id, tag)
 		}
@@ -156,6 +158,7 @@ func (c *checker) seals() error {
 		if v, err := table.DecodeSeal(value); err != nil || !v.Sealed() {
 			return err
 		}
+		// The server keeps an index of the sealed buckets in memory, which must not miss any.
 		if !c.s.seals.mayHave(id) {
 			return violated(8, "sealed bucket %s is not in the index in memory", id)
 		}

@@ -78,15 +78,21 @@ func (c *checker) counters() error {
 
 // compareCounters returns an error for the first bucket whose counters do not match its names.
 func (c *checker) compareCounters() error {
+	// c.malformed has an error if the pass over the tables has met a row of counters that cannot be
+	// decoded.
 	if err, ok := c.malformed.Load().(error); ok {
 		return err
 	}
+	// There is nothing to do if the counters are not complete yet (c.counted is false), or if they
+	// agree with the names. c.used compares the two by sums of hashes.
 	if !c.counted || c.used.Same() {
 		return nil
 	}
 
-	// Some sum differs. Visit the buckets in the order of their ids, and count the names again of
-	// each bucket whose cell differs.
+	// c.used has a fixed number of sums, called cells, and a hash of a bucket's id selects its
+	// cell. At least one cell differs. Visit the buckets in the order of their ids, and count the
+	// names again of each bucket whose cell differs. The array "cell" holds the encoded id, and
+	// bucketFrom returns math.MaxUint64 after the last bucket.
 	var cell [8]byte
 	for id := cluster.BucketID(0); ; id++ {
 		var err error

@@ -12,8 +12,8 @@ import (
 // heads checks the current versions together with their noncurrent ones.
 func (c *checker) heads() error {
 	return c.eachRange(table.TagHead, func(it *store.Iter, next func() bool) error {
-		// versions advances in step with the heads, because both tables have the same order of
-		// keys.
+		// The iterator "versions" advances in step with the heads, because both tables have the
+		// same order of keys. The variable "more" becomes false when that iterator is exhausted.
 		versions := c.snap.Iter([]byte{table.TagVersion}, []byte{table.TagVersion + 1})
 		defer versions.Close()
 		more := true
@@ -22,6 +22,7 @@ func (c *checker) heads() error {
 			bucket, key, rest, ok := table.SplitName(it.Key())
 			h, err := table.DecodeHead(it.Value())
 			if !ok || len(rest) != 0 || err != nil {
+				// The number 10 is that of the invariant in the list in check.go.
 				return violated(10, "head %x", it.Key())
 			}
 
@@ -31,6 +32,8 @@ func (c *checker) heads() error {
 			if first || (more && bytes.Compare(versions.Key(), prefix) < 0) {
 				more = seekNext(versions, prefix)
 			}
+			// peek returns the noncurrent version at which the iterator stands, if that version
+			// belongs to this key.
 			peek := func() (k, v []byte, ok bool) {
 				if !more || !bytes.HasPrefix(versions.Key(), prefix) {
 					return nil, nil, false

@@ -55,6 +55,7 @@ var (
 
 // Cut implements [cluster.Cutter].
 func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.CutReply, err error) {
+	// Every reply tells how many requests about keys this server has got since it started.
 	reply.Requests = s.counters.keyRequests.Load()
 	// The snapshot is not used. The view only makes Close wait for this call, and checks the lease.
 	err = s.view(func(*store.Snapshot) error {
@@ -127,6 +128,7 @@ func (c *cut) pause(ctx context.Context, st *store.Store, limit time.Duration) e
 func (s *Server) takeCut(c *cut, since cluster.CutPosition) (t *cluster.TakenCut, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// The cut must be open, paused, and not taken yet. c.resume is nil until the pause begins.
 	if c.ended || c.resume == nil || c.snap != nil {
 		return nil, errCutEnded
 	}
@@ -145,12 +147,14 @@ func (s *Server) takeCut(c *cut, since cluster.CutPosition) (t *cluster.TakenCut
 	if err != nil {
 		return nil, err
 	}
+	// s.copy is this server's copy of its partner's records, if it keeps one.
 	if s.copy != nil {
 		t.PartnerRecords, err = s.copy.member.AnsweredIn(c.snap)
 		if err != nil {
 			return nil, err
 		}
 	}
+	// A server whose slots have never moved has no slot state, and leaves t.Slots empty.
 	stored, found, err := c.snap.Get(table.SlotsKey)
 	if err != nil || !found {
 		return t, err

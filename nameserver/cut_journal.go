@@ -214,6 +214,8 @@ func (j *journal) file(upTo store.Position) {
 func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 	position cluster.CutPosition, keys []string, known bool) {
 	position = cluster.CutPosition{Journal: j.id, LSN: lsn}
+	// The journal returns its changes in several parts, or nil if it does not reach back to the
+	// position "since".
 	parts := j.changesSince(since)
 	if parts == nil || since.LSN > lsn {
 		return position, nil, false
@@ -223,6 +225,7 @@ func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 	anchored := since.Journal == j.id
 	anchor := anchorKey(since.Journal)
 	for _, changes := range parts {
+		// Each change is a store key, and "at" is the LSN of the log record that has changed it.
 		for at, key := range changes.after(since.LSN).all {
 			switch {
 			case at > lsn: // the change came after the cut

@@ -110,6 +110,8 @@ func (d journalFiles) between(lsn uint64, end store.Position) (all []journalChan
 // d.limit. If the previous file is small, the new file includes its changes. The small file then
 // stays until the next call, because the checkpoint may still fail.
 func (d journalFiles) add(s journalSpan, changes journalChanges) error {
+	// The chain consists of the files that lead up to the start of s, the newest first. All other
+	// files are needless.
 	chain, needless, err := d.list(s.from)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = d.makeDir()

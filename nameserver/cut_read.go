@@ -107,7 +107,8 @@ func (p *cutPager) addAll(after []byte) error {
 		}
 	}
 
-	// Always take the item with the least key among the cursors.
+	// Always take the item with the least key among the cursors. p.add sets p.page.Next when the
+	// page is full. A cursor's item is nil at the end of its table.
 	for p.page.Next == nil {
 		var least *tableCursor
 		for i := range cursors {

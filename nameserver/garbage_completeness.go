@@ -67,6 +67,8 @@ func (s *Server) loadCompleteness(ctx context.Context) error {
 		}
 		found = true
 		c, err = decodeCompleteness(b)
+		// A value that a newer release has written stops the start. Any other value that cannot be
+		// decoded is treated as if names were missing.
 		if fault.IsNewer(err) {
 			return err
 		}
@@ -86,6 +88,9 @@ func (s *Server) loadCompleteness(ctx context.Context) error {
 	if s.opts.NamesLost && !alreadyUnconfirmed {
 		return s.setCompleteness(ctx, completeness{state: namesUnconfirmed, sinceMs: s.now()})
 	}
+	// Without a stored state, the names count as complete only for objects that are created after
+	// c.sinceMs. That time lies clockSkew in the future, because the clocks of the hosts may
+	// differ.
 	if !found {
 		c = completeness{state: namesComplete, sinceMs: s.now() + clockSkew.Milliseconds()}
 		if s.isAdded() {

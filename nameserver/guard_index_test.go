@@ -41,6 +41,7 @@ func TestGuardWakes(t *testing.T) {
 	if !wakes(3, 59_999) {
 		t.Error("an earlier guard did not wake the job")
 	}
+	// If guards have expired already, the job waits for the shortest time that plan returns.
 	if wait := x.plan(70_000); wait != time.Millisecond {
 		t.Errorf("the job waits %s for guards that have expired", wait)
 	}

@@ -150,6 +150,8 @@ func (it *Item) Objects(yield func(l *cluster.Link, size int64) bool) {
 		}
 		return l.IsZero() || yield(l, size)
 	}
+	// Yield the entry's own link, and then the link of each part and of each of its pieces. The
+	// variable "more" becomes false when the caller stops the iteration.
 	more := object(&it.Entry.Content, it.Entry.Size)
 	for i := 0; more && i < len(it.Parts); i++ {
 		p := &it.Parts[i]

@@ -132,6 +132,8 @@ func (s *Server) lifecyclePass(ctx context.Context, st *lifecycleState) error {
 	if err != nil {
 		return err
 	}
+	// Read the time at which the pass begins, both from Lifecycle.Now and from this host's
+	// monotonic clock. The ages of objects are measured with these readings.
 	clock := lifecycleClock{}
 	if len(buckets) > 0 {
 		clock.start, err = s.opts.Lifecycle.Now(ctx)

@@ -79,6 +79,7 @@ func (w *lifecycleWalk) remove(ctx context.Context, f *dueName) error {
 		// Accept the batch even on a full disk, because it frees space.
 		tx.Frees()
 		k, err := w.s.editKey(tx, w.bucket.ID, f.key)
+		// A key without a head has been deleted since the rule was found to apply.
 		if err != nil || k.head.Entry == nil {
 			return err
 		}
@@ -151,8 +152,9 @@ func notesFor(b *cluster.Bucket) []cluster.Note {
 
 // expireNoncurrent removes the noncurrent versions from f.first to f.version that have expired.
 func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int, err error) {
-	// Give up if the version that was current during the search is gone. As long as it exists, the
-	// older versions have been noncurrent all the time, so their ages are still right.
+	// The variable "at" is a cursor that begins just before the range. Give up if the version that
+	// was current during the search is gone. As long as it exists, the older versions have been
+	// noncurrent all the time, so their ages are still right.
 	at := f.before
 	// The second argument of find is false, because these lookups are by id and not for the null
 	// version.
@@ -187,6 +189,7 @@ func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int,
 		if err != nil {
 			return 0, err
 		}
+		// The first result of w.noncurrent says whether a rule has expired the version.
 		remove, _ := w.noncurrent(&e, &at)
 		if remove {
 			expired = append(expired, raw)

@@ -291,7 +291,9 @@ func survivors(rules []lifecycle.Rule, key string, versions []version, versionin
 		return *r.Expiration.Days, true
 	}
 
-	// A noncurrent version ages from the time at which the next newer version was made.
+	// First decide on the noncurrent versions, which are all but versions[0], and collect those
+	// that stay in the result "left". A noncurrent version ages from the time at which the next
+	// newer version was made.
 	for i, v := range versions {
 		if i == 0 {
 			continue

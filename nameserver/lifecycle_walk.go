@@ -106,6 +106,8 @@ func (w *lifecycleWalk) readRules(ctx context.Context, b cluster.Bucket) error {
 	}
 	w.now = w.clock.now()
 	w.day = l.Day()
+	// w.bucket is the record from which the rules were last parsed. The result "same" says that the
+	// bucket still has that id and epoch.
 	record, same, err := ns.GetBucketSince(ctx, b.Name, w.bucket.ID, w.bucket.Epoch)
 	if err == nil && same {
 		return nil
@@ -119,6 +121,7 @@ func (w *lifecycleWalk) readRules(ctx context.Context, b cluster.Bucket) error {
 	if err != nil || record.ID != b.ID {
 		return err
 	}
+	// Read the rules, which may be too large to be stored in the record itself.
 	value, err := overflow.Read(ctx, ns, &record, cluster.AttrLifecycle)
 	if fault.KindOf(err) == fault.NoBucket {
 		return nil
@@ -132,6 +135,7 @@ func (w *lifecycleWalk) readRules(ctx context.Context, b cluster.Bucket) error {
 		return err
 	}
 	w.prefixes = w.rules.Prefixes()
+	// w.keep is the largest number of newer noncurrent versions that any rule keeps.
 	w.keep = w.rules.MaxNewer()
 	return nil
 }
@@ -194,6 +198,7 @@ func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (nex
 			continue
 		}
 		if tag == table.TagUpload {
+			// In the table of uploads, the rest of the store key is the upload's id.
 			w.upload(key, rest, it.Value())
 			continue
 		}
@@ -208,6 +213,8 @@ func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (nex
 		at := w.versions
 		w.versions = noncurrentCursor{}
 		if h, err := table.DecodeHead(it.Value()); err == nil {
+			// Apply the rules to the current and the noncurrent versions of this key. The call
+			// advances the iterator "versions", and may set the cursor w.versions again.
 			more = w.key(snap, key, h.Entry, at, versions, name, more)
 		}
 		if w.versions.key != "" { // the step has reached a limit between two versions of this key

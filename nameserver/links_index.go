@@ -264,6 +264,7 @@ func (s *Server) indexJob() worker.Job {
 			before = added()
 		}
 		done, err := s.buildLinks(ctx)
+		// n is the number of entries that the running build has added so far.
 		switch n := added() - before; {
 		case ctx.Err() != nil:
 			return worker.Done, ctx.Err()

@@ -279,6 +279,7 @@ func TestLinkCosts(t *testing.T) {
 				if err := call(); err != nil {
 					t.Fatal(err)
 				}
+				// all[i] is 0 until the first of the five counts is known.
 				if steps := s.Stats().Store.Steps - before; all[i] == 0 || steps < all[i] {
 					all[i] = steps
 				}
@@ -300,6 +301,8 @@ func TestLinkCosts(t *testing.T) {
 	if got := costs(); got != first {
 		t.Errorf("with 3000 names the calls visited %d entries, with 300 names %d", got, first)
 	}
+	// The costs must also be low: not much more than two entries for each of 100 objects, and a few
+	// entries for a single object.
 	if first[0] > 250 || first[1] > 250 || first[2] > 20 {
 		t.Errorf("calls about 100, 100 and 1 objects visited %d entries", first)
 	}

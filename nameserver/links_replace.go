@@ -150,10 +150,13 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 			if !ok {
 				continue
 			}
-			// The first byte of a store key is the tag of its table.
+			// Replace the link in this part or chunk. The first byte of the store key, which is the
+			// tag of its table, says which of the two the value is.
 			if err := l.part(k[0], k, v); err != nil {
 				return err
 			}
+			// The part's upload may have been completed since the keys were collected. So replace
+			// the link in the part table of the completed object too.
 			if k[0] == table.TagPart {
 				// The store key of a part ends with the upload's id and the part's number.
 				const idBytes, numberBytes = 16, 4

@@ -17,6 +17,8 @@ func (s *Server) ListVersions(ctx context.Context, r cluster.ListVersionsRequest
 		return page, err
 	}
 	err = s.viewFor(ctx, func(snap *store.Snapshot) error {
+		// The filter "here" hides the keys of slots that the listing must not take from this
+		// server.
 		here, err := s.listedKeys(snap, r.Bucket, r.Slots)
 		if err != nil {
 			return err
@@ -26,7 +28,8 @@ func (s *Server) ListVersions(ctx context.Context, r cluster.ListVersionsRequest
 		// ones.
 		headLo, headHi := l.bounds(table.TagHead, r.KeyMarker)
 		oldLo, oldHi := l.bounds(table.TagVersion, r.KeyMarker)
-		// The page may continue between two versions of a key.
+		// If the marker names a version of a key that is not in a common prefix, the page continues
+		// within that key: at its head, and at the noncurrent version after the marker.
 		insideKey := !r.VersionMarker.IsZero() && l.listsAlone(r.KeyMarker)
 		if insideKey {
 			headLo = table.AppendName(nil, table.TagHead, r.Bucket, r.KeyMarker)
@@ -39,6 +42,8 @@ func (s *Server) ListVersions(ctx context.Context, r cluster.ListVersionsRequest
 			canceled: cancelCheck{ctx: ctx}}
 		defer w.heads.Close()
 		defer w.olds.Close()
+		// Move both iterators to their first entries. w.oldOK and ok say whether w.olds and w.heads
+		// are at an entry. Each round of the loop handles one key or one common prefix.
 		w.oldOK = w.olds.Next()
 		for ok := w.heads.Next(); ok; {
 			if err := w.canceled.err(); err != nil {

@@ -287,6 +287,8 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 	if err != nil {
 		return e, err
 	}
+	// The first function makes the change. The second one returns the receipt that is stored with
+	// it.
 	err = s.change(ctx, func(tx *store.Tx) error {
 		k, err := s.editKey(tx, r.Bucket, r.Key)
 		if err != nil {
@@ -310,8 +312,9 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 		}
 		e.Latest = current
 
-		// In a replicated bucket, changes carry time stamps. Ignore one that a later change has
-		// overtaken.
+		// In a replicated bucket, changes carry time stamps. Ignore a change that a later one has
+		// overtaken. Otherwise "stamped" has the attributes to set, with their stamp if they need
+		// one.
 		now := table.FromMillis(s.now())
 		stamped, outdated := stampUpdate(&e, set, now)
 		if outdated {

@@ -24,6 +24,7 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 				return err
 			}
 			if e.PartCount == 0 {
+				// Embedded objects and versions without bytes have no object server.
 				if e.Content.Server != 0 {
 					whole := cluster.Part{Size: e.Size, Content: e.Content, ETag: e.ETag, Checksum: e.Checksum}
 					all = append(all, describeContent(&e, &whole))
@@ -60,6 +61,8 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 			if err != nil {
 				return err
 			}
+			// The store keys of the upload's parts begin with the object key and the upload's id.
+			// u.Template is the entry that the completed object will have.
 			return scan(snap, append(table.NameKey(table.TagPart, bucket, key, len(id)), id[:]...),
 				func(_, v []byte) error {
 					p, err := table.DecodePart(v)

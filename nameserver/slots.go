@@ -209,6 +209,7 @@ func (s *Server) listedKeys(r reader, bucket cluster.BucketID, slots *cluster.Sl
 	if err := s.checkNotSealed(r, bucket); err != nil || st == nil {
 		return f, err
 	}
+	// st.closed has the slots whose requests this server refuses.
 	if slots != nil && slots.Overlaps(&st.closed) {
 		return f, errElsewhere
 	}
@@ -217,7 +218,10 @@ func (s *Server) listedKeys(r reader, bucket cluster.BucketID, slots *cluster.Sl
 	if !all.Overlaps(&st.closed) && !all.Overlaps(&st.received) {
 		return f, nil
 	}
-	if slots == nil { // the caller does not know yet that slots have moved
+	// A caller that names no slots does not know yet that slots have moved. Refuse it if this
+	// server used to serve keys of the bucket that it has given away (st.gone). Otherwise list the
+	// bucket's slots that are open here.
+	if slots == nil {
 		if all.Overlaps(&st.gone) {
 			return f, errElsewhere
 		}
@@ -318,6 +322,8 @@ func (s *Server) loadSlots(ctx context.Context) error {
 		st, err := decodeSlotState(b)
 		if err == nil {
 			s.slots.state.Store(st)
+			// Set the generation that goes into the ids of new versions. st.versions is an offset
+			// to the owner's generation.
 			s.versions.Store(s.generation + st.versions)
 		}
 		return err
@@ -432,6 +438,7 @@ func decodeSlotState(b []byte) (*slotState, error) {
 	if d.U8() != formatSlots {
 		return nil, fault.Undecodable("the state of the slots", b, formatSlots)
 	}
+	// The flag "restored" is stored as the byte 0 or 1. Other values are rejected below.
 	restored := d.U8()
 	st.restored = restored == 1
 	st.placement = discovery.KeyPlacement(d.U16())
@@ -461,6 +468,7 @@ func decodeSlotState(b []byte) (*slotState, error) {
 		}
 		st.in = append(st.in, m)
 	}
+	// Derive the fields that are not stored. d.End reports any failure of the decoder.
 	st.update()
 	return st, d.End()
 }

@@ -532,12 +532,15 @@ func (c *changedKeys) take() map[string]struct{} {
 // calls it for each key of a batch, before readers can see the batch.
 func (c *changedKeys) note(k []byte) {
 	tag := k[0]
+	// Ignore the tables that a move does not read one after the other.
 	if bytes.IndexByte(sentTables[:copiedTables], tag) < 0 {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.slots == nil || len(c.keys) > maxChanges { // beyond maxChanges, takeChanges gives up this attempt
+	// c.slots is nil while no slots are being copied. With more than maxChanges keys, takeChanges
+	// gives up this attempt, so further keys need no record.
+	if c.slots == nil || len(c.keys) > maxChanges {
 		return
 	}
 	// In these tables the store key tells the slot. In the others only the value does, so all their

@@ -94,7 +94,8 @@ func dropEntry(tx *store.Tx, k, v []byte) error {
 // putSlots adds the entries of some slots from the backup of another name server to a restored
 // store. It returns the generation of the newest versions of that server.
 func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, from *SlotSource) (uint64, error) {
-	// 1. Find the deleted buckets. Their content is left out, as in a move.
+	// 1. Find the deleted buckets. Their content is left out, as in a move. The same pass reads the
+	// other server's slot state, and h is the header of its backup.
 	deleted := map[cluster.BucketID]bool{}
 	// The variable "added" is the other server's slotState.versions: the number that it added to
 	// its owner's generation to get the generation in the ids of new versions.
@@ -113,6 +114,8 @@ func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, fr
 	}
 	// 2. Copy the names. Store an empty value for each embedded object that they need.
 	err = applyBackup(ctx, st, from.Open, func(tx *store.Tx, k, v []byte) error {
+		// Leave out the entries of other slots, of tables that are derived from the names, and of
+		// deleted buckets.
 		n, ok := isInSlots(p, &from.Slots, k, v)
 		if !ok || isDerived(k[0]) || deleted[n.bucket] {
 			return nil

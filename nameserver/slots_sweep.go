@@ -31,6 +31,8 @@ const (
 func (s *Server) sweepJob() worker.Job {
 	var swept time.Time // when the entries of the last moved slots were removed
 	sweep := func(ctx context.Context) (time.Duration, error) {
+		// st is nil if no slot has ever moved. st.entries has the slots whose entries are still to
+		// be removed, and st.links those whose part of the link index is.
 		st := s.slots.state.Load()
 		if st == nil {
 			return worker.Idle, nil
@@ -195,6 +197,7 @@ func (s *Server) sweepStep(tx *store.Tx, tag byte, at []byte, old *cluster.SlotS
 			return nil, err
 		}
 		if hasSlot && slots.Has(n.slot) {
+			// An embedded object is removed together with its version.
 			if id, ok := embeddedObject(tag, v); ok {
 				remove = append(remove, table.DataKey(id))
 			}

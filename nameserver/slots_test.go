@@ -500,6 +500,7 @@ func TestBalance(t *testing.T) {
 		if possible, err := s.balance(ctxb, 2*keys); err != nil || !possible {
 			t.Fatalf("server %d: %t, %v", i, possible, err)
 		}
+		// st.To is the server to which slots are being moved, or 0 if there is no move.
 		if st, _ := s.SlotStatus(ctxb); i == 1 && st.To != 0 {
 			t.Error("the smaller name server moves slots")
 		}
@@ -514,6 +515,7 @@ func TestBalance(t *testing.T) {
 			t.Fatalf("the move does not end: %+v, %v", st, err)
 		}
 	}
+	// Count the keys whose slots the second server has got.
 	here := v.sites[1].opts.Moves.Assigned()
 	moved := 0
 	for i := range keys {

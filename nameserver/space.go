@@ -121,6 +121,7 @@ func (l *garbageList) read(ctx context.Context, r reader) error {
 // addEntry adds the links of the objects that the collector will delete for one entry of the
 // garbage queue. It follows the same rules as expandDue.
 func (l *garbageList) addEntry(ctx context.Context, r reader, server cluster.ServiceID, g *table.Garbage) error {
+	// keep has the links that a completed object still uses. Only the case GarbageUpload fills it.
 	keep := map[cluster.Link]bool{}
 	add := func(link cluster.Link) {
 		if !keep[link] {

@@ -260,6 +260,7 @@ func checkContents(p *cluster.Part) error {
 		}
 		size += piece.Size
 	}
+	// A part with pieces must have no link of its own in p.Content.
 	n := len(p.Pieces)
 	validCount := n >= 2 && n <= cluster.MaxPieces
 	validSize := size == p.Size && size <= cluster.MaxPutBytes

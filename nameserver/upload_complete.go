@@ -186,6 +186,8 @@ func putTable(tx *store.Tx, bucket cluster.BucketID, e *cluster.Entry, parts []c
 // completedBy handles a repeated request, for an upload that has ended. It returns the current
 // version if that was created by the same request, otherwise fault.NoUpload.
 func (k *keyEditor) completedBy(r *cluster.CompleteUploadRequest) (e cluster.Entry, err error) {
+	// The part table of a completed upload has the upload's id. So the current version is the
+	// result of this request if its table has that id, and has the parts that the request lists.
 	cur := k.head.Entry
 	if cur == nil || cur.Table() != cluster.ObjectID(r.ID) || int(cur.PartCount()) != len(r.Parts) {
 		return e, noUpload(r.ID)

@@ -162,10 +162,12 @@ func (u *usageRow) decode(b []byte) error {
 		d.Fail()
 	}
 	u.changed = int64(d.Number())
-	// Each hour has its peak, and then its area in byte-hours.
+	// Read the statistics of the hour of the last change, and then of the hour before. Each hour
+	// has its peak of bytes, and then its area, which is its usage in byte-hours.
 	u.hour = hourUse{d.Number(), math.Float64frombits(d.U64())}
 	u.last = hourUse{d.Number(), math.Float64frombits(d.U64())}
-	// The classes must ascend, so next is the lowest class that may follow.
+	// The rest of the row has the counters of the storage classes. The classes must ascend, so next
+	// is the lowest class that may follow.
 	for next := 0; !d.Failed() && len(d.Rest()) > 0; {
 		class := int(d.U8())
 		if class < next {

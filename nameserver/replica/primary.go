@@ -219,6 +219,9 @@ func (m *Member) decide(term uint64) (won bool, err error) {
 			m.mu.Unlock()
 		}
 	}()
+	// Normally this member lacks none of the backup's changes, and ends the term in its own favour.
+	// The second argument of the method "end" names the intended winner: true for the name server
+	// to which the records belong, and false for its partner.
 	if missing == 0 {
 		return m.terms.end(term, m.isHome())
 	}
@@ -243,6 +246,8 @@ func (m *Member) decide(term uint64) (won bool, err error) {
 // does not take the batch, it ends the term. busy is held.
 func (m *Member) replicateLocked(b *batch) error {
 	m.mu.Lock()
+	// A primary may send at once if its backup has agreed to follow this process (m.confirmed), and
+	// if no attempt to end the term is unresolved (m.ending).
 	ready := m.state.role == primary && m.confirmed && !m.ending
 	m.mu.Unlock()
 	if !ready { // ask the backup first: it may have a change that is missing here
@@ -252,6 +257,7 @@ func (m *Member) replicateLocked(b *batch) error {
 	}
 	s := m.currentState()
 	if s.role == alone {
+		// There is no backup, but the partner may be receiving a new copy of the records.
 		m.replicateToCopyLocked(b)
 		return nil
 	}

@@ -39,6 +39,9 @@ func (m *Member) partnerIsSilent() bool {
 // backup does not answer, it only checks on the mount that the term goes on, and does not wait for
 // the term to end.
 func (m *Member) confirmRead(ctx context.Context) error {
+	// The mount can stand in for the backup only if it shows the files of other hosts at once
+	// (FreshNames), and if this member is a primary whose backup has agreed to follow it in this
+	// term.
 	m.mu.Lock()
 	s := m.state
 	mayAskMount := m.opts.FreshNames && s.role == primary && m.confirmed && !m.startingTerm

@@ -10,6 +10,7 @@ import (
 // Merge reads a full backup, and then the backups that continue it. It writes a full backup with
 // the state of the last one.
 func Merge(w io.Writer, chain []io.Reader) error {
+	// Each call of the function "all" returns the next merged entry, or a nil key at the end.
 	var all entries
 	var h Header
 	for i, r := range chain {

@@ -105,6 +105,7 @@ func DecodeSeal(b []byte) (Seal, error) {
 	if len(b) == 10 {
 		state := SealState(b[1])
 		isSeal := b[0] == formatSeal && state <= Unsealed
+		// Despite its name, formatHold is the format of the value for a closed bucket.
 		isClosed := b[0] == formatHold && state == Closed
 		if isSeal || isClosed {
 			return Seal{state, cluster.Epoch(binary.LittleEndian.Uint64(b[2:]))}, nil

@@ -233,6 +233,7 @@ func (d *Decoder) attrs(detail Detail) []cluster.Attribute {
 		if detail == DetailAll || cluster.IsListed(id) {
 			as = append(as, cluster.Attribute{ID: id, Value: d.bytes()})
 		} else {
+			// Skip the value, which is stored as a length followed by that many bytes.
 			d.take(d.uvarint())
 		}
 	}

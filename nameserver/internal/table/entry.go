@@ -244,10 +244,12 @@ func DecodeEntry(b []byte, key string, detail Detail) (e cluster.Entry, err erro
 	e.ETag = d.etag(r[entryFormOffset])
 	e.Checksum = d.checksum(detail)
 	if detail == DetailAll {
+		// Let all strings that are decoded from here on share one allocation.
 		d.intern()
 		e.Headers = d.headers()
 		e.UserMeta = d.headers()
 	} else {
+		// Skip two lists of the same form: the headers, and then the user metadata.
 		d.skipHeaders()
 		d.skipHeaders()
 	}
