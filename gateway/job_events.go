@@ -82,6 +82,7 @@ func (t eventTargets) Deliver(ctx context.Context, b *cluster.Bucket, list []clu
 		*event = notify.Change{Event: note.Event, Key: change.Key, Size: change.Size, ETag: change.ETag,
 			Time: change.Time, Sequencer: change.ID.String(), RequestID: note.RequestID, HostID: note.HostID,
 			Principal: note.Principal, Address: note.SourceIP, Done: note.Done}
+		// Only an event of replication has note.Copy, which describes the replication.
 		if copied := note.Copy; copied != nil {
 			event.Replication = &notify.Replication{Rule: copied.Rule, Bucket: copied.Bucket, Reason: copied.Reason,
 				Operation: "OBJECT_PUT", Requested: s3.FormatTime(change.Time)}

@@ -196,6 +196,8 @@ func (c *call) readReplica() (r fromReplica, err error) {
 // actions.
 func (f *conditions) replicationFor(a access.Action) (access.Action, bool) {
 	c := f.c
+	// Apart from those cases, the request must be that of a replica, and must not name its keys in
+	// the body, as DeleteObjects does.
 	if c.r.Header[s3.ReplicaHeader] == nil || c.op == nil || c.op.keysInBody ||
 		f.bucket.Versioning != cluster.VersioningEnabled || c.isOfMinIO() {
 		return access.Action{}, false
@@ -208,7 +210,7 @@ func (f *conditions) replicationFor(a access.Action) (access.Action, bool) {
 		// The request is a PutObjectTagging, which may change only a replica.
 		e := f.lookup()
 		// Allow the request for a missing version too, so that the sender learns that the version
-		// is gone.
+		// is gone. The lookup returns an entry without a key for such a version.
 		gone := f.versioned && e.Key == ""
 		return replicateObject, gone || replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)) == replication.Replica
 	case deleteKey.Name:

@@ -56,6 +56,8 @@ func (c *call) showAddresses(shown []s3.Grant, e *cluster.Entry) error {
 	if e != nil {
 		attrs = e.Attrs
 	}
+	// Find the grantees that were named by e-mail address, and keep those that the caller's account
+	// has named.
 	all, err := bucketconf.DecodeAddressees(attr(attrs, cluster.AttrAddressees))
 	if err != nil {
 		return err

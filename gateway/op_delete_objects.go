@@ -52,6 +52,7 @@ func (g *Gateway) deleteObjects(c *call) error {
 	}
 	err = c.keepAlive(func() error {
 		c.record.deleted = g.deleteAll(c, doc.Objects)
+		// Return the refusal by the bucket's rate limit, if there was one.
 		return c.limits.bucketErr
 	})
 	// If the rate limit of the bucket has refused all keys, fail the whole request, because clients

@@ -47,6 +47,8 @@ func (g *Gateway) lookupAndSend(c *call, p *page) error {
 		withData := c.r.Method == http.MethodGet // also fetch the bytes of an embedded object
 		e, data, err := content.Lookup(ctx, ns, &r, withData)
 		if err != nil {
+			// hideOwnMissing turns the error into AccessDenied if the caller may not list the
+			// bucket.
 			err = c.hideOwnMissing(missingKey(err, versioned))
 			if c.r.Method == http.MethodHead && errors.Is(err, s3.ErrNoSuchKey) {
 				// A reply to HEAD has no error document, so say in a header that no delete marker

@@ -40,7 +40,7 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 		return c.replyXML(result.Write)
 	}
 
-	// Fetch the page, and describe its uploads.
+	// Account for the memory of the page, fetch it, and describe its uploads.
 	if err := c.keepPage(r.Limit); err != nil {
 		return err
 	}

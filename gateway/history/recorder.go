@@ -389,8 +389,8 @@ func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Cont
 	return nil
 }
 
-// bucket records the usage and traffic of a bucket in its series, and adds them to the sums of its
-// owner. b has the id 0 if the bucket is deleted.
+// bucket records the usage and traffic of a bucket in its series. It also adds them to r.sum, the
+// totals of this pass for each user and for the volume. b has the id 0 if the bucket is deleted.
 func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.Usage, traffic bucketTraffic) error {
 	last := r.sum.last
 	end := size{used.Closing.Bytes, used.Closing.Objects} // the size at the end of the last hour
@@ -420,8 +420,9 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 		return err
 	}
 
-	// In the sums, subtract the old size from the old owner, and add the new size to the present
-	// owner.
+	// In r.sum, record the bucket's old size as a loss of its old owner, and its new size as a
+	// growth of its present owner. Also give the owner traffic.unowned, the traffic whose records
+	// name no owner, because gateways of release 0.5.0 wrote them.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {

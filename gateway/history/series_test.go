@@ -156,6 +156,7 @@ func TestFullAt(t *testing.T) {
 		}
 		full, perDay, found := s.FullAt(now, 2400)
 		days := int(full.Sub(now).Hours()+12) / 24 // rounded to the nearest day
+		// The tests that expect an estimate all grow by about 240 bytes a day.
 		isRight := days == tc.days && perDay >= 230 && perDay <= 250
 		if found != (tc.days > 0) || (found && !isRight) {
 			t.Errorf("%s: %v, %d days, %d bytes a day", tc.name, found, days, perDay)

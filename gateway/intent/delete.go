@@ -42,6 +42,8 @@ func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool
 		}
 		limited, cancel := context.WithTimeout(ctx, AttemptTimeout)
 		unknown, err := j.attempt(ctx, limited, b, force)
+		// Only a request that may wait gets another attempt, and only if the time of this attempt,
+		// not that of the request, has run out.
 		timedOut := request != nil && limited.Err() != nil && ctx.Err() == nil
 		cancel()
 

@@ -77,6 +77,8 @@ func newReport(source *cluster.Bucket, c *Configuration, from Lister, to Writer)
 	if p := c.Destination.Prefix; p != "" {
 		r.folder = strings.TrimSuffix(p, "/") + "/" + r.folder
 	}
+	// Leave out the optional columns that c does not ask for. Leave out the columns about versions
+	// too, unless the inventory lists all versions.
 	for _, f := range columns {
 		if f.optional && !slices.Contains(c.Fields, f.name) {
 			continue

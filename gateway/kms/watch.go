@@ -178,6 +178,7 @@ func (w *Watch) check(ctx context.Context) finding {
 	w.mu.Lock()
 	name := w.key
 	w.mu.Unlock()
+	// f.next is the time until the next check.
 	f := finding{state: Works, next: checkEvery}
 	// Renew the token first, so that it stays valid even while the transit engine is unavailable.
 	if v, ok := w.service.(Vault); ok {

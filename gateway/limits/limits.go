@@ -104,6 +104,7 @@ func (l *Limits) IsZero() bool { return *l == Limits{} }
 
 // Check returns fault.Invalid for impossible values.
 func (l *Limits) Check() error {
+	// Use empty defaults, so that each limit that is not set counts as 0.
 	v := l.Values(&Limits{})
 	if v.Bytes < 0 || v.Objects < 0 || v.In < 0 || v.Out < 0 {
 		return fault.New(fault.Invalid, "a quota or bandwidth is below 0; 0 means that there is no limit")

@@ -123,8 +123,9 @@ func (b *Body) Read(p []byte) (int, error) {
 		b.Excuse()
 	}
 
-	// Keep the read small if the bandwidth is limited, or if a large read would hide the progress
-	// of a slow client.
+	// Keep the read small if b.Paces has limits on the bandwidth. Do the same for a chunked body:
+	// net/http returns from its read only when the buffer is full or a chunk ends, which would hide
+	// the progress of a slow client.
 	if len(b.Paces) > 0 {
 		p = p[:min(len(p), b.Paces.Piece())]
 	}
@@ -134,6 +135,7 @@ func (b *Body) Read(p []byte) (int, error) {
 	begin := Elapsed()
 	n, err := b.ReadCloser.Read(p)
 	b.Waited += Elapsed() - begin
+	// b.Guard may abort the transfer. In that case, drop the bytes that were just read.
 	if b.Guard != nil {
 		if refused := b.Guard.Check(); refused != nil {
 			n = 0

@@ -110,13 +110,16 @@ func (cs *connections) noteState(c net.Conn, state http.ConnState) {
 			tracked.accepted = time.Now()
 		}
 		cs.all[c] = tracked
-		// Until its first request, a connection is counted under the zero address.
+		// cs.from counts the connections of each client address. Until its first request, a
+		// connection is counted under the zero address, and is in cs.waiting, the list of idle
+		// connections.
 		cs.from[tracked.from]++
 		tracked.waiting = cs.waiting.PushBack(tracked)
 		if cs.tooMany() {
 			cs.closeOne()
 		}
 	case http.StateIdle:
+		// Record that the next bytes of the connection begin a new request.
 		beginHead(c)
 		tracked := cs.all[c]
 		// net/http answers "OPTIONS *" without calling the handler. Then cs.begin has not removed

@@ -50,6 +50,7 @@ type Unsized struct {
 func (s *Store) StreamUnsized(ctx context.Context, to Target, f Unsized) (Stored, error) {
 	endHashing := s.HashApart(f.Body, f.Likely)
 	defer endHashing()
+	// Even after an error, go on to the end of this function, which frees the stored segments.
 	segments, err := s.storeSegments(ctx, to, f)
 	size := f.Body.Size()
 	if err == nil {
@@ -81,7 +82,9 @@ func (s *Store) storeSegments(ctx context.Context, to Target, f Unsized) ([]segm
 	body := f.Body
 	file := body.Extend(f.File)
 	for {
-		// Guess the size of the next segment.
+		// Guess the size of the next segment. Fill the file's read buffer to see what lies ahead:
+		// f.File.Size is the size of that buffer. "before" is the number of bytes that are stored
+		// already.
 		ahead, err := f.File.Peek(f.File.Size())
 		before := body.Size()
 		size := int64(len(ahead))
@@ -100,6 +103,7 @@ func (s *Store) storeSegments(ctx context.Context, to Target, f Unsized) ([]segm
 			// Let the segments grow quickly, so that a large file needs few of them.
 			size = min(8*max(before, size), maxSegmentBytes)
 		}
+		// Check that the file may have at least the bytes that were seen so far.
 		const exact = false
 		if err := f.Admit(before+int64(len(ahead)), exact); err != nil {
 			return segments, err

@@ -315,6 +315,7 @@ func (r *Request) Left() bool {
 // request gives up its permit. unavailable says whether the request has failed with 503. left says
 // whether its client has left.
 func (r *Request) Finish(unavailable, left bool) {
+	// Only a request in the state "troubled" has had a call that asked to wait.
 	if r.state.Swap(ended) != troubled {
 		return
 	}

@@ -191,6 +191,7 @@ func (k *Keyring) Open(
 	case customer != nil:
 		return nil, errNoKeyNeeded
 	case r.NoContent:
+		// The reply has no content of the object, so the key need not be decrypted.
 		return found, nil
 	case found.Method == sse.KMS:
 		outer, err = k.openByKMS(ctx, r, &found.KMS)

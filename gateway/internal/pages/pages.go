@@ -42,6 +42,7 @@ func Wanted(accept []string) bool {
 	xml := -1.0
 	wildcard := 0.0
 	for _, line := range accept {
+		// Java's HttpURLConnection names text/html by default, although it is no browser.
 		if strings.HasPrefix(line, javaAccept) {
 			return false
 		}
@@ -58,6 +59,7 @@ func Wanted(accept []string) bool {
 			}
 		}
 	}
+	// Without an XML type in the header, XML has the quality of the wildcards.
 	if xml < 0 {
 		xml = wildcard
 	}

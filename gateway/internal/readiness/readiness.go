@@ -124,6 +124,7 @@ func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 		ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 		k = &check{ctx: ctx}
 		c.last = k
+		// c.unsureSince is when the first check after the last successful one began.
 		if c.unsureSince.IsZero() {
 			c.unsureSince = time.Now()
 		}

@@ -127,7 +127,8 @@ func (q *quotas) use(of Subject, now time.Time) *quotaUse {
 
 // evictLocked makes room in the cache. It never evicts an entry with running requests.
 func (q *quotas) evictLocked(now time.Time) {
-	// First evict all entries that were not refreshed lately.
+	// First evict all entries that were not refreshed lately. u.running has the bytes and objects
+	// of the entry's running requests, so it is zero if there are none.
 	for of, u := range q.m {
 		if u.running == (limits.Quota{}) && now.Sub(u.at) > usageTTL {
 			delete(q.m, of)

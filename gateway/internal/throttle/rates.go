@@ -159,7 +159,8 @@ func (r *rates) ask(ctx context.Context, of rateOf, s *share, rate, n float64) {
 		return
 	}
 
-	// Drop what has expired. Unused tokens expire after rateKept, and a debt after debtKept.
+	// Drop what has expired since the last refill, at s.at. s.left is the number of unused tokens,
+	// or a debt if it is negative. Unused tokens expire after rateKept, and a debt after debtKept.
 	since := now.Sub(s.at)
 	switch {
 	case since >= debtKept:
@@ -201,6 +202,7 @@ func (r *rates) ask(ctx context.Context, of rateOf, s *share, rate, n float64) {
 	}
 	answered := !serverDown && err == nil
 	if answered {
+		// Update the moving average of the tokens that the name server grants each second.
 		s.got += (grant.Got/seconds - s.got) * weight
 	} else {
 		grant = ownGrant(&claim, max(s.got, rate/10), since)
