@@ -77,6 +77,8 @@ func TestDocumentBombs(t *testing.T) {
 	kinds := 0 // counts the operations that take an XML document
 	for i := range samples {
 		sm := &samples[i]
+		// The samples that set an ACL get a document here. Skip all other samples that have no XML
+		// body.
 		switch {
 		case sm.op == "PutBucketAcl" || sm.op == "PutObjectAcl":
 			sm.body = aclXML(s.alice.ID.String())
@@ -99,6 +101,7 @@ func TestDocumentBombs(t *testing.T) {
 	policy := &sample{op: "PutBucketPolicy", method: "PUT", target: "/ruled?policy"}
 	good := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::ruled/x"}]}`
+	// good[1:] is the valid policy without its opening brace.
 	for name, body := range map[string]string{
 		"20 KB":            `{"Id":"` + strings.Repeat("a", 20<<10) + `",` + good[1:],
 		"128 KB of space":  good[:1] + strings.Repeat(" ", 128<<10) + good[1:],

@@ -282,7 +282,10 @@ func TestMigrateRanges(t *testing.T) {
 	random.etag = strings.Repeat("0a", 16) + "-2"
 	crc := base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(single.body)))
 	single.header.Set("X-Amz-Checksum-Crc32", crc)
+	// noParts makes the source ignore the parameter partNumber. Like each quirk, it returns true
+	// only if it has answered the request itself.
 	noParts := func(_ http.ResponseWriter, r *http.Request) bool { return without(r, "partNumber") }
+	// "spoiled" is set when the source has sent its one damaged range.
 	var spoiled atomic.Bool
 
 	to := newSite(t, 1, 1)
@@ -296,6 +299,8 @@ func TestMigrateRanges(t *testing.T) {
 		to.gateway.ServeHTTP(w, r)
 	}))
 	t.Cleanup(narrow.Close)
+	// In each case, the migration's findings must contain the text in the field "finding". If that
+	// text is empty, there must be no findings.
 	for _, tc := range []struct {
 		name    string
 		object  *foreignObject

@@ -205,6 +205,7 @@ func TestMigrate(t *testing.T) {
 	again.ReadBack = true
 	r, err := again.Run(t.Context())
 	problems := r.Different + r.Failed + r.Newer + r.Findings
+	// The first run has copied about half of the versions. 900 leaves room for repeated work.
 	resumed := r.Copied > 0 && r.Copied <= 900
 	if err != nil || problems > 0 || r.Versions != 1108 || !resumed {
 		t.Errorf("the second run: %+v, %v, %v", r, err, findings)

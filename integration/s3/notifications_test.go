@@ -37,6 +37,7 @@ func TestWebhook(t *testing.T) {
 		}
 		// The test event is the document itself. All other events are in its Records.
 		for _, e := range append(doc.Records, doc.event) {
+			// Skip an event without a name, such as the document around the Records.
 			if e.Event+e.EventName != "" {
 				got <- e
 			}

@@ -186,6 +186,7 @@ func TestRandomRequests(t *testing.T) {
 		a := g.next()
 		// Alice signs three requests in five, bob signs one, and one is anonymous.
 		who := pick(g, []*account.User{&s.alice, &s.alice, &s.alice, &s.bob, nil})
+		// w is one of the ways to sign a request.
 		w := pick(g, ways)
 		req := s.request(a)
 		if who != nil {
@@ -268,7 +269,8 @@ func wellFormed(method string, got answer) string {
 		return "an error without a document"
 	}
 
-	// A body that claims to be XML must parse to its end.
+	// A body that claims to be XML must parse to its end. Remove its numeric character references
+	// first, because listings use them for control characters, which XML forbids.
 	if got.header.Get("Content-Type") == "application/xml" && strings.HasPrefix(got.body, "<?xml") {
 		dec := xml.NewDecoder(strings.NewReader(controlReference.ReplaceAllString(got.body, "")))
 		for {

@@ -182,10 +182,12 @@ func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) m
 		case e.Action == "output" && strings.HasPrefix(e.Output, "    "):
 			printed[name] += e.Output
 		case e.Test == "TestRelease":
+			// "ended" records that the whole test has reported its result.
 			ended = ended || e.Action == "pass" || e.Action == "fail"
 		case e.Action == "pass":
 			passed++
 		case e.Action == "skip":
+			// The runner skips a case that is the same in the following release.
 			unchanged++
 			failures[name] = next.failures[name]
 		case e.Action == "fail":

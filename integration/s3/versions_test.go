@@ -173,8 +173,10 @@ func TestListObjectVersions(t *testing.T) {
 	s.versioning("box", "Enabled")
 	write("b/1", version)
 
-	// Build the expected lines. The variable want has those of a listing without a delimiter, and
-	// grouped has those of one with the delimiter "/".
+	// Build the expected lines. A line has the kind (V for a version, D for a delete marker), the
+	// key, the id, and whether the version is the latest. A common prefix has the kind P. The
+	// variable want has the lines of a listing without a delimiter, and grouped has those of one
+	// with the delimiter "/".
 	var want, grouped []string
 	slices.Sort(keys)
 	prefixes := map[string]bool{}

@@ -69,6 +69,7 @@ func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request
 		link, _, err := signer.PresignHTTP(s.t.Context(), credentials(who), req, "UNSIGNED-PAYLOAD", "s3", "us-east-1",
 			at)
 		must.Succeed(s.t, err)
+		// The query of the presigned URL has the signature, so give that query to the request.
 		_, req.URL.RawQuery, _ = strings.Cut(link, "?")
 	default:
 		// A request can bring its own value for the body's hash, such as that of a streaming

@@ -156,6 +156,8 @@ func (h *history) check() (bad []string, unchecked int) {
 					at = noReply
 					counts = true
 				}
+				// Leave out what has had no effect: a void operation, a get, or a write that nobody
+				// has seen.
 				if o.void || o.kind == opGet || !counts {
 					continue
 				}

@@ -199,6 +199,7 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 				if err == nil {
 					t.Errorf("a create of %d bytes was acknowledged before its write", size)
 				}
+				// s.gone lists the objects that must not exist after the takeover.
 				s.gone = append(s.gone, id)
 			}
 		}
@@ -272,6 +273,7 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 				second := s.mustStart(2, s.mount)
 				s.verify(second, "after the takeover")
 				s.fill(second)
+				// Let the delayed operations take effect. "land" has the result of each.
 				land := stuck.Release()
 				for _, err := range land {
 					if err != nil && !errors.Is(err, fault.Exists) {

@@ -115,6 +115,9 @@ func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 // settle replaces the configurations by all their continuations in which open[i] has happened. It
 // returns false if there are too many to try.
 func (l *linearizable) settle(i int) (ok bool) {
+	// "work" is the queue of configurations to continue, and "kept" collects those in which open[i]
+	// has happened. "reached" has, for each state and set of operations done, the sets of
+	// unanswered writes with which the search has got there.
 	var kept, work []config
 	reached := make(map[searchKey][]uint64)
 	// push queues a configuration, unless an equal one was reached with fewer unanswered writes.
@@ -138,6 +141,7 @@ func (l *linearizable) settle(i int) (ok bool) {
 			if tried > maxConfigs {
 				return false
 			}
+			// First let all running reads happen that fit the state.
 			c := l.read(work[n])
 			if hasBit(c.done, i) {
 				kept = append(kept, c)

@@ -77,7 +77,8 @@ func (n *network) dialer(p *process) rpc.Dialer {
 		if l == nil {
 			return nil, syscall.ECONNREFUSED
 		}
-		// Wait for the trip to the listener, and for the end of any partition.
+		// Wait for the trip to the listener, and for the end of any partition. n.w.hop returns the
+		// time of the trip, and n.delay the time for which a partition still lasts.
 		for {
 			select {
 			case <-time.After(max(n.delay(p, l.p), n.w.hop(p, l.p))):

@@ -41,6 +41,7 @@ func (w *world) changeRecords(until time.Time) {
 		before := h.highest[name]
 		h.mu.Unlock()
 		ctx, cancel := context.WithTimeout(d.p.ctx, 20*unit)
+		// The last argument says whether to change the record.
 		epoch, changed, err := countOne(ctx, d.topo, name, w.chance(0.5))
 		cancel()
 		if err != nil {
@@ -54,6 +55,7 @@ func (w *world) changeRecords(until time.Time) {
 			h.made[name] = make(map[cluster.Epoch]bool)
 		}
 		wentBack := epoch < before
+		// h.made has the epochs that acknowledged changes have produced.
 		isKnownEpoch := epoch == before || h.made[name][epoch]
 		lostChange := changed && isKnownEpoch
 		if wentBack || lostChange {

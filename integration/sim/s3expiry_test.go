@@ -43,6 +43,7 @@ func (c *s3client) expireLater(key, put int, id int64) {
 func (h *s3history) mayExpire(key, put int, id int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	// "put" is the write's index in h.ops, and "written" is the time at which the write returned.
 	written := h.ops[put].ret
 	// Look for a successful write or delete of the key that began after the put had returned.
 	for i := range h.ops[put:] {

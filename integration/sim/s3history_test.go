@@ -341,6 +341,8 @@ func (h *s3history) check() (bad []string, unchecked int) {
 			continue
 		}
 		byKey[o.key] = append(byKey[o.key], o)
+		// o.out is the number of the write that an operation has seen, or 0 for none. Only for the
+		// kind s3Seen is it the number of a content instead.
 		sawWrite := o.out != 0 && o.kind != s3Seen && o.ret != noReply
 		if !sawWrite {
 			continue

@@ -26,13 +26,14 @@ const claimSuffix = ".claim"
 // damaged.
 func (p *process) stopBeforeRoot() {
 	w := p.w
+	// Only runs with the hint hintThaws have this fault, in half of a serving owner's checkpoints.
 	if w.hint != hintThaws || !w.faulty() || !p.serving.Load() || !w.chance(0.5) {
 		return
 	}
 	w.logf("%v stops before its root", p)
 	p.freeze(time.Until(w.end()))
 	w.spawn(func() {
-		// Wait until a successor serves.
+		// Wait until a successor serves. p.s.newest is the last generation that has served.
 		for p.s.newest.Load() <= p.gen.Load() && w.faulty() && !p.isDead() && w.sleep(unit/10) {
 		}
 		w.sleep(w.duration(unit / 2))

@@ -56,6 +56,7 @@ func (r *replica) survives(backup period) bool {
 func (u *run) checkReplicas(t *testing.T) (missing []error) {
 	t.Helper()
 	for _, b := range []*bucket{mirrored, archived} {
+		// b.copies is the name of the bucket to which b is replicated.
 		l := u.list(t, u.destination(b), b.copies)
 		var wrong []error
 
@@ -63,6 +64,8 @@ func (u *run) checkReplicas(t *testing.T) (missing []error) {
 		copies := map[serial]object{}
 		for name, e := range l {
 			for _, v := range e.Versions {
+				// Report a version that cannot be read only once. u.forgotten has the version ids
+				// that were reported.
 				if err := untilAnswered(t.Context(), func() error {
 					o, err := get(t.Context(), u.destination(b), b.copies, name, v.VersionId, noCipher)
 					if err == nil {
@@ -76,7 +79,8 @@ func (u *run) checkReplicas(t *testing.T) (missing []error) {
 			}
 		}
 
-		// Compare each expected replica with what has arrived.
+		// Compare each expected replica with what has arrived. Remove a wrong replica from the
+		// client's list, so that it is reported only once.
 		for _, c := range u.clients {
 			c.replicas = slices.DeleteFunc(c.replicas, func(r *replica) bool {
 				if r.key.bucket != b {

@@ -27,7 +27,8 @@ func (c *client) chooseWrite(ctx context.Context, k *key, s state) change {
 	hasUpload := s.upload != nil
 	isDraft := k.bucket == c.drafts // Drafts get nothing but multipart uploads.
 
-	// The first case that fits the state wins. A PUT fits every state.
+	// n is a random number below 20, and each bound on n sets how likely a write is. The first case
+	// that fits n and the state wins. A PUT fits every state.
 	switch n := c.r.IntN(20); {
 	case isDraft && hasUpload, n < 14 && hasUpload:
 		return c.continueUpload(ctx, k, s)

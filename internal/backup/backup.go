@@ -105,6 +105,8 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (Report, error) {
 // repository's lock, makes a snapshot and prunes.
 func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err error) {
 	r := &run{Backup: b, pace: newPacer(b.Rate), volumes: map[cluster.ServiceID]*volume{}}
+	// At the end, close the volumes. Close the repository only if the next Run cannot reuse it
+	// after the error.
 	defer func() {
 		for _, v := range r.volumes {
 			if closing := v.close(ctx); err == nil {
@@ -133,13 +135,15 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 	}
 	defer lock.Release(ctx)
 
-	// Open or create the repository, and record in the store that it is in use.
+	// Refuse a repository that lies in the store itself. Then create the repository unless it
+	// exists.
 	if err := r.checkElsewhere(ctx, lock); err != nil {
 		return Report{}, err
 	}
 	if err := b.create(ctx, lock); err != nil {
 		return Report{}, err
 	}
+	// If keepSince is zero, DefaultKeep may limit how long snapshots stay.
 	keepSince, err = b.limit(keepSince)
 	if err != nil {
 		return Report{}, err
@@ -165,17 +169,21 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 	r.bar = progress.Start(b.Terminal, "backing up", progress.Bytes)
 	defer r.bar.Finish()
 	b.repo.Pace = r.pace.wait
+	// Tell the repository how to decide whether a doubtful blob is wrong.
 	setJudge(b.repo)
+	// The repository's byte counters include earlier backups, so the report gets their growth.
 	read, written := b.repo.Traffic()
 	err = r.saveAndPrune(ctx, keepSince, func() error { return r.begin(writes, lock) })
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	r.publishCatalog(ctx)
+	// b.repo.Local has the repository's tables on this host, such as its index.
 	if warning := b.repo.Local.Warning(); warning != nil && err == nil {
 		r.note("%v", warning)
 	}
 	readNow, writtenNow := b.repo.Traffic()
+	// The bytes read are those from the store plus those from the repository.
 	r.report.Read = r.read.Load() + readNow - read
 	r.report.Written = writtenNow - written
 	return r.report, err

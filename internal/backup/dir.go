@@ -78,10 +78,14 @@ func (b *Backup) checkDir(dir string, empty bool) error {
 // creates only the last element of the path, and nothing in a directory that looks like an unused
 // mount point.
 func (b *Backup) makeDir(dir string, say, warn func(string)) error {
+	// Refuse a directory inside the store, or on a file system that seems not to be mounted.
+	// "empty" says that the directory has no repository.
 	const empty = true
 	if err := b.checkDir(dir, empty); err != nil {
 		return err
 	}
+	// If this host remembers backups in the directory, only the operator may decide to begin afresh
+	// there.
 	known, err := daemon.KnowsBackupDir(b.Env.Config, dir)
 	if err != nil {
 		return err

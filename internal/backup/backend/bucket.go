@@ -313,6 +313,7 @@ func (b *bucket) explain(err error) error {
 	switch kind := fault.KindOf(err); {
 	case errors.Is(err, errTooShort), s3client.HasCode(err, "InvalidRange", s3.ErrContentLost.Code),
 		s3client.HasStatus(err, http.StatusRequestedRangeNotSatisfiable):
+		// The file is shorter than it should be, or the server has lost its contents.
 		return fault.Wrap(fault.Corrupt, err, "a file of the backups in %s is damaged", b)
 	case kind == fault.Invalid, kind == fault.NotSupported:
 		return err
@@ -333,6 +334,7 @@ func (b *bucket) explain(err error) error {
 		// The cause is temporary, or the bytes were damaged on their way.
 		return fault.Tag(fault.Wrap(fault.Unavailable, err, "%s fails", b), ErrUnreachable)
 	case cause != s3client.Other:
+		// The cause is known, such as a wrong region or clock, so advice on the keys would mislead.
 		return fault.Wrap(fault.Denied, err, "%s refuses the request", b)
 	}
 	return fault.Wrap(fault.Denied, b.profile.Explain(err), "%s refuses the request; check the keys, their rights "+
