@@ -248,10 +248,12 @@ func (g *xmlGuard) schemaOf(t xml.StartElement, line int) (e *element, err error
 		return nil, nil
 	default:
 		e, err = parent.schema.enter(name, line, &parent.seen)
+		// enter returns nil and no error for an unknown child that the parent ignores.
 		if e == nil {
 			return nil, err
 		}
 	}
+	// Attributes that concern XML itself, such as xmlns, are allowed on every element.
 	for _, a := range t.Attr {
 		if !e.attributes && !aboutXML(a.Name) {
 			return nil, malformedAt(line, "%s has the attribute %s, but takes none", e.name, shortened(a.Name.Local))

@@ -270,7 +270,8 @@ func (f *Form) partHeader() (name string, err error) {
 		}
 		name = strings.ToLower(params["name"])
 		path := params["filename"]
-		// Each part overwrites FileName. The file is the last part that is read, so its name stays.
+		// Keep only the last element of the path. Each part overwrites FileName, but the file is
+		// the last part that is read, so its name stays.
 		f.FileName = path[strings.LastIndexAny(path, `/\`)+1:]
 	}
 	if name == "" {

@@ -37,7 +37,9 @@ func CheckMinIOBucketName(s string) error {
 	if len(s) < 3 || len(s) > 63 || looksLikeIPv4(s) {
 		return ErrInvalidBucketName
 	}
-	atPartStart := true // the next byte is the first one of the name, or follows a period
+	// Periods divide the name into parts. Each part must begin and end with a lower-case letter or
+	// a digit.
+	atPartStart := true
 	for i := range len(s) {
 		isLast := i+1 == len(s)
 		switch c := s[i]; {

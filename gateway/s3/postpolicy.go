@@ -283,6 +283,7 @@ func (p *PostPolicy) Check(fields []FormField, now time.Time) error {
 	// Each field of the form must be covered by a condition, or be one of the exceptions.
 	for i := range fields {
 		switch name := fields[i].Name; name {
+		// These fields carry the policy and its signature, and need no condition.
 		case "signature", "x-amz-signature", "awsaccesskeyid", "policy":
 		default:
 			if !named[name] && !strings.HasPrefix(name, "x-ignore-") && !checksumField(name) {

@@ -78,6 +78,8 @@ func xmlText(r io.Reader) (io.Reader, error) {
 	lines := strings.Repeat("\n", strings.Count(declaration, "\n"))
 	_, _ = in.Discard(len(declaration)) // cannot fail: Peek has buffered the bytes
 	text := io.MultiReader(strings.NewReader(lines), in)
+	// Convert the text only if the declaration names a character set that is not Unicode or ASCII,
+	// and the first bytes have not shown the encoding.
 	if isUnicode || slices.Contains(unicodeNames, charset) {
 		return text, nil
 	}

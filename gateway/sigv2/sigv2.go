@@ -142,6 +142,7 @@ func Verify(r *http.Request, now time.Time, bucket string, lookup s3.Lookup) (*s
 	}
 	text := q.stringToSign(r, amz, bucket, r.URL.EscapedPath())
 	ok := q.matches(text, cred.Secret) || q.matchesOtherSpelling(r, amz, bucket, cred.Secret)
+	// Report an unknown access key only here, after the work of the comparison.
 	if keyErr != nil {
 		return nil, q.explain(keyErr, text)
 	}

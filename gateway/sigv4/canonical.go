@@ -172,6 +172,7 @@ func (c *scratch) canonical(r *http.Request, a *authorization, s spelling) {
 	b = c.appendQuery(b, s)
 	b = append(b, '\n')
 	signed := a.signed
+	// Some clients sign the list of headers sorted and in lower case, but send it in another form.
 	if s.regular {
 		signed = regularNames(signed)
 	}
@@ -241,6 +242,8 @@ func (c *scratch) appendHeader(b []byte, r *http.Request, name string, s spellin
 			return strconv.AppendInt(b, r.ContentLength, 10)
 		}
 	case "accept-encoding":
+		// Proxies replace this header, so s may name the value that the client is assumed to have
+		// signed.
 		if s.encoding != encodingAsSent {
 			return append(b, encodings[s.encoding]...)
 		}
@@ -252,7 +255,8 @@ func (c *scratch) appendHeader(b []byte, r *http.Request, name string, s spellin
 		if v, ok := c.hoisted(name); ok && presigned {
 			return appendTrimmed(b, v)
 		}
-		// A proxy may have removed Expect or Transfer-Encoding. Each has only one possible value.
+		// s.consumed assumes that a proxy has removed Expect or Transfer-Encoding. Each of these
+		// headers has only one possible value.
 		if s.consumed {
 			return append(b, consumedHeaders[name]...)
 		}

@@ -78,6 +78,7 @@ func (v *Verifier) VerifyForm(ctx context.Context, form *s3.Form, now time.Time,
 	key := signingKey(cred.Secret, date, region, serviceS3)
 	hmacSHA256(&sum, key[:], []byte(form.Get("policy")))
 	matches := subtle.ConstantTimeCompare(sum[:], given) == 1
+	// Report an unknown access key only here, after the work of the comparison.
 	if keyErr != nil {
 		return nil, keyErr
 	}

@@ -122,11 +122,15 @@ func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, serv
 	usual := spelling{host: r.Host, payload: payload}
 	signed, ok := c.findSpelling(r, &a, key, usual)
 	switch {
-	case !ok && a.suspect != nil: // an irregular header is the likely cause; see a.suspect
+	// The request has an irregularity that is tolerated only with a right signature, such as an
+	// unsorted list of signed headers. Report the irregularity as the likely cause.
+	case !ok && a.suspect != nil:
 		return nil, a.suspect
+	// The access key is unknown.
 	case keyErr != nil:
 		return nil, c.explain(keyErr, r, &a, usual)
 	case !ok:
+		// A Mismatch keeps the request and its key, so that the caller can look for the cause.
 		return nil, &Mismatch{c.explain(s3.ErrSignatureDoesNotMatch, r, &a, usual), r, a, key, usual}
 	}
 

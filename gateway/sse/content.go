@@ -222,6 +222,8 @@ func (d *decrypter) Write(p []byte) (int, error) {
 	buf := buffers.Get().(*[contentBytes]byte)
 	defer buffers.Put(buf)
 	for rest := p; len(rest) > 0; {
+		// d.next is the number of the next chunk. A stored chunk consists of the salt, the
+		// encrypted content and the tag.
 		size := saltBytes + d.c.lengthOf(d.next) + tagBytes
 		// d.left is the number of bytes that the range still needs. A chunk without content lies
 		// beyond the end of the object.
@@ -247,6 +249,7 @@ func (d *decrypter) Write(p []byte) (int, error) {
 		} else {
 			chunk, rest = rest[:size], rest[size:]
 		}
+		// Decrypt the chunk, and write those of its bytes that lie within the requested range.
 		if err := d.open(buf[:0], chunk); err != nil {
 			return 0, err
 		}

@@ -183,12 +183,14 @@ var errEnvelope = fault.New(fault.Corrupt, "sse: how an object is encrypted is m
 
 // DecodeEnvelope decodes the value of cluster.AttrSSE. It returns fault.Corrupt for other bytes.
 func DecodeEnvelope(b []byte) (*Envelope, error) {
+	// Refuse an envelope that a newer ostor has written. movedVersion is the highest known version.
 	if err := fault.CheckValue("sse: the envelope of the object", b, movedVersion); err != nil {
 		return nil, err
 	}
 
-	// The version and the method come first, and the encrypted key last. The fields between them
-	// depend on the method.
+	// If a restore has moved the object, the encoding begins with the object's former name, which
+	// is cut off here. The rest has one byte each for the version and the method, then fields that
+	// depend on the method, and last the encrypted key.
 	sealedFor, b := cutSealedFor(b)
 	if len(b) < 2+SealedKeyBytes || b[0] != envelopeVersion {
 		return nil, errEnvelope
@@ -197,7 +199,9 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 	fields := b[2 : len(b)-SealedKeyBytes]
 	copy(e.sealed[:], b[len(b)-SealedKeyBytes:])
 	switch e.Method {
+	// SSE-C has no fields.
 	case Customer:
+	// The only field of SSE-S3 is the id of the cluster key.
 	case Managed:
 		if len(fields) != len(e.Outer) {
 			return nil, errEnvelope
@@ -232,6 +236,7 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 	default:
 		return nil, errEnvelope
 	}
+	// The case of the method must have consumed all bytes of the fields.
 	if len(fields) > 0 {
 		return nil, errEnvelope
 	}

@@ -204,7 +204,8 @@ func TestEnvelope(t *testing.T) {
 		}
 
 		for name, open := range map[string]func() (Key, bool){
-			// text is seeded by its size, so the first 32 bytes of text(33) differ from outer.
+			// The function "text" seeds its bytes with the size, so the first 32 bytes of text(33)
+			// differ from the outer key.
 			"another outer key": func() (Key, bool) { return read.Open(text(33)[:32], at) },
 			"another bucket":    func() (Key, bool) { return read.Open(outer, ObjectRef{8, at.Key}) },
 			"another object":    func() (Key, bool) { return read.Open(outer, ObjectRef{at.Bucket, "a/c"}) },

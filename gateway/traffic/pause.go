@@ -26,8 +26,9 @@ func (l *Log) pause() {
 	}
 }
 
-// resume continues a paused log of the present period, and reports whether there was one. It also
-// sets l.crowded if the period has many files.
+// resume continues a paused log of the present period, and reports whether there was one. A gateway
+// that stops can pause its log by creating an empty marker file with the extension ".paused".
+// resume also sets l.crowded if the period has many files.
 func (l *Log) resume(now time.Time) bool {
 	files, _ := list(l.o.FS, l.dir()) // after an error, a new log begins
 	running := 0                      // the files of periods that are not over
@@ -63,6 +64,7 @@ func (l *Log) resume(now time.Time) bool {
 		l.total = map[Key]Counts{}
 		// Let Close pause the log again, so that the next gateway continues the same file.
 		l.crowded = true
+		// Start the totals of the period with the counts that the log has already.
 		decode(b, l.total)
 		return true
 	}

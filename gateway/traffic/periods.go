@@ -235,13 +235,14 @@ func (s Periods) Delete(name string) error {
 	if err != nil {
 		return err
 	}
-	// The period still grows if its time is not over, and it has a log but no sums yet.
+	// The period still grows if its time is not over, and it has a .log file but no .sum file yet.
 	if !p.Over && !exists(s.FS, p.file()+".sum") && exists(s.FS, p.file()+".log") {
 		return fault.New(fault.Denied, "%s still grows: delete it after %s", name,
 			p.Start.Add(p.Length+overAfter).Format(time.RFC3339))
 	}
 	found := false
-	// Rename the sums last, so that they replace the log if both files exist.
+	// Both files get the same new name. Rename the .sum file last, so that its totals replace the
+	// log if both files exist.
 	for _, extension := range []string{".log", ".sum"} {
 		switch err := s.FS.Rename(p.file()+extension, p.file()+deleted); {
 		case err == nil:
@@ -270,6 +271,7 @@ func removeOld(fsys fsbackend.FS, self string, now time.Time, keep time.Duration
 		if err != nil {
 			return
 		}
+		// Remove the empty directory of another gateway.
 		if len(files) == 0 && gateway != self {
 			_ = fsys.Remove(path.Join(Dir, gateway))
 		}

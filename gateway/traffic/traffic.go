@@ -330,6 +330,8 @@ func (l *Log) beginPeriod() error {
 	if err := l.makeDir(); err != nil {
 		return err
 	}
+	// "now" is normally the time at which the unwritten requests were counted, and not the time of
+	// the clock.
 	now := l.bookedAt().UTC()
 	if l.resume(now) {
 		return nil
@@ -357,6 +359,8 @@ func (l *Log) beginPeriod() error {
 			return err
 		}
 	}
+	// Make the new file durable. If that fails, forget the period, so that the next write begins
+	// another.
 	if err := l.o.FS.SyncDir(l.dir()); err != nil {
 		l.drop()
 		l.name = ""

@@ -214,7 +214,8 @@ func (n *notice) good() bool { return n.errors == 0 && n.at(.99) <= mostWait && 
 
 func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
 
-// oddRequests prints the table of odd requests.
+// oddRequests sends each kind of odd requests to a server while ordinary tenants work, and prints a
+// table of the results.
 func (c config) oddRequests(r *report) {
 	fmt.Println(`
 Odd requests. The tenants' values are the worst of all three.
@@ -239,7 +240,8 @@ Odd requests. The tenants' values are the worst of all three.
 			r.remark("%s: %s", t.name, text)
 		}
 
-		// The row shows the worst waits of all tenants, and the sum of their errors.
+		// A notice is what one tenant has experienced. The row shows the worst waits of all
+		// tenants, and the sum of their errors. The method "at" returns a quantile of the waits.
 		var p99, longestWait time.Duration
 		failures := 0
 		broken := len(found.unexpected) > 0

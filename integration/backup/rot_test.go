@@ -381,6 +381,9 @@ func (r *rotting) goBack() {
 		}
 	}
 	r.serve()
+	// Count the objects that were renamed or deleted after the name backup: "back" those that are
+	// readable again, and "lost" those that answer 410. r.named has the content of each object at
+	// the time of that backup.
 	back := 0
 	lost := 0
 	for target, want := range r.named {

@@ -211,6 +211,7 @@ func crossings(sockets string, hostOf map[int]string) tally {
 		if peerIP == "127.0.0.1" || peerIP == hostOf[pid] {
 			continue
 		}
+		// Add up the bytes of both directions, which ss shows as bytes_acked and bytes_received.
 		for _, field := range socketBytes.FindAllStringSubmatch(line, -1) {
 			n, _ := strconv.ParseInt(field[1], 10, 64)
 			all[fmt.Sprint(columns[localColumn], " ", peer)] += n

@@ -93,6 +93,7 @@ func (p *peerReport) add(r row, scores []score) {
 	p.rows = append(p.rows, r)
 	p.scores = append(p.scores, scores)
 	for i, s := range scores {
+		// A server without a rate has not taken part.
 		if s.rate == nil {
 			continue
 		}

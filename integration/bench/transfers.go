@@ -69,6 +69,8 @@ func runTransfers(c config) error {
 			return fmt.Errorf("-wirings: %q is not one, separate or remote", name)
 		}
 	}
+	// The sides are the versions of ostor that are compared. -against names the programs of an
+	// older version.
 	sides := []side{{"new", c}}
 	if c.against != "" {
 		sides = append(sides, side{"old", c})

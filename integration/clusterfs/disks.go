@@ -199,6 +199,8 @@ func (r *rack) checkControls() (dropped bool, err error) {
 		if err != nil {
 			return false, err
 		}
+		// On the disk that no server uses, writeControls has overwritten the synced file with a
+		// direct write. On all other disks, that file must be unchanged.
 		if d == r.idle && bytes.Equal(synced, newBytes) {
 			// The direct write has survived the power cut.
 			dropped = false

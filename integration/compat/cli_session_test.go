@@ -290,7 +290,8 @@ func (s *cliSession) recordText(line, output string) {
 }
 
 // recordJSON records the exit code of a command line, and the path and type of each JSON field in
-// its output. It also records the values of the fields that values names.
+// its output. For the fields that the argument "values" names, it also records the values. In keys
+// and values, it masks what differs between runs, such as times and ids.
 func (s *cliSession) recordJSON(line string, out cliOutput, values []string) {
 	s.t.Helper()
 	result := cliResult{Code: out.code, Fields: textSets{}, Values: textSets{}, output: out.stdout}

@@ -9,7 +9,9 @@ import (
 // requires.
 func remove(doc string) step { return post("/{b}?delete", doc).withMD5() }
 
-// deleteCases test DeleteObjects, and conditional deletes.
+// deleteCases test DeleteObjects, and conditional deletes. A step "remove" sends DeleteObjects,
+// whose body the functions "deletion" and "object" build. The steps "del" and "do" send
+// DeleteObject.
 func deleteCases() section {
 	enable := put("/{b}?versioning", versioning("Enabled"))
 
