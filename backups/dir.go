@@ -137,6 +137,8 @@ func readPoint(dir string, t time.Time) (p Point, err error) {
 		return p, fmt.Errorf("backups: %w", err)
 	}
 	for _, e := range entries {
+		// Read the header of each full backup and of each backup of changes. If a newer ostor wrote
+		// one of them, record that in the field Newer.
 		if name := e.Name(); strings.HasSuffix(name, allSuffix) || strings.HasSuffix(name, changesSuffix) {
 			f := readFile(filepath.Join(dir, name), t)
 			if fault.IsNewer(f.Err) {
@@ -159,6 +161,7 @@ func readPoint(dir string, t time.Time) (p Point, err error) {
 			p.Newer = fmt.Errorf("%s: %w", filepath.Join(dir, volumeName), err)
 		}
 	}
+	// Add a damaged File for each name server that is in the descriptor, but has no file.
 	p.noteMissing()
 	return p, nil
 }
@@ -342,7 +345,8 @@ func (d *Dir) prune(ctx context.Context, limit time.Time, period time.Duration) 
 		return 0, err
 	}
 
-	// Remove the obsolete points.
+	// Remove the obsolete points. Each one is first renamed to the path in the variable "gone", so
+	// clear what an interrupted run has left there.
 	gone := filepath.Join(d.path, unfinished)
 	if err := os.RemoveAll(gone); err != nil {
 		return 0, fmt.Errorf("backups: %w", err)

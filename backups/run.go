@@ -224,9 +224,11 @@ func (d *Dir) addVolume(dir string, v discovery.Volume) (lacking map[cluster.Ser
 	if err != nil {
 		return nil, err
 	}
+	// Incomplete has the slots that are in no file. If there are none, write the descriptor.
 	if owners.Incomplete.Empty() {
 		return nil, atomicfile.Replace(filepath.Join(dir, volumeName), v.Append(nil), 0o600)
 	}
+	// Blame each name server to which the descriptor gives some of the slots that are in no file.
 	lacking = make(map[cluster.ServiceID]error)
 	for _, id := range v.Names {
 		slots := v.KeySlotsOf(id)
@@ -384,6 +386,7 @@ func (d *Dir) saveKeys(keys map[string][]byte, now time.Time) error {
 				err = fsbackend.InheritOwner(replacedDir)
 			}
 		}
+		// A missing file is no error: there is no earlier key to save.
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

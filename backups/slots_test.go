@@ -186,7 +186,8 @@ func (m *move) restoreAll(d *Dir) (keys int, lacks bool) {
 func TestBackupDuringMove(t *testing.T) {
 	t.Parallel()
 	recorded := newMove(t)
-	// Each pair has the stages at which the source and the receiver are backed up.
+	// Each pair has the stages at which the source and the receiver are backed up. The order of the
+	// stages is: beforeMove, copying, taken, ended, swept.
 	for _, at := range [][2]int{{beforeMove, beforeMove}, {beforeMove, copying}, {copying, copying}, {copying, ended},
 		{ended, copying}, {ended, taken}, {swept, beforeMove}, {swept, copying}, {swept, ended}, {swept, swept}} {
 		t.Run(fmt.Sprint(at), func(t *testing.T) {

@@ -115,6 +115,7 @@ func (r *Report) String() string {
 			account = i.Account
 			escape.Printf(&b, "%s:\n", account)
 		}
+		// The field Of names the holder of a key or of an inline policy.
 		if i.Of != "" {
 			i.Name += " of " + i.Of
 		}

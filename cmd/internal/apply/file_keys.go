@@ -14,6 +14,8 @@ import (
 // key reads an access key with its secret. Each of the two can also come from a file of its own.
 func (r *reader) key(n *yaml.Node) (k declared.Key) {
 	var keyInFile, secretInFile string
+	// Read the fields. The access key goes into k.Name, and the contents of the two files go into
+	// keyInFile and secretInFile.
 	r.Object(n, r.entry(n, &k.Entry, "accessKey"), fields{"iam": value(r, &k.IAM, parse.Bool),
 		"accessKeyFile": r.secretFile(&keyInFile), "secretFile": r.secretFile(&secretInFile),
 		"secretKey": r.secretVariable(&k.SecretKey), "expires": optional(r, &k.Expires, expiry),

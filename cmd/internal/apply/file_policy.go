@@ -112,7 +112,8 @@ func (j *jsonText) write(n *yaml.Node) {
 	if j.lines == nil {
 		j.lines = map[int]int{}
 	}
-	// Begin a new line for this node. Line 1 is empty, so the first node is in line 2.
+	// Begin a new line of JSON for this node, and record from which line of the YAML file the node
+	// comes. Line 1 of the JSON is empty, so the first node is in line 2.
 	j.lines[len(j.lines)+2] = n.Line
 	j.WriteByte('\n')
 	comma := func(i int) {

@@ -62,6 +62,8 @@ func (q Query) matches(e *audit.Entry) bool {
 	case q.Subject == "" || isAbout(e, q.Subject):
 		return true
 	}
+	// The field About has the users whom the query's subject names. An entry can mention such a
+	// user by id, by ARN, or in its list of effects.
 	return slices.ContainsFunc(q.About, func(w admin.Who) bool {
 		return isAbout(e, w.ID) || hasARN(e, w) || affects(e, w.ID)
 	})

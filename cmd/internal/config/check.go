@@ -75,6 +75,7 @@ func checkStart(server string, c daemon.Config, dir string, named bool, log *slo
 		}
 	case serveName, serverName:
 		FindKeyFiles(&c)
+		// Check the settings for the first user and for the default buckets.
 		if err := c.CheckFirstSteps(); err != nil {
 			return err
 		}

@@ -74,6 +74,7 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 		case name == "root-password":
 			return nil, fault.New(fault.Invalid, "%s: everybody may be able to read this file: write root-password "+
 				"into a file of its own, and name that in root-password-file", location)
+		// A key may appear twice only with the same value, or if the earlier line had no value.
 		case twice && !former.isDefault && differs:
 			return nil, fault.New(fault.Invalid, "%s is set again, after %s; remove one of them", e.where(name),
 				former.where(name))

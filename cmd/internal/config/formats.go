@@ -70,6 +70,8 @@ func parseYAML(text []byte) (entries []entry, err error) {
 // an item of a list, where another list counts as nesting.
 func yamlEntry(n *yaml.Node, inList bool) (e entry, err error) {
 	switch tag := n.ShortTag(); {
+	// The value begins with !, or is only a word that begins with &. YAML has taken that word for a
+	// tag or an anchor.
 	case yamldoc.HasTag(n), tag == "!!null" && n.Anchor != "":
 		return e, errors.New("YAML drops a word that begins with ! or &; put the value in quotes")
 	case tag == "!!null", n.Kind == yaml.MappingNode && len(n.Content) == 0:
@@ -159,6 +161,7 @@ func jsonEntry(v any) (e entry) {
 			e.add(jsonEntry(item))
 		}
 	case map[string]any:
+		// An empty object counts as no value. Any other object is a nested section.
 		e.isNull = len(v) == 0
 		e.isSection = len(v) > 0
 	}
@@ -192,6 +195,7 @@ func parseTOML(text []byte) (entries []entry, err error) {
 
 	// Collect the entries from the syntax tree, which has each value as it was written.
 	for p.Reset(text); p.NextExpression(); {
+		// Each expression is either the header of a table, or a key with its value.
 		n := p.Expression()
 		e := entry{isSection: true}
 		if n.Kind == unstable.KeyValue {
@@ -205,6 +209,7 @@ func parseTOML(text []byte) (entries []entry, err error) {
 				}
 			}
 		}
+		// A key can consist of several words with dots between them.
 		var words []string
 		for key := n.Key(); key.Next(); {
 			words = append(words, string(key.Node().Data))

@@ -33,6 +33,7 @@ func (r *reader) warnOfIgnored(l *loader, server string, w io.Writer) error {
 	}
 	for _, name := range hostNames {
 		s := l.sources[name]
+		// Skip a setting that has its default value, even if somebody has written that value.
 		if s.Kind == fromDefault || spell(&l.config, name) == settings.Get(name).DefaultValue().Text {
 			continue
 		}
@@ -51,6 +52,7 @@ func whyIdle(name string, s source, c *daemon.Config, server string) string {
 	alone := server == serveName || server == serverName
 	noConsole := c.Console == daemon.NoConsole || (c.Console == "" && !alone)
 	isFlag := s.Kind == fromFlag
+	// These settings make the first user and the first buckets of a new store.
 	isFirstStep := strings.HasPrefix(name, "root-") || name == "default-buckets"
 	switch {
 	case !alone && server != agentName && server != gatewayName:

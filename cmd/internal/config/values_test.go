@@ -74,7 +74,8 @@ func fieldOf(c daemon.Config, name string) string {
 // TestValues checks that a text means the same in a flag, a variable and a file of each format.
 func TestValues(t *testing.T) {
 	t.Setenv("HOME", "/home/somebody")
-	// A want that begins with "!" lists the parts of an error.
+	// In the field "want", a leading "!" means that an error is expected. The texts that the error
+	// must contain follow, separated by "!".
 	for _, tc := range []struct{ name, text, want string }{
 		{"garbage-delay", "3600", "!has no unit; write 3600s"},
 		{"garbage-delay", "0", "0s"},

@@ -99,6 +99,8 @@ func writtenVariable(text []byte, key string, variables map[string]string) (w wr
 			cut = true
 		}
 	}
+	// Report what the author may have meant. If the parser has cut the value, also report the whole
+	// value.
 	w.readings = []string{literal, bySystemd, word}
 	if cut {
 		w.uncut = word
@@ -117,6 +119,7 @@ func asSystemdReads(text string) string {
 		isQuote := c == '"' || c == '\''
 		isBlank := c == ' ' || c == '\t'
 		switch {
+		// The closing quote is no part of the value.
 		case quote != 0 && c == quote:
 			quote = 0
 		case c == '\\' && quote != '\'' && i+1 < len(text):
@@ -136,6 +139,7 @@ func asSystemdReads(text string) string {
 			return string(value)
 		case !bare && isQuote:
 			quote = c
+		// Outside of quotes, a blank is dropped unless text without quotes has begun before it.
 		case bare || !isBlank:
 			value = append(value, c)
 			bare = true
@@ -152,7 +156,8 @@ func writtenYAML(text []byte, n *yaml.Node) (w written) {
 	if n.Kind != yaml.ScalarNode || n.Style != 0 || n.Line > len(lines) {
 		return w
 	}
-	// line is the rest of the line from where the value begins. after is what follows the value.
+	// The variable "line" is the rest of the line from where the value begins, and "after" is what
+	// follows the value. In the result, the field "readings" has what the author may have meant.
 	chars := []rune(lines[n.Line-1])
 	line := parse.Trim(string(chars[min(n.Column-1, len(chars)):]))
 	after, _ := strings.CutPrefix(line, n.Value)

@@ -131,6 +131,7 @@ func (n *auditNames) named(ctx context.Context, text string) []admin.Who {
 			// The text contains the name of this user or role. That is a match if the text also
 			// names the right account, or if it consists of the name alone.
 			w := n.who(ctx, e)
+			// isOwnName rules out a name that could imitate somebody else's e-mail address.
 			matchesAlone := strings.EqualFold(e.Name, text) && isOwnName(e)
 			if w.IsQualified(text) || matchesAlone {
 				users = append(users, w)

@@ -191,6 +191,8 @@ func listBackups(c daemon.Config, out result) error {
 	if err != nil {
 		return err
 	}
+	// The list has the name backups, which only a local directory can hold, and then the snapshots
+	// of the repository.
 	snapshots := []snapshotInfo{}
 	if !backend.IsURL(dir) {
 		d, err := backups.Open(dir)

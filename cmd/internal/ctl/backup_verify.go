@@ -162,6 +162,7 @@ func printFindings(out result, repo *repository.Repository, found *repository.Fi
 		broken = append(broken, p.String())
 		lines = append(lines, fmt.Sprintf("the backup of %s cannot be restored: its names are damaged", p))
 	}
+	// The field Single is true if something that should have two copies has only one.
 	if found.Single {
 		lines = append(lines, "some files lack their second copy, which the next backup writes again")
 	}
@@ -170,6 +171,7 @@ func printFindings(out result, repo *repository.Repository, found *repository.Fi
 	case !found.Restorable():
 		verdict = fmt.Sprintf("%s damaged, %s unreadable", parse.FormatCount(affected, "object"),
 			parse.FormatCount(len(broken), "backup"))
+	// All snapshots can be restored, although some files are damaged.
 	case !found.Clean():
 		verdict = fmt.Sprintf("%s damaged, but other copies have what they need", parse.FormatCount(len(found.Damaged),
 			"file"))

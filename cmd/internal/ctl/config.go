@@ -36,6 +36,7 @@ is actually running, use ostor ctl agent-status.
 	onlyVolumes := cmd.Flags().BoolP("volumes", "V", false, "show only the volumes")
 	asJSON := cmd.Flags().Bool("json", false, "print a JSON object")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		// The only argument that is allowed is the address for -n. Refuse a store's directory.
 		if len(args) == 1 {
 			namesStore := strings.Contains(args[0], "/") || (isStore(args[0]) && !cmd.Flags().Changed("name"))
 			if namesStore {

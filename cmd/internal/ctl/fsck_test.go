@@ -135,7 +135,9 @@ func TestFsckRebuild(t *testing.T) {
 		}
 	}
 
-	// The cases run in order: the damage shows, wrong flags are refused, and a rebuild mends it.
+	// The cases run in order: the damage shows, wrong flags are refused, and a rebuild mends the
+	// damage. Each case has the arguments, the kind of the expected error or nil, and texts that
+	// the output must contain.
 	for _, tc := range []struct {
 		args []string
 		kind error

@@ -311,7 +311,8 @@ func printReport(w io.Writer, s *status.Report) error {
 		// The report comes from a gateway. Print nothing, because only a host itself knows what
 		// restarts its services.
 	case s.Unmanaged > 0 && s.Hosts.All == 0:
-		// The store runs on a single host, where it is normal that services have no agent.
+		// The store runs on a single host, where it is normal that services have no agent. Restarts
+		// returns a sentence about what restarts them.
 		line("", s.Supervisor.Restarts())
 	case s.Unmanaged > 0:
 		line("", parse.FormatCount(s.Unmanaged, "service")+" without an agent: "+s.Supervisor.Restarts())

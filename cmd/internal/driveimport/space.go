@@ -25,6 +25,7 @@ const (
 // checkSpace refuses an import that would not fit on the drive. It returns how many keys may be
 // copied at the same time.
 func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
+	// The field Linked names a key to which a symbolic link leads, if there is one.
 	if i.options.Move && s.Linked != "" {
 		return 0, fault.New(fault.Invalid, "--import-move cannot delete %s, because a symbolic link leads to it",
 			escape.Line(s.Linked))
@@ -41,6 +42,7 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 	}
 
 	// Estimate the space for a copy of everything, less what earlier runs have already stored.
+	// Allow 1% of overhead on the bytes of the objects.
 	free := int64(available)
 	withOverhead := func(bytes int64) int64 { return bytes + bytes/100 }
 	need := withOverhead(s.Bytes) + s.Versions*versionBytes + baseBytes - used
@@ -48,8 +50,9 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 		"(OSTOR_IMPORT_MOVE=true). MinIO cannot use the drive after that"
 	if i.options.Move {
 		// An import with Move deletes each key from the drive after copying it. So it needs room
-		// for the largest key, and for the growth of the data: ostor does not compress, and some
-		// files stay on the drive.
+		// for the largest key, and for the growth of the data. The data grows because ostor does
+		// not compress (s.Stored is the size on the drive), because some files stay on the drive
+		// (s.Kept), and by the overhead of 1%.
 		growth := max(s.Bytes-s.Stored, 0) + s.Kept + s.Bytes/100
 		// Add the space for the names only in MinIO's format fs. In its format xl, each moved key
 		// frees a directory, which makes up for the name.
@@ -64,7 +67,8 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 			parse.FormatTotal(need), i.drive.Dir, parse.FormatTotal(free), advice)
 	}
 	if i.options.Move {
-		// Each further worker needs room for another key of the largest size.
+		// Each further worker needs room for another key of the largest size. The added byte avoids
+		// a division by zero.
 		furtherWorkers := (free - need) / (withOverhead(s.Largest) + 1)
 		return int(min(1+furtherWorkers, maxWorkers)), nil
 	}

@@ -37,6 +37,8 @@ func (s *Setup) planStart() error {
 			s.add("add an S3 gateway", s.addGateway)
 		}
 	} else {
+		// The host has a gateway on the chosen address. Replace any gateway that the configuration
+		// still lists with a former address of the host.
 		s.planRenumberedGateways()
 	}
 	// Write the chosen settings only just before the start, because the agent must stop for that.

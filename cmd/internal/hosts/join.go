@@ -120,6 +120,7 @@ func (s *Setup) planJoin(ctx context.Context) error {
 	switch {
 	// The replica exists, and only needs the start that is planned below.
 	case s.keepsReplica() && !losesReplica:
+	// The configuration already lists a replica for this host, or the cluster has too few replicas.
 	case expected || len(s.state.Replicas) < wantedReplicas:
 		s.add("add a replica of the configuration", func(ctx context.Context) error {
 			self, err := provision.ReplicaHere(s.Settings, s.Address)

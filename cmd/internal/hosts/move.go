@@ -154,6 +154,8 @@ func (r *Relocation) checkDestination(ctx context.Context) error {
 	r.choose("from", r.Dir, "on "+mounts.Judge(r.Dir).Type)
 	r.choose("to", r.To, "on "+verdict.Type)
 	r.Notes = there.Notes
+	// BlocksFiles says that the loss of a host can block its files on such a file system for longer
+	// than gateways hold requests by default.
 	if r.Finish && verdict.BlocksFiles && !mounts.Judge(r.Dir).BlocksFiles {
 		r.note("A takeover on %s takes longer. So that requests wait for it, run this on one host after the other:\n"+
 			"  ostor cluster join %s", verdict.Name, cli.Quote(r.To))
@@ -212,6 +214,8 @@ func (r *Relocation) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Give the servers' new directories the attributes of the old ones, unless the operator wants
+	// the default redundancy of the new file system.
 	if !r.DefaultRedundancy {
 		o.SetAttributes = func(dir, text string) error {
 			attributes, err := daemon.AttributesFor(ctx, r.To, text)
@@ -222,6 +226,7 @@ func (r *Relocation) begin(ctx context.Context) error {
 		}
 	}
 	r.move, err = move.Open(o)
+	// The hosts need no check once the move is past the stage of copying.
 	if err != nil || r.move.Stage() != move.Copying {
 		return err
 	}

@@ -195,6 +195,8 @@ func (s *Setup) checkOutbound(ctx context.Context) error {
 		return err
 	}
 	for _, b := range beats {
+		// Skip this host, the hosts that the configuration does not list, and those that have lost
+		// their address.
 		if b.Host == s.id || !s.isPlanned(b.Host) || discovery.IsAddressGone(s.fs, b.Host) {
 			continue
 		}

@@ -159,6 +159,7 @@ func checkMajority(ctx context.Context, replicas []string) error {
 // planQuorum makes sure that the configuration can change. If most replicas have gone down with
 // their hosts, it plans to continue with the replica of this host alone.
 func (s *site) planQuorum(ctx context.Context, view *agent.Overview) error {
+	// noMajority is an error if too few replicas answer. Only a host with a replica can mend that.
 	noMajority := checkMajority(ctx, s.replicaAddresses())
 	if noMajority == nil || !s.keepsReplica() {
 		return noMajority
