@@ -70,6 +70,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		c.renderLogin(w, r, http.StatusBadRequest, p)
 		return
 	}
+	// Refuse a login if HTML pages in buckets could use the session of the console.
 	if c.sharesOriginWithS3(r) {
 		p.Error = sharedOrigin
 		c.renderLogin(w, r, http.StatusForbidden, p)

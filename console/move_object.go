@@ -126,9 +126,11 @@ func (m *mover) inspect(ctx context.Context, key string) (*original, error) {
 	if err == nil && (head.HasTags || o.needsParts()) {
 		o.tags, err = m.tagsOf(ctx, key)
 	}
+	// With m.Reset, the copy need not keep the owner and the ACL.
 	if err == nil && !m.Reset {
 		o.grants, err = m.grantsOf(ctx, key)
 	}
+	// Translate the error of whichever call above has failed.
 	switch {
 	case s3client.HasCode(err, "NotFound", "NoSuchKey"):
 		return nil, errGone

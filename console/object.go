@@ -250,6 +250,7 @@ func (req *request) preview(p *objectPage) error {
 func (req *request) readText(p *objectPage) error {
 	beginning := s3api.Headers("Range", "bytes=0-"+strconv.Itoa(maxText-1))
 	b, err := req.s3().GetObject(req.r.Context(), req.object(p.Key, p.Version), beginning)
+	// A user who may not read the object gets no preview. p.Preview is the kind of preview.
 	if s3client.HasCode(err, "AccessDenied") {
 		p.Preview = ""
 		return nil

@@ -20,6 +20,7 @@ func (req *request) addSizes(rows []accountRow) {
 	begin := time.Now()
 	for i := range rows {
 		row := &rows[i]
+		// A row with an owner is that of a user or role, and not of an account.
 		if row.Owner != "" {
 			continue
 		}

@@ -459,15 +459,17 @@ type wholeBucket struct {
 
 func (*wholeBucket) Error() string { return "the rule needs a confirmation" }
 
-// addLifecycle adds the lifecycle rule that the form describes. If the rule would delete more than
-// the user may expect, it returns a *wholeBucket or a *widePrefix until the user has confirmed.
+// addLifecycle adds the lifecycle rule that the form describes, and returns the notice to show. If
+// the rule would delete in the whole bucket, or in more than the folder that its prefix names, it
+// first returns an error that asks the user to confirm: a *wholeBucket or a *widePrefix.
 func (req *request) addLifecycle(bucket string) (string, error) {
 	rules, err := req.lifecycle()
 	if err != nil {
 		return "", err
 	}
 
-	// Read the three numbers of days. given keeps them as typed, for a confirmation.
+	// Read the three numbers of days. The list "given" keeps them as typed, so that the form for a
+	// confirmation can send them again.
 	var currentDays, oldDays, uploadDays int
 	var given []field
 	for _, input := range []struct {

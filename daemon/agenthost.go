@@ -146,12 +146,14 @@ func (h *agentHost) reportStart(ctx context.Context) error {
 		// and the host's heartbeat no longer shows a service as starting.
 		readiness := h.agent.Readiness()
 		isComplete := state.Phase == restart.Serving && state.Away == 0 && !readiness.Unpublished
+		// The wait for the start has a limit of startUnits times N, plus startSlack.
 		isOverdue := time.Since(began) >= startUnits*readiness.Unit+startSlack
 		isFailing := state.Phase == restart.Failing
 		isStartOver := isComplete || isOverdue || isFailing
 
 		// Give systemd the result of the start, once. After that, the loop only updates the status.
 		if !started && isStartOver {
+			// leaveFailedStart is true only in the first process, which must exit.
 			if state.Phase != restart.Serving && h.leaveFailedStart() {
 				return exitError{errors.New("this host does not serve: " + state.Reason), exitNotServing}
 			}

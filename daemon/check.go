@@ -172,6 +172,8 @@ func checkListens(log *slog.Logger, listens map[string][]string) error {
 			if err != nil {
 				return fault.Wrap(fault.Invalid, err, "--%s", name)
 			}
+			// This process may not bind the port, but the server's systemd unit may have that
+			// right.
 			if isPrivileged(at.Port) {
 				if !unitMayBind("/etc/systemd/system", "/run/systemd/system") {
 					return fault.New(fault.Invalid, "--%s: this user may not listen on port %d: choose one from 1024 "+

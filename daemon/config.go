@@ -194,7 +194,10 @@ func (c *Config) Complete(local bool) (err error) {
 			return err
 		}
 	}
+	// If the host-local directory is at the top of a MinIO's drive, where it could be a bucket, use
+	// a directory inside the drive's store instead.
 	c.Local = drivestore.LocalDir(c.Local)
+	// If no TLS files are configured, use those that this host got when it was added to a cluster.
 	c.useMembership()
 
 	// Choose the directory for unix sockets.

@@ -59,6 +59,8 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 		exporter.Mount(e.Mount), &metrics.Space{Read: func() (uint64, uint64, error) { return freespace.Of(e.Path) }},
 		metrics.Certificates{S3: e.Config.HTTPSCert, Host: e.Config.TLSCert}, buildInfo(), m,
 		jobs.Collector{Jobs: e.processJobs().Status}, hazardCollector{e}, e.facts)
+	// A second registry has only a subset of the metrics, for callers that want the background
+	// jobs. m.all adds the metrics of an agent's children to those of a registry.
 	e.jobRegistry = prometheus.NewRegistry()
 	e.jobRegistry.MustRegister(m, jobs.Collector{Jobs: e.processJobs().Status})
 	e.metrics = m.all(reg)
@@ -75,6 +77,8 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	if e.FS != nil {
 		status.MustRegister(e.statusCollector())
 	}
+	// The public metrics leave out what only ostor status needs: the facts, and the details of
+	// jobs.
 	public := report.WithoutFacts(jobs.WithoutDetails(e.metrics))
 	handler := promhttp.HandlerFor(prometheus.Gatherers{public, status}, limits)
 	mux := http.NewServeMux()
@@ -118,6 +122,7 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	m.done = make(chan struct{})
 	go func() {
 		defer close(m.done)
+		// Unlike Wait above, Result waits for the listener without a time limit.
 		l, err := listening.Result()
 		if err != nil {
 			e.Log.Error("cannot listen for metrics", logkey.Error, err)

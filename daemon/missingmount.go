@@ -58,10 +58,12 @@ func checkMount(c Config, dir string, t mountTables) error {
 	if err := CheckNotMoved(dir); err != nil {
 		return err
 	}
+	// With --new, the operator accepts a directory without its file system or its store.
 	if c.New {
 		return nil
 	}
-	noStore := IsStore(dir) // This access also triggers an automount.
+	// noStore is nil if dir has a store. The access also triggers an automount.
+	noStore := IsStore(dir)
 	if noStore != nil && fault.KindOf(noStore) != fault.NotFound {
 		return fmt.Errorf("look for a store in %s: %w", dir, noStore)
 	}
@@ -169,6 +171,7 @@ func (t mountTables) expected() (all []expectedMount) {
 			all = append(all, expectedMount{filepath.Clean(mountinfo.Unescape(f[1])), t.fstab})
 		}
 	}
+	// A mount unit names its mount point in a line "Where=PATH".
 	units, _ := filepath.Glob(filepath.Join(t.units, "*.mount"))
 	for _, name := range units {
 		unit, _ := os.ReadFile(name)

@@ -66,7 +66,8 @@ func (p *Process) withMove(a *agent.Agent, next rpc.Handler) rpc.Handler {
 			return err
 		}
 		switch {
-		// Refuse any step if no move has begun, and refuse to stop while the move is still copying.
+		// Refuse any step if no move has begun. While the move is still copying, refuse the last
+		// two steps, which stop the gateways and the agent.
 		case stage == move.NotMoving, step >= StopGateways && stage == move.Copying:
 			return fault.New(fault.Precondition, "its store in %s does not show the move", p.Path)
 		case step == CheckMove:

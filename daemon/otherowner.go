@@ -102,8 +102,10 @@ func otherOwner(dir string, user int) int {
 		st, _ := e.Info()
 		switch {
 		case st == nil: // The file was removed meanwhile.
+		// The sticky bit marks a directory that all users share.
 		case path == dir && st.Mode()&fs.ModeSticky != 0:
 			return fs.SkipAll
+		// Skip what a file system or a tool has put there, such as lost+found.
 		case path != dir && fsbackend.IsClutter(e.Name()):
 			if e.IsDir() {
 				return fs.SkipDir

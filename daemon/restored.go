@@ -92,10 +92,13 @@ func HowToStart(c Config, dir string) string {
 	case supervisor == agent.SystemdServe:
 		// The advice says restart, because the unit may be in the middle of a start that fails.
 		return "start it: systemctl enable ostor && systemctl restart ostor"
+	// This host was in a cluster whose store was in dir.
 	case isMember && parse.SamePath(member.Mount, dir):
 		return "make it a cluster again:\n" + cluster
 	case !isMember && supervisor == agent.SystemdAgent:
 		return "start it on each host: systemctl start ostor-agentd"
+	// Root has made the restore, on a host with the user as whom the systemd units run the
+	// services.
 	case serviceUser() > 0 && os.Geteuid() == 0:
 		return "to make it a cluster:\n" + cluster + "\nto look at it without a cluster: " + serve
 	}

@@ -78,15 +78,16 @@ const stallFor = time.Second
 // The server uses t to find its partners, and the object servers whose garbage it collects.
 func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.Topology) (*Service, error) {
 	return e.start(ctx, id, cluster.TypeName, func(s *Service, dir string) (rpc.Handler, error) {
-		// Open the server.
+		// Open the server. If a command has started it for its own work (e.Passive), the server
+		// applies no lifecycle rules and collects no garbage.
 		lifecycle := nameserver.LifecycleOf(t)
 		if e.Passive {
 			lifecycle = nil
 		}
 		partners := nameserver.PartnersOf(t, id)
 		if partners != nil {
-			// FreshNames needs a mount that shows the new files of other hosts at once, which not
-			// all mounts do.
+			// The option FreshNames relies on a mount that shows the new files of other hosts at
+			// once. A mount that may cache the listings of directories does not do that.
 			partners.FreshNames = e.inCluster && !e.verdict.MayCacheListings()
 		}
 		srv, err := nameserver.Open(ctx, nameserver.Options{
@@ -100,6 +101,8 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		if err != nil {
 			return nil, err
 		}
+		// If the server's names may be incomplete until an administrator confirms them, leave a
+		// loss record.
 		if srv.Unconfirmed() != nil {
 			if err := e.recordLoss(loss.Unconfirmed, id); err != nil {
 				s.log.Warn("cannot record unconfirmed names for ostor status", logkey.Error, err)
@@ -124,6 +127,7 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 			if err := srv.Check(ctx); err != nil {
 				return err
 			}
+			// The check also fails if the server has dropped event notifications.
 			return lostChanges(srv.Stats().Dropped)
 		})
 		backup := srv.AnswerBackup(id)

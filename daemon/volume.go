@@ -146,6 +146,7 @@ func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, e
 			switch {
 			case err != nil || e.Host == nil:
 				return c, err
+			// The server runs on this host.
 			case e.isHere(o):
 				return near.Connect(c, discovery.ServiceDir(id), id), nil
 			case relaxed:

@@ -214,6 +214,7 @@ func ForgetRepositories(fsys fsbackend.FS, gone func(Catalog) bool) error {
 			}
 			continue
 		}
+		// The repository is to be forgotten. Collect the records of its verifications.
 		for _, name := range names {
 			if repo, _, ok := parseVerified(name); ok && repo == c.Repository {
 				remove = append(remove, name)

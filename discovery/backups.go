@@ -145,6 +145,7 @@ func recordVerification(fsys fsbackend.FS, repo string, at time.Time) error {
 	if err == nil {
 		err = createBackupRecord(fsys, own)
 	}
+	// Remove the records that the new one replaces. Nothing is removed after an error.
 	for _, name := range names {
 		otherRepo, _, ok := parseVerified(name)
 		inScope := otherRepo == repo || otherRepo == ""

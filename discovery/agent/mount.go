@@ -218,7 +218,9 @@ func (a *Agent) ping(ctx context.Context, hosts []discovery.Heartbeat) {
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			a.placement.hear(a.now(), h)
+			// The field "asked" records that the host has answered a ping at least once.
 			a.placement.hosts[h.Host].asked = true
+			// If the mount lacks a heartbeat that the host has published, it shows new files late.
 			if err == nil && seqOnMount < h.Seq {
 				a.noteLateNameLocked(h.Host, fmt.Sprintf("heartbeat %d", h.Seq))
 			}
@@ -318,6 +320,8 @@ func (p *poller) services() ([]serviceState, error) {
 	p.polls++
 	all := make([]serviceState, 0, len(p.ids))
 	for i, id := range p.ids {
+		// Begin with the claims as they were last read. While a living host runs the service, they
+		// need not be read again.
 		s, known := p.known[id]
 		running := known && p.runs != nil && p.runs(id, s)
 		// Each poll also rereads the claims of one running service, in rotation.
@@ -325,7 +329,8 @@ func (p *poller) services() ([]serviceState, error) {
 		if !running || isSpotCheck {
 			var err error
 			s, err = lease.ReadStatus(p.fs, discovery.ServiceDir(id), s)
-			if errors.Is(err, fault.NotFound) { // the directory is gone
+			// The directory is gone, so the next poll must list the services again.
+			if errors.Is(err, fault.NotFound) {
 				p.listed = false
 				continue
 			}

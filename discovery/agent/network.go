@@ -82,6 +82,8 @@ func (n *network) toCall(hosts []cluster.HostID) []cluster.HostID {
 	for _, h := range hosts {
 		if p := n.peers[h]; p != nil && p.misses > 0 {
 			again = append(again, h)
+			// A host has just begun to fail if it has answered before, and does not count as
+			// unreachable yet.
 			if !p.unreachable && p.answered {
 				newlyFailing++
 			}
@@ -91,7 +93,8 @@ func (n *network) toCall(hosts []cluster.HostID) []cluster.HostID {
 		return hosts
 	}
 
-	// Add the next hosts of the rotation.
+	// Add the next few hosts in the order of their ids, so that all hosts are called in rotation.
+	// n.last is the host at which the rotation has stopped.
 	at, _ := slices.BinarySearch(hosts, n.last+1) // the first host after the one that was called last
 	for i := range min(callsPerRound, len(hosts)) {
 		n.last = hosts[(at+i)%len(hosts)]
@@ -361,6 +364,7 @@ type ownNetwork struct {
 // update takes cutOff, the latest verdict on whether this host should be cut off. It adopts a
 // changed verdict only after that verdict has lasted long enough.
 func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
+	// o.since is when the verdict began to differ from the state o.cutOff, or 0 while they agree.
 	if cutOff == o.cutOff {
 		o.since = 0
 		return
@@ -369,8 +373,8 @@ func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 		o.since = now
 	}
 
-	// The time that must pass before the host stops being cut off doubles each time the host is cut
-	// off again.
+	// The wait before the host stops being cut off doubles each time the host is cut off again.
+	// o.times counts how often it has been cut off.
 	wait := cutOffAfter * unit
 	if o.cutOff {
 		wait = doubled(returnAfter*unit, o.times-1, returnDoublings)
@@ -406,12 +410,16 @@ func (p *placement) updateCutOff(now time.Duration) (changed []cluster.HostID) {
 	for id, s := range p.hosts {
 		if s.live {
 			m := liveHostOf(&s.beat, &s.reach)
+			// Look for a host that is cut off, or that reports hosts which have stopped answering
+			// it or have never answered it.
 			if len(m.unreachable) > 0 || len(m.never) > 0 || m.cutOff {
 				anyTrouble = true
 			}
 			members[id] = m
 		}
 	}
+	// The set "strange" gets the hosts that have never had a working connection with the main host
+	// (see mainHost). They get no further services.
 	var shouldBeCutOff, strange hostSet
 	if anyTrouble {
 		shouldBeCutOff = cutOffHosts(members)
@@ -491,6 +499,8 @@ func (a *Agent) callOthers(ctx context.Context) {
 		}
 		a.mu.Unlock()
 		a.callHosts(ctx, hosts)
+		// If this host had others to call, also ask whether its own network interface has lost its
+		// link.
 		noLink := len(hosts) > 0 && a.opts.NoLink != nil && a.opts.NoLink()
 
 		// If the results change this host's report of unreachable hosts, publish it soon.

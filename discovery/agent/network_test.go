@@ -329,6 +329,7 @@ func TestNetworkIsLost(t *testing.T) {
 				s.setNetwork(h)
 				took := float64(s.await("others run all services", notOn(h))) / float64(unit)
 				t.Logf("others run all services after %.1fN", took)
+				// The other hosts must run all services within 11N.
 				if took > 11 {
 					t.Errorf("it took %.1fN", took)
 				}

@@ -214,11 +214,12 @@ func (p *placement) decide(now, polledAt time.Duration, services []serviceState,
 		return d
 	}
 	if !p.hosts[p.self].alive(now, p.units(suspectAfter)) {
+		// If the storage is full, this host still starts the services that it ran last.
 		d.take = p.ownOnFullStorage(services, conditionOf)
 		return d
 	}
 
-	// Find the free services.
+	// Collect the free services, which a host may take, in the list "open".
 	loads := p.countServices(services, conditionOf)
 	givesUpServices := p.shouldGiveUpServices()
 	allRun := true
@@ -240,6 +241,8 @@ func (p *placement) decide(now, polledAt time.Duration, services []serviceState,
 		} else if p.isBeingTaken(s) {
 			loads.add(s.host, s.id.Type(), 1)
 		}
+		// p.free has an entry for each service that no living host seems to run, even if that
+		// service may not be taken yet.
 		allRun = allRun && p.free[s.id] == nil
 	}
 
@@ -527,6 +530,7 @@ func (p *placement) hostOf(s serviceState, conditionOf func(cluster.ServiceID) d
 	if c := conditionOf(s.id); c == discovery.Starting || c == discovery.Active {
 		return p.self
 	}
+	// s.host has made the newest claim. It runs the service if it lives and its heartbeat says so.
 	if h := p.hosts[s.host]; s.host != p.self && h != nil && h.live && h.beat.Lists(s.id) {
 		return s.host
 	}
@@ -561,6 +565,7 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 		}
 		return p.hosts[h].beat.Condition(s.id) == discovery.Failed
 	}
+	// missedTurns counts the periods of 8N that have passed since the service became free to take.
 	missedTurns := int((now - p.free[s.id].open) / p.commonUnits(nextAfter))
 
 	// The host to which the administrator has bound the service has the first turn.
@@ -570,6 +575,7 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 
 	all := p.usable()
 	candidates := slices.DeleteFunc(slices.Clone(all), gaveUp)
+	// Fall back on the living hosts that can start services and are not cut off.
 	if len(candidates) == 0 {
 		candidates = slices.DeleteFunc(p.living(), func(h cluster.HostID) bool {
 			return gaveUp(h) || p.hosts[h].unable || p.hosts[h].cutOff
@@ -663,7 +669,8 @@ func (p *placement) serviceToHandOver(now time.Duration, services []serviceState
 	}
 
 	// Count the services that can move. Of each type, this host would give away the service whose
-	// rendezvous hash with this host is lowest.
+	// rendezvous hash with this host is lowest; the map "own" collects these. The argument l has
+	// the number of all services of each host, by type.
 	movable := loads{}
 	own := map[cluster.ServiceType]cluster.ServiceID{}
 	for _, s := range services {
@@ -671,13 +678,15 @@ func (p *placement) serviceToHandOver(now time.Duration, services []serviceState
 		t := s.id.Type()
 		switch {
 		case h == 0, h == p.self && conditionOf(s.id) != discovery.Active:
-			// Hand over no service for the sake of balance until this one serves.
+			// The service runs nowhere, or is still starting here. Hand over no service for the
+			// sake of balance until it serves.
 			return 0
 		case p.boundTo(s.id) == h, h == p.self && p.keeps(now, s.id):
-			// This service must stay on its host.
+			// The service must stay on its host, because it is bound to that host, or because
+			// another host could not run it.
 		case !p.isWanted(h) || p.hosts[h].cutOff:
-			// Host h hands over all its services anyway, so count this service for its likely
-			// receiver.
+			// Host h is not wanted by the configuration or is cut off, so it hands over all its
+			// services anyway. Count this service for its likely receiver, the one with the fewest.
 			l.add(h, t, -1)
 			l.add(l.least(t, receivers), t, 1)
 		default:

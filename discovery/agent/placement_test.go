@@ -356,6 +356,7 @@ func TestBalance(t *testing.T) {
 	b = newBench()
 	b.setActive(os0, os0+1)
 	for range 20 {
+		// The inner loop runs once with host 3, and once without it.
 		for _, n := range []int{6, 6} {
 			if d := b.advance(n, hosts, three...); d.give != 0 {
 				t.Fatalf("gave %s to a host that flaps", d.give)

@@ -151,6 +151,7 @@ func (a *Agent) tradeServers(ctx context.Context) {
 	}
 	var planner trade.Planner
 	for pause.For(ctx, askSizesEvery*a.opts.Unit) == nil {
+		// The partners are the hosts with which this host could trade now.
 		partners := a.partners()
 		if len(partners) == 0 {
 			continue
@@ -158,6 +159,7 @@ func (a *Agent) tradeServers(ctx context.Context) {
 		// Ask the other hosts for their sizes only if the planner finds from this host's sizes that
 		// a trade may be due.
 		servers := a.tradableServers()
+		// Make the planner forget the servers that this host cannot give away any more.
 		planner.Retain(slices.Collect(maps.Keys(servers)))
 		own := a.askSizes(ctx, servers)
 		if !planner.Due(own) {

@@ -273,6 +273,7 @@ func (r *Replica) publishAlways(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(delay):
+		// The state has changed. Element 1 is the channel for publishAlways.
 		case <-r.machine.changed[1]:
 		}
 		s := r.machine.State()
@@ -363,7 +364,7 @@ func (r *Replica) reconcileMembers(ctx context.Context) error {
 	}
 
 	// After a restart the state can be stale. So in each new term, wait until all earlier changes
-	// are applied.
+	// are applied. r.readTerm is the last term in which this leader has done so.
 	if term := r.raft.CurrentTerm(); term != r.readTerm {
 		if err := r.withKind(r.raft.Barrier(changeTimeout).Error()); err != nil {
 			return err

@@ -58,7 +58,8 @@ func (r *Replica) serve(ctx context.Context, c *tls.Conn, leave func()) {
 	peerRole, host := authority.RoleOf(state)
 	switch {
 	case state.NegotiatedProtocol == r.self.protocol() && peerRole == role.Replica:
-		// Another replica has connected. Hand the connection over to Raft, which then closes it.
+		// Another replica has connected. Hand the connection over to Raft, which then closes it. So
+		// remove the deadline, and call stop, so that the end of ctx does not close it.
 		leave()
 		stop()
 		_ = c.SetDeadline(time.Time{})

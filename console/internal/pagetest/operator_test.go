@@ -92,6 +92,7 @@ func trusting(principal string) string {
 func TestOperatorInAnAccount(t *testing.T) {
 	t.Parallel()
 	root, _, _ := newCustomer(t, "visited", "of-visited")
+	// furnish creates an IAM user, a group and a policy, and returns the user's access key.
 	key := root.furnish("app@visited")
 	root.must("Role deploy created", "/account/roles", "name", "deploy", "policy", trusting("*"))
 	operator := asAdmin(t)
