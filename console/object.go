@@ -188,6 +188,7 @@ func (req *request) readVersions(p *objectPage) error {
 		}
 		return b.Modified.Compare(a.Modified)
 	})
+	// The object has more versions than are shown if the listing has stopped within its key.
 	p.MoreOld = out.IsTruncated && string(out.NextKey) == p.Key
 	return nil
 }

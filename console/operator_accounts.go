@@ -336,6 +336,7 @@ func (req *request) changeAccount() error {
 		err = req.manage("PATCH", path, admin.UserChange{Policy: doc}, nil)
 	case "delete":
 		back = accountsURL
+		// After deleting a user or role, go back to the list of its kind in its account.
 		if u.Owner != "" {
 			back = linkOf(&u).Of().List()
 		}

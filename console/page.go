@@ -251,6 +251,7 @@ func problemOf(err error) *problem {
 	switch code {
 	case "AccessDenied", "Forbidden":
 		code = "AccessDenied"
+		// Add the action that the refused operation needs to the message.
 		detail = lacking(actionFor(refusal.Operation, refusal.Versioned), detail)
 	case "NotFound": // a reply to HEAD has no text
 		code = "NoSuchKey"

@@ -38,6 +38,7 @@ func (req *request) checkPrefix(prefix string, r rule, days []field) error {
 			q.Others = append(q.Others, e.Key)
 		}
 	}
+	// The prefix selects no other name if the whole listing was read without finding one.
 	if l.done && len(q.Others) == 0 {
 		return nil
 	}

@@ -62,6 +62,8 @@ func (req *request) showUsage() error {
 		return h.WriteCSV(req.w, isWholeVolume)
 	}
 
+	// The function "grouped" formats numbers with commas. newChart returns nil if the history is
+	// too short for a chart.
 	for _, c := range []*chart{
 		storedChart("Stored", &h),
 		newChart("Objects", &h, grouped, curve{"", func(u *admin.UsagePoint) int64 { return u.Objects }}),
@@ -83,6 +85,7 @@ func (req *request) showUsage() error {
 		}
 		p.Title = fullNames{}.of(req, &u)
 	}
+	// The page for the whole volume also lists the accounts and buckets that use the most space.
 	if p.User == "" && p.Bucket == "" {
 		p.Space, err = req.topSpace(q.Has("fresh"))
 		if err != nil {

@@ -65,8 +65,8 @@ type Gateway struct {
 // within seconds.
 func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l net.Listener,
 	reg prometheus.Registerer) (*Gateway, error) {
-	// Refuse to serve an unfinished import. A closed gateway is exempt, because the import itself
-	// uses one.
+	// Refuse to serve an unfinished import. A gateway that starts by turning its clients away
+	// (e.Closed) is exempt, because the import itself uses one.
 	if !e.Closed {
 		if err := drivestore.CheckImported(e.Path); err != nil {
 			return nil, err
@@ -100,7 +100,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		return nil, errors.Join(err, access.Close())
 	}
 
-	// Open the logs that the handler writes to, and build the handler.
+	// Open the logs that the handler writes to: "counted" for the traffic, "log" for the audit and
+	// "answered" for the recent requests. Then build the handler.
 	id := cluster.NewServiceID(cluster.TypeGateway, uint64(e.Host.ID)>>8) // An id has room for 56 of the host's bits.
 	counted := traffic.Open(traffic.Options{FS: e.FS, Gateway: id, Period: trafficPeriod, Logger: e.Log,
 		On: func() bool { return t.Settings().On(discovery.SettingUsage) },
@@ -163,6 +164,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		endSignOn: func() {}, keys: keys, files: files, alarms: startAlarms(e, keys, gw.FailingTargets)}
 	g.sockets = e.sockets
 	g.watch = e.watchGateway(t)
+	// Let the other processes of this host query the requests that the gateway has answered.
 	g.endRequests = e.shareRequests(&fanout.Gateway{Log: answered, Access: access, File: file})
 	describer.Include(overview.Gateway{ID: id, JobsID: gatewayID(e.Host.ID, 0), Address: "tcp:" + l.Addr().String(),
 		Jobs: g.Jobs, Metrics: func() prometheus.Gatherer { return e.metrics }})

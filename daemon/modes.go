@@ -104,6 +104,7 @@ func onlyOurSockets(dir *os.Root) error {
 		case errors.Is(err, fs.ErrNotExist), fsbackend.IsClutter(e.Name()): // Ignore these entries.
 		case err != nil:
 			return err
+		// Refuse a file of another user, unless that user is root.
 		case !mayTrust(st) && userOf(st) != 0:
 			return fmt.Errorf("%q in it belongs to user %d", e.Name(), userOf(st))
 		// The type of a regular file is 0, so this accepts sockets and regular files.

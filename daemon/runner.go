@@ -242,6 +242,8 @@ func (c *child) readLines(out io.Reader) string {
 		if line == endedWell || line == endedBadly {
 			return line
 		}
+		// The first line may be "ready ADDRESS". A line that begins with "error " has the child's
+		// error.
 		if addr, ok := strings.CutPrefix(line, "ready "); ok && first {
 			c.addr = addr
 			c.ready <- addr

@@ -450,6 +450,7 @@ func (p *placement) unable() (n int) {
 // since when no host has run the service, and since when the service has been free.
 func (p *placement) isFree(now time.Duration, s serviceState) bool {
 	h := p.hosts[s.host]
+	// The service is not free while the host with the newest claim lives and lists the service.
 	if h != nil && h.live && h.beat.Lists(s.id) && s.host != p.self {
 		delete(p.free, s.id)
 		return false
@@ -476,17 +477,19 @@ func (p *placement) isFree(now time.Duration, s serviceState) bool {
 		// The host with the claim has sent no heartbeat that this agent knows of.
 		from = v.since + suspectAfter*max(p.unit, s.unit)
 	case h.live && h.heard < v.since+p.unitsOf(h, 1):
-		// The host with the claim has had no chance yet to list the service in a heartbeat.
+		// The last heartbeat of the host with the claim arrived less than N after the service was
+		// first seen without a host. So that host has had no chance yet to list the service.
 		return false
 	case h.live:
-		// The host lives, but does not list the service. If the host has returned from a stall, the
-		// wait starts again, because its first heartbeat after the stall may have been composed
-		// before its claim.
+		// The host lives, but does not list the service. The wait starts again when the host
+		// returns from a stall (at h.back), because its first heartbeat after the stall may have
+		// been composed before its claim.
 		from = max(v.since, h.back) + p.unitsOf(h, suspectAfter)
 	}
 	if now < from {
 		return false
 	}
+	// v.open records when the service first became free.
 	if v.open == 0 {
 		v.open = max(now, 1) // 0 would mean "not free yet".
 	}
@@ -761,12 +764,16 @@ func (l loads) nextHandover(movable loads, givers, receivers []cluster.HostID) (
 func (p *placement) misplacedService(now time.Duration, services []serviceState,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) cluster.ServiceID {
+	// Only the cluster's configuration, p.plan, can ask for such a handover. The pause between two
+	// handovers doubles with each one that fails.
 	pause := doubled(p.units(requestedPause), p.failedHandovers, maxPauseDoublings)
 	if p.plan == nil || now-p.handedOverAt < pause {
 		return 0
 	}
 	leave := !p.isWanted(p.self) && slices.ContainsFunc(p.living(), p.isFit)
 	for _, s := range services {
+		// Skip a service that does not serve here, or that stays because another host could not run
+		// it.
 		if conditionOf(s.id) != discovery.Active || p.keeps(now, s.id) {
 			continue
 		}

@@ -53,6 +53,7 @@ func (p *placement) noteTaken(now time.Duration, id cluster.ServiceID) {
 		// Count anew, because the binding has changed, or there was no recent failure.
 		r = returned{bound: bound}
 	}
+	// The time for which this host keeps the service doubles each time the service comes back.
 	r.until = now + doubled(p.units(givenUpFor), r.times, maxKeepDoublings)
 	r.times++
 	p.returned[id] = r

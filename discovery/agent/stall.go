@@ -118,6 +118,7 @@ func (p *placement) deadline(s *hostState) time.Duration {
 // publish a heartbeat before it may suspect that host (rule 1 at the top of this file).
 func (p *placement) needsHeartbeat(now time.Duration) bool {
 	own := p.hosts[p.self]
+	// p.failed says that the last heartbeat of this host has failed.
 	if own == nil || p.failed {
 		return false
 	}
@@ -125,6 +126,7 @@ func (p *placement) needsHeartbeat(now time.Duration) bool {
 		if s == own || !s.live {
 			continue
 		}
+		// The other host's deadline has passed, and this host's last heartbeat is older than that.
 		if end := p.deadline(s); own.heard < end && end <= now {
 			return true
 		}
