@@ -100,6 +100,8 @@ func (v *Version) describe() (h http.Header, lost []string) {
 	for name, value := range v.meta {
 		header := http.CanonicalHeaderKey(name)
 		switch {
+		// Skip an empty entry unless it is user metadata, and skip the entries that only MinIO or
+		// the reader of the version needs.
 		case value == "" && !strings.HasPrefix(name, "x-amz-meta-"), isOneOf(name, spentEntries):
 		case !httpguts.ValidHeaderFieldName(name), !s3.IsImported(header) && header != "X-Amz-Storage-Class":
 			lost = append(lost, fmt.Sprintf("the entry %.80q of its metadata", name))
@@ -109,6 +111,8 @@ func (v *Version) describe() (h http.Header, lost []string) {
 			h.Set(header, value)
 		}
 	}
+	// Add the tags to h, and remove invalid locks and the headers that are too large for a request.
+	// Each of the three steps returns what it has left out.
 	lost = slices.Concat(lost, describeTags(h, v.meta[metaTags]), fitLocks(h, v.lockable), fitSize(h))
 	if v.ETag != "" {
 		h.Set("Etag", s3.QuoteETag(v.ETag))

@@ -27,6 +27,8 @@ func (d *Drive) Keys(ctx context.Context, bucket, after string) iter.Seq2[*Key, 
 func (d *Drive) Walk(ctx context.Context, bucket, after string, stray func(name string)) iter.Seq2[*Key, error] {
 	return func(yield func(*Key, error) bool) {
 		top := folder{path: d.bucketDir(bucket)}
+		// Note whether the bucket's directory is a symbolic link. That is ignored if the option
+		// Into makes the whole drive one bucket.
 		if st, err := os.Lstat(top.path); err == nil && d.options.Into == "" {
 			top.linked = st.Mode()&fs.ModeSymlink != 0
 		}
@@ -105,6 +107,8 @@ func (w *walk) visit(f folder) error {
 		if len(names) == 0 && w.Format != XL && f.prefix != "" {
 			return w.emptyFolder(f)
 		}
+		// A node says what a name stands for: a key, a subfolder, both, or a stray file that
+		// belongs to no key.
 		nodes, err := w.load(f, names)
 		if err != nil {
 			return err
@@ -120,6 +124,7 @@ func (w *walk) visit(f folder) error {
 			if n.isStray && w.stray != nil {
 				w.stray(f.prefix + names[i])
 			}
+			// The name is a subfolder. Insert it into the sorted list of waiting folders.
 			if n.inside != nil {
 				at, _ := slices.BinarySearchFunc(waiting, n.inside.prefix, func(f folder, prefix string) int {
 					return strings.Compare(f.prefix, prefix)
@@ -228,6 +233,8 @@ func (w *walk) keyName(name string) string {
 // yields an empty list.
 func (w *walk) names(f folder) iter.Seq2[[]string, error] {
 	return func(yield func([]string, error) bool) {
+		// Each round reads the directory again, and takes the next names after "last", the last
+		// name of the round before. In the first round, "last" is empty.
 		for last, more := "", true; more; {
 			var names []string
 			var err error
@@ -250,8 +257,9 @@ func (w *walk) names(f folder) iter.Seq2[[]string, error] {
 	}
 }
 
-// nextNames reads a whole directory, and returns the first names after last, in key order. It keeps
-// at most 2*w.window names in memory, and more says whether it has left some out.
+// nextNames reads a whole directory, and returns the first names after "last", in key order. The
+// result "more" says that it has left some out, and returns only the first w.window names. It keeps
+// at most twice that many in memory.
 func (w *walk) nextNames(dir, last string) (names []string, more bool, err error) {
 	f, err := openDir(dir)
 	if err != nil {

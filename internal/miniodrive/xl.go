@@ -22,6 +22,7 @@ const (
 // MinIO ignores all other files, so they are strays.
 func (w *walk) loadXL(f folder, name string) (n node, err error) {
 	path := f.path + "/" + name
+	// Skip a file that has a part of the nearest key above. It is neither a key nor a stray.
 	if f.owned.has(f.path, name) {
 		return n, nil
 	}
@@ -53,7 +54,8 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 		}
 	}
 
-	// The directory is also a folder, unless it is a key and has only that key's files.
+	// The directory is also a folder, unless it is a key and has only that key's files. The
+	// variable "owned" has the part files of the nearest key, which the walk skips in the folder.
 	owned := f.owned
 	if n.key != nil {
 		n.key.Linked = f.linked || isLink

@@ -119,7 +119,10 @@ func (c *checker) keys(keys []Key, ofFirstUser bool) {
 		}
 		n := account.NewKey{AccessKey: k.Name, Secret: k.SecretKey}
 		badKey := n.Check(time.Time{}) // n has no expiry, so the current time does not matter
+		// c.once remembers the access key, and returns an error if the description has it a second
+		// time, for any user.
 		repeated := c.once(k.Position, scopedName{nil, "key", k.Name})
+		// Only one mistake is reported for each key, and those in the switch take precedence.
 		err := cmp.Or(badKey, repeated)
 		switch {
 		case k.Name == "":

@@ -294,6 +294,8 @@ func (p *pass) setRights(e *entity.Entity, d *diff, want *Rights) error {
 // setInline replaces the inline policies that stand for the wanted rights. Other inline policies
 // stay and are reported as kept, because the store may have the only copy of them.
 func (p *pass) setInline(e *entity.Entity, d *diff, want *Rights) error {
+	// The rights become three inline policies with fixed names. One that is not wanted has an empty
+	// text.
 	all, err := want.inline()
 	if err != nil {
 		return err
@@ -321,6 +323,7 @@ func (p *pass) setInline(e *entity.Entity, d *diff, want *Rights) error {
 		if samePolicy(old.Text, next.Text) {
 			continue
 		}
+		// Report the change: the field of the description, its old value and its new value.
 		*d = append(*d, Field{strings.TrimPrefix(next.Name, inlinePrefix), summary(old), summary(next)})
 		if old.Text != "" {
 			if err := p.tx.DeleteInline(identity, old.Name); err != nil {
@@ -332,6 +335,7 @@ func (p *pass) setInline(e *entity.Entity, d *diff, want *Rights) error {
 		}
 	}
 	for _, next := range put {
+		// inStore skips the call if a dry run only pretends to have made the account or the entity.
 		err := p.inStore(func() error { return p.tx.PutInline(identity, next.Name, next.Document) })
 		if err != nil {
 			return err
@@ -398,6 +402,7 @@ func (p *pass) setLinks(d *diff, l links) (err error) {
 // a built-in policy, then what only the store has. So nobody in the account can change what the
 // name of a built-in policy means.
 func (p *pass) resolve(r entity.Ref) (entity.Ref, error) {
+	// p.listed has the entries of the description.
 	if e, ok := p.listed[r]; ok && e.Delete {
 		return r, invalid("it needs the %s %s, which line %d deletes", r.Kind, e.Name, e.Line)
 	} else if ok {

@@ -105,6 +105,7 @@ func serversOf(c *admin.Cluster, endpoint string) (all []server) {
 	}
 	for _, h := range c.Hosts {
 		s := server{offline, cmp.Or(h.Name, h.ID), uptimes[h.ID], version}
+		// A host in the state "manual" has no agent, but runs services.
 		if h.State == "active" || h.State == "manual" {
 			s.State = online
 		}

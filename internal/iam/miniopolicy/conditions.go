@@ -37,6 +37,8 @@ func (c *converter) conditions(s *Statement) bool {
 			c.note("a statement for users of LDAP or OpenID Connect (" + original.key + ") has no effect")
 			return false
 		}
+		// The variable "exact" says that ostor can enforce the condition. It cannot if there is no
+		// translation, or if s has the same operator and key with other values already.
 		translation, exact := original.translate(s.Denies())
 		for _, t := range translation {
 			if !addCondition(s, t) {
@@ -96,6 +98,8 @@ func (c condition) translate(deny bool) ([]condition, bool) {
 	if !isEnforced(lower) && !unsigned {
 		return nil, false
 	}
+	// ostor also cannot enforce a condition with unsupported policy variables, or one that its
+	// parser refuses.
 	if c.variables() != "" || check(c.statement()) != nil {
 		return nil, false
 	}
@@ -127,6 +131,7 @@ func (c condition) translate(deny bool) ([]condition, bool) {
 
 	// Where MinIO and ostor differ about a missing key, choose an operator that gives MinIO's
 	// result. With IfExists a condition holds for a missing key, and with ForAnyValue it fails.
+	// bareOperator is the operator without a prefix such as "ForAnyValue:", and without IfExists.
 	bareOperator := strings.TrimSuffix(c.operator[strings.Index(c.operator, ":")+1:], "IfExists")
 	switch {
 	case lower == "s3:signatureage" && deny && holdsInOstor:

@@ -51,6 +51,8 @@ const translationStart = `{"Version":"2012-10-17","Id":"` + policy.MinIOID + `"`
 // changes a text only if an earlier release of [Convert] could have written it, byte for byte.
 func CorrectImport(text []byte) []byte {
 	list, _, err := parse(text)
+	// The function "original" encodes the statements as an import has done. Leave a text alone that
+	// looks different, or has a statement that no import writes.
 	if err != nil || !bytes.Equal(text, original(list)) || slices.ContainsFunc(list, isWrittenByHand) {
 		return text
 	}

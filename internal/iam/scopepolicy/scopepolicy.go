@@ -78,6 +78,7 @@ func (l Level) Policy(paths ...string) string {
 	var objects, buckets, whole []string
 	var lists []statement
 	for _, path := range paths {
+		// The variable "folder" ends with exactly one slash, or is empty for a whole bucket.
 		bucket, folder, _ := strings.Cut(strings.TrimSuffix(path, "/")+"/", "/")
 		arn := BucketARN + bucket
 		keys := ToPattern(folder) + "*"
@@ -99,7 +100,7 @@ func (l Level) Policy(paths ...string) string {
 	}
 
 	// The statement for objects comes first, and those for listings follow. The one for buckets
-	// comes second, or last in the console's layout.
+	// comes second, or last in the console's layout, which l.terse selects.
 	all := append([]statement{l.allow(l.objects, objects...)}, lists...)
 	at := 1
 	if l.terse {

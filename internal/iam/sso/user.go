@@ -72,6 +72,8 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 		return 0, forbidden("Your team's account is disabled. Ask the operator.")
 	}
 
+	// A user's Link says which person of the identity provider has the user. The transaction
+	// "enter" finds the user, links them to this person, and sets their rights.
 	var user *entity.Entity
 	var vacated bool // set once the person who had this user before is locked out
 	enter := func(t *iam.Tx) (err error) {

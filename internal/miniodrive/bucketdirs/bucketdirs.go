@@ -204,6 +204,7 @@ func forEmptyDirs(dir string, use func(dir string) error) bool {
 		return false
 	}
 	for _, e := range entries {
+		// Ignore what a file system or a tool has put there, such as lost+found.
 		if fsbackend.IsClutter(e.Name()) {
 			continue
 		}

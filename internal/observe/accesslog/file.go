@@ -177,7 +177,7 @@ func (l *File) rotate() error {
 	}
 
 	// Add up the sizes from the newest file to the oldest, and remove each file beyond the limit.
-	// The sum starts with the room for the new file.
+	// The sum starts with the room for the new file, which is one part of the log's size.
 	total := l.size / parts
 	for _, number := range slices.Backward(append(numbers, next)) {
 		info, err := os.Stat(l.partName(number))

@@ -125,6 +125,7 @@ func (s *Search) notes(withReach bool) (notes []string) {
 			name = "An access log"
 		}
 		switch {
+		// The log begins later than the time range of the query.
 		case l.Since.After(s.since):
 			notes = append(notes, fmt.Sprintf("%s reaches back only to %s.", name, since))
 		case !withReach: // this log reaches far enough, and the caller wants only gaps

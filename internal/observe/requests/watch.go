@@ -167,8 +167,8 @@ func (l *Log) hasRoomFor(p party) bool {
 		most = ofAllOperators
 	}
 
-	// A party that has no watch yet gets one up to a higher limit than a party that has one
-	// already.
+	// A party's first watch is allowed until its class has "most" watches. Further watches are
+	// allowed only up to the lower limit "shared", which leaves room for other parties.
 	if own == 0 {
 		return all < most
 	}

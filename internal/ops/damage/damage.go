@@ -289,11 +289,13 @@ func (d *Log) updateLosses(repairs []*objserver.Repair) error {
 	var damaged []loss.Record
 	intact := map[loss.Record]bool{}
 	for _, r := range repairs {
+		// isLasting says that damage remains in an object with a name. r.Err is the damage itself.
 		if isLasting(r) && fault.KindOf(r.Err) == fault.Corrupt {
 			for _, name := range r.Names {
 				damaged = append(damaged, d.lossOf(name.Object))
 			}
 		}
+		// No damage remains, so the object and its clones, which r.Readable lists, are intact.
 		if r.Failure == nil {
 			for _, id := range r.Readable {
 				intact[d.lossOf(id)] = true

@@ -147,6 +147,7 @@ func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progres
 				refused = err
 			}
 		}
+		// A move has succeeded, so plan again.
 		if err == nil {
 			continue
 		}
