@@ -91,6 +91,8 @@ func (r *Role) allows(c *s3.Credential, q *policy.Request) bool {
 		// In the caller's policies, an ARN without an account means the caller's own account, so
 		// only the role's full ARN may match.
 		q.Entity.Accounts = []string{r.Owner.String()}
+		// The principal "*" of a trust policy means only the callers in the role's account (rule
+		// 3).
 		trust = trust.WithoutEverybody()
 	}
 

@@ -76,6 +76,8 @@ func (t *Tx) auditValues(entities, other map[string]json.RawMessage) map[string]
 				delete(fields, name)
 				continue
 			}
+			// Of a list, show only the items that the other state lacks. Replace a value that is
+			// still too long by its hash and size.
 			fields[name] = withoutItems(value, others[name])
 			if len(fields[name]) > maxLogged {
 				fields[name] = fmt.Appendf(nil, `{"sha256":"%x","bytes":%d}`, sha256.Sum256(value), len(value))

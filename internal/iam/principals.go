@@ -64,6 +64,8 @@ func (s *Service) Principals(ctx context.Context, p, replaced *policy.Policy) (m
 	for _, text := range p.NamedPrincipals() {
 		const noAccount = 0 // so an ARN must name its account by id
 		arn, _ := entity.ParseARN(text, noAccount)
+		// e is the user or role with this name, and "store" is its account. Each is nil if it does
+		// not exist.
 		switch store, e, err := s.locate(ctx, arn); {
 		case err != nil:
 			return nil, err

@@ -117,7 +117,8 @@ func (c *content) Read(p []byte) (int, error) {
 
 // read does the work of Read, and returns errors as they come.
 func (c *content) read(p []byte) (int, error) {
-	// Skip empty parts, and open the next part if none is open.
+	// Skip empty parts, and open the next part if none is open. c.plain reads the decoded bytes of
+	// the open part, and c.left is how many of them remain.
 	for c.plain == nil && len(c.parts) > 0 && c.parts[0].Size == 0 {
 		c.parts = c.parts[1:]
 	}

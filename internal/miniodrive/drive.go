@@ -159,6 +159,7 @@ type Contents struct {
 
 // Contents lists the top of the drive. As in MinIO, hidden directories are no buckets.
 func (d *Drive) Contents() (c Contents, err error) {
+	// With the option Into, the whole folder is one bucket of that name.
 	if d.options.Into != "" {
 		return Contents{Buckets: []string{d.options.Into}}, nil
 	}

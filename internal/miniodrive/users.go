@@ -102,6 +102,7 @@ func (d *Drive) UsersWith(ctx context.Context, environ []string) (Users, error) 
 	if r.temporary > 0 {
 		r.leave("temporary keys are not imported, so their holders must ask for new ones. It has %d", r.temporary)
 	}
+	// The result is nil if the drive has nothing to import and nothing to report.
 	found := len(r.leftovers)
 	for _, entries := range r.all {
 		found += len(entries)

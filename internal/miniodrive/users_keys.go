@@ -114,7 +114,8 @@ func (r *userReader) identity(b []byte) (*identity, error) {
 		return nil, err
 	}
 
-	// Releases since August 2019 wrap the credentials in a record.
+	// Releases since August 2019 wrap the credentials in a record. The last argument of r.decode
+	// lists the known fields, and any other field is reported as not imported.
 	if record.Credentials != nil {
 		if err := r.decode(b, &record, "version credentials updatedat revokedbefore"); err != nil {
 			return nil, err
@@ -130,6 +131,7 @@ func (r *userReader) identity(b []byte) (*identity, error) {
 	k.Claims = nil
 	k.SessionPolicy = nil
 	k.Doubt = ""
+	// k.doubt records a reason why MinIO may refuse the key.
 	if record.Credentials == nil && !r.oldLayout {
 		k.doubt("its file has a form that MinIO has ignored since 2019")
 	}

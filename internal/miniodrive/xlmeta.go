@@ -92,8 +92,9 @@ func readMeta(f io.ReaderAt) ([]record, error) {
 // parseRecords decodes the list of versions in an xl.meta.
 func parseRecords(b []byte) (all []record, err error) {
 	d := &decoder{rest: b}
-	// The list begins with the layout numbers of the summaries and of the records, and then the
-	// count.
+	// For each version, the list has a short summary and the full record. The list begins with two
+	// numbers, which say in which layout the summaries and the records are written. The count of
+	// the versions follows.
 	summaries := d.int()
 	records := d.int()
 	if summaries > newestLayout || records > newestLayout {
@@ -107,6 +108,7 @@ func parseRecords(b []byte) (all []record, err error) {
 			switch string(name) {
 			case "Type":
 				r.kind = one.int()
+			// These fields have the details of an object and of a delete marker.
 			case "V2Obj", "DelObj":
 				one.fields(func(name []byte) { r.read(one, name) })
 			case "v": // the release of MinIO that wrote the record
@@ -149,6 +151,8 @@ func (r *record) read(d *decoder, name []byte) {
 		r.partSizes = d.ints()
 	case "PartASizes":
 		r.plainSizes = d.ints()
+	// These fields have the system's and the user's metadata. r.meta.add returns descriptions of
+	// what it cannot keep.
 	case "MetaSys", "MetaUsr":
 		d.fields(func(name []byte) { r.lost = append(r.lost, r.meta.add(string(name), string(d.bytes()))...) })
 	case "EcAlgo", "EcN", "EcIndex", "EcDist", "PartETags", "PartIdx":
@@ -192,8 +196,9 @@ func findInline(file *prefetched, at int64, records []record) error {
 		byID[records[i].id] = &records[i]
 	}
 
-	// Read the id and the size of each entry, and skip its data. A decoding error, bad, only ends
-	// the search.
+	// Read the id and the size of each of the map's n entries, and skip its data. Each round begins
+	// with "at" on an entry, so the loop first moves "at" past the map's header. A decoding error,
+	// which is kept in "bad", only ends the search.
 	n, rest, bad := msgp.ReadMapHeaderBytes(b[1:])
 	for at += int64(len(b) - len(rest)); n > 0 && bad == nil; n-- {
 		b, err = file.upTo(at, headBytes)

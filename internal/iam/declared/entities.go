@@ -213,6 +213,9 @@ func (p *pass) create(s *step) (err error) {
 	if p.root.Disabled {
 		return errDisabled
 	}
+	// A dry run for a new account has no transaction, so all its entities are placeholders. Other
+	// dry runs use placeholders only for users, because nothing refers to them, and making them
+	// would slow all later lookups down.
 	isUserInDryRun := p.DryRun && s.kind == entity.User
 	p.placeholder = p.tx == nil || isUserInDryRun
 	if !p.placeholder {

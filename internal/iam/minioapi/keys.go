@@ -69,6 +69,7 @@ func (r *request) userNamed(t *iam.Tx, name string) string {
 	if name == r.Caller.AccessKey {
 		return ""
 	}
+	// Read the caller's own entity, with its keys.
 	self, err := t.Keys("")
 	if err != nil || !self.IsRoot() {
 		return name

@@ -72,7 +72,8 @@ func getQuota(r *request) (any, error) {
 	}
 
 	// Refuse ordinary users before the bucket is read, so that they do not learn whether it exists.
-	// Restricted means that the key has a policy of its own.
+	// Member is the id of an IAM user or role, and 0 for a root user. Restricted means that the key
+	// has a policy of its own.
 	denied := fault.New(fault.Denied, "only the root user of its account reads the quota of a bucket")
 	isRoot := r.Caller.Member == 0 && !r.Caller.Restricted
 	if !isRoot && !adminpolicy.IsAdministrator(r.Caller) {

@@ -45,6 +45,7 @@ type texts []string
 // UnmarshalJSON implements json.Unmarshaler. Conditions may have numbers and booleans.
 func (t *texts) UnmarshalJSON(b []byte) error {
 	var list []any
+	// Treat a single value as a list with one item.
 	if len(b) == 0 || b[0] != '[' {
 		b = slices.Concat([]byte("["), b, []byte("]"))
 	}
@@ -513,11 +514,13 @@ func (c *converter) resources(s *Statement) bool {
 			if r == "*" {
 				r = arn + "*"
 			}
-			// A resource whose variable is a claim is not handled here. The check below drops it.
+			// v is the first variable in the resource that ostor does not support, or "". A
+			// resource whose variable is a claim is not handled here. The check below drops it.
 			if v := otherVariable(r); v != "" && !isClaim(v[len("${"):]) {
 				c.noteUnenforced("the variable " + v + " in the resource " + r)
-				// Choose the safe side. If a match takes rights away, let the variable match
-				// anything. If a match gives rights, drop the resource.
+				// Choose the safe side. A match takes rights away in the Resource of a Deny, and in
+				// the NotResource of an Allow. There, let the variable match anything. Elsewhere a
+				// match gives rights, so drop the resource.
 				restricts := s.Denies() == (list == &s.Resource)
 				if !restricts {
 					continue

@@ -137,6 +137,7 @@ func (c *Config) linkOf(who person) string { return c.Issuer + "#" + who.text("s
 func (c *Config) userOf(t *iam.Tx, who person, named string) (*entity.Entity, error) {
 	link := c.linkOf(who)
 	name := c.nameOf(who)
+	// The link identifies the person at the identity provider. Look for a user who has this link.
 	switch known, err := t.Linked(link); {
 	case !errors.Is(err, fault.NotFound):
 		return known, err

@@ -120,6 +120,7 @@ func openPart(name string, buffer []byte) (part, error) {
 		return part{}, errors.Join(err, f.Close())
 	}
 	first, _, isWhole := bytes.Cut(buffer[:n], []byte("\n"))
+	// The file ends before its first line does. Close it, and return no error.
 	if !isWhole && n < maxLine {
 		return part{}, f.Close()
 	}

@@ -107,6 +107,7 @@ func (l *line) set(name, value string) bool {
 	case accessKeyField:
 		l.AccessKey = value
 		l.hasKey = true
+	// The line of a listing has a prefix in place of a key.
 	case prefixField:
 		l.Key = value
 		l.Lists = true

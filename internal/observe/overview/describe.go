@@ -58,6 +58,7 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	o.AddSpace(free, size)
 
 	// Ask the servers for their sizes and work only now and then, but each time while slots move.
+	// d.ask stores the answers in d, and d.work keeps the running work between such calls.
 	if time.Since(d.asked) > askEvery || len(d.work.SlotMoves) > 0 {
 		d.ask(ctx, o.Services)
 	}

@@ -46,7 +46,7 @@ type Report struct {
 // Between computes the load of a cluster from two samples of each of its processes. A process that
 // is missing in before counts as idle.
 func Between(before, after []live.Host) Report {
-	// Index the first samples by series.
+	// Index the first samples by series, and note when each process was sampled.
 	old := map[series]*dto.Metric{}
 	times := map[process]time.Time{}
 	for i, from := range processesOf(before) {
@@ -58,7 +58,8 @@ func Between(before, after []live.Host) Report {
 		}
 	}
 
-	// Add the increase of each series to the loads that it belongs to.
+	// Add the increase of each series to the loads that it belongs to: those of its host, service,
+	// bucket, user or sender. The variable "parts" has all loads but those of the hosts.
 	report := Report{Silent: []string{}, Total: Load{Name: "total"}}
 	hosts := map[cluster.HostID]*Load{}
 	parts := tables{services: loads{}, buckets: loads{}, users: loads{}, senders: loads{}}

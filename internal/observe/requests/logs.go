@@ -105,6 +105,7 @@ func (q *Query) Check() error {
 	case q.Cursor != "" && !q.Log:
 		return fault.New(fault.Invalid, "a cursor continues a search of the log, so it needs the field log")
 	}
+	// The cursor has a position for each log. A malformed position is parsed as zero.
 	for _, p := range q.Cursor.all {
 		if p == (Position{}) {
 			return fault.New(fault.Invalid, "the cursor is not one that an answer has given")
