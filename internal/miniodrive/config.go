@@ -38,7 +38,8 @@ func (d *Drive) readConfig(name string) ([]byte, error) {
 
 // decryptConfig opens a file that is encrypted with a key of the KMS, or else with the root keys.
 func (d *Drive) decryptConfig(name string, b []byte) ([]byte, error) {
-	// A file for the KMS begins with the byte 1 and the length of a JSON header, which follows.
+	// A file for the KMS begins with the byte 1 and four bytes with the length of a JSON header,
+	// which follows. The variable "end" is where that header ends, or 0 if there is none.
 	const headBytes = 5
 	var head struct {
 		KeyID, Algorithm string

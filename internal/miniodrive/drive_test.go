@@ -99,6 +99,8 @@ func TestDrivesOfMinIO(t *testing.T) {
 					if !bytes.Equal(b, lines(v.Size)) {
 						t.Errorf("%s: %s has other bytes", release, k.Name)
 					}
+					// Describe the version in one line, as explained below. Fields and Join remove
+					// the spaces of empty values, and the final newline.
 					got = append(got, strings.Join(strings.Fields(fmt.Sprintln(k.Name, len(v.ID), v.Marker, v.Size,
 						len(v.Parts), v.ETag == hex.EncodeToString(sum[:]), h.Get("X-Amz-Meta-Room"),
 						h.Get("X-Amz-Tagging"), h.Get("X-Amz-Server-Side-Encryption"))), " "))

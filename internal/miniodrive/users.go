@@ -136,6 +136,8 @@ func (r *userReader) readLayout() error {
 // read adds the content of one file to r.all, or records the file as a leftover.
 func (r *userReader) read(k *Key) error {
 	r.file = k.Name
+	// The beginning and the end of a file's path tell its kind. The name of the user, group or
+	// policy is between them.
 	for _, kind := range userFiles {
 		name, hasPrefix := strings.CutPrefix(k.Name, kind.prefix)
 		if name, ok := strings.CutSuffix(name, kind.suffix); ok && hasPrefix {
@@ -145,6 +147,7 @@ func (r *userReader) read(k *Key) error {
 	}
 	isFolder := strings.HasSuffix(k.Name, "/")
 	switch err := k.Versions[0].Err; {
+	// The files below sts/ are those of temporary keys, which are only counted.
 	case strings.HasPrefix(k.Name, "sts/") && !isFolder:
 		r.temporary++
 		// The policy mapping of a temporary key needs no report of its own.

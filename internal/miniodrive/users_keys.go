@@ -27,11 +27,14 @@ type signOn struct {
 }
 
 // readSignOn finds MinIO's root keys, and the settings that make it ignore the users on the drive.
-// As in MinIO, a variable in environ overrides config.json.
+// Such a setting becomes a "doubt" in the result: a reason why MinIO may have refused its users, or
+// the root user's service accounts. As in MinIO, a variable in environ overrides config.json.
 func (d *Drive) readSignOn(environ []string) (s signOn, err error) {
 	o := &d.options
 	s.root = o.AccessKey
 	s.password = o.SecretKey
+	// If root access is off, the caller may have passed the root keys as the old keys, so that they
+	// do not become valid in ostor.
 	if o.NoRootAccess {
 		s.password = cmp.Or(o.SecretKey, o.OldSecretKey)
 	}
@@ -49,6 +52,8 @@ func (d *Drive) readSignOn(environ []string) (s signOn, err error) {
 		s.root = root
 		s.password = password
 	}
+	// setting returns one of MinIO's settings, from the environment or else from config.json.
+	// There, "_" is the name of the default subsection.
 	setting := func(section, key string) string {
 		for _, variable := range environ {
 			name, value, _ := strings.Cut(variable, "=")

@@ -150,7 +150,8 @@ func (v *Version) describeChecksum(h http.Header) bool {
 		b, _ = unseal(mac(v.objectKey, []byte("object-checksum")), b) // nil after an error
 	}
 
-	// The flags name the algorithm, and the checksum follows them.
+	// The stored value begins with flags, as a varint of n bytes. One of its bits names the
+	// algorithm. The checksum follows the flags.
 	bits, n := binary.Uvarint(b)
 	for bit, a := range checksumBits {
 		if bits&bit == 0 || len(b) < n+a.Size() {
@@ -168,8 +169,9 @@ func (v *Version) describeChecksum(h http.Header) bool {
 		h.Set("X-Amz-Checksum-Type", kind)
 		return true
 	}
-	// An object that MinIO has copied can inherit an encrypted checksum without its key. MinIO
-	// shows no checksum then, so nothing is lost.
+	// An object that MinIO has copied can inherit an encrypted checksum without its key. The first
+	// byte of such a checksum has the bit checksumInvalid. MinIO shows no checksum then, so nothing
+	// is lost.
 	return len(b) == 0 || bits&checksumInvalid != 0
 }
 

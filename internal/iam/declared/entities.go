@@ -376,7 +376,8 @@ func (p *pass) setLinks(d *diff, l links) (err error) {
 		}
 	}
 
-	// Remove what the entity has, but should not have.
+	// Remove what the entity has, but should not have. The list "names" collects all that the
+	// entity had before, for the report.
 	var names []string
 	for _, e := range have {
 		r := e.Ref()

@@ -24,6 +24,7 @@ func addUser(t *iam.Tx, r *request) error {
 		return unsupported("A policy in the call that adds a user")
 	}
 	name := r.query.Get("accessKey")
+	// Find the user, if the caller may create keys for them. Make the user if they do not exist.
 	u, err := get(t, entity.User.Named(name), "CreateAccessKey")
 	if errors.Is(err, fault.NotFound) {
 		u, err = create(t, entity.User, name)

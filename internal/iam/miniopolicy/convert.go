@@ -225,6 +225,8 @@ func (c *converter) cannot(what string, s *Statement) {
 // statement translates what a statement says about S3, and adds the result to c.out. Actions on
 // objects and on buckets may need different resources, so one statement may become two.
 func (c *converter) statement(s Statement) {
+	// Each of these steps translates a part of s in place, and returns false if the statement can
+	// never match.
 	if !c.dropUnknownActions(&s) || !c.conditions(&s) || !c.resources(&s) {
 		return
 	}
@@ -234,6 +236,8 @@ func (c *converter) statement(s Statement) {
 	actions := c.actionsMeant(&s)
 	objects := only(actions, policy.ObjectActions)
 	buckets := only(actions, bucketActions)
+	// onBuckets is the statement with the resources that match the same buckets in ostor as the
+	// original ones do in MinIO.
 	onBuckets := s
 	onBuckets.Resource = forBuckets(s.Resource)
 	onBuckets.NotResource = forBuckets(s.NotResource)

@@ -137,6 +137,8 @@ func (c *converter) storage(s Statement) {
 func (c *converter) actionsOfS3(actions texts, denied bool) (left texts) {
 	for _, a := range actions {
 		service, _, _ := strings.Cut(a, ":")
+		// An unknown admin action whose name is about users, groups or policies is probably
+		// misspelt, and is reported.
 		looksMisspelt := !slices.Contains(adminActions, a) && aboutUsers.MatchString(a)
 		switch {
 		case a == "*":
@@ -144,7 +146,8 @@ func (c *converter) actionsOfS3(actions texts, denied bool) (left texts) {
 		case service == "s3" && (isKnown(a) || matchesCORS(a)):
 			left = append(left, a)
 		case slices.Contains(ownActions, a), service == "kms", service == "sts" && !denied:
-			// These actions have no effect in ostor.
+			// These actions have no effect in ostor. ownActions are the S3 actions that only MinIO
+			// has.
 		case service == "admin" && !looksMisspelt:
 			// [converter.administration] and [converter.information] translate the admin actions
 			// that matter.

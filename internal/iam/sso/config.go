@@ -116,6 +116,7 @@ func (r reader) rules(n *yaml.Node) (rules []Rule) {
 	}
 	for _, item := range yamldoc.Items(n) {
 		var rule Rule
+		// Read the fields of the rule. The last two arguments name the required ones.
 		r.object(item, yamldoc.Fields{
 			"when":     func(n *yaml.Node) { rule.When = r.conditions(n) },
 			"account":  r.text(&rule.Account),

@@ -60,12 +60,15 @@ func (e *Entry) Fields() []slog.Attr {
 
 // encode adds the fields of the line, without secrets.
 func (e *Entry) encode(to *encoder) {
+	// For a listing, e.Key has the prefix, which goes into a field of its own.
 	key := e.Key
 	prefix := ""
 	if e.Lists {
 		key = ""
 		prefix = e.Key
 	}
+	// The method "word" writes a text that needs no escapes, and "optional" omits an empty text.
+	// clientText removes secrets from a text of the client, and shortens it.
 	to.optional(logkey.Trace, e.TraceID)
 	to.word(logkey.RequestID, e.ID)
 	to.text(logkey.Addr, e.Client)
@@ -94,9 +97,11 @@ func (e *Entry) encode(to *encoder) {
 	to.optional(callField, clientText(e.Call, maxWord))
 	to.optional(prefixField, clientText(prefix, MaxName))
 	to.optional(sourceField, clientText(e.Source, MaxName+maxWord))
+	// Refused counts the keys of a DeleteObjects that were refused.
 	if e.Refused > 0 {
 		to.number(refusedField, int64(e.Refused))
 	}
+	// A lasting request has made a bucket, or given an object an ACL or a lock.
 	if e.Lasting {
 		to.flag(lastingField)
 	}

@@ -125,6 +125,7 @@ func (s *search) walk(ctx context.Context, parts []part, from requests.Position)
 			if err != nil || s.isDone {
 				return none, err
 			}
+			// End the page if it is full, has read as many bytes as it may, or has run out of time.
 			if s.isFull() || s.left.read <= 0 || ctx.Err() != nil {
 				return requests.Position{File: p.id, Offset: end}, nil //nolint:nilerr // the page ends early
 			}

@@ -87,7 +87,8 @@ func (l *Log) shrink() {
 	const goal = keptBytes - keptBytes/8
 
 	// Find the common size to which the large groups of records are cut. Small groups stay whole,
-	// and the large ones divide the remaining room equally.
+	// and the large ones divide the remaining room equally. After the second loop, "sizes" has only
+	// the large groups, so the common size is room / len(sizes).
 	sizes := make([]int, 0, len(l.shares))
 	for _, share := range l.shares {
 		sizes = append(sizes, len(share.records))
@@ -136,7 +137,8 @@ func (l *Log) Answer(q *Question) (a Answer) {
 		return Answer{Gateways: []Gateway{{Name: l.name, Since: l.begun.UTC()}}}
 	}
 
-	// The records come from the kept failed and slow requests, or from the query's watch.
+	// The records come from the kept failed and slow requests, or from the query's watch. The
+	// variable "since" is when the log or the watch began.
 	var queues [][]byte
 	since := l.begun
 	if q.Query.Watch == "" {
@@ -149,6 +151,8 @@ func (l *Log) Answer(q *Question) (a Answer) {
 		}
 		queues = [][]byte{records}
 	}
+	// Take the newest matches up to the query's limit, and remove from each what the asker may not
+	// see.
 	found := newestMatches(queues, q, &a.Omitted)
 	a.Requests = slices.Grow(a.Requests, len(found))
 	for _, r := range found {

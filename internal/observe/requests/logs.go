@@ -181,6 +181,7 @@ func (s *Selector) Words() (lists [][]string) {
 	if s.ID != "" {
 		lists = append(lists, []string{strings.ToLower(s.ID)})
 	}
+	// A line may have a fingerprint of the access key in place of the key itself.
 	if s.AccessKey != "" {
 		lists = append(lists, append([]string{s.AccessKey}, s.fingerprints...))
 	}
@@ -193,6 +194,8 @@ func (s *Selector) Words() (lists [][]string) {
 	if s.Bucket != "" {
 		lists = append(lists, []string{s.Bucket})
 	}
+	// The query asks for requests that have made a bucket, an ACL or a lock. Only their lines have
+	// the field "lasting".
 	if s.Lasting {
 		lists = append(lists, []string{"lasting"})
 	}

@@ -102,6 +102,8 @@ func (t *Tracker) BeginRound(now time.Duration, hosts map[cluster.HostID]bool) (
 		t.restartSilences(now)
 	}
 	t.roundAt = now
+	// Without a majority, this host may be the one that is cut off. So give the silent hosts extra
+	// rounds before they count as lost (rule 6 in doc.go).
 	if !t.hasMajority(now) {
 		t.excuseSilences(now)
 	}
