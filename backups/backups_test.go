@@ -176,7 +176,8 @@ func TestEveryDay(t *testing.T) {
 	type moment struct {
 		time time.Time
 		all  bool // whether the run has saved all name servers
-		has  map[cluster.ServiceID]string
+		// The field "has" holds the state of each name server that the run has saved.
+		has map[cluster.ServiceID]string
 	}
 	var past []moment
 	sizes := map[string]int64{}

@@ -101,6 +101,7 @@ func Run(ctx context.Context, path string, src Source, keepSince time.Time, prog
 		r.Removed = removed
 		err = cmp.Or(err, perr)
 	}
+	// Make sure that the new files have not vanished during the run.
 	if err == nil {
 		err = checkPresent(path, &r.Point, src.Keys)
 	}
@@ -145,12 +146,14 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 	if err != nil {
 		return r, err
 	}
+	// Refuse a directory that has the backups of another volume.
 	for _, p := range d.points {
 		if p.Volume != nil && p.Volume.ID != before.ID {
 			return r, fault.New(fault.Invalid, "%s has backups of volume %s, and this is volume %s: use a directory "+
 				"for each volume", d.path, p.Volume.ID, before.ID)
 		}
 	}
+	// Write the new point into a temporary directory, to which publish gives its final name.
 	dir := filepath.Join(d.path, unfinished)
 	if err := errors.Join(os.RemoveAll(dir), fsbackend.MakeHostDir(dir)); err != nil {
 		return r, fmt.Errorf("backups: %w", err)

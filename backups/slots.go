@@ -126,7 +126,8 @@ func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error
 	point.Volume = &v
 
 	// The name server that inherits the slots reads their names from the files of the removed
-	// servers.
+	// servers. borrow records these files in the heir's State.Moved. The field "needs" makes Verify
+	// check them too.
 	i := slices.IndexFunc(p.Files, func(f File) bool { return f.Service == v.Names[heir] })
 	err = states[i].borrow(v.Names[heir], &v, p, owners, func(f *File) (*State, error) {
 		other, err := d.state(f)

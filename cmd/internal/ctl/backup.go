@@ -98,6 +98,7 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 		if err != nil {
 			return err
 		}
+		// Add advice to an error about the permissions of files.
 		defer func() { err = explainOwner(err, c, args) }()
 		// The flag --contents overrides the setting backup-contents.
 		withContents := contents || (c.BackupContents && !flags.Changed("contents"))

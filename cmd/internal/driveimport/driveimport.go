@@ -174,6 +174,7 @@ func (i *Import) prepare() (err error) {
 	if err != nil {
 		return err
 	}
+	// The notes are the saved state of an earlier run. Their version is 0 if there are none.
 	hasBegun := i.notes.Version != 0
 	hasMinIOWritten := last.After(i.notes.LastWrite)
 	switch {
@@ -181,8 +182,8 @@ func (i *Import) prepare() (err error) {
 		// Continue where the earlier run has stopped.
 		return nil
 	case i.notes.Moved:
-		// The store has the only copy of the moved objects, so keep it, and go over the drive
-		// again.
+		// An earlier run has begun to move objects, and MinIO has written since. The store has the
+		// only copy of the moved objects, so keep the store, and go over the drive again.
 		i.options.Log.Warn("MinIO has run since the import began", "advice", "what it has deleted stays in ostor")
 		if err := os.Remove(i.file(progressFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -195,6 +196,7 @@ func (i *Import) prepare() (err error) {
 		if err := i.discard(); err != nil {
 			return err
 		}
+	// There is a store, but there are no notes of an import.
 	case daemon.IsStore(i.Store) == nil:
 		return fault.New(fault.Corrupt, "%s is missing, so %s may have the only copy of objects: restore that file",
 			i.file(notesFile), i.Store)

@@ -201,6 +201,7 @@ func (s *site) checkVersion(path string, v *stored, named string) {
 		case "x-amz-storage-class", "x-minio-internal-crc":
 			continue // Only the copy reports the loss of these headers. The dry run does not.
 		}
+		// These values mean that nothing is set, so the reply need not have the header.
 		isBlank := value == "" || value == "aws-chunked" || value == "off"
 		isRetentionWithoutMode := word == "its retention" && v.meta["x-amz-object-lock-mode"] == ""
 		if isBlank || isRetentionWithoutMode {

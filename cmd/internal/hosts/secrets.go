@@ -87,9 +87,12 @@ func (s *Setup) compareWithOthers() error {
 	for _, row := range settings.UsedBy(settings.Agentd) {
 		value, allHave := ownOfAll(others, row)
 		switch {
+		// Skip the setting if some other host has no value of its own, if hosts may differ in it,
+		// or if this host has a value.
 		case !allHave || !row.Equal || s.hasValue(row, value):
 		case row.IsSecret():
 			lacksSecret(row.SecretFor, row.Name, "copy it from "+settingsDir()+" on one of them")
+		// The setting can also be made for the whole cluster, so the note below can suggest that.
 		case row.IsShared():
 			lacking = append(lacking, assignment(row, value))
 		}
