@@ -201,8 +201,10 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 					dying := s.through(view)
 					dying.do(in.ask(bucket, upload)) // Any reply is possible.
 					dying.gateway.Stop()
+					// view.taken is the number of steps that the operation has reached.
 					pastLastStep = pastLastStep && view.taken() < n
 					s.finishInterrupted()
+					// in.partly is set for an operation that may be left half done.
 					if got := s.state(bucket); got != old && got != done && !in.partly {
 						t.Errorf("killed at step %d, after it: %v: got\n%s\nwant\n%s\nor\n%s", n, after, got, old, done)
 					}
@@ -212,6 +214,7 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 					if in.name == "DeleteBucket" && again.status == 409 {
 						continue
 					}
+					// in.again lists the statuses that the repeated request may get.
 					if !slices.Contains(in.again, again.status) {
 						t.Errorf("killed at step %d, after it: %v: the repeated request got %d %s", n, after,
 							again.status, again.body)

@@ -152,6 +152,7 @@ func TestAWS(t *testing.T) {
 			ids = append(ids, types.ObjectIdentifier{Key: o.Key})
 		}
 	}
+	// There is one object of each size, and the object "sums".
 	if len(ids) != len(sizes)+1 {
 		t.Errorf("%d keys listed, want %d", len(ids), len(sizes)+1)
 	}

@@ -90,6 +90,7 @@ func TestSecretsStayInside(t *testing.T) {
 		t.Fatalf("only %d requests were logged", strings.Count(out, `"msg":"request"`))
 	}
 	clusterKey := make([]byte, account.KeyBytes) // The cluster key of tests is all zeros.
+	// "c0ntent" and "s3cr3t" are contents of objects.
 	secrets := append(signatures, s.alice.Keys[0].Secret, s.bob.Keys[0].Secret, "c0ntent", "s3cr3t",
 		"alice@example.com", hex.EncodeToString(clusterKey), base64.StdEncoding.EncodeToString(clusterKey))
 	for _, secret := range secrets {

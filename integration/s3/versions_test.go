@@ -90,6 +90,7 @@ func (s *site) versions(bucket, query string, max int) (lines []string) {
 			target: fmt.Sprintf("/%s?versions&max-keys=%d%s%s", bucket, max, query, marker)})
 		var page versionsPage
 		must.Succeed(s.t, xml.Unmarshal([]byte(got.body), &page))
+		// n counts the entries of the page: common prefixes, versions and delete markers.
 		n := len(page.CommonPrefixes)
 		for _, item := range page.Items {
 			if kind := item.XMLName.Local; kind == "Version" || kind == "DeleteMarker" {

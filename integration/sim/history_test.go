@@ -234,7 +234,8 @@ func zones(list []porcupine.Operation) string {
 		}
 	}
 
-	// Make a forward or a backward zone of each value.
+	// Make a zone of each value: the time between its first return and its last call. The zone is a
+	// forward zone if the return comes first, and else a backward zone.
 	var forward, backward []zone
 	for v, s := range spans {
 		if s.firstReturn < s.lastCall {

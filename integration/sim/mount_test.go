@@ -97,6 +97,7 @@ func (m *procFS) change(land func() error) error {
 		return errDead
 	}
 	for {
+		// "cut" is the time for which the host still lacks its mount.
 		cut := p.h.mountCut()
 		if cut <= 0 {
 			break

@@ -196,6 +196,7 @@ func (p *process) mutateNames(dir string, names []string) []string {
 		own := fsbackend.GenerationName(p.gen.Load())
 		next := fsbackend.GenerationName(p.gen.Load() + 1)
 		var kept []string
+		// A name begins with its generation in a fixed width, so generations compare as strings.
 		for _, n := range names {
 			digits, _, _ := strings.Cut(n, ".")
 			isVisibleNext := p.w.is(lookAtNextOnly) && digits == next

@@ -112,6 +112,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	// Long after the last fault, every request must get a 2xx or a 4xx.
 	strict := time.Now().After(w.end().Add(calmAfter))
 	defer func() {
+		// A positive status means that a reply has arrived. Count the reply, and after a success
+		// record the event that the request must cause, if any.
 		if r.status > 0 {
 			w.n.acked.Add(1)
 			if r.ok() && !r.failedLate() {
@@ -139,6 +141,7 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	w.n.ops.Add(1)
 	// missed counts how often the gateway's list of its running downloads was late or lost so far.
 	missed := d.topo.missed.Load()
+	// "logged" receives the error that the gateway logs as the cause of a failure.
 	var logged lastCause
 	ctx, cancel := context.WithCancel(context.WithValue(d.p.ctx, causeKey{}, &logged))
 	defer cancel()

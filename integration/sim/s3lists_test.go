@@ -113,6 +113,7 @@ func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after str
 		if shown {
 			known++
 		}
+		// A key that belongs to an earlier or a later page must not be on this page.
 		onLaterPage := p.IsTruncated && name > last
 		if name <= after || onLaterPage {
 			if shown {
@@ -129,6 +130,7 @@ func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after str
 				}
 			}
 		}
+		// If the page does not show the key, "content" is 0, which stands for no object.
 		h.saw(s3op{key: key, kind: s3Seen, out: content}, call)
 		c.w.n.observed.Add(1)
 	}

@@ -55,6 +55,7 @@ func (c *s3client) multipart(key int) {
 			c.only5xx("upload part", key, r)
 			return
 		}
+		// An uploaded part has its ETag in a header, and a copied part in the body.
 		if !strings.Contains(r.header.Get("Etag")+string(r.body), etag) {
 			w.violation("upload part to %s: want ETag %s: %v, %v", keyName(key), etag, r.header, r)
 		}
@@ -79,6 +80,7 @@ func (c *s3client) multipart(key int) {
 			c.only5xx("abort upload", key, r)
 			return
 		}
+		// Tell the history the upload's content, so that it recognizes the object if one appears.
 		h.writes(id, h.keepBlob(id, b))
 		if r := c.complete(key, made.UploadId, etags); r.ok() {
 			w.violation("complete of %s succeeds after the upload was aborted: %v", keyName(key), r)
@@ -100,6 +102,7 @@ func (c *s3client) multipart(key int) {
 		})
 	}
 
+	// Complete the upload. In the history, the completion is a put of the content b.
 	h.writes(id, h.keepBlob(id, b))
 	op := h.begin(s3op{key: key, kind: s3Put, id: id})
 	r = c.complete(key, made.UploadId, etags)

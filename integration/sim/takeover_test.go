@@ -103,6 +103,7 @@ func takeover(t *testing.T, seed uint64, fault func(p *process)) (took time.Dura
 			p.kill("the run ends")
 		}
 		w.wg.Wait()
+		// "bad" has the errors in the history, and w.bad the violations that the run has reported.
 		if bad, _ := w.hist.check(); len(bad)+len(w.bad) > 0 {
 			t.Error(w.bad, bad)
 		}

@@ -327,6 +327,7 @@ func simulate(t *testing.T, s settings) *world {
 
 // newWorld returns a world with hosts and one or two services. Nothing runs yet.
 func newWorld(s settings) *world {
+	// The second seed of the generator is an arbitrary constant.
 	w := &world{settings: s, stop: make(chan struct{}), start: time.Now(),
 		rnd: rand.New(rand.NewPCG(s.seed, 0x6c65617365))}
 	w.setEnd(w.start.Add(s.faults))

@@ -158,6 +158,7 @@ func (k *key) match(s state, e *harness.Entry, read []reading) (state, error) {
 		default:
 			return s, errors.New("it has other delete markers")
 		}
+		// v.id is empty if the client does not know the id yet.
 		wrongID := v.id != "" && v.id != id
 		wantLatest := i == 0
 		if wrongID || latest != wantLatest {

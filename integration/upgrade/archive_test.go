@@ -42,7 +42,9 @@ func backupsOfRelease(s *store) {
 	c = c.as(c.newUser("owner")).createBucket()
 	version := func(name string) string { return content(name, 70_000) }
 
-	// The release makes two backups in each repository.
+	// The release makes two backups in each repository, one after each round of using all its
+	// features. The first round's data ends up in the B+trees, and the second's only in the redo
+	// logs.
 	saved := map[string][]backup{}
 	for _, r := range []round{inTree, inLog} {
 		s.fillRound(serveFeatures, r)
@@ -51,6 +53,7 @@ func backupsOfRelease(s *store) {
 			saved[a.name] = append(saved[a.name], a.backUp())
 		}
 	}
+	// Keep the release's answers to all registered questions. A restored store must give the same.
 	s.record()
 
 	// Since 0.4.0, repositories have format 2, and the store keeps a catalog of each.
@@ -75,7 +78,8 @@ func backupsOfRelease(s *store) {
 		must.Succeed(s.T, os.RemoveAll(s.path(s.folder)))
 	}
 
-	// Today's programs take over the original store, and add a backup to each repository.
+	// Today's programs take over the original store, and add a backup to each repository. Each
+	// restore has switched to a new directory, so switch back first.
 	s.moveTo("original")
 	s.host = &serve{}
 	s.host.start(s)
@@ -96,7 +100,8 @@ func backupsOfRelease(s *store) {
 		a.check(append(saved[a.name], next))
 		a.hasFormat(2)
 
-		// Restore the bucket from the release's first backup, under a new name.
+		// Restore the bucket from the release's first backup, under a new name. c.in returns the
+		// client for that name.
 		a.run("restore", s.mount(), "--bucket", c.bucket, "--at", first.Time, "--as", c.in(a.name).bucket)
 		c.in(a.name).await(200, "HEAD key", "")
 		c.in(a.name).wantContent("key", version(string(inTree)))

@@ -101,6 +101,7 @@ func (b *Backup) mayBeginAfresh() bool {
 func (b *Backup) hasUsedRepository() (bool, error) {
 	ids, err := records(b.Env.FS, backendPrefix)
 	used := slices.Contains(ids, resolvedBackendID(b.Backend))
+	// The host has records only of directories, and not of buckets.
 	_, isDir := b.Backend.(backend.Dir)
 	if err != nil || used || !isDir {
 		return used, err

@@ -40,6 +40,8 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 			return at, err
 		}
 		changes = append(changes, added)
+		// p.first is the cut with which the pass began. The next pass saves the changes since that
+		// cut.
 		v.Positions = p.first.positions()
 		snapshot.Changed += p.changed
 
@@ -109,12 +111,15 @@ func (p *pass) save(ctx context.Context) (repository.Run, error) {
 		if err != nil {
 			return repository.Run{}, err
 		}
+		// p.after is the last key that the pass has handled.
 		keyBefore := p.after
 		// If no key has been handled yet, the pass begins with this cut.
 		if keyBefore == nil {
 			p.first = c
 		}
 		err = p.saveCut(ctx, c)
+		// Decide, while the cut is still open, whether the result can become the snapshot without a
+		// further pass.
 		p.exact = p.isExact(ctx, c)
 		c.close(ctx)
 		if err == nil {
@@ -125,6 +130,7 @@ func (p *pass) save(ctx context.Context) (repository.Run, error) {
 		if !bytes.Equal(keyBefore, p.after) {
 			failures = 0
 		}
+		// A cutError comes from a name server during the cut.
 		_, ofCut := errors.AsType[cutError](err)
 		newCutMayHelp := ofCut && isTemporary(err)
 		if !newCutMayHelp || failures == maxPasses {

@@ -78,6 +78,7 @@ func (r *run) tryFiles(ctx context.Context, base repository.Tree) (t repository.
 		return e, nil
 	})
 	out := r.writer.NewRun()
+	// After an error of next, no case applies and the loop ends.
 	for err == nil {
 		var old, now *repository.Entry
 		old, now, err = next()

@@ -262,9 +262,11 @@ func (b *bucket) try(ctx context.Context, q *s3client.Request, size int, read fu
 	retry := s3client.Retry{Pauses: worker.Backoff{First: 200 * time.Millisecond, Max: 10 * time.Second}}
 	for attempt := 1; ; attempt++ {
 		err := b.tryOnce(ctx, q, size, read)
+		// Return nil after a success, and the context's error if the context has ended.
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
 		}
+		// Only the kind Unavailable is temporary.
 		if fault.KindOf(b.explain(err)) != fault.Unavailable {
 			return err
 		}

@@ -165,7 +165,8 @@ func TestStamps(t *testing.T) {
 		}
 	}
 
-	// DEEP_ARCHIVE needs a restore before a read, and GLACIER_IR does not.
+	// DEEP_ARCHIVE needs a restore before a read, and GLACIER_IR does not. s.replace makes the
+	// proxy change the storage class in all later replies.
 	s.replace("STANDARD", "DEEP_ARCHIVE")
 	if files, err := s.List(t.Context(), "d"); err != nil || !files[0].Archived {
 		t.Errorf("got %+v, %v", files, err)
@@ -274,6 +275,7 @@ func TestAsOf(t *testing.T) {
 	if !errors.Is(err, fault.Denied) || !errors.Is(asOf(good).Remove(t.Context(), "d/a"), fault.Denied) {
 		t.Errorf("the view can be changed: %v", err)
 	}
+	// Hidden returns the files whose current version is a delete marker: "d/b" and "d/pruned".
 	hidden, err := Hidden(t.Context(), s.bucket, "d")
 	if err != nil || len(hidden) != 2 || hidden[0].Name != "d/b" || !hidden[0].Modified.After(good) {
 		t.Errorf("hidden are %+v, %v", hidden, err)

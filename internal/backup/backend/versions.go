@@ -141,6 +141,8 @@ func (v *past) list(ctx context.Context, prefix string, fn func([]s3client.Entry
 			if otherReply != nil {
 				return v.explainListing(otherReply)
 			}
+			// Keep the newest entry of each key up to the view's time v.at, and add these entries
+			// to the cache.
 			if err := fn(v.remember(newest(part, &v.at))); err != nil {
 				return err
 			}
