@@ -127,6 +127,9 @@ func nthIOFails(t *testing.T, ops faultfs.Op, mustReport bool) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := upForAnHour()
 		var under, local *memfs.FS
+		// Each repeats the run with a failure of operation n = 1, 2 and so on, and returns the
+		// number of runs in which an operation has failed. Its first function makes the files, and
+		// its second is the run.
 		hit := faultfs.Each(ops, func() fsbackend.FS {
 			// Each run begins after a first owner that has stopped cleanly.
 			under = memfs.New()

@@ -395,6 +395,8 @@ func (l *Lease) lookForSuccessor(afterPause bool) error {
 	case !ownIsListed:
 		return l.errClaimGone()
 	}
+	// On a local file system, check that the claim still exists. If it is gone, the listing may
+	// have missed a higher claim.
 	return l.confirmListing()
 }
 

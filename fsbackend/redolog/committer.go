@@ -270,6 +270,8 @@ func (l *Log) write(g *group) error {
 		if !errors.Is(err, fault.NoSpace) {
 			break
 		}
+		// Record that the storage is full. Give up if the log is closing, or StopWaiting was
+		// called.
 		if fail := l.noteFull(err); fail {
 			return err
 		}
@@ -279,6 +281,7 @@ func (l *Log) write(g *group) error {
 			return err
 		}
 	}
+	// l.full has the error of a full storage, from noteFull until a write succeeds.
 	if l.full.Load() != nil && err == nil {
 		l.log.Info("the storage takes records again")
 		l.full.Store(nil)

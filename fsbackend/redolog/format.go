@@ -189,6 +189,7 @@ func decodeRecord(b []byte, seed uint32) (r Record, size int, ok bool) {
 	if n > MaxRecordBytes || n > int64(len(b)-RecordHeaderBytes) || flags&^flagLazy != 0 {
 		return r, 0, false
 	}
+	// The checksum is at offset 4, and covers the rest of the header and the payload.
 	if checksum.Update(seed, b[8:RecordHeaderBytes+n]) != binary.LittleEndian.Uint32(b[4:]) {
 		return r, 0, false
 	}

@@ -405,6 +405,7 @@ func (s *Segment) read(fsys fsbackend.FS, b []byte, obsolete LSN, fn func(*Recor
 			Got:  "another or none",
 		}
 	}
+	// A file that ends within the space for the header has no records.
 	if len(b) < HeaderBytes {
 		s.End = int64(len(b))
 		return nil
@@ -439,7 +440,9 @@ func (s *Segment) read(fsys fsbackend.FS, b []byte, obsolete LSN, fn func(*Recor
 	s.End = int64(off)
 	s.CRC = checksum.CRC32C(b[:off])
 
-	// A later record may prove that the first invalid record had been durable.
+	// Each record says how far the log was durable when the record was written. So a later record
+	// may prove that the first invalid record had been durable. Damage to obsolete records does not
+	// count.
 	if at, r, found := findDurable(b, off, seed, max(s.Last, obsolete)+1); found {
 		return &fault.Corruption{
 			File:   s.Name(),

@@ -447,6 +447,7 @@ func (s *Store) freeze(ctx context.Context) (epoch uint64, err error) {
 		activeIsEmpty := s.active.last == 0
 		switch {
 		case activeIsEmpty && s.frozen == nil:
+			// The tree has everything already: s.ckpt.done is the epoch of the last checkpoint.
 			epoch = s.ckpt.done
 		case activeIsEmpty:
 			epoch = s.frozen.epoch

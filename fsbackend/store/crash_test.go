@@ -304,13 +304,14 @@ func TestCrashAtEverySync(t *testing.T) {
 	fsys.OnSync(nil)
 	t.Logf("%d updates, %d sync points, %d crashes", updates, points, len(crashes))
 
-	// Recover from each power cut.
+	// Recover from each power cut. A quick run tries only one out of five.
 	try := longtest.Sample(t, 5)
 	for i, c := range crashes {
 		if !try() {
 			continue
 		}
 		next := &fake.Owner{Gen: own.Gen + 1}
+		// n is the number of the last update that the recovered store contains.
 		s, n := verifyRecovered(t, c.fsys, c.earlier, next, h, c.acked, c.what)
 		if s.Home() != next.Gen {
 			t.Fatalf("%s: home is %d after a kill, want %d", c.what, s.Home(), next.Gen)

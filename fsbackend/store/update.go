@@ -346,9 +346,13 @@ func (s *Store) stallLocked(ctx context.Context, room <-chan struct{}) error {
 		s.stalledSince = now
 	}
 	s.stalledLast = now
+	// Limit the wait, unless another writer is probing the mount: the end of its probe wakes this
+	// writer.
 	var limit <-chan time.Time
 	if s.opts.StallFor > 0 && !s.probing {
-		// When the time is up, probe the mount first. Fail only if the mount has just answered.
+		// When the time is up, probe the mount first, to learn whether it hangs. Fail only if the
+		// mount has just answered a probe. longestPace is the longest pause that slows an update
+		// down. It is deducted from StallFor, and is also how long the answer to a probe counts.
 		left := s.opts.StallFor - longestPace - now.Sub(s.stalledSince)
 		if left <= 0 && now.Sub(s.probed) < longestPace {
 			return errStalled

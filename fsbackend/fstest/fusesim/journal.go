@@ -90,6 +90,8 @@ func (in *inode) record(e entry) (entry, error) {
 	if err != nil {
 		return e, err
 	}
+	// "journal" says that the change is kept for a power cut. "stale" says that it is kept to show
+	// other hosts the old bytes.
 	journal := in.sim.opts.PowerCuts
 	stale := in.sim.opts.StaleOverwrite > 0 && e.kind == didWrite
 	if !journal && !stale {

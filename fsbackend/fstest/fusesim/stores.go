@@ -408,6 +408,7 @@ func (c *Cluster) Mend(n int) (mended, error) {
 			}
 		}
 		in.mu.Unlock()
+		// Release the reference that c.sim.all has taken.
 		in.drop()
 	}
 
