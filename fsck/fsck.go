@@ -360,6 +360,8 @@ func (r *run) tryObject(ctx context.Context, id cluster.ServiceID) (*objserver.S
 	const notRepaired = false
 	mayRebuild := r.o.Rebuild && len(r.o.Only) == 0
 	for {
+		// Take the ownership of the service. "past" is its history. Without an owner and an error,
+		// the service's directory lacks files, which r.own has reported.
 		past, owner, err := r.own(ctx, id)
 		if err != nil || owner == nil {
 			return nil, nil, err

@@ -298,6 +298,8 @@ func (l *Log) prepareOne(ctx context.Context) error {
 	if err := l.Full(); err != nil {
 		return err
 	}
+	// No segment is created if the log has failed, has enough free segments, or has the most files
+	// allowed.
 	l.mu.Lock()
 	if l.err != nil || len(l.free) >= readySegments || l.files >= l.opts.MaxSegments {
 		l.mu.Unlock()
@@ -316,6 +318,8 @@ func (l *Log) prepareOne(ctx context.Context) error {
 	if err != nil {
 		l.files--
 		if errors.Is(err, fault.NoSpace) {
+			// l.noSpace keeps the error for the callers of RoomLocked. Log only the first of a
+			// series of such failures.
 			if l.noSpace == nil {
 				l.log.Warn("no space for a log segment", logkey.Error, err)
 			}

@@ -44,7 +44,8 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 		return nil
 	}
 
-	// A recovery does not need the sealed segments any more, but a salvage may.
+	// A recovery does not need the sealed segments any more. But a salvage may need them, as long
+	// as the tree has a key whose value the caller has yet to store elsewhere (needsOldLogs).
 	s.mu.Lock()
 	s.sealed = nil
 	s.mu.Unlock()
@@ -63,6 +64,7 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 		if g >= s.manifest || g == s.home {
 			continue
 		}
+		// Remove files only while this process is still the owner.
 		if err := s.check(); err != nil {
 			return err
 		}

@@ -107,6 +107,7 @@ func TestDamagedPage(t *testing.T) {
 		if err := s.Check(t.Context()); lost > 0 && !errors.Is(err, fault.Corrupt) {
 			t.Errorf("damaged %s: Check says %v", p.page.Kind, err)
 		}
+		// The last word of the outcome says whether any key was unreadable.
 		kinds[fmt.Sprintf("%s, opened, %v", p.page.Kind, lost > 0)]++
 
 		// For the first three damaged leaves only, also test writes to the store.

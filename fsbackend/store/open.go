@@ -625,6 +625,7 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 	if r.mem != nil {
 		replay := newReplayer(s, r.mem)
 		defer replay.wait()
+		// Options.Replay returns a function that wants to learn each key of the replayed records.
 		if s.opts.Replay != nil {
 			replay.follow = s.opts.Replay(Position{r.root.Generation, r.root.LSN})
 		}
@@ -649,6 +650,8 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 	}
 
 	// Read the segments of the home generation. Each one must begin where the one before it ends.
+	// If the generation has neither a log nor a root, its other files show whether it has lost its
+	// log or has never begun one.
 	if len(all) == 0 && r.root.Generation != m.Home {
 		if err := logLost(s.opts.FS, dir); err != nil {
 			return err
@@ -669,6 +672,8 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 	if limits != nil {
 		all = nil // the first read has checked the unused segments
 	}
+	// The function reads the segments in use. Meanwhile CheckUnusedDuring checks that the segments
+	// without a valid header are really unused.
 	return redolog.CheckUnusedDuring(s.opts.FS, all, m.Home, func() (redolog.LSN, error) {
 		for i := range segs {
 			if err := ctx.Err(); err != nil {

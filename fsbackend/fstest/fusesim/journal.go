@@ -261,6 +261,8 @@ func (in *inode) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (
 			return lost, err
 		}
 	}
+	// Empty the list of unsynced changes. The loop below repeats the changes from the copy in
+	// "entries".
 	in.makeDurable(in.seq)
 	in.recent = nil
 
@@ -290,6 +292,7 @@ func (in *inode) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (
 			return lost, err
 		}
 	}
+	// The surviving changes of the failed hosts are on disk, so no later power cut may undo them.
 	in.makeHostsDurable(failed)
 	return lost, nil
 }

@@ -375,7 +375,9 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 		boot = f.boot
 	}
 
-	// Only a change of the size can be done later, if a fault delays the call.
+	// Only a change of the size can be done later, if a fault delays the call. The outer function
+	// of "late" runs during the call, and takes a reference to the file's shared state. The inner
+	// function truncates the file later.
 	size, sized := in.GetSize()
 	truncate := func(shared *inode) syscall.Errno { return shared.truncate(n.host.number, int64(size)) }
 	var late func() func() syscall.Errno

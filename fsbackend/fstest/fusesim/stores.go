@@ -106,6 +106,8 @@ func (s *sim) openCopies(src *os.File, key inodeKey) (content, error) {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
+	// Get the size of the file in the source directory. A new file gets its normal number of copies
+	// (c.want.norm).
 	size, err := plain{src}.Size()
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
