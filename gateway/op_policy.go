@@ -86,6 +86,8 @@ func (g *Gateway) putBucketPolicy(c *call) error {
 			return s3.ErrMalformedPolicy.With("Invalid principal in policy: there is no user " + id + ".")
 		}
 	}
+	// Resolve the IAM users and roles that the policy refers to by name. Their ids are stored with
+	// it.
 	principals, err := g.namedPrincipals(c, p, doc)
 	if err != nil {
 		return err

@@ -100,6 +100,7 @@ func (l *policyLog) take(user cluster.UserID, cost float64, now time.Time) (wait
 // admit waits until the caller may add a change to the audit log. The caller must call done after
 // the change.
 func (l *policyLog) admit(c *call) (done func(), err error) {
+	// Limit the rate of the account's changes.
 	if wait := l.take(c.who.user, l.cost, c.g.clock()); wait > 0 {
 		return nil, c.retryAfter(wait, errManyChanges)
 	}

@@ -188,8 +188,8 @@ func (c *call) formHeaders() error {
 				continue
 			}
 		}
-		// The value of user metadata may have control characters, such as the line breaks of a
-		// <textarea>, because replies encode it.
+		// Refuse control characters in the name and the value. But the value of user metadata may
+		// have them, such as the line breaks of a <textarea>, because replies encode it.
 		checked := f.Name
 		if !strings.HasPrefix(f.Name, "x-amz-meta-") {
 			checked += f.Value

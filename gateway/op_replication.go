@@ -109,12 +109,14 @@ func (g *Gateway) putBucketReplication(c *call) error {
 		target, stored := old.Targets[name]
 		switch {
 		case given != nil:
+			// The headers name a server. Try it out, and keep its secret key in encrypted form.
 			target = *given
 			if err := g.probeTarget(c.r.Context(), &target, secret, name); err != nil {
 				return err
 			}
 			g.sealTargetSecret(&target, secret)
 		case !stored:
+			// The destination is in this cluster. Record its owner in place of a target.
 			owner, err := g.checkReplicaBucket(c, &conf.Rules[i])
 			if err != nil {
 				return err

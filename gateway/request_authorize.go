@@ -449,8 +449,9 @@ func (c *call) authorizeImplied(t *target) error {
 			return err
 		}
 	}
-	// The gateway's own writes of logs and inventories need no right for their ACL, because the
-	// bucket policies that Amazon documents for these services do not grant one.
+	// Headers that grant something to others need the right to set an ACL. The gateway's own writes
+	// of logs and inventories need no such right, because the bucket policies that Amazon documents
+	// for these services do not grant it.
 	if c.sharesUpload() && c.who.service == nil {
 		if err := c.authorizeUploadACL(t); err != nil {
 			return err
@@ -496,6 +497,8 @@ func (c *call) authorizeDeletes() error {
 		c.settings = &narrowed
 		q.Condition = values
 		c.who.identity = c.who.identity.Narrow(&q)
+		// Refuse if a policy has asked for the client's address, although any web page may have
+		// made a visitor's browser send the request.
 		if cond.usedAddress && c.sentByPage(&t) {
 			return denied("A web page sent the request without a signature, so its address does not count.")
 		}

@@ -103,6 +103,8 @@ func (f *conditions) values(key string) []string {
 	if v, ok := f.assumed[key]; ok {
 		return v
 	}
+	// In a DeleteObjects, each key of the document has its own ETag in place of the header
+	// If-Match.
 	if key == "s3:if-match" && c.op != nil && c.op.keysInBody {
 		return nonEmpty(f.etag)
 	}
@@ -165,6 +167,8 @@ func (f *conditions) values(key string) []string {
 	case "aws:securetransport":
 		return []string{strconv.FormatBool(c.r.TLS != nil || c.who.service != nil)}
 	case "aws:sourceip":
+		// Record that the decision depends on the client's address. The caller may then decide
+		// again with f.stranger set, to see what the policy allows to an arbitrary address.
 		f.usedAddress = true
 		if f.stranger {
 			return []string{strangersAddress}

@@ -145,6 +145,7 @@ func (f *conditions) resourceTag(key string) []string {
 	if key == keyTagKeys {
 		return keysOf(tags)
 	}
+	// The key has the form aws:RequestTag/NAME, so get the values of the tag NAME.
 	values := tagValues(tags, key[len(keyRequestTag):])
 	// Refuse two tags whose keys differ only in case. Otherwise the value of one would satisfy the
 	// condition for both.

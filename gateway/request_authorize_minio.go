@@ -93,6 +93,7 @@ func (c *call) authorizeGrants(grants acl.ACL, e *cluster.Entry) error {
 	if !minioRules || !slices.ContainsFunc(grants, toOthers) {
 		return nil
 	}
+	// Set the condition key that says that the ACL grants something to others, and decide again.
 	c.assumeGrants()
 	t := c.target()
 	d, err := c.decide(&t, c.op.needs)

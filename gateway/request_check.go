@@ -225,6 +225,8 @@ func (c *call) checkHeader(name string, values []string, writes bool) error {
 		if known {
 			refused = !rule.in(c.op.name)
 		} else {
+			// An unlisted header is refused if its name begins like one of protectingHeaders. It is
+			// then misspelt, or newer than this server.
 			refused = slices.ContainsFunc(protectingHeaders, func(p string) bool { return strings.HasPrefix(name, p) })
 		}
 	}
@@ -234,6 +236,7 @@ func (c *call) checkHeader(name string, values []string, writes bool) error {
 		return s3.Explain(notImplemented("The header "+strings.ToLower(name)+" in "+c.op.name),
 			s3.Detail{Name: "Header", Value: name})
 	case rule.once && slices.ContainsFunc(values, func(v string) bool { return v != values[0] }):
+		// With rule.once, the handlers read only one value, so all values must be equal.
 		return invalidArgument("The header " + strings.ToLower(name) + " is given more than once.")
 	case name == "If-Unmodified-Since" && values[0] != "" && !c.hasDateCondition():
 		return badArgument("If-Unmodified-Since", values[0], "Write a date such as Sat, 29 Oct 1994 19:43:31 GMT.")
@@ -303,6 +306,7 @@ var byteRange = regexp.MustCompile(`^bytes[ =](\d{1,18})-(\d{0,18})(?:/(\d{1,18}
 // so if the range covers the whole object or, in an UploadPart, is as long as the part. Uploaders
 // for browsers send a range with every request.
 func (c *call) coversBody(value string) bool {
+	// The three groups of byteRange are the first byte, the last byte and the total size.
 	m := byteRange.FindStringSubmatch(value)
 	if m == nil {
 		return false

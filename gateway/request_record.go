@@ -250,8 +250,8 @@ func (t *usageTable[K]) add(k K, kind class, in, out int64) {
 	t.mu.RLock()
 	c, ok := t.m[k]
 	if ok {
-		// Mark the entry as used. Write only if the clock has moved, because many requests share
-		// it.
+		// Mark the entry as used, with t.clock, which counts insertions and so measures the age of
+		// entries. Write only if the clock has moved, because many requests share the entry.
 		if now := t.clock.Load(); c.seen.Load() != now {
 			c.seen.Store(now)
 		}

@@ -150,6 +150,8 @@ func isLocked(err error) bool {
 // them.
 func (c *call) explainRefusal(r *refusal, x *explained) {
 	x.reason = r.reason
+	// The reason is only for operators if the refusal is marked as hidden, or if the request
+	// touches a bucket of another account.
 	x.private = r.hidden || !c.isInsider(r.bucket)
 	if r.action == "" {
 		return
@@ -168,7 +170,8 @@ func (c *call) explainRefusal(r *refusal, x *explained) {
 	d := &r.decision
 	x.reason = strings.TrimSpace(r.reason+" "+what) + " is refused, because " + d.refusalReason() + "." + r.aclNote()
 	// If a policy of the operator has denied the action, hide the reason. Customers must not see
-	// the names of the operator's groups and statements.
+	// the names of the operator's groups and statements. own.Denier is the statement in the
+	// caller's own policies that has denied it, if any.
 	if own := d.why.Identity; !own.Denier.IsZero() && own.Layer.Kind == policy.IdentityBased {
 		x.private = x.private || !own.Policy.Policy.OfCustomer()
 	}

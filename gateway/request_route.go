@@ -358,7 +358,9 @@ func newRoutingTable(rows []operation) *routingTable {
 			t.options = op
 			continue
 		}
-		// The plain operation must come first, and then its variants, each only once.
+		// The plain operation must come first, and then its variants, each only once. op.given
+		// names the header or parameter that selects a variant, and is empty for the plain
+		// operation.
 		cell := t.choiceOf(op.request)
 		sameVariant := func(v *operation) bool { return v.given == op.given }
 		switch {
@@ -373,8 +375,8 @@ func newRoutingTable(rows []operation) *routingTable {
 	return t
 }
 
-// choiceOf returns the cell of the table for a request such as "GET /bucket?acl". It adds the
-// sub-resource to the table if that is new.
+// choiceOf returns a pointer to the table's entry for a request such as "GET /bucket?acl", so that
+// the caller can fill that entry. It adds the sub-resource to the table if that is new.
 func (t *routingTable) choiceOf(request string) **choice {
 	method, target, _ := strings.Cut(request, " ")
 	path, subresource, _ := strings.Cut(target, "?")

@@ -139,6 +139,8 @@ func (c *call) hintAtHost(e *s3.Error) string {
 	if !refused || inOwnBucket || e == errBucketInHost {
 		return e.Message
 	}
+	// Give the hint only if the host name begins with a possible name of a bucket, the path does
+	// not repeat that name, and the request was probably meant for that bucket.
 	names := c.hostBuckets()
 	if len(names) == 0 || slices.Contains(names, c.bucket) || !c.mayBeHosted(e, names) {
 		return e.Message

@@ -159,6 +159,8 @@ func (p *Policy) MissingKeys() (sentences []string) {
 				if !s.hasAction(name, nil) {
 					return true
 				}
+				// askedKey returns a special name if the statement may see the key although the
+				// action lacks it.
 				seesKey := ActionHasKey(action, lower) || s.askedKey(name, lower) != lower
 				return seesKey
 			})

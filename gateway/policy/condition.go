@@ -112,6 +112,8 @@ func (p *parser) conditions(n *node, path string, variables bool, s *statement) 
 	for i, block := range n.items {
 		fullName := n.names[i]
 		c, name := splitOperator(fullName)
+		// Refuse an unknown operator. Also refuse the operator Null with IfExists, ForAnyValue or
+		// ForAllValues.
 		hasModifier := c.ifExists || c.set != noSet
 		if c.op == nil || (c.isNull && hasModifier) {
 			return p.at(block, path, "%q is not a condition operator%s", fullName, operatorHint(name))

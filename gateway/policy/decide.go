@@ -78,10 +78,12 @@ func (d Decision) String() string { return [...]string{"None", "Allow", "Deny"}[
 
 // Decide evaluates the policy for a request. A nil policy has no statements.
 func (p *Policy) Decide(r *Request) Decision {
+	// r.denier will be the statement that denies the request, if one does.
 	r.denier = nil
 	if p == nil {
 		return None
 	}
+	// At the end, add the work of this evaluation, r.work, to the caller's total in r.Work.
 	if r.Work != nil {
 		defer func() {
 			r.Work.Add(int64(r.work))

@@ -299,6 +299,8 @@ func (p *parser) checkDenyApplies(s *statement, actions, resources []*node, path
 		return nil
 	}
 	hasResourceFor := func(action pattern) bool {
+		// p.identity says that the policy belongs to an identity, and so is not limited to one
+		// bucket.
 		if p.identity {
 			return appliesAnywhere(action, resources)
 		}
@@ -497,14 +499,18 @@ func (p *parser) principal(v *node, kind, path string, out *principals) error {
 	// The value names a user or a role of this store, by its id or by its name.
 	id, hasID := principalID(v.s)
 	named := isNamed(v.s)
-	mayLackID := named && p.roles // a role with a name has no id until Policy.Bind gives it one
+	// Only ParseWithRoles, which sets p.roles, accepts a role that is given by its name. Such a
+	// role has no id until Policy.Bind gives it one.
+	mayLackID := named && p.roles
 	if !hasID && !mayLackID {
 		return p.at(v, path, "%q is not a user: use an id of 16 hex digits or arn:aws:iam::<id>:root", v.s)
 	}
 	if named {
+		// Remember the ARN, its index in out.ids, and its position in the document.
 		out.named = append(out.named, namedPrincipal{v.s, len(out.ids), v.offset})
 		// Until Policy.Bind resolves the name, a user in a bucket policy stands for the whole
-		// account. Other named principals keep their ARN as the id, which matches nobody.
+		// account. A role, and a user in a trust policy (p.trust), keep their ARN as the id, which
+		// matches nobody.
 		if !hasID || p.trust {
 			id = v.s
 		}

@@ -129,7 +129,7 @@ func (t *Trusted) Restore(r *http.Request) {
 	}
 
 	// Go through the forwarded addresses from right to left, and stop at the first address that is
-	// not that of a trusted proxy.
+	// not that of a trusted proxy. "hops" counts the entries that were read.
 	client := Unknown
 	hops := 0
 	var scheme string
@@ -165,7 +165,9 @@ func (t *Trusted) Restore(r *http.Request) {
 		r.TLS = nil
 	}
 	if strings.EqualFold(scheme, "https") {
-		r.TLS = encrypted[""] // TLS of an unknown version
+		// Mark the request as sent over TLS of an unknown version. The map "encrypted" has a
+		// connection state for each name of a version.
+		r.TLS = encrypted[""]
 		// Only the first proxy sees the client's connection, so the TLS version counts only after a
 		// single hop.
 		v := r.Header["X-Forwarded-Tls-Version"]

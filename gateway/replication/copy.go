@@ -35,6 +35,7 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	// known is the id by which clients know the version. Requests cannot find an imported version
 	// by its internal id.
 	known := c.Version.String()
+	// Only an imported version has an id of generation 0.
 	if c.Version.Generation == 0 {
 		known = cmp.Or(c.entry.ClientID(), s3.NullVersion)
 	}
@@ -49,6 +50,8 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 		locks:         cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLock) != nil,
 		keepsACL:      d.conf.keepsACL(rule),
 	}
+	// Make sure that a destination on another server would not store the copy under a different
+	// key.
 	if err := v.checkKey(ctx); err != nil {
 		return "", err
 	}
@@ -57,6 +60,7 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	if c.entry.DeleteMarker {
 		const noQuery = ""
 		reply, err := to.send(ctx, http.MethodDelete, c.Key, noQuery, h, nil, nil)
+		// Record whether the delete marker has become the current version at the destination.
 		c.arrival = arrivalOf(reply)
 		return "", err
 	}

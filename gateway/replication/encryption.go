@@ -36,6 +36,8 @@ const encryptsFor = time.Hour
 // encryption headers of a new copy, but not encrypt it. Ceph 16 does that with SSE-S3. The check is
 // an upload that is aborted, so it leaves no version behind, and sends no byte of the original.
 func (v *version) checkEncryption(ctx context.Context, copied http.Header) error {
+	// v.r.encrypting remembers for a while which destinations have passed this check, for each
+	// method.
 	method := copied.Get(sseHeader)
 	cacheKey := v.to.String() + " " + method
 	if method == "" || !v.to.isOutside() || v.r.encrypting.has(cacheKey, v.r.o.Clock()) {
@@ -59,6 +61,7 @@ func (v *version) checkEncryption(ctx context.Context, copied http.Header) error
 	defer v.abortUpload(ctx, u.query)
 	reply := u.reply
 	if reply.Get(sseHeader) == "" { // some servers confirm the encryption only in the reply to a part
+		// Upload a part of one byte.
 		reply, err = v.to.send(ctx, http.MethodPut, v.key, u.query+"&partNumber=1", nil, payloadOf([]byte{0}), nil)
 		if err != nil {
 			return err

@@ -325,6 +325,8 @@ func (d *delivery) unfinished(c *change) *change {
 		if other == c {
 			break
 		}
+		// A change without Update copies the version itself. Skip one whose version is gone, or
+		// whose status is stored already.
 		copiesSameVersion := other.Version == c.Version && other.Update == ""
 		if copiesSameVersion && !other.gone && !other.ended {
 			return other
@@ -504,6 +506,8 @@ func (d *delivery) storeResult(ctx context.Context, c *change) bool {
 	// Only a retry, or the copy of a version that is older than its rule, can clear the status
 	// FAILED. Both have c.Old set.
 	staysFailed := c.status() == Failed && !c.Old
+	// c.Done lists the destinations that have got the change, or cannot get it. The list is stored
+	// with the status.
 	switch {
 	case c.Failed || staysFailed:
 		return d.store(ctx, c, Failed, c.Done)
@@ -617,6 +621,8 @@ func (c *change) original() (bucket, id string) {
 // rulesFor returns the rules whose destinations must get a change. An update of tags, locks or the
 // ACL goes to each destination that has a copy of the version.
 func (d *delivery) rulesFor(c *change) (rules []*Rule) {
+	// c.Update names the subresource that has changed, such as "tagging". It is empty if the change
+	// is about the version itself, so that the filters of the rules decide.
 	if c.Update == "" {
 		return d.conf.rulesFor(&Object{Key: c.Key, Tags: c.Tags, KMS: c.KMS, DeleteMarker: c.entry.DeleteMarker})
 	}

@@ -69,6 +69,8 @@ func (v *version) refresh(ctx context.Context, c *change, copied string) error {
 // uncover deals with destinations where the late copy of a retried version may hide a newer
 // version. It sends the newest version there again, so that it becomes the current one.
 func (d *delivery) uncover(ctx context.Context) {
+	// The field Hides of a change lists the destinations at which its copy has arrived late. For
+	// each destination, find the first such change.
 	for i := range d.conf.Rules {
 		rule := &d.conf.Rules[i]
 		destination := d.conf.destination(rule.To.BucketName())
@@ -86,6 +88,7 @@ func (d *delivery) uncover(ctx context.Context) {
 			// Mark the version that has arrived late as FAILED for this destination. Its next retry
 			// then sends both this version and the newest one again.
 			late.Failed = true
+			// An empty id says that the destination has no copy.
 			late.Done[destination] = ""
 			d.r.o.Failed()
 		}

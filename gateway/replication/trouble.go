@@ -113,6 +113,7 @@ func retryPeriod(err error) time.Duration {
 // read. But the period for a damaged version is limited, because the later versions of its key wait
 // for it.
 func retryPeriodOfOriginal(err error) time.Duration {
+	// "refused" says that the read has got an error reply of S3.
 	e, refused := errors.AsType[refusal](err)
 	switch {
 	case !refused && fault.KindOf(err) == fault.Corrupt:
@@ -177,6 +178,7 @@ const pauseTime = 30 * time.Second
 // request either, or if it is outside this cluster and has sent Retry-After.
 func (d *delivery) backOff(ctx context.Context, rule *Rule, key string, err error) {
 	destination := d.conf.destination(rule.To.BucketName())
+	// The destination gets no more changes in this delivery.
 	d.waits[destination] = true
 	e, refused := errors.AsType[refusal](err)
 	asksForPause := refused && e.RetryAfter > 0 && !isUnreadable(err)

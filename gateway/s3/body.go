@@ -136,6 +136,8 @@ func OpenBody(r *http.Request, sig *Signature, maxBytes int64) (*Body, error) {
 			return nil, err
 		}
 	}
+	// Signed chunks can be verified only with o.Chunks, which comes from the request's signature.
+	// So the request must have both or neither.
 	hasSignedChunks := o.Payload == PayloadChunked || o.Payload == PayloadChunkedTrailer
 	canVerifyChunks := o.Chunks != nil
 	if hasSignedChunks != canVerifyChunks {
@@ -429,11 +431,12 @@ func (b *Body) finish() error {
 			if err != nil || c.Composite {
 				return invalidChecksum(b.algorithm)
 			}
+			// b.want is the checksum that the client has sent, here in the trailer.
 			b.want = c.Value
 		}
 	}
 
-	// Compute the sums.
+	// Finish the hashes and CRCs. b.value gets the checksum of the algorithm b.algorithm.
 	switch {
 	case b.md5 == nil: // the ETag is random
 		rand.Read(b.sumMD5[:]) // never fails
