@@ -118,6 +118,7 @@ func (c *chunkReader) header() (int64, error) {
 	case err != nil || (len(digits) > 1 && digits[0] == '0'):
 		return 0, malformedChunk("a chunk's size is not a plain hexadecimal number")
 	}
+	// Without a verifier, the chunks are unsigned.
 	if c.verify == nil {
 		if extended {
 			return 0, malformedChunk("an unsigned chunk has an extension")

@@ -70,6 +70,7 @@ type Document interface {
 // does not do. Errors of r are returned unchanged.
 func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 	src := &xmlSource{r: r, left: maxBytes}
+	// Convert the document to UTF-8. If that fails, an error of r has precedence.
 	text, err := xmlText(src)
 	if err != nil {
 		if src.err != nil {
@@ -102,6 +103,7 @@ func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 	switch {
 	case src.err != nil: // a read error is the real cause of any error of the parser
 		return src.err
+	// Not a single byte was read.
 	case src.n == 0:
 		return ErrMissingRequestBody
 	case err == io.EOF:

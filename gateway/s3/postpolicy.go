@@ -46,8 +46,10 @@ func (c *postCondition) String() string {
 // holds reports whether the value v of the field fulfils the condition.
 func (c *postCondition) holds(v string) bool {
 	switch {
+	// The condition has named its field without "$", so it always fails.
 	case c.never:
 		return false
+	// The operator is eq.
 	case !c.prefix:
 		return v == c.value
 	case c.field != "content-type": // the operator is starts-with
@@ -162,6 +164,7 @@ func strictJSON(policy []byte) []byte {
 		case token[0] == '"' || token[0] == '\'':
 			isClosed := len(token) > 1 && token[len(token)-1] == token[0]
 			if !isClosed {
+				// Leave an unclosed string as it is, for the JSON parser to refuse.
 				return token
 			}
 			return []byte(`"` + policyEscapes.Replace(string(token[1:len(token)-1])) + `"`)

@@ -256,6 +256,8 @@ func (e *element) leave(line int, seen childSet, value string) error {
 	switch e.content {
 	case contentGroup:
 		return e.checkComplete(line, seen)
+	// The element asks for a feature that ostor does not have. It is accepted only if it is empty,
+	// or has one of the harmless values in e.values.
 	case contentRefused:
 		if value != "" && !slices.Contains(e.values, value) {
 			return e.refused(line)
@@ -265,6 +267,7 @@ func (e *element) leave(line int, seen childSet, value string) error {
 	if value == "" && e.emptyIsOK {
 		return nil
 	}
+	// wantedFor describes the valid values, or returns "" if the value is one of them.
 	if want := e.wantedFor(value); want != "" {
 		return malformedAt(line, "%s is %q. Write %s", e.name, shortened(value), want)
 	}
@@ -273,6 +276,7 @@ func (e *element) leave(line int, seen childSet, value string) error {
 
 // checkComplete returns an error if the group e lacks a child that it needs.
 func (e *element) checkComplete(line int, seen childSet) error {
+	// Some groups have their own error for the case that they have no children at all.
 	if seen == 0 && e.ifEmpty != nil {
 		return e.ifEmpty
 	}

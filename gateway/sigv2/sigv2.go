@@ -297,6 +297,7 @@ func (q *request) readQuery(r *http.Request, sig *s3.Signature, now time.Time) e
 		return s3.ErrInvalidArgument.With(bothMechanisms)
 	}
 	q.accessKey = q.get("AWSAccessKeyId")
+	// In the string to sign, Expires takes the place of the date.
 	q.date = q.get("Expires")
 	// Clients may leave a "+" of base64 unescaped, and the query parser has turned it into a space.
 	signature := strings.ReplaceAll(q.get("Signature"), " ", "+")

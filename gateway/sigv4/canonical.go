@@ -309,7 +309,9 @@ func (c *scratch) checkHeaders(h http.Header, a *authorization, presigned bool) 
 			}
 		case key != payloadHeader:
 			return notSigned(key)
-		case presigned: // an unlisted x-amz-content-sha256 is tolerated if the signature matches
+		// A presigned request may have an unlisted x-amz-content-sha256. The client gets this error
+		// only if the signature then turns out to be wrong.
+		case presigned:
 			a.suspect = notSigned(key)
 		}
 	}

@@ -46,6 +46,8 @@ func (m *Mismatch) Cause(publicHost string) string {
 	if c.parseQuery(m.r.URL) != nil {
 		return ""
 	}
+	// If the signature fits a guessed original, name the one part in which the guess differs from
+	// the request: the method, the path or the host.
 	if g, ok := m.findOriginal(c, publicHost); ok {
 		const right = "The secret key is right, but "
 		switch {

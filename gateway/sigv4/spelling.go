@@ -80,11 +80,13 @@ func (c *scratch) otherSpellings(r *http.Request, a *authorization, usual spelli
 		vary(func(s *spelling) { s.encoding = encodingIdentity })
 		vary(func(s *spelling) { s.encoding = encodingGzip })
 	}
-	// Older SDKs for PHP write X-Amz-SignedHeaders=Host.
+	// The client may have signed its list of headers sorted and in lower case, but sent it in
+	// another form. For example, older SDKs for PHP write X-Amz-SignedHeaders=Host.
 	if !slices.Equal(a.signed, regularNames(a.signed)) {
 		vary(func(s *spelling) { s.regular = true })
 	}
-	// Clients differ in how they order the values of a repeated parameter.
+	// Clients differ in how they order the values of a repeated parameter. The SDK for Go sorts the
+	// values of tagKeys (setParam) before it encodes them, and minio-go does not sort values.
 	if c.get(setParam) != "" {
 		vary(func(s *spelling) { s.sortsDecoded = true })
 	} else if c.get(eventsParam) != "" || isMinIOAdmin(r.URL) {

@@ -101,6 +101,9 @@ type encrypter struct {
 	err  error
 }
 
+// Read implements io.Reader. It returns the stored form of the content, which it encrypts chunk by
+// chunk. The method "chunk" encrypts the next chunk, and sets r.err at the end of the content or
+// after an error.
 func (r *encrypter) Read(p []byte) (int, error) {
 	n := 0
 	for {
@@ -115,6 +118,8 @@ func (r *encrypter) Read(p []byte) (int, error) {
 			n += len(r.chunk(p[n:]))
 			continue
 		}
+		// Otherwise encrypt the chunk in r.buf. The next round of the loop hands out as much as
+		// fits.
 		if r.buf == nil {
 			r.buf = make([]byte, min(chunkBytes, cluster.StoredBytes(r.c.Size)))
 		}

@@ -211,12 +211,15 @@ func (l *Log) round(context.Context) (time.Duration, error) {
 
 // flush writes what was counted since the last call. After an error it must be called again.
 func (l *Log) flush() error {
+	// First retry the line that an earlier call has failed to write.
 	if l.line != nil {
 		if err := l.write(); err != nil {
 			return err
 		}
 	}
-	for range 2 { // first l.ended, then l.new
+	// Up to two batches of counts wait: that of a period that has ended, and that of the current
+	// period. Write each batch as one line, or drop it if counting is switched off.
+	for range 2 {
 		b := l.take()
 		if len(b.counts) == 0 || !l.o.On() {
 			continue
@@ -232,6 +235,7 @@ func (l *Log) flush() error {
 			return err
 		}
 	}
+	// End the current period if its time is over.
 	if !l.o.Now().Before(l.end) {
 		l.endPeriod()
 	}

@@ -71,6 +71,7 @@ func (c *Client) PostWithID(ctx context.Context, id string, document []byte) err
 		return fault.New(fault.Unavailable, "the webhook answers %s: use the URL to which it redirects", reply.Status)
 	case reply.StatusCode == http.StatusBadRequest && reply.TLS == nil && wantsTLS.Match(text):
 		return fault.New(fault.Unavailable, "the port of the webhook expects TLS: begin its URL with https")
+	// The status says that the document is wrong, so sending it again is useless.
 	case slices.Contains(refusals, reply.StatusCode):
 		return fault.New(fault.Invalid, "the webhook answers %s", reply.Status)
 	}

@@ -231,6 +231,8 @@ func (v *Verifier) ask(ctx context.Context, issuerURL string) (issuer, error) {
 	// All callers share one read, which goes on even if the first of them gives up.
 	done := v.flight.DoChan(issuerURL, func() (any, error) {
 		i := v.known(issuerURL)
+		// i.asked is the end of the last attempt to read the keys. Make at most one attempt in
+		// fetchEvery.
 		if !i.asked.IsZero() && v.now().Sub(i.asked) < fetchEvery {
 			return i, nil
 		}
@@ -260,6 +262,7 @@ func (v *Verifier) ask(ctx context.Context, issuerURL string) (issuer, error) {
 	select {
 	case r := <-done:
 		i := r.Val.(issuer)
+		// An error matters only if the keys have never been read.
 		if i.read.IsZero() {
 			return i, fault.Wrap(fault.Unavailable, i.err, "cannot read the keys of issuer %s", issuerURL)
 		}

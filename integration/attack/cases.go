@@ -74,8 +74,8 @@ func runTest(s *server, program, name string) (t tally, err error) {
 	cmd := lowPriorityCommand(program, "-test.v", "-test.run", pattern)
 	cmd.Env = append(os.Environ(), "OSTOR_LONG=1", "OSTOR_SITE="+s.Home, "OSTOR_ENDPOINT=http://"+s.endpoint)
 	out, err := cmd.CombinedOutput()
-	// The test logs how many requests it has sent. Its other log lines are failures, unless they
-	// match otherLogs.
+	// The test logs how many requests it has sent. Its other log lines are failures, except the
+	// lines with other counts, which the pattern otherLogs matches.
 	for line := range strings.Lines(string(out)) {
 		if m := sentRequests.FindStringSubmatch(line); m != nil {
 			t.sent, _ = strconv.Atoi(m[1]) // the pattern allows only digits

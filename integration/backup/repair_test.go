@@ -349,6 +349,7 @@ func (h *host) startAgent(name string, repo repository, flags ...string) *harnes
 // repair may send the repository only GET requests.
 func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 	begin(t)
+	// The host "vault" is the S3 server that holds the repository.
 	vault := newHost(t).serve()
 	h := newHost(t).serve()
 	vault.put("vault", "")
@@ -357,6 +358,7 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 	h.putMany("photos/damaged", damaged, 100_000)
 	h.backUp(vault.byVariables("s3://vault").withPassphrase(passphrase))
 	h.Stop()
+	// Flip bits in all stored objects.
 	h.rotAll()
 
 	// The store reaches the repository through a proxy that answers nothing until answer is closed.

@@ -66,6 +66,8 @@ func runPeers(c config) error {
 	all := make([]*contestant, len(peers))
 	for i, p := range peers {
 		all[i] = &contestant{peer: p}
+		// At the end, stop the peer's servers that outlive a row: one that was started in advance,
+		// and one that serves all rows.
 		defer all[i].stopSpareAndKept()
 	}
 	certs := newCertDir(c.t)
@@ -85,6 +87,8 @@ func runPeers(c config) error {
 			continue
 		}
 		r.time = c.time
+		// Each server gets its own warm-up before the rounds, so the function "measure" needs to do
+		// none.
 		r.warm = true
 		c.https = ""
 		if r.https {

@@ -72,6 +72,7 @@ func (c *config) tryRows(t rig.T) {
 	}
 	site := faults.Start(t, cluster, faults.Options{Profile: c.profile, Seed: c.seed, Slow: fs.virtual()})
 	defer func() { fmt.Print(workload.Table(site.Load.Reports)) }()
+	// Each row describes one fault. Skip the faults that this file system cannot have.
 	for _, row := range rows {
 		if row.Name == "stall" && !fs.canStall() {
 			say("stall: NOT TESTED: %s has no metadata server", c.fs)

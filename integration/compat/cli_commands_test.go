@@ -151,6 +151,7 @@ func (c cliComparison) command(name string) {
 			c.differs("the hidden flag %s --%s is gone", name, hidden)
 		}
 	}
+	// The command must still take each number of positional arguments that it took.
 	oldLeast, oldMost := cliArguments(was)
 	least, most := cliArguments(is)
 	if least > oldLeast || most < oldMost {

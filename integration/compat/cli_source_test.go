@@ -143,6 +143,7 @@ func (s *cliSource) read(name string, file *ast.File) {
 				for key, kind := range cliTagged(record, "mapstructure") {
 					s.Keys[key] = kind
 				}
+				// Record a type that was renamed under the name that it has today.
 				if fields := cliTagged(record, "json"); len(fields) > 0 {
 					typ := path.Dir(name) + "." + n.Name.Name
 					s.Types[cmp.Or(cliRenamed[typ], typ)] = fields

@@ -180,6 +180,8 @@ func (c *schemaComparison) compareEnums(where string, side schemaSide, old, now 
 			c.note(where, "the value %s is gone", value)
 		}
 	}
+	// An enum that has lost no value has gained one if it is longer, or if it allows every value
+	// today.
 	newlyRestricted := old == nil && now != nil
 	extended := old != nil && (now == nil || len(now) > len(old))
 	switch {
@@ -211,7 +213,8 @@ func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, n
 		switch {
 		case reflect.DeepEqual(narrow, wide):
 		case wide == nil && restricts:
-			// The schema that may be wider lacks this restriction, which is compatible.
+			// The schema that may be wider lacks this restriction, which is compatible. In the next
+			// two cases, that schema has a looser bound, which is compatible too.
 		case narrow != nil && lower && schemaNumber(wide) <= schemaNumber(narrow):
 		case narrow != nil && upper && schemaNumber(wide) >= schemaNumber(narrow):
 		default:

@@ -144,7 +144,9 @@ func usually(more ...string) []string {
 	return append([]string{"key", "foo.txt", "acl", "private", "Content-Type", "text/plain"}, more...)
 }
 
-// formCases test POST Object, with which browsers upload files from HTML forms.
+// formCases test POST Object, with which browsers upload files from HTML forms. The function
+// "usual" returns the common conditions of a policy, and the function "usually" returns form fields
+// that fulfil them. Both append their arguments.
 func formCases() section {
 	// The next two helpers return functions for form.alter. The one from "without" removes a field,
 	// and the one from "with" replaces a field's value.
