@@ -54,6 +54,8 @@ func (m *mover) moveObject(ctx context.Context, key, to string) error {
 	if err != nil {
 		return err
 	}
+	// m.Large is the unfinished multipart copy of an earlier request, with the digest of its
+	// original.
 	if m.Large != nil && m.Large.Source != from.digest {
 		// The parts copied so far are from another object, or from an earlier state of this one.
 		m.dropParts(ctx)
@@ -80,6 +82,7 @@ func (m *mover) moveObject(ctx context.Context, key, to string) error {
 	case from.grants != nil && s3client.HasCode(err, "AccessDenied", "InvalidArgument"):
 		// InvalidArgument means that the ACL names a user who has been deleted.
 		return errRefusedACL
+	// The copy demands that the other bucket belongs to the user's account, and was refused.
 	case m.needsOwnBucket() && s3client.HasCode(err, "AccessDenied"):
 		return errOtherBucket
 	case s3client.HasCode(err, "AccessDenied"):

@@ -132,8 +132,8 @@ func (c *Console) session(r *http.Request) (s session, who s3.Credential, err er
 // credential looks up the key of a session. It fails if the key's secret has changed, or if the
 // user has signed out of this session.
 func (c *Console) credential(ctx context.Context, s *session) (s3.Credential, error) {
-	// Only a single sign-on has a token. The interface sessions is optional, and without it no
-	// sign-out is recorded on the server.
+	// Only a single sign-on has a token. c.Accounts need not implement the interface "sessions",
+	// and without it no sign-out is recorded on the server.
 	all, ok := c.Accounts.(sessions)
 	if ok && s.Token != "" {
 		return all.Session(ctx, s.AccessKey, s.Token) // Session checks for a sign-out itself
@@ -142,6 +142,8 @@ func (c *Console) credential(ctx context.Context, s *session) (s3.Credential, er
 	if err == nil && subtle.ConstantTimeCompare(digestOf(who.Secret), s.Secret) != 1 {
 		err = errNoSession
 	}
+	// CheckSignIn fails if the user has signed out of the session, which it knows by its start
+	// time.
 	if err == nil && ok {
 		err = all.CheckSignIn(ctx, &who, s.began(&who))
 	}

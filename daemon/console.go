@@ -59,6 +59,7 @@ func (g *Gateway) ServeConsole(c *Config, shared bool) (string, error) {
 		return "", fault.Wrap(fault.Invalid, err,
 			"listen for the console; choose another address with --console, or none")
 	}
+	// Let the gateway's HTTP server answer on the console's listener too.
 	g.Also(l, g.newConsole(c, loading))
 	scheme, _, _ := strings.Cut(g.URL, "://")
 	return scheme + "://" + l.Addr().String(), nil

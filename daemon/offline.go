@@ -175,6 +175,8 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 		}
 		return errNothingMissing
 	})
+	// Go on only if the error says that files are missing or damaged, or that the log has lost its
+	// end.
 	var short *store.ShortLog
 	switch {
 	case err == nil:

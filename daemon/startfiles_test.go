@@ -292,6 +292,8 @@ func TestDamageOfEachFile(t *testing.T) {
 				t.Parallel()
 				s := newWatchedStore(t, localKey)
 				s.damage(pattern, how)
+				// "rescued" has the rescue copies that the watches have saved, and "trouble" their
+				// errors.
 				rescued, trouble := s.check()
 				// If damage is reported and there is no rescue copy, the report must name the file
 				// and advise a backup.

@@ -364,6 +364,7 @@ func (p *poller) list() error {
 			return err
 		}
 	}
+	// p.listed says whether the list of services, p.ids, is up to date.
 	if changed || isRefreshDue {
 		p.listed = false
 	}

@@ -168,11 +168,12 @@ func (p *placement) lastOf(now time.Duration, h cluster.HostID) (b discovery.Hea
 func (p *placement) hostsToPing(now time.Duration) (list []discovery.Heartbeat) {
 	for id, s := range p.hosts {
 		// Skip this host, hosts that leave or have no address, and hosts that do not even answer
-		// the calls of keepContact (s.silent).
+		// the calls that detect lost hosts (s.silent).
 		if id == p.self || s.beat.Leaving || len(s.beat.Addresses) == 0 || s.silent {
 			continue
 		}
-		// A host needs a ping if it has never answered one, or if its next heartbeat is late.
+		// A host needs a ping if it has never answered one (s.asked is false), or if its next
+		// heartbeat is late.
 		needsPing := !s.asked || now > p.due(s)
 		lastPingAt := p.deadline(s) + p.unitsOf(s, suspectAfter)
 		if needsPing && now < lastPingAt {
@@ -349,6 +350,8 @@ func (p *placement) runsElsewhere(polledAt time.Duration, h cluster.HostID, id c
 func (p *placement) updateHosts(polledAt time.Duration) (suspected []cluster.HostID, changed []discovery.Heartbeat) {
 	for id, s := range p.hosts {
 		live := p.isLiving(id, polledAt)
+		// A host is unable to start services if it lives and its heartbeat reports trouble. Any
+		// change of a host restarts the wait before services are balanced (p.unchangedSince).
 		if unable := live && s.beat.Trouble != ""; unable != s.unable {
 			s.unable = unable
 			p.unchangedSince = polledAt

@@ -266,6 +266,7 @@ func TestReturned(t *testing.T) {
 		}
 		b.hear(b.now, two)
 	}
+	// Host 2 has claimed the service, and reports for 4N that it is starting it.
 	gaveUp := serviceState{id: ns0, generation: 1, host: 2}
 	for range 4 {
 		beat(discovery.Starting)

@@ -85,9 +85,11 @@ func (p *poller) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.Host
 //
 // A host that was only frozen or disconnected makes its directory again.
 func (p *poller) forgetHosts(a *Agent, begin time.Duration, services []serviceState) {
+	// Do this work only in one of every quietPolls polls.
 	if p.polls%quietPolls != 0 {
 		return
 	}
+	// The set "owners" has the hosts that own a service, and this host, whose directory stays too.
 	owners := map[cluster.HostID]bool{a.opts.Host: true}
 	for _, s := range services {
 		if !s.released {
@@ -104,6 +106,8 @@ func (p *poller) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 	}
 	var gone []cluster.HostID
 	for h, s := range p.silent {
+		// Skip a host whose silence is still short when the poll begins, that owns a service, or
+		// that lives.
 		if begin-s.since < forgetAfter || owners[h] || slices.Contains(living, h) {
 			continue
 		}
@@ -112,6 +116,7 @@ func (p *poller) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 				continue
 			}
 		}
+		// "last" is nil if this agent has never seen a heartbeat of the host.
 		last := a.placement.hosts[h]
 		if last == nil || last.beat.Leaving || time.Since(last.beat.Wall) >= survey.GoneAfter {
 			gone = append(gone, h)

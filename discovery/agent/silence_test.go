@@ -22,6 +22,7 @@ import (
 func TestForgetHosts(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
+	// These are the ids of the hosts. Each is named after what has become of it.
 	const (
 		self = cluster.HostID(iota + 1)
 		left

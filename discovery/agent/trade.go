@@ -135,6 +135,8 @@ func (a *Agent) handOverToLocked(id cluster.ServiceID, to cluster.HostID) bool {
 func (a *Agent) isCalmLocked() bool {
 	p := a.placement
 	now := a.now()
+	// p.free has the services that no living host seems to run. p.awaited returns the silent hosts
+	// that still count as living.
 	allRun := len(p.free) == 0 && len(p.awaited(now)) == 0 && !p.handingOver
 	hasRoom := now >= p.noRoomUntil
 	return allRun && hasRoom && p.hasRested(now) && p.isFit(p.self) && !a.mountLost
