@@ -90,14 +90,17 @@ func (req *request) showMove(m *move, failure error) error {
 		if p.Failure.Status >= http.StatusInternalServerError {
 			req.Logger.Error("console: a move ended early", "bucket", m.Bucket, logkey.Error, failure)
 		}
+	// The page keeps the state of an unfinished move, and posts it back for the next step.
 	case !m.finished():
 		state, err := json.Marshal(m)
 		if err != nil {
 			return err
 		}
 		p.State = base64.RawURLEncoding.EncodeToString(state)
+	// The move is finished. m.Stayed counts the objects that could not be moved.
 	case m.Stayed == 0:
 		return req.done(bucketURL(m.ToBucket, "", "prefix", m.ToFolder), plural(m.Moved, "object")+" "+m.verb()+".")
+	// The one entry of m.Reasons has the key that stayed as its name, and the reason as its value.
 	case m.Stayed == 1 && inDialog:
 		return &problem{http.StatusConflict, s3.Shown(m.Reasons[0].Name) + " was not " + m.verb(), m.Reasons[0].Value}
 	}

@@ -189,6 +189,8 @@ func (m *mover) deleteOriginal(ctx context.Context, o *original) error {
 	if err == nil || errors.Is(err, errGone) || s3client.HasCode(err, "NoSuchKey") {
 		return nil
 	}
+	// The original has changed since it was copied: either checkUnchanged or the conditional delete
+	// has noticed that.
 	if errors.As(err, new(staysError)) || s3client.HasCode(err, "PreconditionFailed") {
 		return errChangedLate
 	}

@@ -93,6 +93,8 @@ func (req *request) showRequests() error {
 	if p.Live {
 		query.Watch = req.watchName(form)
 		query.Keep = true
+		// p.Toggle is the URL that resumes or pauses the updates, and p.Next that of the next
+		// update.
 		p.Toggle = form.url()
 		if !p.Paused {
 			p.Next = form.url("part", "1")

@@ -228,6 +228,7 @@ func answerAgents(a *agent.Agent) rpc.Handler {
 				c.Reply = h.Append(c.Reply)
 			}
 			return err
+		// The call only tests the connection, so its reply is empty.
 		case c.Op == opReach:
 			return nil
 		case c.Op == opContact:

@@ -229,7 +229,9 @@ func rememberStore(local, dir string, t mountTables) error {
 	if err != nil {
 		return err
 	}
-	// Of all mount points that contain dir, the longest is that of dir's file system.
+	// Of all mount points that contain dir, the longest is that of dir's file system. Ignore a
+	// directory that is bound onto itself, because only the sandbox of a systemd unit has such a
+	// mount.
 	point := "/"
 	for _, m := range mounted {
 		if within(dir, m.Point) && len(m.Point) > len(point) && !isSelfBind(m, mounted) {

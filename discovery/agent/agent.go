@@ -249,6 +249,7 @@ func (a *Agent) Stats() Stats {
 			s.CutOff++
 		}
 	}
+	// a.placement.free has the services that no living host seems to run.
 	s.Unowned = int64(len(a.placement.free))
 	for _, j := range a.jobs {
 		switch {

@@ -100,6 +100,7 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	h.Seq = *seq
 	h.Leaving = leaving
 	a.mu.Lock()
+	// a.begun is the number of the newest heartbeat whose writing has begun.
 	a.begun = h.Seq
 	// Since is the number of the first heartbeat that had the same content as this one.
 	h.Since = h.Seq
@@ -126,7 +127,8 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 
 	a.mu.Lock()
 	a.stats.Heartbeats++
-	// Wake the main loop if its decisions were waiting for this heartbeat.
+	// Wake the main loop if its decisions were waiting for this heartbeat: the agent's first one,
+	// or one that it needs before it may suspect another host.
 	if a.last.Seq == 0 || a.placement.needsHeartbeat(begin) {
 		pause.Wake(a.wake)
 	}
@@ -458,8 +460,10 @@ func (p *poller) reportLost(id cluster.ServiceID) {
 // although one is due. So a missing sign can't make a living host suspected.
 func (a *Agent) hear(h cluster.HostID, sign discovery.SignOfLife) (newest uint64, err error) {
 	a.mu.Lock()
+	// "known" is the newest known heartbeat of the host, and "late" says that the next one is due.
 	known, late := a.placement.lastOf(a.now(), h)
 	// A new heartbeat with the known content differs only in its number, so it need not be read.
+	// The field Since is the number of the first heartbeat that had the same content.
 	hasSameContent := sign.Since == known.Since
 	if sign.Seq > known.Seq && hasSameContent {
 		known.Seq = sign.Seq

@@ -34,12 +34,13 @@ func (a *Agent) Readiness() Readiness {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := Readiness{Unit: a.placement.commonUnits(1), Unpublished: a.hasUnpublishedStartLocked()}
-	// No heartbeat can be written to a full mount, but the agent has reached the mount all the
-	// same.
+	// a.last.Seq is 0 until this agent has published a heartbeat. No heartbeat can be written to a
+	// full mount, but the agent has then reached the mount all the same.
 	awaitsFirstHeartbeat := a.last.Seq == 0 && !a.placement.full
 	switch {
 	case a.services == nil, awaitsFirstHeartbeat:
 		r.Waiting = "the agent has not reached the mount yet"
+	// a.trials.cause says why the last dry run of a server has failed.
 	case a.trials.cause != "":
 		r.Failure = "this host cannot start servers: " + a.trials.cause
 	case !a.trials.finished && len(a.services) > 0:
@@ -50,9 +51,11 @@ func (a *Agent) Readiness() Readiness {
 	// reported.
 	for _, id := range slices.Sorted(maps.Keys(a.jobs)) {
 		switch j := a.jobs[id]; {
+		// Skip servers, and gateways that were asked to stop.
 		case j.gateway == nil || j.stopping != 0:
 		case j.serving:
 			r.Gateways = append(r.Gateways, j.address)
+		// The gateway has refused its settings (j.wrong), or has failed several times in a row.
 		case j.wrong || j.failures >= gatewayFailsAfter:
 			r.Failure = cmp.Or(r.Failure, fmt.Sprintf("the gateway on %s cannot start: %s", j.gateway.Address, j.why))
 		default:

@@ -37,6 +37,8 @@ func (r *Replica) accept(ctx context.Context, l net.Listener) {
 			r.fail(fault.Wrap(fault.Unavailable, err, "accept connections"))
 			return
 		}
+		// The connection stays in the list of unauthenticated ones until the function "leave" is
+		// called.
 		leave := r.unauthenticated.Enter(c)
 		r.work.Go(func() { r.serve(ctx, tls.Server(c, r.security), leave) })
 	}
