@@ -34,6 +34,7 @@ var (
 // Leftovers calls found for everything outside of the buckets that is not imported. [Drive.Walk],
 // [Version.Losses], [Bucket] and [Drive.Users] report the other losses.
 func (d *Drive) Leftovers(ctx context.Context, found func(Leftover)) error {
+	// With the option Into, the whole folder is one bucket, so nothing is outside of it.
 	if d.options.Into != "" {
 		return nil
 	}
@@ -46,7 +47,9 @@ func (d *Drive) Leftovers(ctx context.Context, found func(Leftover)) error {
 		return ok
 	}
 
-	// Search the top of the drive, SystemDir, and the metadata of the buckets.
+	// Search the top of the drive, SystemDir, and the metadata of the buckets. In each call, the
+	// last argument says which entries of the directory are expected. All others are reported to
+	// "found".
 	err = d.others("", "it is in no bucket", found, func(e fs.DirEntry) bool {
 		_, isStray := slices.BinarySearch(top.Strays, e.Name())
 		return isBucket(e.Name()) || isStray || isOneOf(e.Name(), []string{SystemDir, ".ostor.sys*"})

@@ -229,6 +229,8 @@ func (b *Bucket) decode(content []byte) error {
 				b.Losses = append(b.Losses, "its remote targets")
 			}
 		default:
+			// Skip the value. Report it as lost, unless it is empty, or is one of the known fields
+			// that an import does not need.
 			known := isOneOf(string(name), []string{"Name", "BucketTargetsConfigMeta*"}) ||
 				bytes.HasSuffix(name, []byte("UpdatedAt"))
 			if !d.skipEmpty() && !known {

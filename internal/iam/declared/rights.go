@@ -62,6 +62,8 @@ func (r *Rights) check() error {
 			return err
 		}
 	}
+	// The rights become inline policies, which share one size limit. An error in the field Policy
+	// is reported only if the size is within that limit.
 	all, err := r.inline()
 	size := 0
 	for _, p := range all {

@@ -52,7 +52,7 @@ func (r *Register) Add(e *audit.Entry) {
 	}
 
 	// Record the key that has signed the request, with its owner. A temporary key has a ParentKey,
-	// which is recorded too.
+	// which is recorded too, but without an owner, because the entry does not name one.
 	if signer := cmp.Or(e.ParentKey, e.AccessKey); signer != "" && r.keys[signer] == nil {
 		r.keys[signer] = &Key{}
 	}
@@ -66,11 +66,13 @@ func (r *Register) Add(e *audit.Entry) {
 	if e.State != audit.Done || e.Via == "s3" {
 		return
 	}
+	// Both maps lead from an access key to the id of its owner.
 	before := r.read(e.Before)
 	after := r.read(e.After)
 	// Add the keys from the entry's effects, which name each changed key even if the user's list of
 	// keys was too long for the log. An effect without a Part is about a key as a whole, and its ID
-	// is that of the key's owner.
+	// is that of the key's owner. Its field Was is empty for a new key, and its field Is for a
+	// deleted key.
 	for _, effect := range e.Effects {
 		if effect.Kind != "key" || effect.Part != "" {
 			continue
@@ -106,7 +108,8 @@ func (r *Register) Add(e *audit.Entry) {
 func (r *Register) read(values json.RawMessage) (owners map[string]string) {
 	owners = map[string]string{}
 
-	// The management API logs one user, with their own keys and their key sets.
+	// The management API logs one user. The field keyList has the user's own keys, and the field
+	// Accounts has their key sets.
 	var u operatorView
 	if json.Unmarshal(values, &u) == nil && u.ID != "" && u.Email != "" {
 		r.entities[u.ID] = u.entity()

@@ -278,6 +278,7 @@ func listKeysOfUsers(r *request) (any, error) {
 					return err
 				case kind == "users-only":
 					all[loginOf(u)] = keysOfUser{}
+				// With "svcacc-only", a user without service accounts is left out.
 				case kind == "all" || len(serviceAccounts(u)) > 0:
 					all[loginOf(u)] = keysOfUser{serviceAccounts(u)}
 				}

@@ -112,8 +112,10 @@ func resourceWithin(resource, bucket string) texts {
 	switch own := arn + bucket; {
 	case !isResourceOfS3 || !matchesBucket:
 		return texts{resource}
+	// The final star has matched both the bucket and all its objects.
 	case !hasKey:
 		return texts{own, own + "/*"}
+	// The star with which the key begins already matches any folders before it.
 	case strings.HasPrefix(key, "*"):
 		return texts{own + "/" + key}
 	default:

@@ -201,6 +201,7 @@ func (c *call) replyRoleAs(n account.NewSession, arn string, longest time.Durati
 // roleOf returns the id of the user in an ARN that ends with role/ID or user/ID.
 func roleOf(arn string) (cluster.UserID, error) {
 	if rest, ok := strings.CutPrefix(arn, "arn:aws:iam::"); ok {
+		// Skip the account, and take the rest apart. An id is written as 16 hex digits.
 		_, name, _ := strings.Cut(rest, ":")
 		kind, user, _ := strings.Cut(name, "/")
 		id, err := cluster.ParseID(user)

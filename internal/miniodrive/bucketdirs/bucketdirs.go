@@ -181,6 +181,7 @@ func List(dir string) (names []string) {
 		if slices.Contains(own, name) || fsbackend.IsClutter(name) {
 			continue
 		}
+		// With a function that does nothing, forEmptyDirs only checks that the directory is empty.
 		if forEmptyDirs(filepath.Join(dir, name), func(string) error { return nil }) {
 			names = append(names, name)
 		}

@@ -60,6 +60,8 @@ func difference(old, now *dto.Metric, seconds float64) (d histogram) {
 		}
 		d.count = float64(current.GetSampleCount()-previous.GetSampleCount()) / seconds
 		d.sum = (current.GetSampleSum() - previous.GetSampleSum()) / seconds
+		// upTo maps each finite upper bound to the new observations per second that are within that
+		// bound.
 		d.upTo = map[float64]float64{}
 		for i, b := range current.Bucket {
 			n := b.GetCumulativeCount()

@@ -211,7 +211,8 @@ func FormatTime(d time.Duration) string {
 func (r *Request) showTo(q *Question, host string) {
 	s := &q.Scope
 	why := cmp.Or(r.Why, new(Why))
-	// The reason may quote the account's policies, which a single user or key may not read.
+	// The reason of a failure may quote the account's policies, which a single user or key may not
+	// read. A private reason is only for operators.
 	accountSeesReason := !why.Private && s.isAccount()
 	if !s.Operator && !accountSeesReason {
 		why.Reason = ""
@@ -220,8 +221,9 @@ func (r *Request) showTo(q *Question, host string) {
 		*t = redact.Text(*t)
 	}
 
-	// Only operators see the names of hosts and services. Others see a parent key only if they have
-	// asked for it, because it may belong to another account.
+	// Only operators see the name of the host, and that of the service for which the request was
+	// held (HeldFor). Others see a parent key only if they have asked for it, because it may belong
+	// to another account.
 	if !s.Operator && r.ParentKey != q.Query.Key() {
 		r.ParentKey = ""
 	}

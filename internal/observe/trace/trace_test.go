@@ -94,6 +94,7 @@ func TestSampling(t *testing.T) {
 			for range requests {
 				if _, s := tracer.Request(t.Context(), header); s != nil {
 					traced++
+					// The client's trace has the id 1.
 					if s.ID() == fmt.Sprintf("%032x", 1) {
 						joined++
 					}

@@ -37,6 +37,8 @@ func (d Dir) Recheck(ctx context.Context, servers Servers) ([]Record, error) {
 		switch r.Kind {
 		case Missing, Damaged:
 			objects[r.Service] = append(objects[r.Service], r)
+		// The name server was waiting for an administrator to confirm its names after a restore.
+		// The record is outdated if it waits no more.
 		case Unconfirmed:
 			if w, err := servers.NameWork(ctx, r.Service); err == nil && !w.Unconfirmed {
 				over = append(over, r)
