@@ -38,7 +38,8 @@ func (v *Version) Check() error {
 		return v.Err
 	}
 	for _, p := range v.Parts {
-		// Skip empty parts, inline data and plain files. The walk has seen their files already.
+		// Skip empty parts, inline data (which has an offset in xl.meta) and plain files (which
+		// have no blocks with hashes). The walk has seen their files already.
 		if p.stored == 0 || p.offset > 0 || v.blockBytes == 0 {
 			continue
 		}

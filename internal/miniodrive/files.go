@@ -170,7 +170,8 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 		}
 	}
 
-	// The parts lie one after the other in the file.
+	// The parts lie one after the other in the file. So far, v has a single part for the whole
+	// file. After the loop, "at" is the sum of the sizes in fs.json, or -1.
 	whole := v.Parts[0]
 	parts := []Part(nil)
 	at := int64(0)
@@ -190,6 +191,7 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 	switch {
 	case sizeDiffers && !mayBeEdited:
 		return damaged("its file does not have the size of its parts")
+	// The file may have been replaced by hand, so its stored ETag cannot be trusted.
 	case sizeDiffers, mayBeEdited && s3.IsMD5(v.meta["etag"]):
 		v.OldETag = v.meta["etag"] // the copy gets the MD5 of the present bytes
 		delete(v.meta, "etag")

@@ -191,12 +191,15 @@ func (w *walk) load(f folder, names []string) ([]node, error) {
 	run := func(first, step int) (err error) {
 		for i := first; i < len(names) && err == nil; i += step {
 			key := f.prefix + w.keyName(names[i])
-			// Skip the name if its key and all keys below it are done. "0" is the character after
-			// "/", so name+"0" sorts after every key in the folder name.
+			// Skip the name if the walk begins after its key, and after all keys below it. "0" is
+			// the character after "/", so name+"0" sorts after every key in the folder of that
+			// name.
 			if f.prefix+names[i]+"0" <= w.after && key <= w.after {
 				continue
 			}
 			nodes[i], err = load(f, names[i])
+			// A name that was removed meanwhile is no error. An error that concerns only this key
+			// does not end the walk: it becomes the error of the key's only version.
 			if hasVanished(f.path+"/"+names[i], err) {
 				err = nil
 			} else if err != nil {

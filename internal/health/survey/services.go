@@ -245,9 +245,12 @@ func (s *survey) findHandover(server *health.Service, now time.Time) {
 	// The lease is not released. Either its owner is still stopping the server, or a successor has
 	// claimed it already.
 	owner := s.facts.Host(cluster.HostID(status.Host))
+	// Report no handover if the owner's host is unknown, or if most other hosts cannot use its
+	// services (Apart).
 	if owner == nil || owner.Apart {
 		return
 	}
+	// agent.Stopping says for how long the agent has been waiting for each service to stop.
 	if agent := owner.AgentFacts(); agent != nil && agent.Stopping[server.ID] > 0 {
 		server.Released = now.Add(-agent.Stopping[server.ID])
 		return

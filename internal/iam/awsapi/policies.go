@@ -88,6 +88,7 @@ func (c *call) identitiesOf(policy *entity.Entity) []entity.ID {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(rights, boundary))))
 }
 
+// listPolicies replies with a page of the account's managed policies and the built-in ones.
 func listPolicies(c *call) error {
 	scope := c.choice("Scope", "All", "AWS", "Local")
 	onlyUsed := c.flag("OnlyAttached") || c.form.Has("PolicyUsageFilter")
@@ -113,6 +114,7 @@ func listPolicies(c *call) error {
 		}
 		return onlyUsed && len(c.identitiesOf(e)) == 0
 	})
+	// The first function gives the sort key of a policy, and c.showBrief its element in the reply.
 	return replyPage(c, "Policies", all, func(e *entity.Entity) string {
 		if e.Ref().BuiltIn {
 			return byNameAndID(e) // a built-in policy sorts after the account's policy with the same name

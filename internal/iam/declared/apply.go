@@ -184,6 +184,7 @@ func (r *run) applyBucket(want Bucket) error {
 	if err != nil {
 		return err
 	}
+	// A request with OnlyNew may only create things, and the bucket exists already.
 	if r.OnlyNew {
 		return errNotNew
 	}

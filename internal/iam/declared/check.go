@@ -48,9 +48,14 @@ type scopedName struct {
 // account collects the mistakes in the description of one account.
 func (c *checker) account(a *Account) {
 	address, err := account.FoldEmail(a.Address())
+	// In a file, a customer must not have the fixed address of the store's first user. A command
+	// (c.noFile) may name any existing account.
 	if a.Email != "" && address == format1.FirstEmail && !c.noFile {
 		err = invalid("the first user is no customer: move their entries to the top level")
 	}
+	// c.once returns an error for a name that it has seen before. The scope nil means that the name
+	// must be unique in the whole store. wrap puts the entry's line, kind and name before an error,
+	// and c.note collects the error unless it is nil.
 	repeated := c.once(a.Position, scopedName{nil, "owner", address})
 	badQuota := checkQuota(a.Quota)
 	c.note(a.wrap("owner", a.Address(), cmp.Or(err, repeated, badQuota)))

@@ -94,5 +94,6 @@ func ParseARN(text string, own ID) (a ARN, ok bool) {
 		a.Owner = own
 	}
 	a.BuiltIn = account == amazon && a.Kind == Policy
+	// Only a known kind has a noun.
 	return a, ok && a.Kind.Noun() != "" && a.Name != ""
 }

@@ -104,6 +104,7 @@ func (c *converter) translate(s Statement) {
 		c.note("it has both Resource and NotResource")
 	}
 	s.Sid = "" // a statement may become several, which must not have the same Sid
+	// First split off the actions whose requests never have a key of the statement's conditions.
 	for _, s := range c.withFittingKeys(s) {
 		c.administration(s)
 		c.information(s)

@@ -101,6 +101,8 @@ func (w *watcher) remove(name string) {
 // poll removes the directories whose scriptTime has passed or whose bucket is deleted, and scans
 // w.dir if it has changed.
 func (w *watcher) poll(ctx context.Context) error {
+	// A directory stays for scriptTime after its bucket was made, because the start script that has
+	// made the directory may still use it.
 	for name, made := range w.recent {
 		if time.Since(made) > scriptTime || w.IsDeleted(ctx, name) {
 			w.remove(name)

@@ -172,8 +172,8 @@ func (t tables) count(host *Load, s series, change histogram) {
 			service.Host = host.Name
 			service.count(s, change)
 		}
-		// A host's load counts only the requests of its gateways. The requests to its servers are
-		// just steps of S3 requests.
+		// Besides its CPU time, a host's load counts only the requests of its gateways ("s3gw") and
+		// their errors. The requests to its servers are just steps of S3 requests.
 		if s.name == cpuMetric || strings.Contains(s.name, "s3gw") || s.name == "ostor_req_server_err_total" {
 			host.count(s, change)
 		}

@@ -18,7 +18,7 @@ func (g *Gaps) Gateways() int { return len(g.watchedSince) }
 
 // In takes the next answer of a watch, and returns a sentence for each new gap that it shows.
 func (g *Gaps) In(a *Answer) []string {
-	// Begin with the sentences about hosts and gateways that have not answered.
+	// Begin with the sentences about gateways that have not answered.
 	notes := g.Silent(a.Silent)
 	if g.watchedSince == nil {
 		g.watchedSince = map[string]time.Time{}

@@ -147,6 +147,7 @@ func (s Store) ReplaceLost(adopt func(keys [][]byte) error) error {
 		}
 		return adopt(keys)
 	}
+	// The error "lost" says why the newest key cannot be read, and is nil if it can.
 	keys, lost, err := keysOnMount(s.FS)
 	if err != nil {
 		return err
