@@ -90,7 +90,7 @@ func (g *Gateway) listObjectVersions(c *call) error {
 		}
 	}
 
-	// Fetch the page, and say where the next one begins.
+	// Account for the memory of the page, fetch it, and say where the next one begins.
 	if err := c.keepPage(head.MaxKeys); err != nil {
 		return err
 	}

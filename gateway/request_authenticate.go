@@ -212,6 +212,8 @@ func (r *regions) verifierOf(op *operation) *sigv4.Verifier {
 func (c *call) takeQueryHeaders() error {
 	for _, p := range c.query {
 		name := textproto.CanonicalMIMEHeaderKey(p.name)
+		// Skip the parameters of the signature itself, and the checksum of an empty body, which an
+		// SDK adds when it presigns a URL without having seen the body.
 		if !strings.HasPrefix(strings.ToLower(p.name), "x-amz-") || signatureParams[name] || isChecksumOfNothing(p) {
 			continue
 		}

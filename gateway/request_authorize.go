@@ -101,6 +101,7 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 	if err := c.readTagsFor(&r); err != nil {
 		return decision{}, err
 	}
+	// Refuse a request that has already spent too much work on evaluating policies.
 	if c.rights.policyWork.Load() > maxPolicyWork {
 		return decision{}, errPolicyWork
 	}

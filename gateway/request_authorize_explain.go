@@ -22,6 +22,7 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 	if err != nil {
 		return admin.Explanation{}, err
 	}
+	// "assumed" has the values of condition keys that the question supplies.
 	bucket, key, assumed := askedAbout(q, action)
 	c := &call{g: g, bucket: bucket, key: key, rights: rightsState{assumed: assumed}}
 	c.r = (&http.Request{Method: http.MethodGet, URL: &url.URL{}, Header: http.Header{}}).WithContext(ctx)
@@ -50,6 +51,7 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 		c.sig = &s3.Signature{Version: 4, Credential: cred, Time: g.clock()}
 		c.who = principalOf(&cred)
 	}
+	// These three actions concern the account, and no existing bucket.
 	if action.Name == policy.ListBuckets || action.Name == newBucket.Name || action.Name == listenToAccount.Name {
 		return c.explainAccount(action)
 	}

@@ -141,7 +141,8 @@ func (c *call) fail(err error) replyEnd {
 		c.g.plane.AuditRefused(c.planeRequest(), legacy, c.tracedSender())
 	}
 
-	// Send the error, as far as the state of the reply allows.
+	// Send the error, as far as the state of the reply allows. With awaitsDocument, the client has
+	// got the status and white space, but no result yet.
 	if c.w.awaitsDocument {
 		return c.failEarlyReply(c.errorDocument(e, err))
 	}

@@ -411,6 +411,7 @@ func (t *routingTable) choiceOf(request string) **choice {
 func (t *routingTable) find(r *http.Request, a address, q query) (*operation, error) {
 	l := &t.levels[objectLevel]
 	switch {
+	// a.control is set for a request of S3 Control.
 	case a.control != nil && a.bucket == "":
 		return otherControl, nil
 	case a.control != nil:
@@ -507,6 +508,8 @@ func queryOf(r *http.Request) (query, error) {
 	if err == nil || !reads {
 		return q, err
 	}
+	// The query may have failed because of a repeated parameter. Tolerate that only without a
+	// signature.
 	if signed := r.Header["Authorization"] != nil || sigv4.InQuery(r) || sigv2.InQuery(r); signed {
 		return q, err
 	}

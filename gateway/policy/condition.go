@@ -184,6 +184,7 @@ func (p *parser) operand(v *node, op *operator, variables bool) (operand, bool) 
 // holds evaluates the condition for a request. deny says whether the condition is in a Deny.
 func (c *condition) holds(r *Request, deny bool) bool {
 	values := r.values(c.key)
+	// Add the estimated cost of this condition to the work of the decision.
 	r.work += workOfKey + len(values)*len(c.operands)*workOfPattern
 
 	// For an unsigned request, aws:PrincipalAccount has the value "anonymous" only in conditions

@@ -241,18 +241,22 @@ func (s *statement) matchesAsWritten(r *Request, action string) bool {
 	if !s.concerns(r.User, r.Owner) || !s.hasAction(action, r) {
 		return false
 	}
+	// With r.OnlyNamed, a statement counts only if it names the action's service, as "iam:*" does,
+	// but "*" and NotAction do not.
 	if r.OnlyNamed {
 		if s.notAction || !s.namesService(action) {
 			return false
 		}
 	}
-	// Matching the resources sets ambiguousTag if a variable stands for several tags.
+	// Matching the resources sets ambiguousTag if a variable stands for several tags. In that case,
+	// a Deny counts as matching, and an Allow does not.
 	r.ambiguousTag = false
 	coversResource := s.hasResource(r) != s.notResource
 	if !s.unlessAmbiguous(coversResource, r) {
 		return false
 	}
-	// An operator's policy allows an action of IAM or STS only if it names the service.
+	// r.forS3 marks a policy that the operator has given to an IAM user. Such a policy allows an
+	// action of IAM or STS only if the statement names the service.
 	if r.forS3 && !s.deny && !s.namesService(action) {
 		return false
 	}
@@ -331,6 +335,8 @@ func (o *operand) limitsCallers(key string) bool {
 	value := o.literal()
 	switch key {
 	case "aws:sourceip":
+		// A network limits the callers only if it is small enough, that is, if its prefix is long
+		// enough.
 		if o.prefix.Addr().Is6() {
 			return o.prefix.Bits() >= minIPv6Bits
 		}

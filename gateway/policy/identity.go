@@ -62,15 +62,19 @@ func (id *Identity) Decide(r *Request) (Decision, Reason) {
 	why := Reason{}
 	for i := range id.Layers {
 		l := &id.Layers[i]
+		// The layer may see the request with another user name. "by" is the policy of the layer
+		// that has decided.
 		view := l.view(r)
 		d, by := l.decide(view)
 		switch {
 		case d == Deny:
 			return Deny, Reason{l, by, view.Denier()}
 		case d == None && !l.yieldsToBucketPolicy(r):
+			// The layer does not allow the request, and no bucket policy can make up for that.
 			result = Deny
 			why = Reason{Layer: l}
 		case d == None && result != Deny:
+			// The layer does not allow the request, but a bucket policy still may.
 			result = None
 			why = Reason{Layer: l}
 		case result == Allow: // this layer allows the request, as did all before it

@@ -176,6 +176,7 @@ func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 		if err := p.statement(n, path, bucket, variables, &s); err != nil {
 			return nil, err
 		}
+		// Record the user names with which the statement compares aws:username.
 		out.noteUsernames(&s)
 		out.statements = append(out.statements, s)
 	}

@@ -46,6 +46,8 @@ func (id *Identity) Paths(r *Request) (paths []string) {
 // resourcePaths returns the buckets and folders that the statement's resources name.
 func (s *statement) resourcePaths(r *Request) (paths []string) {
 	for _, resource := range s.resources {
+		// "start" is the text of the resource before its first wildcard, and "whole" says that it
+		// has no wildcard.
 		start, whole, ok := resource.start(r)
 		inBucket := strings.Contains(start, "/")
 		switch {
@@ -68,6 +70,8 @@ func (s *statement) prefixPaths(r *Request) (paths []string) {
 			continue
 		}
 		for i := range c.operands {
+			// "start" is the text of the value before its first wildcard, and "whole" says that it
+			// has no wildcard.
 			if start, whole, ok := c.operands[i].pat.start(r); ok && isFolder(start, whole) {
 				paths = append(paths, r.Resource+"/"+start)
 			}

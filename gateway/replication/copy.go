@@ -137,7 +137,7 @@ func (v *version) create(ctx context.Context, rule *Rule, c *change) (id string,
 
 	// On a retry, a destination that runs ostor may have kept the copy from an earlier attempt,
 	// whose tags and locks are stale. Only such a destination reports whether the copy has become
-	// its current version.
+	// its current version. With any other, v.arrival is arrivedUnordered.
 	if c.Retry && v.arrival != arrivedUnordered {
 		if err := v.sendChanges(ctx, id); err != nil {
 			// Return no id, so that the next attempt starts over. That makes no second copy,

@@ -27,7 +27,9 @@ const keepsKeysFor = time.Hour
 // key. The check is an upload that is aborted: its reply names the key as the server has understood
 // it.
 func (v *version) checkKey(ctx context.Context) error {
-	// Check only keys that look like unclean paths, and each kind of them only once in a while.
+	// Check only keys that look like unclean paths. "kind" lists what is odd about the key, such as
+	// "//" or "/../". v.r.keepingKeys remembers for a while which kinds a destination has kept
+	// unchanged.
 	kind := oddities(v.key)
 	cacheKey := v.to.String() + " " + kind
 	if kind == "" || !v.to.isOutside() || v.r.keepingKeys.has(cacheKey, v.r.o.Clock()) {
@@ -43,8 +45,8 @@ func (v *version) checkKey(ctx context.Context) error {
 		if err == nil {
 			return errKeyChanged
 		}
-		// If the server has refused the HEAD, it has not resolved the "..". After other errors, try
-		// again later.
+		// If the server has refused the HEAD, with a 4xx or an error that no retry would cure, it
+		// has not resolved the "..". After other errors, try again later.
 		status := statusOf(err)
 		refused := status/100 == 4 || retryPeriod(err) == final
 		if !refused || status == http.StatusTooManyRequests {

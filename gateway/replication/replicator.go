@@ -359,6 +359,8 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 			return false
 		}
 		if overtaken {
+			// Setting c.gone takes the change out of the queue. If the status cannot be cleared,
+			// the change stays queued.
 			if c.entry.DeleteMarker || c.status() == Failed {
 				c.gone = true
 			} else {
@@ -380,7 +382,7 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 			continue
 		}
 		// After a crash, skip a version or delete marker if the destination has it, or has a later
-		// version.
+		// version. d.newest has the index of the last change that each destination has got.
 		newest, ok := d.newest[destination]
 		delivered := ok && i <= newest
 		if delivered && c.Update == "" && !c.Retry {
@@ -454,6 +456,8 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 	onlyRefreshed := c.Retry && c.copies[destination] != ""
 	if arrived && c.Update == "" && !onlyRefreshed {
 		d.sent[destination] = c.Version
+		// The retried copy of a noncurrent version may hide a newer one. The method uncover
+		// corrects that later.
 		if c.Retry && !c.entry.Latest {
 			c.Hides = append(c.Hides, destination)
 		}

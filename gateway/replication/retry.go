@@ -174,6 +174,7 @@ func (d *delivery) resend(ctx context.Context, rule *Rule, c *change) error {
 	if err != nil && c.entry.DeleteMarker && retryPeriod(err) == final {
 		return nil
 	}
+	// Neither a delete marker nor a replica records the ids of its copies.
 	if err != nil || c.entry.DeleteMarker || c.status() == Replica {
 		return err
 	}
