@@ -525,6 +525,7 @@ func (r *run) checkNameServer(ctx context.Context, id cluster.ServiceID, n *name
 		}
 		return nil
 	})
+	// SweepSlots removes what is left of the slots that have moved away.
 	if err == nil {
 		err = n.SweepSlots(ctx)
 	}

@@ -215,6 +215,7 @@ func (s *search) find(ctx context.Context, lost []nameOf) error {
 	if err := s.listCandidates(ctx); err != nil {
 		return err
 	}
+	// Prepare the search by content, whose candidates are the objects without a name.
 	s.contents.fill(s.unnamed, s.lineages)
 
 	// Repair the keys in parallel, and count the linked names of each name server.
@@ -238,6 +239,7 @@ func (s *search) find(ctx context.Context, lost []nameOf) error {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			moved[k.server] += n
+			// After a failure, the search does not count as complete.
 			s.searched = s.searched && err == nil
 			return ctx.Err()
 		})
@@ -270,6 +272,7 @@ func (s *search) listCandidates(ctx context.Context) error {
 			return batchErr == nil
 		})
 		if fault.KindOf(err) == fault.Corrupt { // checkServers reports the damaged tree
+			// The search does not count as complete.
 			s.searched = false
 			err = nil
 		}

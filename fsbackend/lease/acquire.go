@@ -81,7 +81,9 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 		return l.handOut(ctx)
 	}
 
-	// Make the claim and begin to renew it. From then on, a failure must leave a release.
+	// Make the claim and begin to renew it. From then on, a failure must leave a release. s has the
+	// generations that were found in gen/, and "claimed" is the time at which the claim was
+	// durable.
 	s, claimed, err := l.claimNext(ctx)
 	if err != nil {
 		return nil, err
@@ -98,7 +100,9 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 		return nil, err
 	}
 
-	// Decide whether this owner may continue the files of the previous one (rule 5 in doc.go).
+	// Decide whether this owner may continue the files of the previous one (rule 5 in doc.go). That
+	// owner must have run on this host, and have left a manifest and a release. s.manifest is the
+	// newest generation that has a manifest.
 	if last := len(s.old) - 1; last >= 0 {
 		prior := s.old[last]
 		hasManifest := s.manifest == prior.generation

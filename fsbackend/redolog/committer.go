@@ -90,6 +90,8 @@ func (a *gather) plan() (target int, budget, quiet time.Duration) {
 // planned have arrived, when the time budget is used up, or when no further writer has arrived for
 // a while. Mu is released during the wait. gatherLocked returns false if the log has stopped.
 func (l *Log) gatherLocked(timer *time.Timer) bool {
+	// "target" is the number of waiting writers to collect, "budget" is the longest wait for all of
+	// them, and "quiet" is the longest wait for the next one.
 	target, budget, quiet := l.gather.plan()
 	waiters := l.waitersLocked()
 	if target <= 1 || budget <= 0 || l.closing || waiters >= target {
@@ -213,7 +215,8 @@ func (l *Log) nextGroup(timer *time.Timer) *group {
 			return nil
 		}
 
-		// Sleep until somebody waits for a record, or the lazy records are due.
+		// Sleep until somebody waits for a record (urgent), or the lazy records are due
+		// (lazyUntil).
 		if len(l.queue) == 0 {
 			l.gather.urgent = false
 			l.gather.lazyUntil = time.Time{}
@@ -233,7 +236,8 @@ func (l *Log) nextGroup(timer *time.Timer) *group {
 		}
 	}
 
-	// Let more writers join. Then take the oldest group, and close it to further records.
+	// Let more writers join. Then take the oldest group, and close it to further records (cut it),
+	// unless it is closed already.
 	if !l.gatherLocked(timer) {
 		return nil
 	}

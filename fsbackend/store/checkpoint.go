@@ -133,7 +133,8 @@ func (s *Store) checkpointLoop() {
 		hasReserve := s.ckpt.reserve
 		wait := s.ckpt.pause
 		s.ckpt.stuck = nil
-		// Record an error after which the checkpoint is tried again.
+		// Record an error after which the checkpoint is tried again. stuckKind returns fault.Other
+		// for nil, and for an error that fails the store.
 		if stuckKind(err) != fault.Other {
 			s.ckpt.stuck = err
 		}

@@ -208,6 +208,8 @@ func (s *Store) yieldToLog() error {
 	if !ok {
 		return nil
 	}
+	// Less free space than retryBytes may be only what logs have freed from their reserves for
+	// their own use.
 	if space.FreeBytes < retryBytes {
 		return stuck
 	}

@@ -106,6 +106,8 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 	}
 
 	// The store is idle if it has had few changes since the last sample, and in the period before.
+	// t.epoch and t.entries are the last sample of the active memtable. A new one is due every
+	// tidyEvery.
 	fewChanges := epoch == t.epoch && entries < t.entries+idleEntries
 	due := begin.Sub(t.sampledAt) >= tidyEvery
 	if due {
@@ -117,7 +119,8 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 	idle := fewChanges && t.wasIdle
 	next = tidyEvery - begin.Sub(t.sampledAt)
 
-	// 1. Punch holes, and remove the tree files that no snapshot needs any more.
+	// 1. Punch holes, and remove the tree files that no snapshot needs any more. Trim reports
+	// whether it has more space to give back.
 	if s.tree.Trim(idle) {
 		next = trimPause
 		if idle {
@@ -125,6 +128,7 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 			return 0, nil
 		}
 	}
+	// Skip the other steps during a rebuild (Anew), and after a call of PrepareClose.
 	if s.opts.Anew || s.prepared.Load() {
 		return next, nil
 	}
@@ -137,6 +141,8 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 		s.ckpt.cleaned = false
 	}
 	t.treeFiles = files
+	// While t.compacting is set, the cleanup and the compaction go on without waiting for the next
+	// sample.
 	t.compacting = t.compacting || asked
 	cleanupDue := due || t.compacting
 	// Generation 1 has no older generations. An owner that has resumed the generation of an earlier

@@ -179,6 +179,8 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 		return 0, nil, false, fault.New(fault.TooLarge, "store: batch of %d bytes, the limit is %d", n, MaxBatchBytes)
 	}
 	entries := slices.Clone(tx.ops)
+	// s.watch, s.follow and tx.appended are the callbacks that were passed to Watch, Follow and
+	// OnAppend.
 	if s.watch != nil {
 		for i := range entries {
 			s.watch(entries[i].key)
@@ -214,6 +216,7 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 		fn(lsn)
 	}
 	s.active.last = lsn
+	// There was room, so the time for which writers have waited starts again.
 	s.stalledSince = time.Time{}
 	s.maybeFreezeLocked() // step 7: start a checkpoint if one is due
 	return lsn, nil, true, nil

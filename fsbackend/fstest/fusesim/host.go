@@ -103,7 +103,8 @@ func (h *simHost) enter(
 		return verdict{}, fs.OK
 	}
 
-	// A partition fails the operation, and a freeze blocks it. Both come before the rules.
+	// A partition fails the operation with the errno in "cut", and a freeze blocks it. Both come
+	// before the rule r that has fired.
 	r := h.sim.fires(h.number, op, names)
 	h.mu.Lock()
 	cut := h.partition
@@ -135,6 +136,7 @@ func (h *simHost) enter(
 		h.mu.Unlock()
 		errno := h.wait(ctx, wake, late)
 		h.mu.Lock()
+		// That request may drop the hanging operations, which then fail.
 		if errno == fs.OK && h.dropped {
 			errno = syscall.EIO
 		}
@@ -144,6 +146,8 @@ func (h *simHost) enter(
 		h.delay(late)
 		return verdict{}, r.errno
 	}
+	// An operation that must fail without any effect fails here. The caller applies all other
+	// faults.
 	v := verdict{errno: r.errno, land: r.Land, flip: r.Flip, lie: r.Lie}
 	landsNothing := v.land == "" || v.land == "none"
 	if v.errno != 0 && landsNothing {

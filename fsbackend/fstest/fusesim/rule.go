@@ -162,6 +162,7 @@ func (a *active) matches(host int, op faultfs.Op, names []string) bool {
 		return true
 	}
 	for _, name := range names {
+		// A glob without a slash is matched against the last element of the name.
 		if !strings.Contains(a.Name, "/") {
 			name = path.Base(name)
 		}
