@@ -21,7 +21,9 @@ import (
 func (r *run) eachLost(ctx context.Context, fn func([]nameOf) error) error {
 	const anySize = 0 // only the presence of an object matters here
 
-	// Hash each link to a cell. Add the names to their cells' sums, and subtract the objects.
+	// Compare names and objects without keeping them in memory. n.sums divides all links into
+	// groups (cells) by their hash, and keeps a sum for each cell. Add the link of each name, and
+	// subtract that of each object.
 	n := r.newNameCheck()
 	err := n.each(ctx, func(name nameOf) error {
 		n.sums.Add(linkKey(name.link), anySize)
@@ -41,6 +43,8 @@ func (r *run) eachLost(ctx context.Context, fn func([]nameOf) error) error {
 	}
 
 	// A name can lack its object only if it hashes to a cell in which names and objects differ.
+	// Examine these cells in batches: n.cells is the current batch, and n.next is the first cell
+	// after it.
 	const allCells = false
 	for {
 		n.cells, n.next = n.sums.Suspects(n.next, namesAtOnce, allCells)

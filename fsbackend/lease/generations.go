@@ -243,6 +243,8 @@ func (o *Options) tryLock(name string) (locked, exists bool, err error) {
 // newest such claim. It stops at the first claim whose file is missing or still locked, or after
 // maxRemovedLocks claims.
 func (o *Options) removeOldLocks(s generations) {
+	// s.manifest is the newest generation with a manifest. The first one examined is the generation
+	// before it.
 	for g, examined := s.manifest, 0; g > 1 && examined < maxRemovedLocks; examined++ {
 		g--
 		c, err := readRecord(o.FS, o.claimName(g), kindClaim, serviceID(o.Dir), g)

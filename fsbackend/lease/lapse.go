@@ -91,6 +91,7 @@ func (l *Lease) Hurry() {
 
 // noticeDeadlineLocked lets the lease lapse or end if its deadline has passed.
 func (l *Lease) noticeDeadlineLocked() {
+	// Do nothing if the lease has ended or lapsed already, or is still valid.
 	if l.ended != nil || l.lapse != nil || l.opts.Clock.Now() < l.lapseAt {
 		return
 	}
@@ -100,6 +101,7 @@ func (l *Lease) noticeDeadlineLocked() {
 		return
 	}
 	l.lapse = &lapse{}
+	// After a call of Hurry, the ownership ends if the lapse lasts for another renewal interval.
 	if l.hurried {
 		l.limitLapseLocked()
 	}

@@ -40,12 +40,15 @@ func (l *Lease) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// o.Over, unless it is 0, is the generation that the caller expects to be the newest.
 	if o.Over != 0 && o.Over != s.highest {
 		return ErrCannotResume
 	}
 	if err := o.checkPermitted(s, o.Takeover); err != nil {
 		return err
 	}
+	// Some generation must have a manifest, and this host's boot must be known. No higher
+	// generation than the newest one in gen/ may be known to be used (o.After).
 	if s.manifest == 0 || o.Boot == UnknownBoot || o.After > s.highest {
 		return ErrCannotResume
 	}
@@ -59,7 +62,8 @@ func (l *Lease) resume(ctx context.Context) error {
 		return err
 	}
 	// The variable "from" is the newest generation with a valid manifest. This process will
-	// continue its files.
+	// continue its files. This host must have made the claims from there up to the newest
+	// generation with any manifest (s.manifest).
 	from := o.Resume()
 	if from == 0 || from > s.highest || !o.claimedHere(from, s.manifest) {
 		return ErrCannotResume

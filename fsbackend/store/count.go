@@ -40,6 +40,7 @@ func (sn *Snapshot) addedBy(changes, below *memTree, samples int) (added int64, 
 	for i := range samples {
 		// The samples are spread evenly over the memtable.
 		e, _ := changes.GetAt(i * changes.Len() / samples)
+		// Look the key up only in the layers under the memtable "changes".
 		_, existed, err := get(e.key, nil, below, sn.files())
 		switch {
 		case err != nil:

@@ -124,6 +124,7 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 	}
 	b = b[manifestHeaderSize:]
 	m := &Manifest{Generation: u64(), Home: u64(), First: u64()}
+	// The base root follows, after its length. All zeros stand for the empty tree.
 	if n := u32(); n != btree.RootBytes {
 		return bad("root of %d bytes, want %d", n, btree.RootBytes)
 	}

@@ -123,6 +123,7 @@ func (s *Store) shedLog(g uint64) error {
 	if err != nil {
 		return nil //nolint:nilerr // the space is not worth a failed start, and a salvage may want these files
 	}
+	// Take those sealed segments that belong to generation g.
 	sealed, _ := splitHome(s.sealed, g)
 	// A valid segment that is not sealed may be removed only if its volatile entries are stored
 	// elsewhere (Options.Sweep). They are if g still has sealed segments. In that case no later

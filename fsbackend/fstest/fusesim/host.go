@@ -176,6 +176,8 @@ func (h *simHost) wait(ctx context.Context, until chan struct{}, late func() fun
 			interrupted = nil // the channel stays closed, so poll from now on
 		case <-again:
 		}
+		// A signal has arrived, in this round or an earlier one. Check whether the caller is being
+		// killed, and if not, check again after killPoll.
 		if caller, ok := fuse.FromContext(ctx); !ok || killed(caller.Pid) {
 			h.delay(late)
 			return syscall.EINTR

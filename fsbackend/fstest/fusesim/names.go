@@ -155,6 +155,7 @@ func (n *names) change(host int, do func() syscall.Errno, touched ...string) sys
 	}
 	isRename := len(touched) == 2
 	if isRename && n.sim.opts.StaleRename > 0 {
+		// For a while, the other hosts still see the file that the rename has replaced.
 		n.showOld(host, op.changes[1])
 	}
 
