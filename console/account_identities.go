@@ -26,6 +26,7 @@ func (req *request) createUser(k entityKind) error {
 		if err == nil && req.field("attached") != "" {
 			err = t.Attach(l.Ref, req.parseLink(entity.Policy, req.field("attached")).Ref)
 		}
+		// Let the user manage their own application keys, if the form asks for that.
 		if err == nil && req.field("own-keys") != "" {
 			const allowed = true
 			err = t.SetOwnKeys(l.Name, allowed)
@@ -38,6 +39,7 @@ func (req *request) createUser(k entityKind) error {
 	switch {
 	case err != nil:
 		return err
+	// A key was created, so show it with its secret.
 	case key.Secret != "":
 		const allBuckets = ""
 		return req.showKeyOf(keysOfUser(l), key, allBuckets)

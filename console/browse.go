@@ -82,6 +82,8 @@ func (req *request) browse() error {
 	switch err := req.readRows(p); {
 	case errors.Is(req.r.Context().Err(), context.Canceled):
 		return nil // the user has left the page, or has typed the next letter of a search
+	// isPart reports that the page's script asks for only a part of the page. If the listing for a
+	// whole page is refused, show the folders in which the user may work.
 	case s3client.HasCode(err, "AccessDenied") && !req.isPart():
 		return req.showOwnFolders(p, err)
 	case err != nil:
@@ -91,6 +93,8 @@ func (req *request) browse() error {
 	case req.isPart():
 		return req.fragment("browse", "rows", p)
 	}
+	// The browser wants the whole page. p.At is set for a view of the past, which needs a bucket
+	// with versions.
 	p.Versioned = req.mayHaveVersions()
 	if p.At.IsSet() && !p.Versioned {
 		return errNoPast

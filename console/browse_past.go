@@ -78,6 +78,7 @@ func (req *request) dropEmptyFolders(p *folderPage) error {
 	for i := range p.Rows {
 		r := &p.Rows[i]
 		l := listing{prefix: r.Key, deep: true, at: p.At}
+		// Only a folder can be empty, so the loop below does not run for the row of an object.
 		r.MaybeEmpty = r.Folder
 		limit := firstLimit
 		for r.MaybeEmpty && !l.done && limit > 0 {

@@ -48,7 +48,9 @@ func (s *scan) position() []string {
 func (s *scan) collect(req *request, enough int) (all []entry, err error) {
 	for !s.done && len(all) < enough && s.read < maxRead {
 		limit := min(listPage, maxRead-s.read)
-		// In the first pass every entry is a result, so list no more than are needed.
+		// A search has two passes: the first lists the folder's names that begin with the text, and
+		// the second (s.deep) reads all names in the folder and its subfolders. Except in the
+		// second pass, every entry is a result, so list no more than are needed.
 		if !s.deep {
 			limit = min(limit, enough)
 		}

@@ -80,6 +80,7 @@ func (o order) sortAfter(all []entry, last entry) []entry {
 		case "time":
 			byColumn = a.Modified.Compare(b.Modified)
 		}
+		// An order is the name of a column, with a minus in front if it is descending.
 		if descending := o != o.column(); descending {
 			byColumn = -byColumn
 		}

@@ -53,12 +53,16 @@ func (s *Setup) checkSettings(ctx context.Context, user *serviceUser) error {
 		const unknownDir = ""
 		problems = append(problems, c.CheckGateway(slog.New(slog.DiscardHandler), unknownDir))
 	}
+	// The cluster puts its certificates into the host's local directory. A certificate authority
+	// elsewhere, or a changed setting rpc, comes from the operator.
 	hasOwnCA := c.TLSCA != "" && filepath.Dir(c.TLSCA) != c.Local
 	hasOwnAddress := c.RPC != daemon.Defaults().RPC
 	if hasOwnCA || hasOwnAddress {
 		problems = append(problems, refuse("the cluster gives this host its certificate and its address: remove the "+
 			"settings rpc, tls-cert, tls-key and tls-ca. ostor config shows where they are"))
 	}
+	// If the cluster has a volume already, check this host's key files, and compare its settings
+	// with those of the other hosts.
 	if s.state != nil && len(s.state.Volumes) > 0 {
 		problems = append(problems, s.checkKeyFiles(), s.compareWithOthers())
 	}

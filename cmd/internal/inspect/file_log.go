@@ -78,6 +78,7 @@ func (in *inspector) log(f *file) error {
 		in.failed(f.base(), f.abs, "log segment", err)
 		return nil
 	}
+	// Inspect the bytes after the last valid record.
 	return in.tail(f, &seg)
 }
 

@@ -90,6 +90,7 @@ func (in *inspector) roots(f *file) error {
 		in.damage(f.abs, int64(len(b)), "ring of roots", fmt.Sprintf("%d bytes", btree.RingSlots*btree.RingSlotBytes),
 			fmt.Sprintf("%d bytes", len(b)))
 	}
+	// Visit each copy of each root. A copy that is all zeros has not been written yet.
 	for off := 0; off+btree.RootBytes <= len(b); off += btree.RingCopyOffset {
 		p := b[off : off+btree.RootBytes]
 		if zero(p) {
@@ -105,6 +106,7 @@ func (in *inspector) roots(f *file) error {
 			in.damage(f.abs, int64(off), "root", fmt.Sprintf("generation %d", f.generation),
 				fmt.Sprint(root.Generation))
 			continue
+		// The number of a root's transaction decides in which slot of the ring the root must be.
 		case uint64(root.TxID)%btree.RingSlots != uint64(slot):
 			in.damage(f.abs, int64(off), "root", fmt.Sprintf("a transaction of slot %d", slot),
 				fmt.Sprintf("transaction %d", root.TxID))

@@ -76,6 +76,8 @@ func (in *inspector) begin(s *service) {
 	if in.opts.Began != nil {
 		in.opts.Began(s.abs)
 	}
+	// Read the log and the tree, and print their state. s.overlay has the changes in the log that
+	// the tree lacks.
 	if f := in.load(s); f != nil && f.Manifest != nil {
 		in.print("service", s.abs, offset, []field{{"id", s.id.String()}, {"type", s.id.Type().String()},
 			{"generation", newest}, {"home", f.Manifest.Home}, {"root_lsn", f.Root.LSN},

@@ -194,6 +194,8 @@ func (in *inspector) dispatch(f *file) error {
 	_, idErr := cluster.ParseID(parent)
 	parentIsID := idErr == nil // as in the directory of a service, volume or host
 
+	// Take the name apart, and try the parsers for the names of the engine's files. The variable
+	// "suffix" is all that follows the first dot.
 	stem, suffix, _ := strings.Cut(f.name, ".")
 	segment, isLog := redolog.ParseSegmentName(f.name)
 	tree, isTree := btree.ParseFileName(f.name)
@@ -203,7 +205,8 @@ func (in *inspector) dispatch(f *file) error {
 	isReplacement := strings.HasPrefix(f.name, "host.") || strings.HasPrefix(f.name, "origin.")
 
 	// Files without a format to verify get just one line, made from their name. generationOf also
-	// serves to parse the other padded numbers in names.
+	// serves to parse the other padded numbers in names. It returns 0 for a text that is no such
+	// number, and idOf returns 0 for a text that is no id.
 	switch {
 	case strings.HasPrefix(f.name, "cluster.key"):
 		in.line(f.abs, offset, "secret", field{"text", "the cluster key: not read"})
@@ -266,6 +269,7 @@ func (in *inspector) dispatch(f *file) error {
 		return nil
 	case parentIsID && grandparent == "volumes":
 		return in.volume(f)
+	// A file about a term of the two copies of a name server's records.
 	case parentIsID && grandparent == "replicas" && generationOf(stem) > 0:
 		in.line(f.abs, offset, "term", field{"home", parent}, field{"term", generationOf(stem)}, field{"what", suffix})
 		return nil
@@ -275,15 +279,19 @@ func (in *inspector) dispatch(f *file) error {
 		return nil // This marker tells ostor status that the host has lost its address.
 	case move.IsOwnFile(f.name):
 		return nil // ostor cluster move keeps its state in these files.
+	// served/<service>.<generation> says which generation of a service has served last.
 	case parent == "served" && idOf(stem) != 0:
 		in.line(f.abs, offset, "served", field{"service", stem}, field{"generation", generationOf(suffix)})
 		return nil
+	// A loss record.
 	case parent == "lost" && suffix != "":
 		in.line(f.abs, offset, "lost", field{"kind", stem}, field{"what", suffix})
 		return nil
+	// left/<service> says that a service was removed from its volume.
 	case parent == "left" && idOf(f.name) != 0:
 		in.line(f.abs, offset, "left", field{"service", f.name})
 		return nil
+	// reserved/<service> keeps other hosts from using the id of a service.
 	case parent == "reserved" && idOf(f.name) != 0:
 		in.line(f.abs, offset, "reserved", field{"service", f.name})
 		return nil
@@ -291,15 +299,18 @@ func (in *inspector) dispatch(f *file) error {
 		return in.unreachable(f)
 	case parent == "alive" && f.name == "probe":
 		return nil // A process uses this file to find out whether the mount answers.
+	// The name of this file is a host's sign of life.
 	case parent == "alive" && idOf(stem) != 0:
 		number, since, _ := strings.Cut(suffix, ".")
 		in.line(f.abs, offset, "alive", field{"host", stem}, field{"heartbeat", generationOf(number)},
 			field{"since", generationOf(since)})
 		return nil
+	// changes/<position>.<id>.<number> announces a new generation or epoch.
 	case parent == "changes" && generationOf(stem) > 0:
 		id, number, _ := strings.Cut(suffix, ".")
 		in.line(f.abs, offset, "change", field{"id", id}, field{"number", generationOf(number)})
 		return nil
+	// An object server's count of its orphans.
 	case parent == "orphans" && idOf(stem) != 0:
 		return in.tally(f)
 	case parentIsID && slices.Contains([]string{audit.Dir, traffic.Dir}, grandparent):

@@ -177,6 +177,8 @@ func (s *Site) check() (err error) {
 		if err != nil {
 			return err
 		}
+		// Refuse a name with characters that are special to nginx, or that cannot be printed in one
+		// line.
 		if strings.ContainsAny(*file, `"\$`) || escape.Line(*file) != *file {
 			return fault.New(fault.Invalid, "nginx does not understand the name %q: choose another one", *file)
 		}
@@ -214,7 +216,9 @@ func replaceGateways(text string, gateways []string) (string, error) {
 		)
 	}
 
-	// Keep all lines of the block, except those of gateways that are gone.
+	// Keep all lines of the block, except those of gateways that are gone. If a line names a
+	// gateway, m[1] is its address. The list "missing" ends up with the gateways that have no line
+	// yet.
 	var lines []string
 	missing := slices.Clone(gateways)
 	insertAt := 1 // New gateways go after the last listed one, or else after the block's first line.

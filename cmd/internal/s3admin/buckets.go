@@ -48,6 +48,7 @@ uploads.`,
 	s.addUser()
 	asXML := s.Flags().BoolP("xml", "X", false, "print XML")
 	s.MarkFlagsMutuallyExclusive("xml", "json")
+	// A long list takes time, so the usual timeout does not apply.
 	s.slow = true
 	return s.run(func(ctx context.Context, c *client) error {
 		owner := ""

@@ -277,6 +277,7 @@ func (k *keyDetails) fields() table {
 		rights = "the rights of its user that its own policy allows too"
 	case k.System:
 		rights = "all rights of a system account, which manages the store"
+	// A key without a user belongs to the account's root user.
 	case k.User == "":
 		rights = "all rights of the account's root user"
 	}

@@ -181,6 +181,7 @@ like a bucket policy, but without principals. The effect depends on who gets the
 		if err != nil {
 			return err
 		}
+		// Warn of likely mistakes in the admin: actions of an administrator's policy.
 		s.warnOfManagement(&identity)
 		if !*s.asJSON {
 			return nil

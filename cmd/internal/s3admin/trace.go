@@ -44,6 +44,7 @@ a user's keys show their own requests.`,
   ostor trace --slow --since 24h --json
   ostor trace --id 8000000000000001c3a5c85c97cb3127`,
 	})
+	// The command runs until it is stopped, so the usual timeout does not apply.
 	s.slow = true
 	// Refuse an empty --mount, which newCommand allows.
 	delete(s.Annotations, cli.EmptyMountAnnotation)
@@ -95,6 +96,7 @@ a user's keys show their own requests.`,
 				return cli.Usage(fault.Wrap(fault.Invalid, err, "--slower-than"))
 			}
 		}
+		// At most one of --bucket and --prefix has given a prefix.
 		filter.Prefix += *prefix
 		o.Query.Since, err = cli.ParseTime("since", *since, time.Now())
 		if err != nil {

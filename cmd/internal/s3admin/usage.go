@@ -169,6 +169,7 @@ func (r *usageReport) show(ctx context.Context, c *client, bucket, id string) er
 	if h.Step == "hour" {
 		form = "2006-01-02T15:04Z"
 	}
+	// Print sizes as plain numbers of bytes, unless units are wanted.
 	size := numberText
 	heads := "TIME\tBYTES\tOBJECTS\tREQUESTS\tBYTES IN\tBYTES OUT\t"
 	if r.units {

@@ -55,6 +55,7 @@ func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, ou
 		r, err = usermove.Run(ctx, m, usermove.Options{Ostor: target, Keys: target.Keys, Export: export,
 			Update: o.follow, DryRun: o.dryRun, Note: func(text string) { printLine(out, o.json, "note", text, text) }})
 	}
+	// Print the report, if there is one.
 	switch {
 	case err != nil || r.Report == nil:
 		return 0, err

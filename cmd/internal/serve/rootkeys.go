@@ -131,6 +131,7 @@ func (s *start) obeyRootAccess(log *slog.Logger) {
 	if _, err := os.Stat(noRootFile(cli.StoreIn(s.dir))); err == nil {
 		stored = "off"
 	}
+	// Keys from ostor's own settings are not MinIO's, so root_access does not apply to them.
 	if s.ownKeys {
 		return
 	}

@@ -77,6 +77,8 @@ acknowledged write is lost.
 	// If the container image is started without a command, it runs serve without arguments and
 	// flags. serve then behaves like Bitnami's image of MinIO.
 	isImageDefault := func(args []string) bool { return inImage() && len(args) == 0 && cmd.Flags().NFlag() == 0 }
+	// The function "store" returns the directory from which serve takes the settings of the
+	// cluster, and "run" serves until the command is stopped.
 	store := func(args []string) (string, error) {
 		dir, err := dirToServe(args)
 		s := start{dir: dir}
@@ -208,6 +210,7 @@ func (s *start) announce(w io.Writer, log *slog.Logger, s3 *ostor.Server) error 
 			log.Warn("cannot note that this store follows Bitnami's variables", logkey.Error, err)
 		}
 	}
+	// keyFiles says that the first user's keys may come from the secret files of MinIO's image.
 	if s.keyFiles {
 		if err := os.WriteFile(keyFilesFile(&s.config), nil, 0o600); err != nil {
 			log.Warn("cannot note that this store follows the secrets of MinIO's image", logkey.Error, err)

@@ -110,12 +110,14 @@ func (u *userMove) chooseOwner(ctx context.Context, self *admin.User) (*admin.Us
 	if err != nil {
 		return nil, err
 	}
+	// Look for any IAM user of the account self.
 	userOfSelf, err := u.firstUser(ctx, "owner", self.ID)
 	if err != nil {
 		return nil, err
 	}
-	// If the account self has IAM users, it keeps its buckets, because these users would otherwise
-	// lose their access.
+	// The other account takes over only in a run that imports users (u.Export), and that does more
+	// than compare. If the account self has IAM users, it keeps its buckets, because these users
+	// would otherwise lose their access.
 	takesOver := u.Export != nil && !u.m.CompareOnly && userOfSelf == nil
 	hasTakenOver := len(owned[other.ID]) > 0 && len(owned[self.ID]) == 0
 	if !takesOver && !hasTakenOver {

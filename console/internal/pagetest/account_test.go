@@ -242,6 +242,8 @@ func TestAccountsReachNothingOfOthers(t *testing.T) {
 	var all []customer
 	for _, name := range []string{"account-a", "account-b", "account-c"} {
 		b, key, _ := newCustomer(t, name, name)
+		// furnish gives the account a user, a group and a policy, all named like the account. It
+		// returns the user's access key.
 		all = append(all, customer{b, name, key, b.furnish(name)})
 		b.must("attached", "/account/user?name="+name, "do", "attach", "attached", "aws:IAMFullAccess")
 	}
