@@ -201,8 +201,8 @@ func (r *refusal) aclNote() string {
 		return ""
 	}
 	publicACL := d.publicACL
-	// d.owner is the owner of the object, or 0 if the decision has not looked at an object. In that
-	// case, the bucket's ACL counts.
+	// d.owner is the owner of the object whose ACL has refused the request. If it is 0, no ACL of
+	// an object has refused, so the bucket's ACL counts.
 	if d.owner == 0 {
 		publicACL = publicACL || r.settings.ACL.Public()
 	}
