@@ -42,6 +42,8 @@ func TestGuides(t *testing.T) {
 			continue
 		}
 		for _, s := range transcript.Sections(t, page) {
+			// Skip a section without commands, and one for which notFollowed says why no test can
+			// run it.
 			if s.Transcripts() == nil || notFollowed[page+": "+s.Title] != "" {
 				continue
 			}

@@ -363,6 +363,7 @@ func TestConsoleLargeFolder(t *testing.T) {
 
 	// Delete the folder, and leave the progress page. That must stop the deletion.
 	c.open(s.console + "/buckets/many")
+	// Let the page set window.stopped when it aborts a request. "|| true" ends the wait at once.
 	c.await("document.addEventListener('hx:abort', () => { window.stopped = true }) || true")
 	c.do("delete it", chromedp.Click(css("#rows input")), chromedp.Click(css(".bulk button")))
 	c.awaitText("h1", "Delete ")

@@ -68,8 +68,8 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 		s.Kill()
 		wg.Wait()
 
-		// Restart the server, and wait until no bucket is left half deleted, which the test calls
-		// closed.
+		// Restart the server, and wait until no bucket is left half deleted. Such a bucket has the
+		// state "closed", which means that some name server refuses writes to it.
 		s.Serve()
 		begun := time.Now()
 		pass := 0

@@ -311,7 +311,7 @@ func counted(versions []storedVersion) map[storedVersion]int {
 }
 
 // checkWrites checks that each acknowledged write of a key is among its versions, that no write is
-// stored twice, and that the current version does not hide a later write.
+// stored twice, and that the current version, which is versions[0], does not hide a later write.
 func checkWrites(writes []write, versions []storedVersion) error {
 	// Count by the name of the write, which is the same for all deletions.
 	stored := map[string]int{}
@@ -331,6 +331,8 @@ func checkWrites(writes []write, versions []storedVersion) error {
 			last = w.begun
 		}
 	}
+	// A write must be stored at least as often as it was acknowledged, and at most as often as it
+	// was sent.
 	for name, n := range sent {
 		if stored[name] < acknowledged[name] || stored[name] > n {
 			return fmt.Errorf("write %s is there %d times", name, stored[name])

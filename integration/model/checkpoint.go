@@ -116,6 +116,7 @@ func (p *Process) moveLoop() {
 		// Start to move a random part of the objects that are in old pools.
 		used := map[int]bool{} // the ids of the pool files that have blocks in use
 		for key, e := range p.state {
+			// Skip a key that was never written, or is deleted.
 			if !e.has || e.block == nowhere {
 				continue
 			}
@@ -124,6 +125,7 @@ func (p *Process) moveLoop() {
 			if !mayMove || !p.w.chance(0.4) {
 				continue
 			}
+			// End the round if the pool of this process is full.
 			if !p.move(key, e) {
 				return
 			}

@@ -98,6 +98,8 @@ func (f *File) drop(h *Host, cell int) {
 // this host last used the file.
 func (f *File) late(h *Host, cell int) *Record {
 	c := &f.cells[cell]
+	// c.since is when the cell was changed. f.touched has the time at which each host last used the
+	// file, or 0 if the host has not used it since it booted.
 	changedSinceUse := f.touched[h.id] > 0 && c.since > f.touched[h.id]
 	isRecent := h.w.now-c.since < 6*N
 	byOtherHost := c.current != nil && c.current.writer.host != h

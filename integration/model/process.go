@@ -121,6 +121,8 @@ func (p *Process) ioByName(land func(torn bool), returned func()) {
 // latency returns a random duration for an I/O operation, in ms. Most take 1 to 14 ms. While faults
 // are possible, a few take up to about 2N, 6N or 40N, and the longer ones are rarer.
 func (w *World) latency() int64 {
+	// Dividing by the intensity of the run's faults makes slow operations more likely in intense
+	// runs.
 	x := w.rand.Float64() / w.intensity
 	switch {
 	case x < 0.0002 && w.mayFail(faultStuck):
@@ -230,6 +232,7 @@ func (p *Process) exit(why string) {
 	if h.processes[s.id] == p {
 		h.processes[s.id] = nil
 	}
+	// A process that has never created its claim has no exit to record.
 	if p.claimed == nil {
 		return
 	}
@@ -243,6 +246,8 @@ func (p *Process) exit(why string) {
 		case w.now < h.frozenUntil:
 			w.after(h.frozenUntil-w.now, recordExit)
 		case h.mountAway():
+			// h.noMount is the time until which the mount is unreachable. Try again 5 ms after
+			// that.
 			w.after(h.noMount-w.now+5, recordExit)
 		default:
 			s.exits[p.generation] = p.claimed

@@ -195,9 +195,10 @@ func (p *Process) newestRoot(tree *File) (newest *Root) {
 	return newest
 }
 
-// readLog returns the valid log records, starting at the LSN in the argument from. It stops after
-// the LSN in limit, unless limit is 0. When it finds no further record, it reads the log again with
-// the next function of Rules.reads, which may show more records.
+// readLog returns the valid log records, starting at the LSN in the argument "from". It stops after
+// the LSN in the argument "limit", unless that is 0. The rules may ask for several ways of reading,
+// such as a direct read and then a cached one. Each further read may show more records, which
+// readLog appends.
 func (p *Process) readLog(log *File, from, limit int64) Segment {
 	tail := Segment{log: log, from: from, to: from - 1}
 	for _, read := range p.w.rules.reads() {

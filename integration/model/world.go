@@ -89,6 +89,8 @@ func (w *World) checkProgress() {
 	for _, s := range w.services {
 		owners := 0
 		for _, h := range w.hosts {
+			// Count the processes that serve the service, and whose lease has not passed its
+			// deadline.
 			if p := h.processes[s.id]; p != nil && p.serving && !p.lapsed() {
 				owners++
 			}

@@ -98,6 +98,7 @@ func (r *rewriter) isUntested(e ast.Expr) bool {
 	if slices.Contains([]string{"panic", "make", "Close", "cancel"}, name.Name) {
 		return true
 	}
+	// A call is also skipped if its function belongs to a package in the list "untested".
 	f, ok := r.info.Uses[name].(*types.Func)
 	return ok && f.Pkg() != nil &&
 		slices.ContainsFunc(untested, func(path string) bool { return strings.HasPrefix(f.Pkg().Path(), path) })
@@ -134,6 +135,8 @@ func (r *rewriter) returnNil(n *ast.ReturnStmt, stack []ast.Node) {
 	if id, ok := last.(*ast.Ident); ok && slices.Contains([]string{"nil", "err"}, id.Name) {
 		return
 	}
+	// If the last result has the type "error", wrap it in a call of mutant_.Err with the id of a
+	// new mutation. That call returns nil while the mutation is active.
 	if types.Identical(r.info.TypeOf(lastType), types.Universe.Lookup("error").Type()) {
 		r.wrap(last, fmt.Sprintf("mutant_.Err(%d, ", r.add(last, "returns nil instead of %s", r.text(last))), ")")
 	}

@@ -67,7 +67,8 @@ func Build(packages ...string) (string, error) {
 	}
 
 	// Each command in cmd becomes a link to the one binary. Collect the packages that still must be
-	// built.
+	// built. The package variable "built" lists those that an earlier call has built into the
+	// directory "dir".
 	var build []string
 	for _, main := range strings.Fields(mains) {
 		if name, ok := strings.CutPrefix(main, "ostor/cmd/"); ok && main != oneProgram {

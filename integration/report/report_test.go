@@ -72,6 +72,7 @@ FAILED: m/broken
 	if err := record(dir, p.results); err != nil {
 		t.Fatal(err)
 	}
+	// The three skipped tests are TestB and TestLong in m/good, and the subtest in m/other.
 	skipped, err := neverRun(dir)
 	if err != nil || len(skipped) != 3 || !strings.HasSuffix(skipped["m/good TestB"], "needs root") {
 		t.Errorf("skipped: %q, %v", skipped, err)

@@ -79,6 +79,7 @@ func TestServiceBucketHasNoName(t *testing.T) {
 	for _, name := range []string{"/u/" + user, "//u/" + user, "/%2Fu%2F" + user, "/.service/u/" + user,
 		"/service/u/" + user, "/%00/u/" + user, "/0000000000000000/u/" + user, "/u", "/m", "/tmp/x", "/..%2Fu/" + user,
 		"/%2e%2e/u/" + user, "/box/..%2F..%2Fu%2F" + user, "/box//u/" + user} {
+		// A name below /box/ is an ordinary key of that bucket, so requests for it may succeed.
 		belowBox := strings.HasPrefix(name, "/box/")
 		for _, method := range []string{"GET", "HEAD", "PUT", "DELETE"} {
 			got := s.do(ask{method: method, target: name})

@@ -47,6 +47,7 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 	patterns = append(patterns, "PUT /upload?path=/box/k&X-Amz-Signature=a")
 	parameters := s.inSource("console/*.go", `(?:q|Query\(\))\.(?:Get|Has)\("([\w-]+)"`)
 	fields := s.inSource("console/*.go", `(?:PostFormValue\(|[fF]orm\.Get\(|[fF]orm\[|field\()"([\w-]+)"`)
+	// Make a JSON document for each member, with a placeholder for a hostile value.
 	templates := templatesOf(s.inSource("console/upload.go", `json:"(\w+)`), `"key":"k","uploadId":"u",`)
 	values := map[string]string{"bucket": "box", "account": s.bob.ID.String()}
 	s.makeContent()
@@ -59,6 +60,7 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 		for _, pattern := range patterns {
 			method, path, _ := strings.Cut(pattern, " ")
 			valid := ask{method: method, target: pathWith(path, values), header: []string{formType}}
+			// "reaches" is true if the page is meant for this user.
 			reaches := user.reaches(path)
 			if method == "GET" {
 				valid.target += "?key=key&name=app"
@@ -73,6 +75,7 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 			case method == "GET":
 			// The routes for uploads take JSON, and the others take forms.
 			case reaches && strings.Contains(path, "/upload") && !strings.HasSuffix(path, "/uploads"):
+				// The numbers are the sizes of the hostile values, in bytes.
 				in.bodies().add(hostileJSON(templates, 1500, 2*smallBody, 2*bigBody), setBody)
 			case reaches:
 				in.bodies().fields(2*smallBody, fields...)
@@ -86,6 +89,7 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 		for _, path := range []string{"/buckets/box/delete", "/buckets/box/move"} {
 			forms[path] = ask{method: "POST", target: path, body: "ask=1&key=key&folder=to", header: []string{formType}}
 		}
+		// Each form gets hostile values for its fields. The argument of "fields" is their size.
 		for _, name := range slices.Sorted(maps.Keys(forms)) {
 			in := inputsFor(forms[name]).fields(2 * smallBody)
 			if isLargeForm(forms[name].target) {

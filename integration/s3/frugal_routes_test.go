@@ -104,15 +104,21 @@ func (s *frugalSite) route(name string, in *inputs) *route {
 // s3Routes returns the routes of S3, S3 Control and websites. It makes one from each valid request
 // of site.samples. That covers all operations, because TestAttacks checks that each has a sample.
 func (s *frugalSite) s3Routes() (routes []*route) {
+	// Search the gateway's source for the names of the headers that it reads, and of the query
+	// parameters of listings.
 	headers := s.inSource("gateway/*.go", `"((?:[Xx]-[Aa]mz|[Xx]-[Mm]inio|If|Content|Access-Control)-[\w-]*\w|Range)"`)
 	parameters := s.inSource("gateway/op_list*.go", `(?:query|q)\.\w+\("([\w-]+)"`)
 	for _, sm := range s.samples() {
+		// Derive hostile inputs from the valid request: long paths and oversized headers, and a
+		// hostile value for each query parameter and each XML element.
 		in := inputsFor(sm.ask).head().parameters().elements()
 		path, _, _ := strings.Cut(sm.target, "?")
 		// PutObject and UploadPart get no hostile bodies, because they just store any body.
 		if sm.op != "PutObject" && sm.op != "UploadPart" {
 			in.bodies()
 		}
+		// Add hostile values for the headers that the search has found. A sample names an object if
+		// its path has a second slash, or if its bucket is in the host name.
 		isAboutObject := strings.Count(path, "/") > 1 || sm.host != ""
 		if isAboutObject || sm.op == "CreateBucket" || sm.op == "PutBucketAcl" {
 			in.headers(headers...)
@@ -120,7 +126,8 @@ func (s *frugalSite) s3Routes() (routes []*route) {
 		if strings.HasPrefix(sm.op, "List") && !strings.HasSuffix(sm.op, "Configurations") {
 			in.parameters(parameters...)
 		}
-		// A body in JSON is a policy, which may have 20 KiB.
+		// A body in JSON is a policy, which may have 20 KiB. So put hostile values of 19 KiB in the
+		// place of the "%" of each template.
 		if strings.HasPrefix(sm.body, "{") {
 			in.add(hostileJSON([]string{`{"Statement":%}`, `{"Statement":{"Action":%}}`}, 19<<10), setBody)
 		}

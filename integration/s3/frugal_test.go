@@ -139,6 +139,7 @@ func (r *route) excess(in *input) string {
 	before := heapMetric("/gc/heap/allocs:bytes")
 	got := r.serve(request)
 	allocated := heapMetric("/gc/heap/allocs:bytes") - before
+	// A successful GET may return a whole page, which can be larger than other replies.
 	if in.method == http.MethodGet && got.status == http.StatusOK {
 		most.reply = max(most.reply, mostOfPage)
 	}
@@ -147,8 +148,11 @@ func (r *route) excess(in *input) string {
 		return "status 500: " + got.beginning
 	case got.size > most.reply:
 		return fmt.Sprintf("status %d with a reply of %d KiB", got.status, got.size>>10)
+	// On a route whose caller has no access, the handler must refuse without reading the body.
 	case r.refused && got.status == http.StatusForbidden && got.read > 0:
 		return fmt.Sprintf("%d bytes of the body were read before the refusal", got.read)
+	// The budget has two limits for memory: most.allocated for the total of all allocations, and
+	// most.memory for the bytes in use at one time, besides the body.
 	case allocated > most.allocated:
 		return fmt.Sprintf("status %d after allocating %d KiB", got.status, allocated>>10)
 	case allocated <= most.memory+body: // the peak cannot be higher than the total

@@ -113,9 +113,10 @@ func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 			Logger: slog.New(slog.DiscardHandler), Clock: func() time.Time { return time.Now().Add(later) },
 			Space: func() (free, size uint64, err error) { return 60, 100, nil }}).Record(t.Context()))
 	}
-	// check reads the usage summary, and compares the total buckets and bytes, and the number of
-	// accounts that it lists. recorded says whether the figures must come from the stored daily
-	// count instead of a new count. The bucket "the-last" has all bytes, so it must come first.
+	// check reads the usage summary. Its arguments are the query, whether the figures must come
+	// from the stored daily count instead of a new count, the total buckets, the total bytes, and
+	// the number of accounts that the summary must list. A summary lists at most 20 buckets. The
+	// bucket "the-last" has all bytes, so it must come first.
 	check := func(query string, recorded bool, buckets, bytes int64, accounts int) {
 		t.Helper()
 		got, _ := manage[admin.UsageSummary](s, 200, "GET", "/usage-summary"+query, "")

@@ -55,6 +55,7 @@ func (s *Site) Try(row Row) {
 	}
 	s.Load.Verify()
 	s.Gateways()[0].CheckUsage(workload.Bucket)
+	// A row can name a second fault, which needs the state that this row has left behind.
 	if row.Then != nil {
 		next := *row.Then
 		next.Name = row.Name
@@ -106,6 +107,7 @@ func (x *Trial) loseHost(row Row) {
 		if row.Bystander {
 			others = x.startBystander(row)
 			defer others.stop()
+			// Wrap the cause, so that the extra client learns when the fault has happened.
 			row.Cause = others.after(row.Cause)
 		}
 		x.formerOwners = x.victim.ServerPids()

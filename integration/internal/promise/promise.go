@@ -286,6 +286,8 @@ func (w *Watch) console(want State, says string) error {
 		return err
 	}
 	page = strings.ToLower(html.UnescapeString(page))
+	// m[1] is the state in the page's headline, and inConsole has the console's words for each
+	// state.
 	m := headline.FindStringSubmatch(page)
 	hasState := m != nil && m[1] == inConsole[want]
 	if !hasState || !strings.Contains(page, strings.ToLower(says)) {

@@ -152,6 +152,8 @@ func (c *client) list(ctx context.Context, bucket, prefix string, keys []object)
 			}
 			for _, entry := range page.Contents {
 				o := object{bucket, *entry.Key}
+				// A key may be listed only once, and only with an ETag that some client has
+				// written.
 				if listed[o] != "" || !c.history.wrote(o, *entry.ETag) {
 					c.history.reject("a listing shows %s twice, or with %s, which nobody wrote", o, *entry.ETag)
 				}

@@ -89,6 +89,8 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 			}
 			group.Go(func() { r.work(ctx, c, step, hasBegun) })
 		}
+		// The last argument of useKey is the position of a key. The shared keys have the positions
+		// below sharedSlots.
 		for range w.options.Sharers {
 			begin(func(c *client) error { return c.useKey(ctx, r, c.rng.IntN(sharedSlots)) })
 		}
@@ -110,6 +112,7 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 	for i := range transfers {
 		up := newClient(survivors[i%len(survivors)])
 		down := newClient(survivors[(i+1)%len(survivors)])
+		// w.uploads numbers the runs that have had transfers.
 		run := w.uploads
 		begun.Add(2)
 		// Every second upload is a short one, which can end while the fault lasts.
