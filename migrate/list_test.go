@@ -52,6 +52,7 @@ func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"</ListAllMyBucketsResult>")
 		return
 	case q.Has("versioning"):
+		// The status is "Enabled" with versioning, and empty otherwise.
 		fmt.Fprintf(w, "<V><Status>%s</Status></V>", map[bool]string{true: "Enabled"}[l.versioned])
 		return
 	case !q.Has("versions") && l.noObjects:
@@ -69,10 +70,13 @@ func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if k <= after || !strings.HasPrefix(k, q.Get("prefix")) {
 			return true
 		}
+		// A listing of versions never shows the key l.hides, and shows the key l.skips only if the
+		// request has a prefix.
 		isSkipped := k == l.skips && !q.Has("prefix")
 		return q.Has("versions") && (k == l.hides || isSkipped)
 	})
 	fmt.Fprintf(w, "<%s><IsTruncated>%t</IsTruncated>", root, len(rest) > 1)
+	// With l.silent set, the reply does not say that its keys are encoded.
 	if !l.silent {
 		fmt.Fprint(w, "<EncodingType>url</EncodingType>")
 	}

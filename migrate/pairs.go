@@ -20,6 +20,7 @@ func (p pair) name() string {
 // source lists a key out of order, fn gets the key when the source's listing reaches it. In that
 // case fn may have got the same key earlier, as a key that only the target has.
 func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKind, fn func(pair) error) error {
+	// The variable "page" is the size of the pages in which both stores are listed.
 	page := copyPage
 	if kind == lastPass {
 		page = comparePage
@@ -48,6 +49,8 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 				return err
 			}
 		}
+		// Each case removes from p the key that is not due yet, and from next the keys that fn
+		// gets, so that their successors are read in the next round.
 		p = next
 		switch {
 		case p == pair{} && kind == lastPass && source.skipped != "":

@@ -128,7 +128,9 @@ func (s *Server) abortAbandoned(ctx context.Context, aborted *atomic.Int64) erro
 			return err
 		}
 
-		// Abort them in parallel.
+		// Abort the uploads that were found, in parallel. The notes of a bucket name the queues in
+		// which an abort is recorded. It is no error if somebody else has ended or moved an upload
+		// meanwhile.
 		var removals errgroup.Group
 		removals.SetLimit(lifecycleWorkers)
 		for _, u := range found {

@@ -151,6 +151,8 @@ func restore(ctx context.Context, opts *Options, service cluster.ServiceID, open
 		return fault.New(fault.Stale,
 			"the owner has generation %d, but it must be later than generation %d of the backup", g, r.Generation)
 	}
+	// Refuse to replace a store that a newer release has written. It may be intact, although this
+	// program cannot read it.
 	if err := store.FindNewer(ctx, opts.FS, opts.Dir, Verify); err != nil {
 		return err
 	}
@@ -163,7 +165,8 @@ func restore(ctx context.Context, opts *Options, service cluster.ServiceID, open
 		return err
 	}
 	r.Lacks, err = putAll(ctx, st, open, moved, completeness{state: namesUnconfirmed, sinceMs: r.CreatedMs})
-	// 3. Replace the old store. From here on the restore cannot be undone.
+	// 3. Replace the old store. From here on the restore cannot be undone. The new store must be
+	// closed even after an error, so errors are returned only at the end.
 	if err == nil {
 		err = st.Adopt(ctx)
 	}

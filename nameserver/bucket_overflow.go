@@ -132,8 +132,9 @@ func (r *records) stage(ctx context.Context, name string, l layout,
 		return fault.Wrap(fault.Unavailable, context.Cause(ctx), "wait for other changes of large settings")
 	}
 
-	// Write the pieces in small batches. Each batch checks that the change can still succeed, and
-	// removes the leftovers of interrupted changes.
+	// Write the pieces in small batches. Each batch checks that the change can still succeed. It
+	// also calls keepOnly, which removes the pieces that interrupted changes have left, and keeps
+	// those of the values in the variable "listed".
 	listed := slices.Concat(used, fresh)
 	for _, ref := range fresh {
 		for first := 0; first < ref.Pieces(); first += stagedPieces {

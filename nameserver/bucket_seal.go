@@ -112,6 +112,7 @@ func (s *Server) checkContent(tx *store.Tx, bucket cluster.BucketID, force bool)
 		// Skip the entries of slots that have moved away, but only up to skipLimit. st.closed has
 		// the slots for which this server refuses requests.
 		for skipped := 0; it.Next(); skipped++ {
+			// If no slot has ever moved, every entry belongs to this server.
 			if st == nil {
 				return errNotEmpty(bucket)
 			}

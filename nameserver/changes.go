@@ -327,6 +327,8 @@ func (s *Server) TakeChanges(ctx context.Context, r cluster.TakeChangesRequest) 
 
 // takeChanges returns the changes of a key, unless another reader has them.
 func (s *Server) takeChanges(k takenKey) (changes []cluster.Change, err error) {
+	// Each round takes the key for this reader. The loop ends at once if another reader has the
+	// key.
 	for s.changes.take(k, s.now()) {
 		// Take the snapshot only after taking the key. An older snapshot could still have changes
 		// that the previous reader has finished.
@@ -338,6 +340,8 @@ func (s *Server) takeChanges(k takenKey) (changes []cluster.Change, err error) {
 			return err
 		})
 		if err == nil && len(changes) > 0 {
+			// Hand out the changes, unless an earlier owner may have given them to a reader that
+			// still works on them.
 			if !s.mayBeTaken(&changes[0]) {
 				return changes, nil
 			}
@@ -421,6 +425,9 @@ func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, 
 			}
 			// end is the first store key after all changes of this object key.
 			end := table.Successor(table.NameKey(table.TagChange, bucket, key, 0))
+			// After the object key, the store key has the number of the queue. If this key's
+			// changes in q may still follow, seek to them. If it has none, or belongs to another
+			// name server, seek to the next key.
 			switch found := cluster.Queue(rest[0]); {
 			case found < q:
 				more = seekNext(it, table.ChangePrefix(bucket, key, q))

@@ -82,7 +82,9 @@ func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 }
 
 // addReferrer records that a version, or a part of a running upload, refers to a link. The first
-// pass only adds the link to the sums. An exact pass checks that nothing else has the link.
+// pass, in which c.exact is nil, only adds the link's hash to c.links. If these sums of hashes have
+// differed, later passes each examine a share of the links, and check that nothing else has the
+// link.
 func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer fmt.Stringer) error {
 	if l.IsZero() {
 		return nil
@@ -107,6 +109,8 @@ func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer 
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// c.referrers and c.queued have the links that this pass has met so far. The number 6 is that
+	// of the invariant in the list in check.go.
 	if other, ok := c.referrers[l]; ok {
 		return violated(6, "%s and %s both refer to object %s", other, referrer, l.Object)
 	}
@@ -136,6 +140,7 @@ func (c *checker) allowInIndex(l cluster.Link) {
 
 // linkIndex compares the link index with the links that the earlier steps have found.
 func (c *checker) linkIndex() error {
+	// An index that is still being built cannot be compared.
 	if !c.indexed {
 		return nil
 	}
@@ -143,8 +148,9 @@ func (c *checker) linkIndex() error {
 		return fault.Wrap(fault.Corrupt, ErrLinkIndex, "nameserver: invariant 11: %s", fmt.Sprintf(format, args...))
 	}
 
-	// The first pass subtracts each entry of the index from the sums. In an exact pass, an entry
-	// needs a link that an earlier step has found, or a guard.
+	// The first pass, in which c.exact is nil, only subtracts the hash of each entry from c.links.
+	// If these sums of hashes have differed, later passes each examine a share of the links. There
+	// an entry needs a link that an earlier step has found, or a guard.
 	err := c.each(table.TagLink, func(k, v []byte) error {
 		l, ok := table.LinkOfKey(k)
 		n, err := decodeLinkName(v)

@@ -17,6 +17,7 @@ func (c *checker) partTables() error {
 		bucket, key, rest, ok := table.SplitName(k)
 		parts, err := table.DecodeChunk(v, nil)
 		if !ok || len(rest) != table.ChunkRestBytes || err != nil {
+			// The number 10 is that of the invariant in the list in check.go.
 			return violated(10, "chunk %x", k)
 		}
 		for i := range parts {
@@ -30,8 +31,10 @@ func (c *checker) partTables() error {
 		}
 		prefix := k[:len(k)-table.ChunkRestBytes+len(cluster.ObjectID{})] // up to the id of the table
 
-		// The first pass counts each table once, at its first chunk. An exact pass requires that an
-		// earlier step has found the table's version or garbage entry.
+		// The first pass, in which c.exact is nil, adds the hash of each table to c.groups once, at
+		// the table's first chunk. If these sums of hashes have differed, later passes each examine
+		// a share of the tables, and require that an earlier step has found the table's version or
+		// garbage entry.
 		if c.exact == nil {
 			if table.IsFirstOfGroup(k) {
 				c.groups.Add(prefix, 0)
@@ -75,13 +78,16 @@ func (c *checker) parts() error {
 		var u partsOf
 		for next() {
 			k := it.Key()
-			// The store key ends with the upload's id (16 bytes) and the part's number (4 bytes).
+			// The store key ends with the upload's id (16 bytes) and the part's number (4 bytes),
+			// which must be the number in the value. Otherwise invariant 10 of check.go is
+			// violated.
 			bucket, key, rest, ok := table.SplitName(k)
 			p, err := table.DecodePart(it.Value())
 			if !ok || len(rest) != 20 || err != nil || p.Number != int32(binary.BigEndian.Uint32(rest[16:])) {
 				return violated(10, "part %x", k)
 			}
-			// Look up the upload only when its id differs from that of the previous part.
+			// The variable u describes the upload of the previous part. Look up the upload again
+			// only if this part's store key, without the part's number, is a different one.
 			if prefix := k[:len(k)-4]; !bytes.Equal(prefix, u.prefix) {
 				u, err = c.partsOf(bucket, key, cluster.UploadID(rest[:16]), k)
 				if err != nil {
@@ -118,8 +124,9 @@ func (c *checker) partsOf(bucket cluster.BucketID, key string, id cluster.Upload
 		return u, err
 	}
 
-	// The upload has ended. An exact pass requires its entry in the garbage queue, unless the whole
-	// bucket is being removed.
+	// The upload has ended, so it must have an entry in the garbage queue, unless the whole bucket
+	// is being removed. The first pass only compares sums of hashes. If they have differed, later
+	// passes, in which c.exact is set, each look up the entries of a share of the uploads.
 	wiped, err := c.isWiped(bucket)
 	if err != nil {
 		return u, err
@@ -131,8 +138,8 @@ func (c *checker) partsOf(bucket cluster.BucketID, key string, id cluster.Upload
 		return u, err
 	}
 
-	// The first pass adds each ended upload to the sums once. If the upload has parts before k,
-	// they are in the range of another goroutine, which adds it.
+	// The first pass adds the hash of each ended upload to c.groups once. If the upload has parts
+	// before k, they are in the range of another goroutine, which adds the hash.
 	it := c.snap.Iter(u.prefix, k)
 	defer it.Close()
 	if !it.Next() && !wiped {

@@ -34,9 +34,10 @@ func (c *checker) countUpload(bucket cluster.BucketID, key string, id cluster.Up
 	return c.countUsage(bucket, c.s.usage.placement.SlotOf(bucket, key), &row, 1)
 }
 
-// countUsage adds a row of usage n times to the checker's sums: n is 1 for what names use, and -1
-// for stored counters. It does nothing after the first pass, while the counters are incomplete, or
-// for a deleted bucket, which has no counters.
+// countUsage adds a row of usage n times to c.used, which compares the names with the counters by
+// sums of hashes. n is 1 for what names use, and -1 for stored counters, so that equal values
+// cancel out. It does nothing after the first pass, while the counters are incomplete, or for a
+// deleted bucket, which has no counters.
 func (c *checker) countUsage(bucket cluster.BucketID, slot int, row *usageRow, n int64) error {
 	if c.exact != nil || !c.counted {
 		return nil
@@ -45,7 +46,9 @@ func (c *checker) countUsage(bucket cluster.BucketID, slot int, row *usageRow, n
 		return err
 	}
 
-	// The bucket's id chooses the cell. Within the cell, slot, class and field identify a counter.
+	// c.used has a fixed number of sums, called cells, and the bucket's id chooses one of them. The
+	// slot, the class and the field's index are packed into one number, which identifies a counter
+	// of the bucket.
 	var cell [8]byte
 	binary.BigEndian.PutUint64(cell[:], uint64(bucket))
 	for class := range row.classes {

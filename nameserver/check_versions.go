@@ -56,7 +56,8 @@ func (c *checker) heads() error {
 func (c *checker) head(bucket cluster.BucketID, key string, h table.Head, peek func() (k, v []byte, ok bool),
 	advance func()) error {
 	name := nameOf{bucket, key}
-	// h.Null is set only if the key has a noncurrent null version.
+	// h.Null is set only if the key has a noncurrent null version. The numbers passed to violated
+	// are those of the invariants in the list in check.go.
 	if h.Entry.Null() && !h.Null.IsZero() {
 		return violated(2, "%s: both the current version and %s are the null version", name, h.Null)
 	}
@@ -118,8 +119,11 @@ func (n nameOf) String() string { return fmt.Sprintf("%q of bucket %s", n.key, n
 func (c *checker) version(name nameOf, raw table.RawEntry) error {
 	e, err := table.DecodeEntry(raw, name.key, table.DetailAll)
 	if err != nil {
+		// The numbers passed to violated are those of the invariants in the list in check.go.
 		return violated(10, "%s: %v", name, err)
 	}
+	// c.s.versions is the generation that this server puts into the ids of new versions. No stored
+	// version may have a later one.
 	if e.Version.Generation > c.s.versions.Load() || e.Version.IsZero() {
 		return violated(3, "%s: version %s in generation %d", name, e.Version, c.s.versions.Load())
 	}
@@ -129,6 +133,7 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 	if e.PartCount == 0 {
 		return c.addReferrer(name.bucket, e.Content, name)
 	}
+	// The part table may be gone already while the content of a deleted bucket is being removed.
 	if wiped, err := c.isWiped(name.bucket); err != nil || wiped {
 		return err
 	}
@@ -150,7 +155,9 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 				name, p.Number, p.Offset, size)
 		}
 		size += p.Size
-		if c.exact != nil { // in the first pass, partTables counts these links
+		// c.exact is nil in the first pass, which only compares sums of hashes. In that pass, the
+		// method partTables counts the links of the parts.
+		if c.exact != nil {
 			if err := c.addPartReferrer(name.bucket, p, name); err != nil {
 				return err
 			}
@@ -160,8 +167,9 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 		return violated(4, "%s has %d bytes, its parts have %d", name, e.Size, size)
 	}
 
-	// Record that the part table has a version. The first pass subtracts the hash that the part
-	// table itself adds to the sums. An exact pass also checks that no other version has the table.
+	// Record that the part table has a version. The first pass subtracts from c.groups the hash
+	// that the part table itself adds. If the sums have differed, later passes each examine a share
+	// of the tables, and also check that no other version has the table.
 	prefix := table.TablePrefix(name.bucket, name.key, e.Table)
 	if c.exact == nil {
 		c.groups.Remove(prefix, 0)

@@ -97,6 +97,7 @@ func Describe(key, value []byte) (string, error) {
 		}
 		return fmt.Sprintf("lifecycle pass of day %d, complete", st.day), err
 	case table.TagWaiting:
+		// The key is the tag and the number of a queue. The value is the queue's length in 8 bytes.
 		if len(key) != 2 || len(value) != 8 {
 			return "", table.ErrMalformed
 		}
@@ -121,6 +122,7 @@ func Describe(key, value []byte) (string, error) {
 		r, err := table.DecodeRecord(value, string(key[1:]))
 		return fmt.Sprintf("record %q epoch %d, %d bytes", r.Name, r.Epoch, len(r.Value)), err
 	case table.TagReceipt:
+		// The key has the id of a book, which is a series of tickets of one caller.
 		number, r, err := table.DecodeReceipt(value)
 		return fmt.Sprintf("receipt for ticket %d of book %x: executed %t", number, key[1:], r.Executed), err
 	case table.TagSeal:

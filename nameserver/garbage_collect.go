@@ -183,6 +183,7 @@ func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int, manua
 			s.log.Error("skipped a garbage entry that cannot be read", logkey.Error, err)
 			continue
 		}
+		// Skip an entry whose key is at another name server, or is moving there.
 		if s.staysQueued(&g) {
 			continue
 		}
@@ -240,6 +241,7 @@ func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID, ma
 		//    reference is removed. Entries of slots that have closed since step 1 stay as they are
 		//    (invariant 5 of slots.go).
 		err = s.store.Update(ctx, func(tx *store.Tx) error {
+			// Accept the batch even on a full disk.
 			tx.Frees()
 			for i := range due {
 				if s.staysQueued(&due[i].Garbage) {
@@ -255,6 +257,8 @@ func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID, ma
 		if err != nil {
 			return n, err
 		}
+		// The collector keeps a list in memory of the objects whose guards have ended without a
+		// name. Take the processed objects off that list.
 		for i := range due {
 			if due[i].Source == table.FromGuard {
 				s.gc.removeAbandoned(due[i].link(server))

@@ -80,9 +80,12 @@ func checkItem(it *Item) (err error) {
 	if e.Version.IsZero() || e.Version.Generation > 2*cluster.MaxVersionGeneration || it.Kind == ItemUpload {
 		return fault.New(fault.Invalid, "%q has no valid version id", e.Key)
 	}
+	// A queued change has no content or metadata to check.
 	if it.Kind == ItemChange {
 		return nil
 	}
+	// An object has either parts, or embedded bytes in it.Data, or at most one link. Embedded bytes
+	// need no check beyond contentFitsEntry.
 	switch {
 	case !contentFitsEntry(it):
 		err = fault.New(fault.Invalid, "the content of %q does not fit its entry", e.Key)

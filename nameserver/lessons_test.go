@@ -335,6 +335,7 @@ func TestNamesSurviveClockJumps(t *testing.T) {
 		default:
 			t.Fatalf("write %d: %v", n, err)
 		}
+		// Collect garbage every 50 writes, and kill the server every 200.
 		if n%50 == 25 {
 			collectNow(t, s)
 		}

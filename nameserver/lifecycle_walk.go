@@ -273,6 +273,8 @@ func (w *lifecycleWalk) key(
 	}
 	// has reports whether the iterator is at a noncurrent version of this key.
 	has := func() bool { return more && bytes.HasPrefix(versions.Key(), name) }
+	// The variable "unsent" tells which versions of the key have changes that still wait for
+	// replication.
 	unsent := w.unsent(snap, key)
 
 	// Begin with the current version, unless the last step has stopped inside this key.

@@ -197,6 +197,7 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 	running := false
 	encrypted := false
 
+	// The variable "tables" finds out which part tables the versions of a key use.
 	var tables usedTables
 	for next() {
 		if err := canceled.err(); err != nil {

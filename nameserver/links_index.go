@@ -204,7 +204,8 @@ func (s *Server) openIndex(ctx context.Context) error {
 		}
 
 		// Build the index anew if there is none, which the number 0 shows, or if an owner has
-		// served without keeping it up to date.
+		// served without keeping it up to date. s.opts.Served is the newest generation that has
+		// served, and st.generation the last one that has kept the index.
 		sameIndex := st.generation == s.generation && st.number != 0
 		if s.opts.Served > st.generation || st.number == 0 {
 			st = s.newIndex()
@@ -376,6 +377,7 @@ func readIndexStep(r reader, from []byte, limit int) (step indexStep, err error)
 		}
 		switch tag := k[0]; tag {
 		case table.TagLink:
+			// An entry of the old index is collected for removal.
 			step.old = append(step.old, bytes.Clone(k))
 		case table.TagGarbage:
 			server, ok := table.ServerOfGarbageKey(k)

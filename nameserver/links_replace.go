@@ -39,6 +39,8 @@ func (s *Server) ReplaceLink(ctx context.Context, r cluster.ReplaceLinkRequest) 
 // search again.
 func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest, keys [][]byte) (
 	moved bool, err error) {
+	// The variable "used" gets the guard that the transaction ends. The guard is removed from the
+	// index in memory only after the transaction has succeeded.
 	var used *guardItem
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
 		// Reset the results, because Update may call this function again.
@@ -219,6 +221,8 @@ func (l *linkReplacer) part(tag byte, k, v []byte) error {
 	if err != nil {
 		return err
 	}
+	// The function "replace" changes one link if it is the old one. If a link is the new one
+	// already, an earlier request has made the replacement, and l.done records that.
 	found := false
 	replace := func(at *cluster.Link) {
 		switch *at {

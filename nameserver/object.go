@@ -94,7 +94,8 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 	}
 
 	// Store the version in one transaction. The second function returns the details for the
-	// receipt.
+	// receipt. The variable "used" gets the guards that the transaction ends, which leave the index
+	// in memory only after the transaction has succeeded.
 	var used []*guardItem
 	requested := e
 	err := s.change(ctx, func(tx *store.Tx) error {
@@ -114,6 +115,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 			tx.Frees() // a replicated delete marker works on a full disk, like any other deletion
 		}
 
+		// r.Reserved is a version id that the caller has got from ReserveVersion, or zero.
 		k.reserved = r.Reserved
 		// added is false for a replica that the key has already. That causes no event.
 		added, err := k.put(&e, encoded, r.Versioning, r.Notes)

@@ -285,6 +285,8 @@ func TestChangesHappenOnce(t *testing.T) {
 		// The server makes the change, and dies before it replies.
 		run(name, func(t *testing.T, v *farVolume, c changeCase, ns cluster.NameServer) {
 			var want []string
+			// v.accident runs in place of the delivery of the next change, and its function "send"
+			// delivers the change. Here the server is then replaced, and the change is undone.
 			v.accident = func(send func() error) {
 				must.Succeed(t, send())
 				must.Succeed(t, v.servers[v.ids[0]].Flush(ctxb))

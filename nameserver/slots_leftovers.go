@@ -28,7 +28,8 @@ func (s *Server) Leftovers(ctx context.Context) (l cluster.Leftovers, err error)
 	}
 	defer s.unlockSlots()
 
-	// Count the slots that are on their way out or in.
+	// Count the slots that are on their way out or in. The unpublished slots have arrived here, but
+	// the slot table still gives them to another server.
 	if st := s.slots.state.Load(); st != nil {
 		l.Moving = st.out.slots.Len() + st.unpublished.Len()
 		for i := range st.in {

@@ -126,7 +126,8 @@ func (s *Server) MoveSlots(ctx context.Context, slots cluster.SlotSet, to cluste
 	}
 	_, err = s.sendSlots(ctx, &m, cluster.SlotMessage{Step: cluster.SlotsOffer, Slots: m.slots})
 	refused := err != nil && fault.KindOf(err) != fault.Unavailable
-	// The second argument says that the receiver has accepted the offer.
+	// Record the answer: the second argument says that the receiver has accepted the offer, and the
+	// third that it has refused. A refusal ends the move, and its error is returned below.
 	if err := s.offered(&m, err == nil, refused); err != nil {
 		return err
 	}
@@ -385,7 +386,9 @@ func (s *Server) copySlots(ctx context.Context) error {
 		}
 	}
 
-	// Send the seals, and then the pages, until so few changes are left that the slots can close.
+	// Send the seals of deleted buckets, and then the pages of entries, until so few changes are
+	// left that the slots can close. The receiver gets the usage counters only if they are complete
+	// (c.counted). The field "resets" lets the copier notice a later reset of these counters.
 	c := slotCopier{s: s, m: &m, resets: s.usage.resets.Load()}
 	err = s.view(func(snap *store.Snapshot) error {
 		st, err := getUsageState(snap)

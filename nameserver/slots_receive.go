@@ -89,6 +89,8 @@ func (s *Server) fillSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 		return f.err // answer a duplicate as the original was answered
 	}
 	err := s.store.Update(ctx, func(tx *store.Tx) error { return s.applyEntries(tx, m, move) })
+	// Remember the result for a duplicate of this message. After any other error, a duplicate is
+	// applied afresh.
 	if err == nil || fault.KindOf(err) == fault.Busy {
 		s.slots.lastFill = lastFill{m.From, m.Move, m.Seq, err}
 	}
@@ -101,6 +103,7 @@ func (s *Server) acceptOffer(ctx context.Context, m *cluster.SlotMessage, st *sl
 	if last.id == m.Move && last.state == receiving {
 		return nil // the source has repeated its offer
 	}
+	// An offer that is not newer than the source's last known move has arrived late.
 	if !laterMove(m.Move, last.id) {
 		return fault.New(fault.Precondition, "move %v of name server %s was cancelled", m.Move, m.From)
 	}
@@ -254,10 +257,13 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 			if !ok && e.Value == nil {
 				continue // the source has removed its copy of an entry that an earlier move brought here
 			}
+			// If the old entry is a version with an embedded object, remember it for
+			// removeReplaced.
 			if r, ok := replacedBy(n.linkName, e.Key[0], old); ok {
 				replaced = append(replaced, r)
 			}
 		}
+		// Adding or removing a queued change also changes the stored length of its queue.
 		if e.Key[0] == table.TagChange {
 			if err := countReceived(tx, e, exists); err != nil {
 				return err
@@ -310,11 +316,14 @@ func (s *Server) takeSeal(tx *store.Tx, e *cluster.ReplicaEntry) error {
 	if own, err := getSeal(tx, id); err != nil || own.State != table.NeverSealed {
 		return err
 	}
+	// wipeOrder lists all tables in which a bucket can have content.
 	for _, tag := range wipeOrder {
 		if empty, err := isEmpty(tx, table.AppendBucketPrefix(nil, tag, id)); err != nil || !empty {
 			return err
 		}
 	}
+	// The index in memory must know the bucket before any reader can see the seal. A deleted bucket
+	// has no usage counters.
 	s.seals.add(id)
 	tx.Put(e.Key, e.Value)
 	return s.dropUsage(tx, id)

@@ -50,6 +50,8 @@ func TestUnpublishedMove(t *testing.T) {
 	// Wait until the receiver has failed to publish the table, and the source has given up the
 	// slots.
 	for {
+		// The receiver reports its failure in st.Error, and the source lists the slots that it has
+		// given up in the field Lacks.
 		st, _ := b.SlotStatus(ctxb)
 		if st.Error != "" && !a.SlotReport().Lacks.Empty() {
 			break

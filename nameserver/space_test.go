@@ -130,8 +130,8 @@ func TestGarbageList(t *testing.T) {
 			deleted[l] = true
 		}
 	}
-	// The deleted objects are two from the overwritten key and the deleted bucket, and 1, 3, 2 and
-	// 3 from the uploads 0 to 3.
+	// The deleted objects are: one of the overwritten key, one of the deleted bucket, one of the
+	// running upload, three of the aborted upload, two of upload 2 and three of upload 3.
 	if len(deleted) != 11 || !maps.Equal(listed, deleted) {
 		t.Errorf("listed %v, deleted %v, want the same 11", listed, deleted)
 	}

@@ -382,6 +382,7 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 		return page, err
 	}
 	err = s.view(func(snap *store.Snapshot) error {
+		// The filter "here" hides the keys of slots that this server is not to list.
 		here, err := s.listedKeys(snap, r.Bucket, r.Slots)
 		if err != nil {
 			return err

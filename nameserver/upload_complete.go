@@ -283,6 +283,7 @@ func partsFrom(r reader, bucket cluster.BucketID, key string, tableID cluster.Ob
 	}
 	it := r.Iter(lo, hi)
 	defer it.Close()
+	// Read chunk by chunk. The result also ends early once its parts refer to pageObjects objects.
 	for objects := 0; len(parts) < limit && objects < pageObjects && it.Next(); {
 		before := len(parts)
 		parts, err = table.DecodeChunk(it.Value(), parts)

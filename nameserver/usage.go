@@ -353,6 +353,8 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 		if err != nil {
 			return err
 		}
+		// During a recount, answer only if the caller accepts what has been counted so far
+		// (r.Counted).
 		if !counters.complete() && !r.Counted {
 			return errCounting
 		}
@@ -373,7 +375,9 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 			if seal.Sealed() {
 				continue
 			}
-			if st != nil && r.Slots == nil { // the caller does not know yet that slots have moved
+			// A caller that names no slots does not know yet that slots have moved. Refuse it if
+			// this server has given away slots of the bucket (st.gone).
+			if st != nil && r.Slots == nil {
 				if slots := st.placement.SlotsOf(id); slots.Overlaps(&st.gone) {
 					return errElsewhere
 				}
@@ -395,10 +399,13 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 				if err := row.decode(v); err != nil {
 					return err
 				}
+				// If r.EndOf names an hour, also report the usage at the end of that hour.
 				var closing cluster.Closing
 				if r.EndOf != 0 {
 					closing = s.usage.closings.at(k, &row, r.EndOf, now)
 				}
+				// Bring the row's hourly statistics up to the present, so that row.last describes
+				// the last full hour.
 				row.advance(now)
 				all[i].Add(&cluster.Usage{Classes: row.classes, PeakBytes: int64(row.last.peak), Closing: closing,
 					ByteHours: int64(math.Round(row.last.area))})

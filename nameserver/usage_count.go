@@ -72,8 +72,9 @@ func getUsageState(r getter) (usageState, error) {
 // openUsage stores that this owner keeps the counters up to date, and starts a recount if they are
 // not up to date yet. tx must be durable before the server answers a request.
 func (s *Server) openUsage(tx *store.Tx) error {
-	// Assume at first that a recount is needed. If the stored counters are complete, the recount
-	// ends with its first step.
+	// Assume at first that a recount is needed: s.usage.counting is not 0 during a recount, and has
+	// that recount's number. If the stored counters are complete, the recount ends with its first
+	// step.
 	s.usage.counting.Store(s.usage.resets.Add(1))
 	st, err := getUsageState(tx)
 	if err != nil {
@@ -87,7 +88,8 @@ func (s *Server) openUsage(tx *store.Tx) error {
 	}
 
 	// Count again if an owner has served without keeping the counters, or if the names are divided
-	// into slots in another way than when they were counted.
+	// into slots in another way than when they were counted. s.opts.Served is the newest generation
+	// that has served, and st.generation the last one that has kept the counters.
 	placementChanged := s.opts.Moves != nil && st.placement != s.opts.Moves.Placement
 	if s.opts.Served > st.generation || st.generation == 0 || placementChanged {
 		st.next = countStart

@@ -122,7 +122,8 @@ func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) 
 		return true, m.write(ctx, msg.Entries)
 	}
 
-	// Otherwise this member must be the backup in the sender's term.
+	// Otherwise this member must be the backup in the sender's term. It also refuses a change that
+	// belongs to another copy, and any change while it may have ended the term (m.ending).
 	if s.role != backup || s.term != msg.Term || msg.Copy != 0 || ending {
 		return false, nil
 	}
@@ -199,6 +200,8 @@ func (m *Member) beginCopyLocked(msg *cluster.ReplicaMessage) (ok bool, err erro
 // copyLocked handles a message of the copy of all records that this member is receiving. For a
 // comparison, ok says that the range is equal here. The caller holds the lock m.busy.
 func (m *Member) copyLocked(ctx context.Context, msg *cluster.ReplicaMessage) (ok bool, err error) {
+	// Refuse a message that does not belong to the copy that is being received. msg.Copy is the id
+	// of a copy, or 0 for none.
 	m.mu.Lock()
 	receiving := msg.Copy != 0 && msg.Copy == m.receivingCopy
 	m.mu.Unlock()

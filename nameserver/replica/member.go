@@ -158,7 +158,7 @@ func (m *Member) load() error {
 	if firstStartWithPartner && (!found || m.state.role == restored) {
 		return m.setState(state{role: alone}) // no other copy can exist yet
 	}
-	// Without a stored state, the role stays none until the partner has sent a copy.
+	// Without a stored state, the role stays "none" until the partner has sent a copy.
 	if !found {
 		if m.isHome() {
 			m.log.Warn("no bucket and user records here, the partner should have them")
@@ -359,11 +359,15 @@ func (m *Member) writeBatchLocked() {
 	// Run the calls, and collect their changes in one batch.
 	b := &batch{nonce: rand.Uint64()}
 	n := 0 // number of calls in the batch
+	// First store an earlier change that the backup has, but that could not be stored here.
 	err := m.storeUnstoredLocked()
 	if err == nil {
 		// Records change only while busy is held, so the snapshot has their newest state.
 		err = m.opts.View(func(sn *store.Snapshot) error {
 			for ; n < len(all) && b.size < maxBatchBytes; n++ {
+				// A draft lets one call see the earlier changes of the batch. It collects the
+				// call's own changes apart, in d.own, so that they join the batch only if the call
+				// succeeds.
 				d := &draft{view: m.viewOf(sn), before: &b.changes}
 				all[n].err = all[n].fn(d)
 				if all[n].err == nil {
@@ -546,6 +550,9 @@ func untilMultiple(now time.Time, step time.Duration) time.Duration {
 
 // maintainOnce does the periodic step that the member's role needs now, if there is one.
 func (m *Member) maintainOnce(c *copier, now time.Time) error {
+	// m.opts.Patience is the failover timeout. The variable "steady" says that this member has had
+	// its role for several such timeouts, and that the partner has not announced a stop. The
+	// variable "confirmed" says that the backup has agreed to follow this primary.
 	m.mu.Lock()
 	s := m.state
 	silence := now.Sub(m.lastContact)

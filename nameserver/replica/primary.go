@@ -111,7 +111,8 @@ func (m *Member) backupFollows(s state) bool {
 	confirmed := m.confirmed
 	m.mu.Unlock()
 
-	// Until the backup has agreed once, ask with ReplicaResume, which it refuses if it is ahead.
+	// Until the backup has agreed once (m.confirmed), ask with ReplicaResume, which the backup
+	// refuses if it is ahead. m.opts.Patience is the failover timeout.
 	msg := cluster.ReplicaMessage{Kind: cluster.ReplicaFollow, Term: s.term, Seq: s.seq}
 	limit := m.opts.Patience / 2
 	if !confirmed {
@@ -124,6 +125,7 @@ func (m *Member) backupFollows(s state) bool {
 	}
 
 	m.mu.Lock()
+	// The backup's agreement counts only if this member has not tried to end the term (m.ending).
 	if err == nil && r.OK && !m.ending {
 		m.confirmed = true
 		m.unheard = false
@@ -160,8 +162,8 @@ func (m *Member) endTerm(term uint64) error {
 
 // endTermLocked is endTerm for a caller that holds the lock m.busy.
 func (m *Member) endTermLocked(term uint64) error {
-	// If this member is closing, do not end the term. Close cancels the call that asks whether the
-	// backup still follows, so a missing answer proves nothing.
+	// If this member is closing, which cancels m.run, do not end the term. Close also cancels the
+	// call that asks whether the backup still follows, so a missing answer proves nothing.
 	if m.run.Err() != nil {
 		return errClosed
 	}

@@ -72,6 +72,9 @@ func (m *Member) confirmRead(ctx context.Context) error {
 // the backup of a silent primary, it still answers reads. It refuses only those that ask for a key
 // of the last change, unless the primary has confirmed that change.
 func (m *Member) viewAsBackup(fn func(View) error) error {
+	// The backup may answer only if the mount shows the files of other hosts at once (FreshNames),
+	// and if its records are known to equal the primary's. m.readable names the state for which
+	// that is known, and lists the keys of the last change as exceptions.
 	m.mu.Lock()
 	readable := m.readable
 	mayAskMount := m.opts.FreshNames && m.state.role == backup && m.state == readable.state

@@ -66,6 +66,8 @@ func (t termFiles) newest() (uint64, error) {
 	}
 	var newest uint64
 	for _, name := range list {
+		// A file's name is the number of its term, followed by ".begun" or ".ended". Ignore all
+		// other files.
 		digits, _, _ := strings.Cut(name, ".")
 		term, err := strconv.ParseUint(digits, 10, 64)
 		if err == nil && (name == begunName(term) || name == endedName(term)) {

@@ -57,6 +57,8 @@ func read(b []byte) (items []string, err error) {
 func TestEveryDamageIsFound(t *testing.T) {
 	t.Parallel()
 	h := Header{Service: 1, Generation: 2, CreatedMs: 3, ID: ID{4}, Base: ID{5}}
+	// An item "key=value" is an entry. The item "ab-ac" is a range of keys that has not changed
+	// since the base.
 	want := []string{"a=1", "ab-ac", "d="}
 	good := write(t, h, want...)
 	if got, err := read(good); err != nil || !slices.Equal(got, want) {

@@ -120,6 +120,8 @@ var errFlags = fault.Wrap(fault.NotSupported, fault.ErrNewer, "the backup has un
 // "Backup").
 func decodeHeader(b []byte) (h Header, err error) {
 	le := binary.LittleEndian
+	// The header has the magic bytes at offset 0, the version at 8, the service at 16, the
+	// generation at 24, the time at 32, and a checksum of all earlier bytes at 44.
 	if len(b) != HeaderBytes || [8]byte(b) != magic {
 		return h, fault.New(fault.Corrupt, "the file is not a backup of a name server")
 	}

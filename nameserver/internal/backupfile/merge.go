@@ -82,7 +82,9 @@ func (d *Reader) over(base entries) entries {
 	var k, v []byte // the base's current entry; nil before its first entry
 	inside := false // k is in a range that d keeps, and has been returned
 	return func() (_, _ []byte, err error) {
-		// Inside a kept range, return the base's entries up to the range's last key.
+		// Inside a kept range, return the base's entries up to the range's last key, d.Last. The
+		// base must have both the first and the last key of a range. d.unfit returns the error for
+		// a base that lacks one.
 		if inside && !bytes.Equal(k, d.Last) {
 			k, v, err = base()
 			if err != nil {

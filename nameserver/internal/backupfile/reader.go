@@ -43,6 +43,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 // Next moves to the next entry. If more is false and err is nil, all entries were read and the
 // whole backup is valid.
 func (d *Reader) Next() (more bool, err error) {
+	// d.frame has the unread entries of the current frame. If there are none, read the next frame.
 	for len(d.frame) == 0 {
 		if d.ended {
 			return false, nil
@@ -51,8 +52,11 @@ func (d *Reader) Next() (more bool, err error) {
 			return false, err
 		}
 	}
+	// An entry is a key and a value, each with its length in front.
 	k, rest, keyOK := CutBytes(d.frame)
-	if keyOK && len(k) == 0 && d.Header.Base != (ID{}) { // an empty key introduces a range
+	// In an incremental backup, which has a base, an empty key introduces a range of keys that have
+	// not changed.
+	if keyOK && len(k) == 0 && d.Header.Base != (ID{}) {
 		return true, d.readKept(rest)
 	}
 	v, rest, valueOK := CutBytes(rest)
@@ -98,6 +102,7 @@ func (d *Reader) readKept(b []byte) error {
 	if !d.mayFollow(keys[0]) || string(keys[1]) < string(keys[0]) {
 		return d.damaged("malformed range")
 	}
+	// Make the range the reader's current item. d.frame keeps the unread rest of the frame.
 	d.frame = b
 	d.Key = keys[0]
 	d.Value = nil

@@ -98,6 +98,7 @@ func DecodeGarbage(b []byte) (g Garbage, err error) {
 	g.Bucket = cluster.BucketID(d.U64())
 	g.ID = d.ID()
 	g.Version = d.Version()
+	// The kind and the source must each lie between their first and last constants.
 	if g.Kind < GarbageLink || g.Kind > GarbageBucket || g.Source < FromVersion || g.Source > FromPart {
 		d.bad = true
 	}

@@ -308,6 +308,8 @@ func SplitName(k []byte) (bucket cluster.BucketID, key string, rest []byte, ok b
 
 // unescape decodes the escaped key at the beginning of b, and returns the bytes after its end mark.
 func unescape(b []byte) (key string, rest []byte, ok bool) {
+	// In an escaped key, escapeByte is always followed by a second byte: escapedEnd for the end
+	// mark, or escapedNul for a zero byte of the key.
 	i := bytes.IndexByte(b, escapeByte)
 	if i < 0 || i+1 >= len(b) {
 		return "", nil, false

@@ -52,6 +52,7 @@ func (d *Decoder) part() (p cluster.Part) {
 	p.Content.Server = cluster.ServiceID(d.U64())
 	p.Content.Object = d.ID()
 	p.Modified = FromMillis(int64(d.U64()))
+	// etagMD5Parts is the highest known form of an ETag.
 	if form > etagMD5Parts || p.Number < 1 || p.Number > cluster.MaxParts {
 		d.bad = true
 	}
