@@ -66,6 +66,8 @@ func announce(fsys fsbackend.FS, c change) {
 			last = max(last, position)
 		}
 	}
+	// The entry is an empty file. Its name has its position, the id of what has changed, and the
+	// new generation or epoch.
 	f, err := fsys.Create(changesDir + "/" + fsbackend.GenerationName(last+1) + "." + numberedName(c.id, c.number))
 	if err != nil {
 		return

@@ -253,6 +253,8 @@ func (m *connectivityMonitor) judgeHang(ctx context.Context) finding {
 	const askMount = true
 	pings := m.pingPeers(ctx, askMount)
 	asking.Wait()
+	// pings.best is the best result of all pings. pings.noRoute says that this host has no route to
+	// any of the peers.
 	switch {
 	case pings.noRoute:
 		return noRoute
@@ -266,8 +268,10 @@ func (m *connectivityMonitor) judgeHang(ctx context.Context) finding {
 		// the lost services back no sooner, so this host is not cut off.
 		return isBlocked
 	case pings.best == mountWorks:
+		// The mount works on another host, so it hangs only here.
 		return mountHangs
 	case pings.best == mountStalls || pings.hosts == 0:
+		// The mount hangs on the other hosts too, or there are no other hosts.
 		return hangsEverywhere
 	case pings.best == reached:
 		// The peers have exited, or do not know wire.OpMount. Nothing is known about their mounts.
@@ -298,13 +302,16 @@ func (m *connectivityMonitor) hasSession(ctx context.Context) bool {
 func (m *connectivityMonitor) judgeNetwork(ctx context.Context, s mountReading) finding {
 	const askMount = false
 	pings := m.pingPeers(ctx, askMount)
+	// pings.hosts is the number of hosts that were pinged, and pings.lost lists those that did not
+	// answer. s.report is the report of this host's agent.
 	agentIsCutOff := s.report.CutOff || s.report.NoLink
 	if len(pings.lost) > 0 && agentIsCutOff {
 		return agentGaveUp
 	}
 	// The network works if any host has answered. Without other hosts it is not needed.
 	if pings.hosts == 0 || len(pings.lost) < pings.hosts {
-		// Forget the heartbeats that the method living has noted for unreachable hosts.
+		// Forget the heartbeats of unreachable hosts, which m.living notes to tell whether they
+		// live.
 		m.heartbeats = nil
 		return allWell
 	}

@@ -69,7 +69,8 @@ func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool 
 	}
 	if attempt >= moveAttempts {
 		// The move of the slot takes so long that a name server must have failed in the middle of
-		// it. Only a held request goes on waiting.
+		// it. Only a held request goes on waiting, until its time limit. Begin and End mark the
+		// time in which it waits.
 		request := heldRequest(ctx)
 		if request == nil || t.Connectivity() == CutOff || !request.Begin(uint64(t.opts.Volume)) {
 			return false
@@ -82,7 +83,8 @@ func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool 
 			return false
 		}
 	}
-	// A name server may have taken the slot without publishing that in the descriptor.
+	// A name server may have taken the slot without publishing that in the descriptor. So after
+	// some attempts, ask all name servers which slots they have taken.
 	if attempt >= askAtAttempt {
 		t.askForTakers()
 	}

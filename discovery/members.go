@@ -92,6 +92,7 @@ func ReadMember(fsys fsbackend.FS, id cluster.HostID) (Member, error) {
 		return Member{}, fmt.Errorf("discovery: host %s: %w", id, err)
 	}
 	m := Member{ID: id}
+	// Find the newest readable heartbeat. The names of heartbeat files are bare numbers.
 	const noSuffix = ""
 	beats, _ := numbers(names, noSuffix)
 	slices.Sort(beats)

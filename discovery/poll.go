@@ -112,6 +112,8 @@ func (p *poller) readMount(peers *peerList) bool {
 	p.reads++
 
 	// From time to time, and whenever entries of the list of changes were missed, read everything.
+	// The three flags say that the descriptor, the settings and the owners of services must be
+	// read.
 	if missed || p.reads%sweepPolls == 0 {
 		p.volume = true
 		p.settings = true

@@ -531,13 +531,15 @@ func (r *remote[S]) poll(last int64, pings *int) (inUse, moving bool) {
 	if r.unused(last) {
 		return !r.disconnect(last), false
 	}
+	// s is the session with the service's owner, or nil if there is no connection.
 	s := r.current.Load()
 	failing := r.failingSince.Load() != 0
+	// The service is idle if its last call is at least pingFor polls ago.
 	idle := last-r.used.Load() >= pingFor
 	switch {
 	case s != nil && r.outdated.Load():
-		// The results of resolve are not needed, because the search runs in the background and
-		// stores its session itself.
+		// The owner was replaced, so search for the new one. The results of resolve are not needed,
+		// because the search runs in the background and stores its session itself.
 		_, _ = r.resolve()
 		return true, true
 	case *pings == 0:
@@ -549,7 +551,9 @@ func (r *remote[S]) poll(last int64, pings *int) (inUse, moving bool) {
 		r.ping(s)
 	case failing:
 		*pings--
-		_, _ = r.resolve() // so that the next call finds a session
+		// There is no connection to ping. Search for the owner instead, so that the next call finds
+		// a session.
+		_, _ = r.resolve()
 	}
 	return true, failing
 }
@@ -672,6 +676,7 @@ func (r *remote[S]) failed() time.Time {
 // succeeded records that the service has answered, and opens the gate. It loads most fields before
 // it stores them, so that ordinary calls avoid those writes to shared memory.
 func (r *remote[S]) succeeded() {
+	// Clear the marks of a last call that has timed out ("silent") and of a slow ping ("overdue").
 	r.silent.Store(false)
 	if r.overdue.Load() {
 		r.overdue.Store(false)

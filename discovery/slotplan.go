@@ -38,6 +38,7 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 	if stay == 0 {
 		return nil
 	}
+	// For each slot, the slot table has the index of its server in v.Names.
 	for slot, at := range v.keySlots() {
 		servers[at].slots = append(servers[at].slots, slot)
 	}

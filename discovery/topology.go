@@ -285,6 +285,8 @@ func (t *Topology) replaceLocked(v Volume) (added bool) {
 		}
 		next.names = append(next.names, wire.NewNameServer(t.names[id]))
 	}
+	// next.records has the same servers, but calls about the records of buckets and users go to the
+	// primary of the two partners. next.withRecords has only the servers that keep such records.
 	next.records = t.withPartnersLocked(v, next.names)
 	for _, id := range v.recordServers() {
 		at, _ := slices.BinarySearch(v.Names, id)
@@ -321,6 +323,7 @@ func (t *Topology) replaceLocked(v Volume) (added bool) {
 			next.candidates[class.Class] = append(next.candidates[class.Class], c)
 		}
 	}
+	// The neighbours are the candidates that seem to run on this host.
 	next.neighbours = t.neighboursAmongLocked(next.candidates)
 
 	// Publish the view, and wake those who wait for a change.
@@ -340,6 +343,7 @@ func (t *Topology) UntilRemoved(ctx context.Context, id cluster.ServiceID) (cont
 	ctx, cancel := context.WithCancel(ctx)
 	t.work.Go(func() {
 		for {
+			// t.changed is closed when the topology gets a new descriptor.
 			t.mu.Lock()
 			changed := t.changed
 			t.mu.Unlock()
@@ -352,6 +356,7 @@ func (t *Topology) UntilRemoved(ctx context.Context, id cluster.ServiceID) (cont
 			if unlisted {
 				again = time.After(leftPause)
 			}
+			// t.removed says that the whole volume was removed.
 			if t.removed.Load() || (unlisted && t.wasRemoved(id)) {
 				t.log.Info("the service was removed from its volume", logkey.Service, id.String())
 				cancel()

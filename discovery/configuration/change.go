@@ -363,6 +363,7 @@ func (x *Secrets) validate() error {
 	p := x.Password
 	hasVerifier := len(p.Salt) > 0 && len(p.StoredKey) > 0 && len(p.ServerKey) > 0
 	tooWeak := p.Iterations < passwordcost.Least
+	// x.Recent has the ids of the last changes.
 	if !hasVerifier || tooWeak || x.AuthorityKey == "" || len(x.Recent) > maxRecent {
 		return fault.New(fault.Invalid, "the secrets of the configuration are incomplete")
 	}

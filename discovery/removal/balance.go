@@ -46,6 +46,8 @@ func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 			return p, fmt.Errorf("ask object server %s for its size: %w", id, err)
 		}
 	}
+	// s keeps track of how far each server is from the average size. Its givers are the servers
+	// that are too full.
 	s := newShares(sizes)
 
 	// Each full server gets its own mover. The progress is the sum of the finished movers and the
@@ -74,6 +76,7 @@ func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 			return progress(), err
 		}
 		// Objects that could not be moved make the result an error, but the other servers go on.
+		// m.busy is the number of these objects.
 		if m.lastErr != nil {
 			err = fault.Wrap(fault.Unavailable, m.lastErr, "%d objects could not be moved: try again later", m.busy)
 		}
@@ -169,6 +172,7 @@ func (s *shares) isDone(id cluster.ServiceID) bool {
 func (s *shares) place(from cluster.ServiceID, size int64) (cluster.ServiceID, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// Find the server with the smallest surplus, which is its size above the average.
 	to := from
 	for id, n := range s.surplus {
 		winsTie := n == s.surplus[to] && id < to

@@ -233,6 +233,7 @@ func (m *mover) move(ctx context.Context, referrer cluster.Referrer) (size int64
 	if err != nil {
 		return 0, err
 	}
+	// The copy's id is a newer one of the same lineage.
 	r := cluster.ReplaceLinkRequest{Bucket: referrer.Bucket, Key: referrer.Key, Version: referrer.Version,
 		Old: old, New: cluster.Link{Server: to, Object: relocate.Successor(referrer.Object)}}
 	err = relocate.Move(ctx, keys, m.topology, r, info)

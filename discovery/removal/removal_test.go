@@ -477,7 +477,7 @@ func TestAway(t *testing.T) {
 	o := s.options(id)
 
 	// While all calls to the server fail, the removal returns an error, and reports the server's 10
-	// objects as lost.
+	// objects as lost. server.calls is the number of calls that will fail.
 	server.calls.Store(1000)
 	if p, err := removal.Server(t.Context(), o); fault.KindOf(err) != fault.Unavailable || p.Lost != 10 {
 		t.Errorf("a server that does not answer: %+v, %v", p, err)

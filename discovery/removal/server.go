@@ -140,10 +140,12 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 		if err := o.checkLeaving(); err != nil {
 			return err
 		}
-		if m.lost && o.reach(ctx) == nil { // the server has come back
+		// m.lost says that the server was gone. If it has come back, the proof begins anew.
+		if m.lost && o.reach(ctx) == nil {
 			m.lost = false
 			proven = proof{o: o}
 		}
+		// "busy" is the number of objects that the pass could not move yet.
 		busy, err := m.pass(ctx)
 		if err != nil && !isTransient(err) {
 			return err
@@ -169,6 +171,8 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 		case time.Since(begun) < o.Notice:
 			waiting = "gateways must notice that the server is leaving"
 		default:
+			// Nothing is left to move. Remove the server if nothing refers to it any more. The last
+			// argument of finish says whether names still refer to objects that cannot be read.
 			var done bool
 			done, waiting, err = proven.finish(ctx, lost > 0 || m.lost)
 			if err != nil || done {

@@ -215,6 +215,7 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 		if err != nil {
 			return err
 		}
+		// In a compaction, a change only names a leaf that must be rewritten with the same entries.
 		if a.compacting {
 			return a.moveLeaf(e, p)
 		}
@@ -228,6 +229,7 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 	}
 	a.space.free(e.child.id)
 	p.retire() // The cache may evict the old branch first.
+	// Decode the branch's entries into the buffer of this level, which is kept for reuse.
 	children := p.items(a.scratch[level][:0], e.key)
 	a.scratch[level] = children
 	for i, c := range children {

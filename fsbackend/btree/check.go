@@ -194,6 +194,7 @@ func (c *checker) walk(ctx context.Context, group *errgroup.Group, r ref, level 
 		return err
 	}
 	kind := kindAt(level)
+	// Record that the walk has reached the page. Reaching a page twice is an error.
 	if err := c.mark(r.id, kind); err != nil {
 		return err
 	}

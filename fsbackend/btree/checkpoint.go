@@ -56,7 +56,8 @@ func (a *applier) writeSpace(root *Root) error {
 	}
 	a.dirPages = nil
 
-	// Older generations need no maps, because their free pages are never reused.
+	// Free the maps of the files that are not of the home generation. These files need no maps,
+	// because their free pages are never reused.
 	for _, f := range s.files {
 		if !f.home && f.mapPage.id != 0 {
 			s.freeMap(f)
@@ -85,6 +86,8 @@ func (a *applier) writeSpace(root *Root) error {
 	for settled := false; !settled; {
 		settled = true
 		for _, f := range slices.Clone(s.files) { // The list is cloned, because alloc may add a file.
+			// Skip a file of an older generation, a file whose set of live pages is unchanged (not
+			// dirty), and a file whose map has its new page already.
 			if !f.home || !f.dirty || moved[f] {
 				continue
 			}
@@ -105,6 +108,7 @@ func (a *applier) writeSpace(root *Root) error {
 			moved[f] = true
 			settled = false
 		}
+		// Add a page to the directory if it has too few entries for all files.
 		if len(a.dirPages)*dirPageEntries < len(s.files) {
 			id, err := a.alloc(1)
 			if err != nil {
@@ -207,7 +211,8 @@ func (t *Tree) finish(root Root, dirPages []PageID, written int) {
 // calls Options.Check first, but only if there is something to free. The caller must hold
 // t.applying, and no transaction may be running.
 func (t *Tree) reclaim() error {
-	// Find the freed pages and the dead files that even the oldest root in use does not need.
+	// Find the freed pages (t.pending) and the files without live pages (t.dead) that even the
+	// oldest root in use does not need. Their field tx is the transaction that has freed them.
 	oldest := t.oldestPin()
 	releasable := 0 // the number of leading elements of t.pending that can be released
 	for releasable < len(t.pending) && t.pending[releasable].tx <= oldest {
@@ -222,11 +227,14 @@ func (t *Tree) reclaim() error {
 	if err := t.opts.Check(); err != nil {
 		return err
 	}
+	// Free pages of the home generation can be reused. Those of older generations are only
+	// recorded, so that Shrink can punch holes for them.
 	for _, r := range t.pending[:releasable] {
 		t.space.release(r.pages)
 		t.space.releaseOld(r.old)
 	}
 	t.pending = slices.Delete(t.pending, 0, releasable)
+	// A file that cannot be removed stays in the list.
 	t.dead = slices.DeleteFunc(t.dead, func(d deadFile) bool { return ready(d) && t.unlink(d.key) })
 	if hasLeftovers {
 		t.removeLeftovers()

@@ -190,6 +190,7 @@ func (t *Tree) hasSparseLeaves() (bool, error) {
 		return true, nil // Splits alone would leave the leaves about half full.
 	}
 	// Leaves that are at least 45 % full are only worth packing if many entries have been deleted.
+	// The peak is the largest number of entries since the leaves were last packed.
 	hasShrunkByATenth := root.Entries < t.compaction.peak/10*9
 	return percentFull < 90 && hasShrunkByATenth, nil
 }

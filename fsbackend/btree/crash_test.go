@@ -346,6 +346,7 @@ func TestFlippedBits(t *testing.T) {
 		}
 	}
 	root := tr.Root()
+	// m has the keys and values that the tree must have after three batches.
 	m := after[3]
 	name := root.Directory.file().name(testDir)
 	f, err := fs.Open(name)

@@ -128,7 +128,8 @@ func (c *Cursor) page(r ref, level int, key []byte) (*page, error) {
 			return p, nil
 		}
 	}
-	// Branches are not timed, and an in-memory view reads no files.
+	// Branches are not timed. Neither are the pages of a snapshot that may only use memory (its
+	// field "missing" is set), because it reads no files.
 	if level > 0 || c.s.missing != nil {
 		return c.s.page(r, level, key)
 	}

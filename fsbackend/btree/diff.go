@@ -123,8 +123,9 @@ func (w *differ) edge(p *page, side func(*page) int) (key []byte, err error) {
 	return p.items(nil, nil)[side(p)].key, nil
 }
 
-// children walks those children of a branch that have keys in [from, to). It reads several children
-// at the same time, because each read can be a round trip.
+// children walks those children of the branch p that have keys in [w.from, w.to). items has the
+// branch's entries, and high is its upper bound, or nil if it has none. children reads several
+// children at the same time, because each read can be a round trip.
 func (w *differ) children(p *page, items []item, high []byte) error {
 	// end returns the upper bound of child i.
 	end := func(i int) []byte {

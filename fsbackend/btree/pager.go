@@ -164,6 +164,7 @@ func (g *pager) load(id PageID, kind uint8, readAt fsbackend.ReadFunc) (*page, e
 	if err != nil && n < len(buf) && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("btree: read page %v: %w", id, err)
 	}
+	// If the page is invalid, p is nil, and the texts "want" and "got" describe the fault.
 	p, want, got := decodePage(buf[:n], id)
 	if p == nil {
 		return nil, g.undecodable(buf[:n], id, kind, want, got)

@@ -18,6 +18,7 @@ const headroomPages = 256
 func (t *Tree) Shrink(ctx context.Context) {
 	t.applying <- struct{}{} // This channel is the tree's writer lock.
 	defer func() { <-t.applying }()
+	// t.noHoles says that the mount cannot punch holes.
 	if t.failed != nil || t.noHoles {
 		return
 	}
@@ -25,8 +26,9 @@ func (t *Tree) Shrink(ctx context.Context) {
 	// Release the pages that no root needs any more, and punch holes into each file.
 	err := t.reclaim()
 	t.updateStats()
-	// Some free pages keep their space for the next Apply. On a copy-on-write file system that is
-	// useless, because overwriting a page needs new space.
+	// Some free pages keep their space for the next Apply, and shrinkFile counts "keep" down as it
+	// spares them. On a copy-on-write file system that is useless, because overwriting a page needs
+	// new space.
 	keep := headroomPages
 	if room, _ := fsbackend.SpaceOf(t.opts.FS); room.CopyOnWrite {
 		keep = 0

@@ -214,7 +214,8 @@ func (s *space) takeBeyond(n int) (PageID, bool) {
 func (f *fileSpace) find(from, n, limit int) int {
 	run := 0 // the number of consecutive free pages just before page i
 	for i := from; i < limit; {
-		// Skip 64 busy pages at once.
+		// The bitset f.busy has 64 pages in each word. If page i begins a word whose bits are all
+		// set, skip these 64 busy pages at once.
 		if i&63 == 0 && run == 0 && f.busy[i>>6] == ^uint64(0) {
 			i += 64
 			continue

@@ -26,6 +26,7 @@ const maxHoles = 64
 func (t *Tree) Trim(idle bool) (more bool) {
 	t.applying <- struct{}{} // This channel is the tree's writer lock.
 	defer func() { <-t.applying }()
+	// t.noHoles says that the mount cannot punch holes.
 	if t.failed != nil || t.noHoles {
 		return false
 	}
@@ -146,7 +147,8 @@ func (s *space) spare() (pages int) {
 func (s *space) lastSpare(limit int) (f *fileSpace, first, n int) {
 	for i := len(s.files) - 1; i >= 0 && limit > 0; i-- {
 		f := s.files[i]
-		// Each word of the bitset busy covers one group.
+		// Each word of the bitset f.busy covers one group, so the word is 0 if the whole group is
+		// free. f.holes marks the groups that take no space.
 		for g := len(f.busy) - 1; g >= 0; g-- {
 			if f.busy[g] != 0 || f.holes.has(g) {
 				continue

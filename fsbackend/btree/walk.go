@@ -112,6 +112,8 @@ func (w *walker) walk(r ref, level int, low []byte) error {
 		return nil
 	}
 	items := p.items(nil, low)
+	// Convert the entries for the callback. That reads their long values, and reports the overflow
+	// pages as reached.
 	list, errs := w.g.entries(p, items, w.reach)
 	for _, err := range errs {
 		w.damage(err)
@@ -191,6 +193,7 @@ func ScanFile(
 		if zeroes(b) {
 			continue
 		}
+		// If the page is invalid, p is nil, and the texts "want" and "got" describe the fault.
 		p, want, got := decodePage(b[:n], k.page(i))
 		if p == nil {
 			const unknownKind = 0
@@ -204,8 +207,9 @@ func ScanFile(
 		if p.kind == kindLeaf || p.kind == kindBranch {
 			items = p.items(nil, nil)
 		}
-		// Ignore errors of long values, which then stay nil. If no root reaches this page, its
-		// overflow pages may have been reused.
+		// Read the long values, and ignore their errors, so that they stay nil: if no root reaches
+		// this page, its overflow pages may have been reused. The callback gets the overflow pages,
+		// which the scan does not need.
 		list, _ := g.entries(p, items, func(PageID, int) {})
 		if err := fn(p.info(), list, nil); err != nil {
 			return err

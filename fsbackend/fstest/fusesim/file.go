@@ -63,6 +63,7 @@ func (n *node) wrap(fh fs.FileHandle, flags uint32, boot uint64, name string) (f
 	if f.append || n.host.sim.tracks() || n.host.sim.opts.DirectIO {
 		fuseFlags = fuse.FOPEN_DIRECT_IO
 	}
+	// A file that appends remembers its end, as far as this host knows it.
 	if f.append {
 		in := f.in
 		in.mu.Lock()
