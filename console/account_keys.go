@@ -62,7 +62,8 @@ func (req *request) showOwnKeys() error {
 // readKeys returns the keys of a user, the newest first.
 func (req *request) readKeys(r *reader, user string) (p keysPart) {
 	// Get fails if the IAM action is not allowed, so the calls of Get in this function also test
-	// the user's rights.
+	// the user's rights. p.Personal says that the user may make a key that is no application key.
+	// r.ok reports whether an error is nil, and otherwise keeps the error for the page.
 	_, err := r.Get("CreateAccessKey", entity.User.Named(user))
 	p.Personal = err == nil
 	e, err := r.Keys(user)
@@ -70,6 +71,7 @@ func (req *request) readKeys(r *reader, user string) (p keysPart) {
 		p.Needs = "ListAccessKeys"
 		return p
 	}
+	// Record that the user may see at least one part of the page.
 	r.shown = true
 
 	// Users always see when their own keys were last used.

@@ -120,6 +120,8 @@ func (p *bucketPolicy) grantsOf(text json.RawMessage) (all []grant) {
 				if isObjects {
 					all = append(all, grant{action: action, pattern: pattern})
 				}
+			// Grants cannot express any other action than those on objects above and these three on
+			// the bucket.
 			case action != listObjects && action != listUploads && action != getLocation:
 				return nil
 			case isBucket && action == listObjects:

@@ -84,10 +84,11 @@ func (s *scan) matches(objects []entry) (found []entry) {
 	for _, o := range objects {
 		path := o.Key[len(s.view.Prefix):]
 		plain := folded(path)
-		// This object may add folders to the results until there are this many results.
+		// One object may add at most matchesInKey of its folders to the results.
 		most := len(found) + matchesInKey
-		// Folding can change the length of a path, but keeps its slashes. So both paths have the
-		// same segments.
+		// Find the offsets at which the segments of the path begin and end. The variable "plain" is
+		// the path with its letter case folded. Folding can change the length of a path, but keeps
+		// its slashes. So both paths have the same segments.
 		cuts := segmentCuts(path)
 		plainCuts := segmentCuts(plain)
 		// Try each segment of the path. key is the folder or object that ends with this segment.
@@ -95,6 +96,8 @@ func (s *scan) matches(objects []entry) (found []entry) {
 			key := o.Key[:len(s.view.Prefix)+cuts[i]]
 			firstSegment := max(0, i-1-slashes)
 			name := strings.TrimSuffix(plain[plainCuts[firstSegment]:plainCuts[i]], "/")
+			// Skip a name without the text, and one that the first pass of the search has found
+			// already.
 			if !strings.Contains(name, text) || s.inFirstPass(path[:cuts[i]]) {
 				continue
 			}

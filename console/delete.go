@@ -27,7 +27,9 @@ func (req *request) deleteObjects() error {
 	}
 	d := &deletion{Bucket: req.bucket(), Prefix: req.r.PostForm.Get("prefix"),
 		Keys: newSelection(req.r.PostForm["key"])}
-	d.Deleted, _ = strconv.ParseInt(req.r.PostForm.Get("deleted"), 10, 64) // a missing number counts as 0
+	// The page posts back how many objects earlier requests have deleted. A missing number counts
+	// as 0.
+	d.Deleted, _ = strconv.ParseInt(req.r.PostForm.Get("deleted"), 10, 64)
 	if len(d.Keys) == 0 {
 		return errNoSelection
 	}

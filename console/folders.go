@@ -63,7 +63,7 @@ func (req *request) showOwnFolders(listed *folderPage, refusal error) error {
 	}
 
 	// An operator who may work in no folder of the bucket still sees what the management API knows
-	// of the bucket.
+	// of the bucket, on the page of showClosedBucket.
 	switch {
 	case len(found) == 0 && req.mayHere(adminpolicy.GetBucket):
 		return req.showClosedBucket()

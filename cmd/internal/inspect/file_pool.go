@@ -19,6 +19,8 @@ func (in *inspector) pool(f *file) error {
 	if err != nil {
 		return err
 	}
+	// Only the check of an object server whose tree and log are intact shows which blocks are in
+	// use.
 	blocks := &fileBlocks{}
 	known := false // whether the used blocks of this file are known
 	if f.svc != nil && in.opts.Check && f.svc.id.Type() == cluster.TypeObject {
@@ -57,16 +59,20 @@ func (in *inspector) pool(f *file) error {
 	free := 0  // invalid blocks that no object needs
 	blank := 0 // blocks without a payload; counted only if it is unknown which blocks are in use
 	var seen bitmap
-	// left starts with the expected sum of hashes for each group of blocks. The hash of each header
-	// that is found is subtracted. If all headers name the right objects, all sums end at 0.
+	// The slice "left" starts with the expected sum of hashes for each group of blocks. Each hash
+	// covers a block's number and its object. The hash of each header that is found is subtracted.
+	// If all headers name the right objects, all sums end at 0.
 	left := slices.Clone(blocks.owners)
 	const verifyPayloads = true
 	_, err = pools.Inspect(in.ctx, f.fs, name, verifyPayloads, func(x pools.Inspected) error {
 		seen.set(x.Block)
 		if x.Err != nil {
 			switch {
+			// A block is "written" if it must have the header and the payload of an object. No
+			// other block needs to be valid.
 			case known && !blocks.written(x.Block) && !fault.IsNewer(x.Err):
 				free++
+			// The payload has only zeros, like a free block whose space was given back.
 			case !known && x.Blank:
 				blank++
 			default:

@@ -177,8 +177,9 @@ func (in *inspector) payloads(s *service, damage func(error)) {
 		}
 	}
 
-	// Look at the changes from the log first. Then look at those entries in the leaves of the tree
-	// whose keys the log has not changed.
+	// Look first at the changes from the log, which are in s.overlay. There, nil stands for a
+	// deleted key. Then look at those entries in the leaves of the tree (level 0) whose keys the
+	// log has not changed.
 	for k, v := range s.overlay {
 		if v != nil {
 			note([]byte(k), v)
@@ -239,6 +240,7 @@ func (in *inspector) eachEntry(s *service, damage func(error),
 			}
 			abs := treeFile(p.ID)
 			for _, e := range list {
+				// Skip an entry that the log has changed since. s.overlay has these changes.
 				_, changed := s.overlay[string(e.Key)]
 				hasValue := e.Value != nil || e.Overflow == 0 // false if its overflow pages could not be read
 				if !changed && hasValue {

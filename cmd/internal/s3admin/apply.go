@@ -123,6 +123,7 @@ func newApply(open opener) *subcommand {
 	wait := s.Flags().Duration("wait", 0, "wait up to this `TIME` for a store that is starting")
 	watch := s.Flags().Bool("watch", false,
 		"apply again whenever the file or a secret changes; exits on a mistake, except in Kubernetes")
+	// The command may wait or watch for long, so the usual timeout does not apply.
 	s.slow = true
 
 	// connectAndApply makes one attempt. It is the RunE that s.run builds, which connects to the
@@ -160,6 +161,8 @@ func newApply(open opener) *subcommand {
 			return cli.Usage(fault.New(fault.Invalid, "--watch needs a file, not the standard input"))
 		}
 		if *watch {
+			// A mistake in the file ends the watch, except in Kubernetes, where endUnlessInPod only
+			// prints it.
 			return apply.Watch(s.Context(), *path,
 				func(ctx context.Context, f *apply.File) error { return applyAndPrint(ctx, f, args) }, s.endUnlessInPod)
 		}

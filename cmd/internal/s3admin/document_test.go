@@ -329,6 +329,8 @@ func readable(out string, isTable bool) string {
 		return out
 	}
 	text := []byte(out[start:])
+	// The groups of the pattern are the text before the list, the list, and the text after the
+	// list.
 	if m := regexp.MustCompile(`(?s)^(.*"(?:[Uu]sers|items)":)(\[.*\])([^\]]*)$`).FindSubmatch(text); m != nil {
 		var items []json.RawMessage
 		if json.Unmarshal(m[2], &items) == nil {

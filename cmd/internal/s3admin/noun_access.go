@@ -141,6 +141,8 @@ func (t *table) addBucketAccess(b *admin.Bucket, a *admin.BucketAccess) {
 // addExports adds a line for each feature through which objects or their names can leave a bucket,
 // such as its website, replication, events and access logs.
 func (t *table) addExports(a *admin.BucketAccess) {
+	// The function "notes" joins its texts with commas, and skips the empty ones. "labelled" gives
+	// an empty text for an empty value, and "when" for a false condition.
 	if w := a.Website; w != nil {
 		t.add("website", notes(labelled("index", w.Index), labelled("error page", w.Error),
 			labelled("redirects to", w.RedirectTo), when(w.Rules > 0, countText(int64(w.Rules), "routing rule"))))

@@ -146,6 +146,7 @@ func keyList(open opener) *cobra.Command {
 	user := v.Flags().String("user", "", "list only the keys of this `USER`")
 	v.MarkFlagsMutuallyExclusive("account", "user")
 	secrets := v.secretsFlag()
+	// A long list takes time, so the usual timeout does not apply.
 	v.slow = true
 	return v.do(func(ctx context.Context, c *client) error {
 		showSecrets, err := secrets(c)

@@ -230,6 +230,8 @@ func withCommands(found *admin.Leftover) leftover {
 		// key: whatever was done to it, the key should be replaced.
 		c.remove = ""
 	}
+	// A removed thing can be seen only in the audit log. But to remove the part "state" means to
+	// enable the thing, which is still there.
 	isGone := l.Change == "removed" && l.Part != "state"
 	if isGone || c.show == "" {
 		c.show = showAudit

@@ -251,6 +251,7 @@ func copyBuckets(ctx context.Context, out, errOut io.Writer, m *migrate.Migratio
 		}
 	}
 	printLine(out, o.json, "report", r, describeReport(&r, o.dryRun))
+	// Fail unless the report says that ostor has everything.
 	return complete(&r)
 }
 

@@ -109,6 +109,7 @@ var severalDrives = regexp.MustCompile(`\{\w+\.\.\.?\w+\}|^https?://`)
 // takeDrive finds the directory to serve, from the argument or from MINIO_VOLUMES. It refuses
 // several drives, and a drive of MinIO that is not going to be imported.
 func (s *start) takeDrive(args []string) (err error) {
+	// Use the directories in MINIO_VOLUMES if there is no argument, or if the variable wins.
 	named := strings.Fields(s.minio.Get("VOLUMES"))
 	if len(args) == 0 || beatsArgument(named, args) {
 		args = named
@@ -149,6 +150,8 @@ func beatsArgument(named, args []string) bool {
 	if st, err := os.Stat(variable); err != nil || !st.IsDir() {
 		return false
 	}
+	// The variable wins if its directory has data, or if the argument's directory is no drive of
+	// MinIO.
 	variableHasData := daemon.IsDrive(variable) || daemon.IsStore(cli.StoreIn(variable)) == nil
 	return variableHasData || !daemon.IsDrive(argument)
 }

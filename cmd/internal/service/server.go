@@ -32,6 +32,7 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 		}
 		volume = history.Volume
 	}
+	// Shrink this process's read cache, because the gateways cache what clients read repeatedly.
 	p.LeaveCachingToGateways()
 	// ServerTopology needs only the id of the volume, and loads the rest.
 	topology, err := p.ServerTopology(discovery.Volume{ID: volume})
@@ -50,6 +51,8 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	if kind == cluster.TypeName {
 		s, err = daemon.StartName(ctx, p.Env, id, topology)
 	} else {
+		// An object server needs the name servers to search for orphans, and the backups to repair
+		// damaged objects.
 		p.Names = topology.NameServers
 		p.Backups = backup.NewFinder(p.Env)
 		s, err = daemon.StartObject(ctx, p.Env, id)
@@ -62,8 +65,12 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	ctx, cancel := topology.UntilRemoved(ctx, id)
 	defer cancel()
 	if kind == cluster.TypeObject {
-		go p.GrowClass(ctx, topology, s) // Nothing waits for this goroutine, which ends with ctx.
+		// GrowClass adds object servers to the storage class when the existing ones have become
+		// large. Nothing waits for this goroutine, which ends with ctx.
+		go p.GrowClass(ctx, topology, s)
 	}
+	// Begin the watch that ends the service if its lease stays lapsed while the rest of the mount
+	// works.
 	if err := p.WatchLapse(ctx, s); err != nil {
 		return errors.Join(err, s.Stop(context.WithoutCancel(ctx)))
 	}

@@ -77,6 +77,7 @@ func mc(ctx context.Context, args []string) error {
 	if err := flags.Parse(args); err != nil {
 		return notInSubstitute(escape.Line(err.Error()))
 	}
+	// Find the command whose words begin the arguments, and check how many arguments follow them.
 	for _, c := range mcCommands {
 		words := strings.Fields(c.words)
 		if flags.NArg() < len(words) || !slices.Equal(flags.Args()[:len(words)], words) {

@@ -159,8 +159,9 @@ func (v *view) draw(width, height int, now time.Time) string {
 	lines = append(lines, "q quit  s services  h hosts  b buckets  a accounts  u users   "+
 		"sort: r req  i in  o out  l latency  e errors  p cpu")
 
-	// Draw over the previous screen. The title is bold, and the table's heading and the last line
-	// are inverted.
+	// Draw over the previous screen, beginning at its top left corner. The title is bold, and the
+	// table's heading and the last line are inverted. The codes in the constants "endLine" and
+	// "rest" clear what is left of each old line and of the old screen.
 	var b strings.Builder
 	b.WriteString(home)
 	for i, line := range lines {

@@ -171,6 +171,7 @@ func (u *userMove) bucketsByOwner(ctx context.Context) (map[string][]string, err
 		switch {
 		case err == nil:
 			owned[b.Owner] = append(owned[b.Owner], name)
+		// Skip a bucket that ostor lacks, or whose name it does not accept. Return any other error.
 		case !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Invalid):
 			return nil, err
 		}
