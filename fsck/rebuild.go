@@ -98,6 +98,7 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 		}
 		srv, err := objserver.Open(ctx, r.objectOptions(id, past, owner))
 		if err != nil {
+			// Give up the ownership. "ending" is the error of that step.
 			ending := abandon(ctx, owner, err)
 			// If the old tree cannot be read, the rebuild goes on without its objects.
 			if objserver.NoTree(err) || r.o.SkipUnreadable {
@@ -220,7 +221,9 @@ func (r *run) collectNames(ctx context.Context) error {
 	if r.wanted != nil {
 		return nil
 	}
-	// After a restore, names may still refer to objects that have moved since the backup.
+	// r.unsure says that r.wanted may be incomplete, so that a rebuild must keep the old files.
+	// That is so after a restore, when names may still refer to objects that have moved since the
+	// backup. It is also so if a name server may lack names (Unconfirmed).
 	r.unsure = r.awaitsSearch()
 	wanted := map[cluster.ServiceID]map[cluster.ObjectID]int64{}
 	var mu sync.Mutex

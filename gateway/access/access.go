@@ -242,6 +242,7 @@ func (r *Request) askPolicy(user, owner string) policy.Decision {
 	q.Owner = owner
 	q.Condition = r.Caller.ConditionFor(r.Settings.Policy, r.Owner, r.Condition)
 	d := r.Settings.Policy.Decide(&q)
+	// Record the denying statement, if any, for the explanation of a refusal.
 	r.Why.Denier = q.Denier()
 	restricted := r.Settings.PublicPolicy && r.Settings.Block.Has(RestrictPublicBuckets)
 	if d == policy.Allow && restricted && !r.Caller.is(r.Owner) && r.Caller.Service == "" {

@@ -342,6 +342,8 @@ func (a *Accounts) change(ctx context.Context, id cluster.UserID, expect cluster
 		if expect != cluster.AnyEpoch && expect != u.epoch {
 			return nil, errChanged(id)
 		}
+		// Secrets that f adds are encrypted with the newest cluster key. Remember the user's index
+		// records and state, to see afterwards what f has changed.
 		u.sealingKey = a.sealer.newest()
 		indexesBefore := u.indexNames()
 		was := a.stateOf(u)
@@ -350,6 +352,8 @@ func (a *Accounts) change(ctx context.Context, id cluster.UserID, expect cluster
 		}
 
 		// Build the batch: the user's record, the related records, and the changes of the indexes.
+		// storeGroups rewrites each operator group that the user joins, so that a concurrent
+		// deletion of the group fails.
 		changes, err := a.storeGroups(ctx, was.groups, u.Groups)
 		if err != nil {
 			return nil, err

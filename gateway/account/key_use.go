@@ -100,6 +100,7 @@ func (a *Accounts) storeUses(uses []keyUse) error {
 	}
 	var changes []cluster.RecordChange
 	for key, at := range latest {
+		// A damaged record is no error, because the change replaces it.
 		stored, err := a.LastUse(ctx, key)
 		if err != nil && !errors.Is(err, fault.Corrupt) {
 			return err

@@ -124,6 +124,8 @@ func (a *Accounts) fetchShared(ctx context.Context, cache *lookupCache, accessKe
 	select {
 	case r := <-done:
 		c, _ := r.Val.(s3.Credential)
+		// Return the shared result, unless the name server was unreachable and this request can be
+		// held until it is back, or the credential is stale and the request needs a fresh one.
 		if !isWorthWaiting(ctx, r.Err) && !isTooOld(ctx, &c) {
 			return c, r.Err
 		}

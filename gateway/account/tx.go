@@ -200,6 +200,8 @@ func (t *Tx) indexed(ctx context.Context, name string) (entity.ID, error) {
 		return 0, err
 	}
 	if id != 0 {
+		// t.staged has the entities that this transaction has read or made, with their changes.
+		// foundBy returns the names of an entity's index records.
 		s := t.staged[id]
 		stillHasName := s == nil || slices.Contains(s.foundBy(), name)
 		if stillHasName {

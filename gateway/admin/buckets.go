@@ -342,6 +342,7 @@ func (m *Manager) changeBucket(ctx context.Context, name, expect string, c *Buck
 		if c.Owner == nil || owner == b.Owner {
 			return nil
 		}
+		// The new owner gets the bucket without the former owner's ACL, policy and replication.
 		attrs, err := withOwner(b, owner)
 		if err == nil {
 			b.Attrs = attrs

@@ -258,8 +258,9 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 // describe converts a change that is still in effect to the form of the API, with names in place of
 // ids.
 func (p *auditReader) describe(item *leftover.Item) (Leftover, error) {
-	// The fields Now, Was and Is of item hold digests. An empty digest means that the part does not
-	// exist. The part State exists only while something is disabled.
+	// The fields of item hold digests: Was from before the thief's first change, Is from after the
+	// last one, and Now of each part of the thing at present. An empty digest means that the part
+	// does not exist. The part State exists only while something is disabled.
 	l := Leftover{Kind: string(item.Kind), Name: item.Name, ID: item.ID, Part: item.Part, Item: item.Item,
 		Change: "changed", ChangedSince: item.ChangedSince, KeyEvent: *p.event(item.Last),
 		Disabled: item.Now[footprint.Spot{Thing: item.Thing, Part: footprint.State}] != ""}

@@ -91,6 +91,7 @@ func (p *auditReader) lastingRequests(l *Leftovers, users []string, since time.T
 		since = time.Unix(0, 0)
 	}
 	seen := map[[2]string]bool{} // by bucket and object key
+	// A request is "Lasting" if it has made a bucket, or given an object an ACL or a lock.
 	var filters []requests.Filter
 	for _, key := range l.Keys {
 		filters = append(filters, requests.Filter{AccessKey: key, Lasting: true})
@@ -120,6 +121,7 @@ func (p *auditReader) lastingRequests(l *Leftovers, users []string, since time.T
 			complete = false
 			break
 		}
+		// Warn once about each host or log that a search could not cover.
 		for _, gap := range gapsOf(s) {
 			if !slices.Contains(l.Warnings, gap) {
 				l.Warnings = append(l.Warnings, gap)

@@ -127,6 +127,8 @@ func (c *Chain) file(fsys fsbackend.FS, name string, yield func(*Entry, error) b
 	defer func() { _ = f.Close() }()
 	var rest []byte // the bytes that were read, but not yet split into lines
 	buf := make([]byte, 64<<10)
+	// "off" is the offset of the next read, and "number" is the number of the next line in the
+	// file.
 	for off, number := int64(0), 1; ; {
 		// Bypass the cache, because other hosts write to their files.
 		n, err := f.ReadUncachedAt(buf, off)
@@ -147,6 +149,7 @@ func (c *Chain) file(fsys fsbackend.FS, name string, yield func(*Entry, error) b
 					c.First = e.Previous
 					c.Last = e.Previous
 				}
+				// Each entry must have the hash of the line before it, which is c.Last.
 				if e.Previous != c.Last && !yield(nil, errChain(number, name)) {
 					return false
 				}

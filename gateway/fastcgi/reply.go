@@ -139,13 +139,15 @@ func (c *Conn) takeLine() error {
 // takeHead translates the status and the headers of a reply.
 func (c *Conn) takeHead(head string) {
 	r := &c.reply
+	// The variable "status" is the code with its text, such as "200 OK".
 	status, rest, _ := strings.Cut(strings.TrimPrefix(head, "HTTP/1.1 "), "\r\n")
 	if strings.HasPrefix(status, "1") {
 		return // drop a 1xx reply: the web server has sent its own 100 Continue
 	}
 
 	// Copy the headers, except those about the HTTP connection, and learn from them how the body
-	// ends.
+	// ends. r.left is the length of the body, or -1 if that is unknown. c.keep says that the web
+	// server wants to use the connection again.
 	out := append(make([]byte, 0, len(head)+16), "Status: "+status+"\r\n"...)
 	r.left = -1
 	r.chunked = false
