@@ -123,6 +123,7 @@ func without(list []cluster.Link, i int) []cluster.Link {
 
 // encrypted finds the moved object of a version or part that is encrypted with the cluster key.
 func (s *search) encrypted(ctx context.Context, k keyOf, c *relocate.Content) []cluster.Link {
+	// The method Managed is SSE-S3.
 	envelope, err := sse.DecodeEnvelope(c.Envelope)
 	if err != nil || envelope.Method != sse.Managed || s.o.ObjectKey == nil {
 		return nil
@@ -147,6 +148,8 @@ func (s *search) encrypted(ctx context.Context, k keyOf, c *relocate.Content) []
 	content := sse.Content{Key: key, Part: c.Part, Size: c.Size}
 	const offset, length = 0, 1
 	_, firstChunk := content.Stored(offset, length)
+	// The candidates are the objects without a name that have the right size. x.decryptions counts
+	// the tries for all names together.
 	for i, l := range x.bySize[size] {
 		x.decryptions++
 		if x.decryptions > maxDecryptions {

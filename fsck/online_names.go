@@ -41,6 +41,7 @@ func (r *online) refreshCut(ctx context.Context) error {
 	if err := r.takeCut(ctx); err != nil {
 		return err
 	}
+	// The cut has a report from each name server about the slots that it has.
 	owners := r.volume.Owners(r.cut.reports)
 	var tasks []task
 	for _, id := range r.volume.Names {

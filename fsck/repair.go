@@ -31,6 +31,8 @@ func (l *repairLog) End(ctx context.Context, repairs []*objserver.Repair) {
 		if len(r.Names) > 0 {
 			name = r.Names[0].String()
 		}
+		// r.Err is the damage that was found, and r.Failure says why damage remains after the
+		// repair.
 		switch {
 		case r.Err == nil:
 			// The object was intact.

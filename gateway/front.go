@@ -29,12 +29,16 @@ type domain struct {
 // NewFront returns a Front. Buckets are virtual hosts below the domains, and websites below the
 // website domains. It returns fault.Invalid when a domain is not a host name, or is in both lists.
 func NewFront(domains, websites []string, trusted proxies.Trusted) (*Front, error) {
+	// With both kinds of domains, any other host name counts as a customer's own domain for a
+	// website.
 	f := &Front{customerDomains: len(domains) > 0 && len(websites) > 0, proxies: trusted}
 	for i, d := range slices.Concat(domains, websites) {
 		name := strings.ToLower(strings.Trim(d, "."))
 		if name == "" || strings.ContainsAny(name, "/:@ ") {
 			return nil, fault.New(fault.Invalid, "gateway: %q is not a domain", d)
 		}
+		// The website domains come second in the joined list. Refuse a name that is known already
+		// as the other kind.
 		website := i >= len(domains)
 		if slices.Contains(f.domains, domain{name, !website}) {
 			return nil, fault.New(fault.Invalid, "gateway: %s cannot be for the S3 API and for websites", name)

@@ -78,6 +78,8 @@ func (a *Accounts) userAt(ctx context.Context, r cluster.Record, s Search) (*use
 		if !strings.Contains(name, s.Find) {
 			return nil, nil
 		}
+		// A made-up address belongs to an IAM user or role. Only a search with the field Inner
+		// includes these.
 		isMadeUp := name != address
 		if isMadeUp && !s.Inner {
 			return nil, nil

@@ -283,6 +283,8 @@ func (a *Accounts) restrict(c *s3.Credential, u *userRecord, keySet *keySetRecor
 func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (fetchResult, error) {
 	now := a.now()
 	f := fetchResult{read: now}
+	// An IAM user or role has the id of its account in u.Account. That is also the id of the
+	// account's root user.
 	root := u
 	if u.Account != 0 {
 		var err error

@@ -149,8 +149,8 @@ func (a *Accounts) resealTargets(ctx context.Context) error {
 		return err
 	}
 	for _, t := range targets {
-		// A damaged secret is skipped, like a missing one. Any other failure to decrypt is an
-		// error.
+		// t.Lost says why the secret cannot be decrypted. A damaged secret is skipped, like a
+		// missing one. Any other failure to decrypt is an error.
 		if t.Lost != nil && !errors.Is(t.Lost, fault.Corrupt) {
 			return t.Lost
 		}

@@ -315,6 +315,8 @@ func (t *Tx) Names(ctx context.Context, k entity.Kind) (map[string]entity.ID, er
 // "rights" lists the members of the group, or the identities to which the policy is attached. The
 // result "boundary" lists the users and roles whose permissions boundary is the policy.
 func (t *Tx) IdentitiesOf(ctx context.Context, id entity.ID) (rights, boundary []entity.ID, err error) {
+	// Read the stored index of who uses the group or policy, without the entities that this
+	// transaction has read or made. If that fails, the error is returned at the end.
 	all, err := t.scanUntouched(ctx, useIndex(t.root.e.ID, id))
 	for name, identity := range all {
 		if strings.HasPrefix(name, asBoundary) {

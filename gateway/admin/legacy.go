@@ -445,6 +445,8 @@ func (q *Legacy) limitScope(ctx context.Context) (l limitScope, err error) {
 		}
 		return limitScope{kind: "bucket", bucket: name}, nil
 	}
+	// q.user returns 0 if the request has neither emailAddress nor id. Then the default limits are
+	// meant.
 	l.user, err = q.user(ctx)
 	if err != nil || l.user != 0 {
 		return limitScope{kind: "user", user: l.user}, err

@@ -102,6 +102,8 @@ func (m *Manager) AskRequests(ctx context.Context, q *requests.Query, s requests
 		})
 		return requests.Answer{}, requests.ErrTooManyWatchers
 	}
+	// Sort and limit the merged answer. If the query has searched the access logs too, add the
+	// addresses of the accounts, which these logs give by id.
 	a.Finish(question)
 	if q.Log {
 		m.nameAccounts(ctx, a.Requests)

@@ -64,6 +64,7 @@ func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return p, err
 	}
+	// Open the log of each host at its position in the cursor c, to read it backwards.
 	var logs []*backwardReader
 	for _, host := range hosts {
 		l := &backwardReader{fs: fsys, host: host}
@@ -74,7 +75,7 @@ func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 		logs = append(logs, l)
 	}
 
-	// Merge the logs of the hosts by time.
+	// Merge the logs of the hosts by time. "consumed" is true from the second line on.
 	scannedAtStart := scanned(logs)
 	for consumed := false; ; consumed = true {
 		newest := newestOf(logs)
@@ -89,6 +90,8 @@ func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 		}
 		e := newest.entry
 		line := newest.line
+		// belongsInPage leaves out the line for the beginning of a change whose end was read
+		// already.
 		if c.belongsInPage(&e) && q.matches(&e, line) {
 			p.Entries = append(p.Entries, PageEntry{newest.host, e})
 		}

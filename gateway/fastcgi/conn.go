@@ -321,11 +321,13 @@ func appendHeader(b []byte, kind byte, id uint16, size int) []byte {
 // A body must have exactly its announced length. The server would read any further bytes as another
 // request.
 func (c *Conn) beginBody(size int) (err error) {
+	// The body must not begin before all parameters have arrived.
 	if !c.ready {
 		return errMalformed
 	}
 
-	// A head that was held back can go out, because this record shows whether there is a body.
+	// If the head of the request was held back (c.begun), it can go out, because this record shows
+	// whether there is a body.
 	if c.begun != nil {
 		c.begun.chunked = size > 0
 		c.sendHead(c.begun)
@@ -338,6 +340,7 @@ func (c *Conn) beginBody(size int) (err error) {
 			c.chunked = false
 			c.out = append(c.out, "\r\n"...)
 		}
+	// c.left is the number of announced bytes that have not arrived yet.
 	case int64(size) > c.left:
 		return errMalformed
 	case size == 0 && c.left > 0:
@@ -345,6 +348,7 @@ func (c *Conn) beginBody(size int) (err error) {
 	default:
 		c.left -= int64(size)
 	}
+	// The next "size" bytes of the connection are the record's content, and belong to the body.
 	c.content = size
 	c.inBody = true
 	return nil

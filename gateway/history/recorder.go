@@ -199,6 +199,7 @@ func (t hourly) addAll(o hourly) {
 // Record records the last hour that has ended. It does nothing if that hour is recorded already, or
 // if another gateway is recording it.
 func (r *Recorder) Record(ctx context.Context) error {
+	// s is the stored state of the current or last pass, which is the recording of one hour.
 	// "unchanged" is the time for which this gateway has seen the same state.
 	s, unchanged, found, err := r.election.Read(ctx)
 	if err != nil {
@@ -217,7 +218,8 @@ func (r *Recorder) Record(ctx context.Context) error {
 
 	// Read all buckets in three cases: if the volume has at most Options.Small buckets, in the
 	// first pass of a day, and after an unfinished pass. An unfinished pass may have recorded
-	// buckets, but not yet the sums of their owners.
+	// buckets, but not yet the totals of their owners. s.Day is the day of the last pass over all
+	// buckets.
 	full := !s.Done || s.Buckets <= r.o.Small || s.Day != hour/24
 
 	// Writing the state claims the pass for this gateway.
