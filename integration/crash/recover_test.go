@@ -112,6 +112,7 @@ func (w *world) settle(ctx context.Context, h *history) error {
 	// A bucket may exist only if its creation was requested, and may be missing only if that was
 	// not acknowledged. A missing bucket is created here.
 	for _, b := range buckets {
+		// "known" says that the creation was requested, and "acked" that it was acknowledged.
 		acked, known := h.buckets[b]
 		switch a := c.do("HEAD", "/"+b, nil); {
 		case a.status == 200 && known:
@@ -150,6 +151,7 @@ func (w *world) settle(ctx context.Context, h *history) error {
 	if err := h.settleUploads(c); err != nil {
 		return err
 	}
+	// No request is unanswered any more. Finally, verify the invariants of all services.
 	clear(h.inFlight)
 	return w.check(ctx)
 }
@@ -180,6 +182,8 @@ func (h *history) matchesLists(c *client) error {
 func (h *history) settleUploads(c *client) error {
 	for _, n := range sorted(h.uploads) {
 		m := h.uploads[n]
+		// Skip an upload that has no parts, has an unanswered part, or was asked to complete or
+		// abort.
 		if !m.open || len(m.parts) == 0 {
 			continue
 		}

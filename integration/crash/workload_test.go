@@ -206,6 +206,8 @@ func (w *worker) copy(from, to name) error {
 // multipart creates an upload and sends its parts. At random, it then completes the upload, aborts
 // it, or leaves it open.
 func (w *worker) multipart(n name) error {
+	// w.h is the history, which records what the store may contain after a crash. Do nothing if the
+	// key has an upload already.
 	if _, busy := w.h.copy().uploads[n]; busy {
 		return nil
 	}
@@ -220,6 +222,7 @@ func (w *worker) multipart(n name) error {
 
 	// The upload has one small part that is not empty, sometimes with a large part before it.
 	bodies := []*value{w.fresh(sizes[1+w.rng.IntN(len(sizes)-1)])}
+	// w.huge is the number of bodies above 1 MiB that the worker may still send.
 	if w.huge > 0 && w.rng.IntN(4) == 0 {
 		w.huge--
 		bodies = append([]*value{w.fresh(partBytes)}, bodies...)
@@ -238,6 +241,7 @@ func (w *worker) multipart(n name) error {
 		m.parts = append(slices.Clone(m.parts), part{a.header.Get("ETag"), v.data})
 		w.h.setUpload(n, &m)
 	}
+	// One upload in five stays open, one is aborted, and three are completed.
 	switch w.rng.IntN(5) {
 	case 0: // Leave the upload open.
 		return nil

@@ -388,7 +388,8 @@ func (m *move) compareObjects() {
 	}
 	want := describeBucket(t, newSDK(&m.remote), "versions")
 	got := describeBucket(t, newSDK(m.to), "versions")
-	// SeaweedFS marks a null version as the latest even if there are newer versions. Correct that.
+	// SeaweedFS marks a null version as the latest even if there are newer versions. Correct that
+	// in the expected lines, where the flag IsLatest follows the version id.
 	for i := range want {
 		want[i] = strings.Replace(want[i], " null true ", " null false ", 1)
 	}

@@ -163,6 +163,8 @@ func compareKeys(t *testing.T, round int, theirs, ours *scripted) {
 			}
 			want := may(theirs)
 			got := may(ours)
+			// A lost right is accepted if ostor is known to be stricter than MinIO for this request
+			// and key.
 			knownLoss := want && !got && isStricter(r, key)
 			if got != want && !knownLoss {
 				t.Errorf("round %d: %s: %.70s: allowed in MinIO: %v, in ostor: %v", round, key, r, want, got)

@@ -134,6 +134,7 @@ func flatten(to map[string]string, path string, v any) {
 		if isID && text != "null" && text != "" {
 			text = "an id"
 		}
+		// Leave out the fields that always differ between servers, such as owners and times.
 		if v != nil && text != "" && !serverSpecific.MatchString(path) {
 			to[path] = text
 		}

@@ -208,6 +208,7 @@ func TestMinIOUsers(t *testing.T) {
 			if key == "put-all" && r == "DELETE /box?cors" {
 				before = true
 			}
+			// A lost right is accepted if the table "stricter" lists it.
 			knownLoss := before && !after && isStricter(r, key)
 			if before != after && !knownLoss {
 				t.Errorf("%s: %.70s: allowed in MinIO: %v, in ostor: %v", key, r, before, after)

@@ -47,6 +47,7 @@ func TestEveryAction(t *testing.T) {
 			if line[0] == '[' {
 				continue // This is the heading of a topic.
 			}
+			// A line has a request, and may end with the expected reply. Cut that expectation off.
 			request := expectation.ReplaceAllString(line, "")
 			action := strings.Fields(line)[0]
 
@@ -54,6 +55,7 @@ func TestEveryAction(t *testing.T) {
 			// succeeds, but must show none of these entities.
 			for _, other := range customers {
 				switch {
+				// Skip the owner, and the actions that need no existing entity, such as CreateUser.
 				case other == owner || makesEntity.MatchString(action):
 				case request == action:
 					// Each "!" marks a text that the reply must not contain. The first text is the
@@ -66,13 +68,15 @@ func TestEveryAction(t *testing.T) {
 			}
 
 			// The request fails without a signature, and with the right to all other actions. It
-			// succeeds with the right to this action alone.
+			// succeeds with the right to this action alone. In a script line, "->" precedes the
+			// expected error, "=" precedes texts that the reply must contain, and "<<...>>" stands
+			// for a policy.
 			s.run("anonymous "+request+" -> MissingAuthenticationToken",
 				setPolicy+"<<Allow !iam:"+action+" *>>", "clerk "+request+" -> AccessDenied = iam:"+action,
 				setPolicy+"<<Allow iam:"+action+" *>>", "clerk "+line)
 
-			// The newest audit record must name the action and the user "clerk", and show no
-			// secret.
+			// After a change, the newest audit record must name the action and the user "clerk". It
+			// must contain neither "secret" nor "Secret", which "!ecret" checks.
 			if !isRead.MatchString(action) {
 				s.run(`operator GET /audit?limit=1 = "iam:` + action + `" "done" "user":"$clerk" !ecret`)
 			}

@@ -26,6 +26,7 @@ func (p *Process) checkpoint() {
 	var cells []int      // the cell of each new page
 	var unused []Address // the replaced pages in this tree file, which are free after the checkpoint
 	for k, e := range p.state {
+		// Skip a key that was never written, or has not changed since the last checkpoint.
 		if !e.has || !p.changed[k] {
 			continue
 		}
@@ -61,6 +62,8 @@ func (p *Process) checkpoint() {
 		// The first cells of the tree file take the roots in turn.
 		tree.write(p, int(root.number%rootSlots), &Record{root: root, writer: p}, torn, direct)
 	}
+	// Free the replaced pages and log records only while the lease is valid. One mutant skips that
+	// check.
 	finish := func() {
 		p.checked(p.w.rules.checkBeforeReuse, func() { p.endCheckpoint(root, unused) })
 	}

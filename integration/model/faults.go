@@ -105,6 +105,7 @@ func (h *Host) freeze() {
 	}
 	if w.rules.clockStops && w.now >= h.frozenUntil {
 		// In this mutant the host's clock stands still during the freeze, and so falls behind.
+		// h.stolen counts the milliseconds that the clock has missed.
 		w.after(d, func() { h.stolen += int64(float64(d) * h.clockRate) })
 	}
 	h.frozenUntil = max(h.frozenUntil, w.now+d)

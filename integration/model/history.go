@@ -91,6 +91,7 @@ func (w *World) checkHistory() {
 // services.
 func (w *World) checkRegister(register int, forward, backward []zone) {
 	conflict := func(a, b zone) {
+		// A wrong answer to a client counts as a silent violation.
 		w.silent = true
 		w.violations = append(w.violations, fmt.Sprintf(
 			"svc%d key %d not linearizable: ver %d seen in [%.3fs, %.3fs], but ver %d lies at [%.3fs, %.3fs]",

@@ -178,6 +178,8 @@ func (p *Process) list(begin int64, then func()) {
 	if heedsListing() || isFirst {
 		superseded = p.seesHigherClaim()
 	}
+	// "ask" sends the listing to the storage. Its first callback runs when the listing reaches the
+	// storage, and its second when the reply has returned to the process.
 	ask := p.ioByName
 	if p.listsFromCache() {
 		// This mutant takes the cached listing of an evicted host, and does not ask the storage.
@@ -195,13 +197,15 @@ func (p *Process) list(begin int64, then func()) {
 				p.exit("newer claim seen")
 				return
 			}
+			// A host with release 0.3.0 ends an owner whose lease has passed its deadline.
 			if !isFirst && !p.valid() && p.host.endsAtDeadline {
 				p.exit("deadline passed")
 				return
 			}
 
-			// Extend the lease. One mutant counts it from the end of the renewal instead of its
-			// start.
+			// Extend the lease: p.deadline is the time after which the process must not reply, and
+			// p.lapseAt is the time at which the lease lapses. One mutant counts both from the end
+			// of the renewal instead of its start.
 			if !w.rules.deadlineFromBegin {
 				begin = p.host.clock()
 			}
@@ -209,8 +213,8 @@ func (p *Process) list(begin int64, then func()) {
 			p.lapseAt = max(p.lapseAt, begin+8*N)
 			p.renewing = false
 
-			// Schedule the next renewal for 2N after the start of this one, and resume the steps
-			// that have waited.
+			// Schedule the next renewal for 2N after the start of this one, but at least 50 ms from
+			// now. Then resume the steps that have waited for a renewal.
 			p.after(max(begin+2*N-p.host.clock(), 50), func() {
 				if p.lapseAt == begin+8*N { // otherwise a later renewal has set its own timer
 					p.renew(nil)
@@ -240,6 +244,8 @@ func (p *Process) stop() {
 	var release func()
 	// release calls itself every 50 ms until no work is left.
 	release = func() {
+		// p.blocked has the steps that wait for a renewal, and p.unblocked counts those that were
+		// woken but have not run yet. One mutant does not wait for any work.
 		hasWork := p.inFlight > 0 || len(p.queue) > 0 || len(p.blocked) > 0 || p.unblocked > 0
 		if hasWork && p.w.rules.drainBeforeRelease {
 			p.after(50, release)

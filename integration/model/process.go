@@ -153,8 +153,8 @@ func (o *operationIO) arrive() {
 	torn := false
 	switch {
 	case h.boot != o.boot:
-		// The host has crashed since it issued the operation, which is lost, is torn, or still
-		// lands.
+		// The host has crashed since it issued the operation. Half of such operations are lost, a
+		// quarter are torn, and the rest still land.
 		x := w.rand.Float64()
 		if x < 0.5 {
 			return
@@ -168,6 +168,7 @@ func (o *operationIO) arrive() {
 		o.hang()
 		return
 	}
+	// For the statistics, count an operation that lands after a newer owner has taken over.
 	if owner := p.service.owner; owner != nil && owner.generation > p.generation {
 		w.count[countLateIO]++
 	}

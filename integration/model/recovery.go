@@ -236,7 +236,9 @@ func (p *Process) load(base *Manifest, r recovered) {
 		return
 	}
 
-	// Build the new manifest. It names either the last owner's files, or new ones.
+	// Build the new manifest. It names either the last owner's files, or new ones. Its field "base"
+	// is the tree from which the generation starts, and "sealed" has the parts of older logs that
+	// must be replayed on top of that tree.
 	inherits := base != nil && p.inherits(base)
 	m := &Manifest{generation: p.generation, host: p.host, base: r.root, sealed: r.sealed}
 	if inherits {
@@ -267,10 +269,12 @@ func (p *Process) load(base *Manifest, r recovered) {
 			p.damaged("%s", damage)
 			return
 		}
+		// Find the free blocks and pages, and the LSN at which the log continues.
 		p.prepare(r)
 
-		// Find out which log records may be overwritten. As long as the tree file that this process
-		// writes has no root, all records of the process's log are still needed.
+		// Set p.tail, the LSN up to which log records may be overwritten. p.ownRoot says whether
+		// the tree file that this process writes has a root. As long as it has none, all records of
+		// the process's log are still needed.
 		if inherits {
 			p.ownRoot = r.root != nil && r.root != base.base
 		}

@@ -260,6 +260,7 @@ func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 	toFalse := !isBinary || whole.Op != token.LOR
 	switch p := parent.(type) {
 	case *ast.BinaryExpr:
+		// An operand of && is only made true, and an operand of || only false.
 		toTrue = toTrue && p.Op == token.LAND
 		toFalse = toFalse && p.Op == token.LOR
 	case *ast.ForStmt:
@@ -283,6 +284,8 @@ func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 		}
 	}
 	if ids != [2]int{} {
+		// mutant_.Bool gets the ids of the two mutations and the condition. It returns the
+		// condition's value unless one of these mutations is active.
 		r.wrap(n, fmt.Sprintf("mutant_.Bool(%d, %d, ", ids[0], ids[1]), ")")
 	}
 }

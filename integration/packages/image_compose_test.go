@@ -97,8 +97,9 @@ func styleOfGuide(t *testing.T) composeStyle {
 		run: strings.NewReplacer("=admin", "=minio", "minio-password", "minio123", "s3-data", "$DIR").Replace(run)}
 }
 
-// TestImageForMinIO starts the image ostor:minio in each style: on an empty directory, on a drive
-// that MinIO has written, and on that drive again.
+// TestImageForMinIO starts the image ostor:minio in each style, that is, in each way in which a
+// known project or the guide runs MinIO. Each style starts three times: on an empty directory, on a
+// drive that MinIO has written, and on that drive again.
 func TestImageForMinIO(t *testing.T) {
 	begin(t)
 	e := newEngine(t)

@@ -22,9 +22,11 @@ func summarize(out io.Writer, results []result, took time.Duration) {
 	skipped := map[string][]string{} // the tests, by their reason
 	for _, r := range results {
 		switch {
+		// The reason of a skipped long test ends with the advice on how to run such tests.
 		case r.Skipped && strings.HasSuffix(r.Reason, longtest.Advice):
 			long++
 		case r.Skipped:
+			// Remove the file name and line number, so that equal reasons are grouped.
 			reason := position.ReplaceAllString(r.Reason, "")
 			skipped[reason] = append(skipped[reason], r.Test)
 		case r.Sampled:

@@ -434,6 +434,7 @@ func (s *site) notServed(samples []sample) (problems []string) {
 				// The labels are sorted by name, so the status class comes before the operation.
 				class := m.GetLabel()[0].GetValue()
 				op := m.GetLabel()[1].GetValue()
+				// These operations can never succeed, so any request for them counts.
 				alwaysFails := slices.Contains([]string{"NotImplemented", "GetObjectTorrent", "GetObjectAnnotation",
 					"RestoreObject", "UpdateObjectEncryption"}, op)
 				if class == "2xx" || alwaysFails {

@@ -42,6 +42,7 @@ func newReporter(t *testing.T) (r *reporter, url string) {
 // requests to the gateway.
 func (r *reporter) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	v := q.URL.Query()
+	// Count the listings of a whole bucket, which the tests check.
 	if v.Has("versions") && !v.Has("prefix") {
 		r.listings.Add(1)
 	}

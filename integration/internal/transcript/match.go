@@ -35,9 +35,10 @@ func Match(shown, printed string, vary ...string) (values map[string]string, ok 
 	var pattern strings.Builder
 	var examples []string // the shown text for each group in pattern
 
-	// finder finds the parts of shown that may differ, with one group for each kind of part. The
-	// caller's patterns come first, because their matches can contain a match of a built-in
-	// pattern.
+	// finder finds the parts of the shown text that may differ, with one group for each kind of
+	// part. The kinds are the caller's patterns, a line of three dots, three dots within a line,
+	// ids and keys, version numbers, and times. The caller's patterns come first, because their
+	// matches can contain a match of a built-in pattern.
 	kinds := slices.Concat(vary, []string{`(?m:^\.\.\.\n)`, `\.\.\.`, random, version}, changing)
 	finder := regexp.MustCompile("(" + strings.Join(kinds, ")|(") + ")")
 	if finder.NumSubexp() != len(kinds) {
