@@ -88,6 +88,8 @@ func NewFinder(e *daemon.Env) cluster.Backups {
 
 // Find implements cluster.Backups.
 func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObject, error) {
+	// If the backend was unreachable since the damage was found (s.Since), fail at once. Otherwise
+	// each repair would wait for its own timeout.
 	if err := f.backend.failureSince(s.Since); err != nil {
 		return nil, err
 	}
@@ -110,6 +112,8 @@ func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 		if err != nil {
 			return nil, err
 		}
+		// Search under the object's own names. If s.Anywhere allows it, then search older snapshots
+		// and other names.
 		o, err := v.byName(ctx, &s)
 		backendWorks := err == nil || fault.KindOf(err) == fault.Corrupt
 		if o == nil && s.Anywhere && backendWorks {

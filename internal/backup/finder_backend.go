@@ -115,6 +115,7 @@ func request[T any](ctx context.Context, b *boundedBackend, size int,
 	if err := b.pace.wait(ctx, max(size, requestBytes)); err != nil {
 		return none, fault.Wrap(fault.Unavailable, err, "wait for backup-rate")
 	}
+	// The timeout is requestTime, plus one second for each requestBytes of the size.
 	limited, cancel := context.WithTimeout(ctx, requestTime+time.Duration(size/requestBytes)*time.Second)
 	defer cancel()
 	type result struct {

@@ -212,9 +212,11 @@ func (q *historySearch) sift(ctx context.Context) error {
 	slices.SortFunc(runs, func(a, b repository.Run) int {
 		return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(b.Pages[0], a.Pages[0]))
 	})
+	// Remember how many snapshots this search covers.
 	q.known = h.known
 	for _, run := range runs {
 		found, rest, err := q.sieve.find(ctx, q.repo, run, q.sought)
+		// q.note stores the result. It returns no error for damage, so that the search goes on.
 		if err := q.note(found, err); err != nil || found != nil {
 			return err
 		}

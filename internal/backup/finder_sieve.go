@@ -54,6 +54,7 @@ func (v *sieve) find(ctx context.Context, repo *repository.Repository, run repos
 	entries := func(from []byte) repository.Cursor { return repo.Entries(ctx, []repository.Run{run}, from) }
 
 	// A saved object can match by its lineage, or by the content of one of the sought names.
+	// "wanted" has the fingerprints of all these.
 	wanted := []uint32{printOf(v, relocate.LineageOf(s.ID), s.Size)}
 	for _, name := range s.Names {
 		wanted = append(wanted, printOf(v, name.Content, s.Size))
@@ -65,8 +66,9 @@ func (v *sieve) find(ctx context.Context, repo *repository.Repository, run repos
 		v.runs[run.Pages[0]] = r
 	}
 
-	// Go through the sections, and add the next one whenever the known ones are used up. Read a
-	// section again only if it has one of the wanted fingerprints.
+	// Go through the run's sections. Whenever the known ones are used up, v.learn adds the next,
+	// from the key r.next on, until they cover the whole run (r.whole). Read a section again only
+	// if it has one of the wanted fingerprints.
 	for i := 0; i < len(r.sections) || !r.whole; i++ {
 		if i == len(r.sections) {
 			if v.room <= 0 {

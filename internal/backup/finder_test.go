@@ -340,6 +340,7 @@ func TestSearchOfManyObjects(t *testing.T) {
 	const objects = 8*sectionEntries*2 + 100
 	e := &daemon.Env{Config: daemon.Config{BackupDir: t.TempDir()}, FS: must.Get(fsbackend.NewOS(t.TempDir()))}
 	saveObjects(t, e, objects)
+	// "room" is the number of fingerprints that the filter can hold.
 	for _, room := range []int{sievePrints, 3 * sectionEntries, 0} {
 		f := NewFinder(e).(*Finder)
 		be := &counting{Backend: backend.Dir(e.Config.BackupDir)}

@@ -81,6 +81,8 @@ func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository
 		position++
 		switch {
 		case same && link.Embedded() && checksumOf(now).allows(now.Data):
+			// The name server has the bytes itself, and they match the entry's checksum, if it has
+			// one.
 			return sourceID, now.Data, nil
 		case same && !link.Embedded():
 			if data, err := h.readChunk(ctx, v, &o, i); !errors.Is(err, errLost) {

@@ -207,10 +207,13 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 		l.repo = nil // as in a new process
 	}
 	l.Every = pick(l.rand, []time.Duration{0, time.Hour})
+	// l.spoiled says that the test has damaged a file, and no backup has listed all files since.
+	// f.sabotageAt makes the test damage one during this backup.
 	l.spoiled = l.spoiled || f.sabotageAt > 0
 	// A backup lists all files, unless it is continuous, runs in the same process as the last one,
 	// and does not prune.
 	listsAll := l.repo == nil || l.Every == 0 || !keepSince.IsZero()
+	// l.whole says for each snapshot whether it can be restored. l.survey updates it below.
 	before := l.whole
 	now := l.readState()
 	var r Report
@@ -390,6 +393,8 @@ func (l *life) restoreBucket() {
 			return r.Bucket(ctx, l.Env, part)
 		})
 		refused := fault.KindOf(err) == fault.Precondition || fault.KindOf(err) == fault.NotFound
+		// An attempt without faults must succeed or be refused, if the snapshot could still be
+		// restored after the last step (l.whole).
 		if f == (faults{}) && l.whole[snapshot.ID] && !done && !refused {
 			l.Fatal("rule 2: a whole backup is not restored")
 		}
@@ -398,7 +403,7 @@ func (l *life) restoreBucket() {
 			continue
 		}
 		// If the restore has created a copy of a bucket that still exists, both must have the same
-		// owner.
+		// owner. The ID 0 means that the target did not exist before.
 		if live := before[name]; before[target].ID == 0 && live.ID == saved.ID && after.Owner != live.Owner {
 			l.Fatal("rule 5: the copy belongs to a former owner")
 		}
@@ -445,6 +450,8 @@ func (l *life) checkKept(before, after, saved bucketState, keepNewer bool, begun
 			if i > 0 {
 				since = had[i-1].modified
 			}
+			// has[at-1] is the next newer version after the restore. The check applies only to
+			// versions that no backup has.
 			if at > 0 && has[at-1].modified < since && !l.wasSaved(key, v) {
 				l.Fatalf("rule 5: a rule would expire %v of %s too early: %v", v, key, has)
 			}
@@ -479,6 +486,8 @@ func (l *life) checkOwners(b bucketState) {
 func (l *life) checkRestored(before, after, saved bucketState, keepNewer bool) {
 	l.Helper()
 	for key, want := range saved.keys {
+		// "want" and "has" list the saved and the present versions of the key, the current one
+		// first.
 		has := after.keys[key]
 		if !keepNewer && !want[0].marker { // the saved object must be current again
 			if has[0].etag != want[0].etag || !l.canRead(after, key, has[0]) {

@@ -211,9 +211,10 @@ func (rec *Recorder) recordFailure(id string, task discovery.BackupTask, err err
 	f := discovery.BackupFailure{Backend: id, Task: task, Location: rec.Location, Hostname: hostname(),
 		Maker: rec.Runner, Cause: rec.causeOf(err), Error: err.Error()}
 
-	// In the advice to the operator, prefer the command of the last good backup. If the failed
-	// command was run by hand, its own flags may be the mistake. If it was a verification,
-	// repeating it would mend nothing.
+	// The field Maker describes the runner of a backup: Maker.Again is the command that repeats its
+	// work, and Maker.Schedule is empty if it was run by hand. In the advice to the operator,
+	// prefer the command of the last good backup. If the failed command was run by hand, its own
+	// flags may be the mistake. If it was a verification, repeating it would mend nothing.
 	catalogs, _ := discovery.ReadCatalogs(rec.FS) // the catalogs only improve the advice
 	i := slices.IndexFunc(catalogs, rec.describes)
 	knowsLastRunner := i >= 0 && catalogs[i].Maker != nil
@@ -259,6 +260,7 @@ func (rec *Recorder) succeed(id string, task discovery.BackupTask) error {
 		case task == discovery.TaskNameBackup:
 			return false // the record of the name backup is replaced below
 		}
+		// Any other task clears its own failures, and those of a check.
 		return f.Task == task || f.Task == discovery.TaskCheck
 	})
 	if err != nil || task != discovery.TaskNameBackup {

@@ -56,7 +56,8 @@ func (rec *Recorder) checkAll(ctx context.Context, limit time.Duration, skip fun
 			continue
 		}
 
-		// Record the result in the name of the process that has made these backups.
+		// Record the result in the name of the process that has made these backups. c.Maker
+		// describes that process, if the catalog knows it.
 		other := *rec
 		other.Location = c.Location
 		if c.Maker != nil {
@@ -177,6 +178,8 @@ type listing struct {
 // list returns the ids of the repositories in the backend, or none if it has no snapshot. It
 // returns errHangs if the backend does not answer within limit.
 func (rec *Recorder) list(ctx context.Context, limit time.Duration) ([]string, error) {
+	// Join the listing of this location that is already running, or start one. So a location that
+	// hangs blocks only one goroutine.
 	entry, running := listings.LoadOrStore(rec.Location, &listing{done: make(chan struct{})})
 	l := entry.(*listing)
 	if !running {

@@ -260,6 +260,7 @@ func (p *partRestore) findTarget(ctx context.Context) error {
 func (p *partRestore) checkTarget() error {
 	locks := func(b *cluster.Bucket) bool { return cluster.GetAttribute(b.Attrs, cluster.AttrLock) != nil }
 	switch {
+	// Without --as, the user has not agreed that another owner gets the objects.
 	case p.changesOwner() && p.As.Bucket == "":
 		return fault.New(fault.Precondition, "the bucket %q belongs to another user now: choose another name with "+
 			"--as, or give the objects to that user with --as %s", p.to.Name, p.to.Name)

@@ -28,9 +28,12 @@ func (r *Restore) checkNeighbours(ctx context.Context, p *partRestore, tree repo
 	if r.Neighbours == nil || prefix == "" || strings.HasSuffix(prefix, "/") {
 		return nil
 	}
+	// n.Changes says that the restore may change existing objects, which a dry run and a restore
+	// into a new bucket cannot.
 	n := Neighbours{Changes: !p.DryRun && !p.isNew}
 
-	// Walk through the names that begin with the prefix. Each folder takes only one lookup.
+	// Walk through the names that begin with the prefix. Each folder takes only one lookup. n.More
+	// is set when there are more neighbours than n.Names may hold.
 	for from := prefix; !n.More; {
 		key, err := r.firstKey(ctx, p, tree, from)
 		if err != nil {
@@ -40,6 +43,8 @@ func (r *Restore) checkNeighbours(ctx context.Context, p *partRestore, tree repo
 		if !selected {
 			break
 		}
+		// The neighbour is the object itself, or its folder if a slash follows the prefix in the
+		// key.
 		name := key
 		from = key + "\x00" // the lowest key that is greater
 		if folder, _, found := strings.Cut(rest, "/"); found {

@@ -59,6 +59,7 @@ func TestTakenIDs(t *testing.T) {
 	alice.do("PUT one?versioning", versioned)
 	b := m.readState()["one"]
 	for _, v := range saved[:2] {
+		// Copy the null version inside the name server, and give the copy the id of v.
 		request := cluster.LookupRequest{Bucket: b.ID, Key: "a", Null: true}
 		w := &work{Item: must.Get(m.volume.lookup(t.Context(), request))}
 		w.Entry.Version = must.Get(cluster.ParseVersionID(v.id))
@@ -67,6 +68,7 @@ func TestTakenIDs(t *testing.T) {
 		must.Do(m.volume.RestoreItem(t.Context(), b.ID, "a", w.Version()))
 	}
 	newer := m.readState()["one"].keys["a"]
+	// Let the clock advance, so that the copy that the restore writes has a later time.
 	time.Sleep(2 * time.Millisecond)
 
 	// Restore twice. The second restore must find nothing to do.

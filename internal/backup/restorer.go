@@ -317,6 +317,7 @@ func (w *work) settleOwner(e *cluster.Entry) error {
 // A noncurrent version waits for the current version of its key. That cannot block all workers,
 // because the current version is earlier in the queue.
 func (r *restorer) restore(ctx context.Context, w *work) (err error) {
+	// r.empty means that the store is new, and then no version needs to wait.
 	if w.Kind == nameserver.ItemNoncurrent && !r.empty {
 		w.history.current.done.Wait()
 	}

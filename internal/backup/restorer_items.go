@@ -66,6 +66,7 @@ func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) 
 	if taken && e.Null && isCurrent { // a client has overwritten the null version since the backup
 		return r.makeCurrent(ctx, w, Kept)
 	}
+	// The saved version then gets a spare id, under which an earlier restore may have added it.
 	if taken {
 		id = spareID(e)
 		twin, err = r.volume.lookup(ctx, byID(w, id))
@@ -74,7 +75,8 @@ func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) 
 		}
 	}
 
-	// Add the version, or repair the one that the store has.
+	// Add the version, or repair the one that the store has. inFront says that nothing more is
+	// needed to make the version current.
 	var action Action
 	var inFront bool
 	if twin == nil {
@@ -95,6 +97,7 @@ func isCopy(saved, now *nameserver.Item) bool {
 	b := &now.Entry
 	sameBytes := a.ETag == b.ETag && a.Size == b.Size && sameAttribute(a.Attrs, b.Attrs, cluster.AttrSSE)
 	sameMetadata := a.Owner == b.Owner && slices.Equal(a.Headers, b.Headers) && slices.Equal(a.UserMeta, b.UserMeta)
+	// layoutOf returns the sizes of the objects that hold a version's bytes on object servers.
 	return !b.DeleteMarker && sameBytes && sameMetadata && slices.Equal(layoutOf(saved), layoutOf(now))
 }
 
@@ -183,6 +186,8 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 		return "", err
 	}
 	if now != nil {
+		// If a former owner of the bucket has written the version, give it the present owner, so
+		// that it can be compared with the saved one.
 		if err := w.settleOwner(&now.Entry); err != nil {
 			return "", err
 		}
@@ -203,13 +208,15 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 			return Kept, nil
 		}
 	}
-	// Write the copy as with enabled versioning even if versioning is suspended, so that it does
-	// not replace a null version.
+	// Without versioning, the copy overwrites the current object (Replaced). With versioning, the
+	// current version becomes noncurrent (Covered). Write the copy as with enabled versioning even
+	// if versioning is suspended, so that it does not replace a null version.
 	action := Replaced
 	q := cluster.CreateEntryRequest{Bucket: w.In}
 	if r.versioning != cluster.Unversioned {
 		action = Covered
 		q.Versioning = cluster.VersioningEnabled
+		// Refuse the copy if it would make a lifecycle rule delete a version that the backup lacks.
 		if err := r.checkNewer(ctx, w); err != nil {
 			return "", err
 		}

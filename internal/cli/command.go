@@ -128,6 +128,7 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 	// subcommand "help" stores its name in the variable unknown, or cobra returns an error that
 	// names it.
 	cmd, err := root.ExecuteContextC(ctx)
+	// After "help WORD", treat the word as an unknown command of the root.
 	if unknown != "" && cmd.Name() == "help" {
 		cmd = root
 	}
@@ -150,6 +151,8 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 	}
 	fmt.Fprintf(root.ErrOrStderr(), "%s: %v\n", root.Name(), err)
 	if unknown == "" {
+		// Add how to type the commands that the message names, and where its pages of the manual
+		// are installed.
 		fmt.Fprint(root.ErrOrStderr(), self.explain(err.Error()), self.pagesIn(err.Error()))
 	}
 

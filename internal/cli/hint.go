@@ -146,9 +146,13 @@ func (p process) explain(message string) (lines string) {
 	if found, err := exec.LookPath("ostor"); err == nil && parse.SamePath(found, p.file) {
 		return ""
 	}
+	// "hinted" matches an ostor command such as "ostor ctl", and p.spell returns what a user must
+	// type to run it.
 	for _, command := range hinted.FindAllString(message, -1) {
 		spelt := p.spell(command)
 		line := "For '" + command + "', type: " + spelt + "\n"
+		// Add no line if the command works as written, if the message already has the right
+		// spelling, or if the line was added before.
 		if spelt != command && !strings.Contains(message, spelt) && !strings.Contains(lines, line) {
 			lines += line
 		}

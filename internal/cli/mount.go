@@ -85,6 +85,7 @@ func withMount(validate, next func(*cobra.Command, []string) error) func(*cobra.
 			return next(cmd, args)
 		}
 		if mount == "" {
+			// A command with this annotation treats an empty --mount like a missing one.
 			if cmd.Annotations[EmptyMountAnnotation] != "" {
 				return next(cmd, args)
 			}

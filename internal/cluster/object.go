@@ -55,6 +55,7 @@ func (e *Entry) StoredSize() int64 {
 // Begun returns when the upload of a version began. This matters because the bucket may get another
 // owner during a long upload. If nothing earlier is known, Begun returns e.Modified.
 func (e *Entry) Begun() time.Time {
+	// The attribute, if present, has a format byte and then the time in Unix milliseconds.
 	if v := GetAttribute(e.Attrs, AttrBegun); len(v) == begunBytes && v[0] == formatBegun {
 		return time.UnixMilli(int64(binary.LittleEndian.Uint64(v[1:])))
 	}

@@ -153,6 +153,8 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, lowerBound bo
 	// Collect the buckets and slots for each server.
 	ask := map[server]*question{}
 	for i, id := range buckets {
+		// A share is a name server with the slots of the bucket that it has. Slots is nil if the
+		// server has the whole bucket.
 		shares, err := t.Shares(id)
 		if err != nil {
 			return nil, err
@@ -182,6 +184,8 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, lowerBound bo
 	for s, q := range ask {
 		work.Go(func() error {
 			ctx := ctx
+			// q.Counted lets a server that is still counting its names answer with its count so
+			// far.
 			q.Counted = lowerBound
 			if lowerBound {
 				var cancel context.CancelFunc

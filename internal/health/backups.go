@@ -116,6 +116,7 @@ func isOverdue(last time.Time, maxAge time.Duration, now time.Time) bool {
 func (b *Backups) failing() (failures []BackupFailure) {
 	for _, task := range []BackupTask{TaskBackup, TaskNameBackup, TaskVerify, TaskCheck} {
 		for _, f := range b.Failures {
+			// A record with CauseOnlyNames is no failure: it notes a successful name backup.
 			if f.Task != task || f.Cause == CauseOnlyNames || hasLocation(failures, f.Location) {
 				continue
 			}

@@ -68,6 +68,8 @@ func judge(f *Facts, checks []Check) Verdict {
 // add adds a finding to the verdict, as a problem or as a note. It drops a finding that blames only
 // hosts that an earlier check has blamed.
 func (v *Verdict) add(f *Facts, info Info, finding Finding) {
+	// To blame a host is to say that it does not work. Record this check as the first to blame each
+	// of the finding's hosts that no check has blamed yet.
 	if info.Blame != NoBlame {
 		if !slices.ContainsFunc(finding.Hosts, f.isBlameless) {
 			return
@@ -90,10 +92,12 @@ func (v *Verdict) add(f *Facts, info Info, finding Finding) {
 	case info.State == Noted:
 		v.Notes = append(v.Notes, Note{ID: p.ID, What: p.What, Advice: p.Advice, Host: p.Host})
 	case f.isMuted(p, finding.Hosts):
+		// The hosts are in maintenance and clients are unaffected, so the problem is only a note.
 		v.Notes = append(v.Notes, f.mute(p, finding.Hosts))
 	// Add each problem only once, although several processes of a host can report it.
 	case !slices.Contains(v.Problems, p):
 		v.Problems = append(v.Problems, p)
+		// A fleeting problem may be only a busy moment, so the facts are worth gathering again.
 		v.Fleeting = v.Fleeting || info.Fleeting
 	}
 }
@@ -145,12 +149,14 @@ func (f *Facts) hasFound(checks ...Check) bool {
 func (v *Verdict) count(f *Facts) {
 	for _, h := range f.Hosts {
 		if h.isCounted() {
+			// A host works if no check has blamed it for a problem.
 			v.Hosts.add(f.isBlameless(h.ID))
 		}
 		switch {
 		case f.inMaintenance(h.ID):
 			v.Excused = append(v.Excused, Excuse{Host: h.ID, Name: f.Name(h.ID), By: hostMaintenance.ID})
 		case f.found.blamed[h.ID].ID == hostRestarts.ID:
+			// The first check that has blamed the host says that it restarts.
 			v.Excused = append(v.Excused, Excuse{Host: h.ID, Name: f.Name(h.ID), By: hostRestarts.ID})
 		}
 	}

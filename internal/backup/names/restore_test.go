@@ -158,6 +158,7 @@ func TestRestoreCutOff(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "restores a volume after each of many power cuts")
 	s, fsys := newMemoryStore(t)
+	// allNow is what the volume has before the restore, and allThen what it has afterwards.
 	if got := s.read(s.env); got != allNow {
 		t.Fatalf("the volume has %q", got)
 	}

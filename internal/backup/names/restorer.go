@@ -139,7 +139,7 @@ func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeade
 	for i, s := range r.states {
 		r.bar.Title("restoring name server " + s.id.String())
 		// The variable "moved" has the slots that this name server must get from the backups of
-		// other name servers.
+		// other name servers. s.state is the server's backup, or nil if it has none.
 		moved := &nameserver.MovedSlots{}
 		if s.state != nil {
 			moved = &s.state.Moved
@@ -152,6 +152,8 @@ func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeade
 			b, err := nameserver.EmptyBackup(s.id, r.time)
 			return io.NopCloser(bytes.NewReader(b)), err
 		})
+		// Give the server its former slots. r.volume is the descriptor from the time of the backup,
+		// or nil if the current slot table is to stay.
 		if err == nil && r.volume != nil && s.state != nil {
 			err = discovery.RestoreSlots(r.env.FS, r.volume, s.id)
 		}
@@ -164,6 +166,7 @@ func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeade
 		for i := range moved.From {
 			r.result.MovedSlots += moved.From[i].Slots.Len()
 		}
+		// Remember the slots whose names the restore could not bring back completely.
 		r.result.lacks[s.id] = report.Lacks
 	}
 	return nil

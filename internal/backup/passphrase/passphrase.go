@@ -127,7 +127,8 @@ func examine(b []byte, source string, c daemon.Config) Key {
 		}
 		k.flaw = u.Where + " is unclear: programs differ about #, $, \\, &, ~ and quotes in such a line"
 		k.remedy = "put the passphrase in single quotes and nothing after them, or use backup-key-file"
-		// The file has a value such as null, which may be meant as "no passphrase".
+		// k.others[0] is the literal text. It is empty if the file has a value such as null, which
+		// may be meant as "no passphrase".
 		if k.others[0] == "" {
 			k.remedy += "; for no encryption, remove the line"
 		}
@@ -181,6 +182,7 @@ var (
 // isBinaryPublicKey reports whether b is a public key or a certificate in DER, or the output of gpg
 // --export.
 func isBinaryPublicKey(b []byte) bool {
+	// Each of these errors is nil if b has that format.
 	_, notKey := x509.ParsePKIXPublicKey(b)
 	_, notRSA := x509.ParsePKCS1PublicKey(b)
 	_, notCertificate := x509.ParseCertificate(b)
@@ -193,6 +195,7 @@ func isBinaryPublicKey(b []byte) bool {
 	var start, size int
 	switch {
 	case len(b) < 100:
+		// No export of gpg is this short.
 		return false
 	case b[0] == 0x99: // the old format, with a length of 2 bytes
 		start = 3
@@ -206,6 +209,7 @@ func isBinaryPublicKey(b []byte) bool {
 	default:
 		return false
 	}
+	// The body must begin with the key's version, and a user id packet must follow the body.
 	const keyVersion, oldUserIDTag, newUserIDTag = 4, 0xb4, 0xcd
 	end := start + size
 	if b[start] != keyVersion || end >= len(b) {

@@ -181,10 +181,11 @@ func (w *Writer) check(ctx context.Context) error {
 	}
 
 	// Read files only if the listing is not as expected, if a file is archived, or if h.mustVerify
-	// is set.
+	// is set. "listed" is a summary of all files, and its field "sum" changes when any file does.
 	packs := repo.packs.Load()
 	listed := total(repo.tallies())
 	if listed.sum != repo.expected.Load() || listed.archived || h.mustVerify {
+		// Files from before h.since are known to be intact, unless they were found damaged.
 		mayBeDamaged := func(p pack) bool { return p.touched >= h.since || h.damaged[p.name] }
 		found, err := repo.verify(ctx, mayBeDamaged, h.doubtful, func(int64) {})
 		if err != nil {

@@ -179,6 +179,7 @@ func (x *index) save(ctx context.Context) (obsolete []file, err error) {
 	if len(small) <= maxSmallFiles {
 		small = nil
 	}
+	// "joined" has the names of the packs whose records were copied.
 	joined := map[string]bool{}
 	intact := true
 	for _, f := range small {
@@ -188,6 +189,7 @@ func (x *index) save(ctx context.Context) (obsolete []file, err error) {
 		for _, r := range records {
 			if err == nil && !joined[r.pack.name] {
 				joined[r.pack.name] = true
+				// x.write collects the record, and writes a file once it has indexFileBytes.
 				err = x.write(ctx, indexFileBytes, r)
 			}
 		}
@@ -201,6 +203,7 @@ func (x *index) save(ctx context.Context) (obsolete []file, err error) {
 	if err := x.write(ctx, anySize); err != nil {
 		return nil, err
 	}
+	// x.stale has further index files that could be removed only after these writes.
 	obsolete = slices.Concat(x.stale, small)
 	x.stale = nil
 	x.files = slices.DeleteFunc(x.files, func(f file) bool { return slices.Contains(obsolete, f) })

@@ -90,9 +90,11 @@ func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*E
 	markOne := func(i int, known string) error {
 		snap, err := r.Snapshot(ctx, names[i])
 		if err == nil {
+			// Set the flag if the store had lost contents when any of the snapshots was made.
 			set.lacking.CompareAndSwap(false, snap.Lost > 0)
 			err = r.markSnapshot(ctx, snap, known, set.live, see)
 		}
+		// Damage only makes the snapshot broken. Any other error ends the walk.
 		broken[i] = err != nil
 		return unlessDamage(err)
 	}

@@ -165,6 +165,7 @@ func (l *packList) ofSerial(ref Ref) []pack {
 	defer l.mu.Unlock()
 	// Clear the counter, to get the lowest blob number that has the serial of ref.
 	first := ref &^ countMask
+	// l.recent caches the results of this method.
 	packs, known := l.recent[first]
 	if known {
 		return packs
@@ -175,6 +176,8 @@ func (l *packList) ofSerial(ref Ref) []pack {
 	for b := range l.byFirst.Between(uint64(first), uint64(first|countMask)) {
 		packs = append(packs, decodePack(b))
 	}
+	// l.byPrefix indexes the packs that span several serials, by the upper bits that all their blob
+	// numbers share. A width is the number of the remaining bits, so try each width that occurs.
 	for _, width := range l.widths {
 		for b := range l.byPrefix.Between(prefixKey(ref, width), prefixKey(ref, width)) {
 			if p := decodePack(b); p.first < first && first <= p.last && p.first.kind() == ref.kind() {

@@ -320,6 +320,7 @@ func (r *Repository) measure(ctx context.Context, g *group, live *RefSet) error 
 			// Count a blob only once, even if several packs of the group have it.
 			if len(g.packs) == 1 || seen.addNew(s.ref) {
 				g.blobs++
+				// A blob of names is stored twice, so its size counts twice.
 				g.needed += int64(s.length) * int64(s.ref.kind().copies())
 			}
 		}
@@ -340,6 +341,8 @@ type rewritePlan struct {
 // add adds groups to the plan. They must come in the order of their blobs.
 func (p *rewritePlan) add(groups []*group) {
 	for _, g := range groups {
+		// A group is small if it has less than an eighth of a full pack, both in bytes and in
+		// blobs.
 		small := g.bytes < packBytes/8 && g.blobs < packBlobs/8
 		worthRewriting := g.wasteful() || small
 		// A group that stays as it is ends the current rewrite, because only neighbours are merged.
@@ -348,7 +351,9 @@ func (p *rewritePlan) add(groups []*group) {
 		case g.unreadable || !worthRewriting:
 			p.end()
 		case g.needed > 0:
-			// Limit a rewrite to the size of one pack, because it is held in memory.
+			// p.joined has the groups collected for the current rewrite, and the field "needed" is
+			// the size of the blobs that snapshots need. Limit a rewrite to the size of one pack,
+			// because it is held in memory.
 			if p.joined.needed+g.needed > packBytes || p.joined.blobs+g.blobs > packBlobs {
 				p.end()
 			}

@@ -153,6 +153,8 @@ func (r *reading) plan(ctx context.Context, choice int) (spans []*span, more boo
 
 		// Find the blob in the pack's table. Add it to the last span, or begin a new one.
 		slots, err := r.repo.table(ctx, p)
+		// Only a failure of the backend is an error. If the table is damaged or gone, the blob
+		// stays missing, so that the next pack is tried.
 		if err := r.note(err); err != nil {
 			return nil, false, err
 		}
@@ -160,6 +162,8 @@ func (r *reading) plan(ctx context.Context, choice int) (spans []*span, more boo
 		if !found {
 			continue
 		}
+		// A span is a range of one pack that is read at once. It takes a further blob only if that
+		// blob is close enough.
 		if len(spans) == 0 || !spans[len(spans)-1].takes(p, slots[at]) {
 			spans = append(spans, &span{pack: p})
 		}

@@ -119,6 +119,7 @@ func TestEachFileIsHealed(t *testing.T) {
 				must.Succeed(base, base.backup(keepAll))
 			}
 		}
+		// A quick run tries only one case in 11.
 		try := longtest.Sample(base, 11)
 		files, _ := base.below("")
 		for _, name := range files {
@@ -136,11 +137,13 @@ func TestEachFileIsHealed(t *testing.T) {
 				}
 				s := base.clone()
 				s.flip(name, at)
+				// The argument of verify is the share of the contents that it reads.
 				f := s.verify(1)
 				repo := s.open()
 				if !slices.Equal(f.Damaged, []string{name}) || f.Lost.Empty() != s.restores(repo, repo.Snapshots()) {
 					s.Fatalf("byte %d of %s: verify finds %q", at, name, f.Damaged)
 				}
+				// Leave the findings in the repository, where the next backup reads them.
 				must.Succeed(s, repo.Note(s.Context(), f))
 				s.wantHealed(name)
 			}
@@ -412,6 +415,8 @@ func TestMixedFiles(t *testing.T) {
 			repo, err := Open(ctx, s.backend, passphrases[0])
 			must.Succeed(t, err)
 			w, err := repo.NewWriter(ctx, l)
+			// With different passphrases, a new backup must be refused, and only the first snapshot
+			// can be read.
 			if name == "different" {
 				_, other := repo.Snapshot(ctx, repo.Snapshots()[1])
 				if fault.KindOf(err) != fault.Denied || other == nil || !s.restores(repo, repo.Snapshots()[:1]) {
@@ -422,6 +427,7 @@ func TestMixedFiles(t *testing.T) {
 			must.Succeed(t, err)
 			s.now["new"] = "content0"
 			must.Succeed(t, s.addSnapshot(w))
+			// The 1 makes Verify read the contents of all packs.
 			if f, err := repo.Verify(ctx, 1, func(int64) {}); err != nil || !f.Clean() || f.Snapshots != 3 ||
 				!s.restores(repo, repo.Snapshots()) {
 				t.Errorf("%v, %+v", err, f)

@@ -110,9 +110,10 @@ func (w *Writer) checkNextDirs(ctx context.Context) (same bool, _ error) {
 	expected := w.repo.tallies()
 	dirs := slices.Sorted(maps.Keys(expected))
 
-	// Add to the credit, which is how many files may be listed. A whole round of listings is spread
-	// over roundTime, so add the share for the time since the last call. Unused credit expires, but
-	// a debt stays.
+	// Add to the credit, which is how many files may be listed. "round" is the cost of listing
+	// everything, where each directory counts as dirFiles further files. A round is spread over
+	// roundTime, so add the share for the time since the last call. Unused credit expires, but a
+	// debt stays.
 	round := float64(total(expected).files + dirFiles*len(dirs))
 	// Ask the wall clock too, because the monotonic clock stops while a machine sleeps.
 	passed := max(time.Since(check.last), time.Since(check.last.Round(0)))
@@ -127,6 +128,7 @@ func (w *Writer) checkNextDirs(ctx context.Context) (same bool, _ error) {
 		if check.credit <= 0 {
 			break
 		}
+		// Compare a summary of the directory's files with the expected one.
 		found, err := w.repo.tallyOf(ctx, dir)
 		if err != nil || found.sum != expected[dir].sum || found.archived {
 			return false, err

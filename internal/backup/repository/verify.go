@@ -183,7 +183,9 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 		return err
 	}
 
-	// For a full check, read all blobs at once, and verify the labels.
+	// For a full check, read all blobs at once, and verify the labels, which have the source ids
+	// and hashes of the contents. Damage does not end the check: it is kept in the result "damage",
+	// so that the intact blobs are still recorded.
 	var data []byte
 	var read []Blob
 	if whole {
@@ -214,7 +216,8 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 				read = append(read, v.sums.sumOf(s.ref, blob))
 			}
 		}
-		// Record the intact copy. A blob of names that was seen before has a second one.
+		// Record the intact copy in intact[0]. A blob of names that was seen before has a second
+		// intact copy, which intact[1] records.
 		if s.ref.kind() == contents {
 			v.found.intact[0].add(s.ref)
 		} else if !v.found.intact[0].addNew(s.ref) {
@@ -251,6 +254,7 @@ func (v *verifier) checkSmallFiles(ctx context.Context, snapshots []SnapshotName
 // if a prune has removed snapshots meanwhile.
 func (v *verifier) checkSnapshots(ctx context.Context, snapshots []SnapshotName) error {
 	f := v.found
+	// Collect the live set of the snapshots, and check the checksums in their entries on the way.
 	set, err := v.repo.mark(ctx, snapshots, func(e *Entry) error { return v.sums.check(ctx, e) })
 	if err != nil {
 		return err
@@ -259,6 +263,7 @@ func (v *verifier) checkSnapshots(ctx context.Context, snapshots []SnapshotName)
 	f.Broken = set.broken
 	f.live = set
 	f.Lost = v.repo.newRefSet()
+	// f.Lacking says that a snapshot has entries whose contents the store had lost.
 	f.Lacking = set.lacking.Load()
 
 	// Find out whether a header, a snapshot or a blob of names has only one copy.
@@ -267,7 +272,8 @@ func (v *verifier) checkSnapshots(ctx context.Context, snapshots []SnapshotName)
 		slices.ContainsFunc(snapshots, func(name SnapshotName) bool { return len(name.files) < copies }) ||
 		!isEmpty(f.singleNames(0, lastRef))
 
-		// unseen has the needed blobs of which no intact copy was seen.
+		// "unseen" has the needed blobs of which no intact copy was seen: all of the live set,
+		// except those in f.intact[0].
 	unseen := set.live.between(0, lastRef, f.intact[0])
 	if isEmpty(unseen) && len(set.broken) == 0 {
 		return nil

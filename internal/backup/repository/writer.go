@@ -62,7 +62,8 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 		return nil, fault.Tag(err, ErrUnfitPassphrase)
 	}
 
-	// Several Writers under the same lock share what they know about failed snapshots.
+	// r.tenure is the state that lasts while one lock is held. Through it, all Writers under the
+	// same lock share what they know about failed snapshots.
 	if r.tenure.lock != l {
 		r.tenure = tenure{lock: l, began: r.nextSerial()}
 	}
@@ -81,6 +82,8 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 		r.Close()
 		r.index = &index{repo: r, name: l.id, pending: map[indexKey]Ref{}}
 	}
+	// The new Writer has taken over the state of the rolling check. r.rolling stays nil until this
+	// backup has finished too.
 	r.rolling = nil
 	w.loadIndex = sync.OnceValue(func() error { return r.index.load(ctx) })
 
@@ -107,6 +110,7 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The checksum over the next listing of all files must match that of the inventory.
 	r.expected.Store(w.health.sum)
 	return w, nil
 }

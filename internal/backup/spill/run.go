@@ -58,7 +58,8 @@ func (r *run) fill(sources []*cursor) {
 			sources = slices.Delete(sources, least, least+1)
 		}
 
-		// Append the pair, and record its key if a sample is due.
+		// Append the pair, and record its key if a sample is due. The samples are the run's sparse
+		// index.
 		last = p.Key
 		if n == nextSample {
 			r.samples = append(r.samples, p.Key)
@@ -76,6 +77,7 @@ func (r *run) fill(sources []*cursor) {
 	r.unwritten, _ = binary.Append(r.unwritten, le, r.samples) // cannot fail for a []uint64
 	r.unwritten = append(r.unwritten, make([]byte, blockBytes-len(r.unwritten)%blockBytes)...)
 	r.flush()
+	// The run never changes again, so free its buffer if all bytes were written.
 	if len(r.unwritten) == 0 {
 		r.unwritten = nil
 	}

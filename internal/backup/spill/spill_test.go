@@ -152,16 +152,19 @@ func TestFilesAreSecretAndChecked(t *testing.T) {
 	t.Parallel()
 	const key = 0x1122334455667788
 	path := t.TempDir()
+	// "s" is the secret that encrypts the table.
 	fill(open(path, "s"), key, key+1000).Save([]byte("a note"))
 	for _, name := range files(path, "*.run") {
 		b, err := os.ReadFile(name)
 		if err != nil || bytes.Contains(b, binary.LittleEndian.AppendUint64(nil, key)) {
 			t.Errorf("%s shows a key; %v", name, err)
 		}
+		// Flip a bit in an arbitrary byte of the file.
 		b[5] ^= 1
 		must.Succeed(t, os.WriteFile(name, b, 0o600))
 	}
 	table := open(path, "s")
+	// Counting reads the whole table, and so finds the damage.
 	count(table)
 	if !errors.Is(table.dir.Err(), ErrDamaged) || fault.KindOf(table.dir.Err()) != fault.Unavailable {
 		t.Errorf("a flipped bit gives %v", table.dir.Err())

@@ -187,8 +187,8 @@ type Permit struct {
 func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	q.mu.Lock()
 
-	// For a request that is set aside, only move its counts to the new sender. It does not wait for
-	// a turn.
+	// p.part is the share in which the sender's requests are counted. For a request that is set
+	// aside, only move its counts to the new sender. It does not wait for a turn.
 	if p.aside != nil {
 		p.part.permits--
 		p.part = q.find(&s)
@@ -203,6 +203,7 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	if p.part != nil {
 		q.forget(p)
 	}
+	// q.find counts one more permit in the sender's share, so a refusal must take that back.
 	part := q.find(&s)
 	if !q.reserve(part, requestBytes) {
 		part.permits--
@@ -215,6 +216,7 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	p.bytes = requestBytes
 
 	// Start at once if there is room, and every waiting tenant runs more requests than this one.
+	// q.all.line[0] is the waiting tenant that runs the fewest.
 	tenant := part.parent
 	isNext := q.all.waiting == 0 || tenant.running < q.all.line[0].running
 	if isNext && q.mayRun(tenant, k) {
@@ -237,6 +239,7 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if itsTurn {
+		// The queue has already counted the request as running. Mark the permit accordingly.
 		q.take(p)
 		return nil
 	}
@@ -518,6 +521,7 @@ func (q *Queue) join(part *share, k Kind) *waiter {
 	// busy function, needs none.
 	if q.all.waiting > 0 && !q.ticking && q.busy != nil {
 		q.ticking = true
+		// q.awake is when the process last ran while requests waited.
 		q.awake = w.since
 		if q.timer == nil {
 			q.timer = time.AfterFunc(tickEvery, q.tick)

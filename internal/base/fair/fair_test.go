@@ -387,6 +387,7 @@ func TestYield(t *testing.T) {
 func TestMemory(t *testing.T) {
 	t.Parallel()
 	const request = requestBytes
+	// The queue can run 1000 requests, but has memory for only 100.
 	q := New(1000, 100*request)
 	var permits []*Permit
 	for user, want := range []int{50, 25, 12, 6, 3, 2, 1} { // each user gets half of what is left

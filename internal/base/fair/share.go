@@ -64,6 +64,7 @@ func (s *share) remove(w *waiter) {
 // sort updates the parent's heap of waiting shares after the counts of s have changed. It adds s to
 // the heap, removes it, or moves it.
 func (s *share) sort() {
+	// s.index is the position of s in the heap, or -1 if s is not in it.
 	switch {
 	case s.parent == nil: // the root is in no heap
 	case s.waiting == 0 && s.index >= 0:

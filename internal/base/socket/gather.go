@@ -29,6 +29,8 @@ func (s *Conn) gatherLocked(p []byte) (int, error) {
 		n := min(len(rest), gatherBytes-len(s.gathered))
 		s.gathered = append(s.gathered, rest[:n]...)
 		rest = rest[n:]
+		// If bytes are left over, the buffer is full. s.expected counts the promised bytes that
+		// have not arrived yet.
 		if len(rest) > 0 || s.expected <= 0 {
 			const more = false // the kernel must not hold these bytes back
 			_, err = s.writeLocked(s.gathered, more)

@@ -69,6 +69,7 @@ func TestPatchGivesOnlyWhatWasPut(t *testing.T) {
 				}
 			}
 		}
+		// Padded returns all bytes with zeros in the gaps, and the checksums of their chunks.
 		if got, sums := p.Padded(); !bytes.Equal(got, want) || !bytes.Equal(sums, checksum.AppendChunks(nil, want)) {
 			t.Fatalf("%v is padded to %v", want, got)
 		}

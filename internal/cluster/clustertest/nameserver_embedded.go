@@ -14,6 +14,8 @@ func testEmbedded(s *suite) {
 	// create writes an embedded object with the bytes data.
 	create := func(key string, v cluster.Versioning, data []byte) cluster.Entry {
 		s.Helper()
+		// s.entry makes an entry with a guarded link. An embedded object needs neither guard nor
+		// link.
 		e := s.entry(key)
 		s.no(s.ns.DropGuard(s.ctx, []cluster.Link{e.Content}))
 		e.Content = cluster.Link{}
@@ -46,6 +48,7 @@ func testEmbedded(s *suite) {
 	// 1. Versions keep their own bytes, even when their attributes change or other versions are
 	//    removed.
 	var all []cluster.Entry
+	// data returns the bytes of version i. Each version has another content and size.
 	data := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, 1+i*cluster.MaxEmbeddedBytes/4) }
 	for i := range 4 {
 		all = append(all, create("k", cluster.VersioningEnabled, data(i)))

@@ -95,6 +95,7 @@ func testList(s *suite) {
 			got = append(got, e.Key)
 			full, err := s.lookup(e.Key)
 			s.no(err)
+			// Compare only the fields that a listing must have.
 			equal(s, listed(e), listed(full))
 		}
 		for _, cp := range p.Prefixes {

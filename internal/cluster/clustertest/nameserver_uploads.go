@@ -249,6 +249,7 @@ func testManyParts(s *suite) {
 	r := cluster.CompleteUploadRequest{Bucket: s.bucket, Key: "k", ID: id, Modified: day}
 	var want []cluster.Part
 	for i := range n {
+		// The parts have gaps between their numbers, and each has another size.
 		p := cluster.Part{
 			Number:   int32(7*i + 1),
 			Size:     int64(cluster.MinPartBytes + i),
@@ -273,7 +274,7 @@ func testManyParts(s *suite) {
 	got, err := s.ns.Parts(s.ctx, s.bucket, "k", e.Table, 0 /* offset */, n+1)
 	s.no(err)
 	equal(s, got, want)
-	// The first and the last byte of a part must both lead to that part.
+	// The first and the last byte of a part must both lead to that part. Try every 13th part.
 	for i := 0; i < n-1; i += 13 {
 		for _, offset := range []int64{want[i].Offset, want[i].Offset + want[i].Size - 1} {
 			got, err := s.ns.Parts(s.ctx, s.bucket, "k", e.Table, offset, 3 /* limit */)

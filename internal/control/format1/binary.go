@@ -48,6 +48,8 @@ func readVolume(b []byte) (any, error) {
 
 	// Read the header.
 	r.bytes(8) // magic
+	// A fence has a version of its own. For any other file, r.version records an error unless the
+	// version is 1.
 	if version := r.uint32(); version != fenceVersion {
 		r.version(uint64(version))
 	}

@@ -47,6 +47,7 @@ func earlierProcesses(reply live.Host, described map[cluster.ServiceID]bool) (al
 	for _, j := range jobs.Of(reply) {
 		if j.State == worker.StateFailing {
 			p := processOf(j.Service)
+			// These releases report no cause, so derive it from the job's name and error.
 			j.Cause = earlierCause(&j.Status)
 			p.FailingJobs = append(p.FailingJobs, j.Status)
 		}
@@ -80,7 +81,8 @@ func addSeries(p *health.Process, name string, series *dto.Metric) {
 		}
 	}
 
-	// The other metrics show a problem if their value is not 0.
+	// The other metrics show a problem if their value is not 0. They apply to the gateway or the
+	// server that one of the metrics above has shown.
 	switch {
 	case value == 0:
 	case p.Gateway != nil:

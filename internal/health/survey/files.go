@@ -99,6 +99,7 @@ func (s *survey) isGone(h *Host, all []*Host) bool {
 		return false
 	}
 	// When Kubernetes replaces a pod, the replacement is a new host with the same name.
+	// h.successorLeft says that such a host has existed, and has ended cleanly.
 	isSuccessor := func(other *Host) bool { return other.Hostname == h.Hostname && !other.Silent }
 	return h.successorLeft || slices.ContainsFunc(all, isSuccessor)
 }

@@ -125,8 +125,8 @@ func ConfirmSilence(ctx context.Context, fsys fsbackend.FS, hosts []*Host, now t
 			if err != nil {
 				return err
 			}
-			// A heartbeat is new only if its number is higher than that of the newest file that the
-			// survey has seen.
+			// A heartbeat is new only if its number is higher than h.begun, the number of the
+			// newest heartbeat file that the survey has seen.
 			if last <= h.begun {
 				continue
 			}

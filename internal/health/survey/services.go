@@ -38,6 +38,7 @@ func (s *survey) listed() map[cluster.ServiceID]*health.Service {
 				service = &health.Service{ID: r.Service, Condition: health.Absent, Host: h.Host}
 				all[r.Service] = service
 			}
+			// Once a host has shown the service as serving, no other host changes the result.
 			switch {
 			case service.Condition == health.Serving:
 			case !h.works():
