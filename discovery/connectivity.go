@@ -466,6 +466,7 @@ func (m *connectivityMonitor) ping(ctx context.Context, o Owner, askMount bool) 
 	}
 	// The peer has run its probe, and answers that its mount fails or is slow.
 	probeFailed := fault.KindOf(err) == fault.Unavailable && !NotExecuted(err)
+	// A peer that does not answer in time counts as stalled too.
 	if probeFailed || asking.Err() != nil {
 		return mountStalls
 	}

@@ -29,6 +29,7 @@ func TestAddServices(t *testing.T) {
 	if err != nil || !slices.Equal(added, want) || len(v.Names) != 3 || len(v.Class(0)) != 3 {
 		t.Fatalf("added %v to %s, %v; want %v", added, v.ID, err, want)
 	}
+	// The descriptor must have the format version 3, so that older programs refuse the volume.
 	if !slices.Equal(v.Slots, before.Slots) || !slices.Equal(v.KeySlots, before.KeySlots) || v.version() != 3 {
 		t.Error("slots have moved, or older programs would use the volume")
 	}
@@ -55,6 +56,7 @@ func TestAddServices(t *testing.T) {
 		want error
 	}{
 		{Growth{}, fault.Invalid}, {Growth{Objects: 1, Class: 1}, fault.NotFound},
+		// With the three name servers that exist, 1022 more are one more than MaxServers.
 		{Growth{Names: 1022}, fault.TooLarge},
 		{Growth{Names: 1, Allow: func(*Volume) error { return refused }}, refused},
 	} {

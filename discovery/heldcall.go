@@ -66,13 +66,16 @@ func (h *heldCall) repeat(try func() (again bool)) error {
 // not wait any longer.
 func (h *heldCall) await() error {
 	g := h.gate
-	// The first try waits only if the gate is shut. With triesFirst it never waits.
+	// Until a try has failed, the call waits only if the gate is shut. With triesFirst, the first
+	// try never waits.
 	if !h.failed && (h.triesFirst || !g.isShut.Load()) {
 		return nil
 	}
 	if _, err := h.timeLeft(); err != nil {
 		return err
 	}
+	// Register the call at the gate. The channel "opened" wakes it when the gate opens, and the
+	// channel "trial" when it may test whether the service answers again.
 	opened, trial, ok := g.beginSleep(h.index)
 	if !ok {
 		return h.refusal("too many requests wait")
@@ -99,6 +102,7 @@ func (h *heldCall) await() error {
 // sleep waits until one of the channels is ready. Any of them may be nil. If the call must stop
 // waiting, sleep returns the reason, even if a channel has woken it.
 func (h *heldCall) sleep(timer <-chan time.Time, opened, trial <-chan struct{}) error {
+	// After a channel has woken the call, the loop runs once more, only to check the time limit.
 	for woken := false; ; {
 		left, err := h.timeLeft()
 		if err != nil || woken {

@@ -240,6 +240,7 @@ func (c primaryCaller) askInTurn(ctx context.Context, op uint16, request []byte)
 // askBoth keeps asking the other one, which will soon become the primary.
 func (c primaryCaller) askBoth(ctx context.Context, op uint16, request []byte) answer {
 	const idempotent = true
+	// Begin with the server that has given the last answer: the partner, or the assigned server.
 	partnerFirst := c.primary.isPartner.Load()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -262,6 +263,7 @@ func (c primaryCaller) askBoth(ctx context.Context, op uint16, request []byte) a
 		case a := <-answers:
 			running--
 			bothFailed := askedBoth && running == 0
+			// An answer is final unless the other server may be the primary, and should be asked.
 			if a.final(idempotent) || bothFailed {
 				return a
 			}

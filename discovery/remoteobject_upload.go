@@ -105,6 +105,8 @@ func (w *uploadWatch) check() {
 		return
 	}
 	r := w.server
+	// Read the values that change while the server answers or takes bytes. w.silence counts the
+	// checks in a row that have found the same values.
 	now := signsOfLife{r.answered.Load(), r.replies.Load(), w.body.reads.Load()}
 	if now != w.last {
 		w.last = now
@@ -112,6 +114,7 @@ func (w *uploadWatch) check() {
 	}
 	w.silence++
 	if w.serverIsSilentLocked() && w.body.canResend.Load() && r.t.hasAlternative(r.id) {
+		// w.leave cancels the upload.
 		w.leave(errUploadLeft)
 		return
 	}

@@ -151,6 +151,7 @@ func silentServer(t *testing.T, write bool) {
 		// For the next 60 s, only one trial at a time reaches the server. All other calls fail
 		// quickly.
 		before := server.calls.Load()
+		// server.most is the largest number of calls that were in the server at the same time.
 		server.most.Store(0)
 		var quick atomic.Int64
 		for range 50 {

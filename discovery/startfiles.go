@@ -183,6 +183,7 @@ func isServiceRemoved(fsys fsbackend.FS, groups []string) (bool, error) {
 		}
 		// The volume was removed. Find out whether the service was one of its servers.
 		v, err := LastDescriptor(fsys, volume)
+		// Ignore a descriptor that is missing or cannot be decoded.
 		if unlessLost(err) != nil {
 			return false, err
 		}

@@ -342,6 +342,7 @@ func (s *session) join(q *request) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Pass the saved password on to the new replica. It is "" if a person has chosen the password.
 	password, err := SavedPassword(r.opts.Dir)
 	return &answer{State: state.Public(), Certificate: cert, Password: password}, err
 }

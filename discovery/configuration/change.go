@@ -229,6 +229,7 @@ func (s *State) addVolume(v Volume) error {
 		}
 	}
 	s.Volumes = put(s.Volumes, v, func(v Volume) cluster.ServiceID { return v.ID })
+	// Remove the bindings of services that no volume has any more.
 	s.dropBindings()
 	return nil
 }

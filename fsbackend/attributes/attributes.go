@@ -76,7 +76,9 @@ func Parse(text string) (a Attributes, err error) {
 	return a, nil
 }
 
-// set parses one attribute and stores it in a. It returns false if the attribute is invalid.
+// set parses one attribute and stores it in a. It returns false if the attribute is invalid. It
+// relies on the function "number", which returns -1 for a text that is no number in the given
+// range.
 func (a *Attributes) set(key, value string) bool {
 	switch key {
 	case "replicas": // N or N:MIN

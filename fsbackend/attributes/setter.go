@@ -247,7 +247,9 @@ func (s *Setter) moosefs(ctx context.Context, root string) error {
 	switch {
 	case a.Policy != "":
 		classes = []string{a.Policy}
-	// The built-in classes offer only a plain number of copies, on different hosts of tier 0.
+	// The built-in classes offer only a plain number of copies, on different hosts of tier 0. So
+	// refuse an erasure code (a.Data), a minimum of copies, another tier, a missing number of
+	// copies, and a failure domain that is larger than a host.
 	case a.Data > 0, a.MinReplicas > 0, a.Tier != "" && a.Tier != "0", a.Replicas == 0,
 		slices.Index(domains, a.FailureDomain) > slices.Index(domains, "host"):
 		return fault.New(fault.NotSupported,

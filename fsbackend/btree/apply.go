@@ -170,7 +170,7 @@ func (a *applier) run(old Root, changes iter.Seq[Change]) (Root, error) {
 	return root, nil
 }
 
-// advance moves to the next change and validates it.
+// advance moves a.cur to the next change and validates it. a.more says whether there is one.
 func (a *applier) advance() error {
 	previous := a.cur.Key
 	hasPrevious := a.more

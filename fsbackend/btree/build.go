@@ -143,6 +143,7 @@ func (b *builder) fill() int {
 // at least two items.
 func (b *builder) halve() int {
 	n := len(b.items)
+	// "skip" is 1 for a branch, which does not store the key of its first item, and 0 for a leaf.
 	skip := b.skip()
 
 	// Compute the size of the right page for each split: right[i] is for the items [i, n).
@@ -154,8 +155,8 @@ func (b *builder) halve() int {
 	raw := 0
 	for i := n - 1; i > 0; i-- {
 		it := &b.items[i]
-		// A branch page does not store the key of its first item. So the size of [i, n) includes
-		// the key of item i in leaves only.
+		// Add the bytes of item i without its key. The method widen adds the key. A branch does not
+		// store the key of its first item, so its size is taken before the key is added.
 		raw += b.cost(it)
 		if skip == 0 {
 			lcp, keys, raw = b.widen(i, n, lcp, keys, raw)
@@ -171,6 +172,7 @@ func (b *builder) halve() int {
 	bestMax := 0
 	left := builder{level: b.level, items: b.items}
 	for i := 1; i < n; i++ {
+		// Add one more item to the size of the left page, which then has the items [0, i).
 		left.account(i - 1)
 		if left.size() > pageFull {
 			break
@@ -183,7 +185,7 @@ func (b *builder) halve() int {
 		}
 	}
 	if best == 0 {
-		// No split lets both pages fit.
+		// No split lets both pages fit, so fill the first page, and leave at least one item.
 		return min(b.fill(), n-1)
 	}
 	return best
@@ -243,12 +245,16 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 		}
 		le.PutUint16(buf[at:], uint16(len(suffix)))
 		switch {
-		case b.level > 0: // a child of a branch
+		// The cell of a branch's child has the length (2 bytes), the child's address (8) and
+		// checksum (4), and then the suffix.
+		case b.level > 0:
 			le.PutUint64(buf[at+2:], uint64(it.child.id))
 			le.PutUint32(buf[at+10:], it.child.crc)
 			at += branchCellBytes
 			at += copy(buf[at:], suffix)
-		case it.big.size > 0: // a value in overflow pages
+		// The value is in overflow pages. The cell has a marker in place of the value's length,
+		// then the suffix, and then the value's address (8 bytes), size (4) and checksum (4).
+		case it.big.size > 0:
 			le.PutUint16(buf[at+2:], overflowSentinel)
 			at += leafCellBytes
 			at += copy(buf[at:], suffix)
@@ -256,7 +262,9 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 			le.PutUint32(buf[at+8:], uint32(it.big.size))
 			le.PutUint32(buf[at+12:], it.big.ref.crc)
 			at += overflowRefBytes
-		default: // a value in the leaf
+		// The value is in the leaf. The cell has the value's length (2 bytes), the suffix and the
+		// value.
+		default:
 			le.PutUint16(buf[at+2:], uint16(len(it.val)))
 			at += leafCellBytes
 			at += copy(buf[at:], suffix)

@@ -43,12 +43,14 @@ func (c *Cursor) First() bool { return c.Seek(nil) }
 // is none, and after an error. When key is near the current entry, the search starts there and not
 // at the root.
 func (c *Cursor) Seek(key []byte) bool {
+	// A root without a page is that of an empty tree.
 	if c.err != nil || c.s.root.Page == 0 {
 		return false
 	}
 
-	// Descend to the leaf, from the root or from the lowest page of the current path that covers
-	// key.
+	// Descend to the leaf. The first seek begins at the root, and later ones at the lowest page of
+	// the current path that covers key. For each level, c.path has a page p and an index i in that
+	// page.
 	level := c.s.root.Height - 1
 	if c.begun {
 		level = c.levelCovering(key)
@@ -75,6 +77,7 @@ func (c *Cursor) Seek(key []byte) bool {
 // levelCovering returns the lowest level at which the cursor's current page is certain to cover
 // key. If there is none, it returns the root's level.
 func (c *Cursor) levelCovering(key []byte) int {
+	// The current leaf covers key if it has the key, or has entries on both sides of it.
 	if p := c.path[0].p; p != nil {
 		i, found := p.seek(key)
 		isBetweenEntries := i > 0 && i < p.n

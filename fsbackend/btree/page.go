@@ -271,6 +271,8 @@ func (p *page) items(dst []item, low []byte) []item {
 	if p.prefixLen > 0 {
 		total := 0
 		for i := range p.n {
+			// p.cell(i) is the offset of entry i, which begins with the length of the rest of its
+			// key.
 			total += p.prefixLen + int(binary.LittleEndian.Uint16(p.buf[p.cell(i):]))
 		}
 		arena = make([]byte, 0, total)
@@ -278,6 +280,7 @@ func (p *page) items(dst []item, low []byte) []item {
 	for i := range p.n {
 		var it item
 		if leaf {
+			// The value is either in the page (val), or in overflow pages (big).
 			it.key = p.leafSuffix(i)
 			it.val, it.big = p.value(i)
 		} else {

@@ -71,6 +71,7 @@ func (t *Tree) shrinkFile(ctx context.Context, f *fileSpace, keep *int) error {
 	}
 	pages := int(min((size+PageBytes-1)/PageBytes, maxFilePages))
 	for i := 0; i < pages; i++ {
+		// Skip a page that is in use, or that has been punched already.
 		if !f.wastes(i) {
 			continue
 		}

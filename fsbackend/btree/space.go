@@ -171,7 +171,9 @@ func (s *space) take(n int) (id PageID, ok bool) {
 			if n == 1 {
 				s.pos = i + 1
 			}
-			// Mark the pages as allocated. They are about to be written, so they stop being holes.
+			// Mark the pages as busy (not to be allocated again), live (reached by the root) and
+			// fresh (allocated by the running transaction). They are about to be written, so they
+			// stop being holes.
 			for j := i; j < i+n; j++ {
 				f.busy.set(j)
 				f.live.set(j)

@@ -9,6 +9,7 @@ import (
 // can read them at the same time. A nil hi is no limit. The keys are in order, and there are at
 // most n-1 of them. Split reads only branches, and no more levels than it needs.
 func (s *Snapshot) Split(lo, hi []byte, n int) (keys [][]byte, err error) {
+	// A root without a page is that of an empty tree.
 	if s.root.Page == 0 {
 		return nil, nil
 	}

@@ -293,10 +293,13 @@ func (r *Rule) apply(of *file, verb, name string, land func() error) error {
 		time.Sleep(r.Delay)
 	}
 	switch {
+	// The rule only delays the operation, or flips bits.
 	case r.passes():
 		return land()
+	// Report success without doing anything.
 	case r.Lie:
 		return nil
+	// Postpone the operation until Stuck.Release.
 	case r.Stuck != nil:
 		return r.Stuck.delay(of, r.failure(verb, name), land)
 	case r.Land == Whole:

@@ -192,6 +192,7 @@ func (f *file) read(p []byte, off int64, readAt func(p []byte, off int64) (int, 
 		time.Sleep(r.Delay)
 	}
 	switch {
+	// Postpone the read until Stuck.Release.
 	case r.Stuck != nil:
 		var n int
 		err := r.Stuck.delay(f, r.failure("read", f.Name()), func() (err error) {
@@ -202,6 +203,7 @@ func (f *file) read(p []byte, off int64, readAt func(p []byte, off int64) (int, 
 			return err
 		})
 		return n, err
+	// The read succeeds, with r.Flip bits flipped.
 	case r.passes() || r.Lie:
 		n, err := readAt(p, off)
 		f.fs.flip(p[:n], r.Flip)
@@ -268,10 +270,14 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	}
 	failure := r.failure("write", f.Name())
 	switch {
+	// The rule only delays the write, or flips bits.
 	case r.passes():
 		return f.write(p, off)
+	// Report success without writing.
 	case r.Lie:
 		return len(p), nil
+	// Postpone the write until Stuck.Release. With Hang the caller waits, and otherwise it gets the
+	// error at once.
 	case r.Stuck != nil:
 		kept := append([]byte(nil), p...) // the caller may reuse its buffer before the write is done
 		n := 0
@@ -298,6 +304,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	case Torn:
 		// Write each sector with a probability of one half.
 		for i := 0; i < len(p); {
+			// Find the end of the file's sector in which byte i of p lands.
 			to := min(len(p), i+sector-int((off+int64(i))%sector))
 			if f.fs.intn(2) == 0 {
 				_, _ = f.under.WriteAt(p[i:to], off+int64(i))

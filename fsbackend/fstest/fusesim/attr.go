@@ -38,8 +38,9 @@ var oneCopy = redundancy{1, 1}
 
 const maxReplicas = 15
 
-// parseRedundancy parses a value of the attribute replicas, which has the form norm[:min]. The
-// default of min is 1. It reports whether the value is valid.
+// parseRedundancy parses a value of the attribute replicas, which has the form norm[:min]. A new
+// file gets "norm" copies, and a write needs "min" of them, by default 1. parseRedundancy reports
+// whether the value is valid.
 func parseRedundancy(s string) (redundancy, bool) {
 	norm, least, hasLeast := strings.Cut(s, ":")
 	var r redundancy
@@ -76,7 +77,7 @@ func (s *sim) checkAttr(name, value string) syscall.Errno {
 	case "replicas":
 		var r redundancy
 		r, ok = parseRedundancy(value)
-		// Each copy needs a directory of Options.Stores to itself.
+		// r.norm is the number of copies. Each copy needs a directory of Options.Stores to itself.
 		if ok && r.norm > len(s.opts.Stores) {
 			return syscall.ENOSPC
 		}
