@@ -68,6 +68,7 @@ func (r *online) checkNamed(ctx context.Context, t *taskSlice, objects []cluster
 	if err != nil {
 		return err
 	}
+	// An object needs a name if it is older than OrphanAge, and not in the trash.
 	var unlisted, shared []cluster.ObjectID
 	for _, o := range objects {
 		if listed[o.ID] > 1 {

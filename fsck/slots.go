@@ -91,11 +91,16 @@ func (r *run) compareSlots(ctx context.Context, owners *discovery.SlotOwners,
 	v := &r.o.Volume
 	var wrong []Problem
 	for _, id := range v.Names {
+		// "own" is what the name server reports about its slots. "owned" has the slots that it
+		// owns, as concluded from all reports.
 		own := reports[id]
 		owned := owners.SlotsOf(id)
 		if own == nil { // the name server could not be opened
 			continue
 		}
+		// Find three faults: owned slots that the table gives to other servers, names in slots that
+		// another server owns, and owned slots that this server refuses to serve or has only in
+		// part.
 		wrong = append(wrong, misplaced(v, id, &owned, reports)...)
 		r.checkUnreached(id, own, &owned)
 		if err := r.checkLacking(ctx, id, own, owned); err != nil {

@@ -189,7 +189,8 @@ func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, hosted string)
 // answer sets up the call for a request, and runs serve with it. It always gives the request an id,
 // counts it and logs it. It cuts the connection when the reply cannot be completed.
 func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, serve handler) {
-	// Give the request its id, its trace and its call.
+	// Give the request its id, its trace and its call. Admit returns the context with which the
+	// request can be held while a service moves.
 	start := time.Now()
 	number, id := g.ids.next()
 	ctx, span := g.recorder.tracer.Request(logkey.WithRequestID(r.Context(), number), r.Header)
@@ -201,6 +202,7 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	c.w = &response{ResponseWriter: w, now: time.Now, permit: &c.admission.permit, held: &c.admission.held}
 	c.body.Body = conn.NewBody(r, &c.admission.permit, &c.admission.held)
 	c.req.Body = &c.body.Body
+	// "hosted" is the bucket in the Host header, or "" for a request in path style.
 	c.hosted = hosted
 
 	// Prepare the connection and the headers that every reply has.

@@ -71,6 +71,8 @@ func (c *customerPolicies) keep(t customerText, parsed *policy.Policy, now time.
 	switch known := c.m[t].policy; {
 	case known != nil:
 		parsed = known
+	// c.spent is the memory that the cached policies of each account use. An account above its
+	// budget gets no new ones.
 	case c.spent[t.account] > policyBudget:
 		return nil, fault.New(fault.Busy, "account: account %s uses too many long policies", t.account)
 	case parsed == nil: // the caller only looks the text up

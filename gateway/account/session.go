@@ -349,9 +349,12 @@ func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credenti
 		if err != nil {
 			return c, err
 		}
+		// The parent must be the very key that asked for the session, and not a later one with the
+		// same name.
 		if !s.wasMadeBy(&c) {
 			return c, s3.ErrInvalidAccessKeyID
 		}
+		// If the session's user owns the parent, there is no second credential.
 		if err := visit(&c); err != nil || s.User == senderOf(&c) {
 			return c, err
 		}

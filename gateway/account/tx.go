@@ -165,6 +165,7 @@ func (t *Tx) ByName(ctx context.Context, k entity.Kind, name string) (*entity.En
 	if e != nil || err != nil || k != entity.User {
 		return e, err
 	}
+	// Try the name as an address. Only a user whom the operator has made (Provided) counts.
 	e, err = t.byIndex(ctx, mailName(name))
 	if e == nil || !e.Provided || e.IsRoot() {
 		return nil, err

@@ -192,7 +192,9 @@ func (t *Tx) records(all []*staged, effects []cluster.RecordChange) []cluster.Re
 
 	// Every commit in the account rewrites this record, so of two concurrent commits one fails.
 	set(iamName(t.root.e.ID), []byte{1}, t.epoch)
-	// All removals come first, because a name or key may pass from one entity to another.
+	// s.indexes has the names of an entity's stored index records, and s.indexNames returns those
+	// that it needs after the commit. All removals come first, because a name or key may pass from
+	// one entity to another.
 	for _, s := range all {
 		for _, name := range without(s.indexes, s.indexNames()) {
 			set(name, nil, cluster.AnyEpoch)

@@ -91,11 +91,14 @@ func (t *Tx) AddKey(ctx context.Context, user *entity.Entity, k entity.Key) (ent
 		return k, fault.New(fault.TooLarge, "a user can have %d application keys: delete one first", maxKeySets)
 	case k.Application:
 		set := keySetRecord{Name: k.Label}
+		// Take random names until one is free and valid. "at" is the position of the new set in
+		// u.KeySets.
 		at, taken := u.keySet(set.Name)
 		for taken || checkName(set.Name) != nil {
 			set.Name = "key-" + randomText(suffixBytes, suffixAlphabet)
 			at, taken = u.keySet(set.Name)
 		}
+		// Copy the key's policy, label and other settings into the set.
 		if err := set.describe(&k); err != nil {
 			return k, err
 		}

@@ -534,6 +534,7 @@ func (q *Legacy) putLimits(ctx context.Context, _ *bufio.Writer) error {
 	if err != nil {
 		return err
 	}
+	// "single" is true for the second form. The kind is "ops" or "bandwidth" in both forms.
 	kind, single := q.Lookup("limit-type")
 	switch ops, bandwidth := q.has("ops"), q.has("bandwidth"); {
 	case ops && bandwidth:
@@ -551,7 +552,8 @@ func (q *Legacy) putLimits(ctx context.Context, _ *bufio.Writer) error {
 		return q.manager.changeLimits(ctx, of, c)
 	}
 
-	// The request sets several limits. Each is a parameter of its own.
+	// The request sets several limits. Each is a parameter of its own. The map "names" leads from
+	// the names of the parameters to the fields of limits.Change.
 	names := limits.Names[kind]
 	if names == nil {
 		return fault.New(fault.Invalid, "say what to limit: ops or bandwidth")

@@ -41,6 +41,8 @@ func (p *answerLimiter) acquire(ctx context.Context, s requests.Scope) (release 
 func (p *answerLimiter) try(owner requests.ID) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// Each account may have one large answer at a time, and so may all operators together. All
+	// customers together may have largeAnswers of them.
 	isCustomer := owner != 0
 	isFull := isCustomer && p.customers == largeAnswers
 	if p.taken[owner] || isFull {

@@ -153,7 +153,7 @@ func (q *Query) matches(e *Entry, line []byte) bool {
 	}
 
 	// Do not search the hash of the previous line or the digests of the effects, which could match
-	// the text by chance.
+	// the text by chance. They are the last two fields of the line, so cut them off.
 	if at := bytes.LastIndex(line, []byte(`,"previous":`)); at > 0 {
 		line = line[:at]
 	}

@@ -267,7 +267,8 @@ func (l *Log) deliver(all bool) error {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// Warn only of batches that fail for the first time.
+	// Warn only of batches that fail for the first time: "count" is their number, "first" is the
+	// first of them, and "why" is its error. "failed" is the last error of any batch.
 	var first *batch
 	var why, failed error
 	count := 0

@@ -164,7 +164,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 // next consumes one piece of input: parameters, padding, or the header of a record. It leaves the
 // bytes of a body to Read.
 func (c *Conn) next() error {
-	// Collect what has arrived of a record with parameters.
+	// Collect what has arrived of a record with parameters. c.content is the number of its unread
+	// bytes.
 	if c.content > 0 {
 		if len(c.params)+c.content > maxParams {
 			return errMalformed
@@ -212,10 +213,12 @@ func (c *Conn) next() error {
 		c.padding = padding
 		return err
 	case id != c.current() || !isKnownKind:
-		// Skip the record. It is of an unknown kind, or its request was refused or has ended.
+		// Skip the record, by counting its content as padding. It is of an unknown kind, or its
+		// request was refused or has ended.
 		c.padding = size + padding
 	case kind == abortRequest:
 		return io.EOF
+	// c.ready is set once all parameters have arrived.
 	case kind == params && !c.ready:
 		if size == 0 { // an empty record ends the parameters
 			if err := c.endParams(); err != nil {
