@@ -219,7 +219,8 @@ func (n *nameCheck) examineSome(ctx context.Context, limit int) (more bool, err 
 }
 
 // examine reports a name whose object is shared, missing, unreadable or of the wrong size. The
-// running pass covers only the cells in n.cells, so examine skips names that hash to other cells.
+// links are divided into groups (cells) by their hash, and the running pass covers only the cells
+// in n.cells. So examine skips the names whose links hash to other cells.
 func (n *nameCheck) examine(ctx context.Context, name nameOf) error {
 	const notRepaired = false
 	l := name.link

@@ -37,6 +37,7 @@ func (a *Accounts) Search(ctx context.Context, s Search) (page []User, next stri
 	s.Find = folded(s.Find)
 	after := s.After
 	for searched := 0; searched < maxSearched; {
+		// The limit 0 asks for a page of the default size.
 		index, more, err := a.list(ctx, mailPrefix, mailPrefix+after, 0)
 		if err != nil {
 			return nil, "", fmt.Errorf("account: list accounts: %w", err)

@@ -295,7 +295,8 @@ func (t *Tx) Names(ctx context.Context, k entity.Kind) (map[string]entity.ID, er
 		return ids, nil
 	}
 
-	// Add the users whom the operator has made, who are not in the index of names.
+	// Add the users whom the operator has made (Provided), who are not in the index of names. If
+	// the scan fails, its error is returned at the end.
 	principals, err := t.scan(ctx, inAccount(t.root.e.ID))
 	for _, id := range principals {
 		if known[id] {

@@ -167,6 +167,7 @@ func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part st
 		page.Buckets = append(page.Buckets, out)
 		ids = append(ids, b.ID)
 	}
+	// Add the usage of the buckets on the page.
 	used, err := m.readUsage(ctx, ids)
 	for i := range used {
 		page.Buckets[i].Usage = usageOf(&used[i])

@@ -64,6 +64,7 @@ func (m *Manager) change(ctx context.Context, action, subject string, readState 
 	if m.Audit == nil {
 		return do()
 	}
+	// The context has an entry that says who the caller is.
 	e, _ := ctx.Value(callerKey{}).(audit.Entry)
 	e.Action = action
 	e.Subject = subject
@@ -92,6 +93,7 @@ func (m *Manager) change(ctx context.Context, action, subject string, readState 
 	if readErr != nil {
 		after = nil
 	}
+	// The effects are the parts whose digests differ between the two states.
 	change.Effects = footprint.Effects(printOf(before), printOf(after))
 	// If the new state cannot be read, record that the effects of the change are unknown.
 	if readErr != nil && !isMissing(readErr) {

@@ -56,6 +56,7 @@ func Read(fsys fsbackend.FS, fn func(host string, e *Entry) error) (chains []*Ch
 		advance[i] = func() error {
 			for {
 				e, err, ok := more()
+				// At the end of the log, e is nil.
 				if !ok || err == nil {
 					next[i] = e
 					return nil

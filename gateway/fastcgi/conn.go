@@ -251,6 +251,7 @@ func (c *Conn) current() uint16 {
 func (c *Conn) control(kind byte, id uint16, content []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// Only maxControls such records may come between two requests.
 	c.controls++
 	if c.controls > maxControls {
 		return errMalformed

@@ -236,11 +236,15 @@ func (r *Recorder) Record(ctx context.Context) error {
 // pass records the hours after s.Counted, up to s.Hour. A full pass reads all buckets, and any
 // other pass only those with traffic.
 func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
+	// r.sum collects the totals of this pass, for each user and for the volume. s.Counted is the
+	// last hour that is recorded already.
 	r.sum = &sums{first: min(s.Counted+1, s.Hour), last: s.Hour, full: full, users: map[cluster.UserID]*userSum{},
 		total: newUserSum()}
 	if s.Counted == 0 { // this is the first pass of the volume
 		r.sum.first = s.Hour - firstHours
 	}
+	// The map "used" has the traffic of each bucket. r.buckets removes from it the buckets that it
+	// has recorded.
 	used, err := r.readTraffic(max(s.Counted+1, r.sum.first), s.Hour)
 	if err != nil {
 		return err
@@ -277,7 +281,8 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 	}
 
 	// Record the buckets that remain in the map "used". After a full pass, these are mostly deleted
-	// buckets.
+	// buckets. Then record the totals of the users and the volume (r.users), and the space of the
+	// storage (r.totals).
 	err = r.buckets(ctx, s, r.usedBuckets(used), used)
 	if err == nil {
 		err = r.users(ctx, s)
