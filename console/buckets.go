@@ -75,6 +75,7 @@ func (req *request) readBuckets(p *bucketsPage, token, last string) (err error) 
 			return err
 		}
 		// The total covers only the buckets in the reply, so show the quota only if these are all.
+		// p.Part is the percentage of the quota that is used.
 		showsAll := token == "" && own.Next == "" && p.Find == ""
 		if showsAll && own.Quota > 0 {
 			p.Quota = own.Quota
@@ -89,11 +90,13 @@ func (req *request) readBuckets(p *bucketsPage, token, last string) (err error) 
 		}
 	}
 
+	// Add the folders in which the user may work, also in buckets that S3 does not list for them.
 	isLastPage := token == ""
 	p.Buckets, err = req.addFolders(p.Buckets, p.Find, last, isLastPage)
 	if err != nil {
 		return err
 	}
+	// Label the first buckets as public or private.
 	req.labelBuckets(p.Buckets)
 	if n := len(p.Buckets); n > 0 {
 		last = p.Buckets[n-1].Name

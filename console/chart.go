@@ -55,7 +55,8 @@ func newChart(title string, h *admin.UsageHistory, write func(int64) string, cur
 		c.When = "in the hour from " + c.End + " UTC"
 	}
 
-	// Draw the curves. The area follows the first curve, and returns along the bottom edge.
+	// Draw the curves, as SVG paths in a box of 1000 by 100. The area follows the first curve, and
+	// returns along the bottom edge.
 	c.Line = pathOfCurve(h, curves[0].value, top)
 	c.Area = c.Line + "L1000 100L0 100Z"
 	c.Now = write(curves[0].value(last))

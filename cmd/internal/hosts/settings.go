@@ -158,10 +158,13 @@ func (s *Setup) chooseListen() (err error) {
 	// The flag wins. Otherwise keep the address that S3 has had on this host, if there is one.
 	switch known := s.gateways(); {
 	case wish != "":
+	// The cluster's configuration has a gateway for this host.
 	case len(known) > 0:
 		wish = known[0].Address
 	case len(c.Gateways) > 0:
 		wish = c.Gateways[0]
+	// An earlier run of ostor cluster has chosen an address for S3, on the IP address that the host
+	// has as a member.
 	case s.old.Listen != "" && hostOf(s.old.Listen) == hostOf(s.member.Address):
 		// Keep only the port, because the host may have a new address.
 		wish = portOf(s.old.Listen)

@@ -25,8 +25,9 @@ func (s *Setup) checkAgentSettings() error {
 // start, it is restarted again and again. So startAgent returns at the first failed start, with its
 // message.
 func (s *Setup) startAgent(ctx context.Context) error {
-	// If the agent is just starting, stop it. That start may use former settings, and systemctl
-	// would report its result instead of the result of the new start.
+	// Unless the agent is active, stop it, because it may be just starting. That start may use
+	// former settings, and systemctl would report its result instead of the result of the new
+	// start.
 	if agentUnit.property(ctx, "ActiveState") != "active" {
 		if err := agentUnit.stop(ctx); err != nil {
 			return err

@@ -111,7 +111,8 @@ func (in *inspector) wrongOwners(f *file, sys pools.System, name string, groups 
 		return err
 	}
 
-	// Compare the header of each of these blocks with its owner.
+	// Compare the header of each of these blocks with its owner. A block that is not "written" may
+	// still have its payload in the log, so its header does not count.
 	blocks := f.svc.blocks[sys.File]
 	const verifyPayloads = false
 	_, err = pools.Inspect(in.ctx, f.fs, name, verifyPayloads, func(x pools.Inspected) error {

@@ -99,6 +99,7 @@ func (in *inspector) load(s *service) *store.Inspected {
 	s.blocks = make(map[pools.FileID]*fileBlocks)
 	s.regions = make(map[pools.RegionID]pools.RegionRecord)
 	s.moving = make(map[cluster.ObjectID]bool)
+	// The function "damage" reports an error, and marks the service as damaged.
 	damage := func(err error) {
 		s.damaged = true
 		in.failed(filepath.Dir(s.abs), s.abs, "service", err)
@@ -131,7 +132,9 @@ func (in *inspector) load(s *service) *store.Inspected {
 		return &s.found
 	}
 
-	// Check the entries, and record which pages and blocks are in use.
+	// Check that each generation with an owner file has a manifest. Find the objects whose payloads
+	// are not in their blocks yet. Then check the entries, and record which pages and blocks are in
+	// use.
 	in.owners(s)
 	if s.id.Type() == cluster.TypeObject {
 		in.payloads(s, damage)

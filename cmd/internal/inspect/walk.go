@@ -147,6 +147,7 @@ func (in *inspector) file(p string) error {
 	if in.opts.Began != nil {
 		in.opts.Began(p)
 	}
+	// The limit of printed lines applies to each file anew.
 	in.lines = 0
 	f := &file{abs: p, name: filepath.Base(p)}
 	parent := filepath.Dir(p)

@@ -50,6 +50,8 @@ func allowForHolding(text string, holdFor time.Duration) (_ string, warnings []s
 		return text, nil
 	}
 	enough := timeoutFor(holdFor)
+	// Visit each timeout line of each server block. The module is proxy or fastcgi, and the
+	// direction is read or send.
 	return serverBlock.ReplaceAllStringFunc(text, func(server string) string {
 		return timeoutLine.ReplaceAllStringFunc(server, func(line string) string {
 			m := timeoutLine.FindStringSubmatch(line)
@@ -61,7 +63,8 @@ func allowForHolding(text string, holdFor time.Duration) (_ string, warnings []s
 			case !ok || d >= longestSilence(holdFor):
 				// The timeout is long enough, or has a form that parseTime does not know.
 			case d%timeoutStep == 0:
-				// This package has written the timeout, so raise it.
+				// This package writes only multiples of timeoutStep, so the timeout is its own.
+				// Raise it.
 				line = strings.Replace(line, value, enough, 1)
 			default:
 				warnings = append(warnings, fmt.Sprintf("%s_%s_timeout %s can cut requests that gateways hold "+

@@ -111,6 +111,8 @@ func (t *table) addBucketAccess(b *admin.Bucket, a *admin.BucketAccess) {
 	} else {
 		t.add("access", "private (the ACLs of single objects are not checked)")
 	}
+	// The functions "when" and "labelled" give an empty text for a false condition or an empty
+	// value. The function "notes" joins the texts that are not empty.
 	blocks := strings.Join(a.BlockPublicAccess, ", ")
 	t.add("block public access", cmp.Or(when(a.BlockedByCluster, "all, by a setting of the cluster"), blocks, "off"))
 	t.add("ownership", notes(a.Ownership, when(a.Ownership == "BucketOwnerEnforced", "so ACLs do not count")))

@@ -49,6 +49,7 @@ next.`,
 				return err
 			}
 		}
+		// People get sizes with units, and scripts get plain numbers.
 		report.units = s.forPeople()
 		return report.show(ctx, c, *bucket, id)
 	})

@@ -85,6 +85,7 @@ directory, because an endpoint never sends them.`,
 	key := s.Flags().StringP("key", "k", "", "only the account or user that has this access `KEY`")
 	s.MarkFlagsMutuallyExclusive("group", "owner", "key")
 	s.MarkFlagsMutuallyExclusive("xml", "json")
+	// A long list takes time, so the usual timeout does not apply.
 	s.slow = true
 	return s.run(func(ctx context.Context, c *client) error {
 		filter := url.Values{}

@@ -143,6 +143,8 @@ func (o *migrateOptions) openDrive(dir string) (*migrate.Store, error) {
 func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, err error) {
 	access := parse.Line(os.Getenv("SOURCE_ACCESS_KEY_ID"))
 	secret := parse.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY"))
+	// The run previews an import if it is a dry run of a MinIO drive, without a target or keys for
+	// the source.
 	isImport := o.dryRun && o.to+o.profile+access+secret == "" && daemon.IsDrive(dir)
 
 	// Find the keys with the same code as a server uses when it starts. Begin with MinIO's

@@ -50,6 +50,7 @@ seems to be the mount point of a file system that is not mounted, unless you giv
 		if err != nil {
 			return err
 		}
+		// Add advice to an error about the permissions of files.
 		defer func() { err = daemon.ExplainOwner(err, c, args[0]) }()
 		if err := daemon.CheckMount(c, args[0]); err != nil {
 			return err

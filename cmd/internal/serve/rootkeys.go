@@ -22,6 +22,7 @@ import (
 // configDir is the value of --config-dir.
 func (s *start) chooseKeys(isNew bool, configDir string) error {
 	c := &s.config
+	// Accept MinIO's older variables MINIO_ACCESS_KEY and MINIO_SECRET_KEY.
 	s.minio.TakeOlderKeys(c)
 	// Files with the names of MinIO's secrets may belong to an application. So they only count for
 	// a new store, and for a store that began with them.
@@ -38,6 +39,8 @@ func (s *start) chooseKeys(isNew bool, configDir string) error {
 	if !inImage() || !isNew || hasKeys || s.minio.MayChooseKeys() {
 		return nil
 	}
+	// Take the keys from an old MinIO's config.json if there is one, and otherwise MinIO's default
+	// keys.
 	files := inHomes("config.json")
 	if configDir != "" {
 		files = []string{filepath.Join(configDir, "config.json")}
@@ -83,6 +86,7 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 	// A configuration that cannot be read stops an import only if the root keys would have to come
 	// from it, or if the error is not about the file's content.
 	switch {
+	// The configuration was read, or this is no import and can do without it.
 	case err == nil, !isImport:
 	case s.defaultKeys, o.AccessKey == "" && d.Format == miniodrive.FS:
 		return fmt.Errorf("without MINIO_ROOT_USER, look for the root keys in %w", err)
@@ -96,6 +100,9 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 		access = driveimport.DefaultKey
 		secret = driveimport.DefaultKey
 	}
+	// The keys from the drive replace those that chooseKeys has taken for lack of any others
+	// (s.defaultKeys). If there are no keys at all, the keys from the drive count unless they are
+	// MinIO's default keys.
 	isDefault := access == driveimport.DefaultKey && secret == driveimport.DefaultKey
 	replacesKeys := s.defaultKeys || (o.AccessKey == "" && !isDefault)
 	if isImport && access != "" && replacesKeys {

@@ -152,6 +152,7 @@ func (s *server) do(ctx context.Context, q s3client.Request) (*http.Response, er
 			lastDown = time.Now()
 		case !s3client.HasStatus(err, http.StatusServiceUnavailable):
 			return nil, err
+		// The server has answered 503. Say so once, and retry.
 		default:
 			if !hasLogged {
 				fmt.Fprintln(os.Stderr, "mc: waiting:", err)

@@ -188,6 +188,8 @@ func (u *upload) file(ctx context.Context, name, key string) error {
 			}
 		}
 	}
+	// Upload the file. Computing the MD5 has read f to its end, but send reads the body from offset
+	// 0.
 	q.Method = http.MethodPut
 	q.Body = f
 	q.Size = size

@@ -77,6 +77,7 @@ func (v *view) run(ctx context.Context, out io.Writer, poll Sampler, keys <-chan
 		select {
 		case <-ctx.Done():
 			return nil
+		// The method "press" returns false for a key that quits.
 		case key, ok := <-keys:
 			if !ok || !v.press(key) {
 				return nil

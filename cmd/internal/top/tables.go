@@ -104,6 +104,9 @@ func tableLines(title string, rows []Load, by string, forScripts bool) []string 
 	onlyTraffic := title != "services" && title != "hosts" // Such a table lacks latency, errors and CPU.
 	heads := map[string]string{"services": "SERVICE", "hosts": "HOST", "buckets": "BUCKET", "accounts": "ACCOUNT",
 		"users": "SENT BY"}
+	// Decide how rows are named, and how wide a name may be. For scripts, the table of accounts
+	// begins with the id, which is in the field Name, and has the account's address in a last
+	// column.
 	nameOf := titleOf
 	widest := 40
 	byID := forScripts && title == "accounts"

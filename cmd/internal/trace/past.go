@@ -40,6 +40,7 @@ func (t *tracer) lookBack(ctx context.Context) error {
 	for i := range found {
 		t.shown[found[i].ID] = true
 	}
+	// s.Silent has the gateways that have not answered.
 	t.warn(s.Silent)
 	if s.HasLogs() {
 		t.explainLogs(s, len(found), omitted)

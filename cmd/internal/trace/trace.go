@@ -39,6 +39,8 @@ func Run(ctx context.Context, o Options) error {
 	if looksBack && !o.Follow {
 		return t.lookBack(ctx)
 	}
+	// o.Unknown is the error for a name in the filter that no user or key has. Such a name can have
+	// only past requests.
 	if o.Unknown != nil && !looksBack {
 		return o.Unknown
 	}

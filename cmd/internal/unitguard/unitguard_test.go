@@ -11,6 +11,7 @@ import (
 // that systemd would have passed on from it.
 func TestGuard(t *testing.T) {
 	const ignores, changes = "systemd ignores the passphrase", "or changes the passphrase"
+	// In each case, "text" is the file, and "arrived" is the passphrase that systemd has passed on.
 	for name, tc := range map[string]struct{ text, arrived, warning string }{
 		"no file":         {},
 		"other variables": {text: "# the passphrase\nBACKUP_EVERY=1m\n"},
