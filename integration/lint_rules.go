@@ -58,12 +58,16 @@ func decisionByWording(m dsl.Matcher) {
 func stepInCondition(m dsl.Matcher) {
 	const advice = `this step hides in a condition: give it a line of its own`
 
+	// The first rule matches an assignment or a send whose parent node is an if or a switch. In
+	// these patterns, $_ stands for any one node, $*_ for any number of nodes, and $$ for the whole
+	// match.
 	m.Match(`$*_ = $*_`, `$_++`, `$_--`, `$_ <- $_`,
 		`$_ += $_`, `$_ -= $_`, `$_ *= $_`, `$_ /= $_`, `$_ %= $_`,
 		`$_ |= $_`, `$_ &= $_`, `$_ ^= $_`, `$_ &^= $_`, `$_ <<= $_`, `$_ >>= $_`).
 		Where(m["$$"].Node.Parent().Is("IfStmt") || m["$$"].Node.Parent().Is("SwitchStmt") ||
 			m["$$"].Node.Parent().Is("TypeSwitchStmt")).
 		Report(advice)
+	// The second rule matches a bare call before the condition.
 	m.Match(`if $_($*_); $_ { $*_ }`, `if $_($*_); $_ { $*_ } else { $*_ }`,
 		`if $_($*_); $_ { $*_ } else if $*_ { $*_ }`,
 		`switch $_($*_); { $*_ }`, `switch $_($*_); $_ { $*_ }`).

@@ -50,6 +50,7 @@ func TestPrescribedModules(t *testing.T) {
 		if len(files) == 0 {
 			t.Errorf("neither the program nor the simulator uses %s", module)
 		}
+		// The pattern excludes a line that ends with "// indirect".
 		if !regexp.MustCompile(`(?m)^\t` + regexp.QuoteMeta(module) + ` v\S+$`).MatchString(goMod) {
 			t.Errorf("go.mod does not require %s directly", module)
 		}

@@ -252,6 +252,7 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 			problem("%q occurs %d times, want %d", c.what, n, c.n)
 		}
 	}
+	// The texts in s.ordered must appear in that order.
 	rest := got.body
 	for _, what := range s.ordered {
 		_, behind, ok := strings.Cut(rest, expand(what))
@@ -261,6 +262,8 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 		}
 		rest = behind
 	}
+	// Each expected header is "Name: value". An empty value demands that the header is absent, and
+	// "*" accepts any value.
 	for _, h := range s.replies {
 		name, want, _ := strings.Cut(expand(h), ":")
 		want = strings.TrimSpace(want)
@@ -289,7 +292,8 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 		}
 	}
 
-	// Save the values that later steps need.
+	// Save the values that later steps need. "name=@Header" saves a header, and "name=Element" the
+	// content of an XML element.
 	for _, v := range s.saved {
 		name, from, _ := strings.Cut(v, "=")
 		if h, ok := strings.CutPrefix(from, "@"); ok {

@@ -63,6 +63,7 @@ func (s *Site) runWire(t *testing.T) {
 		{"path to a parent", "GET /{b}/../../etc/passwd HTTP/1.1\r\nHost: h\r\n\r\n", 404, "NoSuchKey"},
 	}
 	for _, c := range cases {
+		// Skip a case whose reply the proxy in front of the gateway is known to change.
 		if s.Proxy.changesWire(c.name) {
 			continue
 		}

@@ -86,9 +86,12 @@ func failNth(t *testing.T, seed uint64, ops faultfs.Op) {
 	for range runtime.GOMAXPROCS(0) {
 		checkers.Go(func() {
 			for n := range next {
+				// After a failure, only empty the channel, so that the sender does not block.
 				if t.Failed() {
 					continue
 				}
+				// "failed" counts the requests that have failed, and "hit" says whether the run has
+				// reached operation n.
 				failed, hit, err := failOne(ctx, t, seed, ops, n)
 				if hit {
 					fired.Add(1)

@@ -352,7 +352,7 @@ func TestMinIODriveKilled(t *testing.T) {
 				&awss3.ListMultipartUploadsInput{Bucket: aws.String("many")})
 			must.Succeed(t, err)
 			// With OSTOR_IMPORT_MOVE, the import removes the files of the objects that it has
-			// copied.
+			// copied. Without that setting, several thousand files remain.
 			filesLeft := strings.Count(w.filesOfMinIO(), "/data/many/") > 1000
 			t.Logf("%d kills", kills)
 			if kills == 0 {

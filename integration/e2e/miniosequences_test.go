@@ -101,6 +101,8 @@ func TestMinIOSequences(t *testing.T) {
 	opened := 0
 	for _, name := range slices.Sorted(maps.Keys(keys[old])) {
 		for _, sequence := range minioSequences {
+			// A sequence has three requests: the user's attempt, the anonymous request, and the
+			// root user's request that undoes the attempt.
 			attempt := sequence[0]
 			anonymous := sequence[1]
 			undo := sequence[2]
@@ -243,6 +245,7 @@ func TestMinIOBucketPolicies(t *testing.T) {
 	// In MinIO, create each bucket with versioning, give it its policy for everybody, and upload an
 	// object. The reply to the upload comes last, and has the object's version id.
 	for name, b := range buckets {
+		// Add the principal "*" to each statement, and replace B by the name of the bucket.
 		doc := strings.NewReplacer(`{"Effect"`, `{"Principal":{"AWS":["*"]},"Effect"`, ":::B", ":::"+name).
 			Replace(string(policyOf(b[1:]...)))
 		// The three requests create the bucket, set its policy and upload the object. Object lock

@@ -67,8 +67,9 @@ func (w *worker) step(ctx context.Context, c *awss3.Client) error {
 		w.state[key] = v
 	}
 
-	// Choose a PUT, a DELETE, a multipart upload, a copy or a read. next is the content that the
-	// key will have, and stays nil for a DELETE.
+	// Of 13 operations, 6 are PUTs, 2 DELETEs, 1 a multipart upload, 3 copies and 1 a read. "next"
+	// is the content that the key will have, and stays nil for a DELETE. v.pending points to that
+	// content until the reply has come.
 	var next []byte
 	var err error
 	switch op := w.rng.IntN(13); {

@@ -75,6 +75,7 @@ func (p *Process) confirmClaim(then func()) {
 	rules := &p.w.rules
 	var found *Claim
 	p.ioByName(func(bool) { found = p.service.claims[p.generation] }, func() {
+		// Each rule below is on, except in the mutant that leaves out its step.
 		switch {
 		case found == nil:
 			p.exit("claim is gone")

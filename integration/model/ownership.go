@@ -108,6 +108,7 @@ func (p *Process) proofOfDeath() string {
 	s := p.service
 
 	// A proof is needed for each generation back to the one that has written the newest manifest.
+	// One mutant asks only for the proof of the last generation.
 	oldest := p.generation - 1
 	if p.w.rules.proofOfAll {
 		oldest = 1
@@ -118,6 +119,8 @@ func (p *Process) proofOfDeath() string {
 	weakest := ""
 	for g := p.generation - 1; g >= oldest; g-- {
 		var proof string
+		// A release or a recorded exit counts only if it belongs to the claim that the generation
+		// has on the mount. Otherwise a reboot of the owner's host can be the proof.
 		switch c := s.claims[g]; {
 		case c != nil && s.releases[g] == c:
 			proof = "release"
@@ -146,9 +149,13 @@ func (p *Process) renew(then func()) {
 	}
 	p.renewing = true
 	begin := p.host.clock()
+	// A renewal comes after a pause if the lease has lapsed, or if the host has slept. One mutant
+	// does not notice a sleep that leaves the lease valid.
 	hasSlept := p.slept && p.w.rules.noticeShortSleeps
 	afterPause := p.lapsed() || hasSlept
 	p.slept = false
+	// The first renewal needs no check of the claim. Neither does release 0.3.0, whose owners exit
+	// at the deadline of their lease.
 	if then == nil && afterPause && !p.host.endsAtDeadline {
 		// The directory may have been replaced during the pause, so check the claim before the
 		// listing.

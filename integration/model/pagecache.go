@@ -134,6 +134,7 @@ func (h *Host) backup() {
 	w := h.w
 	for _, s := range w.services {
 		for _, f := range s.files {
+			// Skip deleted files, and a random fifth of the others.
 			if f.unlinked || w.chance(0.2) {
 				continue
 			}

@@ -36,12 +36,15 @@ func (p *Process) seal() {
 		if readable {
 			const noLimit = 0
 			first = p.read(base, noLimit)
+			// This call only updates statistics.
 			p.countMissing(base, first)
 		}
 	}, func() {
 		switch {
 		case !readable:
 			p.refuse("manifest of an owner is unreadable")
+		// The log ends before the LSN that its owner has announced as durable, so read it again
+		// after a pause.
 		case first.short:
 			p.readLater()
 		case base == nil || !p.w.rules.syncBeforeSeal || first.damage != "":
@@ -162,7 +165,8 @@ func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 		}
 	}
 
-	// Read the old owner's log, without the records that the root includes.
+	// Read the old owner's log. r.sealed has the parts of older logs that must still be replayed.
+	// If there are none, skip the records that the root includes.
 	if r.root != nil && r.sealed == nil {
 		from = max(from, r.root.lsn+1)
 	}
@@ -173,6 +177,7 @@ func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 	m.tree.touched[p.host.id] = p.w.now
 	r.sealed = append(r.sealed, tail)
 	r.last = tail.to
+	// The log is short if it ends before the LSN that its owner has announced as durable.
 	r.short = p.w.rules.highWater && r.last < m.log.highWater
 	return r
 }
@@ -290,9 +295,12 @@ func (p *Process) load(base *Manifest, r recovered) {
 // correct rules, it does so only after a clean stop on the same host.
 func (p *Process) inherits(base *Manifest) bool {
 	rules := &p.w.rules
+	// One mutant has no files of its own, and always inherits.
 	if !rules.ownFiles {
 		return true
 	}
+	// p.proof says how the process knows that the last owner has ended. The rules below are on only
+	// in mutants.
 	switch p.proof {
 	case "release":
 		return rules.inheritOthers || base.host == p.host
@@ -405,6 +413,7 @@ func (p *Process) prepare(r recovered) {
 			p.freeBlocks = append(p.freeBlocks, a)
 		}
 	}
+	// The first rootSlots cells of the tree file hold the roots, and the pages follow.
 	for i := rootSlots; i < rootSlots+treePages; i++ {
 		if a := (Address{p.manifest.tree.id, i}); !used[a] {
 			p.freePages = append(p.freePages, a)

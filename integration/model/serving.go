@@ -282,7 +282,8 @@ func (p *Process) commit() {
 		p.io(func(bool) { log.sync(p, issued) }, func() {
 			p.committing = false
 			p.durableLSN = last
-			// After the directory was replaced, the sync has not reached the log on the mount.
+			// The process is detached if its directory was replaced. Its sync has then not reached
+			// the log on the mount.
 			if !p.detached {
 				log.synced = last
 			}
@@ -295,6 +296,7 @@ func (p *Process) commit() {
 // has replaced. It then commits the next batch.
 func (p *Process) finish(batch []request) {
 	var unused []Address
+	// apply returns the block that a record has replaced, or the address "nowhere".
 	for _, r := range batch {
 		if a := p.apply(r.record); a != nowhere {
 			unused = append(unused, a)
@@ -306,6 +308,7 @@ func (p *Process) finish(batch []request) {
 		unused = nil
 	}
 	for _, r := range batch {
+		// The process may have exited during the reply to an earlier request.
 		if !p.alive {
 			return
 		}

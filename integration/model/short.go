@@ -34,6 +34,8 @@ func (p *Process) waitTime() int64 {
 	s := p.service
 	unit := p.host.unit()
 	oldest := int64(1)
+	// The unit of a lease is N, or less for a short lease. Only a host with a short lease needs to
+	// look at the older claims. One mutant never does.
 	if unit < N && p.w.rules.waitForLongest {
 		if m, _ := s.base(p.generation, p.host); m != nil {
 			oldest = m.generation

@@ -64,6 +64,8 @@ func run(seed int64, rules Rules, faults int, tracing bool) *World {
 		w.hosts[i] = newHost(w, i)
 		w.hosts[i].scheduleFaults()
 	}
+	// Schedule the faults that hit all hosts: power cuts of the storage, and stalls of the mount.
+	// The second argument is the mean time between two of them.
 	w.every(faultPower, 40*N, w.powerCut)
 	w.every(faultPause, 200*N, w.stall)
 

@@ -247,6 +247,8 @@ func (h *hunter) choose(id int) [][]*test {
 		if left < 0 && i > 0 {
 			break
 		}
+		// Add the test to the shared group of its package, if there is one. Otherwise it begins a
+		// new group, which is a shared one from the fifth test on.
 		if n, ok := shared[t.binary]; ok {
 			groups[n] = append(groups[n], t)
 			continue

@@ -154,6 +154,7 @@ func (r *rewriter) visitExpression(n ast.Expr, stack []ast.Node) bool {
 	if r.info.Types[n].IsType() {
 		return false
 	}
+	// An expression whose value is known at compile time is a constant.
 	if r.info.Types[n].Value != nil {
 		r.changeConstant(n, parent)
 		return false
@@ -213,6 +214,7 @@ func (r *rewriter) changeConstant(n ast.Expr, parent ast.Node) {
 	if value < 16 && !hasName(n) {
 		return
 	}
+	// r.names["time"] is the name under which the file imports the package time.
 	name := r.names["time"] + ".Duration"
 	if isNumber {
 		name = basic.Name()

@@ -220,6 +220,7 @@ func unsignedHeaders() []attack {
 func TestAttacks(t *testing.T) {
 	t.Parallel()
 	attacks := slices.Concat(signatureAttacks, unsignedHeaders())
+	// Each of the "ways" is one kind of signature.
 	for i, w := range ways {
 		t.Run(w.name, func(t *testing.T) {
 			t.Parallel()
@@ -263,6 +264,8 @@ func TestAttacks(t *testing.T) {
 			for i := range samples {
 				sm := &samples[i]
 				var got answer
+				// A sample that cannot use this kind of signature is sent with the default
+				// signature.
 				needsHeaderSignature := sm.noURL && w.presigned
 				if !sm.canBeSignedWith(w) || needsHeaderSignature {
 					got = s.do(sm.ask)

@@ -108,6 +108,7 @@ func TestFormAttacks(t *testing.T) {
 		}},
 	}
 
+	// Record the contents of the store. The returned function checks that they have not changed.
 	checkUnchanged := s.contents()
 	tried := 0
 	try := func(name, version string, a ask, codes string) {

@@ -79,6 +79,8 @@ func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 	fmt.Fprintf(&b, "rule_files: [%q, %q]\ntests:\n  - interval: 1m\n    input_series:\n",
 		rules+"/ostor.rules.yml", dir+"/chosen.yml")
 	for series, value := range present {
+		// Leave out the series that no rule can need. "excuses" adds the metrics about planned
+		// work, which the alerts use only through a recording rule.
 		if !mayUse(chosen+excuses, series) {
 			continue
 		}
