@@ -165,6 +165,8 @@ func (req *request) changeIdentity(l entityLink) error {
 	case "delete":
 		return req.deleteEntity(l)
 	case "disable", "enable":
+		// On the operator's pages, disabling a user or role sets a lock that the account cannot
+		// lift.
 		if l.Locks() {
 			return req.setLocked(l, do)
 		}

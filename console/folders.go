@@ -98,6 +98,7 @@ func (req *request) addFolders(rows []ownBucket, find, after string, final bool)
 			}
 			rows = slices.Insert(rows, i, ownBucket{Name: f.Bucket})
 		}
+		// An empty prefix stands for the whole bucket, which is no folder to list.
 		if f.Prefix != "" {
 			rows[i].Folders = append(rows[i].Folders, f)
 		}

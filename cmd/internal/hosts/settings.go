@@ -197,6 +197,8 @@ func (s *Setup) chooseListen() (err error) {
 
 // chooseConsole sets s.Console. By default, the console gets the port after S3's port.
 func (s *Setup) chooseConsole() (err error) {
+	// The variable "configured" is the value of the setting console, and "old" is the value that
+	// ostor cluster has chosen earlier. isOperators is true if the operator has made the setting.
 	configured := s.Settings.Console
 	old := s.old.Console
 	isOperators := s.overrides["console"] != ""

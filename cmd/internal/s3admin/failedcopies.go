@@ -101,6 +101,7 @@ not touch these versions until retry-failed-copies has copied them.`,
 			})
 			return errors.Join(err, w.Flush())
 		}
+		// Print the headings before the first line.
 		if err := each(func(f *admin.FailedCopy) error { return writeFailedCopy(w, f, found == 0) }); err != nil {
 			return err
 		}

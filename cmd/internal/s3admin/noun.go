@@ -126,7 +126,8 @@ func withUserNames(ctx context.Context, c *client, err error) error {
 // takeNames stores the arguments that name what the verb works on in v.names. They come last. It
 // returns the optional argument DIR before them.
 func (v *verb) takeNames(args []string) (dir []string, err error) {
-	// first is the index of the first name: 1 if DIR is given, and otherwise 0.
+	// The variable "first" is the index of the first name: 1 if DIR is given, and otherwise 0.
+	// v.wanted has a placeholder, such as BUCKET, for each name that the verb takes.
 	first := len(args) - len(v.wanted)
 	if isDefault, _ := v.Flags().GetBool("default"); isDefault {
 		// --default takes the place of the name, so an argument can only be DIR.

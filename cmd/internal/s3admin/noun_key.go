@@ -50,7 +50,8 @@ type ownedKey struct {
 // the names of u. Unless secrets is true, it leaves the secret keys out.
 func keysOf(w admin.Who, u *admin.User, secrets bool) []ownedKey {
 	all := []ownedKey{}
-	// Treat the user's own keys as a key set without a name.
+	// Treat the user's own keys as a key set without a name. The management API calls a key set an
+	// Account.
 	for _, set := range slices.Concat([]admin.Account{{Keys: u.Keys}}, u.Accounts) {
 		for _, k := range set.Keys {
 			owned := ownedKey{Key: k, Account: w.Account, User: w.User, KeySet: set.Name, State: "active", set: set}
@@ -59,6 +60,8 @@ func keysOf(w admin.Who, u *admin.User, secrets bool) []ownedKey {
 			switch {
 			case k.Expires != nil && !k.Expires.After(time.Now()):
 				owned.State = "expired"
+			// Inactive is set if the customer or the operator has switched the key off. Disabled is
+			// set only for the operator, whose decision the customer cannot undo.
 			case k.Inactive && !k.Disabled:
 				owned.State = "inactive"
 			case k.Disabled || set.Disabled || u.Disabled:

@@ -154,6 +154,8 @@ func (s *start) run(cmd *cobra.Command) error {
 	// Begin the import of a MinIO drive, if one is due. Warn of MinIO's variables even if that
 	// fails.
 	drive, err := s.beginImport()
+	// Only an import copies MinIO's expiry of uploads into the store. Without one, warn if MinIO's
+	// variable for it is ignored.
 	if drive == nil && err == nil {
 		s.checkUploadExpiry()
 	}
@@ -170,6 +172,7 @@ func (s *start) run(cmd *cobra.Command) error {
 	if drive != nil {
 		o.Fill = drive.Fill
 	} else {
+		// Warn if MinIO has written to the drive after its import.
 		driveimport.WarnOfWrites(s.dir, warnings)
 	}
 	s3, err := ostor.Start(cmd.Context(), o)

@@ -149,6 +149,7 @@ func (s *server) do(ctx context.Context, q s3client.Request) (*http.Response, er
 		case s3client.HasCode(err, "NoSuchBucket") && time.Since(lastDown) < bucketTime:
 			// Retry, because the server may be about to turn a new directory into this bucket.
 		case errors.Is(err, syscall.ECONNREFUSED) && time.Since(start) < startTime:
+			// Nothing listens yet. Retry, because the server may still be starting.
 			lastDown = time.Now()
 		case !s3client.HasStatus(err, http.StatusServiceUnavailable):
 			return nil, err
