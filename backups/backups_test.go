@@ -278,7 +278,7 @@ func TestOldBackups(t *testing.T) {
 	one := v.desc.Names[0]
 	other := v.desc.Names[1]
 	var points []Point
-	has := map[int]string{} // the state of the first name server at each point
+	has := map[int]string{} // the first name server's state at each backup point
 	// Make the points 0 to 5. Point 2 lacks the second name server, and point 3 lacks the first.
 	for i := range 6 {
 		clear(v.fail)

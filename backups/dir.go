@@ -36,7 +36,7 @@ const (
 // Point is a point in time: the backups of the name servers that one run has made.
 type Point struct {
 	Time  time.Time
-	Files []File // ascending by name server
+	Files []File // sorted by the id of the name server
 	// Volume is the volume's descriptor; nil when the point does not have all name servers.
 	Volume *discovery.Volume
 	// Newer is an error that names a file which a newer ostor wrote, or nil if there is none. This

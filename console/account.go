@@ -212,7 +212,7 @@ func (r *reader) get(action string, ref entity.Ref) *entity.Entity {
 // links returns links to the entities with these ids, sorted by name without regard to case.
 func (r *reader) links(ids ...entity.ID) []entityLink {
 	all, err := r.Resolve(ids...)
-	r.ok(err) // this records the error, which readAccount returns
+	r.ok(err) // r.ok records the error, and readAccount returns it later.
 	return r.in.links(all)
 }
 

@@ -43,7 +43,9 @@ var userVerbs = map[string]string{"create": "Create", "change": "Change", "delet
 func kindInEntry(e *admin.AuditEntry) string {
 	var u admin.User
 	if json.Unmarshal(e.After, &u) != nil && json.Unmarshal(e.Before, &u) != nil {
-		return "account or user" // a change that has failed may have no values
+		// The audit entry of a failed change may have no record of the user, neither before nor
+		// after the change.
+		return "account or user"
 	}
 	const noAddress = "" // only the kind matters, and not the account's e-mail address
 	switch w := u.Who(noAddress); {

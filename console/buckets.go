@@ -21,16 +21,18 @@ type bucketsPage struct {
 	Buckets []ownBucket
 	Find    string // the search text, which the shown names contain
 	First   bool   // no rows came before these
-	Next    string // URL of the next rows
+	Next    string // the URL that loads the next rows of the list
 	Denied  bool   // the user may not list buckets
 
 	Quota, Total int64 // in bytes; a Quota of 0 means no limit, or not known
 	Part         int64 // percent of the quota that is used
 
 	// The operator sees the buckets of other accounts after their own.
-	Others     []admin.Bucket
-	Everybody  bool      // the user may see the buckets of other accounts
-	MoreOthers bool      // an earlier request has already sent the first buckets of other accounts
+	Others    []admin.Bucket
+	Everybody bool // the user may see the buckets of other accounts
+	// MoreOthers is true if the page continues the list of other accounts' buckets, which an
+	// earlier page has begun.
+	MoreOthers bool
 	Names      fullNames // the names of the owners of Others
 }
 

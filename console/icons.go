@@ -1,7 +1,7 @@
 package console
 
 import (
-	_ "embed" // the icons
+	_ "embed" // for the embedded files of the icons
 	"html/template"
 	"strings"
 )

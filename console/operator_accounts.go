@@ -178,7 +178,7 @@ type accountPage struct {
 	Link      *entityLink      // set on the page of a user or role
 	Usage     *admin.UserUsage // set on the page of an account, unless the usage is not known
 	Buckets   []admin.Bucket
-	More      bool // the account has more buckets
+	More      bool // the account has more buckets than the page shows
 	Quota     string
 	Rates     []rate
 	AllGroups []string // operator groups

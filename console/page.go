@@ -130,7 +130,8 @@ func (req *request) showWithStatus(status int, page, section, title string, data
 // the address of the previous page, so that the back button does not lead into the middle of the
 // task.
 func (req *request) showWork(page, title string, data any) error {
-	req.w.Header().Set("HX-Push-Url", "false") // tells the console's script to keep the address
+	// This header tells the console's script not to change the URL in the browser's address bar.
+	req.w.Header().Set("HX-Push-Url", "false")
 	return req.show(page, "buckets", title, data)
 }
 

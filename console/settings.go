@@ -45,7 +45,7 @@ type settingsPage struct {
 	// Only the operator sees these fields.
 	Admin *admin.Bucket
 	Owner string // the owner's email address
-	Quota string // in GB
+	Quota string // the bucket's quota in GB
 }
 
 // rule describes one of a bucket's rules in words. Forms identify a rule by its position in the

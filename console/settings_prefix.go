@@ -9,10 +9,12 @@ import (
 // deletes in more than one folder. For example, the prefix run1 also selects run10/.
 type widePrefix struct {
 	Bucket, Prefix string
-	Others         []string // the first other names that Prefix selects; nil = the user may not list them
-	More           bool
-	Rule           rule
-	Days           []field // the form's numbers of days, which the confirmation sends again
+	// Others are the first keys that match Prefix, apart from the object or folder with exactly
+	// that name. Others is nil if the user may not list the bucket.
+	Others []string
+	More   bool
+	Rule   rule
+	Days   []field // the form's numbers of days, which the confirmation sends again
 }
 
 func (*widePrefix) Error() string { return "the rule needs a confirmation" }

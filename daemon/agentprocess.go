@@ -96,7 +96,9 @@ func BeginAgent() *AgentProcess {
 		text, _ = parse.ReadFile(file, parse.StateLimit)
 		_ = os.Remove(file)
 	}
-	_ = json.Unmarshal(text, &ap.before) // Most starts have no note, and text is empty.
+	// At most starts, no previous agent has left a note. Then the text is empty, and Unmarshal
+	// fails without harm.
+	_ = json.Unmarshal(text, &ap.before)
 	return ap
 }
 

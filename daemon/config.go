@@ -33,7 +33,9 @@ type Config struct {
 	// OldMetricNames says whether metrics also have the names that they had in 0.1.0. nil = true.
 	OldMetricNames *bool `mapstructure:"old-metric-names"`
 
-	Traces string `mapstructure:"traces"` // URL of the OpenTelemetry collector; "" = OTEL_EXPORTER_OTLP_ENDPOINT
+	// Traces is the URL of the OpenTelemetry collector. If it is empty, the environment variable
+	// OTEL_EXPORTER_OTLP_ENDPOINT gives the URL.
+	Traces string `mapstructure:"traces"`
 
 	Log     string `mapstructure:"log"`      // log level: debug, info, warn, error
 	LogJSON bool   `mapstructure:"log-json"` // log in JSON instead of text
@@ -67,10 +69,11 @@ type Config struct {
 	TLSCA   string `mapstructure:"tls-ca"`
 
 	// Settings of a name server or an object server.
-	Service  string        `mapstructure:"service"`       // id of the service to run
-	Takeover bool          `mapstructure:"takeover"`      // wait, then take the service from an owner that may be alive
-	Over     uint64        `mapstructure:"over"`          // start only if this is the newest generation; 0 = any
-	DryRun   bool          `mapstructure:"dry-run"`       // run the start up to the claim of the service, then exit
+	Service  string `mapstructure:"service"`  // id of the service to run
+	Takeover bool   `mapstructure:"takeover"` // wait, then take the service from an owner that may be alive
+	Over     uint64 `mapstructure:"over"`     // start only if this is the newest generation; 0 = any
+	// DryRun makes the process go through its start, but exit before it would claim the service.
+	DryRun   bool          `mapstructure:"dry-run"`
 	Garbage  time.Duration `mapstructure:"garbage-delay"` // time between a delete and the freeing of its bytes
 	Cache    int64         `mapstructure:"cache"`         // MiB of B-tree pages in memory
 	Memtable int64         `mapstructure:"memtable"`      // MiB of changes in memory before a checkpoint

@@ -69,7 +69,8 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 		return err
 	}
 	env.inCluster = true
-	if !loglevel.IsChild() { // For a child, its agent has warned already.
+	// If an agent has started this process, the agent has already warned about the mount.
+	if !loglevel.IsChild() {
 		env.WarnOfMount()
 	}
 	untune := env.TuneRuntime()

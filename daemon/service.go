@@ -51,11 +51,12 @@ type Service struct {
 	latencies prometheus.Collector           // exports the latencies of requests
 	backups   atomic.Uint64                  // counts the finished backups of a name server
 	close     func(context.Context) error    // drains the server, then makes a last checkpoint
-	prepare   func(context.Context) error    // makes a checkpoint ahead of close, so that close is quick
-	announce  func(context.Context)          // tells a name server's partners that it stops; nil for an object server
-	rpc       *rpc.Server
-	served    chan struct{} // closed when rpc no longer accepts connections
-	log       *slog.Logger
+	// The function "prepare" makes a checkpoint in advance, so that closing the server is quick.
+	prepare  func(context.Context) error
+	announce func(context.Context) // tells a name server's partners that it stops; nil for an object server
+	rpc      *rpc.Server
+	served   chan struct{} // closed when rpc no longer accepts connections
+	log      *slog.Logger
 
 	storeStats func() store.Stats
 	serverJobs func() []worker.Status

@@ -40,7 +40,8 @@ const startFilesJob = health.StartFilesJob
 const (
 	serviceFilesEvery = 20 * time.Second
 	hostFilesEvery    = 10 * time.Second
-	recheckAfter      = time.Second // applies after the first check that has found damage
+	// recheckAfter is the time from the first check that finds damage to the next check.
+	recheckAfter = time.Second
 )
 
 // fileWatch runs a check of files periodically. It reports a failure only after two failed checks
@@ -54,7 +55,7 @@ type fileWatch struct {
 	failures int // number of failed checks in a row
 
 	mu      sync.Mutex
-	trouble error // the damage that status reports; nil if there is none
+	trouble error // the damage that ostor status reports; nil if there is none
 }
 
 // startFileWatch starts a watch that runs its first check after the time first. The watch ends with
@@ -111,7 +112,7 @@ func (w *fileWatch) stop() { w.jobs.Stop() }
 // process knows. If such a file is damaged, it saves a rescue copy.
 type mountFiles struct {
 	env    *Env
-	logged map[string]bool // files whose damage is in the log
+	logged map[string]bool // the files whose damage was already logged
 }
 
 // rescue saves a copy of the right content of each damaged file. It returns an error only for files

@@ -25,7 +25,7 @@ import (
 // Files of a storage, relative to its ostor directory.
 const (
 	serviceNameFile = "control/name"    // has the address of the configuration service; people may edit it
-	storageFile     = "control/storage" // has the URI of the storage
+	storageFile     = "control/storage" // the file that contains the URI of the storage
 )
 
 // MountedStorage is a storage of a cluster that this host mounts.

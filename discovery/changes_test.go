@@ -101,7 +101,7 @@ func TestPollCost(t *testing.T) {
 			fsys, count := fsbackend.Count(memfs.New())
 			v := mustCreate(t, fsys, services/2, services/2)
 			for _, id := range append(v.Objects(), v.Names...) {
-				start(t, fsys, id, 1, "tcp:"+id.String()) // generation 1 answers at this address
+				start(t, fsys, id, 1, "tcp:"+id.String()) // 1 is the server's generation
 				if err := PublishServed(fsys, v.ID, id, 1); err != nil {
 					t.Fatal(err)
 				}
@@ -188,7 +188,8 @@ func TestMoveIsNoticed(t *testing.T) {
 				fsys := memfs.New()
 				v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 				id := v.Names[0]
-				start(t, fsys, id, 1, "first") // generation 1 answers at this address
+				// The server runs as generation 1, at the address "first".
+				start(t, fsys, id, 1, "first")
 				var p peers
 				o := p.options(fsys, v.ID)
 				o.Relaxed = tc.relaxed

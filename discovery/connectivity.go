@@ -405,7 +405,7 @@ const (
 type pingSummary struct {
 	hosts   int              // the number of hosts that were pinged
 	lost    []cluster.HostID // the hosts that were not reached
-	best    pingResult       // the highest result of any host
+	best    pingResult       // the most successful result among the pings of all hosts
 	noRoute bool             // hosts were pinged, and this host has a route to none of them
 }
 

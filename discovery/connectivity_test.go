@@ -501,9 +501,9 @@ func TestPeersFollowMoves(t *testing.T) {
 			otherHost = 3
 		)
 		c := newMonitoredWorld(t, 3, true)    // three hosts with agents
-		c.move(c.volume.Names[1], 2, ownHost) // as generation 2
+		c.move(c.volume.Names[1], 2, ownHost) // 2 is the server's new generation
 		c.move(c.volume.Names[2], 2, ownHost)
-		c.move(c.volume.Objects()[0], 1, otherHost) // as generation 1
+		c.move(c.volume.Objects()[0], 1, otherHost) // 1 is the server's new generation
 		time.Sleep(time.Second)
 		synctest.Wait()
 		monitor := c.gateway.connectivity.monitor.Load()

@@ -41,12 +41,14 @@ type gate struct {
 	isShut atomic.Bool
 
 	mu       sync.Mutex
-	calls    []gateCall    // the calls that are in flight or asleep
-	free     []int         // the indexes of the unused elements of calls
-	sleepers int           // the number of calls that sleep
-	probing  bool          // the goroutine of probeForSleepers runs
-	opened   chan struct{} // closed to wake all sleeping calls; nil if no call has slept since then
-	trial    chan struct{} // wakes one sleeping call, which then tries the destination
+	calls    []gateCall // the calls that are in flight or asleep
+	free     []int      // the indexes of the unused elements of calls
+	sleepers int        // the number of calls that sleep
+	probing  bool       // the goroutine of probeForSleepers runs
+	// The channel "opened" is closed to wake all sleeping calls. The field is then nil until the
+	// next call goes to sleep.
+	opened chan struct{}
+	trial  chan struct{} // wakes one sleeping call, which then tries the destination
 }
 
 // gateCall is a call of a request that can be held.

@@ -48,7 +48,8 @@ func newHeldWorld(t *testing.T, objects int) *heldWorld {
 	w.ctx = hold.With(t.Context(), w.request)
 	w.volume = mustCreate(t, w.fs, 1, objects)
 	w.network = &network{names: map[string]*fakeName{"first": w.name}, objs: map[string]*fakeObject{}}
-	start(t, w.fs, w.volume.Names[0], 1, "first") // generation 1 answers at this address
+	// The name server runs as generation 1, at the address "first".
+	start(t, w.fs, w.volume.Names[0], 1, "first")
 	for _, id := range w.volume.Objects() {
 		w.objs[id.String()] = &fakeObject{readBody: true, sendAtMax: 3}
 		start(t, w.fs, id, 1, id.String())
@@ -175,7 +176,7 @@ func TestHoldEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		arrange func(*heldWorld)
 		after   time.Duration // when the call must give up
-		says    string        // a part of its error
+		says    string        // a text that the call's error must contain
 	}{
 		"limit":      {func(*heldWorld) {}, holdFor, "has waited for 50s"},
 		"too many":   {func(w *heldWorld) { w.request.Full = true }, 0, "too many"},

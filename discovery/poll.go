@@ -19,9 +19,11 @@ func (t *Topology) follow(id cluster.ServiceID, r followed) {
 }
 
 const (
-	relaxedPause = 5  // time between two polls with Options.Relaxed, in units of PollEvery
-	sweepPolls   = 60 // every sweepPolls-th poll also looks for changes that the list of changes lacks
-	maxPings     = 32 // one poll pings at most this many servers
+	relaxedPause = 5 // time between two polls with Options.Relaxed, in units of PollEvery
+	// Once in this many polls, the poller also looks for changes that are missing from the list of
+	// changes.
+	sweepPolls = 60
+	maxPings   = 32 // one poll pings at most this many servers
 )
 
 // pollUntilClose polls the mount and the servers in use.

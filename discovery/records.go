@@ -130,7 +130,7 @@ func (*primary) probe() (trial bool) { return true }
 // that server or its partner.
 type primaryCaller struct {
 	home     cluster.ServiceID // the name server to which the records are assigned
-	assigned wire.Caller       // leads to the server in the field home
+	assigned wire.Caller       // calls the name server to which the records are assigned
 	partner  wire.Caller       // leads to the copy of the records at the partner
 	primary  *primary
 	local    bool // both servers are in this process, so neither can move

@@ -94,7 +94,9 @@ type remote[S any] struct {
 	silent atomic.Bool
 	trial  atomic.Pointer[chan struct{}] // closed when the trial has ended; nil if no trial runs
 
-	used atomic.Int64 // time of the last call, rounded down to a poll (Topology.polls)
+	// The field "used" is the time of the last call to the server. It is a value of Topology.polls,
+	// and so only as exact as the time between two polls.
+	used atomic.Int64
 	// answered is the time of the last answer, as a value of Topology.age. It can be up to
 	// answerStep too early. Unlike the field used, it is not taken from Topology.polls, because
 	// polling stops while the mount hangs.

@@ -46,7 +46,8 @@ func TestOutageInTheLog(t *testing.T) {
 				}
 
 				if tc.wasReached {
-					start(t, fsys, v.Names[0], 1, "a") // generation 1 answers at this address
+					// The name server runs as generation 1, at the address "a".
+					start(t, fsys, v.Names[0], 1, "a")
 					call(true)
 					fail(&server.err, fault.Unavailable)
 				}

@@ -35,7 +35,7 @@ const RestoreFilesCommand = "ostor ctl restore-files DIR"
 // Rescued is a start file ([StartFile]) whose right content a process has saved in a copy.
 type Rescued struct {
 	StartFile
-	Damage string // the result of StartFile.Damage
+	Damage string // "missing" or "damaged", as StartFile.Damage returns it
 }
 
 // String describes the damage.

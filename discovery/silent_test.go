@@ -26,7 +26,7 @@ type freezable struct {
 	cluster.ObjectServer
 	frozen atomic.Bool
 	calls  atomic.Int64
-	now    atomic.Int64 // running calls
+	now    atomic.Int64 // the number of calls that are running
 	most   atomic.Int64 // the highest number of calls that ran at the same time
 }
 

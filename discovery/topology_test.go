@@ -297,7 +297,8 @@ func TestRepetition(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer tp.Close()
-		start(t, fsys, v.Names[0], 1, "a") // generation 1 answers at this address
+		// The name server runs as generation 1, at the address "a".
+		start(t, fsys, v.Names[0], 1, "a")
 		s, _ := tp.NameServerOfBucket("b")
 		lost := fault.New(fault.Unavailable, "connection reset")
 		fail(&srv.err, lost)
@@ -446,7 +447,7 @@ func TestCloseOnHangingMount(t *testing.T) {
 		if took := time.Since(begin); took != closeTimeout || !errors.Is(err, fault.Unavailable) {
 			t.Errorf("Close took %v, and returned %v", took, err)
 		}
-		time.Sleep(time.Hour) // until the goroutine that hangs has ended
+		time.Sleep(time.Hour) // Wait until the hanging goroutine has ended.
 	})
 }
 

@@ -107,7 +107,7 @@ type Agent struct {
 	accepted  map[cluster.ServiceID]serviceState  // services that other hosts have offered, to be started
 	stepAt    time.Duration                       // when the last pass of the main loop began
 	wokeAt    time.Duration                       // when the agent last resumed after a pause
-	leaving   bool                                // Run is stopping all processes
+	leaving   bool                                // true while Agent.Run stops all processes
 	last      discovery.Heartbeat                 // the newest durable heartbeat
 	lastAt    time.Duration                       // when the write of the newest durable heartbeat began
 	services  []serviceState                      // the services as the last poll found them; nil before the first poll

@@ -64,7 +64,7 @@ const (
 type fencing struct {
 	runs       bool          // a fence is under way
 	stuckAt    time.Duration // when the running check of the mount counts as stuck; 0 = none runs
-	unableTill time.Duration // until this time, this host leaves fences to other hosts
+	unableTill time.Duration // before this time, the agent lets other hosts do the fencing
 }
 
 // isAble reports whether other hosts can leave a fence to this one.

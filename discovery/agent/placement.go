@@ -52,7 +52,7 @@ type placement struct {
 	began          time.Duration // when the agent started
 	hosts          map[cluster.HostID]*hostState
 	free           map[cluster.ServiceID]*vacancy // the services that no living host seems to run
-	unchangedSince time.Duration                  // last change of the set of usable hosts
+	unchangedSince time.Duration                  // when the set of usable hosts last changed
 
 	handingOver     bool          // a service is being stopped for another host
 	handedOverAt    time.Duration // when the last handover ended

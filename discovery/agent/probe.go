@@ -29,7 +29,7 @@ func Probe(fsys fsbackend.FS, dir, name string) []Finding {
 		_ = fsys.Remove(file)
 		_ = fsys.Remove(file + ".2")
 	}
-	removeFiles() // An interrupted probe may have left them.
+	removeFiles() // An interrupted probe may have left its files behind.
 	defer removeFiles()
 	f, err := fsys.Create(file)
 	if err != nil {

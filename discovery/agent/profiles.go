@@ -34,9 +34,10 @@ import (
 
 // hostProfile is what this agent knows about another host's unit of time, N.
 type hostProfile struct {
-	published time.Duration // the unit that the host has published; 0 = none
-	claimed   time.Duration // the largest unit in the host's unreleased claims; 0 = none
-	withheld  bool          // the host has a sign of life, but no unit in it
+	published time.Duration // the N that the host has published; 0 = none
+	claimed   time.Duration // the largest N in the host's unreleased claims; 0 = none
+	// The field "withheld" is true if the host's sign of life does not say which N the host uses.
+	withheld bool
 }
 
 // known returns the largest unit of time that the host has published or written into a claim, or 0.

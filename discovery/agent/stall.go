@@ -34,7 +34,9 @@ import (
 
 // Times in units of N.
 const (
-	shortGap = 1 // a heartbeat that takes this long, or a main loop that is this late, shows a gap
+	// The agent notes a gap if writing a heartbeat takes at least shortGap, or if its main loop is
+	// late by at least shortGap.
+	shortGap = 1
 	// A gap of this length is long: with the 2N between heartbeats, it would make other hosts
 	// suspect this host.
 	longGap = 2

@@ -29,14 +29,16 @@ const (
 
 // request is a message of a client.
 type request struct {
-	Op          string                 `json:"op"`
-	Login       string                 `json:"login,omitempty"`        // a step of SCRAM
-	Change      *configuration.Change  `json:"change,omitempty"`       // the change to make
-	Replica     *configuration.Replica `json:"replica,omitempty"`      // the replica to add
-	Host        *configuration.Host    `json:"host,omitempty"`         // the host to add
-	PublicKey   []byte                 `json:"public_key,omitempty"`   // the key of the new replica or host, in DER
-	Addresses   []string               `json:"addresses,omitempty"`    // the addresses to probe
-	MaxReplicas int                    `json:"max_replicas,omitempty"` // see Client.MaxReplicas
+	Op        string                 `json:"op"`
+	Login     string                 `json:"login,omitempty"`      // a step of SCRAM
+	Change    *configuration.Change  `json:"change,omitempty"`     // the change to make
+	Replica   *configuration.Replica `json:"replica,omitempty"`    // the replica to add
+	Host      *configuration.Host    `json:"host,omitempty"`       // the host to add
+	PublicKey []byte                 `json:"public_key,omitempty"` // the key of the new replica or host, in DER
+	Addresses []string               `json:"addresses,omitempty"`  // the addresses to probe
+	// MaxReplicas, unless it is 0, makes a join fail if other hosts already have this many
+	// replicas.
+	MaxReplicas int `json:"max_replicas,omitempty"`
 }
 
 // answer is the reply to a request.

@@ -69,7 +69,9 @@ const (
 	reconcileEvery   = 5 * time.Second
 	publishEvery     = time.Minute // a replica publishes even without a change, because a storage may be mounted later
 	publishTimeout   = 20 * time.Second
-	followerDelay    = 10 * time.Second // followers wait this long, so that the leader publishes first
+	// A follower waits for followerDelay before it publishes the configuration, so that the leader
+	// publishes first.
+	followerDelay = 10 * time.Second
 
 	maxUnauthenticated = 32
 	loginTime          = 30 * time.Second // limits the time for the handshake and the login together

@@ -30,8 +30,10 @@ attributes, and on MooseFS a storage class. Other file systems have no attribute
 // Attributes are what a file system should do with the files of a directory. Zero values leave the
 // choice to the file system.
 type Attributes struct {
-	Replicas, MinReplicas   int    // the number of copies, and how many of them a write needs
-	Data, Parity, MinPieces int    // the pieces of an erasure code, and how many of them a write needs
+	Replicas, MinReplicas int // the number of copies, and how many of them a write needs
+	// An erasure code has Data data pieces and Parity parity pieces. A write needs MinPieces of all
+	// these pieces.
+	Data, Parity, MinPieces int
 	FailureDomain           string // "disk", "host", "rack", "row" or "room"
 	Tier                    string // the group of disks, "0" to "3"
 	Policy                  string // a data pool of CephFS, or a storage class of MooseFS

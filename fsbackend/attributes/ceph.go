@@ -14,8 +14,10 @@ import (
 type cephPool struct {
 	name            string
 	replicas, least int // the number of copies or pieces, and how many of them a write needs
-	data, parity    int // the pieces of an erasure code; 0 for a replicated pool
-	domain          int // the failure domain, as an index in domains; -1 if it is unknown
+	// An erasure code has this many data pieces and parity pieces. Both numbers are 0 for a
+	// replicated pool.
+	data, parity int
+	domain       int // the failure domain, as an index in domains; -1 if it is unknown
 }
 
 // findPool returns the name of the one data pool of CephFS that has the attributes. It gets the

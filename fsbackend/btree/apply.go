@@ -106,10 +106,12 @@ type applier struct {
 	next  func() (Change, bool) // pulls the following change from the caller's sequence
 	cur   Change                // the change that is to be merged next; only valid if more is true
 	more  bool                  // There are changes left.
-	ahead *readAhead            // reads the leaves that have changes before merge needs them
+	ahead *readAhead            // reads the leaves that will change, before the merge needs them
 
-	levels  [maxLevels + 1]builder
-	begun   [maxLevels + 1]bool // for each level, whether it has an entry, so that its next page is not the leftmost
+	levels [maxLevels + 1]builder
+	// begun[l] is true once level l of the new tree has an entry. The next page of level l is then
+	// not the leftmost one.
+	begun   [maxLevels + 1]bool
 	entries uint64
 	scratch [maxLevels][]item // for each level, the entries of the old page that is being merged
 

@@ -21,7 +21,7 @@ type Report struct {
 	Leaves        uint64
 	Branches      uint64
 	OverflowPages uint64
-	SpacePages    uint64 // map pages and directory pages
+	SpacePages    uint64 // the pages of the space map, including its directory pages
 	Files         int
 	UsedBytes     uint64 // used bytes of leaves and branches, out of (Leaves+Branches)*PageBytes
 	SmallPages    uint64 // leaves and branches that are less than a third full; they are merged when rewritten

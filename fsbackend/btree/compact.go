@@ -17,7 +17,7 @@ import (
 
 const (
 	stepPages   = 1024 // roughly the number of pages that one step reads or writes
-	minWaste    = 32   // in pages; an idle tree that wastes no more than this does not count as wasteful
+	minWaste    = 32   // An idle tree counts as wasteful only if it wastes more than minWaste pages.
 	fillSamples = 64   // the number of leaves from which hasSparseLeaves estimates how full all leaves are
 )
 
@@ -140,7 +140,8 @@ func (t *Tree) wastefulFiles(idle bool) []*fileSpace {
 		// Compare the space that the file takes with the pages that are in use.
 		taken := min(info.Alloc, info.Size)
 		if file, err := t.pager.file(f.key); err == nil && fsbackend.SharesExtents(file) {
-			taken = info.Size // The holes in this file may have freed nothing.
+			// On this file system, holes may free no space, so the whole size of the file counts.
+			taken = info.Size
 		}
 		waste := int(taken/PageBytes) - max(f.liveCount, f.busyCount)
 		total += waste

@@ -13,7 +13,7 @@ type Cursor struct {
 	atEntry   bool            // The cursor is at an entry, and path is valid.
 	begun     bool            // A seek has loaded pages into path.
 	key       []byte
-	prefixLen int // length of the current leaf's common prefix, with which key begins
+	prefixLen int // the length of the prefix that all keys in the current leaf share
 	value     []byte
 	err       error
 

@@ -13,7 +13,7 @@ import (
 
 // Sizes of format version 1. FORMAT.md has the tables, and says why a page has 8 KiB.
 const (
-	PageBytes     = 8192  // one page
+	PageBytes     = 8192  // the size of a page
 	MaxKeyBytes   = 3072  // longest key
 	MaxValueBytes = 65536 // longest value
 
@@ -22,7 +22,7 @@ const (
 	pageMagic        = 0x3154424f // "OBT1"
 	pageHeaderBytes  = 40
 	maxInlineBytes   = PageBytes / 4               // Longer values are stored in overflow pages.
-	slotBytes        = 2                           // a slot of a page, which holds the offset of an entry's cell
+	slotBytes        = 2                           // the size of a slot, which holds the offset of one entry in its page
 	leafCellBytes    = 4                           // header of a leaf's cell: key length, value length
 	branchCellBytes  = 14                          // header of a branch's cell: key length, child, its checksum
 	overflowRefBytes = 16                          // reference to a long value: first page, length, checksum

@@ -231,7 +231,7 @@ func (s source) where(name string) string {
 type loader struct {
 	config   daemon.Config
 	sources  map[string]source // where each setting comes from, by name
-	own      []string          // the settings that the command uses
+	own      []string          // the names of the settings that the command uses
 	warnings []warning
 }
 

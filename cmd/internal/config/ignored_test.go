@@ -14,7 +14,7 @@ func TestNothingIsIgnoredWithoutAWord(t *testing.T) {
 	// want is a part of the expected warning, or "" if there must be none.
 	for _, c := range []struct{ file, text, server, want string }{
 		{"ostor.yaml", "region: eu", "serve", ""},
-		{"ostor.yaml", "backup-keep: 30d", "serve", ""}, // The backup timer uses it.
+		{"ostor.yaml", "backup-keep: 30d", "serve", ""}, // The backup timer uses backup-keep.
 		{"ostor.yml", "region: eu", "serve", "ostor.yml"},
 		{"conf.d/10-region.toml", "region = 'eu'", "serve", "10-region.toml"},
 		{"../ostor.yaml", "region: eu", "serve", "name it with --config"},

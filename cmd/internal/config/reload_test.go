@@ -38,7 +38,7 @@ func TestReload(t *testing.T) {
 	for _, step := range []struct {
 		text  string
 		level slog.Level
-		want  []string // in the log, in this order
+		want  []string // texts that the log must contain, in this order
 	}{
 		{"log: error\nregion: eu", slog.LevelError, []string{"need_restart=0"}},
 		// Nothing needs a restart here: the values are only spelled differently, the setting "over"

@@ -100,13 +100,15 @@ func printRun(out result, dir string, r *backups.Report) error {
 
 // snapshotInfo is a snapshot or a name backup, as the commands show it.
 type snapshotInfo struct {
-	Time     string     `json:"time"`
-	Complete bool       `json:"complete"`           // true if restore --all can use it
-	Newer    bool       `json:"newer,omitempty"`    // true if a newer release of ostor wrote it
-	Contents bool       `json:"contents,omitempty"` // true for a snapshot, false for a name backup
-	Lost     int64      `json:"lost,omitempty"`     // objects saved without their lost contents
-	Bytes    int64      `json:"bytes"`
-	Files    []fileInfo `json:"name_servers"`
+	Time     string `json:"time"`
+	Complete bool   `json:"complete"`           // true if restore --all can use it
+	Newer    bool   `json:"newer,omitempty"`    // true if a newer ostor wrote the backup
+	Contents bool   `json:"contents,omitempty"` // true for a snapshot, false for a name backup
+	// Lost counts the objects that were saved without their contents, because the contents were
+	// lost.
+	Lost  int64      `json:"lost,omitempty"`
+	Bytes int64      `json:"bytes"`
+	Files []fileInfo `json:"name_servers"`
 }
 
 // fileInfo describes the file of one name server in a name backup.

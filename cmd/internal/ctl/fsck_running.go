@@ -16,7 +16,7 @@ import (
 
 // onlineFlags are the flags of fsck for a running volume.
 type onlineFlags struct {
-	share   int  // --share: the percentage of the time for which the check works
+	share   int  // --share: the check works for this percentage of the time, and else pauses
 	restart bool // --restart: do not continue an interrupted check
 	only    bool // --running: never open the files of a stopped volume
 }

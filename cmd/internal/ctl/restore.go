@@ -119,7 +119,8 @@ func newRestoreCommand(noNames bool) (*cobra.Command, func() (daemon.Config, err
 		}
 
 		// Restore one name server from the file that --input names.
-		const ifNoFile = "" // no message is needed, because input is not empty
+		// No error message for a missing file is needed, because --input names a file here.
+		const ifNoFile = ""
 		e, id, err := nameServerOf(cmd, args, settings, input, ifNoFile)
 		if err != nil {
 			return err

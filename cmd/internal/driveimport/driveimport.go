@@ -89,7 +89,8 @@ type Options struct {
 	NoKMS      bool
 	Log        *slog.Logger
 
-	UploadExpiry string // MINIO_API_STALE_UPLOADS_EXPIRY
+	// UploadExpiry is the value of MinIO's variable MINIO_API_STALE_UPLOADS_EXPIRY.
+	UploadExpiry string
 }
 
 // DriveOf returns the drive's directory if dir is the store inside a drive. Otherwise it returns

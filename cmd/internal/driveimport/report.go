@@ -21,10 +21,12 @@ const maxKnown = 10_000
 // report writes the file that lists where the imported store differs from what MinIO served. It
 // needs no lock: one migration runs at a time, and it reports one finding at a time.
 type report struct {
-	log     *slog.Logger
-	file    *os.File
-	lines   *bufio.Writer
-	earlier *os.File        // earlierFile, with the findings that a later run would not make again
+	log   *slog.Logger
+	file  *os.File
+	lines *bufio.Writer
+	// The field "earlier" is the open file at the path earlierFile. The file keeps the findings
+	// that a later run of the import would not make again.
+	earlier *os.File
 	known   map[string]bool // the first maxKnown lines of earlierFile
 	err     error           // the first error in reading or writing earlierFile
 	counts  map[string]int  // findings by kind: migrate.NotCopied, migrate.LeftBehind, or "" for others

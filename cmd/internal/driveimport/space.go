@@ -17,7 +17,7 @@ import (
 
 // What the store needs besides the bytes of the objects (docs/reference/benchmarks.md, "Space").
 const (
-	baseBytes    = 128 << 20 // for logs and reserves
+	baseBytes    = 128 << 20 // the fixed space for the store's logs and reserves
 	nameBytes    = 1 << 10
 	versionBytes = nameBytes + 2<<10 // a name, and the unused rest of the version's last block
 )

@@ -41,9 +41,11 @@ const callLimit = 3 * time.Minute
 
 // MoveOptions are what the operator has chosen for ostor cluster move.
 type MoveOptions struct {
-	To                string // the new directory
-	Finish            bool   // also stop the cluster, and switch to the new directory
-	DefaultRedundancy bool   // leave out the attributes of the servers' directories
+	To     string // the new directory
+	Finish bool   // also stop the cluster, and switch to the new directory
+	// DefaultRedundancy means that the servers' new directories do not get the file system
+	// attributes of the old ones.
+	DefaultRedundancy bool
 	Terminal          io.Writer
 }
 

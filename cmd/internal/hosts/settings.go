@@ -262,7 +262,7 @@ func (d defaults) write(ctx context.Context) error {
 	// Create the directory, which an installation from the tarball lacks. Set its mode separately,
 	// so that the services can read it whatever the umask is.
 	if dir := filepath.Dir(config.ClusterFile()); os.Mkdir(dir, 0o700) == nil {
-		if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // it has no secrets
+		if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // the directory has no secrets
 			return err
 		}
 	}

@@ -99,7 +99,7 @@ func (in *inspector) wrongOwners(f *file, sys pools.System, name string, groups 
 	err := in.eachEntry(f.svc, func(error) {}, func(_ string, _ int64, key, value []byte) {
 		r, err := f.svc.decoder.Decode(key, value)
 		if err != nil {
-			return // The first pass has reported this error.
+			return // The first pass over the entries has already reported this error.
 		}
 		for _, b := range r.Blocks {
 			if b.Addr.FileID == sys.File && groups[b.Addr.Block/groupBlocks] {

@@ -36,7 +36,7 @@ type service struct {
 	blocks  map[pools.FileID]*fileBlocks
 	regions map[pools.RegionID]pools.RegionRecord
 	moving  map[cluster.ObjectID]bool // objects with a payload that is not in their blocks yet
-	decoder objserver.Decoder         // must get the entries in the order of their keys
+	decoder objserver.Decoder         // The decoder must be given the entries in the order of their keys.
 }
 
 // note returns the path of the lease file of generation g. kind is "claim" or "release".
@@ -245,7 +245,8 @@ func (in *inspector) eachEntry(s *service, damage func(error),
 			for _, e := range list {
 				// Skip an entry that the log has changed since. s.overlay has these changes.
 				_, changed := s.overlay[string(e.Key)]
-				hasValue := e.Value != nil || e.Overflow == 0 // false if its overflow pages could not be read
+				// A long value is missing if its overflow pages could not be read.
+				hasValue := e.Value != nil || e.Overflow == 0
 				if !changed && hasValue {
 					fn(abs, p.ID.Offset(), e.Key, e.Value)
 				}

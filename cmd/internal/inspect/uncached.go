@@ -50,7 +50,7 @@ type uncachedFile struct {
 
 	mu   sync.Mutex
 	have []byte // the piece of the file that was read last
-	at   int64  // the offset of that piece in the file
+	at   int64  // the file offset of the bytes that were read last
 	next int64  // where the last ReadAt ended, or -1 before the first one
 }
 

@@ -193,7 +193,8 @@ func (in *inspector) dispatch(f *file) error {
 	parent := filepath.Base(up)
 	grandparent := filepath.Base(filepath.Dir(up))
 	_, idErr := cluster.ParseID(parent)
-	parentIsID := idErr == nil // as in the directory of a service, volume or host
+	// The directory of a service, a volume or a host has an id as its name.
+	parentIsID := idErr == nil
 
 	// Take the name apart, and try the parsers for the names of the engine's files. The variable
 	// "suffix" is all that follows the first dot.

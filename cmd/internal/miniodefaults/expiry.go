@@ -23,8 +23,9 @@ const (
 // Expiry says after what time a MinIO removed unfinished uploads.
 type Expiry struct {
 	After time.Duration // in whole seconds; 0 if it is not known
-	Doubt string        // why After is 0, or differs from MinIO's setting
-	Store string        // the store's directory, for the commands in notes; "" if unknown
+	// Doubt explains why the field After is 0, or why the field differs from MinIO's setting.
+	Doubt string
+	Store string // the store's directory, for the commands in notes; "" if unknown
 }
 
 // ExpiryOf returns the expiry of uploads that MinIO would use, given the values of its environment

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/internal/cli"
-	_ "ostor/internal/testkit/longtest" // keeps the user's own settings out
+	_ "ostor/internal/testkit/longtest" // makes the commands ignore ~/.config/ostor
 	"ostor/internal/testkit/must"
 )
 

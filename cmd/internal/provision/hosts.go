@@ -21,7 +21,7 @@ type NewHost struct {
 	Address string // of the agent, with or without a port
 	Storage string // the ostor directory
 
-	HasSystemName bool // see daemon.Membership
+	HasSystemName bool // true if Name is the system's host name, which nobody has chosen
 }
 
 // ErrSeveralStorages says that AddHost needs NewHost.Storage.

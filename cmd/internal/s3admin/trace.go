@@ -159,7 +159,7 @@ func tracedUser(ctx context.Context, c *client, text string) (string, error) {
 		probe := &requests.Query{Limit: 1, Since: time.Now()}
 		a, err := call[requests.Answer](ctx, c, http.MethodPost, admin.RequestsPath, probe)
 		if err != nil || !a.Operator {
-			return text, nil //nolint:nilerr // the trace itself reports it
+			return text, nil //nolint:nilerr // the request for the trace will report the error
 		}
 	}
 

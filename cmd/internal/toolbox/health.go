@@ -44,7 +44,7 @@ func curl(ctx context.Context, args []string) error {
 		return err
 	}
 	client := http.Client{Timeout: time.Duration(*limit * float64(time.Second)), Transport: &http.Transport{
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: *insecure}}} //nolint:gosec // the user's choice
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: *insecure}}} //nolint:gosec // the user decides with a flag
 	if !*follow {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}

@@ -27,7 +27,7 @@ import (
 type upload struct {
 	*server
 	alias, bucket, key string
-	isFolder           bool // key ends with a slash, or has objects below it
+	isFolder           bool // the destination key ends with a slash, or has objects below it
 	header             http.Header
 
 	onlyChanges bool // upload only files that the target lacks or has differently, as mirror does

@@ -17,7 +17,7 @@ import (
 type view struct {
 	dir   string
 	every time.Duration
-	table byte // the key of the table that is shown; see tables
+	table byte // the key on the keyboard that selects the shown table
 	sort  string
 	names NamesOf
 	load  *Report // nil until the second sample has arrived

@@ -28,7 +28,7 @@ var tables = []struct {
 // column.
 var columns = []struct {
 	key    byte
-	name   string // for --sort
+	name   string // the value of --sort that selects the column
 	title  string
 	text   func(*Load) string
 	always bool // the tables of buckets, accounts and users have this column too
