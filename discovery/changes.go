@@ -119,6 +119,7 @@ func (c *Changes) next() (list []change, missed bool, err error) {
 			continue
 		}
 		valid = append(valid, n)
+		// c.seen has the names of the entries that the last call has found, sorted.
 		if _, known := slices.BinarySearch(c.seen, n); !known {
 			list = append(list, one)
 		}

@@ -198,6 +198,7 @@ func (m *connectivityMonitor) check(ctx context.Context) {
 	for {
 		select {
 		case reading := <-answer:
+			// The mount answers again, so the transfers of objects stop counting as held.
 			if holdsCalls {
 				m.t.releaseTransfers()
 			}
@@ -356,10 +357,12 @@ func (m *connectivityMonitor) living(lost []cluster.HostID, signs map[cluster.Ho
 
 // adopt counts a finding, and changes the connectivity when enough findings in a row agree.
 func (m *connectivityMonitor) adopt(f finding) {
-	// Ignore an inconclusive round, and one that Close has interrupted.
+	// f.rounds is how many findings in a row must agree, and is 0 for an inconclusive round. Ignore
+	// such a round, and one that Close has interrupted.
 	if f.rounds == 0 || m.t.ctx.Err() != nil {
 		return
 	}
+	// m.rounds counts the findings in a row that have shown the connectivity m.suspected.
 	if f.connectivity != m.suspected {
 		m.suspected = f.connectivity
 		m.rounds = 0
@@ -419,7 +422,8 @@ func (m *connectivityMonitor) pingPeers(ctx context.Context, askMount bool) ping
 	}
 	calls.Wait()
 
-	// The result of a host is the best result of its peers.
+	// The result of a host is the best result of its peers. pings.noRoute stays true only if no
+	// peer was reached, and this host has no route to any of them.
 	hosts := map[cluster.HostID]pingResult{}
 	pings := pingSummary{noRoute: len(owners) > 0}
 	for i, o := range owners {

@@ -62,6 +62,7 @@ func tryFence(fsys fsbackend.FS, id cluster.ServiceID) error {
 		return v.Append(nil), nil
 	})
 	if err != nil {
+		// Remove the descriptor of the reserved epoch if the failure has left it incomplete.
 		removeTorn(fsys, id, own)
 		return err
 	}

@@ -227,6 +227,8 @@ func (t *Topology) pollVolume() error {
 		}
 		return nil
 	}
+	// The names of the descriptors are their epochs. Load nothing unless one is newer than the
+	// known.
 	const noSuffix = ""
 	epochs, _ := numbers(names, noSuffix)
 	slices.Sort(epochs)

@@ -244,6 +244,8 @@ func try[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S)
 			r.succeeded()
 			return v, retryUntil, nil
 		}
+		// An error on the caller's side, such as a failed read of the body, says nothing about the
+		// server.
 		if own, ok := errors.AsType[callerFailed](err); ok {
 			return v, retryUntil, own.error
 		}
@@ -279,6 +281,7 @@ func try[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S)
 	if timedOut(err, time.Since(begin)) && r.quietFor() > minSilence {
 		r.silent.Store(true)
 	}
+	// Record the failure. That shuts the gate, and returns the time until which calls should retry.
 	retryLimit := r.failed()
 	if mayRetry {
 		retryUntil = retryLimit
@@ -401,6 +404,7 @@ func (r *remote[S]) connect(ctx context.Context) (*session[S], error) {
 // resolve starts to look for the owner and to connect to it, or returns the search that is running
 // already.
 func (r *remote[S]) resolve() (*attempt[S], error) {
+	// Make the polls check this service from now on.
 	r.t.follow(r.id, r)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -417,8 +421,9 @@ func (r *remote[S]) resolve() (*attempt[S], error) {
 	r.t.work.Go(func() {
 		ctx, cancel := context.WithTimeout(r.t.ctx, resolveTimeout)
 		defer cancel()
-		// Clear the flag before the search, so that a change of owner during the search causes
-		// another one.
+		// r.outdated says that the current session leads to an owner that was replaced. Clear the
+		// flag before the search, so that a change of owner during the search causes another
+		// search.
 		outdated := r.outdated.Swap(false)
 		a.session, a.err = r.find(ctx)
 
@@ -615,6 +620,7 @@ func (r *remote[S]) ping(s *session[S]) {
 		case r.current.Load() != s:
 			// The session was replaced, and the result says nothing about the new owner.
 		case err == nil:
+			// The server answers, so no ping is overdue any more.
 			r.overdue.Store(false)
 			r.replies.Add(1)
 			// If calls have timed out, a successful ping leaves the server marked as silent,
@@ -628,6 +634,8 @@ func (r *remote[S]) ping(s *session[S]) {
 			// The ping has failed, and Topology.Close is not the cause.
 			r.pingFailed.Store(true)
 			r.failed()
+			// If the ping was not even executed, the owner may be gone. Drop the connection, so
+			// that the next call looks for the new owner.
 			if NotExecuted(err) {
 				r.drop(s)
 			}

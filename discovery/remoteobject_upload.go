@@ -43,6 +43,7 @@ func (r *remoteObject) tryUpload(ctx context.Context, id cluster.ObjectID, size 
 	const idempotent = true
 	info, retryUntil, err := try(ctx, &r.remote, idempotent, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
 		info, err := s.CreateObject(ctx, id, size, watched)
+		// If the read of the body has failed, the error says nothing about the server.
 		if err != nil && watched.failed {
 			err = callerFailed{err}
 		}
@@ -54,6 +55,8 @@ func (r *remoteObject) tryUpload(ctx context.Context, id cluster.ObjectID, size 
 		r.failed()
 		return info, true, fault.Wrap(fault.Unavailable, errUploadLeft, "service %s", r.id)
 	}
+	// Repeat the upload if the function try allows a retry, unless the error says that a newer
+	// ostor is needed.
 	return info, !retryUntil.IsZero() && !fault.IsNewer(err), err
 }
 

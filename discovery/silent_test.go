@@ -298,6 +298,7 @@ func TestSilentObjectServer(t *testing.T) {
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
+		// Only the occasional write that tries the frozen server may fail, and only after a wait.
 		if failed > 15 || failed == 0 || slow != failed {
 			t.Errorf(
 				"%d of 600 writes failed, %d of them after a wait: want some that tried the server, and only those",

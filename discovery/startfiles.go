@@ -66,6 +66,7 @@ func ServiceStartFiles(fsys fsbackend.FS, id cluster.ServiceID, past ServiceHist
 // Damage returns "missing" or "damaged" if the next start needs the file, and would not find its
 // content. Otherwise it returns "".
 func (f StartFile) Damage(fsys fsbackend.FS) (string, error) {
+	// The function isReplaced reports whether the file has become obsolete.
 	isReplaced, known := replacementRule(f.Name)
 	if !known {
 		return "", fault.New(fault.Invalid, "discovery: %s is no start file", f.Name)

@@ -149,6 +149,7 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 		if err != nil {
 			return Volume{}, fmt.Errorf("discovery: create volume: %w", err)
 		}
+		// Skip an id that has files on this mount, or that another volume of the cluster has.
 		if len(files) > 0 || slices.Contains(spec.Taken, v.ID) {
 			continue
 		}

@@ -275,7 +275,8 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 		return false, "the name servers must delete garbage, which takes some minutes, " +
 			"or 20 if names have just moved between them", nil
 	case lost && p.unguarded != v.Epoch:
-		// No guards are left in this epoch. The two further passes count from here.
+		// No guards are left, and p.unguarded records the epoch in which that was found. The two
+		// further passes count from here.
 		p.unguarded = v.Epoch
 		p.passes = 0
 	}
@@ -308,6 +309,7 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 	if errors.Is(err, changed) {
 		return false, changed.Error(), nil
 	}
+	// Record the removal, so that the server's process stops and is not started again.
 	if err == nil {
 		err = discovery.MarkLeft(o.FS, v.ID, o.Server)
 	}

@@ -81,6 +81,7 @@ func choosePool(pools []cephPool, a Attributes) (string, error) {
 func (p *cephPool) has(a Attributes) bool {
 	hasReplicas := p.data <= 0 && p.replicas == a.Replicas // p.data is 0 in a replicated pool.
 	hasEncoding := p.data == a.Data && p.parity == a.Parity
+	// p.least is the number of copies or pieces that a write to the pool needs.
 	switch {
 	case a.Replicas > 0 && !hasReplicas,
 		a.MinReplicas > 0 && p.least != a.MinReplicas,
@@ -88,6 +89,7 @@ func (p *cephPool) has(a Attributes) bool {
 		a.MinPieces > 0 && p.least != a.MinPieces:
 		return false
 	}
+	// p.domain is an index in the list "domains", which ascends from the smallest to the largest.
 	return a.FailureDomain == "" || p.domain >= slices.Index(domains, a.FailureDomain)
 }
 

@@ -59,8 +59,10 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 	}
 	t.space.begin()
 	if compacting {
+		// Also rewrite the directory of files, and the maps that lie in the files to be emptied.
 		t.space.moveMaps()
 	}
+	// Track the largest number of entries, from which a compaction tells how many were deleted.
 	t.compaction.peak = max(t.compaction.peak, old.Entries)
 
 	// Write the new pages and the new root.
@@ -79,6 +81,7 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 			// The root of this attempt may be on disk, so its pages can only be reused later.
 			t.pending = append(t.pending, release{tx: a.tx, pages: retained})
 		}
+		// a.fatal says that a sync has failed for good, so the tree accepts no further changes.
 		if a.fatal {
 			t.failed = fault.Wrap(fault.Unavailable, err, "btree: an earlier sync failed")
 			err = fault.Wrap(fault.Unavailable, err, "failed sync")
@@ -254,6 +257,7 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 // values that the keys already have.
 func (a *applier) mergeLeaf(e item, p *page, hi []byte, bounded bool) error {
 	for a.inRange(hi, bounded) {
+		// a.cur is the next change.
 		i, found := p.seek(a.cur.Key)
 		noEffect := a.cur.Delete && !found
 		if found && !a.cur.Delete {

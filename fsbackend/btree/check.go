@@ -85,6 +85,8 @@ func (t *Tree) checkMemory() error {
 			continue
 		}
 		countsMatch := f.live.count() == f.liveCount && f.busy.count() == f.busyCount
+		// Between transactions, no page may be newly allocated (fresh), and no map may be unwritten
+		// (dirty).
 		hasUncommitted := f.fresh.count() != 0 || f.dirty
 		if !countsMatch || hasUncommitted {
 			return fault.New(fault.Internal, "btree: check: counts of %s differ from its bits", f.key.name(t.opts.Dir))
@@ -341,6 +343,7 @@ func (c *checker) space() error {
 			return fault.New(fault.Corrupt, "%s has %d reachable pages, the directory says %d", e.key.name(c.g.dir), n,
 				e.live)
 		}
+		// Compare the map with the reached pages word by word. A word has the bits of 64 pages.
 		for w, word := range maps[e.key] {
 			if reached.word(w) != word {
 				return c.g.corrupt(e.mapPage.id, kindMap,
@@ -348,6 +351,7 @@ func (c *checker) space() error {
 					fmt.Sprintf("%#x: a page is lost, or both free and reached", word))
 			}
 		}
+		// Only the files of the root's own generation have a map.
 		hasMap := e.mapPage.id != 0
 		needsMap := e.key.generation() == c.root.Generation
 		if hasMap != needsMap {

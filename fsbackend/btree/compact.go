@@ -258,13 +258,15 @@ func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) e
 	c := &s.t.compaction
 	space := s.t.space
 	force = force || space.isLeaving(e.child.id)
-	// The first pass of a compaction reads only the leaves that it is going to rewrite.
+	// The first pass of a compaction reads only the leaves that it is going to rewrite. The second
+	// pass (c.deep) reads all leaves, to find the long values that must move.
 	if level == 0 && !force && !c.deep {
 		return nil
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	// s.budget is the number of pages that this step may still read.
 	s.budget--
 	const keepInCache = false
 	p, err := s.t.pager.get(e.child, kindAt(level), uint8(level), keepInCache)
@@ -285,6 +287,7 @@ func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) e
 		return nil
 	}
 	children := p.items(nil, e.key)
+	// c.from is the key at which this step begins.
 	for i, child := range children {
 		if i+1 < len(children) && bytes.Compare(children[i+1].key, c.from) <= 0 {
 			continue // An earlier step has handled this child.
@@ -298,6 +301,7 @@ func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) e
 		if level == 1 && i%readsAtOnce == 0 {
 			s.warm(children[i:min(i+readsAtOnce, len(children))])
 		}
+		// s.next is set when the budget has run out within the child.
 		if err := s.visit(ctx, child, level-1, force); err != nil || s.next != nil {
 			return err
 		}

@@ -244,6 +244,8 @@ func TestEveryOperationFails(t *testing.T) {
 			if err == nil {
 				continue
 			}
+			// fs.hit has the kind of the operation that the test has made fail, or nil if none has
+			// failed.
 			op := fs.hit.Load()
 			if failedOnce || op == nil || !errors.Is(err, fs.err) {
 				t.Fatalf("n=%d: apply: %v", n, err)

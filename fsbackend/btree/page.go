@@ -94,6 +94,7 @@ func (p *page) findOutOfBounds() string {
 	}
 	for i := range p.n {
 		off := p.cell(i)
+		// "head" is the size of the cell's fixed header.
 		head := leafCellBytes
 		if p.kind == kindBranch {
 			head = branchCellBytes
@@ -101,7 +102,9 @@ func (p *page) findOutOfBounds() string {
 		if off < cells || off+head > used {
 			return fmt.Sprintf("entry %d at %d", i, off)
 		}
-		// A cell begins with the length of its key. In a leaf, the length of the value follows.
+		// A cell begins with the length of its key. In a leaf, the length of the value follows. For
+		// a value in overflow pages, that length is overflowSentinel, and the cell has a reference
+		// instead of the value.
 		end := off + head + int(le.Uint16(p.buf[off:]))
 		if p.kind == kindLeaf {
 			if v := int(le.Uint16(p.buf[off+2:])); v == overflowSentinel {

@@ -118,7 +118,8 @@ func (c *Cursor) leaf(key []byte) (ref, error) {
 		return c.s.root.page(), nil
 	}
 
-	// Descend from the root, or from the lowest branch of the current path that covers key. The
+	// Descend from the root, or in later calls (c.begun) from the lowest branch of the current path
+	// that covers key. For each level, c.path has a page p and an index i in that page. The
 	// children of a branch at level 1 are leaves.
 	level := top
 	if c.begun {
@@ -133,6 +134,7 @@ func (c *Cursor) leaf(key []byte) (ref, error) {
 		if level == 1 {
 			return at.p.child(at.i), nil
 		}
+		// Read the next branch into the cache, and perhaps some of its neighbours.
 		c.warmBranches(at.p, at.i, level-1)
 		if !c.load(level-1, at.p.child(at.i), key) {
 			return ref{}, c.err

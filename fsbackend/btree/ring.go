@@ -74,6 +74,7 @@ func ReadRing(fsys fsbackend.FS, dir string, generation uint64) ([]Slot, error) 
 		if fromCache.Err == nil && fromCache.Root.TxID > s.Root.TxID && !fault.IsNewer(s.Err) {
 			s = fromCache
 		}
+		// storedBytes is the length of the ring's file on the storage.
 		isBeyondEnd := storedBytes < (i+1)*RingSlotBytes
 		if isBeyondEnd && s.Err == nil && s.Root.IsZero() {
 			break // The owner stopped while it created the ring.

@@ -186,6 +186,7 @@ func (t *Tree) load(ctx context.Context, newRing bool) (err error) {
 		if err != nil {
 			return fmt.Errorf("btree: read the map of a file: %w", err)
 		}
+		// At the start, exactly the live pages are busy, which means that they cannot be allocated.
 		f.live = decodeMap(p.buf[pageHeaderBytes:])
 		f.busy = slices.Clone(f.live)
 		f.busyCount = f.live.count()

@@ -210,6 +210,8 @@ func (f *FS) hit(op Op, names ...string) *Rule {
 			continue
 		}
 		r.matched++
+		// A rule fires if its fields Skip and Count select this match, and then with its
+		// probability.
 		if fires == nil && r.selectsLatest() && f.happens(r.Prob) {
 			fires = &r.Rule
 			f.fired++

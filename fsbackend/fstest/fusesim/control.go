@@ -274,6 +274,7 @@ func (c *Cluster) isolate(q Request) error {
 			h.dropLocks()
 		}
 	}
+	// Turn off the shortcut with which operations skip the search for faults.
 	c.sim.noFaults.Store(false)
 	return nil
 }

@@ -101,6 +101,8 @@ func (f *file) Flush(context.Context) syscall.Errno { return fs.OK }
 
 // Read applies the host's faults and rules, and reads. A rule may flip bits of the result.
 func (f *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadResult, errno syscall.Errno) {
+	// The errno comes from a fault of the whole host, or from a rule that ends the call. The
+	// verdict v says what a rule still demands: an error, or flipped bits.
 	v, errno := f.host.enter(ctx, faultfs.OpRead, nil, f.name)
 	switch {
 	case errno != fs.OK:
@@ -108,11 +110,13 @@ func (f *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadRe
 	case v.errno != 0:
 		return nil, v.errno
 	}
+	// Fail if the host has no power, or has had a power cut since the file was opened.
 	if errno := f.host.alive(f.boot); errno != fs.OK {
 		return nil, errno
 	}
 
-	// Leave the read to go-fuse, unless the bytes have to pass through this process.
+	// Leave the read to go-fuse, unless the bytes have to pass through this process. f.in is the
+	// state that all hosts share, or nil if reads go straight to the source file.
 	if f.in == nil && v.flip == 0 && !f.host.sim.opts.DirectIO {
 		return f.LoopbackFile.Read(ctx, buf, off)
 	}
