@@ -137,6 +137,7 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 	r := &online{OnlineOptions: o, state: st, report: report}
 	defer o.Servers.Disconnect()
 	defer r.closeCut(ctx)
+	// r.poll loads the volume, and reads the status of all its servers.
 	_, err := r.withRetries(ctx, startTimeout, r.poll)
 	if fault.KindOf(err) == fault.Unavailable {
 		return Summary{}, fmt.Errorf("only a part of the volume answers. Start or stop all its services, or check one "+
@@ -158,6 +159,7 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 		if err != nil {
 			return Summary{}, err
 		}
+		// Report the progress, and rest if clients are busy.
 		r.progress(nil)
 		if err := pause.For(ctx, r.restAfter(took)); err != nil {
 			return Summary{}, err

@@ -231,6 +231,7 @@ func (a *Accounts) Delete(ctx context.Context, id cluster.UserID) error {
 		if err != nil {
 			return err
 		}
+		// A change without a value removes the record.
 		changes = append(changes, removal(mailName(u.Email)), cluster.RecordChange{Name: userName(id), Expect: u.epoch})
 		for _, name := range u.indexNames() {
 			changes = append(changes, removal(name))

@@ -67,6 +67,7 @@ func (a *Accounts) Used(accessKey string) {
 	key := strings.Clone(accessKey)
 	a.used.m[key] = minute
 	a.used.waiting = append(a.used.waiting, keyUse{key, now})
+	// Start the goroutine that stores the queued uses, unless it is running.
 	if !a.used.storing {
 		a.used.storing = true
 		a.used.done.Go(a.storeUsed)

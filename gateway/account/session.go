@@ -636,7 +636,8 @@ func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progres
 	}
 
 	// Make a new key for tokens. If endSessions is set, it replaces all older ones. Otherwise it is
-	// needed only if the newest token key is still encrypted with an older cluster key.
+	// needed only if the newest token key, k.Keys[0], is still encrypted with an older cluster key.
+	// The function returns true to ask for a new token key.
 	if err := a.changeTokenKeys(ctx, func(k *tokenKeys, sealer *clusterKey) bool {
 		if endSessions {
 			k.Keys = nil

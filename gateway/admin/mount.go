@@ -32,9 +32,13 @@ func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, erro
 	err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// l.at is when the cached result was read, or zero if there is none. l.expired is set by a call
+	// of expire.
 	if !l.at.IsZero() && !l.expired && time.Since(l.at) < clusterAge {
 		return l.value, time.Since(l.at), nil
 	}
+	// Start a read, unless one is running. It outlives this request, and does not wait for a
+	// service that moves.
 	if l.running == nil {
 		l.begun = time.Now()
 		l.running = make(chan struct{})
@@ -42,7 +46,8 @@ func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, erro
 		go l.read(context.WithoutCancel(hold.Without(ctx)), read)
 	}
 
-	// Wait longer if there is no result to fall back on, or if it is about to become too old.
+	// Wait longer (clusterFirst) if there is no result to fall back on, or if that result is about
+	// to reach the age clusterDoubt, which is too old to report that all is well.
 	wait := clusterWait
 	if l.at.IsZero() || time.Since(l.at) >= clusterDoubt-clusterWait {
 		wait = clusterFirst

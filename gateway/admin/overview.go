@@ -205,6 +205,7 @@ func (m *Manager) DescribeCluster(ctx context.Context) (Cluster, error) {
 	if m.Cluster == nil {
 		return Cluster{}, fault.New(fault.NotSupported, "this program can't describe the cluster")
 	}
+	// m.cluster caches the description, and calls the function when it needs a new one.
 	c, age, err := m.cluster.get(ctx, func(ctx context.Context) (Cluster, error) {
 		c, err := m.Cluster(ctx)
 		if err == nil && c.Capacity != nil {
@@ -216,7 +217,8 @@ func (m *Manager) DescribeCluster(ctx context.Context) (Cluster, error) {
 		return c, ctx.Err()
 	}
 
-	// If the description is missing or too old, the reason for that becomes the only problem.
+	// If the description is missing or too old, the reason for that becomes the only problem. From
+	// the age clusterUnknown on, the state of the cluster counts as unknown.
 	var problem health.Problem
 	switch {
 	case err != nil:

@@ -201,6 +201,7 @@ func (m *Manager) ListUsers(ctx context.Context, in *ListUsersInput) (page UserP
 	default:
 		users, more, err = m.Accounts.Page(ctx, after, in.Limit, m.Secrets())
 	}
+	// An error of the listing is returned at the end.
 	for i := range users {
 		page.Users = append(page.Users, userOf(&users[i], m.Secrets()))
 	}

@@ -346,6 +346,8 @@ func (l *backwardReader) seek(to time.Time) error {
 // advance moves to the line before the current one. It skips text that is not valid JSON, which a
 // power cut can leave.
 func (l *backwardReader) advance() error {
+	// l.line stays nil if no line is left. The last of l.files is the file that is being read.
+	// l.buf has its bytes that were read but not consumed, and begins at the offset l.off.
 	for l.line = nil; len(l.files) > 0; {
 		// Take the last whole line from the buffer, if it has one.
 		end := bytes.LastIndexByte(l.buf, '\n') + 1 // leaves out a line that is still being written

@@ -79,6 +79,7 @@ func readPending(pending fsbackend.File) (*pendingWrite, error) {
 	if _, err := pending.ReadAt(content, 0); err != nil && err != io.EOF {
 		return nil, err
 	}
+	// The record is one line of JSON.
 	record, _, _ := bytes.Cut(content, []byte("\n"))
 	w := new(pendingWrite)
 	if json.Unmarshal(record, w) != nil || w.Offset < 0 {
