@@ -319,6 +319,7 @@ func (r *online) poll(ctx context.Context) (err error) {
 			r.busyUntil = time.Now().Add(busyFor)
 		}
 		r.status[id] = all[i]
+		// r.now is the latest time that any server has reported.
 		if all[i].Time.After(r.now) {
 			r.now = all[i].Time
 		}

@@ -32,7 +32,8 @@ func (r *run) refillMissing(ctx context.Context) error {
 				continue
 			}
 			// The backup is searched by the object's id, size and name, because its checksum is
-			// lost too.
+			// lost too. Anywhere extends the search to older snapshots and other names. Since is
+			// when the loss was found: no later backup can have the object.
 			name := objserver.NameOf(ctx, r.names[n.server], n.Referrer)
 			name.BucketName = buckets[n.Bucket]
 			r.refill(ctx, n, cluster.Sought{ID: n.Object, ObjectInfo: cluster.ObjectInfo{Size: n.size}, NoSum: true,

@@ -255,6 +255,9 @@ func (r *Request) askPolicy(user, owner string) policy.Decision {
 // decideByACL decides in a bucket where ACLs count, when the policy says nothing. isOwner says
 // whether the caller belongs to the account that owns the bucket.
 func decideByACL(r *Request, isOwner bool) Decision {
+	// a.BucketACL and a.ObjectACL are the permissions that allow the action in the ACL of the
+	// bucket and of the object, or 0 if none does. A bucket ACL without any grant keeps even the
+	// owner from listing and writing.
 	a := &r.Action
 	listsOrWrites := a.BucketACL == acl.Read || a.BucketACL == acl.Write
 	if isOwner && r.Settings.emptyACL() && listsOrWrites {

@@ -246,7 +246,8 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 		return nil, fmt.Errorf("account: user record %s: %w", name, err)
 	}
 
-	// Try each version of the record in turn. After the loop, version is the one that has matched.
+	// Try each version of the record in turn: userKinds[0] is version 1. After the loop, the
+	// variable "version" is the one that has matched.
 	u := &userRecord{}
 	version := 0
 	err = control.ErrVersion

@@ -472,6 +472,8 @@ func openSession(keys [][]byte, token []byte, accessKey string) *session {
 func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
 	now := a.now()
 	a.sessions.mu.Lock()
+	// "read" is when the cached keys were read, and "failed" is when a read has last found the name
+	// server unreachable.
 	keys := a.sessions.keys
 	read := a.sessions.read
 	failed := a.sessions.failed

@@ -49,6 +49,7 @@ func (n Names) Learn(ctx context.Context, send Sender, ids ...string) error {
 	var missing []string
 	for _, text := range ids {
 		_, known := n[text]
+		// Accept an id only in its canonical spelling, because the reply is keyed by that spelling.
 		if id, err := userID(text); !known && err == nil && id.String() == text {
 			missing = append(missing, text)
 		}

@@ -204,9 +204,12 @@ func (m *Manager) permitNewUser(ctx context.Context, n *NewUser) error {
 // different actions for an account and for an IAM user: a policy only limits an account, but it
 // gives rights to an IAM user.
 func (m *Manager) permitUserChange(ctx context.Context, id cluster.UserID, c *UserChange) error {
+	// A caller who is not limited may do everything.
 	if _, limited := limitedCaller(ctx); !limited {
 		return nil
 	}
+	// aboutUser returns a function that looks the user up. Call it once here, and give its result
+	// to m.permit at the end.
 	target, err := m.aboutUser(id)(ctx)
 	if err != nil {
 		return err

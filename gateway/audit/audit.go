@@ -279,6 +279,7 @@ func (l *Log) write(ctx context.Context, entries ...Entry) error {
 	// one runs.
 	go func() {
 		lines, err := l.append(entries)
+		// Pass each stored line to the webhook, if there is one.
 		for i := 0; err == nil && l.send != nil && i < len(lines); i++ {
 			l.send(lines[i])
 		}

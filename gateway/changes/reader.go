@@ -263,6 +263,7 @@ func (r *Reader) report(changes []cluster.Change) (done int, more bool, err erro
 	if err != nil {
 		return 0, false, err
 	}
+	// deliver returns a note for each change, which is nil unless the change needs a retry.
 	notes, err := r.deliver(b, changes)
 	if err != nil {
 		return 0, false, err

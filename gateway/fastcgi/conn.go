@@ -127,6 +127,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 			c.protocol.Store(plain)
 			return n, err
 		}
+		// Keep the bytes that were just read, so that they are parsed as FastCGI too.
 		c.in = bufio.NewReader(io.MultiReader(bytes.NewReader(bytes.Clone(p[:n])), c.Conn))
 		c.protocol.Store(translated)
 	}

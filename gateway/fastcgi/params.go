@@ -97,6 +97,8 @@ func (r *request) set(name, value string) (err error) {
 	case "SSL_PROTOCOL":
 		r.tlsVersion = value
 	default:
+		// Pass the client's headers on, except those in the map "dropped", most of which describe
+		// its connection to the web server.
 		if _, ok := strings.CutPrefix(name, "HTTP_"); ok && !dropped[name] {
 			r.header = append(r.header, field{name, value})
 		}

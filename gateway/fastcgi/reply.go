@@ -224,6 +224,7 @@ func (c *Conn) end() {
 // connection again only if nothing follows the endRequest. So an empty record follows it, in the
 // same write.
 func (c *Conn) finish() {
+	// Only a connection that speaks FastCGI is "translated". A running Write holds c.mu.
 	if c.protocol.Load() != translated || !c.mu.TryLock() {
 		return
 	}
