@@ -142,6 +142,7 @@ func controlFiles(e *daemon.Env) (map[string][]byte, error) {
 // A log with an unchanged size and time is not read. Size and time are taken before the bytes, so a
 // line that is added meanwhile makes the next backup read the log again.
 func (r *run) saveFile(out *repository.RunWriter, old, now *repository.Entry, control map[string][]byte) error {
+	// If there is no saved entry, or its blobs are lost or may be wrong, reuse nothing.
 	if old == nil || !r.writer.CanKeep(old) {
 		old = &repository.Entry{}
 	}
@@ -168,6 +169,8 @@ func (r *run) saveFile(out *repository.RunWriter, old, now *repository.Entry, co
 			return nil
 		}
 	}
+	// savePieces appends the hash of each piece to now.Value. So equal values mean an unchanged
+	// file.
 	if err := r.savePieces(old, now, content); err != nil || bytes.Equal(old.Value, now.Value) {
 		return err
 	}

@@ -284,6 +284,8 @@ func (m *model) inspect(repo *repository.Repository,
 		if n.buckets[it.In] == "" {
 			return nil
 		}
+		// m.bodies has all bytes that clients have written, by their ETags. An unfinished upload
+		// consists of its parts.
 		want := m.bodies[it.Entry.ETag]
 		path := n.buckets[it.In] + "/" + it.Entry.Key
 		if it.Upload == nil {

@@ -131,6 +131,7 @@ func (rec *Recorder) Attempt(ctx context.Context, task discovery.BackupTask, do 
 	// never used, because the path may be mistyped.
 	known := rec.Runner.Schedule != "" || rec.isKnown()
 	id := rec.backendID()
+	// rec.note logs the error if a record cannot be written.
 	fail := func(err error) {
 		if known {
 			rec.note(rec.recordFailure(id, task, err))

@@ -55,6 +55,7 @@ func (p *Part) Check() error {
 	case p.From.Bucket == "":
 		return fault.New(fault.Invalid, "--bucket needs a name, such as photos or photos/2026/")
 	case p.As != Path{} && p.As.Bucket != p.From.Bucket && s3.CheckMinIOBucketName(p.As.Bucket) != nil:
+		// Only a target name that differs from the saved bucket's name is checked.
 		return fault.New(fault.Invalid, "%q is no valid name of a bucket", p.As.Bucket)
 	case p.As.Prefix != "" && isFolder(p.From.Prefix) != isFolder(p.As.Prefix):
 		return fault.New(fault.Invalid, "%q would replace %q in each key: end both with a slash, or neither",
@@ -115,6 +116,7 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	if err != nil {
 		return nil, err
 	}
+	// If the bucket has got another owner since the backup, give the saved bucket that owner too.
 	if err := r.followOwner(ctx, p, snapshot); err != nil {
 		return nil, err
 	}
@@ -129,6 +131,7 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 		return nil, fault.New(fault.NotFound, "the backup of %s has no objects in %q: check the name, or choose a "+
 			"time before the accident with --at", snapshot.Name, p.From)
 	}
+	// Tell the user if the prefix also selects folders or objects with longer names.
 	if err := r.checkNeighbours(ctx, p, tree); err != nil {
 		return nil, r.explain(ctx, snapshot.Name, err)
 	}
@@ -157,6 +160,7 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 // the bucket's deletion.
 func (r *Restore) findBucket(ctx context.Context, volume cluster.ServiceID,
 	p *partRestore) (*repository.Snapshot, error) {
+	// searchSnapshot reads a snapshot, and sets p.from if the snapshot has the bucket.
 	searchSnapshot := func(name repository.SnapshotName) (*repository.Snapshot, error) {
 		snapshot, err := r.Repository.Snapshot(ctx, name)
 		if err == nil && snapshot.Volume(volume) != nil {
@@ -174,6 +178,7 @@ func (r *Restore) findBucket(ctx context.Context, volume cluster.ServiceID,
 	if !r.At.IsZero() {
 		return nil, fault.New(fault.NotFound, "the backup of %s has no bucket %q", newest, p.From.Bucket)
 	}
+	// Search all snapshots, the newest first.
 	snapshots, err := r.pinAll(ctx)
 	if err != nil {
 		return nil, explainDamage(err)

@@ -139,6 +139,8 @@ func (p *partRestore) restoresACLs() bool {
 	if sameBucket {
 		return true
 	}
+	// Another bucket needs the same policy, and the names in that policy must stand for the same
+	// users and roles (AttrPrincipals).
 	return p.same(cluster.AttrPolicy) && p.same(cluster.AttrPrincipals)
 }
 

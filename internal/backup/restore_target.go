@@ -104,7 +104,8 @@ func checkOutside(dir, repo string) error {
 
 // claimTarget creates and locks the marker file of an unfinished restore in the target directory.
 // The marker is durable before anything else is written, so that a power cut never leaves a partly
-// restored store without its marker.
+// restored store without its marker. "plan" describes this restore: an interrupted one is continued
+// only if its marker has the same text.
 func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err error) {
 	dir := to.Dir
 	c := to.Config
@@ -115,6 +116,7 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 		return nil, err
 	}
 	_, err = os.Stat(dir)
+	// t.made records that this restore creates the directory.
 	t := &target{dir: dir, plan: plan, made: errors.Is(err, fs.ErrNotExist)}
 	if err := daemon.MakeRestoreDir(dir); err != nil {
 		return nil, err

@@ -222,6 +222,8 @@ func (r *restorer) feed(ctx context.Context, next repository.Cursor, queue chan<
 		read := sync.OnceValues(func() ([][]byte, error) { return r.Repository.Read(ctx, blobs, nil) })
 		for _, w := range batch {
 			if len(w.objects) == 1 && w.objects[0].size <= smallBytes {
+				// w.small returns the blobs of the whole batch, and w.at is this item's index among
+				// them.
 				w.small = read
 				w.at = len(blobs)
 				blobs = append(blobs, w.objects[0].blobs[0])
@@ -237,6 +239,7 @@ func (r *restorer) feed(ctx context.Context, next repository.Cursor, queue chan<
 	defer send()
 	return next.Each(func(e *repository.Entry) error {
 		w, err := r.prepare(ctx, e)
+		// w is nil after an error, and for an item that the restore leaves out.
 		if w == nil {
 			return err
 		}
@@ -246,6 +249,7 @@ func (r *restorer) feed(ctx context.Context, next repository.Cursor, queue chan<
 		}
 		w.history = last
 		batch = append(batch, w)
+		// A batch keeps the entry in memory, and at most smallBytes of the object's contents.
 		size += min(w.Entry.Size, smallBytes) + int64(len(e.Value))
 		if len(batch) == batchItems || size >= batchBytes {
 			send()

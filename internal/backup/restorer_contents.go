@@ -99,6 +99,7 @@ func (r *restorer) putBytes(ctx context.Context, keys cluster.Keys, w *work, o *
 			return err
 		})
 	case r.mode == checking:
+		// The checking pass only reads the bytes, to find damage.
 		return r.readContent(ctx, w, o, func(body io.Reader) error {
 			_, err := io.Copy(io.Discard, body)
 			return err

@@ -77,8 +77,10 @@ func (r *restorer) refill(ctx context.Context, w *work, now *nameserver.Item) (a
 		sameAttribute(w.Entry.Attrs, now.Entry.Attrs, cluster.AttrSSE)
 
 	// Write the objects for the store's item and not for the saved one, because the item may have
-	// moved to another storage class after the backup.
+	// moved to another storage class after the backup. Each new object id keeps the time of the old
+	// id. w.wrong finds the saved blobs that are doubtful and wrong.
 	target := &work{Item: now, newID: withSameTime, wrong: w.wrong}
+	// i is the position of the object in the item, and so also the index of its saved copy.
 	i := -1
 	for link, size := range now.Objects {
 		i++

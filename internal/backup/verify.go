@@ -39,16 +39,20 @@ func (v *Verification) Run(ctx context.Context, repo *repository.Repository) (*r
 		defer v.Bar.Add(int64(bytes))
 		return pace.wait(ctx, bytes)
 	}
+	// Tell the repository how to decide whether a doubtful blob is wrong.
 	setJudge(repo)
 	const isFinal = true
 	found, err := repo.Verify(ctx, v.Share, func(bytes int64) { v.Bar.SetTotal(bytes, isFinal) })
 	if err != nil {
 		return found, err
 	}
+	// No object is affected if each snapshot has all that it has saved, and none lacks contents
+	// that the store had already lost.
 	if found.Restorable() && !found.Lacking {
 		return found, nil
 	}
 	v.Bar.Title("finding the affected objects")
+	// The namer learns the names of the buckets during the walk, and so can name their objects.
 	var n namer
 	return found, repo.Walk(ctx, func(snap *repository.Snapshot, volume cluster.ServiceID, e *repository.Entry) error {
 		lost := found.Affects(e)

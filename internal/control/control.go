@@ -84,6 +84,7 @@ func Decode(b []byte, k Kind, v any) error {
 	// The first line is the header, which ends with the checksum of the rest of the file.
 	line, content, _ := bytes.Cut(b, []byte("\n"))
 	header, sum, _ := strings.Cut(string(line), headerField)
+	// "at" is the offset of the checksum's digits, and noSum is a placeholder of their length.
 	at := len(header) + len(headerField)
 	intact := at+len(noSum) == len(line) && sum == sumOf(b, at)
 	// Check the kind and the version before the content, because another version may end in a
@@ -91,6 +92,7 @@ func Decode(b []byte, k Kind, v any) error {
 	if intact && header != fmt.Sprintf("%s%s v%d", magic, k.Name, k.Version) {
 		return otherKind(strings.TrimPrefix(header, magic), k)
 	}
+	// A complete file ends with the closing brace of its JSON, on a line of its own.
 	if !bytes.HasSuffix(b, []byte(end)) {
 		return ErrCut
 	}

@@ -62,6 +62,7 @@ func Of(c daemon.Config) (none Key, err error) {
 		err := fault.New(fault.Invalid, "both backup-key-file and backup-passphrase are set: remove one")
 		return none, fault.Tag(err, ErrSetting)
 	case c.BackupKeyFile == "" && !set:
+		// The passphrase comes from the setting, and not from the environment variable.
 		source = "backup-passphrase"
 	case c.BackupKeyFile != "":
 		b, err = parse.ReadFile(c.BackupKeyFile, parse.BackupKeyLimit)
@@ -248,6 +249,7 @@ func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func
 		if !errors.Is(failure, fault.Denied) && !errors.Is(failure, repository.ErrEncrypted) {
 			return nil, "", failure
 		}
+		// Keep the first refusal in err, which is returned if no passphrase fits.
 		if err == nil {
 			err = failure
 		}

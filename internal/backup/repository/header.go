@@ -310,6 +310,7 @@ func (r *Repository) readHeader(ctx context.Context, f file) (h header, err erro
 	if err != nil {
 		return h, err
 	}
+	// The file has a line of JSON, and the SHA-256 of that line on a second line.
 	line, _, _ := bytes.Cut(b, []byte("\n"))
 	if !bytes.Equal(b, withSum(line)) {
 		return h, damaged(f)
@@ -318,6 +319,7 @@ func (r *Repository) readHeader(ctx context.Context, f file) (h header, err erro
 	if h.Version > formatVersion {
 		return h, fault.UnknownVersion("the backup in "+r.String(), h.Version)
 	}
+	// f.stem is the id in the file's name, which must match the id in the header.
 	if err != nil || h.Version < 1 || h.ID != f.stem || !isID(h.ID) || !isID(h.Store) {
 		return h, damaged(f)
 	}

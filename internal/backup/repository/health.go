@@ -89,6 +89,7 @@ func (r *Repository) Note(ctx context.Context, f *Findings) error {
 // all.
 func (r *Repository) readHealth(ctx context.Context) (h *health, err error) {
 	h = &health{damaged: map[string]bool{}, found: &Findings{Lost: r.newRefSet()}, doubtful: r.newRefSet()}
+	// There are no findings yet, so a repair has nothing to deal with.
 	h.repaired = h.found
 	h.inventories, err = r.list(ctx, inventoryDir)
 	if err != nil {

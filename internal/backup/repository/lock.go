@@ -147,7 +147,8 @@ func (l *Lock) giveWay(ctx context.Context) error {
 			continue
 		}
 		// A fresh file of another host is a valid lock. One with this lock's prefix is from a
-		// process that has exited, because this process has the local lock.
+		// process that has exited, because this process has the local lock. The age is measured
+		// against this lock's own file, so that both times come from the backend's clock.
 		if age := files[own].Modified.Sub(f.Modified); age.Abs() < staleAfter && !strings.HasPrefix(f.Name, l.prefix) {
 			return lockedError{fault.New(fault.Busy, "another backup to %s is running; if it has died, try again in %v",
 				l.backend, (staleAfter - age).Round(time.Second))}

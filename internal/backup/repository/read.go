@@ -79,7 +79,8 @@ func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) 
 		if err == nil {
 			err = each(ctx, spans, rd.readSpan)
 		}
-		// If a pack has gone, a prune has probably moved its blobs. Start again with a new listing.
+		// If a pack has gone, a prune has probably moved its blobs. Start again with a new listing,
+		// unless the repository was opened with OpenSparse.
 		if err == nil && rd.gone.Swap(false) && listings < maxListings && !r.sparse {
 			// The loop's increment turns -1 into 0, which is the newest pack again.
 			choice = -1

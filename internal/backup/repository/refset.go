@@ -98,7 +98,8 @@ func (s *RefSet) Empty() bool {
 // leaves out the blobs that are also in without, which may be nil.
 func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
 	return func(yield func(Ref) bool) {
-		// Move all words into the table, which is sorted.
+		// The set is a bitmap, in which the word with the key k has the bits of the 64 blobs from
+		// k*64 on. Move all words into the table, which is sorted.
 		s.mu.Lock()
 		s.moveRecent()
 		table := s.older
@@ -107,7 +108,7 @@ func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
 			return
 		}
 
-		// The table can have several values for one word.
+		// The table can have several values for one word, and the word is their union.
 		at := lastRef     // the key of the current word
 		skip := uint64(0) // the bits of that word that are in without, or were yielded already
 		for part := range table.Between(uint64(first/64), uint64(last/64)) {

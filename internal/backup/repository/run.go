@@ -162,10 +162,12 @@ func (b *block) add(e *Entry) {
 // decodeBlock decodes a block of entries of either format version. It returns ErrNames if the block
 // is malformed.
 func decodeBlock(b []byte) (entries []Entry, err error) {
+	// Only a block of version 2 begins with blockV2, and has checksums of the contents.
 	b, hasSums := bytes.CutPrefix(b, []byte(blockV2))
 	d := decoder{rest: b}
 	ref := Ref(0)
 	for d.more() {
+		// An entry has its key, its value, the number of its blobs, and the blobs.
 		e := Entry{Key: d.field(), Value: d.field()}
 		for n := d.number(); n > 0 && !d.failed; n-- {
 			// Each blob's number is stored as the difference from the previous one.
@@ -267,6 +269,8 @@ func (r *Repository) readRun(ctx context.Context, run Run, from []byte) Cursor {
 				blocks = blocks[max(before(blocks)-1, 0):]
 				continue
 			}
+			// An entry of a page stands for one block: it has the block's first key, and its only
+			// blob is the block.
 			entries, err = r.readBlock(ctx, blocks[0].Blobs[0].Ref)
 			entries = entries[before(entries):]
 			blocks = blocks[1:]

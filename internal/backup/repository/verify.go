@@ -119,6 +119,7 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 
 	// Check the files, and then whether the snapshots have all that they need.
 	err := eachOf(ctx, packs, func(ctx context.Context, p pack) error {
+		// v.note records a damaged pack, and returns only errors of the backend.
 		return v.note(p.file, v.checkPack(ctx, p, whole(p)))
 	})
 	if err != nil {
@@ -142,6 +143,7 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 			v.damaged[p.name] = true
 		}
 	}
+	// If a table on the local disk has failed, the findings may be incomplete.
 	if err := r.Local.Err(); err != nil {
 		return nil, err
 	}

@@ -103,6 +103,8 @@ func (c *sumCheck) check(ctx context.Context, e *Entry) error {
 	var wrong []Ref
 	doubt := false
 	for _, b := range e.Blobs {
+		// A blob is doubtful if its entry has no checksum for it, and it ends in zeros. c.padded
+		// has the blobs that end in zeros.
 		if b.Sum == 0 && c.padded.Has(b.Ref) {
 			c.doubtful.add(b.Ref)
 			doubt = true
@@ -127,7 +129,8 @@ func (c *sumCheck) check(ctx context.Context, e *Entry) error {
 		wrong = append(wrong, judged...)
 	}
 
-	// Record the result for each blob, and for the entry.
+	// Record the result for each blob, and for the entry. A blob that ends in zeros can be wrong
+	// for one entry and right for another, so c.right records those that have passed.
 	for _, b := range e.Blobs {
 		if slices.Contains(wrong, b.Ref) {
 			c.wrong.add(b.Ref)

@@ -243,8 +243,9 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 	if err := s.findBackend(ctx); err != nil {
 		return retry, err
 	}
-	// Leave the backup to another host if that host is in charge. Check this before calling
-	// prepare, because a host that is not in charge may lack the repository's directory.
+	// Leave the backup to another host if that host is in charge, unless this host has recorded a
+	// failure that only its own backup can clear (mustRetry). Check this before calling prepare,
+	// because a host that is not in charge may lack the repository's directory.
 	if wait := s.leftToOthers(ctx); wait > 0 && !s.mustRetry() {
 		return wait, nil
 	}
@@ -279,7 +280,9 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 		// Read the key file again, because somebody may correct it meanwhile.
 		s.ready = false
 	case fault.KindOf(err) == fault.NoSpace:
-		// Wait longer, because each attempt fills the backend and then empties it again.
+		// Wait longer, because each attempt fills the backend and then empties it again. The wait
+		// is restAfterFull times as long as the attempt, but at most the interval or an hour,
+		// whichever is longer.
 		retry = max(retry, min(restAfterFull*time.Since(begun), max(every, time.Hour)))
 	}
 	return retry, err

@@ -150,6 +150,7 @@ func (t *Table) sweep() {
 		} else if suffix == runSuffix || suffix == stateSuffix {
 			needless = !isFresh(table+stateSuffix) && !isFresh(name)
 		}
+		// The directory may have other files than those of tables, and these stay.
 		if needless && strings.HasPrefix(name, namePrefix) {
 			_ = os.Remove(filepath.Join(t.dir.Path, name))
 		}

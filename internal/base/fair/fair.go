@@ -473,8 +473,8 @@ func (q *Queue) admit() {
 		return
 	}
 
-	// Take the tenant with the fewest running requests, its part with the fewest, and the oldest
-	// waiter of that part.
+	// Take the tenant with the fewest running requests, its sender ("part") with the fewest, and
+	// the oldest waiter of that sender. Each "line" is a heap with that share at index 0.
 	for q.all.waiting > 0 {
 		tenant := q.all.line[0]
 		part := tenant.line[0]

@@ -30,6 +30,8 @@ func Parse(table string) (all []Mount) {
 		// 36 35 98:0 /root /mnt/point rw,noatime master:1 - ext4 /dev/sda1 rw,nobarrier
 		fields := strings.Fields(line)
 		dash := slices.Index(fields, "-")
+		// The five fields that are read from the start must precede the dash, and the type must
+		// follow it.
 		if dash < 5 || dash+1 >= len(fields) {
 			continue
 		}

@@ -53,7 +53,7 @@ func TestSums(t *testing.T) {
 }
 
 // TestSuspects checks that the elements of each batch of cells roughly fit into the limit, and that
-// each cell is returned once.
+// each cell is returned once. A cell is a hash bucket, in which the two sets are compared.
 func TestSuspects(t *testing.T) {
 	t.Parallel()
 	const n, limit = 100_000, 5000

@@ -91,15 +91,19 @@ func (s *Conn) Read(p []byte) (int, error) {
 		// setting it again sends them. If that fails, the read below reports the error.
 		_ = s.tcp.SetNoDelay(true)
 	}
+	// s.raw is nil unless the connection uses TCP or a Unix socket.
 	if s.raw == nil {
 		return s.Conn.Read(p)
 	}
+	// c holds the arguments and results of a raw read, and is reused so that reads do not allocate.
+	// An empty read, and one after quietBytes of raw reads, go through package net instead.
 	c := &s.in
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.needsOrdinary(p) {
 		return s.Conn.Read(p)
 	}
+	// c.run makes the system call. It reads into c.p, and stores the number of bytes in c.n.
 	c.p = p
 	c.n = 0
 	err := s.result("read", c, s.raw.Read(c.run))

@@ -94,7 +94,8 @@ func (r *runner) loop(ctx context.Context) {
 			return
 		}
 
-		// After a failure, the back-off replaces the wait, and wake-ups cannot shorten it.
+		// After a failure, the back-off replaces the wait, and wake-ups cannot shorten it. A job
+		// whose Retry.First is 0 has no back-off.
 		wake = r.Wake
 		if err == nil {
 			r.Retry.Reset()

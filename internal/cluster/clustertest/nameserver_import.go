@@ -69,7 +69,8 @@ func testImported(s *suite) {
 		Attrs: []cluster.Attribute{cluster.Imported{ID: "marker", Order: day.Add(3 * time.Second)}.Attribute()}}
 
 	// 1. Imported versions are sorted by their times. Versions with equal times keep the order of
-	//    their arrival.
+	// their arrival. The last argument of s.imported is the version's time in seconds. In the lists
+	// of ids, "here" stands for a version that was not imported.
 	s.create("k", cluster.VersioningEnabled)
 	var links []cluster.Link
 	for _, e := range []cluster.Entry{
@@ -129,6 +130,7 @@ func testImported(s *suite) {
 	s.collected([]cluster.Link{links[1], links[6]}) // the objects of "one" and "two" are freed
 
 	// 5. If no version of a key was written here, the newest imported version is the current one.
+	// The versions "b", "a" and "c" have the times 2, 1 and 3.
 	for i, id := range []string{"b", "a", "c"} {
 		made, err := s.importEntry(s.imported("l", id, []int{2, 1, 3}[i]))
 		s.no(err)

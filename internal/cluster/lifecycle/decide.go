@@ -156,6 +156,8 @@ func (c *Configuration) Class(v *Version, now time.Time, day time.Duration) (cla
 			if t.Class <= class {
 				continue
 			}
+			// The transition must be due, the version must be large enough to move (r.moves), and
+			// the rule's filter must match.
 			if reached(dueBy(v.Since, t.Days, t.Date, day), now) && r.moves(v) && r.matches(v) {
 				class = t.Class
 			}

@@ -128,8 +128,9 @@ func GiveFilters(c *Configuration) {
 		})
 }
 
-// GiveFiltersTo is GiveFilters for rules of any type. The parameter "has" says which of the two
-// forms a rule has. withFilter returns a copy of a rule whose Prefix has moved into a new Filter.
+// GiveFiltersTo gives each rule a Filter, unless all rules have only the older Prefix. It is
+// GiveFilters for rules of any type. The parameter "has" says which of the two forms a rule has.
+// withFilter returns a copy of a rule whose Prefix has moved into a new Filter.
 func GiveFiltersTo[R any](rules []R, has func(R) (prefix, filter bool), withFilter func(R) R) {
 	onlyPrefixes := true
 	for _, r := range rules {

@@ -70,6 +70,7 @@ func answerOf(reply live.Host) survey.Answer {
 	// described has the services that have sent their facts. The id 0 stands for the process that
 	// was asked.
 	described := map[cluster.ServiceID]bool{}
+	// Each series of the metric "envelope" carries the facts of one process, as JSON in a label.
 	for _, series := range reply.Families[envelope].GetMetric() {
 		var p health.Process
 		if json.Unmarshal([]byte(labelOf(series, factsLabel)), &p) != nil {

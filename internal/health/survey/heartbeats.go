@@ -57,6 +57,8 @@ func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discover
 		return nil, nil, err
 	}
 	for _, id := range ids {
+		// "begun" is the number of the newest heartbeat file, which may still be incomplete. b.Seq
+		// is 0 if the host has no complete heartbeat.
 		b, begun, err := discovery.LastCompleteHeartbeat(fsys, id)
 		// Fail on the heartbeat of a newer ostor. If the host were skipped, its services would look
 		// lost.
@@ -89,6 +91,7 @@ func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discover
 		}
 	}
 	for _, h := range hosts {
+		// Note whether a later host with the same name has ended cleanly.
 		h.successorLeft = IsReplaced(&h.Heartbeat, left)
 	}
 	return hosts, left, nil
@@ -166,7 +169,8 @@ func findApart(hosts []*Host) {
 			// A host that is cut off counts as apart only if another host can serve instead.
 			h.Apart = len(serving) > 0
 		default:
-			// Count the hosts that this one can't reach, or that can't reach it.
+			// Count the hosts that this one can't reach, or that can't reach it. reach.Hosts lists
+			// the hosts that a host reports as unreachable.
 			missed := 0
 			for _, other := range serving {
 				if slices.Contains(h.reach.Hosts, other.Host) || slices.Contains(other.reach.Hosts, h.Host) {
