@@ -204,6 +204,8 @@ func (s *search) matches(ctx context.Context, c *relocate.Content, links []clust
 	var sum hash.Hash
 	etag := md5.New()
 	w := io.Writer(etag)
+	// A composite checksum is computed from the checksums of parts, so it is not checked here.
+	// "sum" is nil for such a checksum, and if c has none.
 	if !c.Checksum.Composite {
 		sum = s3.ChecksumAlgorithm(c.Checksum.Algorithm).NewHash()
 	}

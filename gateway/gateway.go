@@ -284,17 +284,20 @@ func (g *Gateway) serveSigned(c *call) error {
 		return c.op.handle(g, c)
 	}
 
+	// Decide whether the request waits for a service that is unreachable. Then authenticate.
 	c.chooseWaits()
 	if err := c.authenticate(); err != nil {
 		return err
 	}
 	c.admission.held.For(uint64(c.who.user)) // if the request is held, it counts for this account
 	c.watchKey()
+	// Refuse a request that has its bucket in a host name that the gateway does not know.
 	if err := c.checkHost(); err != nil {
 		return err
 	}
 
-	// Find the bucket and authorise the request.
+	// Find the bucket and authorise the request. Policies must see ACL headers without a value as
+	// absent.
 	c.dropEmptyACL()
 	ctx := c.r.Context()
 	err := c.enterBucket(ctx)
@@ -323,6 +326,7 @@ func (g *Gateway) serveSigned(c *call) error {
 	}
 
 	err = c.op.handle(g, c)
+	// The handler runs again only if the request's bucket (c.bkt) is gone, and no reply has begun.
 	bucketGone := errors.Is(err, fault.NoBucket) && c.bkt != nil
 	if !bucketGone || c.w.begun() {
 		return err

@@ -150,8 +150,9 @@ func (a *Accounts) reserveEmail(ctx context.Context, email string, id cluster.Us
 		return nil, err
 	}
 	guard.Expect = r.Epoch
-	// Only a non-ASCII spelling creates the shared record. Once it exists, every spelling rewrites
-	// it.
+	// Only a non-ASCII spelling creates the shared record. Once it exists (its epoch is not 0),
+	// every spelling rewrites it. A change without a value and with the epoch 0 only demands that
+	// its record is still missing.
 	if r.Epoch != 0 || !isASCII(email) {
 		guard.Value = encodeID(id)
 	}

@@ -419,6 +419,7 @@ func (m *Manager) DeleteBucket(ctx context.Context, name, expect string, locked 
 // deleteBucket implements DeleteBucket. If onlyEmpty is set, it returns fault.NotEmpty for a bucket
 // with objects. It then deletes no object, so object lock does not matter.
 func (m *Manager) deleteBucket(ctx context.Context, name, expect string, locked, onlyEmpty bool) error {
+	// The argument "locked" permits the deletion of objects that object lock protects.
 	bypassesLock := locked && !onlyEmpty
 	if err := m.permitBucketDeletion(ctx, name, bypassesLock); err != nil {
 		return err

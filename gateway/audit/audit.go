@@ -401,6 +401,7 @@ func (l *Log) findTail(month string) error {
 	// go back through the files until one has a line.
 	var last []byte
 	for i := len(names) - 1; i >= 0 && last == nil; i-- {
+		// An older file is only read. The file with the chosen name becomes l.tail, too.
 		if names[i] != name {
 			last, err = l.lastLine(names[i])
 			if err != nil {
@@ -540,6 +541,7 @@ func lastLine(f fsbackend.File) (end int64, line []byte, err error) {
 			return 0, nil, err
 		}
 		lines := bytes.SplitAfter(b, []byte("\n"))
+		// "end" is the offset at which line i ends.
 		end = size
 		for i := len(lines) - 1; i >= 0; i-- {
 			if i == 0 && begin > 0 {

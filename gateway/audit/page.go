@@ -321,6 +321,7 @@ func (l *backwardReader) seek(to time.Time) error {
 
 		// The first whole line after the middle says in which half to go on.
 		lines := bytes.SplitAfter(buf[:n], []byte("\n"))
+		// "at" is the offset of the line in the file. The last piece of the chunk is no whole line.
 		at := middle
 		found := false
 		for i, line := range lines[:len(lines)-1] {

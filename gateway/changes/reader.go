@@ -399,6 +399,8 @@ func (r *Reader) searchServer(ns cluster.NameServer, busy chan struct{}) error {
 			if more {
 				r.Add(changes[0].Bucket, changes[0].Key)
 			}
+			// If no change was delivered, rest before the worker is freed, so that an unreachable
+			// target costs little.
 			if done == 0 {
 				_ = pause.For(r.ctx, restAfterNothing) // only an error if the Reader is closed
 			}
