@@ -173,7 +173,8 @@ func (m *connectivityMonitor) run() {
 				return
 			}
 		}
-		// Forget these findings, so that they do not count when the monitor wakes the next time.
+		// Forget the count of agreeing findings, and the heartbeats that were noted for unreachable
+		// hosts, so that they do not count when the monitor wakes the next time.
 		m.rounds = 0
 		m.heartbeats = nil
 	}

@@ -211,6 +211,8 @@ func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, re
 	if !wire.Ticketed(op) || h.gate.t.age() < books.unusedUntil.Load() {
 		return h.call(to, op, request, reply)
 	}
+	// Tickets come in numbered series, called books, each of which serves one call at a time. Take
+	// the last ticket of a free book. Each try gets the next number.
 	ticket := books.take()
 	defer func() { books.giveBack(ticket) }()
 	for {
@@ -241,7 +243,7 @@ func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, re
 		case receipt.Executed:
 			return reply, wire.Executed{Receipt: receipt}
 		}
-		// The change was not executed. Try again, after a pause.
+		// The change was not executed. Try again. h.failed makes the next try pause first.
 		h.failed = true
 	}
 }

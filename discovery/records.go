@@ -193,6 +193,7 @@ func (c primaryCaller) send(ctx context.Context, op uint16, request, reply []byt
 	} else {
 		a = c.askInTurn(ctx, op, request)
 	}
+	// An answer is final unless the other server may be the primary, and should be asked.
 	if a.final(idempotent) {
 		// Remember the server that has really answered, so that the next call asks it first.
 		if fault.KindOf(a.err) != fault.Unavailable {
@@ -203,7 +204,8 @@ func (c primaryCaller) send(ctx context.Context, op uint16, request, reply []byt
 		return append(reply[:0], a.reply...), false, a.err
 	}
 
-	// Neither server has answered as the primary.
+	// Neither server has answered as the primary. Record since when that is so, and make held calls
+	// wait. The call may be tried again, unless the error says that a newer ostor is needed.
 	c.primary.failing.CompareAndSwap(0, time.Now().UnixNano())
 	if ctx.Err() == nil {
 		c.primary.gate.shut()

@@ -194,6 +194,8 @@ const closeTimeout = 3 * time.Second
 // Close ends polling and closes the connections. Running calls may fail with fault.Unavailable. If
 // the mount hangs, Close gives up after closeTimeout, so that the process can end.
 func (t *Topology) Close() error {
+	// Prevent new searches and pings first, and wait for the running ones. Close the connections
+	// only after that.
 	t.mu.Lock()
 	t.closed = true
 	for _, r := range t.names {

@@ -349,7 +349,8 @@ func (o *Options) confirmLeft(ctx context.Context) error {
 	isReferenced := use != cluster.Unused
 	inUse := hasGuards || (isReferenced && !o.AcceptLoss)
 	if isReferenced && !inUse {
-		// The administrator accepts a loss, but only of MaxLoss objects. Count them.
+		// The administrator accepts a loss, but only of MaxLoss objects. A mover whose server is
+		// marked as lost moves nothing, and only counts the objects.
 		m := &mover{topology: o.Topology, server: o.Server, workers: o.Workers, lost: true}
 		if _, err := m.pass(ctx); err != nil {
 			return err

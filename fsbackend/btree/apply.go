@@ -285,18 +285,20 @@ func (a *applier) mergeItems(p *page, low, hi []byte, bounded bool) error {
 	if err := a.ctx.Err(); err != nil {
 		return err
 	}
+	// If the leaf's entries begin a new page, that page gets the leaf's lower bound.
 	b := &a.levels[0]
 	if b.empty() {
 		b.low = low
 	}
 	var items []item
 	if p != nil {
+		// Decode the entries into the buffer for leaves, which is kept for reuse.
 		items = p.items(a.scratch[0][:0], low)
 		a.scratch[0] = items[:0]
 	}
 
 	for a.inRange(hi, bounded) {
-		// Keep the old entries that sort before the change.
+		// Keep the old entries that sort before the next change, a.cur.
 		replaces := false
 		for len(items) > 0 {
 			if c := bytes.Compare(items[0].key, a.cur.Key); c >= 0 {

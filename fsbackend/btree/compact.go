@@ -204,6 +204,7 @@ func (t *Tree) compactSome(ctx context.Context) (more bool, err error) {
 
 	// Find the next leaves to be rewritten.
 	search := leafSearch{t: t, budget: stepPages}
+	// A root without a page is that of an empty tree.
 	if root.Page != 0 {
 		const force = false
 		if err := search.visit(ctx, item{child: root.page()}, root.Height-1, force); err != nil {
@@ -219,13 +220,14 @@ func (t *Tree) compactSome(ctx context.Context) (more bool, err error) {
 			return false, err
 		}
 	}
+	// search.next is the key at which the next step begins, or nil at the end of the tree.
 	c.from = search.next
 	if c.from != nil {
 		return true, nil
 	}
 
 	// The pass is complete. If the first pass has left live pages in leaving files, a second pass
-	// reads all leaves to find their overflow pages there.
+	// (c.deep) reads all leaves to find their overflow pages there.
 	pagesRemain := slices.ContainsFunc(t.space.files, func(f *fileSpace) bool { return f.leaving && f.liveCount > 0 })
 	more = pagesRemain && !c.deep
 	c.deep = true

@@ -197,7 +197,8 @@ func (c *Cursor) Next() bool {
 func (c *Cursor) nextLeaf() bool {
 	c.atEntry = false
 
-	// Climb to the lowest branch that has a further child.
+	// Climb to the lowest branch that has a further child. For each level, c.path has a page p, and
+	// the index i of the current one of its n entries.
 	level := 1
 	for ; level < c.s.root.Height; level++ {
 		if at := &c.path[level]; at.i+1 < at.p.n {
@@ -212,12 +213,14 @@ func (c *Cursor) nextLeaf() bool {
 	// Descend to the first leaf below that child.
 	for ; level > 0; level-- {
 		at := &c.path[level]
-		// Read the following leaves ahead if the last read of a leaf was slow.
+		// Read the following leaves ahead if the last read of a leaf was slow. c.s.missing is set
+		// if the snapshot may only use pages in memory, and records the pages that it lacks.
 		if level == 1 && c.slow && c.s.missing == nil {
 			c.readAhead(at.p, at.i)
 		}
 		if !c.load(level-1, at.p.child(at.i), nil) {
-			// If an in-memory view has missed the page, request the following pages too.
+			// If the snapshot may only use memory and lacks the page, request the following pages
+			// too.
 			if c.s.missing != nil {
 				c.s.missing.readAhead(at.p, at.i, level-1)
 			}

@@ -310,7 +310,8 @@ func (s *space) abort(rootInDoubt bool) (retained []PageID) {
 			continue
 		}
 
-		// The pages that the transaction allocated are not live any more.
+		// The pages that the transaction allocated (f.fresh) are not live any more. Each word of a
+		// bitset has the bits of 64 pages.
 		for w, word := range f.fresh {
 			if word == 0 {
 				continue

@@ -368,7 +368,8 @@ func (c *Cluster) Status() Status {
 	}
 	s.mu.Unlock()
 
-	// Count the files and the operations on names that are not durable.
+	// Count the files and the operations on names that are not durable. The entries of an inode are
+	// its unsynced changes. s.all takes a reference to each inode, which in.drop releases.
 	for _, in := range s.all() {
 		in.mu.Lock()
 		if len(in.entries) > 0 {

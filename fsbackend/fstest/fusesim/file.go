@@ -160,7 +160,8 @@ func (f *file) late(change func(in *inode) syscall.Errno) func() syscall.Errno {
 
 // Write applies the host's faults and rules, and writes as much as the host's budget allows.
 func (f *file) Write(ctx context.Context, data []byte, off int64) (uint32, syscall.Errno) {
-	// If the write is delayed, it needs a copy of the data, because the request's buffer is reused.
+	// If a rule delays the write, the method "enter" calls the given function, which prepares the
+	// write for later. That write needs a copy of the data, because the request's buffer is reused.
 	v, errno := f.host.enter(ctx, faultfs.OpWrite, func() func() syscall.Errno {
 		kept := bytes.Clone(data)
 		return f.late(func(in *inode) syscall.Errno {
@@ -171,11 +172,13 @@ func (f *file) Write(ctx context.Context, data []byte, off int64) (uint32, sysca
 	switch {
 	case errno != fs.OK:
 		return 0, errno
+	// A rule makes the write report success without writing.
 	case v.lie:
 		return uint32(len(data)), fs.OK
 	}
 
-	// No power cut may happen during the write.
+	// No power cut may happen during the write. The write fails if the host has no power, or has
+	// had a power cut since the file was opened.
 	f.host.sim.gate.RLock()
 	defer f.host.sim.gate.RUnlock()
 	if errno := f.host.alive(f.boot); errno != fs.OK {
