@@ -290,6 +290,7 @@ func (g *Gateway) serveSigned(c *call) error {
 		return err
 	}
 	c.admission.held.For(uint64(c.who.user)) // if the request is held, it counts for this account
+	// End an upload or a download if the operator disables its access key meanwhile.
 	c.watchKey()
 	// Refuse a request that has its bucket in a host name that the gateway does not know.
 	if err := c.checkHost(); err != nil {
