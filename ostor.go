@@ -135,6 +135,8 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 		return nil, err
 	}
 	env.OnLost = o.OnLost
+	// On a full storage, let the services wait for space instead of failing. If o.Fill is to load
+	// data first, the gateway turns clients away until then.
 	env.AwaitSpace = true
 	env.Closed = o.Fill != nil
 	env.MinIONames = o.MinIONames
@@ -146,7 +148,8 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 		return nil, err
 	}
 
-	// From here on, a failure must stop what has been started.
+	// From here on, a failure must stop what has been started. The four functions each stop one
+	// background activity, and do nothing until that activity has begun.
 	s = &Server{env: env, untune: func() {}, untrace: func() {}, unschedule: func() {}, unwatch: func() {}}
 	s.running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	// Leases survive a pause of the mount until hurry is called. That happens in Shutdown, after
@@ -297,6 +300,8 @@ func (s *Server) startServices(ctx context.Context) error {
 		return err
 	}
 	s.Volume = v.ID.String()
+	// s.unannounced is the file which says that the volume's first user is being made, and that
+	// nobody has been told about that user yet.
 	s.unannounced = discovery.UnannouncedUser{FS: e.FS, Volume: v.ID}
 	s.topology, err = e.Topology(v)
 	if err != nil {

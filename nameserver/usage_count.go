@@ -202,6 +202,8 @@ func (s *Server) countNames(ctx context.Context) (done bool, err error) {
 // countSome does one step of counting that reads up to rows entries, and reports whether all is
 // counted.
 func (s *Server) countSome(ctx context.Context, rows int) (done bool, err error) {
+	// s.usage.unknown is set if a tool has opened a store that never had counters. Nothing is
+	// counted then.
 	if s.usage.unknown {
 		return true, nil
 	}
@@ -271,6 +273,8 @@ func (c *countStep) run(from []byte, limit int) (next []byte, err error) {
 			if limit <= 0 {
 				return bytes.Clone(k), nil
 			}
+			// Count the entry. If skip is not nil, it is the store key behind a deleted bucket, at
+			// which the walk goes on.
 			skip, parts, err := c.entry(k, it.Value())
 			if err != nil {
 				return nil, err

@@ -68,7 +68,8 @@ func TestRandomCounts(t *testing.T) {
 				})
 			}
 			v.sites[i].kill(old)
-			// If an old release is to have served, its generation is newer than that of the
+			// The option Served is the newest generation that has served. To pretend that an old
+			// release has served, set the option to a generation that is newer than that of the
 			// counters.
 			v.sites[i].opts.Served = 0
 			if oldReleaseServed {

@@ -187,6 +187,7 @@ func findVersion(r reader, bucket cluster.BucketID, key string, h table.Head, v 
 		if h.Entry.Null() {
 			return h.Entry, true, nil
 		}
+		// h.Null is the id of a noncurrent null version, or zero if the key has none.
 		v = h.Null
 		if v.IsZero() {
 			return nil, false, nil
@@ -228,7 +229,8 @@ func (k *keyEditor) remove(e table.RawEntry, current bool) error {
 		return k.usage.store()
 	}
 
-	// Make next the current version.
+	// Make next the current version. A head names the null version only while that version is
+	// noncurrent.
 	noncurrentNull := k.head.Null
 	if next.Null() {
 		noncurrentNull = cluster.VersionID{}

@@ -128,7 +128,9 @@ func (k *keyEditor) importedVersion(ms int64) (cluster.VersionID, error) {
 		return cluster.VersionID{Sequence: first + 1}, nil
 	}
 
-	// The ids of this millisecond lie between first and end. Find the highest one that is in use.
+	// The ids of this millisecond lie between "first" and "end". Find the highest one that is in
+	// use, and keep it in "last". If the key's current version is later than the millisecond, look
+	// at the newest version before "end" instead.
 	last := cluster.VersionID{Sequence: first}
 	end := cluster.VersionID{Sequence: first | importNumberMask}
 	if newest.Version().Compare(end) > 0 {
@@ -214,6 +216,8 @@ func (s *Server) raiseVersions(ctx context.Context, e *cluster.Entry) error {
 	if !imported {
 		return nil
 	}
+	// s.versions is the generation in the ids of this server's new versions, so an id with an
+	// earlier generation cannot collide with them.
 	v, err := cluster.ParseVersionID(from.ID)
 	if err != nil || v.Generation < s.versions.Load() {
 		return nil //nolint:nilerr // an id of another kind of store

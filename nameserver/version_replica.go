@@ -50,6 +50,8 @@ func (k *keyEditor) putReplica(e *cluster.Entry, null bool) (added bool, err err
 		order = replicaorder.Compare(k.bucket, e, &current)
 	}
 
+	// The variable "first" is the stored version of which e is a repeat, or nil. The search is
+	// shorter if e is newer than the current version.
 	first, err := k.findFirstCopy(e, order > 0)
 	if err != nil {
 		return false, err
@@ -64,6 +66,7 @@ func (k *keyEditor) putReplica(e *cluster.Entry, null bool) (added bool, err err
 		return false, k.usage.store()
 	}
 
+	// A replica that is older than the current version becomes a noncurrent one.
 	if order < 0 {
 		return true, k.putBehind(e, &current)
 	}
@@ -244,6 +247,8 @@ func stampUpdate(e *cluster.Entry, set []cluster.Attribute, now time.Time) (
 	if !ok || !replicaorder.IsPlausible(last.Time, now) {
 		last = replicaorder.Stamp{}
 	}
+	// A change from another store has its own stamp. It is outdated if that stamp is older than the
+	// last one, unless it strengthens a retention in compliance mode, which always applies.
 	if given, ok := replicaorder.StampOf(set, changed.ID); ok {
 		return set, given.Before(last) && !strengthensCompliance(e, changed, now)
 	}

@@ -359,6 +359,7 @@ func (c *checker) checkObject(id cluster.ObjectID, value []byte, hasPending bool
 			h := expectedHeader(&o, i, e)
 			want = &h
 		}
+		// With c.blocks set, the block must also count as busy in the pools in memory.
 		if err := c.regions.add(id, o.countedAt(i), e, want); err != nil {
 			c.report(err)
 		} else if c.blocks && !c.s.pools.Busy(e.Addr) {
@@ -389,6 +390,8 @@ func (c *checker) checkSharing(o *objectRecord, list []extent) error {
 
 	// Count the clones that need each block, and compare the result with the clones record.
 	want := clones{needs: make([]uint32, len(list))}
+	// The callback cannot return an error, so it leaves one in the variable "failed". Damage is
+	// reported as a problem, and any other error ends the check.
 	var failed error
 	err = eachClone(c.sn, o.id, func(id cluster.ObjectID) bool {
 		h, _, ok, err := loadHead(c.sn, id)
@@ -461,8 +464,8 @@ func (c *checker) checkFiles(ctx context.Context) error {
 	return group.Wait()
 }
 
-// checkRegion reports whether all blocks of a region match sum, which comes from the object
-// records.
+// checkRegion reports whether all blocks of a region match the parameter "sum", which is what the
+// object records say about the region.
 func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regionSum) (fits bool, err error) {
 	blocks := sum.written(id)
 	beforeRead := func(int) error { return c.interrupted(ctx) }
@@ -575,6 +578,7 @@ func (c *checker) checkHeader(id cluster.ObjectID, o head, i int, e extent) {
 			int64(h.Length) == e.Length && h.Hollow == e.Hollow
 	}
 	h, ok, err := c.s.pools.Header(e.Addr, expected)
+	// The case of a read error is empty, because that error is reported below as it is.
 	switch {
 	case err != nil:
 	case !ok:

@@ -187,9 +187,11 @@ func (c *blockChecker) checkNextObjects(ctx context.Context) error {
 		}
 		seen++
 		c.reply.Next.Object = id
+		// The request may name objects that are to be left out.
 		if c.request.Skip.Has(id) {
 			return true
 		}
+		// A deleted origin exists only for its clones, and needs no name.
 		if h.Sharing != isDeleted {
 			object := cluster.CheckedObject{ID: id, NeedsName: h.CreatedMs <= orphanCutoff}
 			c.reply.Objects = append(c.reply.Objects, object)

@@ -193,8 +193,10 @@ func (s *Server) CloneObject(ctx context.Context, id, from cluster.ObjectID, off
 		return cluster.ObjectInfo{}, fault.New(fault.Invalid, "objserver: a clone of object %v has no id", from)
 	}
 
-	// 1. Find the bytes. Copy them instead of sharing blocks if there are few. Also copy the bytes
-	//    of a small object, because they may not be in its blocks yet.
+	// 1. Find the bytes, and pin their blocks until this call returns. If the source is a clone
+	// itself, loc describes the blocks of its origin. Copy the bytes instead of sharing blocks if
+	// there are few. Also copy the bytes of a small object, because they may not be in its blocks
+	// yet.
 	var loc location
 	pin, err := s.locate(ctx, &loc, from, offset, length)
 	defer s.unpin(pin)
@@ -276,6 +278,8 @@ func (s *Server) rangeCRC(ctx context.Context, loc *location, length int64) (crc
 // object from which the clone is made, its source. addClone returns fault.NotFound when the source
 // is gone, or the origin does not have the bytes any more.
 func addClone(tx putter, id, from cluster.ObjectID, o origin) error {
+	// The value "sources" lists the clones from which the new one descends. It is stored under the
+	// new clone's key below.
 	sources, err := sourcesOf(tx, from)
 	if err != nil {
 		return err
@@ -284,7 +288,8 @@ func addClone(tx putter, id, from cluster.ObjectID, o origin) error {
 	if err != nil {
 		return err
 	}
-	// The origin may have been deleted, and its id may since have been used for another object.
+	// The origin may have been deleted, and its id may since have been used for another object. A
+	// clone, a small object or one that is too short cannot be the origin.
 	if !ok || h.Sharing == isClone || h.Small || o.Offset+o.Size > h.Size {
 		return errNotFound(o.Object)
 	}
@@ -315,6 +320,8 @@ func addClone(tx putter, id, from cluster.ObjectID, o origin) error {
 // removeClone removes a clone from the records of its origin. If the origin was deleted, it frees
 // the blocks that only this clone needed. When it returns fault.Corrupt, it has changed nothing.
 func removeClone(tx putter, batch *regionBatch, id cluster.ObjectID, o origin) (freed freedBlocks, err error) {
+	// Load the head of the origin's record. The result "inline" is the rest of that record, which
+	// has the extents unless they are in continuations.
 	h, inline, ok, err := loadHead(tx, o.Object)
 	if err == nil && !ok {
 		err = fault.New(fault.Corrupt, "clone %v has no origin %v", id, o.Object)
@@ -384,6 +391,7 @@ func (o *objectRecord) free(tx putter, batch *regionBatch, list []extent, c clon
 		if e.isFreed() {
 			continue
 		}
+		// c.total is the number of clones, and c.needs[i] the number of those that need block i.
 		if c.total > 0 && c.needs[i] > 0 {
 			// The block stays for the clones, but its region must not count the deleted object.
 			if o.countedAt(i) {
@@ -393,6 +401,8 @@ func (o *objectRecord) free(tx putter, batch *regionBatch, list []extent, c clon
 			}
 			continue
 		}
+		// Mark the block as not in use in its region record. If ok is false, the record did not
+		// show the block as in use, and the block must not be freed.
 		ok, err := batch.remove(e.Addr, e.Length, o.countedAt(i))
 		if err != nil {
 			return freed, err

@@ -330,6 +330,7 @@ func TestFailEverywhere(t *testing.T) {
 				break
 			}
 			fired++
+			// Only log an error after which the owner, the pools and the engine all still work.
 			if err != nil && o.Failure() == nil && s != nil && s.pools.Err() == nil && s.store.Err() == nil {
 				t.Logf("operation %d: temporary error %v", n, err)
 			}

@@ -78,13 +78,16 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 	}
 	if err != nil {
 		s.pools.Free(rec.addrs...)
+		// On a full disk, only the blocks of deleted objects are free, and their sizes may suit
+		// only one way of splitting. So let the next uploads try the other way.
 		if size >= minStriped && errors.Is(err, fault.NoSpace) {
 			s.stripes.foundNoRoom(shape.Striped)
 		}
 		return cluster.ObjectInfo{}, err
 	}
 
-	// Commit the record. If stripes have just become worthwhile, create files for the next uploads.
+	// Commit the record. The time of the fastest write tells s.stripes how slow the mount is. If
+	// stripes have just become worthwhile, create files for the next uploads.
 	if s.stripes.observe(time.Duration(w.fastest.Load())) {
 		s.pools.Spread(pools.StripePool)
 	}
@@ -210,6 +213,8 @@ func (w *largeWriter) writePiece(a pools.Addr, off int64, buf *[]byte, n int) er
 		w.io.Add(begun, n)
 		took := time.Since(begun)
 		w.s.writes.observe(took)
+		// w.fastest is the shortest time in which a full buffer was written, in nanoseconds, or 0
+		// before the first such write.
 		fastest := w.fastest.Load()
 		isFastest := fastest == 0 || int64(took) < fastest
 		if n == bigBuffer && isFastest {

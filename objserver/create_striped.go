@@ -54,6 +54,7 @@ func (s *Server) commitEarly(ctx context.Context, w *largeWriter, headers []pool
 	// that checks do not notice damage to the headers.
 	_ = s.store.UpdateLazy(ctx, func(tx *store.Tx) error {
 		h, inline, ok, err := loadHead(tx, w.id)
+		// The object may have been deleted meanwhile, and its id used again.
 		isSameObject := ok && h.CreatedMs == w.rec.head.CreatedMs && h.CRC == w.rec.head.CRC
 		if err != nil || !isSameObject {
 			return err

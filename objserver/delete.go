@@ -71,6 +71,8 @@ func (s *Server) deleteSome(ctx context.Context, ids []cluster.ObjectID,
 	mayDelete func(*store.Tx, cluster.ObjectID) (bool, error),
 	onDeleted func(deletedObject)) (n int, damaged, err error) {
 	var gone []deletedObject
+	// notInUse counts the blocks of deleted objects that their region records did not show as in
+	// use.
 	var notInUse int
 	wait, err := s.store.Submit(func(tx *store.Tx) error {
 		tx.Frees() // the transaction frees space, so it is accepted on a full disk

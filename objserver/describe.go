@@ -61,6 +61,8 @@ func (d *Decoder) Decode(key, value []byte) (r Record, err error) {
 		}
 		return d.object(key, value)
 	case prefixClone:
+		// The key has either only an origin's id, for the counts of its clones, or also the id of
+		// one clone.
 		switch len(key) {
 		case clonesKeyBytes:
 			c, err := decodeClones(value)
@@ -152,7 +154,9 @@ func (d *Decoder) object(key, value []byte) (r Record, err error) {
 		return r, nil
 	}
 
-	// Without continuations, all extents follow the head, and must add up to what it says.
+	// Without continuations, all extents follow the head, and must add up to what the head says.
+	// After d.extents, d.next has the number of the extents in Part, and their total size in
+	// Offset.
 	r.Blocks, err = d.extents(rest)
 	extentsMatchHead := d.next.Offset == h.Size && d.next.Part == h.Extents
 	if err == nil && !extentsMatchHead {

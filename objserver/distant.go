@@ -50,6 +50,7 @@ func (d *Distant) ReadObject(ctx context.Context, id cluster.ObjectID, offset, l
 		} else {
 			err = d.Remote.ReadObject(ctx, id, r.at, r.nextCached()-r.at, r)
 		}
+		// Between two steps, stop if ctx has ended.
 		if err == nil && r.at < r.end {
 			err = context.Cause(ctx)
 		}

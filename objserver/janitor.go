@@ -83,6 +83,7 @@ func (s *Server) janitorJob() worker.Job {
 		// There is more to do. Rest only briefly if no client has come, or if the disk is full.
 		if err == nil && more {
 			noClients := requests == before
+			// s.store.Room returns an error while the file system is full.
 			if noClients || s.store.Room() != nil {
 				return minRest, nil //nolint:nilerr // the round itself has succeeded
 			}
@@ -162,6 +163,7 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 	if holes, err := s.relieveFullDisk(ctx, freed, idle); holes > 0 || err != nil {
 		return holes > 0, err
 	}
+	// There is nothing to do after more rounds without work than the parameter "idle" says.
 	if j.quiet > idle {
 		return false, nil
 	}
@@ -203,6 +205,7 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 	if err != nil {
 		return false, err
 	}
+	// The variable "cut" is the number of files that were truncated.
 	cut, err := s.pools.Truncate(ctx, roundFiles, s.opts.Owner.Check)
 	if err != nil {
 		return false, err
@@ -277,6 +280,7 @@ func (s *Server) unlink(ctx context.Context, files []pools.FileID) error {
 	err := s.store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
 		tx.Frees() // the transaction leads to free space, so it is accepted on a full disk
 		for _, f := range files {
+			// As a safeguard, check that no region record says that the file has blocks in use.
 			if err := noRegion(tx, f); err != nil {
 				return err
 			}

@@ -172,7 +172,8 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 		return n.Remote.ReadObject(ctx, id, offset, length, w)
 	}
 
-	// Ask the server to pin the blocks, and to say where they are.
+	// Ask the server to pin the blocks, and to say where they are. The variable "lent" tracks how
+	// long that pin lasts. loc is nil if only the server can read the range.
 	lent := loan{n: n, since: begin}
 	defer lent.end()
 	loc, err := lent.begin(ctx, id, offset, length)

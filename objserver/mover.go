@@ -97,6 +97,8 @@ func (s *Server) moveSome(ctx context.Context, ids []cluster.ObjectID, to reloca
 	}
 	slices.SortFunc(blocks, func(a, b movedBlock) int { return a.from().Addr.Compare(b.from().Addr) })
 	var reserved []pools.Addr
+	// The variable "full" keeps errNoRoom, which is returned only after the other objects have
+	// moved.
 	var full error
 	for _, b := range blocks {
 		a, err := to.reserve(b.from().Addr.Pool)
@@ -164,6 +166,7 @@ func (s *Server) loadObjects(ids []cluster.ObjectID, includePending bool) (objec
 			if err != nil || skipPending {
 				continue
 			}
+			// o.to will get the new address of each extent that is moved.
 			o.to = make([]pools.Addr, len(o.list))
 			objects = append(objects, o)
 		}
@@ -184,7 +187,8 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 		headers []pools.BlockHeader
 	)
 
-	// Copy the blocks that do not fit into buf one by one, and collect the others.
+	// Copy the blocks that do not fit into buf one by one, and collect the others. b.skip is set if
+	// the block's object stays where it is.
 	for _, b := range blocks {
 		e := b.from()
 		switch {

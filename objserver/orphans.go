@@ -176,6 +176,7 @@ func (s *Server) searchOrphans(ctx context.Context, after cluster.ObjectID, all 
 		return found, fault.New(fault.NotSupported, "objserver: the name servers are not known")
 	}
 	cutoffMs := time.Now().Add(-s.opts.OrphanAge).UnixMilli() // younger objects are not examined
+	// found.through is the id up to which every object was old enough, and was examined.
 	found.through = after
 	skipped := false // an object was too young, so found.through must not advance any further
 	for {
@@ -228,6 +229,7 @@ func (s *Server) restBetweenBatches(ctx context.Context, d time.Duration) error 
 	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()
+	// The channel s.outOfSpace gets a signal when a write finds the file system full.
 	full := s.outOfSpace
 	for {
 		select {
@@ -257,6 +259,7 @@ func (s *Server) logTrashError(ctx context.Context, err error) {
 // objects with ids in (from, to] that are old enough to be examined.
 func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids []cluster.ObjectID,
 	sizes map[cluster.ObjectID]int64, found *orphanSearch) error {
+	// Read which objects of the range are in the trash already.
 	const noLimit = 0
 	list, err := s.selectTrash(from, to, noLimit, nil)
 	if err != nil {
@@ -289,7 +292,8 @@ func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids
 	for _, id := range unknown {
 		t, trashed := inTrash[id]
 		delete(inTrash, id)
-		// Orphans that an administrator has confirmed do not count for the limit of checkPlausible.
+		// found.Unknown is the number from which checkPlausible decides whether there are too many
+		// orphans. Orphans that an administrator has confirmed (TrashBelieved) do not count.
 		if t.State != cluster.TrashBelieved {
 			found.Unknown++
 		}
@@ -534,6 +538,8 @@ func (s *Server) searchAndLog(ctx context.Context) (next time.Duration, err erro
 	begun := time.Now()
 	const all = false // examine only the new objects, unless a search of all objects is due
 	r, err := s.freeOrphans(ctx, all)
+	// s.uncountedSince is the time since which searches have been waiting for other object servers
+	// to count their orphans. A successful search ends that wait.
 	if err == nil {
 		s.uncountedSince = time.Time{}
 	}

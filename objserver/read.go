@@ -213,6 +213,8 @@ func (l *location) findInOrigin(g getter, id cluster.ObjectID, offset, length in
 	if err != nil || l.head.Sharing != isClone {
 		return err
 	}
+	// o says which object is the origin, and which range of its bytes the clone has. An origin is
+	// never a clone itself.
 	o := l.head.Origin
 	h, inline, ok, err := loadHead(g, o.Object)
 	hasRange := ok && h.Sharing != isClone && o.Offset+o.Size <= h.Size

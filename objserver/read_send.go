@@ -147,11 +147,15 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	b := *f.buf
 	inBackground := overlap || ahead || r.timeout > 0
 
-	// Decide whether to read past the page cache, and whether the read cache gets the frame.
+	// Decide whether to read past the page cache, and whether the read cache gets the frame. Both
+	// apply only if the buffer has the size of a frame, and enough of the frame is wanted. "skip"
+	// bytes of the current frame lie before r.at, and "length" bytes from there on.
 	cache := pools.Cached
 	if skip, length := r.restOfFrame(); len(b) == frameBytes && min(length, r.end-r.at) >= minFrameBytes {
 		key := r.frameKey(r.at - skip)
 		readBefore := r.cache.seenBefore(key)
+		// Use the page cache only for a repeated read on a mount that is neither fast nor
+		// ceph-fuse.
 		if !readBefore || r.mount.isFast() || r.mount.cephFUSE != nil {
 			cache = pools.Direct
 		}
@@ -183,6 +187,8 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	f.skip = p.skip
 	f.take = p.take
 	p.cache = cache
+	// A span is a row of adjacent blocks that ceph-fuse reads ahead. The result is nil if the piece
+	// belongs to none.
 	p.inSpan = r.joinSpan(at - int64(p.skip))
 	if p.inSpan != nil {
 		f.span = p.inSpan.span
@@ -241,6 +247,8 @@ func (s source) readPiece(p piece, b []byte) readResult {
 	read := p.cache.ReadFunc()
 	if p.inSpan != nil {
 		read = p.inSpan.readAt
+		// The method "wait" keeps the order of the span's pieces, and closing "done" lets the next
+		// piece go on.
 		p.inSpan.wait()
 		defer close(p.inSpan.done)
 	} else if p.cache == pools.Cached && s.mount.cephFUSE != nil {
@@ -281,6 +289,8 @@ var errNoAnswer = fault.Wrap(fault.Unavailable, os.ErrDeadlineExceeded, "objserv
 // await waits until the bytes of a fetch are read and verified. If they fill a new frame, it adds
 // that to the read cache. It returns errNoAnswer if the read takes longer than r.timeout.
 func (r *reader) await(f *fetch) error {
+	// f.running is the channel on which a read in the background delivers its result. It is nil if
+	// f.result is known already.
 	if f.running != nil {
 		var late <-chan time.Time // stays nil, and never fires, if no timeout is needed
 		// No timer is needed if the result is already in the channel.

@@ -368,6 +368,8 @@ func wantedBlocks(h head, found []candidate) iter.Seq[wantedBlock] {
 		found := found
 		for part, pool := range h.split() {
 			b := wantedBlock{pool: pool, offset: offset, length: min(h.Size-offset, pool.BlockBytes())}
+			// Take the candidates of this block from the front of the list. A candidate fits if its
+			// pool and its header agree with the block in all fields.
 			for ; len(found) > 0 && int(found[0].header.Part) <= part; found = found[1:] {
 				c := found[0]
 				fits := c.addr.Pool == pool && int(c.header.Part) == part && c.header.SizeBytes == h.Size &&
@@ -393,6 +395,8 @@ func (r *rebuild) assembleAs(id cluster.ObjectID, h head, found []candidate, par
 	const pending = false // the payload is in the blocks
 	rec := newRecordBuilder(h.Size, pending, createdAt(id), len(h.split()))
 	rec.head.Striped = h.Striped
+	// For each block, take an intact candidate. If there is none, and "partial" is set, take a
+	// hollow one, or else record the block as freed.
 	for b := range wantedBlocks(h, found) {
 		err := r.chooseBlock(rec, b.fitting)
 		if fault.KindOf(err) == fault.Corrupt {

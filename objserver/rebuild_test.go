@@ -180,8 +180,8 @@ func TestRebuild(t *testing.T) {
 				}
 			}
 
-			// The rebuild must lose nothing. It must meet headers of deleted objects, and payloads
-			// that are only in the log.
+			// The rebuild must lose nothing. It must meet headers of deleted objects (Unnamed), and
+			// payloads that are only in the log (Logged).
 			r := rebuildOf(t, fs, next+1, wantedOf(objects))
 			if len(r.Lost) > 0 || len(r.Damaged) > 0 || r.Unnamed == 0 || r.Logged == 0 {
 				t.Fatalf("%+v", r)
@@ -284,7 +284,8 @@ func TestRebuildCrash(t *testing.T) {
 	fs.BeforeSync(nil)
 
 	// After a crash, the server either has all objects, or asks for a rebuild. A second rebuild
-	// must work in both cases.
+	// must work in both cases. The variable "adopted" counts the crashes of the first kind, before
+	// which the rebuilt store had replaced the old one (store.Adopt).
 	adopted := 0
 	rebuildAgain := longtest.Sample(t, 4)
 	for i, c := range crashes {

@@ -137,6 +137,8 @@ func (h head) append(b []byte) []byte {
 	if h.Early {
 		flags = flagEarly
 	}
+	// The version for hollow blocks cannot also say that the object is striped, so a flag says
+	// that.
 	if h.Hollow {
 		version = hollowVersion
 		if h.Striped {
@@ -207,7 +209,8 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 		}
 	}
 
-	// Validate the fields. Extents must follow the head exactly if there are no continuations.
+	// Validate the fields. isDeleted is the highest valid value of Sharing, and the padding must be
+	// zero. Extents must follow the head exactly if there are no continuations.
 	fieldsOK := h.Sharing <= isDeleted && b[headOffZero] == 0 && le.Uint32(b[headOffZero2:]) == 0
 	sizeOK := 1 <= h.Size && h.Size <= cluster.MaxStoredBytes && 1 <= h.Extents && h.Extents <= mostExtents
 	extentsFollow := len(rest) > 0

@@ -160,7 +160,9 @@ func TestRecordRoundTrip(t *testing.T) {
 			}
 		}
 
-		// The last byte must be found without reading the first continuations.
+		// The last byte must be found without reading the first continuations. The piece p that is
+		// read for it begins at p.off in the block, and the caller skips p.skip bytes of it and
+		// takes p.take.
 		var f location
 		if err := f.find(tx, goldenID(), size-1, 1); err != nil {
 			t.Fatal(err)
@@ -258,6 +260,8 @@ func FuzzRecord(f *testing.F) {
 			if err != nil {
 				return
 			}
+			// A piece reads p.length bytes, of which the client gets p.take after the first p.skip.
+			// Each chunk needs a checksum of 4 bytes.
 			if p.take <= 0 || p.skip < 0 || p.skip+p.take > p.length || len(p.crcs) < 4*pools.Chunks(int64(p.length)) {
 				t.Fatalf("piece %+v", p)
 			}

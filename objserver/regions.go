@@ -238,6 +238,7 @@ func (r *regionSums) add(id cluster.ObjectID, first bool, e extent, want *pools.
 	if first {
 		record.Objects++
 	}
+	// The mask sum.pending marks the blocks that have no header yet.
 	if want == nil {
 		if sum.pending == nil {
 			sum.pending = make([]byte, len(record.Mask))

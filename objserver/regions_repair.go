@@ -77,7 +77,8 @@ type regionChange struct {
 // wrongRegions returns the corrections of all region records that do not match the object records.
 func (s *Server) wrongRegions(ctx context.Context) (changes []regionChange, err error) {
 	err = s.store.View(func(sn *store.Snapshot) error {
-		// Compute from the object records what the region records should be.
+		// Compute from the object records what the region records should be. Give up if the records
+		// are damaged, or if a newer ostor has written some of them, which c.newer reports.
 		c := &checker{s: s, sn: sn, regions: newRegionSums(s.pools)}
 		if err := c.checkObjects(ctx); err != nil || c.newer != nil {
 			return cmp.Or(c.newer, err)
@@ -88,7 +89,8 @@ func (s *Server) wrongRegions(ctx context.Context) (changes []regionChange, err 
 			}
 		}
 
-		// Compare that with the stored records. The regions that remain in missing have no record.
+		// Compare the computed records with the stored ones. A correction with a nil record removes
+		// the stored one. The regions that remain in the map "missing" have no stored record.
 		missing := c.regions.regions
 		var failed error
 		for id, got := range regionRecords(sn, &failed) {

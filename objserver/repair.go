@@ -255,6 +255,8 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 		if e.isFreed() {
 			continue
 		}
+		// The variable "damage" says why the block must move, and "failure" why its right bytes
+		// were not found.
 		var data *verified.Patch
 		damage := fileDamage
 		failure := error(nil)

@@ -173,6 +173,8 @@ func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 			if overlap <= 0 || !canSearch {
 				continue
 			}
+			// After each fetch, stop if the chunk matches its checksum, or if the clones of a
+			// deleted object have all the bytes that they need.
 			if err := c.fetch(ctx, s, k, anywhere); err != nil {
 				failure = preferTemporary(failure, err)
 			} else if k.acceptIfRight() || c.servesClones(k) {
@@ -266,6 +268,8 @@ func (c *copies) find(ctx context.Context, s *share, anywhere bool) error {
 	if !c.forRead && !slices.ContainsFunc(c.shares, hasName) {
 		return errUnnamed
 	}
+	// If a backup was found already, s.err says whether it has turned out to be unreadable.
+	// Otherwise s.err is the result of the last search, and nil before the first one.
 	if s.saved != nil {
 		return s.err
 	}

@@ -169,6 +169,7 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 	}
 
 	// Repair the queued objects, and also those that have failed before if their retry is due.
+	// r.retry and r.rescan are timers that the job polls: "rings" reports whether one is due.
 	isRetry := r.retry.rings()
 	begun := time.Now()
 	if isRetry {
@@ -186,7 +187,8 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 
 	// While objects are being moved out of damaged files, the next round follows at once. Otherwise
 	// the next round comes when the first of three things is due: a check of the files, a retry, or
-	// a repeated scan.
+	// a repeated scan. The scan is repeated only while r.files lists damaged files that still have
+	// blocks in use.
 	r.checkFiles()
 	if r.scanning.Load() {
 		return 0, r.scan(ctx)
@@ -362,6 +364,7 @@ func (r *repairer) settle(repairs, begun []*Repair) (news []*Repair) {
 		before, known := r.unrepaired[repair.Object]
 		failsAsBefore := known && isAbsent(before.failure) == isAbsent(repair.Failure)
 		loggedBefore := before.logged && failsAsBefore
+		// The last argument says whether the failure has been logged, now or before.
 		remembered := r.remember(repair.Object, repair.Failure, !silent || loggedBefore)
 		if remembered && !failsAsBefore {
 			r.newFailure = true

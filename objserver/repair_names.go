@@ -9,9 +9,9 @@ import (
 	"ostor/internal/cluster"
 )
 
-// findNames asks one name server after the other for the names of the objects in c.shares, except
-// for the deleted ones. It returns errNamesUnreachable if a name is missing, and some name server
-// did not answer.
+// findNames asks one name server after the other for the names of the objects whose backups may
+// have the damaged bytes (c.shares), except for the deleted ones. It returns errNamesUnreachable if
+// a name is missing, and some name server did not answer.
 func (c *copies) findNames(ctx context.Context) (failure error) {
 	if c.s.opts.Names == nil {
 		return nil
@@ -72,6 +72,7 @@ func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.Ob
 		}
 		return false
 	}
+	// First try the version that the referrer names.
 	first, parts := versionWith(ctx, ns, h, h.Version)
 	if fillFrom(first, parts) {
 		return name
@@ -174,6 +175,8 @@ func (r *repairer) nameBuckets(ctx context.Context, repairs []*Repair) {
 	defer cancel()
 	servers, _ := r.s.opts.Names() // ignore an error, because this call has just succeeded in findNames
 	for _, ns := range servers {
+		// List all buckets of this name server, until all wanted ids are found. After an error, go
+		// on with the next server.
 		walk := cluster.WalkBucketsOf([]cluster.BucketLister{ns}, cluster.ListBucketsRequest{}, cluster.AllBuckets)
 		for b, err := range walk.All(ctx) {
 			if err != nil {

@@ -76,6 +76,7 @@ func (s *Server) unreadable(loc *location, sent int64, err error) error {
 // again.
 func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer,
 	err error) error {
+	// The channel "repaired" is closed after the last repair on disk that this read has asked for.
 	var repaired <-chan struct{}
 	for err != nil {
 		// Do not unwrap err. If w has returned a wrapped *unreadable, that is about another object.
@@ -106,7 +107,9 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 			return r.explain(u.error, failure)
 		}
 
-		// Send the part of the frame that the client wants, and continue behind it.
+		// Send the part of the frame that the client wants, and continue behind it. u.skip is the
+		// offset in the frame at which the read has stopped, and u.sent the number of bytes that it
+		// had sent until then.
 		data, ok := frame.Range(int(u.skip), int(min(int64(frame.Len())-u.skip, length-u.sent)))
 		if !ok { // the failure of the fetch matters only if these bytes are missing
 			return r.explain(u.error, cmp.Or(failure, errNotSaved))
@@ -175,6 +178,8 @@ func (r *repairer) patch(ctx context.Context, frame frameKey) (*verified.Patch, 
 	if r.Backups == nil {
 		return nil, errNoBackups
 	}
+	// Join the fetch of this frame, or start one. p is nil if too many fetches are running, or the
+	// server is closed.
 	p := r.findPatch(frame)
 	if p == nil {
 		return nil, errRepairing
@@ -191,7 +196,9 @@ func (r *repairer) patch(ctx context.Context, frame frameKey) (*verified.Patch, 
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if p.until.IsZero() { // the fetch is still running
+	// p.until is the time at which the result expires, and is zero while the fetch is still
+	// running. p.awaited then records that a read will come back for the result.
+	if p.until.IsZero() {
 		p.awaited = true
 		return nil, errRepairing
 	}
@@ -252,8 +259,8 @@ func (r *repairer) finish(p *patch) {
 		r.ask(p.frame.object, retryFailed)
 	}
 
-	// Keep the bytes for further reads. A failure expires at once, unless it is final and a read
-	// will come back for it.
+	// Keep the bytes for further reads: p.until is the time at which the result expires. A failure
+	// expires at once, unless it is final and a read will come back for it (p.awaited).
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p.data = data
@@ -283,6 +290,8 @@ func (r *repairer) fetch(ctx context.Context, frame frameKey) (*verified.Patch, 
 	}
 	o := loaded[0]
 	i := slices.IndexFunc(o.list, func(e extent) bool { return frame.offset < e.Offset+e.Length })
+	// ErrOvertaken says that the frame's bytes no longer exist: the block was freed, or another
+	// object has got the id.
 	if i < 0 || o.list[i].isFreed() || o.head.CreatedMs != frame.created || o.head.CRC != frame.crc {
 		return nil, ErrOvertaken
 	}

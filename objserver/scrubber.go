@@ -119,7 +119,7 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 			}
 
 			// An object that fails with another error than corruption is reported as damaged too.
-			// But scrubErrors such objects in a row end the scrub.
+			// But scrubErrors such objects in a row, which p.failed counts, end the scrub.
 			switch {
 			case err == nil:
 				p.failed = 0
@@ -140,6 +140,7 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 			p.r.Objects++
 			p.s.n.scrubbedObjects.Add(1)
 		}
+		// Try to repair the damaged objects, and report those that remain damaged.
 		p.reportDamaged(ctx, p.s.repairs.afterScrub(ctx, damaged))
 	}
 }
@@ -364,6 +365,7 @@ func (p *scrubber) scrubBlocks(ctx context.Context, id cluster.ObjectID, first i
 	if err != nil || first >= len(list) {
 		return 0, err
 	}
+	// A payload that waits for the sweep has no written blocks yet, so verify the payload itself.
 	if payload != nil {
 		p.r.Bytes += int64(len(payload))
 		return 0, verifyPayload(payload, id, o.head)

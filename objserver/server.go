@@ -287,7 +287,9 @@ func (s *Server) openPools(ctx context.Context) error {
 		}
 	}
 
-	// pools.Open iterates over the region records. Add up the server's totals on the way.
+	// pools.Open iterates over the region records. Add up the server's totals on the way. An
+	// iterator cannot return an error, so regionRecords leaves its error in recordErr, which is
+	// returned at the end.
 	var recordErr error
 	records := func(yield func(pools.RegionID, pools.RegionRecord) bool) {
 		for id, r := range regionRecords(sn, &recordErr) {

@@ -118,8 +118,9 @@ func (s *Server) sizeOfAll(ctx context.Context, ids []cluster.ObjectID) (size in
 	return size, more, err
 }
 
-// countShared computes the value of space.shared from a snapshot. It reads only the records of
-// clones and their origins.
+// countShared computes from a snapshot how many bytes clones save (space.shared): the sizes of all
+// clones, less the blocks that deleted origins keep for them. It reads only the records of clones
+// and their origins.
 func (s *Server) countShared(sn *store.Snapshot) (shared int64, err error) {
 	it := sn.Iter([]byte{prefixClone}, []byte{prefixClone + 1})
 	defer it.Close()

@@ -57,6 +57,7 @@ func (s *Server) sweep(ctx context.Context, _ uint64, entries iter.Seq2[[]byte, 
 			if !ok {
 				break
 			}
+			// The key of the payload names the generation of the blocks that it was meant for.
 			if e.Addr.Generation != generation {
 				break // The janitor has moved the object, with its payload.
 			}

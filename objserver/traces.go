@@ -28,6 +28,8 @@ func (s *Server) EachTrace(ctx context.Context, fn func(cluster.ObjectID)) error
 			return err
 		}
 	}
+	// Salvage passes every record that it can still read in the logs and trees of the generations
+	// before s.home.
 	_, err := store.Salvage(ctx, s.opts.FS, s.opts.Dir, s.home, func(key, _ []byte) error {
 		if key[0] != prefixPayload {
 			return nil

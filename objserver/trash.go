@@ -64,6 +64,7 @@ func decodeTrashed(k, v []byte) (t cluster.TrashedObject, err error) {
 	t.Object = cluster.ObjectID(k[1:])
 	t.State = cluster.TrashState(v[1])
 	t.Size = int64(binary.LittleEndian.Uint64(v[10:]))
+	// TrashFound is the lowest valid state, and TrashKept the highest.
 	if t.State < cluster.TrashFound || t.State > cluster.TrashKept {
 		return t, fault.New(fault.Corrupt, "trash record with key %x has the invalid state %d", k, t.State)
 	}
@@ -314,7 +315,9 @@ func (s *Server) deleteTrashed(ctx context.Context, enough int64, due func(clust
 	r *OrphanReport) error {
 	var after cluster.ObjectID
 	for {
-		// Select the next batch.
+		// Select the next batch. The range includes the id "after", at which the last batch has
+		// ended, so leave that object out. Also leave out the objects that an administrator has
+		// restored (TrashKept).
 		list, err := s.selectTrash(after, lastObject, orphanBatch, func(t cluster.TrashedObject) bool {
 			return t.Object != after && t.State != cluster.TrashKept && due(t)
 		})
@@ -333,6 +336,8 @@ func (s *Server) deleteTrashed(ctx context.Context, enough int64, due func(clust
 		if err != nil {
 			return err
 		}
+		// Split the batch: list keeps the objects that no name server knows, and the others go into
+		// the slice "known".
 		var known []cluster.TrashedObject
 		list = slices.DeleteFunc(list, func(t cluster.TrashedObject) bool {
 			if _, ok := slices.BinarySearchFunc(unknown, t.Object, compareIDs); ok {

@@ -242,7 +242,8 @@ func TestTrashByHand(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 
-	// The restored object stays even when its time is over, until it is deleted by its id.
+	// The restored object stays even when its time is over, until it is deleted by its id. A
+	// negative TrashFor ends the time in the trash at once.
 	st.s.opts.TrashFor = -1
 	if r := st.free(); r.Freed != 0 || !exists(t, st.s, id) {
 		t.Errorf("after the restore: %+v", r)

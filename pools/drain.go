@@ -44,10 +44,14 @@ func (p *Pools) lastToDrain(pl *pool, skip func(RegionID) bool) (in *file, first
 		busy := f.geo.Blocks() - f.free
 		mayMove := func(region uint32) bool { return f.isQuiet(region) && !skip(RegionID{f.id, region}) }
 
-		// A sparse region is a candidate if its headers waste much space.
+		// A sparse region is a candidate if its headers waste much space. f.reached is the end of
+		// the file, in blocks, so the file has gaps if fewer blocks than that are busy.
 		hasGaps := busy < f.reached && !f.retired
 		// gapsBefore is summed up in the same loop, so it covers just the regions before r.
 		for r := uint32(0); hasGaps && r*per < f.reached; r++ {
+			// The region has n busy blocks, out of the number "written" that lie before the end of
+			// the file. The region is sparse if fewer than half of these are busy, and its table of
+			// headers is large compared with the busy blocks.
 			n := f.busyIn(r)
 			written := min(per, f.reached-r*per)
 			sparse := n > 0 && 2*n < written && f.mostlyHeaders(n)
@@ -69,6 +73,8 @@ func (p *Pools) lastToDrain(pl *pool, skip func(RegionID) bool) (in *file, first
 				in = f
 				first = max(busy, last*per)
 			case p.holes.mostlyPadding(f) && uint64(busy) <= roomBefore && mayMove(last):
+				// The file has so few blocks that it is mostly padding, and all of them fit into
+				// earlier files.
 				in = f
 				first = last * per
 			}

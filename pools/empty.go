@@ -32,6 +32,8 @@ func (p *Pools) RetireEmpty(calls int) (ids []FileID) {
 func (f *file) retireIfEmpty(calls int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	// A file is empty only if all its blocks are free. f.emptyPasses counts the calls in a row that
+	// have found it empty.
 	if f.free < f.geo.Blocks() {
 		f.emptyPasses = 0
 		return false

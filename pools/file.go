@@ -78,6 +78,8 @@ func (f *file) damage() error {
 func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	// A file takes no new blocks if it is full, is about to be unlinked, has disappeared, or has a
+	// system block that was damaged since Open.
 	if f.free == 0 || f.retired || f.missing != nil || f.laterSystemErr != nil {
 		return 0, false
 	}
@@ -87,6 +89,7 @@ func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 		if f.draining != nil {
 			unavailable |= f.draining[f.searchFrom] // EndDrain resets searchFrom, so these blocks are found again
 		}
+		// Blocks in doubt may still be punched by a call that has failed.
 		if f.inDoubt != nil {
 			unavailable |= f.inDoubt[f.searchFrom]
 		}
@@ -99,7 +102,8 @@ func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 		}
 
 		// Take the block, and record that the file and the region were used in this tick of the
-		// clock.
+		// clock. f.reached is the end of the file in blocks, and f.demand counts the recent
+		// reservations.
 		f.busy.set(block)
 		f.free--
 		f.emptyPasses = 0

@@ -129,7 +129,8 @@ func inspectRegion(ctx context.Context, h fsbackend.File, sys System, region uin
 		return found, ctx.Err()
 	}
 
-	// Read as many neighbouring payloads together as fit into buf.
+	// Read as many neighbouring payloads together as fit into buf. Each round of the loop reads the
+	// blocks found[from:to], with the gaps between them, and verifies each payload.
 	blockBytes := sys.File.Pool.BlockBytes()
 	for from := 0; from < len(found); {
 		if err := ctx.Err(); err != nil {
@@ -165,6 +166,7 @@ func inspectRegion(ctx context.Context, h fsbackend.File, sys System, region uin
 // verifies the payload. written is false if the block was never written.
 func inspectBlock(h fsbackend.File, sys System, a Addr, b []byte, payload bool) (in Inspected, written bool) {
 	in.Block = a.Block
+	// corrupt records damage in in.Err.
 	corrupt := func(off int64, what, want, got string) {
 		in.Err = &fault.Corruption{
 			File: h.Name(), Offset: off, What: fmt.Sprintf("%s of block %d", what, a.Block), Want: want, Got: got,
@@ -190,6 +192,8 @@ func inspectBlock(h fsbackend.File, sys System, a Addr, b []byte, payload bool) 
 	for _, readAt := range [...]fsbackend.ReadFunc{fsbackend.File.ReadUncachedAt, fsbackend.File.ReadAt} {
 		short, err := readFull(h, readAt, data, off)
 		sum := checksum.CRC32C(data)
+		// A payload of only zeros may be a free block whose space was given back. The flag Blank
+		// stays set only if the payload turns out to be damaged.
 		in.Blank = err == nil && bytes.Count(data, []byte{0}) == len(data)
 		switch {
 		case err != nil:

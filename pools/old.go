@@ -26,6 +26,8 @@ func (p *Pools) OldRegions() (ids []RegionID) {
 	sortByGain(files, surplus)
 	for _, f := range files {
 		f.mu.Lock()
+		// Either the whole file is to be emptied, or only its regions that are largely headers, or
+		// that keep much free space from being released because of shared extents (pinsMuch).
 		all := surplus[f] || p.holes.tooLong(f)
 		for r := range f.geo.Regions {
 			busy := f.busyIn(r)
@@ -65,6 +67,7 @@ func surplusFiles(old []*file) map[*file]bool {
 	var fullest [PoolCount]*file
 	for _, f := range old {
 		busy := f.busyBlocks()
+		// kept points to the fullest file of the second kind that this pool has so far.
 		kept := &fullest[f.id.Pool]
 		// The first case takes the files that are nearly empty, and the second those that have
 		// at most a quarter of their full length.

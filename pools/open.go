@@ -76,6 +76,8 @@ func Open(ctx context.Context, opts Options, records iter.Seq2[RegionID, RegionR
 			pl.files = append(pl.files, f)
 		}
 	}
+	// So far, pl.next is the highest number of an existing file. Also consider the files that were
+	// unlinked, and then add one.
 	for k := range p.pools {
 		pl := &p.pools[k]
 		pl.mu = make(chan struct{}, 1)
@@ -173,12 +175,14 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 	var sys System
 	var info fsbackend.Info
 	var shares bool
+	// Read the system block, and meanwhile get the file's length and allocated space.
 	err := together.Do(func() error {
 		h, err := p.opts.FS.OpenRead(name)
 		if err != nil {
 			return err
 		}
 		defer h.Close()
+		// Holes may free nothing in a file that shares extents with another file.
 		shares = sharesExtents(h, id.Pool)
 		sys, err = readSystemOf(h, fsbackend.File.ReadUncachedAt, name)
 		return err

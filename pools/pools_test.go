@@ -338,6 +338,7 @@ func TestRetireAndUnlink(t *testing.T) {
 	if a := reserve(t, p, pool); a.FileID == first || a.FileID == second {
 		t.Fatalf("reserved %v in a retired or full file", a)
 	}
+	// After Unretire, rewind makes the search for a free block begin at the first file again.
 	p.Unretire([]FileID{first})
 	p.pools[pool].rewind()
 	a := reserve(t, p, pool)
@@ -451,6 +452,7 @@ func TestPunchEmpty(t *testing.T) {
 	if n, err := punchEmpty(t, p, func() error { return nil }); n != 0 || err != nil {
 		t.Errorf("punched again: %d, %v", n, err)
 	}
+	// The first of the freed blocks is the next one to be reserved.
 	if a := reserve(t, p, pool); a != items[2].Addr {
 		t.Errorf("reserved %v, want %v", a, items[2].Addr)
 	}

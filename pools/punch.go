@@ -84,11 +84,13 @@ func (p *Pools) punch(ctx context.Context, limit int, checkOwner func() error, r
 		return ownerErr
 	}
 	for _, f := range slices.Backward(p.shrinkableFiles()) {
+		// p.holes.missing is set once the mount is known not to support holes.
 		if n >= limit || p.holes.missing.Load() {
 			break
 		}
 		holes, err := p.punchFile(f, limit-n, rule, owned)
 		n += holes
+		// From a file that has just got a hole, learn whether the mount reports the space as freed.
 		if holes > 0 {
 			p.holes.observe(p.opts.FS, f.name)
 		}
@@ -137,6 +139,7 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 		if first == end {
 			break
 		}
+		// The hole covers the bytes from the offset "off" to the offset "to".
 		off := f.geo.BlockOffset(f.id.Pool, first)
 		to := f.endOffset(end)
 		// If the whole region is free, the hole includes its table of headers.
@@ -147,6 +150,8 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 		if err == nil {
 			err = h.do(func(h fsbackend.File) error {
 				err := h.PunchHole(off, to-off)
+				// A failed call that may still punch the hole would destroy new objects. So these
+				// blocks must never be used again.
 				if fsbackend.MayStillHappen(err) {
 					f.markInDoubt(first, end)
 				}
@@ -176,14 +181,19 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 func (f *file) reserveRun(from uint32, rule punchRule) (first, end uint32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	// A spare block is a free block that still takes space. A retired file will be unlinked, and
+	// needs no holes.
 	if f.spareCount == 0 || f.retired {
 		return 0, 0
 	}
+	// If the rule says so, leave the first free blocks, which new objects are about to take.
 	if rule.keepsWanted {
 		from = max(from, f.wantedEnd())
 	}
 
-	// Find the first free block with space in a region that the rule accepts.
+	// Find the first spare block in a region that the rule accepts. f.reached is the end of the
+	// file, in blocks. The method "next" returns the first set bit in a range, or the end of that
+	// range.
 	const isSet = true
 	per := f.geo.BlocksPerRegion
 	first = f.spare.next(from, f.reached, isSet)

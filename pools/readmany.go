@@ -41,6 +41,8 @@ func (p *Pools) ReadBlocks(blocks []Stored, buf []byte, before func(bytes int) e
 		start := p.payloadOffset(blocks[from].Addr)
 		end := start
 		for i, b := range blocks[from:] {
+			// The block's payload lies between the offsets "off" and "next" of its file. The first
+			// block always joins the run.
 			off := p.payloadOffset(b.Addr)
 			next := off + b.Length
 			sameFile := b.Addr.FileID == blocks[from].Addr.FileID

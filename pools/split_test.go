@@ -56,6 +56,8 @@ func TestSplitProperties(t *testing.T) {
 	var buf []Pool
 	for _, size := range sizes {
 		buf = Split(buf[:0], size)
+		// The variable "room" adds up the sizes of the blocks. The variable "tail" counts the
+		// blocks that are not of the last pool, PoolCount-1, which has the blocks of 8 MiB.
 		var room int64
 		tail := 0
 		for i, p := range buf {

@@ -40,6 +40,8 @@ func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 	if f == nil || p.Err() != nil {
 		return nil, 0
 	}
+	// f.load counts the running and announced writes and syncs of a file. From queueLoad on, writes
+	// wait for each other. f has the lowest load, so if it has a queue, all files have one.
 	load := f.load.Load()
 	allQueue := load >= queueLoad && open < mostOpen(k)
 	// The stripes of one upload should not wait for each other at all, so for stripes, any load on

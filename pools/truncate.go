@@ -42,6 +42,7 @@ func (p *Pools) truncate(f *file) error {
 		pl.mu <- struct{}{} // locks the pool
 		defer func() { <-pl.mu }()
 	}
+	// The variable "end" is the number of blocks that the file keeps.
 	end, ok := f.neededEnd()
 	if !ok {
 		return nil
