@@ -102,7 +102,8 @@ func (m *Migration) prepareACL(ctx context.Context, bucket string) error {
 		return nil
 	}
 
-	// Copy the bucket's own ACL. If the target refuses it, that is a finding and no error.
+	// Copy the bucket's own ACL, as the name of a canned ACL. An object without a key stands for
+	// the bucket. If the target refuses the ACL, that is a finding and no error.
 	name, err := aclOf(ctx, m.From, &object{bucket: bucket}, m.find)
 	if err != nil || name == "" {
 		return err

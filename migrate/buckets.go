@@ -340,6 +340,7 @@ func (m *Migration) fit(bucket, name string, doc []byte) []byte {
 	switch {
 	case name == "lifecycle" && doc != nil && m.From.drive != nil:
 		return m.fitRules(bucket, doc)
+	// The target is "local" if it is the ostor of this process.
 	case name == "notification" && doc != nil && m.To != nil && m.To.local:
 		m.find(Finding{Bucket: bucket, What: name, Reason: "its events are dropped until their targets exist: " +
 			"for arn:minio:sqs::NAME:webhook, run ostor admin add-target -n NAME"})

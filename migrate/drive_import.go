@@ -95,6 +95,8 @@ func (m *Migration) continuesAfter(ctx context.Context, c *copier, k *listedKey,
 	case how == nil: // this is no import, so there is nothing to stop or to skip
 	case !aboutObject:
 		how.stop(fmt.Errorf("copy %s: %w", o, cause))
+	// Skip is the import's option for a current version that cannot be copied. It does not matter
+	// for a delete marker, or for the key's only version (o.single).
 	case how.Skip && isCurrent && !o.Marker && !o.single:
 		// Put a delete marker in place of the current version, so that no older one becomes
 		// current.

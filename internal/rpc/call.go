@@ -484,6 +484,7 @@ func (x *exchange) receiveBody(w io.Writer) error {
 			largeBuffers.Put(large)
 		}
 	}()
+	// The first frame may take as long as a reply (x.wait). Later frames get only StreamTimeout.
 	x.cc.readWithin(max(x.wait, x.c.opts.StreamTimeout))
 	for {
 		var err error
@@ -518,6 +519,7 @@ func (x *exchange) receiveBody(w io.Writer) error {
 			err = io.ErrShortWrite
 		}
 		if err != nil {
+			// The rest of the body stays unread, so the connection cannot be used again.
 			x.spoiled = true
 			return fmt.Errorf("rpc: write data: %w", err)
 		}

@@ -403,6 +403,7 @@ func (c *Client) hello(cc *clientConn, flags uint8) error {
 		c.noteGeneration(h.generation)
 		return staleError(c.opts.Service, c.opts.Generation, h.generation)
 	}
+	// Remember whether the server wants the caller's span with each traced call.
 	cc.spans = h.request&featureTraces != 0
 	return nil
 }

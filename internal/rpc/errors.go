@@ -85,6 +85,8 @@ func decodeError(kind fault.Kind, b []byte) error {
 	if len(b) == 0 {
 		return &fault.Error{Kind: kind, Msg: kind.Error()}
 	}
+	// The first byte says what follows: the text of a fault.ErrNewer, the text of a fault.Lock, the
+	// fields of a corruption, or plain text.
 	form := b[0]
 	rest := b[1:]
 	if form == formNewer {
@@ -97,7 +99,9 @@ func decodeError(kind fault.Kind, b []byte) error {
 		return &fault.Error{Kind: kind, Msg: clip(string(rest), maxTextBytes)}
 	}
 
-	// A corruption is an offset of 8 bytes, and five strings that each have a length of 2 bytes.
+	// A corruption is an offset of 8 bytes, and five strings that each begin with their length in 2
+	// bytes. The last string, "before", is the part of the error's text that precedes the
+	// corruption.
 	c := &fault.Corruption{Offset: int64(binary.LittleEndian.Uint64(rest))}
 	rest = rest[8:]
 	var before string

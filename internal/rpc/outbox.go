@@ -113,7 +113,9 @@ func (o *outbox) end(first bool) error {
 	o.mu.Unlock()
 
 	if err == nil {
-		// To avoid setting the deadline for every write, move it only if it is too near.
+		// o.by is the present write deadline, and o.within the timeout of a write. To avoid setting
+		// the deadline for every write, move it only if it is too near, and then a little further
+		// than needed.
 		if now := time.Now(); o.by.Before(now.Add(o.within)) {
 			o.by = now.Add(o.within + slack(o.within))
 			_ = o.nc.SetWriteDeadline(o.by)

@@ -358,6 +358,7 @@ func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []
 		defer c.upload.Store(0)
 	}
 	ctx = logkey.WithRequestID(ctx, h.request)
+	// p.limit is the time that remains until the client's deadline, or 0 if it has none.
 	if p.limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, p.limit)
@@ -399,7 +400,8 @@ func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []
 		return err
 	}
 
-	// The connection can carry another call only if the body is read to its end.
+	// The connection can carry another call only if the body is read to its end. c.body.err is
+	// io.EOF at that end, and nil while more can be read.
 	if c.body.err == nil {
 		return c.drain()
 	}

@@ -146,6 +146,7 @@ func (c *Client) exchangeShared(ctx context.Context, s *sharedCall, op uint16, r
 			return fmt.Errorf("rpc: body: %w", err)
 		}
 	}
+	// sc.send returns the longest wait that the deadline of ctx allows.
 	wait := sc.send(ctx, s, op, request, data, body != nil)
 	s.timer.Reset(min(wait, c.opts.ReplyTimeout))
 	select {

@@ -109,6 +109,8 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 	if q.Size == 0 {
 		r.Body = http.NoBody
 	}
+	// q.Data belongs to the caller. Closing the body on return keeps the transport from reading
+	// those bytes after an early reply.
 	if len(q.Data) > 0 {
 		body := &borrowedBody{data: q.Data}
 		defer func() { _ = body.Close() }()

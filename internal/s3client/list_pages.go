@@ -82,7 +82,9 @@ func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
 		return nil, err
 	}
 
-	// Find out how this store writes keys, and decode them.
+	// Find out how this store writes keys: whether it has ignored encoding-type (rawKeys), and
+	// whether a "+" stands for itself (plusStays). Then restore the keys in which it has replaced
+	// characters, and decode all keys.
 	if doc.EncodingType != "url" {
 		doc.rawKeys, err = p.hasRawKeys(ctx, doc)
 		if err != nil {
@@ -101,7 +103,8 @@ func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
 		return nil, fault.Wrap(fault.Corrupt, err, "read a key that %s lists", p.server)
 	}
 
-	// Prepare the query for the next page.
+	// Prepare the query for the next page. An empty page keeps p.reached, the key at which the
+	// previous page ended.
 	p.Done = !doc.hasNextPage()
 	if p.Done {
 		return all, nil

@@ -374,6 +374,7 @@ func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 	default:
 		u, err = i.newUser(ctx, m)
 	}
+	// Without the user, all their service accounts (m.accounts) fail too.
 	if err != nil {
 		for at := range m.accounts {
 			i.report.Accounts.Failed++
@@ -381,6 +382,8 @@ func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 		}
 		return i.fail(&i.report.Users, m.what, err)
 	}
+	// A doubt is a reason why MinIO may have refused the user, who is therefore imported as
+	// disabled.
 	if m.doubt != "" {
 		i.noteDoubt(m.what, m.doubt, quoted(u.Email))
 	}
@@ -405,6 +408,7 @@ func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 				i.noteDoubt(a.what, a.doubt, quoted(u.Email)+" -n "+keySetOf(u, a.key.AccessKey).Name)
 			}
 		} else {
+			// i.fail records the failure, and returns an error only if the whole import must end.
 			err = i.fail(&i.report.Accounts, a.what, err)
 			if err != nil {
 				return err

@@ -68,6 +68,7 @@ func (p *plan) doubt(e *Export, key string, k *serviceAccount) string {
 		return len(e.groupPolicies[group].names()) > 0 && !slices.Contains(e.groups[group].Members, k.Parent)
 	}
 	switch {
+	// Whoever has read the drive has found a reason already.
 	case k.Doubt != "":
 		return k.Doubt
 	case isUser:

@@ -112,11 +112,14 @@ func (p *Profile) Endpoint(ctx context.Context) (string, error) {
 	// Without an endpoint, the server is Amazon S3, unless something shows that another was meant.
 	ignored, _, _ := config.GetIgnoreConfiguredEndpoints(ctx, p.config.ConfigSources)
 	switch services := p.shared.ServicesSectionName; {
+	// There is an endpoint, which is checked below.
 	case text != "":
 	case ignored:
 		return "", nil
 	case p.files.configErr != nil:
 		return "", fault.Wrap(fault.Invalid, p.files.configErr, "find the endpoint")
+	// The profile has an endpoint that the SDK has not taken. p.files.endpoint names its file and
+	// line.
 	case p.files.endpoint != "":
 		return "", fault.New(fault.Invalid, "the endpoint in %s has no effect: write endpoint_url = URL, without "+
 			"indentation, into the section [profile %s] of %s", p.files.endpoint, p.files.profile, p.files.names[0])

@@ -62,6 +62,8 @@ func (a aliases) asReleased(text, inPackage string) string {
 // changes returns the incompatible changes of a package's aliased types, in the style of apidiff's
 // messages. moved maps the old paths of internal packages to today's.
 func (a aliases) changes(old, today *types.Package, moved map[string]string) (changes []string) {
+	// The variable "was" is a type of the release, and "is" is the type that its name stands for
+	// today.
 	for _, was := range a {
 		if was.Pkg() != old {
 			continue
@@ -88,6 +90,8 @@ func (a aliases) changes(old, today *types.Package, moved map[string]string) (ch
 	for _, name := range old.Scope().Names() {
 		was, _ := old.Scope().Lookup(name).(*types.Const)
 		is, _ := today.Scope().Lookup(name).(*types.Const)
+		// Skip all but the exported constants that still exist, and whose type is among the aliased
+		// ones.
 		if was == nil || is == nil || !was.Exported() || a[types.Unalias(is.Type()).String()] == nil {
 			continue
 		}
