@@ -113,8 +113,9 @@ func (s *Store) buckets(ctx context.Context) ([]string, error) {
 		}
 		all = append(all, page.Names...)
 
-		// Find the token or marker for the next page. A new token is followed even if the page says
-		// that it is not truncated.
+		// Find the token or marker for the next page. Without IsTruncated, a page is the last if it
+		// has no token. A new token is followed even if the page says that it is not truncated. An
+		// empty token is never new, because "tried" has it from the start.
 		token := cmp.Or(page.NextContinuationToken, page.ContinuationToken)
 		next := cmp.Or(token, page.NextMarker)
 		isLast := token == ""

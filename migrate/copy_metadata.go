@@ -144,6 +144,7 @@ func (s checksum) isOfOnePut() bool {
 // number of parts in the source's ETag. forUpload returns whether the target verifies all bytes,
 // and whether the copy keeps the checksum.
 func (s checksum) forUpload(begin, complete http.Header, plan layout, parts int) (verified, kept bool) {
+	// The object has no checksum, so there is none to verify or to lose.
 	if s.text == "" {
 		return false, true
 	}
@@ -153,7 +154,8 @@ func (s checksum) forUpload(begin, complete http.Header, plan layout, parts int)
 		kind = s3.ChecksumFullObject
 	case kind == "":
 		// The source does not say the checksum's type. Use the target's default for uploads, and do
-		// not verify the checksum, because the source's type may differ.
+		// not verify the checksum, because the source's type may differ. The checksum counts as
+		// kept if the copy gets the same parts as the source (isOriginal).
 		begin.Set("X-Amz-Checksum-Algorithm", s.algorithm.String())
 		return false, plan.isOriginal()
 	}

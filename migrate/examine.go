@@ -44,6 +44,7 @@ func (m *Migration) examine(ctx context.Context, bucket string, dry bool) error 
 		switch {
 		case s3client.IsForbidden(err):
 			forbidden = append(forbidden, name)
+		// An error without an S3 code is no refusal by the source, and ends the examination.
 		case err != nil && codeOf(err) == "":
 			return err
 		case err != nil && dry: // in a real run, configure reports the refusal
@@ -54,6 +55,8 @@ func (m *Migration) examine(ctx context.Context, bucket string, dry bool) error 
 		m.find(Finding{Bucket: bucket, What: "configurations", Reason: "the key of the source may not read " +
 			strings.Join(forbidden, ", ") + ": ask the owner of the bucket, and set them in ostor"})
 	}
+	// The list "manual" has the elements of configurations that are not copied, and need the user's
+	// decision.
 	for _, c := range manual {
 		if hasElement(docs[c.name], c.element) {
 			m.find(Finding{Bucket: bucket, What: c.name, Reason: c.reason})

@@ -52,7 +52,8 @@ type bucketListing struct {
 // Each pass asks again, because rights and versioning can change. There is no fallback later: once
 // a listing has begun, each of its errors ends the pass.
 func (m *Migration) chooseListing(ctx context.Context, bucket string) (bucketListing, error) {
-	// Try the listings of objects, the newer API first.
+	// Try the listings of objects, the newer API first. The variable "object" gets the first key of
+	// that listing, or "" if it is empty.
 	how := bucketListing{objects: ofObjectsV2}
 	object, objectsErr := m.From.firstKey(ctx, bucket, ofObjectsV2)
 	if lacksListing(objectsErr) {
@@ -63,7 +64,7 @@ func (m *Migration) chooseListing(ctx context.Context, bucket string) (bucketLis
 		return how, objectsErr
 	}
 
-	// Try the listing of versions.
+	// Try the listing of versions. The variable "first" gets its first key.
 	first, err := m.From.firstKey(ctx, bucket, ofVersions)
 	if err == nil && first == "" && object != "" {
 		// Either the store lists no versions in a bucket without versioning, or the object has just
@@ -89,6 +90,7 @@ func (m *Migration) chooseListing(ctx context.Context, bucket string) (bucketLis
 	case !lacksListing(err) || objectsErr != nil:
 		return how, errors.Join(err, objectsErr)
 	default: // only the listing of objects works
+		// how.hidden says that the bucket has versioning, although its versions cannot be listed.
 		how.hidden, err = m.checkHidden(ctx, bucket, object, err)
 		if err != nil {
 			return how, err

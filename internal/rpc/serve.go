@@ -204,6 +204,7 @@ func (c *serverConn) hello() error {
 	}
 	id := binary.LittleEndian.Uint64(b)
 	highest := binary.LittleEndian.Uint64(b[8:]) // the highest generation that the client knows
+	// The server was full when it accepted this connection.
 	if c.refused {
 		return c.refuse(h, fault.New(fault.Unavailable, "rpc: too many connections"))
 	}
@@ -219,7 +220,8 @@ func (c *serverConn) hello() error {
 		return c.refuse(h, staleError(id, h.generation, r.Generation))
 	}
 
-	// Accept the connection, and tell the client which optional flags it may use.
+	// Accept the connection, and tell the client which optional flags it may use. In a welcome, the
+	// header's field "request" carries these features.
 	features := uint64(featureUsers)
 	if c.s.opts.Tracer != nil {
 		features |= featureTraces
@@ -352,6 +354,8 @@ func (c *serverConn) serveFrame(ctx context.Context, h header, sum uint32) error
 // closed.
 func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []byte) error {
 	hasBody := h.flags&flagBody != 0
+	// Number the call. While a call with a body runs, c.upload has its number, so that the server
+	// can list the running uploads.
 	number := c.s.calls.Add(1)
 	if hasBody {
 		c.upload.Store(number)

@@ -260,6 +260,7 @@ func (p *Pager) advanceVersions(doc *versionsDocument, last string) bool {
 		// Skip this meaning of the marker if it sorts before the last key, unless the marker has
 		// MinIO's suffix.
 		plausible := key >= last || key != marker
+		// p.reach records the new position, and returns false if it is no progress.
 		if plausible && p.reach(key, doc.NextVersionIDMarker) {
 			p.Query.Set("key-marker", marker)
 			p.Query.Del("version-id-marker")

@@ -543,6 +543,8 @@ func (i *importer) changeUser(ctx context.Context, m *wantedUser, u *admin.User)
 		c.Changed++
 	case isSame:
 		c.Same++
+	// i.differs counts the difference, and returns true if the user is to be changed: with Update,
+	// and not in a dry run.
 	case i.differs(c, m.what, "state, policy or group of this user"):
 		_, _, err = admin.Call[admin.User](ctx, i.send, "PATCH", "/users/"+u.ID, "",
 			admin.UserChange{Disabled: &m.disabled, Groups: &groups, Policy: orNull(m.policy)})

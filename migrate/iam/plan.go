@@ -80,6 +80,8 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 	// the reason for each such user.
 	lockedOut := map[string]string{}
 	for _, name := range sortedKeys(e.groups) {
+		// p.policies returns the converted statements of the group's policies, and marks those
+		// policies in "attached".
 		policies := p.policies(e.groupPolicies[name], "group "+name, converted, attached)
 		switch g := e.groups[name]; {
 		case bool(g.Disabled):
@@ -104,6 +106,7 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 		m := wantedUser{what: "user " + name, names: []string{name}, groups: groups[name],
 			key:   account.NewKey{AccessKey: name, Secret: u.SecretKey, Expires: expiry(u.Expiration)},
 			doubt: cmp.Or(u.Doubt, lockedOut[name])}
+		// A doubt is a reason why MinIO may have refused the user.
 		m.disabled = bool(u.Disabled) || m.doubt != ""
 		reason := p.leftOut(name, u.SecretKey, m.key.Expires)
 		if _, ok := e.keys[name]; ok {

@@ -272,6 +272,8 @@ func (r *Rollout) problems(found map[cluster.HostID]answer) (problems []string, 
 	for _, m := range r.members {
 		a := found[m.ID]
 		unserved = max(unserved, a.Away)
+		// Skip a host whose agent is too old to say how it is, one that serves, and one that has
+		// stopped for good.
 		if a.isTooOld() || a.Phase == Serving || hasLeft(a.member) {
 			continue
 		}

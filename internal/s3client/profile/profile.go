@@ -104,6 +104,7 @@ func SDKConfig(ctx context.Context, name string) (aws.Config, error) {
 // it has no effect is an error, because the keys and the data would go to Amazon instead.
 func (p *Profile) Endpoint(ctx context.Context) (string, error) {
 	text := p.configuredEndpoint(ctx)
+	// If the caller has named the profile, its endpoint goes before that of the environment.
 	if p.named {
 		ofS3, _, _ := p.shared.GetServiceBaseEndpoint(ctx, serviceID)
 		text = cmp.Or(ofS3, p.shared.BaseEndpoint, text)

@@ -178,10 +178,13 @@ func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s adm
 		all.Garbage = max(all.Garbage, stored-needed)
 	}
 	uploads := named.UploadBytes + all.Arriving
+	// Space waits to be freed if it has garbage, or free blocks that still take space on the disk
+	// (Spare).
 	waiting := all.Garbage + all.Spare
 	s.Total = &all.Files.Bytes
 	s.Uploads = &uploads
 	s.Waiting = &waiting
+	// Shared bytes count for each object that has them, but are stored only once, so subtract them.
 	explained := named.Bytes + named.OldBytes + uploads + all.Trash + waiting + all.Holes - shared
 	if overhead := all.Files.Bytes - explained; overhead >= 0 {
 		s.Overhead = &overhead

@@ -81,6 +81,8 @@ func Run(t *testing.T, o Options) {
 	seed := testseed.New(t)
 	long := longtest.On(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
+	// try says whether to run the next combination. The variable "made" collects the kinds of calls
+	// that the work has caused.
 	try := longtest.Sample(t, 3)
 	var made faultfs.Op
 	for _, c := range o.countCalls(t, seed) {

@@ -40,6 +40,7 @@ func Encode(text string) string {
 	if plain > 0 {
 		encoding = mime.QEncoding
 	}
+	// Write the Q or B of each encoded word as a capital, as Amazon does.
 	return capitals.Replace(encoding.Encode("UTF-8", text))
 }
 

@@ -23,6 +23,7 @@ var (
 
 // Format returns a size as a rounded number with its unit, such as "1.5 GB".
 func (r Rounding) Format(bytes int64) string {
+	// r.column is the style for tables, which always has one decimal, and never the unit B.
 	if float64(bytes) < r.base && !r.column {
 		return fmt.Sprintf("%d B", bytes)
 	}
@@ -38,7 +39,8 @@ func (r Rounding) Format(bytes int64) string {
 		value /= r.base
 	}
 
-	// Outside of tables, a number with three digits needs no decimal.
+	// Outside of tables, a number with three digits needs no decimal. From 99.95 on, a value is
+	// rounded to three digits.
 	decimals := 0
 	if value < 99.95 || r.column {
 		decimals = 1
