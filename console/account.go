@@ -157,7 +157,7 @@ type reader struct {
 	in      accountID
 	failed  error // the first error other than a refusal
 	refused error // the first refusal
-	shown   bool  // the user may see at least one part
+	shown   bool  // the user may see at least one part of the page
 }
 
 // readAccount lets f read the parts of a page in one transaction. It fails if reading a part has

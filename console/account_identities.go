@@ -76,7 +76,9 @@ type identityPage struct {
 	Trust string         // the trust policy of a role
 
 	Policies, Buckets picker
-	Others            picker // the groups that a user can join, or the users that a group can get
+	// Others offers the groups that the user can join, or on the page of a group, the users that
+	// can be added.
+	Others picker
 }
 
 // MayDisable reports whether the page offers the button Disable. The operator's button sets a lock

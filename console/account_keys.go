@@ -14,7 +14,7 @@ import (
 
 // keyOwner names a user who has access keys, and the page that shows those keys.
 type keyOwner struct {
-	user         string // "" = the signed-in user
+	user         string // the owner of the keys; "" = the signed-in user
 	section, url string
 }
 
@@ -29,7 +29,7 @@ type keysPage struct {
 	Keys     keysPart
 	Buckets  picker
 	ReadOnly bool // the key of the session cannot change the account
-	System   bool // unrestricted keys can administer the store
+	System   bool // this is a system account, so a key without a policy can administer the store
 }
 
 // keysPart is the list of a user's access keys on a page.

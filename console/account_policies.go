@@ -101,11 +101,13 @@ func (req *request) createManaged(k entityKind) error {
 // managedPage is the page of a managed policy.
 type managedPage struct {
 	entityLink
-	Entity     *entity.Entity // nil if the user may not call GetPolicy
-	Policy     policyPart     // empty if the user may not call GetPolicyVersion
-	Versions   listPart[entity.Version]
-	Default    int // the number of the version in use
-	Dropped    int // the version that saving must delete to make room; 0 = there is room
+	Entity   *entity.Entity // nil if the user may not call GetPolicy
+	Policy   policyPart     // empty if the user may not call GetPolicyVersion
+	Versions listPart[entity.Version]
+	Default  int // the number of the version in use
+	// Dropped is the old version of the policy that will be deleted to make room when a new version
+	// is saved. It is 0 if there is room.
+	Dropped    int
 	Identities identitiesPart
 }
 

@@ -22,7 +22,7 @@ type accessLevel string
 const (
 	mayRead      accessLevel = "read"
 	mayWrite     accessLevel = "write"
-	unrestricted accessLevel = "all" // a key without a policy
+	unrestricted accessLevel = "all" // the level of a key that no policy restricts
 )
 
 // maxFolder is the longest key of an object in bytes, less one for the folder's final slash.

@@ -44,7 +44,7 @@ type folderPage struct {
 	folderView
 	Rows  []row
 	First bool   // no rows came before these
-	Next  string // URL of the next rows
+	Next  string // the URL that loads the next rows of the list
 	Read  int64  // how many entries this request and the earlier ones have listed
 	Waits bool   // the search has found little so far, so Next is loaded only after a click
 

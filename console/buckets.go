@@ -20,7 +20,7 @@ import (
 type bucketsPage struct {
 	Buckets []ownBucket
 	Find    string // the search text, which the shown names contain
-	First   bool   // no rows came before these
+	First   bool   // this page has the first rows of the list
 	Next    string // the URL that loads the next rows of the list
 	Denied  bool   // the user may not list buckets
 

@@ -26,7 +26,7 @@ type clusterSettingsPage struct {
 type settingRow struct {
 	admin.ConfigSetting
 	Typed string // the text in the setting's input field
-	Error string // why the management API has refused Typed; "" = no error
+	Error string // why the management API has refused the typed value; "" = no error
 }
 
 // Options returns the values that the user can choose from. It is nil if the user types the value.

@@ -10,7 +10,7 @@ import (
 
 // jobsPage shows the background jobs of all processes.
 type jobsPage struct {
-	Shown   []jobRow // failing jobs first
+	Shown   []jobRow // the jobs that the page lists, with the failing ones first
 	Hidden  int64    // jobs that are not shown
 	Failing int64
 	Silent  []string // the hosts whose jobs are missing, each with the reason

@@ -24,10 +24,11 @@ type move struct {
 	Bucket, Prefix     string // the folder that the user has open
 	Keys               selection
 	ToBucket, ToFolder string
-	Name               string // the new name of a single key; "" = names stay
-	Reset              bool   // copies need not keep the owner and the ACL
+	// the new name when one key is renamed; "" = all keys keep their names
+	Name  string
+	Reset bool // copies need not keep the owner and the ACL
 
-	Done uint // how many of Keys the move has dealt with
+	Done uint // the number of selected keys that the move has finished with
 
 	// If the next key is a folder, After and Token say where its listing continues: behind a key,
 	// or at a continuation token of S3. Token has priority.
@@ -36,7 +37,7 @@ type move struct {
 	Large *partCopy // the unfinished multipart copy of the next object, if there is one
 
 	Total, Moved, Stayed int64   // numbers of objects; Total is 0 if there are too many to count
-	Reasons              []field // the first keys that stayed, and why
+	Reasons              []field // the first keys that could not be moved, each with the reason
 }
 
 // movingPage shows the progress of a move, or what it has left undone.

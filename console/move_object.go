@@ -228,7 +228,7 @@ func (m *mover) headersOfCopy(o *original) http.Header {
 
 // partCopy is the multipart upload that copies a large object, over several requests.
 type partCopy struct {
-	Key, UploadID string // the destination's key, and its upload
+	Key, UploadID string // the destination key, and the id of its multipart upload
 	Source        string // the digest of the original
 	Parts         int32  // how many parts have been copied
 	Copied, Size  int64  // in bytes

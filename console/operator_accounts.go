@@ -300,7 +300,7 @@ func (req *request) changeAccount() error {
 	case "revoke":
 		text = "Key revoked."
 		err = req.manage("DELETE", path+"/keys/"+s3client.Segment(form.Get("key")), nil, nil)
-	case "delete-account": // deletes a key set
+	case "delete-account": // The management API calls a key set an account.
 		keySet := path + "/accounts/" + s3client.Segment(form.Get("account"))
 		text = "Key set deleted."
 		err = req.manage("DELETE", keySet, nil, nil)

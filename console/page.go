@@ -88,10 +88,12 @@ var functions = template.FuncMap{
 	"spaced":   func(s string) string { return strings.ReplaceAll(s, "-", " ") },
 	"unquote":  func(s string) string { return strings.Trim(s, `"`) },
 	"sentence": sentence, "summary": summary, "indented": indented,
-	"json":    func(doc json.RawMessage) string { return string(doc) },
-	"int64":   func(n int) int64 { return int64(n) },
-	"has":     func(list []string, s string) bool { return slices.Contains(list, s) },
-	"may":     func(string) bool { return true }, // request.template replaces this for some users
+	"json":  func(doc json.RawMessage) string { return string(doc) },
+	"int64": func(n int) int64 { return int64(n) },
+	"has":   func(list []string, s string) bool { return slices.Contains(list, s) },
+	// The function "may" allows everything. For some users, request.template replaces it with a
+	// function that checks their rights.
+	"may":     func(string) bool { return true },
 	"methods": func() []string { return []string{"GET", "PUT", "POST", "DELETE", "HEAD"} },
 	"events":  func() any { return events },
 	"ranges":  func() any { return ranges },
@@ -254,7 +256,7 @@ func problemOf(err error) *problem {
 		code = "AccessDenied"
 		// Add the action that the refused operation needs to the message.
 		detail = lacking(actionFor(refusal.Operation, refusal.Versioned), detail)
-	case "NotFound": // a reply to HEAD has no text
+	case "NotFound": // The reply to a HEAD request has no body, and so no exact code or message.
 		code = "NoSuchKey"
 		detail = "Somebody may have deleted it."
 	}

@@ -15,7 +15,7 @@ import (
 // replicationPart is the replication of a bucket in its settings.
 type replicationPart struct {
 	Rules  []rule
-	Copies *copyCount // only for the operator
+	Copies *copyCount // counts the pending and failed copies; set only for the operator
 }
 
 // copyCount counts the versions that have not been replicated. It covers only the first page of a

@@ -136,7 +136,8 @@ func (c *Console) credential(ctx context.Context, s *session) (s3.Credential, er
 	// and without it no sign-out is recorded on the server.
 	all, ok := c.Accounts.(sessions)
 	if ok && s.Token != "" {
-		return all.Session(ctx, s.AccessKey, s.Token) // Session checks for a sign-out itself
+		// The method Session checks by itself whether the user has signed out.
+		return all.Session(ctx, s.AccessKey, s.Token)
 	}
 	who, err := c.Accounts.Lookup(ctx, s.AccessKey)
 	if err == nil && subtle.ConstantTimeCompare(digestOf(who.Secret), s.Secret) != 1 {

@@ -21,11 +21,12 @@ import (
 type settingsPage struct {
 	Bucket string
 	Crumbs []crumb
-	Denied map[string]bool // the actions of settingReaders that the user lacks
+	// Denied has the IAM actions that the user lacks for reading the bucket's settings.
+	Denied map[string]bool
 
 	Content ownBucket // what deleting the bucket would delete
 
-	Versions    string // Enabled, Suspended or ""
+	Versions    string // the bucket's versioning state: "Enabled", "Suspended" or ""
 	Locked      bool   // has object lock
 	LockMode    string // the mode of the default retention of new objects
 	LockDays    int64

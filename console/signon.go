@@ -141,7 +141,7 @@ func (c *Console) refuseSignOn(w http.ResponseWriter, r *http.Request, p *loginP
 // Browsers send that header with forms, but not with links. Behind a proxy, nothing else shows the
 // console's address and scheme.
 func (c *Console) withOwnOrigin(r *http.Request) *http.Request {
-	u, _ := url.Parse(c.SignOn.ConsoleURL()) // sso.Load has checked it
+	u, _ := url.Parse(c.SignOn.ConsoleURL()) // sso.Load has checked the URL.
 	r = r.Clone(r.Context())
 	r.Header.Set("Origin", u.Scheme+"://"+u.Host)
 	return r

@@ -20,8 +20,10 @@ type alarms struct {
 
 	jobs   worker.Group
 	raised []discovery.Alarm // the alarms that this gateway has put on the mount
-	begun  bool              // true once toEnd has listed the alarms of earlier processes
-	failed error             // why the last call of replace could not change the mount
+	// The field "begun" is true once the method toEnd has listed the alarms that earlier processes
+	// have left.
+	begun  bool
+	failed error // why the last call of replace could not change the mount
 }
 
 // startAlarms starts the job that publishes a gateway's alarms, at regular intervals and whenever

@@ -30,7 +30,8 @@ func (c *Config) openAudit(fs fsbackend.FS, host cluster.HostID, log *slog.Logge
 // call end after the last change.
 func (c *Config) CommandAudit(fs fsbackend.FS) (l *audit.Log, end func()) {
 	name, _ := os.Hostname()
-	machine, _ := os.ReadFile("/etc/machine-id") // It tells apart hosts that have the same name.
+	// The machine id tells apart hosts that have the same name.
+	machine, _ := os.ReadFile("/etc/machine-id")
 	sum := sha256.Sum256(append([]byte("command "+name+" "), bytes.TrimSpace(machine)...))
 	l, hook := c.openAudit(fs, cluster.HostID(binary.BigEndian.Uint64(sum[:])), slog.Default())
 	return l, func() {

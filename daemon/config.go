@@ -86,9 +86,11 @@ type Config struct {
 	BackupDir  string `mapstructure:"backup-dir"`  // directory of the backups, or s3://bucket/prefix
 	BackupKeep string `mapstructure:"backup-keep"` // how long backups are kept; "" = for ever
 
-	BackupContents   bool   `mapstructure:"backup-contents"`   // backup --all saves the whole store
-	BackupProfile    string `mapstructure:"backup-profile"`    // AWS profile for an S3 server
-	BackupRate       string `mapstructure:"backup-rate"`       // bytes a second, or "unlimited"; "" = yield to clients
+	BackupContents bool   `mapstructure:"backup-contents"` // backup --all saves the whole store
+	BackupProfile  string `mapstructure:"backup-profile"`  // AWS profile for an S3 server
+	// BackupRate limits the speed of a backup. It is a number of bytes a second, or "unlimited". If
+	// it is empty, the backup gives way to the requests of clients.
+	BackupRate       string `mapstructure:"backup-rate"`
 	BackupKeyFile    string `mapstructure:"backup-key-file"`   // file with the passphrase of the backups
 	BackupPassphrase string `mapstructure:"backup-passphrase"` // The passphrase is a secret, so it has no flag.
 	// BackupEvery is how often ostor serve or an agent makes a backup. 0 = it makes none.
@@ -129,7 +131,7 @@ type Config struct {
 
 	// Switches of features. false turns a feature off on this host, whatever the cluster's settings
 	// say. nil counts as true.
-	SigV2       *bool `mapstructure:"sigv2"`        // signature version 2
+	SigV2       *bool `mapstructure:"sigv2"`        // the gateway accepts signature version 2
 	DefaultCORS *bool `mapstructure:"default-cors"` // buckets without a CORS configuration allow all origins
 
 	// Settings for the key management service of SSE-KMS.
@@ -153,8 +155,10 @@ type Config struct {
 	// Settings for proxies and TLS between clients and gateways.
 	Proxies     []string `mapstructure:"trusted-proxy"` // addresses and networks of trusted proxies (proxies.Parse)
 	ProxyHeader string   `mapstructure:"proxy-header"`  // the header in which trusted proxies name their client
-	HTTPSCert   string   `mapstructure:"https-cert"`    // PEM files of the S3 endpoint; "" = HTTP
-	HTTPSKey    string   `mapstructure:"https-key"`
+	// HTTPSCert and HTTPSKey are the PEM files with the certificate and the private key of the S3
+	// endpoint. Without them, the endpoint uses HTTP.
+	HTTPSCert string `mapstructure:"https-cert"`
+	HTTPSKey  string `mapstructure:"https-key"`
 
 	Console string `mapstructure:"console"` // address of the web console; "" = none
 	// PublicURL is the URL at which browsers reach S3. If it is empty, the console uses the host

@@ -104,7 +104,8 @@ func TestCopiedFiles(t *testing.T) {
 	if said := log.String(); !strings.Contains(said, "cannot mark") || strings.Contains(said, "cannot check") {
 		t.Errorf("the mark cannot be written, and the log says:\n%s", said)
 	}
-	if !own(e, released) { // own also checks that this start has written the loss record.
+	// The function "own" also checks that this start has written the loss record.
+	if !own(e, released) {
 		t.Errorf("the next start has forgotten the copy:\n%s", log.String())
 	}
 

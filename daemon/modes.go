@@ -101,7 +101,8 @@ func onlyOurSockets(dir *os.Root) error {
 	for _, e := range entries {
 		st, err := dir.Lstat(e.Name())
 		switch {
-		case errors.Is(err, fs.ErrNotExist), fsbackend.IsClutter(e.Name()): // Ignore these entries.
+		// Ignore an entry that has vanished, or that fsbackend counts as clutter.
+		case errors.Is(err, fs.ErrNotExist), fsbackend.IsClutter(e.Name()):
 		case err != nil:
 			return err
 		// Refuse a file of another user, unless that user is root.

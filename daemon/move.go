@@ -131,7 +131,7 @@ func (p *Process) checkDestination(record move.Record) error {
 func FollowMove(ctx context.Context, log *slog.Logger) error {
 	local, err := LocalDir()
 	if err != nil {
-		return nil //nolint:nilerr // without that directory there is no membership
+		return nil //nolint:nilerr // a host without a local directory has no membership
 	}
 	logged := "" // the last obstacle that was logged
 	for {

@@ -81,9 +81,11 @@ func deviceOf(path string) (uint64, error) {
 type mountState int
 
 const (
-	mountKept     mountState = iota
-	mountReplaced            // the path works, but the directory is on another mount or works no more
-	mountRestored            // the store is gone, and a restore has begun in its place
+	mountKept mountState = iota
+	// mountReplaced means that the path works, but that it leads to another mount, or that the
+	// directory which the process has opened no longer works.
+	mountReplaced
+	mountRestored // the store is gone, and a restore has begun in its place
 )
 
 // state checks whether the path still leads to the directory that the process has opened. It blocks

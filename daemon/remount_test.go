@@ -223,7 +223,8 @@ func TestHungMountReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.volumes = path // The test changes the link to simulate other mounts.
+	// The path is a symbolic link, which the test changes to simulate other mounts.
+	m.volumes = path
 	m.table = filepath.Join(tmp, "mountinfo")
 	// The mount table spells a space as \040.
 	point := strings.ReplaceAll(filepath.Dir(m.real), " ", `\040`)

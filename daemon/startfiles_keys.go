@@ -31,7 +31,9 @@ type keyWatch struct {
 	// the keys have decrypted a secret.
 	unproven map[string][]byte
 	proven   map[string][]byte
-	local    []*hostFiles // the proven keys that are in the files of --cluster-key
+	// The field "local" watches the key files that --cluster-key names, once their keys have
+	// decrypted a secret.
+	local []*hostFiles
 }
 
 // newKeyWatch returns a watch that has read the present cluster keys.

@@ -103,8 +103,10 @@ func GatewayVolume(fs fsbackend.FS, id string) (discovery.Volume, error) {
 // A service that stays silent for these times counts as unavailable. Requests for it are then held,
 // or get 503.
 const (
-	dialTimeout    = 2 * time.Second
-	serviceTimeout = 5 * time.Second // for the first byte of a reply, and between two pieces of data
+	dialTimeout = 2 * time.Second
+	// serviceTimeout limits the wait for the first byte of a server's reply, and the wait between
+	// two pieces of data.
+	serviceTimeout = 5 * time.Second
 )
 
 // Topology finds the services of a volume through its directories and calls them over RPC. Add the

@@ -45,7 +45,7 @@ const (
 // configuration have a new epoch.
 type change struct {
 	id     cluster.ServiceID // the id of a service or a volume, or settingsID or configurationID
-	number uint64            // the new generation or epoch
+	number uint64            // the new generation of a service, or the new epoch of anything else
 }
 
 // announce adds a change to the list of changes, and removes the oldest entries. Call it when the

@@ -179,7 +179,9 @@ func TestMoveIsNoticed(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				announce(fsys, change{os0, 1}) // so that the reader sees no gap
+				// Announce another change in place of the removed one, so that the reader sees no
+				// gap in the list.
+				announce(fsys, change{os0, 1})
 			}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -236,8 +238,9 @@ func TestUnusedConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
-		v := mustCreate(t, fsys, 1, 1)     // one name server and one object server
-		start(t, fsys, v.Names[0], 1, "a") // generation 1 answers at this address
+		v := mustCreate(t, fsys, 1, 1) // one name server and one object server
+		// The name server runs as generation 1, at the address "a".
+		start(t, fsys, v.Names[0], 1, "a")
 		var p peers
 		tp := open(t, p.options(fsys, v.ID))
 		defer tp.Close()
@@ -281,7 +284,7 @@ func TestPings(t *testing.T) {
 		tp := open(t, p.options(fsys, v.ID))
 		defer tp.Close()
 		for i, id := range v.Names {
-			start(t, fsys, id, 1, "tcp:"+id.String()) // generation 1 answers at this address
+			start(t, fsys, id, 1, "tcp:"+id.String()) // 1 is the server's generation
 			askWhere(t, tp.view.Load().names[i])
 		}
 		// after sleeps for d, and returns the number of pings since its last call.

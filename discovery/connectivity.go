@@ -102,10 +102,11 @@ const (
 // server does not answer. Then it works in rounds. Each round reads the mount, pings peers, and
 // ends with a finding.
 type connectivityMonitor struct {
-	t       *Topology
-	opts    ConnectivityOptions
-	peers   peerList
-	session sharedProbe // sends the pings of hasSession to the metadata server of CephFS
+	t     *Topology
+	opts  ConnectivityOptions
+	peers peerList
+	// The field "session" pings the metadata server of CephFS, for the method hasSession.
+	session sharedProbe
 
 	pollFails atomic.Bool   // the Topology's poll of the mount hangs or fails
 	callsFail atomic.Bool   // a server does not answer
@@ -195,7 +196,9 @@ func (m *connectivityMonitor) check(ctx context.Context) {
 	m.t.work.Go(func() { answer <- m.readMount() })
 	rounds := time.NewTicker(checkEvery)
 	defer rounds.Stop()
-	holdsCalls := false // the calls at all gates were marked as held, because the mount hung
+	// holdsCalls becomes true when the mount hangs, and the calls at all gates are therefore marked
+	// as held.
+	holdsCalls := false
 	for {
 		select {
 		case reading := <-answer:

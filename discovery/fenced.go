@@ -12,8 +12,8 @@ import (
 
 // These are prefixes of the files that other hosts create in the directory of a host.
 const (
-	fencedPrefix  = "fenced-"     // the number of the host's last heartbeat follows
-	touchedPrefix = "touched-by-" // the id of the other host follows
+	fencedPrefix  = "fenced-"     // followed by the number of the fenced host's last heartbeat
+	touchedPrefix = "touched-by-" // followed by the id of the host that creates the file
 )
 
 // fencedName returns the path of the file which says that a host was fenced after its heartbeat

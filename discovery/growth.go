@@ -12,8 +12,8 @@ import (
 
 // Growth says which servers [AddServices] adds to a volume.
 type Growth struct {
-	Names   int   // name servers
-	Objects int   // object servers
+	Names   int   // the number of name servers to add
+	Objects int   // the number of object servers to add
 	Class   uint8 // the storage class of the object servers
 	// Attributes returns the attributes for the new directories. text is what [AttributesOf]
 	// returns for an existing server of the same class.

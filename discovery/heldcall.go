@@ -283,8 +283,10 @@ type ticketBooks struct {
 	// Calls carry no tickets until this time, which is a value of Topology.age.
 	unusedUntil atomic.Int64
 
-	mu   sync.Mutex
-	free []cluster.Ticket // the last ticket of each book that no call is using
+	mu sync.Mutex
+	// The field "free" has the ticket books that no call is using. Each book is represented by its
+	// last ticket.
+	free []cluster.Ticket
 }
 
 // take removes a book from the pool, or starts a new one, and returns the book's last ticket. The

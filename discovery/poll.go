@@ -222,7 +222,8 @@ func (t *Topology) pollVolume() error {
 	if slices.Contains(names, removedName) {
 		if !t.removed.Swap(true) {
 			t.mu.Lock()
-			t.replaceLocked(known) // wakes UntilRemoved
+			// Replacing the view wakes the goroutines of UntilRemoved, which cancel their contexts.
+			t.replaceLocked(known)
 			t.mu.Unlock()
 		}
 		return nil

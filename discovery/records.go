@@ -131,7 +131,7 @@ func (*primary) probe() (trial bool) { return true }
 type primaryCaller struct {
 	home     cluster.ServiceID // the name server to which the records are assigned
 	assigned wire.Caller       // calls the name server to which the records are assigned
-	partner  wire.Caller       // leads to the copy of the records at the partner
+	partner  wire.Caller       // calls the partner, which has a copy of the records
 	primary  *primary
 	local    bool // both servers are in this process, so neither can move
 }

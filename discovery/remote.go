@@ -92,7 +92,9 @@ type remote[S any] struct {
 	// A server is silent if its last call timed out. Then only one call at a time, the trial, is
 	// sent to it. The other calls fail quickly instead of waiting for a timeout too: see admit.
 	silent atomic.Bool
-	trial  atomic.Pointer[chan struct{}] // closed when the trial has ended; nil if no trial runs
+	// A trial is the one call that is sent to a silent server. The channel is closed when that call
+	// has ended. The pointer is nil if no trial runs.
+	trial atomic.Pointer[chan struct{}]
 
 	// The field "used" is the time of the last call to the server. It is a value of Topology.polls,
 	// and so only as exact as the time between two polls.

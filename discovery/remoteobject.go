@@ -36,7 +36,7 @@ func (r *remoteObject) CreateObject(ctx context.Context, id cluster.ObjectID, si
 	}
 	const idempotent = false
 	watched := &watchedReader{r: body}
-	var unmarked error // the server's error, before it was wrapped in bodyUsed
+	var unmarked error // the server's error, without the wrapper of the type bodyUsed
 	info, err := callBriefly(ctx, &r.remote, idempotent, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
 		info, err := s.CreateObject(ctx, id, size, watched)
 		if err != nil && watched.used {
@@ -153,8 +153,10 @@ type watchedReader struct {
 	used, failed bool
 
 	// Other goroutines may read these fields.
-	reads     atomic.Int64
-	canResend atomic.Bool // after the last read, all bytes could still be sent to another server
+	reads atomic.Int64
+	// canResend is true if all bytes that were read so far can still be sent again, to another
+	// server.
+	canResend atomic.Bool
 }
 
 func (w *watchedReader) Read(p []byte) (int, error) {

@@ -105,7 +105,8 @@ func TestUploadCountsTheSilenceBeforeItsStart(t *testing.T) {
 			fsys := memfs.New()
 			v := mustCreate(t, fsys, 1, 2) // one name server and two object servers
 			id := v.Objects()[0]
-			start(t, fsys, id, 1, "first") // generation 1 answers at this address
+			// The server runs as generation 1, at the address "first".
+			start(t, fsys, id, 1, "first")
 			var ignoresPings atomic.Bool
 			topology := open(t, Options{FS: fsys, Volume: v.ID,
 				DialObject: func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) {

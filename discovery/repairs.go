@@ -30,8 +30,8 @@ type RepairRecord struct {
 	Volume   cluster.ServiceID `json:"volume"`
 	Repaired int64             `json:"repaired"` // how many objects were repaired since Files was last empty
 
-	Files      []RepairedFile     `json:"files"`      // the newest first
-	Unrepaired []UnrepairedObject `json:"unrepaired"` // the newest first
+	Files      []RepairedFile     `json:"files"`      // sorted from the newest to the oldest
+	Unrepaired []UnrepairedObject `json:"unrepaired"` // sorted from the newest to the oldest
 }
 
 // DamageLocation says where damage was found, and when it was last found there.

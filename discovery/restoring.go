@@ -24,7 +24,8 @@ const restoringPrefix = "restoring."
 // directory. The file is created before any volume, and no service starts until it is gone.
 const UnfinishedRestore = "unfinished-restore"
 
-const restoringLayout = "2006-01-02T15-04-05Z" // some file systems allow no colons
+// restoringLayout is a time format without colons, which some file systems forbid in names.
+const restoringLayout = "2006-01-02T15-04-05Z"
 
 // BeginRestore durably records that all name servers of a volume are being restored to an earlier
 // time. Call it before the first name server changes, and call EndRestore when all are restored. It
@@ -97,7 +98,8 @@ func CheckRestored(fsys fsbackend.FS, volume cluster.ServiceID) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	to, _ := time.Parse(restoringLayout, strings.TrimPrefix(names[0], restoringPrefix)) // zero if the name is invalid
+	// The time is zero if the file's name is invalid.
+	to, _ := time.Parse(restoringLayout, strings.TrimPrefix(names[0], restoringPrefix))
 	return fault.Wrap(fault.Precondition, &RestoreError{health.UnfinishedRestore{Volume: volume, To: to}}, "")
 }
 

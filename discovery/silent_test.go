@@ -197,8 +197,9 @@ func silentServer(t *testing.T, write bool) {
 			t.Fatal("not frozen")
 		}
 		servers[id] = &freezable{}
-		start(t, fsys, id, 2, "tcp:elsewhere") // generation 2 answers at this address
-		time.Sleep(1100 * time.Millisecond)    // until a poll has found the new owner
+		// The server runs as generation 2, at the address "tcp:elsewhere".
+		start(t, fsys, id, 2, "tcp:elsewhere")
+		time.Sleep(1100 * time.Millisecond) // until a poll has found the new owner
 		if took, err := ask(); err != nil || took != 0 {
 			t.Errorf("after the takeover: %v after %v", err, took)
 		}
@@ -328,7 +329,8 @@ func TestSilentObjectServer(t *testing.T) {
 func TestServiceMadeAnew(t *testing.T) {
 	withFreezable(t, func(t *testing.T, tp *Topology, fsys fsbackend.FS, servers map[cluster.ServiceID]*freezable) {
 		id := tp.Volume().Objects()[0]
-		start(t, fsys, id, 7, "tcp:newer") // generation 7 answers at this address
+		// The server runs as generation 7, at the address "tcp:newer".
+		start(t, fsys, id, 7, "tcp:newer")
 		put := func() error {
 			s, err := tp.ObjectServer(id)
 			if err == nil {

@@ -24,7 +24,7 @@ const balanceTolerance = 16
 func (v *Volume) PlanSlots() (moves []SlotMove) {
 	type server struct {
 		id         cluster.ServiceID
-		slots      []int // ascending
+		slots      []int // the server's slots, in ascending order
 		have, want int
 	}
 	servers := make([]server, len(v.Names))

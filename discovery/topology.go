@@ -123,9 +123,11 @@ var _ cluster.Topology = (*Topology)(nil)
 
 // view is a descriptor of the volume with its servers. It never changes.
 type view struct {
-	volume  Volume
-	names   []cluster.NameServer // the name servers, in the order of volume.Names
-	records []cluster.NameServer // the same servers as in names, but calls about records go to the primary
+	volume Volume
+	names  []cluster.NameServer // the name servers, in the order of volume.Names
+	// The field "records" has the same servers as the field "names". But their calls about the
+	// records of buckets and users go to the primary, which may be the server's partner.
+	records []cluster.NameServer
 	// withRecords has the elements of the field records whose servers keep records of buckets and
 	// users.
 	withRecords []cluster.NameServer

@@ -242,7 +242,8 @@ func TestRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer tp.Close()
-		start(t, fsys, v.Names[0], 1, "a1") // generation 1 answers at this address
+		// The name server runs as generation 1, at the address "a1".
+		start(t, fsys, v.Names[0], 1, "a1")
 		s, _ := tp.NameServerOfBucket("b")
 		if b, err := s.GetBucket(t.Context(), "b"); err != nil || b.Location != "first" {
 			t.Fatalf("got %+v, %v", b, err)

@@ -35,10 +35,12 @@ var volumeKinds = [...]control.Kind{
 // Volume describes a set of name servers and object servers that share one namespace. A published
 // descriptor never changes: a descriptor with a newer epoch replaces it.
 type Volume struct {
-	ID      cluster.ServiceID   `json:"volume"`
-	Epoch   cluster.Epoch       `json:"epoch"`           // counts from 1
-	Created time.Time           `json:"created"`         // when this epoch was written; UTC, in milliseconds
-	Names   []cluster.ServiceID `json:"name_servers"`    // ascending, unique, 1 to MaxServers
+	ID      cluster.ServiceID `json:"volume"`
+	Epoch   cluster.Epoch     `json:"epoch"`   // counts from 1
+	Created time.Time         `json:"created"` // when this epoch was written; UTC, in milliseconds
+	// Names has the ids of the name servers, in ascending order and without duplicates. There are 1
+	// to MaxServers of them.
+	Names   []cluster.ServiceID `json:"name_servers"`
 	Classes []ObjectClass       `json:"storage_classes"` // ascending, unique; the first is StandardClass
 	// Slots maps each slot to the name server that has its records, as an index into Names.
 	// KeySlots does the same for keys, which can move to other name servers. If KeySlots is nil,
@@ -226,7 +228,7 @@ func reserveServices(fsys fsbackend.FS, volume cluster.ServiceID, t cluster.Serv
 	if err := makeDir(fsys, reservedDir); err != nil {
 		return nil, err
 	}
-	complete := 0 // ids[:complete] have their file "volume"
+	complete := 0 // the first so many services in ids already have their file "volume"
 	defer func() {
 		if err != nil {
 			dropServices(fsys, ids[:complete])

@@ -22,10 +22,11 @@ import (
 
 // Options of New. FS, Host, Boot, Unit and Runner are required.
 type Options struct {
-	FS     fsbackend.FS // the mount; control/hosts/<Host> must exist
-	Host   cluster.HostID
-	Boot   uint64
-	Unit   time.Duration // N of the lease's profile, the unit of all times here
+	FS   fsbackend.FS // the mount; control/hosts/<Host> must exist
+	Host cluster.HostID
+	Boot uint64
+	// Unit is the time unit N of the lease profile. The agent measures its times in this unit.
+	Unit   time.Duration
 	Runner Runner
 	// Gateways are run in addition to the gateways in the configuration of the cluster.
 	Gateways  []configuration.Gateway
@@ -93,7 +94,7 @@ type Stats struct {
 type Agent struct {
 	opts    Options
 	log     *slog.Logger
-	epoch   time.Time      // when the agent was created; the method now counts from here
+	epoch   time.Time      // when the agent was created; Agent.now returns the time since then
 	wake    chan struct{}  // capacity 1; wakes the loop that calls step
 	beat    chan struct{}  // capacity 1; asks for a heartbeat soon
 	beatNow chan struct{}  // capacity 1; asks for a heartbeat at once
@@ -594,7 +595,9 @@ func (a *Agent) stopAll() (err error) {
 		a.mu.Lock()
 		for id, j := range a.jobs {
 			switch {
-			case (j.gateway != nil) != gateways: // This job stops in the other phase.
+			// Gateways and servers stop in separate phases, and this job belongs to the other
+			// phase.
+			case (j.gateway != nil) != gateways:
 			case j.proc == nil:
 				delete(a.jobs, id)
 			default:

@@ -77,9 +77,9 @@ func (f *fencing) isAble(now time.Duration) bool {
 type mountVerdict uint8
 
 const (
-	mountUnsure mountVerdict = iota // the mount stalls or fails, so it must be asked again
+	mountUnsure mountVerdict = iota // the mount stalls or fails, so the check must be repeated
 	mountHears                      // the host's mount is alive or blocks nothing, so it needs no fence
-	mountMisses                     // the mount confirms the loss
+	mountMisses                     // the mount confirms that the host is lost
 )
 
 // fence fences a host that is lost on the network, if the mount confirms the loss.

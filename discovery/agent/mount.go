@@ -247,14 +247,16 @@ type poller struct {
 	fs       fsbackend.FS
 	changes  *discovery.Changes
 	polls    int
-	listed   bool                                    // the fields ids and volumeOf are up to date
+	listed   bool                                    // the poller's list of services (the fields ids and volumeOf) is up to date
 	plan     *configuration.State                    // the cluster's configuration; nil if it has none
 	ids      []cluster.ServiceID                     // the services of all volumes, ascending
 	volumeOf map[cluster.ServiceID]cluster.ServiceID // the volume of each service, which never changes
 	known    map[cluster.ServiceID]lease.Status      // the result of the last read of each service's claims
 	silent   map[cluster.HostID]silence              // since when each other host has had no new heartbeat
 	reported map[cluster.ServiceID]bool              // services whose lost directory was reported
-	lost     func(id cluster.ServiceID, err error)   // called once for each lost directory; may be nil
+	// The function "lost" is called once for each service whose directory has lost its files. The
+	// function may be nil.
+	lost func(id cluster.ServiceID, err error)
 	// runs reports whether a living host runs a service, according to the heartbeats and to the
 	// last known state of its claims. If runs is nil, every poll reads the states of all services.
 	runs func(id cluster.ServiceID, known lease.Status) bool

@@ -62,7 +62,7 @@ type network struct {
 // peer records the results of the calls to another host.
 type peer struct {
 	misses      int           // failed calls in a row
-	missedAt    time.Duration // when the first of these failed calls began
+	missedAt    time.Duration // when the current series of failed calls began
 	unreachable bool          // the host sends heartbeats, but the last calls to it failed
 	answered    bool          // the host has answered at least once
 }

@@ -156,7 +156,7 @@ func TestCutOffAtRandom(t *testing.T) {
 		}
 
 		out := cutOffHosts(members)
-		fresh := 0 // serving hosts that become cut off
+		fresh := 0 // the number of serving hosts that become cut off
 		serving := 0
 		others := -1 // the number of serving hosts, less one
 		for _, m := range members {

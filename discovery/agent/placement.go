@@ -23,7 +23,7 @@ const (
 	balanceAfter      = 16 // the set of hosts must be unchanged for this long before a handover
 	roomFor           = 16 // the storage must have had free space for this long before a handover
 	handoverPause     = 8  // the pause between two handovers; it doubles after each failed handover
-	requestedPause    = 1  // replaces handoverPause for handovers that the administrator wants
+	requestedPause    = 1  // the pause between two handovers that the administrator has asked for
 	maxPauseDoublings = 6  // how often these pauses double at most (a count, not a time)
 )
 
@@ -94,10 +94,12 @@ type hostState struct {
 	lost         lostHost
 	fenceSettled bool // the lost host has been fenced, or needs no fence
 
-	reach      discovery.Unreachable // the host's report of the hosts that it cannot reach
-	cutOff     bool                  // the host gives up its services, because it has no network (network.go)
-	cutOffAt   time.Duration         // when the field cutOff last changed
-	isStranger bool                  // the host gets no further services; see the function strangers
+	reach    discovery.Unreachable // the host's report of the hosts that it cannot reach
+	cutOff   bool                  // the host gives up its services, because it has no network (network.go)
+	cutOffAt time.Duration         // when the field cutOff last changed
+	// isStranger is true if the host has never reached the main host (see mainHost), or the main
+	// host has never reached it. The host then gets no further services.
+	isStranger bool
 }
 
 // vacancy is a service that no living host seems to run.
@@ -195,7 +197,7 @@ type decision struct {
 	give      cluster.ServiceID     // stop this service for another host; 0 = none
 	suspected []cluster.HostID      // hosts that became suspected since the last decision
 	changed   []discovery.Heartbeat // the heartbeats of hosts that became able or unable to start services
-	cutOff    []cluster.HostID      // hosts that were cut off, or are not any more
+	cutOff    []cluster.HostID      // the hosts that have become cut off, or have stopped being cut off
 	leave     []cluster.ServiceID   // stop all of these services, because this host is cut off
 }
 

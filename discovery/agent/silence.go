@@ -152,7 +152,8 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 	if err != nil {
 		return nil, err
 	}
-	id, _ := cluster.ParseID(host) // If host is no id, it is a name.
+	// The argument "host" is an id or a name. For a name, the id stays 0.
+	id, _ := cluster.ParseID(host)
 	hosts = slices.DeleteFunc(hosts, func(h *survey.Host) bool {
 		hasID := uint64(h.Host) == id
 		hasName := host != "" && h.Hostname == host

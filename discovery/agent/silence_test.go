@@ -29,7 +29,7 @@ func TestForgetHosts(t *testing.T) {
 		noAgent
 		crashedLongAgo
 		crashed
-		replaced // was replaced by the host called left, which has the same hostname
+		replaced // was replaced by the host "left", which has the same hostname
 		owner    // owns a service that nobody has taken since
 		planned  // is in the configuration
 		first    // the first of the pods that were deleted

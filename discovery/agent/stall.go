@@ -40,7 +40,8 @@ const (
 	// A gap of this length is long: with the 2N between heartbeats, it would make other hosts
 	// suspect this host.
 	longGap = 2
-	skewFor = 8 // after a stall or pause, other hosts may resume this much later than this host
+	// After a stall or a pause, other hosts may resume up to skewFor later than this host.
+	skewFor = 8
 )
 
 // grace is the extra time that a silent host gets before it is suspected, because this host has

@@ -19,7 +19,8 @@ import (
 type Change struct {
 	Version int       `json:"version"` // ChangeVersion; a new kind of change needs a new version
 	Time    time.Time `json:"time"`    // by the clock of the replica that proposed the change
-	ID      string    `json:"id"`      // random; a change that repeats a recent id does nothing
+	// ID is random. A change with the same id as a recent change has no effect.
+	ID string `json:"id"`
 
 	Create        *Create         `json:"create,omitempty"`      // the first change of a cluster
 	Restore       *Restore        `json:"restore,omitempty"`     // the first change of a rebuilt service

@@ -102,7 +102,7 @@ func (h *Host) Runs() bool { return !h.Drained && slices.Contains(h.Roles, RoleO
 // Volume is a volume as the administrator sees it. Its descriptor is on its storage.
 type Volume struct {
 	ID      cluster.ServiceID `json:"id"`
-	Storage string            `json:"storage"` // URI
+	Storage string            `json:"storage"` // the URI of the volume's storage
 	// Attributes are the volume's attributes for the file system, as the operator typed them.
 	Attributes string              `json:"attributes,omitempty"`
 	Services   []cluster.ServiceID `json:"services"` // name servers and object servers, ascending

@@ -47,10 +47,12 @@ type Options struct {
 
 // Progress says what a removal has done, and what is left.
 type Progress struct {
-	Moved    int64     `json:"moved"` // objects that this call has moved
-	Bytes    int64     `json:"bytes"` // the size of the moved objects
-	Left     int64     `json:"left"`  // objects that the name servers listed and that this pass has not examined
-	Lost     int64     `json:"lost"`  // objects with a name that are damaged or missing, in the last pass
+	Moved int64 `json:"moved"` // objects that this call has moved
+	Bytes int64 `json:"bytes"` // the size of the moved objects
+	// Left counts the objects that the name servers have listed, but that the current pass has not
+	// examined yet.
+	Left     int64     `json:"left"`
+	Lost     int64     `json:"lost"` // objects with a name that are damaged or missing, in the last pass
 	Examples []Damaged `json:"damaged,omitempty"`
 	Waiting  string    `json:"waiting,omitempty"` // what the removal is waiting for
 }

@@ -107,7 +107,7 @@ type applier struct {
 	compacting bool // The changes only name the leaves to be rewritten; see moveLeaf.
 
 	next  func() (Change, bool) // pulls the following change from the caller's sequence
-	cur   Change                // the change that is to be merged next; only valid if more is true
+	cur   Change                // the next change to merge; invalid once all changes are merged
 	more  bool                  // There are changes left.
 	ahead *readAhead            // reads the leaves that will change, before the merge needs them
 

@@ -82,7 +82,7 @@ func (a *applier) writeSpace(root *Root) error {
 
 	// Allocate pages for the new maps and for the directory. Each allocation can change another
 	// file, so repeat until nothing changes.
-	moved := make(map[*fileSpace]bool) // the files whose map has got a new page
+	moved := make(map[*fileSpace]bool) // the files whose map was moved to a new page
 	for settled := false; !settled; {
 		settled = true
 		for _, f := range slices.Clone(s.files) { // The list is cloned, because alloc may add a file.

@@ -26,7 +26,7 @@ type compaction struct {
 	running bool
 	from    []byte    // the key at which the next step begins
 	deep    bool      // The second pass is running, which reads all leaves to find long values that must move.
-	peak    uint64    // the largest number of entries since the leaves were last packed
+	peak    uint64    // the most entries that the tree has had since its leaves were last packed
 	planned planState // the state of the tree when the last compaction ended, or none was needed
 }
 

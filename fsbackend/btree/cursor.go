@@ -30,7 +30,7 @@ type Cursor struct {
 // step is a cursor's position at one level of the tree.
 type step struct {
 	p *page
-	i int // index of an entry in p
+	i int // the index of an entry in the page p
 }
 
 // Cursor returns a new cursor.

@@ -30,9 +30,11 @@ const (
 	overflowBytes    = PageBytes - pageHeaderBytes // payload of an overflow page
 	maxRunPages      = (MaxValueBytes + overflowBytes - 1) / overflowBytes
 
-	maxFilePages   = 65024 // The pages of one file must not outnumber the bits of a map page.
-	dirEntryBytes  = 32
-	dirLinkBytes   = 16 // reference to the next directory page, which precedes the entries
+	maxFilePages  = 65024 // The pages of one file must not outnumber the bits of a map page.
+	dirEntryBytes = 32
+	// dirLinkBytes is the size of the reference to the next directory page. In a directory page,
+	// the reference comes before the entries.
+	dirLinkBytes   = 16
 	dirPageEntries = (PageBytes - pageHeaderBytes - dirLinkBytes) / dirEntryBytes
 
 	maxGeneration = 1<<24 - 1

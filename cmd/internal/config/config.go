@@ -63,7 +63,7 @@ func (r *reader) forCommand(readCluster func() error) func() (daemon.Config, err
 // reader reads the settings of one command, as often as it is asked.
 type reader struct {
 	cmd  *cobra.Command
-	own  []string // the settings that the command uses
+	own  []string // the names of the settings that the command uses
 	file string   // the value of --config
 	// cluster has the values that the cluster has for its hosts, by name. It is nil while no store
 	// has been read.

@@ -89,7 +89,7 @@ read the repository can read all objects and secret keys.
 	// Turn the arguments into the flags of ostor ctl backup, and run that command.
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		const repositoryFirst = false // the order is DIR REPOSITORY
+		const repositoryFirst = false // the arguments come in the order DIR REPOSITORY
 		dir, err := takeRepository(cmd, args, settings, repositoryFirst)
 		if err != nil {
 			return err

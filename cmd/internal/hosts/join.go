@@ -19,7 +19,7 @@ import (
 // field.
 type HostOptions struct {
 	Name    string
-	Address string // the IP address for other hosts
+	Address string // the IP address at which other hosts reach this host
 	Listen  string // host:port of S3
 	Console string // host:port, or daemon.NoConsole
 	// Ask lets the operator choose among several networks. It is nil if nobody is there to answer.

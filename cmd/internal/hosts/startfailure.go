@@ -62,7 +62,7 @@ func (s *Setup) startAgent(ctx context.Context) error {
 		}
 		if failure := failureSince(ctx, began); failure != nil {
 			cancel()
-			<-result //nolint:errcheck // it only says that the wait was cancelled
+			<-result //nolint:errcheck // the error only says that the wait was cancelled
 			return failure
 		}
 	}

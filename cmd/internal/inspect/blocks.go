@@ -69,7 +69,7 @@ func (f *fileBlocks) add(block uint32, object cluster.ObjectID, pending bool) bo
 func (f *fileBlocks) written(block uint32) bool { return f.used.has(block) && !f.pending.has(block) }
 
 // pageSet has the pages of a tree that its root reaches, with one bit for each page.
-type pageSet map[uint64]*bitmap // by generation and file
+type pageSet map[uint64]*bitmap // The key is the file's id, as pageOf returns it.
 
 // pageOf splits the id of a page into a key for its file, made of generation and file number, and
 // the page's index in that file.

@@ -24,9 +24,11 @@ import (
 
 // Options say what Run does.
 type Options struct {
-	Check bool              // verify, and print only findings; otherwise print the content
-	JSON  bool              // print one JSON object a line
-	Limit int               // the most lines to print for a file without Check; 0 = all
+	Check bool // verify, and print only findings; otherwise print the content
+	JSON  bool // print one JSON object a line
+	// Limit is the largest number of lines to print for one file; 0 means no limit. It applies only
+	// if the field Check is false.
+	Limit int
 	Began func(path string) // called for each file and each service; may be nil
 }
 
@@ -35,7 +37,7 @@ type Summary struct {
 	Files   int
 	Items   int // headers, records, pages and blocks that were verified
 	Damages int // locations that are damaged
-	Newer   int // locations that a newer ostor wrote
+	Newer   int // the number of locations with data that a newer ostor wrote
 	Notes   int
 }
 

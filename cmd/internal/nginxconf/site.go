@@ -1,7 +1,7 @@
 package nginxconf
 
 import (
-	_ "embed" // the template
+	_ "embed" // for the embedded template
 	"net"
 	"path/filepath"
 	"regexp"
@@ -23,12 +23,15 @@ type Site struct {
 	SSL       bool
 	Cert, Key string
 	FastCGI   bool
-	IPv6      bool     // also listen on IPv6; set by Create
-	Gateways  []string // host:port; set by Create
-	Timeout   string   // how long nginx waits for a gateway that holds a request; set by Create
+	IPv6      bool // also listen on IPv6; set by Create
+	// Gateways has the address of each gateway, as host:port. The function Create sets the field.
+	Gateways []string
+	Timeout  string // how long nginx waits for a gateway that holds a request; set by Create
 
-	Console        string // domain of the web console; "" = nginx doesn't serve it
-	ConsoleAddress string // host:port; set by Create
+	Console string // domain of the web console; "" = nginx doesn't serve it
+	// ConsoleAddress is the address of the web console, as host:port. The function Create sets the
+	// field.
+	ConsoleAddress string
 }
 
 // url returns where clients reach S3.

@@ -105,7 +105,8 @@ func checkConnections(holdFor time.Duration) []string {
 	}
 	n := 512 // the default of nginx
 	if m := connectionsLine.FindSubmatch(all); m != nil {
-		n, _ = strconv.Atoi(string(m[1])) // It cannot fail: nginx has accepted the number.
+		// Atoi cannot fail, because nginx has accepted the number.
+		n, _ = strconv.Atoi(string(m[1]))
 	}
 	if n >= fewConnections {
 		return nil

@@ -34,8 +34,10 @@ type Client struct {
 	// Store is an ostor directory with a configuration. If Store is set, the client finds the
 	// replicas there. Instead of asking for the password, the client then logs in by proving that
 	// it can write to that directory.
-	Store       string
-	MaxReplicas int // as in cfgd.Client
+	Store string
+	// MaxReplicas, unless it is 0, makes a new replica fail to join if other hosts already have
+	// this many replicas.
+	MaxReplicas int
 	// Warn gets errors that do not make a call fail.
 	Warn func(error)
 

@@ -148,7 +148,7 @@ func play(t *testing.T, file string) {
 	if !*rewrite {
 		t.Fatalf("%s has other output than this. Check it and run the test with -rewrite:\n%s", file, played)
 	}
-	if err := os.WriteFile(name, []byte(played), 0o644); err != nil { //nolint:gosec // a document
+	if err := os.WriteFile(name, []byte(played), 0o644); err != nil { //nolint:gosec // everybody may read the document
 		t.Fatal(err)
 	}
 }

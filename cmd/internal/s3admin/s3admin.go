@@ -137,7 +137,7 @@ type subcommand struct {
 	config func() (daemon.Config, error)
 	target target
 	asJSON *bool
-	slow   bool // true if the constant timeout does not limit the command
+	slow   bool // the command may take long, so it runs without the usual timeout
 
 	email, id *string // the values of -e and -i; see addUser
 	who       bool    // true if id holds the text of --who, which need not be an id

@@ -90,7 +90,7 @@ func askReady(ctx context.Context, listen string, https bool) error {
 	// Do not verify the certificate. It is for the name that clients use, and not for this address,
 	// and the request carries no secrets.
 	client := http.Client{Transport: &http.Transport{
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // see above
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // the request carries no secrets
 	reply, err := client.Do(r)
 	if err != nil {
 		return fault.Wrap(fault.Unavailable, err, "no S3 endpoint answers")

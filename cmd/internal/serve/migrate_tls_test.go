@@ -120,7 +120,7 @@ func TestMigrateWithPrivateCAs(t *testing.T) {
 	for _, tc := range []struct {
 		name, source, target, variable, flags string
 		fails                                 bool
-		want                                  string // a regular expression
+		want                                  string // a regular expression that the output must match
 	}{
 		{"profiles", fromCA, toCA, "", old, false, same},
 		{"another owner", fromCA, toCA, "", old + "--iam=" + iam, false, "(?s)belong to admin.*" + same},

@@ -24,8 +24,8 @@ import (
 // minioFlags are the flags of `minio server`.
 type minioFlags struct {
 	address, console, certs string
-	browser                 string   // MINIO_BROWSER
-	domains                 []string // MINIO_DOMAIN
+	browser                 string   // the value of the variable MINIO_BROWSER
+	domains                 []string // the domains in the variable MINIO_DOMAIN
 	quiet, json             bool
 }
 

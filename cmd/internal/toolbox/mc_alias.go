@@ -105,7 +105,7 @@ func (r *mcRun) connect(a alias) (*server, error) {
 		return nil, fault.New(fault.Invalid, "the URL of an alias must be like http://localhost:9000")
 	}
 	transport := &http.Transport{ResponseHeaderTimeout: time.Minute,
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: r.insecure}} //nolint:gosec // the user's choice
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: r.insecure}} //nolint:gosec // the user decides with a flag
 	return &server{s3client.Client{Endpoint: url.URL{Scheme: u.Scheme, Host: u.Host}, Send: transport.RoundTrip,
 		Region: r.region, FollowRegion: true,
 		Keys: s3client.Static(s3client.Keys{AccessKey: a.AccessKey, SecretKey: a.SecretKey})}}, nil

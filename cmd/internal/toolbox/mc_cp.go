@@ -30,8 +30,10 @@ type upload struct {
 	isFolder           bool // the destination key ends with a slash, or has objects below it
 	header             http.Header
 
-	onlyChanges bool // upload only files that the target lacks or has differently, as mirror does
-	overwrite   bool // with onlyChanges, replace objects that differ
+	// onlyChanges means that a file is uploaded only if its object is missing or differs, as in the
+	// command "mirror".
+	onlyChanges bool
+	overwrite   bool // replace objects that differ from their files; used only with onlyChanges
 	files       int  // how many files were found
 }
 

@@ -58,7 +58,7 @@ func Run(line []string) (code int, ok bool) {
 const (
 	exitTimeout  = 124
 	exitNotFound = 127
-	exitSignal   = 128 // plus the number of the signal
+	exitSignal   = 128 // after a signal, the exit code is 128 plus the signal's number
 )
 
 // runChild runs a command that was created with exec.CommandContext. When its context is cancelled,

@@ -72,7 +72,7 @@ func TestSortAcrossPages(t *testing.T) {
 	})
 	for _, key := range []string{"z/b", "z/c", "z/a"} {
 		put(t, "sorted", key, "same size")
-		instant() // gives each object another time
+		instant() // so that no two objects have the same time
 	}
 	for column, want := range map[string][]string{"name": byName, "size": bySize} {
 		b.lists("/buckets/sorted?sort="+column, append([]string{"z"}, want...)...)

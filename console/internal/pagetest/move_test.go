@@ -77,8 +77,9 @@ func TestMove(t *testing.T) {
 	b := asAdmin(t)
 	const odd = "..//ä +%41?versionId=1\r\x01"
 	for i, test := range []struct {
-		form, says    string
-		before, after objects // after is nil if nothing changes
+		form, says string
+		// the objects before and after the move; "after" is nil if nothing changes
+		before, after objects
 	}{
 		{"key=a&name=A", "1 object renamed", objects{"a": "1", "ab": "2"}, objects{"A": "1", "ab": "2"}},
 		{"key=/a&folder=/&name=b", "renamed", objects{"/a": "1"}, objects{"/b": "1"}},
