@@ -188,6 +188,7 @@ func (f uncached) ReadAt(p []byte, offset int64) (int, error) { return f.ReadUnc
 // useless without its keys.
 func (r *run) savePieces(old, now *repository.Entry, content io.ReaderAt) error {
 	piece := make([]byte, pieceBytes)
+	// A short piece is the last one, and ends the loop.
 	for i := 0; len(piece) == pieceBytes; i++ {
 		n, err := content.ReadAt(piece, int64(i)*pieceBytes)
 		if err != nil && !errors.Is(err, io.EOF) {

@@ -77,6 +77,8 @@ func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error)
 	if len(s.Names) > 0 {
 		key.content = s.Names[0].Content
 	}
+	// q.searched is the number of snapshots that earlier searches have read without finding the
+	// object. q.damage will have the last damage that this search meets.
 	q := &historySearch{view: v, sought: s, searched: v.history.searched(key)}
 
 	// At the first search for an object that is old enough to be saved, try the index.

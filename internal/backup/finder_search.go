@@ -33,6 +33,8 @@ func match(s *cluster.Sought, it *nameserver.Item, objects []object) *object {
 			if content.ETag == "" || n.Content != content {
 				return false
 			}
+			// The checksums must match too. If the sought object's checksum is lost (NoSum), the
+			// ETag is enough, unless one of the two is encrypted.
 			etagIsEnough := s.NoSum && !n.Encrypted && !it.Entry.Encrypted
 			return o.sum() == s.CRC32C || etagIsEnough
 		}

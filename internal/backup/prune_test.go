@@ -202,7 +202,8 @@ func TestPruneBesideAReader(t *testing.T) {
 		{"verification", verify, false}, {"verification of a read-only repository", verify, true},
 	} {
 		replace()
-		// Run a backup with a prune at the reader's first read of contents.
+		// Run a backup with a prune at the reader's first read of contents. "beside" is that
+		// backup's report.
 		var beside Report
 		r := restoreOf(t, reading{s.Backend, sync.OnceFunc(func() { beside = replace() }), c.readOnly}, "")
 		r.Unprotected = func(err error) { t.Errorf("%s: %v", c.name, err) }
@@ -219,6 +220,7 @@ func TestPruneBesideAReader(t *testing.T) {
 	// does not exist yet. So with a read-only repository it must warn, and explain the failure if a
 	// prune removes its snapshot.
 	warned := false
+	// The last field of "reading" makes the backend read-only.
 	r := restoreOf(t, reading{s.Backend, func() {}, true}, "")
 	r.Unprotected = func(error) { warned = true }
 	if err := whole(r); err != nil || !warned {

@@ -59,6 +59,8 @@ func (v *volume) sumOf(ctx context.Context, l cluster.Link) (sum uint32, err err
 // them. It waits for a server that is down, but returns errLost if the server answers and cannot
 // read the object.
 func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []byte) error {
+	// "trouble" records the failed reads of this server, for all its objects. orLost turns each
+	// error that a retry cannot change into errLost.
 	trouble := v.troubleOf(l.Server)
 	failures := 0
 	return orLost(v.withRetries(ctx, func() error {
@@ -66,6 +68,8 @@ func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []b
 		if err != nil {
 			return err
 		}
+		// Give the object up at once if the server's reads have only timed out for the whole retry
+		// period. Trying each of its objects would take days.
 		if trouble.hangs(v.retryPeriod) {
 			return errLost
 		}

@@ -94,8 +94,10 @@ func (rec *Recorder) ForCommand(every time.Duration, flags ...string) *Recorder 
 	runner := &rec.Runner
 	runner.Every = int64(every / time.Second)
 	cgroup, _ := os.ReadFile("/proc/self/cgroup") // a system without this file has no systemd
-	// the command is the pod's main process, not one from kubectl exec
+	// isPod is true only for the main process of a pod, and not for one from kubectl exec.
 	isPod := inPod() && os.Getpid() == 1
+	// unit[1] is the name of the systemd unit that runs this backup, and job[1] that of the CronJob
+	// whose pod this is. Each match is nil if there is none.
 	unit := backupUnit.FindSubmatch(cgroup)
 	job := cronPod.FindStringSubmatch(hostname())
 	switch {

@@ -331,6 +331,7 @@ func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, err
 		return false, nil
 	}
 	e := &it.Entry
+	// "was" is the bucket and key under which the object was saved.
 	was := sse.ObjectRef{Bucket: it.In, Key: it.Entry.Key}
 	it.In = p.to.ID
 	if p.As.Prefix != "" {

@@ -56,7 +56,8 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *repos
 	}
 
 	// Unless the store still has the bucket, find its last state in the snapshots that are newer
-	// than the chosen one, the newest first. Skip damaged snapshots.
+	// than the chosen one, the newest first. Skip damaged snapshots. p.continues reports whether a
+	// bucket is the saved one, and not another with its name.
 	for _, name := range slices.Backward(r.Repository.Snapshots()) {
 		if p.continues(last) || name.ID == chosen.Name.ID {
 			break
@@ -74,7 +75,8 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *repos
 	}
 
 	// The bucket has changed its owner after the backup. Copy the new owner to p.from, together
-	// with the settings that changed with the owner.
+	// with the settings that changed with the owner. overflow.Whole fetches those of the settings
+	// that are stored outside the bucket's record.
 	current, err := overflow.Whole(ctx, p.volume, last, ofTheOwner...)
 	if err != nil {
 		return err

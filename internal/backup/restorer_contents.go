@@ -31,6 +31,7 @@ func guardTime(size int64) time.Duration { return 12*time.Hour + time.Duration(s
 // has a name. If the kill also ends the name servers, guards can be lost: see [Restore.fill].
 func (r *restorer) withContents(ctx context.Context, w *work, objects []object, commit func(cluster.Keys) error) (
 	err error) {
+	// The snapshot lacks bytes that the store had already lost at the time of the backup.
 	if slices.ContainsFunc(objects, func(o object) bool { return o.lacks() }) {
 		return errDamaged
 	}
@@ -279,6 +280,7 @@ const maxOriginals = 400_000
 // for it.
 func (c *sharedCopies) find(o *object, class uint8) (_ original, stored func(original, error)) {
 	stored = func(original, error) {}
+	// Small objects are never cloned.
 	if o.size <= smallBytes {
 		return original{}, stored
 	}

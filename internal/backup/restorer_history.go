@@ -112,6 +112,7 @@ func (r *restorer) savedVersions(ctx context.Context, w *work) (map[fingerprint]
 // version that the backup lacks. That happens if the rule keeps only a number of noncurrent
 // versions, and the new version pushes that version beyond the number.
 func (r *restorer) checkNewer(ctx context.Context, w *work) error {
+	// MaxNewer is the highest NewerNoncurrentVersions of any rule.
 	if r.rules == nil || r.rules.MaxNewer() == 0 {
 		return nil
 	}
@@ -140,6 +141,8 @@ func (r *restorer) checkNewer(ctx context.Context, w *work) error {
 		if err != nil {
 			return err
 		}
+		// Skip a version whose deletion loses nothing: it is gone, is a delete marker, or is in the
+		// backup.
 		if it == nil || it.Entry.DeleteMarker || saved[fingerprintOf(&it.Entry)] {
 			continue
 		}

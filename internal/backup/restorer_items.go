@@ -135,6 +135,8 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 	if err != nil {
 		return "", false, err
 	}
+	// "behind" says that the version must be restored as older than all of the store's versions of
+	// the key.
 	behind, err := r.goesBehind(ctx, w, now != nil)
 	if err != nil {
 		return "", false, err
@@ -166,6 +168,8 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 	if fault.KindOf(err) == fault.Exists {
 		return "", false, fault.New(fault.Unavailable, "another version is in its place: %v", err)
 	}
+	// Record that the version went in front. The check of delete markers above reads that for the
+	// key's current version.
 	w.added = err == nil && inFront
 	return action, inFront, err
 }

@@ -94,6 +94,8 @@ func manualPage(c *cobra.Command) string {
 		section("EXIT STATUS")
 		writeParagraph(&b, strings.TrimPrefix(codes[0], "Exit codes: "))
 	}
+	// The page of the root command, and each page that refers to the manual, say where the manual
+	// is.
 	if !c.HasParent() || manualPath.MatchString(c.Long) {
 		section("FILES")
 		writeParagraph(&b, "The manual is in /usr/"+docDir+", or in /usr/local/"+docDir+". Its directory docs has "+

@@ -152,6 +152,8 @@ func (r *BackupRunner) resume(env Environment) string {
 			env.Command("ostor jobs") + ". If you have given up these backups, remove " + goodBackupFiles +
 			" in the ostor directory"
 	}
+	// r.Again is the command that repeats the backup, and r.Forget the one that makes the store
+	// forget the repository. r.Again is empty for a runner that retries by itself.
 	advice := "run " + env.recorded(r.Again)
 	switch {
 	case r.Schedule == ServerSchedule:

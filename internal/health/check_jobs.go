@@ -63,6 +63,8 @@ func (f *Facts) checkOfJob(h *Host, j *worker.Status) ID {
 	if j.Cause == worker.CauseCustomer {
 		return ""
 	}
+	// The function "unless" returns the id only if its first argument is false, that is, if no
+	// problem that was found already explains the failure.
 	switch j.Name {
 	// These jobs can fail because a customer's policy refuses their writes.
 	case "bucket-logs", "inventory":

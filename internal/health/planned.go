@@ -106,6 +106,8 @@ func (f *Facts) isStarting(g *Service) bool {
 	if h == nil || h.Agent != Running || f.isOut(h.ID) {
 		return false
 	}
+	// A start is expected if the host's agent has just started, or if the cluster's configuration
+	// has just changed (f.Configured).
 	return h.hasJustStarted() || f.isRecent(f.Configured, HandoverLimit)
 }
 

@@ -147,6 +147,8 @@ func (h *header) open(be backend.Backend, passphrase string) (masterKey, error) 
 	case !encrypted:
 		return nil, nil
 	}
+	// The key is bound to the ids of the repository and the store, so a change of either is
+	// noticed.
 	key, err := openMasterKey(passphrase, h.ID+h.Store, h.Key)
 	if err != nil {
 		return nil, fmt.Errorf("the backups in %s: %w", be, err)
@@ -220,6 +222,7 @@ func (r *Repository) findHeaders(ctx context.Context) (headers []header, err err
 	// The copies of a header are next to each other, and their names begin with its id. Skip the
 	// older copies once one was read.
 	for _, f := range slices.Backward(heads) {
+		// f.stem is the id in the file's name. r.ids gets it even if the header is damaged.
 		r.ids = append(r.ids, f.stem)
 		if len(headers) > 0 && headers[len(headers)-1].ID == f.stem {
 			continue

@@ -100,6 +100,7 @@ func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool,
 	if pending != 0 {
 		return Blob{Ref: pending}, nil
 	}
+	// Each candidate is a page of labels in a pack. x.pages caches the labels of these pages.
 	for _, p := range slices.Backward(x.candidates(key)) {
 		if damaged[p.name] {
 			continue
@@ -124,6 +125,7 @@ func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool,
 			}
 		}
 	}
+	// A miss can be trusted only if the table on the local disk has not failed.
 	return Blob{}, x.repo.Local.Err()
 }
 

@@ -76,7 +76,8 @@ func (r *Repository) search(ctx context.Context, ref Ref) ([]byte, error) {
 				continue
 			}
 
-			// Some packs cover the blob's number, so try to read it from them.
+			// Some packs cover the blob's number. Add them to the known packs, and try to read the
+			// blob from them.
 			r.learn(found)
 			blobs, err := r.readListed(ctx, []Ref{ref}, nil)
 			if err != nil {

@@ -111,6 +111,7 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err != nil {
 		return 0, err
 	}
+	// Keep the expired snapshots that a reader has pinned.
 	old, err = w.unpinned(ctx, old)
 	if err != nil {
 		return 0, err
@@ -133,7 +134,8 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 		removed++
 	}
 
-	// Remove the packs that the remaining snapshots do not need.
+	// Remove the packs that the remaining snapshots do not need. If one of these snapshots is
+	// broken, their live set is incomplete, and no pack may be removed.
 	set, err := repo.mark(ctx, snapshots[len(old):], func(*Entry) error { return nil })
 	if err != nil {
 		return removed, err
@@ -146,6 +148,8 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err != nil || pins.reachBefore(snapshots[len(old)]) {
 		return removed, err
 	}
+	// The sweep leaves the packs that begin after the newest snapshot, because the next backup
+	// continues with them.
 	newestSerial := snapshots[len(snapshots)-1].files[0].serial
 	rewrites, err := w.sweep(ctx, set, newestSerial)
 	// Rewrite the packs with much unused space, but not while there is any pin. A reader's listing
@@ -156,6 +160,7 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err := w.compact(ctx, rewrites, set); err != nil {
 		return removed, err
 	}
+	// Remove the notices of earlier Writers, if none of their removals can still be pending.
 	return removed, w.clearNotices(ctx, set)
 }
 

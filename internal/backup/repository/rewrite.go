@@ -26,8 +26,8 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 	labels := map[Ref]label{}
 	size := 0
 
-	// Collect the wanted blobs and their labels. Go from the oldest pack to the newest, so that the
-	// label of the newest copy wins.
+	// Collect the wanted blobs and their labels, which have their source ids and hashes. Go from
+	// the oldest pack to the newest, so that the label of the newest copy wins.
 	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(x.serial, y.serial) })
 	for _, p := range packs {
 		slots, err := w.repo.table(ctx, p)
@@ -82,6 +82,7 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 		if data[i] != nil && fitsLabel {
 			blobs = append(blobs, b)
 		} else if set.mayNeed(ref) {
+			// A snapshot may need the blob that could not be copied, so the old packs must stay.
 			return false, nil
 		}
 	}

@@ -98,6 +98,8 @@ func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, unlessDamage(err)
 	}
+	// The headers must be unchanged too. The next inventory gets the checksum over all files that
+	// the repository is expected to have.
 	heads, err := repo.listHeaders(ctx)
 	h.sum = repo.expected.Load()
 	return err == nil && slices.Equal(heads, repo.heads), err

@@ -153,6 +153,7 @@ func (s sealer) open(b []byte, what piece, number uint64) ([]byte, error) {
 	if size >= 0 && s.gcms == nil && s.checksum(b[:size], what, number) == [tagBytes]byte(b[size:]) {
 		return b[:size], nil
 	}
+	// With encryption, s.gcms has a cipher for each master key. Try each.
 	for i, gcm := range s.gcms {
 		into := b[:0]
 		// Decrypt in place only with the last key, because a failed attempt overwrites its output.

@@ -138,7 +138,8 @@ func (r *run) collect(found []Pair, from Pair, last uint64) []Pair {
 // Within it, seek first interpolates from the keys, which takes one or two reads if the keys are
 // hashes. After three tries it bisects.
 func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
-	// The block is between low and high, whose keys range from lowKey to highKey.
+	// The block is between low and high, whose keys range from lowKey to highKey. r.samples is the
+	// sparse index, with the first key of every stride()-th block.
 	i, _ := slices.BinarySearch(r.samples[1:], to.Key)
 	low := int64(i) * r.stride()
 	high := min(int64(i+1)*r.stride(), r.pairBlocks()) - 1

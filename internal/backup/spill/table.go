@@ -59,6 +59,7 @@ func (t *Table) Add(pairs ...Pair) {
 func (t *Table) spill() {
 	r := &run{pairs: int64(t.recent.len)}
 	sources := []*cursor{t.recent.take()}
+	// t.filter covers only the recent pairs, which were just taken.
 	clear(t.filter)
 	if r.pairs == 0 || t.dir.Err() != nil {
 		return
@@ -74,6 +75,7 @@ func (t *Table) spill() {
 		old.filter = nil
 	}
 	name := t.name + "." + rand.Text() + runSuffix
+	// The field "expected" is the size that the run's blocks of pairs will have on the disk.
 	r.file = file{dir: t.dir, gcm: newGCM(t.secret, name), expected: r.pairBlocks() * sealedBytes}
 	// Only a table that can be saved has named files and filters.
 	if t.name != "" {

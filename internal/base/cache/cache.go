@@ -40,6 +40,7 @@ func (c *Cache[K, V]) Get(ctx context.Context, key K, read func() (V, error)) (n
 		if isNew {
 			// This caller is the first, and reads for all who want the key.
 			r.value, r.err = read()
+			// Cache a value, or an error that a new read would give again (c.Lasts).
 			keep := r.err == nil || (c.Lasts != nil && c.Lasts(r.err))
 			if !keep {
 				r.abandoned = ctx.Err() != nil

@@ -304,6 +304,8 @@ func (p *Permit) Resume() {
 	defer q.mu.Unlock()
 	if p.aside != nil {
 		ampleRoom := q.all.waiting == 0 && q.all.running < q.maxRunning/2
+		// bringBack ends the state "aside" if there is enough memory. The 0 asks for no further
+		// bytes.
 		if !ampleRoom || !q.bringBack(p, 0) {
 			return
 		}

@@ -72,6 +72,7 @@ func testChanges(s *suite) {
 		c.Time = cluster.Change{}.Time
 		got = append(got, c)
 	}
+	// "of" builds the expected change of the entry e, with the given text as its note.
 	of := func(kind cluster.ChangeKind, e cluster.Entry, text string) cluster.Change {
 		return cluster.Change{Kind: kind, Bucket: s.bucket, BucketName: "photos", Key: key, Note: []byte(text),
 			Version: e.Version, Null: e.Null, Size: e.Size, ETag: e.ETag, StorageClass: e.StorageClass}
@@ -105,6 +106,8 @@ func testChanges(s *suite) {
 	if len(left) != 3 || left[0].ID != all[1].ID || string(left[0].Note) != "later" || left[1].ID != all[3].ID {
 		s.Fatalf("after three were finished, one of them with a note, there are %+v", left)
 	}
+	// Finish all that is left. The new note for all[0] comes too late, and must not bring that
+	// finished change back.
 	if finish(key, cluster.FinishedChange{ID: all[0].ID, Note: []byte("late")}, cluster.FinishedChange{ID: left[0].ID},
 		cluster.FinishedChange{ID: left[1].ID}, cluster.FinishedChange{ID: left[2].ID}) {
 		s.Error("nobody has asked for the key, but there are more changes")

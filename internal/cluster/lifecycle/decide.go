@@ -171,9 +171,13 @@ func (c *Configuration) NoncurrentClass(v *Version, now time.Time, day time.Dura
 	for i := range c.Rules {
 		r := &c.Rules[i]
 		for _, t := range r.NoncurrentTransitions {
+			// Skip a transition that leads to no higher class, or that needs more newer noncurrent
+			// versions than v has.
 			if t.Class <= class || v.Newer < valueOr(t.Newer, 0) {
 				continue
 			}
+			// The transition must be due, the version must be large enough to move (r.moves), and
+			// the rule's filter must match.
 			if reached(dueBy(v.Since, t.Days, nil /* date */, day), now) && r.moves(v) && r.matches(v) {
 				class = t.Class
 			}

@@ -84,6 +84,7 @@ func (s *survey) ask(ctx context.Context) {
 			beats = append(beats, beat)
 		}
 	}
+	// s.unmanaged counts the services that accept connections and have no agent.
 	nothingRuns := len(beats) == 0 && s.unmanaged == 0
 	if s.Ask == nil || nothingRuns {
 		return

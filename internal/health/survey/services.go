@@ -71,6 +71,8 @@ func (s *survey) addServers(ctx context.Context) {
 				server = &health.Service{ID: id, Condition: health.Absent}
 			}
 			s.facts.Services = append(s.facts.Services, server)
+			// Search the files of an absent server for a reason why it can't start. maxChecked
+			// limits that work when many servers are down.
 			if server.Condition == health.Absent && examined < maxChecked {
 				examined++
 				s.examine(v, server)
