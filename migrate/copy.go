@@ -218,6 +218,7 @@ const maxBuffered = 1 << 20
 // copyAsIs copies a version in the way that the flags of o say. Unlike copy, it does not change the
 // flags after a refusal.
 func (c *copier) copyAsIs(ctx context.Context, o *object) error {
+	// A version from a drive has an error if it cannot be read.
 	if o.stored != nil && o.stored.Err != nil {
 		return o.stored.Err
 	}
@@ -230,7 +231,9 @@ func (c *copier) copyAsIs(ctx context.Context, o *object) error {
 		return err
 	}
 	return retry(ctx, func() error {
-		// Open the version at the source, and derive the parts and headers of the copy.
+		// Open the version at the source, and derive the parts and headers of the copy. o.kmsKey
+		// and o.shown record the KMS key that this try asks for, and the ETag in the source's
+		// reply.
 		o.kmsKey = ""
 		from, err := c.from.open(ctx, o)
 		if err != nil {
@@ -248,12 +251,14 @@ func (c *copier) copyAsIs(ctx context.Context, o *object) error {
 		}
 		sum := checksumOf(from.header)
 		parts := partsOf(from.etag())
+		// An earlier try has found that the stored checksum does not match the bytes.
 		if o.noSum {
 			sum = checksum{}
 		}
 
 		// Choose between a single PUT and a multipart upload. parts is 0 unless the ETag ends with
-		// a number of parts.
+		// a number of parts. o.noMD5 says that an earlier try has found that the ETag is not the
+		// MD5 of the bytes.
 		switch {
 		case len(plan.pieces) > 1: // several pieces always need a multipart upload
 		case parts == 0:

@@ -13,6 +13,7 @@ import (
 // metadata returns the request headers that create the copy of a version, with its metadata,
 // encryption, ACL and tags. h has the headers of the source's reply to a GET.
 func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.Header, error) {
+	// Begin with the headers that give the copy the id, time and ETag of the original.
 	out := o.identity()
 	if n := h.Get("X-Amz-Missing-Meta"); n != "" && n != "0" {
 		c.note(o.finding("metadata", "the source cannot send "+n+" of its entries as headers, so the copy lacks them"))
@@ -28,6 +29,7 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 			out[name] = v[:1]
 		}
 	}
+	// o.standard says that an earlier try has found that the target lacks the storage class.
 	if class := h.Get("X-Amz-Storage-Class"); class != "" && !o.standard {
 		out.Set("X-Amz-Storage-Class", class)
 		o.Class = class
@@ -44,8 +46,8 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 		}
 	}
 
-	// A drive supplies the tags as a header. A server only counts them, so they need another
-	// request.
+	// A drive (o.stored is set) supplies the tags as a header. A server only counts them, so they
+	// need another request.
 	if tags := h.Get("X-Amz-Tagging"); tags != "" && o.stored != nil {
 		out.Set("X-Amz-Tagging", tags)
 	}

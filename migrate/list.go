@@ -131,6 +131,8 @@ func (l *listing) key() (*listedKey, error) {
 		// Collect versions in l.next until another key begins or the page ends.
 		for ; l.at < len(l.page.entries); l.at++ {
 			e := &l.page.entries[l.at]
+			// Skip the keys up to the one after which the listing begins, because Ceph repeats the
+			// marker's key.
 			if e.key <= l.after {
 				continue
 			}

@@ -203,5 +203,7 @@ func (m *Migration) lookupSource(ctx context.Context, bucket, key string) (*list
 	if err != nil {
 		return nil, err
 	}
+	// If the bucket has versions that cannot be listed, identify looks up the id of the key's
+	// current version.
 	return how.identify(ctx, m.From, bucket, k)
 }

@@ -89,12 +89,15 @@ func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
 		if err := l.read(); err != nil {
 			return nil, err
 		}
+		// Each listing offers its next key, or nil if it has ended or does not exist. Setting
+		// l.version or l.object to nil consumes that key, so that l.read fetches the next one.
 		byVersions := l.version
 		byObjects := l.object
 
 		// Take the next key from the listing of versions, unless the listing of objects has an
 		// earlier key. If the listing of objects has yet to show the key that is taken, remember
-		// that key, so that it is not returned twice.
+		// that key in l.ahead, so that it is not returned twice. A key with a delete marker on top
+		// needs no entry, because no listing of objects shows it.
 		if byObjects == nil || (byVersions != nil && byVersions.name <= byObjects.name) {
 			l.version = nil
 			if byObjects != nil && byVersions.name == byObjects.name {
@@ -111,6 +114,8 @@ func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
 			delete(l.ahead, byObjects.name)
 			continue
 		}
+		// The source cannot list versions. identify looks up the version id where that is needed,
+		// and returns nil for a key that was deleted meanwhile.
 		if !l.how.versions {
 			if k, err := l.how.identify(ctx, l.m.From, l.bucket, byObjects); k != nil || err != nil {
 				return k, err

@@ -164,9 +164,12 @@ func (c *conn) lend(h header, payload []byte) error {
 // to the write buffer. The caller sends payload itself.
 func (c *conn) begin(h header, prefix, payload []byte) error {
 	h.length = uint32(len(prefix) + len(payload))
+	// A "plain" connection is a unix socket or uses TLS, so its payloads need no checksum.
 	if !c.plain && h.length > 0 {
 		h.flags |= flagPayloadCRC
 	}
+	// Make room for the header and the prefix in the write buffer c.wbuf, of which c.wlen bytes are
+	// used.
 	if c.wbuf != nil && c.wlen+headerBytes+len(prefix) > writeBufferBytes {
 		if err := c.flush(); err != nil {
 			return err

@@ -480,7 +480,8 @@ func (b *body) Read(p []byte) (int, error) {
 		return 0, nil
 	}
 
-	// Find a message that has unread bytes, or the end of the body.
+	// Find a message that has unread bytes, or the end of the body. b.h is the header of the
+	// current message, and b.left counts its unread bytes.
 	for b.left == 0 {
 		if b.h.flags&flagEnd != 0 {
 			b.err = io.EOF

@@ -412,6 +412,7 @@ func (s *Server) Close(ctx context.Context) error {
 	for l := range s.listeners {
 		_ = l.Close()
 	}
+	// Make each connection end as soon as it has no running call.
 	for c := range s.conns {
 		c.retire()
 	}

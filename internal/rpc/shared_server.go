@@ -150,7 +150,8 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 		return frameError("type %d of %d bytes where a small request begins", h.kind, h.length)
 	}
 
-	// Read the request, and the one data frame of its body.
+	// Read the request, and the one data frame of its body. Both go into call.bytes, one after the
+	// other. s.buffer waits until the given number of bytes has arrived.
 	call := servedCalls.Get().(*servedCall)
 	err := s.buffer(h.length)
 	if err != nil {
@@ -181,6 +182,8 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 			return err
 		}
 	}
+	// The request begins with a prefix p, which has the time until its deadline (limit), its user
+	// and its span.
 	p, request, err := splitPrefix(h, call.bytes[:h.length])
 	if err != nil {
 		return err

@@ -114,6 +114,7 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 	found := map[string]bool{}
 	for _, f := range z.File {
 		dir, name := path.Split(f.Name)
+		// e.file returns the field into which the file is decoded, or nil for an unknown file.
 		to := e.file(name)
 		if path.Base(dir) != "iam-assets" {
 			continue

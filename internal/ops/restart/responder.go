@@ -95,11 +95,14 @@ func NewResponder(host Host, version string) *Responder {
 // Answer performs a request. It returns fault.NotSupported for an unknown action.
 func (r *Responder) Answer(ctx context.Context, q Request) (Reply, error) {
 	reply := Reply{Process: r.process, Version: r.version}
+	// Every request reserves this agent for its rollout, or releases it. If another rollout has the
+	// reservation, only name that rollout's operator.
 	if other, reserved := r.reserve(q); !reserved {
 		reply.ReservedBy = other
 		return reply, nil
 	}
 	switch q.Action {
+	// r.reserve has done all that these actions need.
 	case Reserve, Release:
 	case Report:
 		reply.State = r.state(ctx)

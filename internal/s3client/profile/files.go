@@ -90,9 +90,12 @@ func (f *files) read(chosen, usual string, optional bool) error {
 		case isConfig:
 			f.configErr = err
 		}
+		// The file is skipped, but later error messages will mention it.
 		f.unread += "; " + err.Error()
 		return nil
 	}
+	// f.examine removes the characters that the SDK would misread. The number of continuation lines
+	// is limited, because the SDK's time grows quadratically with it.
 	text := f.examine(name, string(parse.Text(raw)))
 	if len(continuation.FindAllStringIndex(text, maxContinuations+1)) > maxContinuations {
 		return fmt.Errorf("%s has more than %d indented lines without a key, which is the limit", name,

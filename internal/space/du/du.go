@@ -66,7 +66,8 @@ type walk struct {
 // answers from the last measurement, and renews that in the background from time to time. It
 // returns fault.Busy if no measurement has finished yet.
 func (m *Meter) Read(ctx context.Context) (Reading, error) {
-	// Start a measurement if one is due, and none is running.
+	// Start a measurement if one is due, and none is running. For a large directory, one is due
+	// only after a pause that grows with the duration of the last one.
 	m.mu.Lock()
 	last := m.last
 	small := last == nil || last.files <= fewFiles

@@ -13,7 +13,8 @@ import (
 // calls it for all flags of each program.
 func Flags(set *pflag.FlagSet) {
 	set.VisitAll(func(f *pflag.Flag) {
-		// A list of strings only gets a check for line breaks.
+		// A list of strings only gets a check for line breaks. IsFlag is true for a flag that an
+		// earlier call has wrapped already.
 		if list, ok := f.Value.(listValue); ok && f.Value.Type() == "stringSlice" && !IsFlag(f) {
 			f.Value = oneLine{list}
 			if f.DefValue == "[]" {

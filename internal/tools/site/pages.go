@@ -264,6 +264,7 @@ func (p *page) target(n ast.Node) (file, anchor string) {
 	case *ast.Image:
 		to = string(n.Destination)
 	}
+	// A colon in the destination means another site.
 	if to == "" || strings.Contains(to, ":") {
 		return "", ""
 	}
