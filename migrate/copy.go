@@ -124,6 +124,8 @@ func (c *copier) copy(ctx context.Context, o *object) error {
 		}
 		err = c.copyAsIs(ctx, o)
 	}
+	// c.adjust changes a flag in o so that the next try avoids the error, and returns false if it
+	// knows no such change.
 	for err != nil && c.adjust(o, err) {
 		err = c.copyAsIs(ctx, o)
 	}

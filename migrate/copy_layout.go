@@ -122,6 +122,7 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 		case s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotFound,
 			http.StatusRequestedRangeNotSatisfiable):
 			continue // no part has this number
+		// Any other refusal means that the store does not serve parts.
 		case codeOf(err) != "":
 			return nil, nil
 		case err != nil:
@@ -143,7 +144,9 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 		gap = maxGap
 		heeded = ranged || size < o.Size
 	}
-	if len(parts) == n-1 && heeded && last < cluster.MaxParts { // the last part is empty
+	// If one part is missing although the bytes are complete, the last part is empty. That can be
+	// concluded only if the store has heeded partNumber.
+	if len(parts) == n-1 && heeded && last < cluster.MaxParts {
 		parts = append(parts, piece{last + 1, offset, 0, []int64{0}})
 	}
 	if len(parts) != n {

@@ -44,11 +44,16 @@ func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, p
 			return nil, err
 		}
 
-		// Check the bytes before the upload is completed.
+		// Check the bytes before the upload is completed. The variable "sums" has the MD5s of the
+		// source's parts, one after the other. The ETag of a multipart object is computed from
+		// them.
 		sums := bytes.Join(t.sums, nil)
 		switch {
 		case etagOfParts(sums) == from.etag():
-			if plan.guessed && len(sums) == md5.Size*len(plan.pieces) { // the guessed layout has the original parts
+			// The ETag confirms a guessed layout. If each piece is exactly one part of the source,
+			// the copy has the original parts after all, and so the same checksum if the upload has
+			// asked for one.
+			if plan.guessed && len(sums) == md5.Size*len(plan.pieces) {
 				sameParts = true
 				kept = kept || h.Get("X-Amz-Checksum-Algorithm") != ""
 			}
@@ -123,6 +128,7 @@ func (t *transfer) run(ctx context.Context, id string) error {
 	pieces := t.plan.pieces
 	ranges := len(pieces) > 1 && t.from.hasRanges(ctx)
 	inOrder := len(pieces) // how many pieces are copied one after the other
+	// t.whole is set if the MD5 of the whole object is needed.
 	if ranges && t.whole == nil {
 		inOrder = 1 // the first piece comes from the reply that is already open
 	}

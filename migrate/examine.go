@@ -88,6 +88,8 @@ func (m *Migration) findExisting(ctx context.Context, buckets []string) error {
 // rehearse reports what the configurations of a bucket need at the target, and which of them
 // configure would change or leave out. docs has the configurations by name.
 func (m *Migration) rehearse(ctx context.Context, bucket string, docs map[string][]byte) (err error) {
+	// The list "needs" has texts that show that a configuration needs something more at the target,
+	// such as a user or a KMS.
 	for _, n := range needs {
 		if bytes.Contains(docs[n.name], []byte(n.text)) {
 			m.find(Finding{Bucket: bucket, What: n.name, Reason: n.reason})

@@ -171,6 +171,7 @@ func (s *Store) currentID(ctx context.Context, bucket, key string) (string, erro
 // versions cannot be listed. With the right id, a later run that can list versions only adds the
 // older ones. identify returns nil if the key has been deleted.
 func (how bucketListing) identify(ctx context.Context, s *Store, bucket string, k *listedKey) (*listedKey, error) {
+	// how.hidden says that the bucket has versioning, although its versions cannot be listed.
 	if !how.hidden || k == nil {
 		return k, nil
 	}

@@ -254,6 +254,7 @@ func (x *exchange) end(err error) error {
 	if aborted && err != nil && x.ctx.Err() != nil {
 		err = fmt.Errorf("rpc: %w", context.Cause(x.ctx))
 	}
+	// The connection of a slow call is closed, and removed from the client's list of slow calls.
 	if x.slow {
 		x.c.endSlow(x.cc)
 	} else {
@@ -363,7 +364,9 @@ func (x *exchange) sendBody(body io.Reader, size int64) error {
 
 	h := header{kind: typeData, request: logkey.RequestIDOf(x.ctx), generation: x.c.opts.Generation}
 	for {
-		// Read the next message from the body. If that takes long, the call counts as slow.
+		// Read the next message from the body. If that takes long, the call counts as slow: x.await
+		// starts a timer for that, and x.arrived stops it. The variable "owner" is the body if buf
+		// is its buffer, and otherwise nil.
 		x.await(uploads)
 		var buf []byte
 		owner := buffered
@@ -446,6 +449,7 @@ const maxEmptyReads = 100
 // reports whether body has returned io.EOF.
 func fill(body io.Reader, buf []byte) (n int, end bool, err error) {
 	var began time.Time // when the first bytes arrived
+	// The variable "empty" counts the reads in a row that have returned no bytes.
 	for empty := 0; n < len(buf); {
 		k, err := body.Read(buf[n:])
 		n += k

@@ -58,6 +58,7 @@ func Disguised(doc []byte) []byte {
 		if inTag || !needsDisguise(r) {
 			out = append(out, doc[:n]...)
 		} else {
+			// Write each byte as the character Disguise and two hex digits.
 			for i := range meant {
 				out = hex.AppendEncode(utf8.AppendRune(out, Disguise), meant[i:i+1])
 			}

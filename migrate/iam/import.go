@@ -207,6 +207,8 @@ func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 	const maxTries = 100
 	c := &i.report.Groups
 	what := "group " + g.name
+	// Each way out of this function that does not end the import adds one item to i.placed: the
+	// group's name in ostor, or "" if the group has failed.
 	if err := account.CheckPolicy(g.policy); err != nil {
 		i.placed = append(i.placed, "")
 		return i.fail(c, what, err)
@@ -247,6 +249,8 @@ func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 		case isEqual(found.Policy, g.policy):
 			c.Same++
 			return nil
+		// The policy differs. i.differs counts that, and returns true only if the group is to be
+		// changed: with Update, and not in a dry run.
 		case !i.differs(c, what, "policy"):
 			return nil
 		}

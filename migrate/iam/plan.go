@@ -226,7 +226,8 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 	for _, key := range sortedKeys(e.keys) {
 		k := e.keys[key]
 		// The candidates for the key set's name are the service account's name, if it has one, and
-		// then its access key.
+		// then its access key. A doubt is a reason why MinIO may have refused the service account,
+		// which is then imported as disabled.
 		a := wantedAccount{what: "service account " + key, key: account.NewKey{AccessKey: key, Secret: k.SecretKey},
 			disabled: bool(k.Disabled), doubt: p.doubt(e, key, &k),
 			names: slices.DeleteFunc([]string{allowedName(k.Name), cmp.Or(allowedName(key), "key")},
@@ -257,6 +258,7 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 			p.users[at].accounts = append(p.users[at].accounts, a)
 			continue
 		case p.root != "" && k.Parent == p.root: // the parent is the root user: go on below
+		// The name of the root user is unknown, and the parent may be that user.
 		case p.root == "" && e.mayBeRoot(k.Parent):
 			a.doubt = cmp.Or(a.doubt, "MINIO_ROOT_USER is not set") + ". It has the rights of a service account of " +
 				"the root user, which is right only if that is " + k.Parent
@@ -294,6 +296,8 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 func (e *Export) mayBeRoot(name string) bool {
 	_, isUser := e.users[name]
 	_, isKey := e.keys[name]
+	// A name with attached policies is or was that of a user: one of MinIO's own, or one from LDAP
+	// or OpenID Connect.
 	_, wasUser := e.userPolicies[name]
 	_, isOther := e.otherPolicies[name]
 	isKnown := isUser || isKey || wasUser || isOther

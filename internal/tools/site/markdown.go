@@ -229,6 +229,7 @@ func writeCode(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.
 		format := html.New(html.WithClasses(true), html.PreventSurroundingPre(true))
 		return ast.WalkSkipChildren, format.Format(w, chroma.MustNewStyle("", nil), tokens)
 	}
+	// A block with a shell prompt is a session, and any other is plain text.
 	if !prompt.MatchString(code) {
 		_, err := w.WriteString(template.HTMLEscapeString(code))
 		return ast.WalkSkipChildren, err
