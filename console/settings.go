@@ -256,8 +256,15 @@ func describeLifecycle(r *lifecycle.Rule) rule {
 		out.Texts = append(out.Texts, "Delete old versions after "+plural(days, "day")+".")
 	}
 	for _, t := range r.Transitions {
-		out.Texts = append(out.Texts, "Move them to "+t.StorageClass+" after "+
-			plural(int64(valueOf(t.Days)), "day")+".")
+		when := "after " + plural(int64(valueOf(t.Days)), "day")
+		if t.Date != nil {
+			when = "on " + t.Date.Format("2 January 2006")
+		}
+		out.Texts = append(out.Texts, "Move them to "+t.StorageClass+" "+when+".")
+	}
+	for _, t := range r.NoncurrentTransitions {
+		days := int64(valueOf(t.Days))
+		out.Texts = append(out.Texts, "Move old versions to "+t.StorageClass+" after "+plural(days, "day")+".")
 	}
 	if a := r.AbortUploads; a != nil {
 		out.Texts = append(out.Texts, "Remove unfinished uploads after "+

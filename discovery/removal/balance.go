@@ -65,6 +65,7 @@ func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 		defer stopReports()
 	}
 
+	var unmoved int64
 	for _, from := range s.givers() {
 		m := &mover{topology: o.Topology, server: from, workers: o.Workers,
 			place: func(size int64) (cluster.ServiceID, error) { return s.place(from, size) }}
@@ -78,7 +79,8 @@ func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 		// Objects that could not be moved make the result an error, but the other servers go on.
 		// m.busy is the number of these objects.
 		if m.lastErr != nil {
-			err = fault.Wrap(fault.Unavailable, m.lastErr, "%d objects could not be moved: try again later", m.busy)
+			unmoved += m.busy
+			err = fault.Wrap(fault.Unavailable, m.lastErr, "%d objects could not be moved: try again later", unmoved)
 		}
 	}
 	return progress(), err

@@ -646,3 +646,27 @@ func TestBalance(t *testing.T) {
 	}
 	s.check(t, objects)
 }
+
+// TestBalanceCountsAllUnmoved lets two full servers give objects to a third that cannot write. The
+// error must count the objects of both.
+func TestBalanceCountsAllUnmoved(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	all := s.Volume().Objects()
+	const objects = 6
+	for i := range objects {
+		key := fmt.Sprint(i)
+		if err := s.name(t.Context(), key, i, s.write(t, key, i, all[i%2])); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.SetLocalObject(all[2], damaged{s.servers.Object(all[2])})
+
+	// The first two servers claim to be so full that they must give all their objects away.
+	sizes := map[cluster.ServiceID]int64{all[0]: 1 << 30, all[1]: 1 << 30}
+	used := func(_ context.Context, id cluster.ServiceID) (int64, error) { return sizes[id], nil }
+	_, err := removal.Balance(t.Context(), removal.BalanceOptions{Topology: s.Topology, Used: used})
+	if want := fmt.Sprint(objects, " objects could not be moved"); !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
+}

@@ -54,7 +54,8 @@ func Inspect(ctx context.Context, fsys fsbackend.FS, dir string, fn func(*redolo
 	if in.Manifest == nil {
 		return in, nil
 	}
-	return in, in.read(ctx, fsys, dir, fn, damage)
+	err = in.read(ctx, fsys, dir, fn, damage)
+	return in, err
 }
 
 // madeByStore reports whether the store creates a file of this name after the manifest of its

@@ -52,7 +52,7 @@ func allowForHolding(text string, holdFor time.Duration) (_ string, warnings []s
 	enough := timeoutFor(holdFor)
 	// Visit each timeout line of each server block. The module is proxy or fastcgi, and the
 	// direction is read or send.
-	return serverBlock.ReplaceAllStringFunc(text, func(server string) string {
+	text = serverBlock.ReplaceAllStringFunc(text, func(server string) string {
 		return timeoutLine.ReplaceAllStringFunc(server, func(line string) string {
 			m := timeoutLine.FindStringSubmatch(line)
 			indent := m[1]
@@ -76,7 +76,8 @@ func allowForHolding(text string, holdFor time.Duration) (_ string, warnings []s
 			}
 			return line
 		})
-	}), warnings
+	})
+	return text, warnings
 }
 
 // parseTime parses the usual forms of a time in nginx's configuration. A number without a unit
