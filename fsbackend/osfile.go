@@ -16,7 +16,7 @@ import (
 // opened while the refused one was open.
 type osFile struct {
 	name    string
-	extents Extents     // nil on most file systems
+	extents Extents     // nil unless the file system can only free whole extents
 	refused atomic.Bool // A write or sync was refused for lack of space.
 
 	// Lock order: writes, then mu. Operations that can be refused for lack of space take a read

@@ -37,9 +37,10 @@ const (
 // whose size is that of a lost object. A candidate is read for its MD5 at most once, and only if
 // the search by id has failed for a name of its size.
 type contentSearch struct {
-	mu          sync.Mutex // held while a name is searched
-	bySize      map[int64][]cluster.Link
-	byMD5       map[int64]map[string][]cluster.Link // by size and ETag
+	mu     sync.Mutex // held while a name is searched
+	bySize map[int64][]cluster.Link
+	// byMD5 has the candidates that have been read, by their size and then by their MD5 as an ETag.
+	byMD5       map[int64]map[string][]cluster.Link
 	decryptions int
 }
 

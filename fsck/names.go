@@ -96,9 +96,11 @@ func (r *run) suspects(ctx context.Context) (func(cluster.Link) bool, error) {
 // nameCheck compares the names of all name servers with the objects of all object servers.
 type nameCheck struct {
 	*run
-	sums  *setsum.Sums
-	cells map[int]bool // the cells of sums whose names the running pass examines
-	next  int          // first cell of sums that was not examined yet
+	sums *setsum.Sums
+	// The running pass examines only the names whose links hash to these cells (hash buckets) of
+	// the field "sums".
+	cells map[int]bool
+	next  int // next is the first cell (hash bucket) whose names have not been examined yet.
 
 	mu         sync.Mutex
 	referenced map[cluster.Link]struct{} // objects of the names that were examined

@@ -35,7 +35,7 @@ type OnlineOptions struct {
 	Servers Servers
 
 	Payloads  bool          // see Options.Payloads
-	OrphanAge time.Duration // see Options.OrphanAge
+	OrphanAge time.Duration // younger objects may be without a name: see Options.OrphanAge
 
 	// Share is the percentage of the time for which the check works while clients are busy. 0 means
 	// DefaultShare.
@@ -111,7 +111,7 @@ type online struct {
 	volume    discovery.Volume
 	status    map[cluster.ServiceID]cluster.CheckStatus
 	now       time.Time // the latest time that any server has reported
-	polledAt  time.Time // when status was read
+	polledAt  time.Time // when the servers were last asked for their status
 	busyUntil time.Time
 	cut       *cut // nil outside of stepNames
 	buckets   bucketCache

@@ -29,7 +29,7 @@ func (r *online) checkBlocks(ctx context.Context, t *taskSlice) error {
 	t.Blocks = reply.Next
 	t.done = reply.Done
 	t.Read += int64(len(reply.Objects))
-	t.Orphans += t.orphans // adds this time slice's count to the task's total
+	t.Orphans += t.orphans // add the orphans of this time slice to the task's total
 	if t.done && t.Orphans > 0 {
 		t.found(t.Service, "%d objects have no name", t.Orphans)
 	}

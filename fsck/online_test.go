@@ -415,7 +415,7 @@ func TestOnlineRests(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		busy     time.Duration // for how much longer clients count as busy
-		share    int           // 0 for the default of 10 %
+		share    int           // the check's share of the time, in percent; 0 = the default of 10
 		retained int64         // bytes that the server keeps for the check's snapshot
 		want     time.Duration
 	}{

@@ -55,8 +55,9 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 	report, err := objserver.Rebuild(ctx, objserver.RebuildOptions{Options: r.objectOptions(id, past, owner),
 		Wanted: r.wanted[id], Marks: old.trash, Sums: old.sums, SkipUnreadable: r.o.SkipUnreadable,
 		KeepOld: r.unsure})
-	r.reading(0)            // the reading has ended
-	if fault.IsNewer(err) { // nothing was written, so the owner ends cleanly
+	r.reading(0) // the reading has ended
+	// If a file has a newer format, the rebuild has written nothing, so the owner can stop cleanly.
+	if fault.IsNewer(err) {
 		return errors.Join(fmt.Errorf("rebuild of %s: %w", id, err), stopService(ctx, id, closedServer{}, owner))
 	}
 	if err != nil {

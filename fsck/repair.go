@@ -15,7 +15,7 @@ import (
 
 // repairLog is the objserver.RepairLog of one server during a check.
 type repairLog struct {
-	objserver.RepairLog // the result of Options.RepairLog
+	objserver.RepairLog // the log that Options.RepairLog has returned
 	run                 *run
 	server              cluster.ServiceID
 }

@@ -20,7 +20,7 @@ func TestBehindProxy(t *testing.T) {
 
 	// trust replaces the networks whose proxies the gateway trusts.
 	trust := func(networks ...string) {
-		const defaultHeader = "" // X-Forwarded-For
+		const defaultHeader = "" // "" selects the header X-Forwarded-For
 		trusted, err := proxies.Parse(networks, defaultHeader)
 		if err != nil {
 			t.Fatal(err)

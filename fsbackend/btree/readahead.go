@@ -13,7 +13,7 @@ import (
 // It runs one goroutine that walks the changes, and one for each leaf that is being read. stop
 // waits for all of them to exit.
 type readAhead struct {
-	leaves chan *leafRead // in the order of their keys
+	leaves chan *leafRead // the reads of leaves that have been started, in key order
 	quit   chan struct{}
 	work   sync.WaitGroup
 }

@@ -253,8 +253,8 @@ type Stats struct {
 	BusyPages    int64  // pages that may not be written: live pages, and those that wait for release
 	PendingPages int64  // pages that will be released
 	Files        int64  // tree files, of all generations
-	Applies      int64  // since Open
-	PagesWritten int64  // since Open
+	Applies      int64  // calls of Apply since Open
+	PagesWritten int64  // pages written since Open
 	CacheHits    int64  // since Open
 	CacheMisses  int64  // since Open
 	CacheBytes   int64

@@ -59,7 +59,7 @@ type Options struct {
 
 	Local   fsbackend.FS // a host-local directory, whose file locks must work between processes
 	Hosts   string       // directory on the mount with the boots of all hosts; default control/hosts
-	Profile Profile      // The default is Default.
+	Profile Profile      // If it is not set, the profile named Default is used.
 	Clock   Clock        // The default is CLOCK_BOOTTIME.
 
 	// Takeover permits a claim although an owner on another host may still be running. Acquire then
@@ -188,21 +188,22 @@ type Lease struct {
 	removeAtRelease atomic.Uint64
 
 	mu           sync.Mutex
-	ended        error            // why the ownership has ended; nil while it lasts
-	lapseAt      time.Duration    // when the lease lapses, on Clock; later than deadline only for a short lease
-	renewed      moment           // the start of the last renewal that has extended the lease
-	decided      chan struct{}    // closed at the next renewal or when the ownership ends; nil if nobody waits
-	lapse        *lapse           // not nil while the lease has lapsed
-	lapseEndedAt time.Duration    // when the last lapse ended, on Clock; 0 if there was none
-	hurried      bool             // Hurry has been called.
-	watchdog     *time.Timer      // calls watchDeadline
-	onLost       func(error)      // nil until Acquire succeeds
-	files        []fsbackend.File // the host-local lock file and the claim, which stay open until Close
-	closed       bool
+	ended        error         // why the ownership has ended; nil while it lasts
+	lapseAt      time.Duration // when the lease lapses, on Clock; later than deadline only for a short lease
+	renewed      moment        // the start of the last renewal that has extended the lease
+	decided      chan struct{} // closed at the next renewal or when the ownership ends; nil if nobody waits
+	lapse        *lapse        // not nil while the lease has lapsed
+	lapseEndedAt time.Duration // when the last lapse ended, on Clock; 0 if there was none
+	hurried      bool          // Hurry has been called.
+	watchdog     *time.Timer   // calls watchDeadline
+	// onLost is called when the ownership is lost. It is nil until Acquire succeeds.
+	onLost func(error)
+	files  []fsbackend.File // the host-local lock file and the claim, which stay open until Close
+	closed bool
 
 	renewNow chan struct{}   // wakes the renewal goroutine early
-	opened   chan struct{}   // gets a token when RemoveOldClaims is called
-	running  context.Context // the context of the lease's goroutines, which cancel cancels
+	opened   chan struct{}   // signals that RemoveOldClaims has been called
+	running  context.Context // the context of the lease's goroutines
 	cancel   context.CancelFunc
 	done     chan struct{} // closed when the renewal goroutine has returned
 	tidied   chan struct{} // closed when tidy has returned; nil if tidy was not started

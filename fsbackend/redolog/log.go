@@ -128,7 +128,7 @@ type Log struct {
 	used     []*segment    // segments with records that are still needed, oldest first; cur is the last one
 	free     []*segment    // segments that are ready for use
 	files    int           // number of files: used, free, and one that is being created
-	sequence uint64        // sequence number for the next use of a segment
+	sequence uint64        // the sequence number that the next activated segment gets
 	number   uint64        // the number that the next new file gets
 	noSpace  error         // why the last new segment could not be created
 	room     chan struct{} // closed and replaced when a segment becomes free

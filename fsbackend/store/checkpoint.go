@@ -64,7 +64,7 @@ type checkpointer struct {
 	stuck error
 
 	reserve      bool           // the reserve exists at its full size (reserve.go)
-	reserveBytes int64          // size of the reserve's file, also while a part of it is freed
+	reserveBytes int64          // current size of the reserve's file, even if a part of it has been freed
 	restored     time.Time      // time of the last use of the reserve, or of the last try to create it
 	pause        time.Duration  // wait before the next try to create the reserve
 	pauses       worker.Backoff // computes the growing waits between tries to create the reserve

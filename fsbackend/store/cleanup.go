@@ -50,7 +50,7 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 	s.sealed = nil
 	s.mu.Unlock()
 	if s.needsOldLogs() {
-		return nil // a later checkpoint checks again
+		return nil // a later checkpoint tries the removal again
 	}
 	kept, err := KeepsOld(s.opts.FS, s.opts.Dir)
 	if err != nil {

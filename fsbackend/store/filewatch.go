@@ -51,7 +51,7 @@ type FileWatch struct {
 // watchRate.
 type pacedRead struct {
 	last   time.Time // time of the last read
-	damage error     // what the last read has found
+	damage error     // the damage that the last read has found, if any
 }
 
 // WatchFiles returns a FileWatch for the store. It reads nothing yet.

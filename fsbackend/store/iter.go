@@ -21,12 +21,14 @@ type Iter struct {
 	lo, hi  []byte // bounds of the walk; Seek moves lo forward
 	seek    bool   // the next call of Next must first move all sources to lo
 	done    bool
-	sources []source // newest layer first
+	sources []source // the layers that the walk merges, newest first
 	current int      // index of the source that has the current key; -1 if there is no current key
 	err     error
-	steps   uint64         // moves of the sources, for Stats.Steps
-	total   *atomic.Uint64 // the store's counter, to which Close adds steps; nil after Close
-	buf     [3]source      // backing array of the field sources, which saves an allocation
+	steps   uint64 // how often the iterator has moved in any layer, for Stats.Steps
+	// total points to the store's counter for Stats.Steps. Close adds the iterator's own count to
+	// it, and sets the pointer to nil.
+	total *atomic.Uint64
+	buf   [3]source // backing array of the field sources, which saves an allocation
 }
 
 // source is the position of an iterator in one layer of the store: at a key, or at the end.

@@ -15,8 +15,8 @@ const (
 	// replayBytes is the size of a slab of keys and values. It is small, because each entry keeps
 	// its whole slab in memory.
 	replayBytes = 64 << 10
-	replayOps   = 512 // entries in a slab of entries
-	replayQueue = 16  // slabs of entries that can wait for the inserting goroutine
+	replayOps   = 512 // how many entries go to the inserting goroutine at a time
+	replayQueue = 16  // how many slices of entries can wait for the inserting goroutine
 )
 
 // replayer applies log records to a memtable. Nothing else may use the memtable until wait has
@@ -25,9 +25,9 @@ type replayer struct {
 	s    *Store
 	m    *memtable
 	room []byte        // unused part of the slab of keys and values
-	ops  []entry       // the slab of entries that is being filled
+	ops  []entry       // the slice of entries that is being filled
 	last uint64        // LSN of the last record that was added
-	full chan []entry  // takes filled slabs to the inserting goroutine
+	full chan []entry  // takes filled slices of entries to the inserting goroutine
 	done chan struct{} // closed when the inserting goroutine has ended
 
 	follow func(lsn uint64, key []byte) // the function that Options.Replay has returned, or nil

@@ -43,10 +43,13 @@ type reserveFile struct {
 	fs   fsbackend.FS
 	name string
 
-	whole       int64 // full size of the file, which it has while the file system has room
-	forLog      int64 // checkpoints shorten the file only to this size, and leave the rest to the log
-	stub        int64 // the log shortens the file only to this size, and leaves the rest to the next owner
-	copyOnWrite bool  // the file system needs free space even to overwrite: see fsbackend.Space
+	whole int64 // full size of the file, which it has while the file system has room
+	// forLog is the size below which checkpoints do not shorten the file. The rest is for the log.
+	forLog int64
+	// stub is the size below which the log does not shorten the file. The rest is for the next
+	// owner.
+	stub        int64
+	copyOnWrite bool // the file system needs free space even to overwrite: see fsbackend.Space
 
 	examined bool // emptyIfUseless has checked the file that an earlier process may have left
 	mustFill bool // Allocate does not reserve space on this mount, so the file must be written

@@ -313,9 +313,11 @@ func TestRoomOnDamagedTree(t *testing.T) {
 	t.Parallel()
 	const size = 20_000 // bytes of each value
 	for name, tc := range map[string]struct {
-		memtable, log  int64
-		newFile        time.Duration // how long the creation of a log segment takes
-		plain, freeing int64         // bytes that must fit: of plain batches, and then of batches that free space
+		memtable, log int64
+		newFile       time.Duration // how long the creation of a log segment takes
+		// The store must accept "plain" bytes of ordinary batches, and after them "freeing" bytes
+		// of batches that free space.
+		plain, freeing int64
 	}{
 		"full memtable":           {128 << 10, 64 << 20, 0, 128 << 10, 128 << 10},
 		"full memtable, slow log": {128 << 10, 64 << 20, time.Second, 128 << 10, 128 << 10},

@@ -189,7 +189,7 @@ func TestBusy(t *testing.T) {
 // channel, a listing waits until that channel is closed.
 type stalledFS struct {
 	fsbackend.FS
-	moves *atomic.Pointer[chan struct{}] // while it has no channel, listings do not hang
+	moves *atomic.Pointer[chan struct{}] // listings hang only while it points to a channel
 }
 
 func (f stalledFS) List(dir string) ([]string, error) {

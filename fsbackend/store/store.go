@@ -158,7 +158,9 @@ type Store struct {
 	begun bool         // the home generation already had a log segment in use at Open
 	check func() error // the method Check of opts.Owner
 
-	quarantine *fsbackend.Quarantine // the same as opts.FS; remembers failed calls that may still take effect
+	// quarantine remembers the failed calls of the file system that may still take effect. It is
+	// the same value as opts.FS.
+	quarantine *fsbackend.Quarantine
 
 	// manifest is the generation whose manifest describes the files. That is the owner's
 	// generation, unless the owner has resumed a generation that wrote no manifest: then it is an

@@ -27,7 +27,7 @@ type Tx struct {
 	ops   []entry        // one change for each key, in the order in which the keys were first changed
 	index map[string]int // position in ops of each key; nil while ops is shorter than indexFrom
 	size  int            // bytes of the encoded operations
-	frees bool           // Frees was called
+	frees bool           // the method Frees has marked the batch as one that frees space
 	err   error          // error of the first invalid Put or Delete
 
 	appended []func(lsn uint64) // the functions that were passed to OnAppend
@@ -120,7 +120,7 @@ func (tx *Tx) add(e entry) {
 	if len(e.key) > MaxKeyBytes && tx.err == nil {
 		tx.err = fault.New(fault.TooLarge, "store: key of %d bytes, the limit is %d", len(e.key), MaxKeyBytes)
 	}
-	if i := tx.find(e.key); i >= 0 { // the last change of a key counts
+	if i := tx.find(e.key); i >= 0 { // a later change of a key replaces the earlier one
 		tx.size += opBytes(&e) - opBytes(&tx.ops[i])
 		tx.ops[i] = e
 		return

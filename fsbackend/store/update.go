@@ -231,7 +231,9 @@ func (r *run) loadPages(ctx context.Context) error {
 	err := r.missing.Load()
 	span.End(err)
 	if err != nil {
-		r.number = memoryRuns // the next run reads files itself, so that its function sees the error
+		// Let the next run of the update read the files itself, so that the update's function sees
+		// the error.
+		r.number = memoryRuns
 	}
 	return ctx.Err()
 }

@@ -386,7 +386,9 @@ func (a *Accounts) change(ctx context.Context, id cluster.UserID, expect cluster
 		}
 
 		// The batch has lost a race. Retry, unless another user has taken one of the new keys.
-		if u.sealed { // f has encrypted a secret, with a cluster key that may have been replaced
+		// If the change has encrypted a secret, the cluster key that it used may have been
+		// replaced.
+		if u.sealed {
 			if err := a.sealer.refresh(ctx); err != nil {
 				return nil, err
 			}

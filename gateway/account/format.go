@@ -49,11 +49,11 @@ type userRecord struct {
 	Created  time.Time      `json:"created"` // UTC, in milliseconds
 	Keys     []keyRecord    `json:"keys"`    // in the order of creation
 	// The fields from KeySets to Trusts need version 2 of the record.
-	KeySets []keySetRecord  `json:"accounts,omitempty"` // ascending by name
+	KeySets []keySetRecord  `json:"accounts,omitempty"` // sorted by name
 	Limits  limits.Limits   `json:"limits,omitzero"`
 	Account cluster.UserID  `json:"owner,omitzero"`
 	Policy  json.RawMessage `json:"policy,omitempty"`
-	Groups  []string        `json:"groups,omitempty"` // ascending
+	Groups  []string        `json:"groups,omitempty"` // the operator groups, sorted
 	Trusts  []Trust         `json:"trusts,omitempty"`
 	// Details needs version 4 of the record.
 	Details *entity.Details `json:"details,omitempty"` // only IAM users and roles have details
@@ -72,9 +72,9 @@ type userRecord struct {
 // keySetRecord is a key set: see [KeySet].
 type keySetRecord struct {
 	Name     string          `json:"name"`
-	Disabled bool            `json:"disabled,omitempty"` // from version 3
-	Policy   json.RawMessage `json:"policy,omitempty"`   // from version 3
-	Notes    *keyNotes       `json:"notes,omitempty"`    // from version 4
+	Disabled bool            `json:"disabled,omitempty"` // needs version 3 of the user record
+	Policy   json.RawMessage `json:"policy,omitempty"`   // needs version 3 of the user record
+	Notes    *keyNotes       `json:"notes,omitempty"`    // needs version 4 of the user record
 	Keys     []keyRecord     `json:"keys"`
 }
 
@@ -82,8 +82,8 @@ type keySetRecord struct {
 type keyRecord struct {
 	AccessKey    string    `json:"access_key"` // generated or chosen: see KeyPair
 	Created      time.Time `json:"created"`
-	Expires      time.Time `json:"expires,omitzero"`   // from version 2
-	Inactive     bool      `json:"inactive,omitempty"` // from version 4
+	Expires      time.Time `json:"expires,omitzero"`   // needs version 2 of the user record
+	Inactive     bool      `json:"inactive,omitempty"` // needs version 4 of the user record
 	SealedSecret []byte    `json:"sealed_secret"`      // encrypted with the cluster key: see clusterKey.seal
 
 	locked bool // the operator has disabled the key (key_lock.go)
@@ -326,14 +326,17 @@ const (
 	directory  = "/u/"
 	userPrefix = directory + "id-"
 	mailPrefix = directory + "mail-"
-	usedPrefix = directory + "used-" // when an access key was last used
-	keyPrefix  = directory + "key-"  // the owner of an access key that does not begin with a user id
+	// usedPrefix begins the record that says when an access key was last used.
+	usedPrefix = directory + "used-"
+	// keyPrefix begins the record that names the owner of an access key, if the key does not begin
+	// with a user id.
+	keyPrefix = directory + "key-"
 
 	// spelledPrefix begins the record that all spellings of an address share: see reserveEmail.
 	spelledPrefix = directory + "spelled-"
 
 	groupPrefix  = directory + "group-"
-	targetPrefix = directory + "target-"  // an event target
+	targetPrefix = directory + "target-"  // begins the record of an event target
 	sessionsName = directory + "sessions" // the keys that encrypt session tokens
 
 	retiredPrefix = directory + "retired-" // marks a cluster key that must not encrypt new secrets

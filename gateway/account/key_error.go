@@ -11,8 +11,9 @@ import (
 // KeyError is the error for an access key that exists, but does not work. The client learns only
 // Err, so it cannot tell a disabled key from an unknown one.
 type KeyError struct {
-	Err     *s3.Error
-	Reason  string         // shown only to the operator and to the key's own account
+	Err *s3.Error
+	// Reason says why the key does not work. Only the operator and the key's own account see it.
+	Reason  string
 	User    cluster.UserID // the owner of the key
 	Account cluster.UserID // the user's account; 0 = not known
 	Name    string         // the user's name; "" = not known

@@ -52,7 +52,7 @@ func (a *Accounts) AddKeySet(ctx context.Context, id cluster.UserID, n NewKeySet
 // KeySetChange describes a change of a key set. Fields that are nil stay as they are.
 type KeySetChange struct {
 	Disabled *bool
-	Policy   json.RawMessage // null removes it
+	Policy   json.RawMessage // the JSON value null removes the policy
 }
 
 // ChangeKeySet changes a key set, or returns fault.NotFound.

@@ -92,9 +92,11 @@ type session struct {
 	Secret  string          `json:"secret"`
 	Expires int64           `json:"expires"` // seconds since 1970
 	Policy  json.RawMessage `json:"policy,omitempty"`
-	Issued  int64           `json:"issued,omitempty"` // seconds since 1970; 0 in tokens of 0.2.0
-	Web     s3.WebIdentity  `json:"web,omitzero"`
-	Name    string          `json:"session,omitempty"`
+	// Issued is when the token was made, in seconds since 1970. Tokens of release 0.2.0 have 0
+	// here.
+	Issued int64          `json:"issued,omitempty"`
+	Web    s3.WebIdentity `json:"web,omitzero"`
+	Name   string         `json:"session,omitempty"`
 	// SignedIn is when a session of the console began, in nanoseconds since 1970. It is 0 for other
 	// sessions.
 	SignedIn int64 `json:"signed_in,omitempty"`
@@ -107,7 +109,8 @@ type session struct {
 	// secret. Tokens of release 0.3.0 have 0 here.
 	ParentCreated int64 `json:"parent_created,omitempty"`
 	// These fields need a token of version 2.
-	Tags           map[string]string `json:"tags,omitempty"` // by key in lower case
+	// the session tags, with their keys in lower case
+	Tags           map[string]string `json:"tags,omitempty"`
 	SourceIdentity string            `json:"source_identity,omitempty"`
 
 	token  string

@@ -21,10 +21,11 @@ import (
 // The commits of an account are serialized, even across gateways (tx_commit.go). A Tx does not read
 // from a snapshot: it can see parts of a later commit, but then its own commit fails.
 type Tx struct {
-	a      *Accounts
-	root   *staged
-	epoch  cluster.Epoch // of the record that each commit in the account rewrites (see iamName)
-	key    *clusterKey   // encrypts new secrets
+	a    *Accounts
+	root *staged
+	// epoch is the epoch of the record that each commit in the account rewrites (see iamName).
+	epoch  cluster.Epoch
+	key    *clusterKey // encrypts new secrets
 	staged map[entity.ID]*staged
 	// scanned caches the indexes that were read so far. It maps an index's prefix, and then the
 	// rest of a record's name, to the id in that record.
@@ -47,7 +48,7 @@ type staged struct {
 	value   []byte
 	shown   json.RawMessage
 	indexes []string
-	size    int // see countedBytes
+	size    int // the bytes of a user's record that count against maxUserBytes
 	was     userState
 }
 

@@ -25,7 +25,7 @@ const (
 	Write       Permission = 2 // write and delete a bucket's objects; means nothing in an object's ACL
 	ReadACP     Permission = 3 // read the ACL
 	WriteACP    Permission = 4 // write the ACL
-	FullControl Permission = 5 // all of the above
+	FullControl Permission = 5 // Read, Write, ReadACP and WriteACP together
 )
 
 var permissionNames = [...]string{"", "READ", "WRITE", "READ_ACP", "WRITE_ACP", "FULL_CONTROL"}

@@ -29,7 +29,8 @@ func TestEachOperationHasActions(t *testing.T) {
 			if slices.Equal(actions, adminpolicy.Actions()) && o.Method == http.MethodGet {
 				continue
 			}
-			changes := o.Method != http.MethodGet && o.Path != RequestsPath // that POST only reads
+			// A POST to RequestsPath only reads.
+			changes := o.Method != http.MethodGet && o.Path != RequestsPath
 			checkActions(t, o.OperationID, actions, changes)
 		}
 	}

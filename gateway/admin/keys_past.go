@@ -272,7 +272,8 @@ func (p *auditReader) describe(item *leftover.Item) (Leftover, error) {
 
 	// Fill in the names. Which ones there are depends on the kind of thing that was changed.
 	switch {
-	case item.Account == "": // the item belongs to no account's IAM, and l has its name already
+	// The item is no IAM entity or key of an account, so the result has its name already.
+	case item.Account == "":
 		return l, nil
 	case item.Kind == footprint.Key:
 		l.Owner = p.who(item.ID).String()

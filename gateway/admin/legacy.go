@@ -318,7 +318,7 @@ func (q *Legacy) changeUser(ctx context.Context, w *bufio.Writer) error {
 		}
 	}
 	addSecret(u.Keys)
-	for i := range u.Accounts { // these are the user's key sets
+	for i := range u.Accounts { // despite its name, Accounts lists key sets
 		addSecret(u.Accounts[i].Keys)
 	}
 	return write(w, legacyUserWithKeys(&u))
@@ -397,7 +397,8 @@ func (q *Legacy) getBuckets(ctx context.Context, w *bufio.Writer) error {
 		}
 		for _, bucket := range page.Buckets {
 			u := bucket.Usage
-			if u == nil { // fail, or the bucket would be billed as empty
+			// Without its usage the bucket would be billed as empty, so return an error.
+			if u == nil {
 				return nil, false, errNoUsage
 			}
 			lastHour := max(u.LastHour.Begin.Unix(), 0) / 3600 // in hours since 1970; 0 if there is none

@@ -40,7 +40,7 @@ func problemFor(err error) error {
 type replyError struct {
 	status    int
 	detail    string   // for people, on one line
-	cause     error    // one of problemTypes, or errNoRoute; nil for all others
+	cause     error    // one of problemTypes, or errNoRoute; nil for any other error
 	locations []string // where the request has mistakes, such as query.limit
 }
 

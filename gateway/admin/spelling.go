@@ -87,7 +87,7 @@ func respellBody(r *http.Request, now time.Time) error {
 type speller struct {
 	doc    []byte
 	now    time.Time
-	out    []byte // the new form of doc[:copied]
+	out    []byte // the start of the body, doc[:copied], with its values replaced
 	copied int
 }
 

@@ -221,7 +221,7 @@ func (r *accessReader) readAccount(ctx context.Context) error {
 		for _, name := range slices.Sorted(maps.Keys(ids)) {
 			e, err := r.tx.ByID(ctx, ids[name])
 			switch {
-			case e == nil: // it was deleted meanwhile, or err is set
+			case e == nil: // the entity was deleted meanwhile, or the read has failed
 			case kind == entity.Group:
 				_, err = r.addGroup(ctx, e)
 			case kind == entity.Policy:

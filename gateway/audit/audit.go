@@ -33,14 +33,15 @@ const Dir = "audit"
 
 // Entry is a line of the log.
 type Entry struct {
-	Time    time.Time       `json:"time"`
-	ID      string          `json:"id"` // the two lines of a change have the same id
-	State   State           `json:"state"`
-	Via     string          `json:"via"`               // "api", "s3", ViaRepair, or "command" (run on the mount)
-	Address string          `json:"address,omitempty"` // the client's network address
-	User    string          `json:"user,omitempty"`    // id of the user that sent the request
-	Action  string          `json:"action"`            // such as change-user
-	Subject string          `json:"subject,omitempty"` // what it is about: a user, a bucket, a setting
+	Time    time.Time `json:"time"`
+	ID      string    `json:"id"` // the two lines of a change have the same id
+	State   State     `json:"state"`
+	Via     string    `json:"via"`               // "api", "s3", ViaRepair, or "command" (run on the mount)
+	Address string    `json:"address,omitempty"` // the client's network address
+	User    string    `json:"user,omitempty"`    // id of the user that sent the request
+	Action  string    `json:"action"`            // what was done, such as change-user
+	// what the action is about: a user, a bucket, a setting
+	Subject string          `json:"subject,omitempty"`
 	Before  json.RawMessage `json:"before,omitempty"`
 	After   json.RawMessage `json:"after,omitempty"`
 	Error   string          `json:"error,omitempty"`
@@ -81,8 +82,9 @@ type Log struct {
 	unsettled *pendingWrite // a failed write that may still happen, or nil; guarded by writeLock
 
 	mu      sync.Mutex           // guards refused and skipped; never held during I/O
-	refused map[string]time.Time // by user: when a refused request last got a line
-	skipped int64                // the refused requests without a line, since the last one with a line
+	refused map[string]time.Time // for each user, when a refused request was last logged
+	// how many refused requests were left out of the log since the last one was logged
+	skipped int64
 }
 
 // New returns the log of a host. If send is not nil, it is called with each line after the line was
@@ -306,7 +308,7 @@ func (l *Log) write(ctx context.Context, entries ...Entry) error {
 // operations on the mount.
 type tail struct {
 	name     string
-	file     fsbackend.File // nil if the end must be looked up again
+	file     fsbackend.File // nil if the end of the newest file must be looked up again
 	end      int64
 	previous string // hash of the last line
 }

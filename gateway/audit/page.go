@@ -22,10 +22,12 @@ type Query struct {
 	User     string    // id of the user that sent the request; "" = anybody
 	Action   string    // such as change-user; "" = all
 	Text     string    // must occur in the entry's JSON, ignoring case
-	Limit    int       // the most entries in the page
+	Limit    int       // the maximum number of entries in the page
 	Next     string    // Page.Next of the page before; "" = begin with the newest entry
 
-	AccessKey string // see [Entry.SignedWith]; "" = any
+	// AccessKey selects the entries that were signed with this key (see [Entry.SignedWith]). If it
+	// is empty, any key matches.
+	AccessKey string
 }
 
 // Page is a page of entries, the newest first.
@@ -49,7 +51,9 @@ const (
 	// maxClockSetback is how far the clock of a host is assumed to be set back at most. Lines are
 	// in the order in which they were written, so their times can be out of order by this much.
 	maxClockSetback = time.Hour
-	maxPending      = 1000 // bounds the length of cursor.Ended
+	// maxPending is the most changes of which a cursor remembers that their end was read, but not
+	// yet their beginning.
+	maxPending = 1000
 )
 
 // ReadPage returns a page of entries, the newest first. It does not verify the hashes: see [Read].

@@ -57,7 +57,7 @@ type Log struct {
 
 	mu        sync.Mutex
 	open      map[key]*batch // the batches that take new lines
-	all       []*batch       // oldest first
+	all       []*batch       // all batches that wait for delivery, oldest first
 	bytes     int            // the memory of all lines and batches
 	dropped   int            // how many lines were dropped since the last warning
 	closed    bool

@@ -17,18 +17,18 @@ type Record struct {
 	RemoteIP  string
 	Requester string
 	RequestID string
-	Operation string // such as REST.GET.OBJECT
+	Operation string // the logged operation, such as REST.GET.OBJECT
 	Key       string
 	Status    int
 	Error     string // the S3 error code
 	Size      int64  // the size of the object
-	Version   string // as the request names it
+	Version   string // the version id that the request names
 	HostID    string
 	Signature string // SigV2 or SigV4
 	Cipher    string
 	AuthType  string // AuthHeader or QueryString
 	Host      string // the header Host
-	TLS       string // such as TLSv1.3
+	TLS       string // the version of TLS, such as TLSv1.3
 	ByACL     bool   // an ACL allowed the request
 	*Exchange        // nil for a part of a request, such as one key of DeleteObjects
 }
@@ -69,7 +69,8 @@ func (r *Record) Append(b []byte) []byte {
 	} else {
 		b = field(b, "")
 		b = number(b, r.Size)
-		b = append(b, "- - - - "...) // the two times, the referer and the user agent
+		// The total time, the turn-around time, the referer and the user agent have no value.
+		b = append(b, "- - - - "...)
 	}
 	const accessPoint, region = "", "" // ostor has no access points, and no regions of callers
 	required := ""                     // the field aclRequired

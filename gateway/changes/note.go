@@ -45,7 +45,7 @@ type Copy struct {
 type Note struct {
 	Event     string   `json:"event,omitempty"`
 	RequestID string   `json:"request,omitempty"`   // this and the fields below are empty for lifecycle rules
-	HostID    string   `json:"host,omitempty"`      // x-amz-id-2
+	HostID    string   `json:"host,omitempty"`      // the reply's header x-amz-id-2
 	SourceIP  string   `json:"ip,omitempty"`        // the address of the client
 	Principal string   `json:"principal,omitempty"` // id of the user; "" = anonymous
 	Done      []string `json:"done,omitempty"`      // the targets that have got the change already

@@ -88,7 +88,9 @@ type Reader struct {
 	jobs   worker.Group   // runs the search
 	tasks  sync.WaitGroup // counts the running workers
 	begun  atomic.Bool    // Start was called
-	missed bool           // the last search could not reach a name server; only the search uses it
+	// missed is set if the last search for changes could not reach a name server. Only the job that
+	// searches uses the field.
+	missed bool
 
 	reporting atomic.Int64 // how many keys are being delivered
 	reported  atomic.Int64 // how many changes were delivered

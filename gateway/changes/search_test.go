@@ -24,7 +24,8 @@ func TestSearchGoesOn(t *testing.T) {
 			return nil, nil
 		})
 		v.write(t, "large", "1")
-		time.Sleep(3 * cluster.TakenFor) // the search finds the key, and the handler begins its hour
+		// Let the search find the key "large", whose delivery then takes an hour.
+		time.Sleep(3 * cluster.TakenFor)
 		v.take()
 		v.write(t, "small", "2")
 		time.Sleep(2 * cluster.TakenFor)

@@ -75,25 +75,26 @@ type Conn struct {
 	protocol atomic.Int32 // unknown until the first byte, then plain or translated
 
 	// Only Read uses these.
-	in       *bufio.Reader
-	err      error    // the error that has ended the connection
-	content  int      // unread bytes of the current record
-	padding  int      // unread bytes of padding after the content
-	inBody   bool     // the content belongs to the body, not to the parameters
-	chunked  bool     // the body has no known length
-	left     int64    // bytes of the body that have not arrived, unless chunked
-	params   []byte   // the parameters of the current request, as far as they have arrived
-	ready    bool     // all parameters have arrived
-	out      []byte   // translated bytes that the server has not read yet
-	begun    *request // a request whose head is held back until the first record of its body
-	controls int      // how many control records have come since the last request began
+	in      *bufio.Reader
+	err     error  // the error that has ended the connection
+	content int    // unread bytes of the current record
+	padding int    // unread bytes of padding after the content
+	inBody  bool   // the content belongs to the body, not to the parameters
+	chunked bool   // the body has no known length
+	left    int64  // bytes of the body that have not arrived, unless chunked
+	params  []byte // the parameters of the current request, as far as they have arrived
+	ready   bool   // all parameters have arrived
+	out     []byte // bytes of the request, as HTTP, that the server has not read yet
+	// begun is a request whose HTTP header is held back until the first record of its body arrives.
+	begun    *request
+	controls int // how many control records have come since the last request began
 
 	mu      sync.Mutex // also keeps Read and Write from interleaving the records that they send
 	request uint16     // the id of the request that is being answered; 0 = none
 	keep    bool       // the web server wants to use the connection again
 	head    bool       // the request is HEAD
 
-	reply reply // only Write uses it
+	reply reply // the state of the reply that is being sent; only the method Write uses it
 }
 
 // Values of Conn.protocol.

@@ -25,7 +25,8 @@ type field struct{ name, value string }
 var dropped = map[string]bool{
 	"HTTP_CONNECTION": true, "HTTP_CONTENT_LENGTH": true, "HTTP_EXPECT": true, "HTTP_KEEP_ALIVE": true,
 	"HTTP_TE": true, "HTTP_TRAILER": true, "HTTP_UPGRADE": true,
-	"HTTP_X_FORWARDED_TLS_VERSION": true, "HTTP_CONTENT_TYPE": true, // CONTENT_TYPE has the type
+	// the parameter CONTENT_TYPE is used
+	"HTTP_X_FORWARDED_TLS_VERSION": true, "HTTP_CONTENT_TYPE": true,
 }
 
 // parseParams reads the parameters of a request.

@@ -28,7 +28,9 @@ const (
 	inChunk
 	inChunkEnd
 	inTrailer
-	complete // the reply is sent, but its endRequest waits until the connection is closed
+	// In the state "complete" the reply has been sent, but its FastCGI record endRequest is held
+	// back until the connection is closed.
+	complete
 )
 
 // Write takes the next bytes of an HTTP reply, and sends them as FastCGI records if the connection

@@ -67,7 +67,7 @@ type Recorder struct {
 	recorded atomic.Int64 // how many buckets were recorded
 
 	mu  sync.Mutex
-	sum *sums // the sums of the running pass
+	sum *sums // the totals that the running pass has found for each user and for the volume
 }
 
 // New returns a Recorder.
@@ -117,17 +117,18 @@ func (r *Recorder) Jobs() []worker.Status { return r.jobs.Status() }
 
 // sums are what a pass has found for users and for the volume.
 type sums struct {
-	first, last int64                       // the first and the last hour that the pass records
-	full        bool                        // all buckets are read
-	users       map[cluster.UserID]*userSum // the sums of the buckets that were read, by owner
-	total       *userSum                    // the sum of all users
-	census      census.Counter              // finds the total usage and the largest consumers
+	first, last int64 // the first and the last hour that the pass records
+	full        bool  // all buckets are read
+	// users has, for each owner, the total size and traffic of the buckets that the pass has read.
+	users  map[cluster.UserID]*userSum
+	total  *userSum       // the size and traffic of all users together
+	census census.Counter // finds the total usage and the largest consumers
 }
 
 // userSum is what a pass has found for the buckets of one user, or of the whole volume.
 type userSum struct {
 	size    size           // the size at the end of the last hour that the pass records
-	growth  map[int64]size // by hour
+	growth  map[int64]size // by how much the size has changed in each hour
 	traffic hourly
 }
 
@@ -409,7 +410,7 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 
 	// Update the bucket's own series.
 	var old Series    // the bucket's state before this pass, as its owner's sum has counted it
-	var replaced bool // the series was about another bucket, or had another owner
+	var replaced bool // the series belonged to another bucket, or had another owner
 	err := r.change(ctx, bucketSeries(b.Name), func(s *Series) bool {
 		old = Series{Bucket: s.Bucket, Owner: s.Owner, Points: []Point{s.last()}}
 		// Reset the series of a deleted bucket, whose name another bucket may have now.

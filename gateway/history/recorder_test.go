@@ -253,7 +253,7 @@ func TestRecorder(t *testing.T) {
 func TestRoundAfterOutage(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)
-	var left atomic.Int64 // at 0, every change of a record fails
+	var left atomic.Int64 // how many more changes of records succeed: none at first
 	r := s.recorder(dying{s.Topology, &left})
 	if next, err := r.round(t.Context()); err == nil || next != 10*time.Second {
 		t.Errorf("in an outage: got %v, and the next round in %v", err, next)

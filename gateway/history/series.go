@@ -13,14 +13,15 @@ import (
 
 // How long points are kept, in hours.
 const (
-	hourlyFor = 14 * 24  // older points are merged into one for each day
-	keptFor   = 400 * 24 // of older points, only the last known size is kept
+	hourlyFor = 14 * 24 // older points are merged into one for each day
+	// Of the points that are older than keptFor, only the last known size is kept.
+	keptFor = 400 * 24
 )
 
 // Point is what a bucket, a user or the volume had at the end of an hour, and its traffic since the
 // point before.
 type Point struct {
-	Hour           int64 // counted from 1970 UTC
+	Hour           int64 // hours since the start of 1970, UTC
 	Bytes, Objects int64
 	Traffic
 }

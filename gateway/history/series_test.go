@@ -133,8 +133,8 @@ func TestFullAt(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		hours int64
-		used  func(hour int64) int64 // hour counts from 0
-		days  int                    // until it is full; 0 = no estimate
+		used  func(hour int64) int64 // the bytes in use in each hour, from hour 0 on
+		days  int                    // days until the storage is full; 0 = no estimate
 	}{
 		{"a day is not enough", 24, func(h int64) int64 { return 10 * h }, 0},
 		{"240 bytes a day", 49, func(h int64) int64 { return 10 * h }, 10},

@@ -19,7 +19,7 @@ type moving struct {
 	cluster.Topology
 	cluster.NameServer
 	executed bool // the removal that gets no answer takes effect
-	away     int  // how many reads of the bucket fail afterwards
+	away     int  // how many reads of the bucket fail after the removal that gets no answer
 	rival    bool // another request deletes the bucket when it is open again
 
 	tried, gone bool // the first removal was asked for; the bucket is deleted

@@ -33,7 +33,7 @@ type Op uint32
 const (
 	OpCreate Op = 1 << iota
 	OpOpen      // Open and OpenRead
-	OpRename    // a rule matches either name
+	OpRename    // a rule matches if it selects the old name or the new name
 	OpRemove
 	OpMkdir
 	OpList

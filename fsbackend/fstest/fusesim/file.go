@@ -241,7 +241,7 @@ func (f *file) write(data []byte, off int64) syscall.Errno {
 			data = data[n:]
 			off += int64(n)
 		}
-		runtime.KeepAlive(f) // or the garbage collector could close the descriptor
+		runtime.KeepAlive(f) // keeps the garbage collector from closing the descriptor
 		return fs.OK
 	}
 	if !f.append {
@@ -286,7 +286,7 @@ func (f *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 			return fs.OK
 		}
 		err := sync(fd)
-		runtime.KeepAlive(f) // or the garbage collector could close the descriptor
+		runtime.KeepAlive(f) // keeps the garbage collector from closing the descriptor
 		return fs.ToErrno(err)
 	}, nothing, f.name)
 }

@@ -25,7 +25,7 @@ type inode struct {
 	sim  *sim
 	key  inodeKey
 	id   uint64 // counts the inodes in the order in which they were opened
-	refs int    // number of users, protected by sim.mu
+	refs int    // number of references to the inode, protected by sim.mu
 
 	mu      sync.Mutex // protects the fields below, and defines the order of changes
 	c       content
@@ -49,7 +49,7 @@ type entry struct {
 	host   int
 	seq    uint64
 	off    int64
-	end    int64     // for a truncation, the new size
+	end    int64     // where the changed range ends; for a truncation, the new size
 	mode   uint32    // for an allocation, the mode of fallocate
 	length int64     // for an allocation, its length
 	size   int64     // size of the file before the change

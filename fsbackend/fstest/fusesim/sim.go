@@ -20,10 +20,12 @@ type sim struct {
 	root  string // absolute path of the source directory
 	hosts []*simHost
 
-	gate     sync.RWMutex // held shared by each change of the tree, exclusively by a power cut
-	names    *names       // nil unless the options ask for power cuts or stale renames
-	stores   *stores      // nil without Options.Stores: then the source directory contains the data
-	noFaults atomic.Bool  // no rule, partition or freeze is active
+	gate sync.RWMutex // held shared by each change of the tree, exclusively by a power cut
+	// names remembers the changes of names that are not durable yet. It is nil unless the options
+	// ask for power cuts or stale renames.
+	names    *names
+	stores   *stores     // nil without Options.Stores: then the source directory contains the data
+	noFaults atomic.Bool // no rule, partition or freeze is active
 
 	journal atomic.Int64 // bytes of memory that keep the replaced data of all files for a power cut
 

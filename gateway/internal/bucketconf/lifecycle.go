@@ -17,7 +17,7 @@ import (
 // Limits of lifecycle rules (API Reference, PutBucketLifecycleConfiguration).
 const (
 	maxLifecycleRules = 1000
-	maxRuleID         = 255 // characters
+	maxRuleID         = 255 // the longest ID of a rule, in characters
 	maxFilterSize     = 50 << 40
 	maxNewerVersions  = 100
 )

@@ -57,7 +57,7 @@ type connection struct {
 	keptAlive bool
 
 	// These times are set only while the server drains.
-	accepted  time.Time // reset to zero when the first request begins
+	accepted  time.Time // when the connection was accepted; zero once its first request begins
 	busySince time.Time
 	idleSince time.Time
 }

@@ -35,7 +35,7 @@ type Options struct {
 type Server struct {
 	opts        Options
 	connections *connections
-	http        []*http.Server // one for each listener
+	http        []*http.Server // one HTTP server for each listener
 	listeners   []net.Listener
 	unlistened  atomic.Bool    // set when Shutdown closes the listeners after a drain
 	serving     errgroup.Group // returns the errors of the listeners

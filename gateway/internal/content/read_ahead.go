@@ -34,8 +34,8 @@ type relay struct {
 	early   *atomic.Int32 // points to Store.earlyReads
 	running sync.WaitGroup
 
-	waiting []stretch // the stretches whose reads have not started
-	started []*leg    // the early reads that wait for their turn
+	waiting []stretch // the portions of the range whose reads have not started
+	started []*leg    // reads that were started early, and may not write to the client yet
 	ahead   int64     // bytes of started reads that the client has not taken
 	window  readahead.Window
 }
@@ -49,7 +49,7 @@ type leg struct {
 	writing bool          // the read has begun to write to the client
 
 	// These fields are set only for a read that was started ahead of time.
-	ready chan struct{} // closed when the read's turn has come
+	ready chan struct{} // closed when the read may write to the client
 	done  chan error    // receives the read's result; capacity 1
 	early earlyRequest  // set if the client's request can be held
 }

@@ -17,7 +17,7 @@ const repairWait = 30 * time.Second
 type repairWaiter struct {
 	pauses worker.Backoff
 	since  time.Time // when the server first answered fault.Repairing after the read's last progress
-	done   int64     // how many bytes the read had got at the time in the field "since"
+	done   int64     // how many bytes the read had got when the current wait for a repair began
 }
 
 // wait pauses and returns true if err is fault.Repairing and the read should be retried. The

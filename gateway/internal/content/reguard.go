@@ -36,7 +36,7 @@ func (s *Store) commitGuarded(
 	ctx context.Context, to Target, kept Stored, commit func(context.Context, Stored) error,
 ) error {
 	for try := 1; ; try++ {
-		if err := ctx.Err(); err != nil { // the client left before the point of no return
+		if err := ctx.Err(); err != nil { // the client has left before the commit began
 			s.dropGuard(ctx, to, kept.links()...)
 			return err
 		}
