@@ -23,8 +23,8 @@ type copySource struct {
 	versioned bool
 	request   cluster.LookupRequest
 
-	target   target   // set by authorizeSource
-	decision decision // set by authorizeSource
+	target   target   // the source as the subject of access checks; set by authorizeSource
+	decision decision // whether the caller may read the source; set by authorizeSource
 	decrypt  *sse.Key // decrypts encrypted content; set by withSource
 
 	found bool  // the source exists, and the caller may copy it

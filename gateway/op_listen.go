@@ -136,7 +136,7 @@ func (w *watcher) begin(ctx context.Context) (err error) {
 	// This header tells ostor migrate that events may be missing, so it must compare listings too.
 	// See cluster.Feed.
 	w.set("X-Ostor-Events", "partial")
-	w.w.long = true // w.w is the reply, whose writes may wait for the client
+	w.w.long = true // the reply is long, so its writes may wait for the client
 	// Switch off the usual check of the access key, which would end the reply silently. The method
 	// recheck ends it with a line that says why.
 	w.w.guard = nil

@@ -30,11 +30,13 @@ type admission struct {
 
 // admissionState is what admission has given to one request. leave gives all of it back.
 type admissionState struct {
-	permit    fair.Permit  // the request's permit of the fair queue
-	held      held.Request // lets the calls of a client's request wait for a service
-	entered   bool         // the request counts in admission.inFlight
-	endBulky  func()       // lets the tenant send its next bulky document; nil without one
-	leaveSeat func()       // frees a seat in Gateway.watchers; nil unless the request is a watcher
+	permit   fair.Permit  // the request's permit of the fair queue
+	held     held.Request // lets the calls of a client's request wait for a service
+	entered  bool         // the request counts in admission.inFlight
+	endBulky func()       // lets the tenant send its next bulky document; nil without one
+	// The function leaveSeat takes the request out of Gateway.watchers, which limits the requests
+	// that stream events or traces. It is nil for all other requests.
+	leaveSeat func()
 }
 
 // enter waits in the fair queue before authentication. Only the client's address is known then, so

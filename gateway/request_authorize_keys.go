@@ -44,7 +44,9 @@ type conditions struct {
 
 	usedFirstHeader bool // the policy asked for a header that only the first request of an upload has
 	usedAddress     bool // the policy asked for the address of the client
-	stranger        bool // give the policy strangersAddress in place of the client's address
+	// If "stranger" is set, the policy sees 0.0.0.0 (strangersAddress) as the client's address.
+	// This shows what the policy allows from any address.
+	stranger bool
 }
 
 // conditionsOf returns the condition keys of an action on a target.

@@ -119,7 +119,8 @@ var writeHeaders = map[string]headerRule{
 
 	// These headers are extensions of MinIO. DeleteBucket may ignore forceHeader: a bucket with
 	// objects is then not deleted, and the reply says so.
-	"X-Minio-Fanout-List":         {in: nowhere},               // stores a form's file under several keys
+	// With this header, MinIO stores a form's file under several keys.
+	"X-Minio-Fanout-List":         {in: nowhere},
 	"X-Minio-Source-Deletemarker": {in: notIn("DeleteObject")}, // creates the version as a delete marker
 	forceHeader:                   {in: notIn("DeleteObject")},
 	snowballHeader:                {in: notIn("PutObject")},
@@ -162,10 +163,11 @@ var writeHeaders = map[string]headerRule{
 	"X-Amz-Server-Side-Encryption-Customer-Key-Md5":   single,
 	"X-Amz-Source-Expected-Bucket-Owner":              single,
 	"X-Amz-Storage-Class":                             single,
-	"X-Amz-Tagging":                                   repeatable, // headerTags refuses a second one
-	"X-Amz-Tagging-Directive":                         single,
-	"X-Amz-Transition-Default-Minimum-Object-Size":    single,
-	"X-Amz-Website-Redirect-Location":                 single,
+	// A second X-Amz-Tagging passes this check, because headerTags refuses it.
+	"X-Amz-Tagging":                                repeatable,
+	"X-Amz-Tagging-Directive":                      single,
+	"X-Amz-Transition-Default-Minimum-Object-Size": single,
+	"X-Amz-Website-Redirect-Location":              single,
 }
 
 // protectingHeaders are the prefixes of headers that protect data or say where it comes from. A

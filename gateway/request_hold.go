@@ -18,8 +18,8 @@ import (
 
 // These constants estimate the memory that a request keeps while it is held.
 const (
-	headerBytes = 128      // for each header
-	rowBytes    = 400      // for each item of a listing, with a usual key
+	headerBytes = 128      // the memory for each header of the request
+	rowBytes    = 400      // the memory for each item of a listing, with a key of usual length
 	stackBytes  = 16 << 10 // for each goroutine that calls a server
 )
 

@@ -77,7 +77,7 @@ func (c *call) outlastsKey() bool {
 		return true
 	case "PutObject", "PostObject", "CopyObject", "CreateMultipartUpload":
 		h := c.r.Header
-		hasACL := c.sharesBucket() // this check of the headers works for an object too
+		hasACL := c.sharesBucket() // sharesBucket checks the ACL headers, which objects have too
 		return hasACL || len(h["X-Amz-Object-Lock-Mode"]) > 0 || len(h["X-Amz-Object-Lock-Legal-Hold"]) > 0
 	}
 	return false
@@ -120,7 +120,7 @@ func (c *call) tracedSender() requests.Sender {
 	if k, ok := errors.AsType[*keyRefusal](c.result.refused.err); ok {
 		return k.sender
 	}
-	if key := c.namedKey(); key != "" { // the request has ended before its key was looked up
+	if key := c.namedKey(); key != "" { // the request ended before its access key was looked up
 		return c.g.unknownSender(key)
 	}
 	return requests.Sender{}

@@ -159,7 +159,8 @@ func (c *call) explainRefusal(r *refusal, x *explained) {
 
 	// Name the refused action, and the rule that has refused it.
 	resource := resourceARN(r.bucket.Name, r.key)
-	if !x.private { // otherwise even the name of the refused action would reveal too much
+	// If only operators may see the explanation, even the name of the action would reveal too much.
+	if !x.private {
 		x.action = r.action
 		x.resource = resource
 	}

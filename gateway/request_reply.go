@@ -29,7 +29,7 @@ type response struct {
 	status      int  // 0 before the reply began
 	bytes       int64
 	first       time.Time      // when the reply began
-	paces       throttle.Paces // limits of bandwidth
+	paces       throttle.Paces // the bandwidth limits that slow down the reply
 	waited      time.Duration  // how long writes have waited for the client and for bandwidth limits
 	permit      *fair.Permit
 	held        *held.Request
@@ -169,7 +169,7 @@ type requestIDs struct {
 	base       uint64 // random, so that ids differ after a restart
 	count      atomic.Uint64
 	host       string   // identifies this process; replies have it as x-amz-id-2
-	hostHeader []string // host as a header value, which all replies share
+	hostHeader []string // the field "host" as a header value, which all replies share
 }
 
 func newRequestIDs(service cluster.ServiceID) requestIDs {

@@ -75,7 +75,7 @@ func (c *call) checkBucketWrite(b *cluster.Bucket) error {
 		}
 		return nil
 	case c.op.name != "DeleteBucket" && !c.query.has("acl") && !c.query.has("tagging"):
-		return nil // no operation on an object looks like this request
+		return nil // this bucket operation cannot be mistaken for an object operation
 	}
 
 	// Refuse the request if b has an object whose key is the name in the path. Look only if the

@@ -216,7 +216,7 @@ func TestReadersOfRealSockets(t *testing.T) {
 // promises to accept. It uses the gateway's real timeouts, and the fake clock of synctest.
 func TestSlowestClients(t *testing.T) {
 	t.Parallel()
-	const large, perSecond = 1 << 20, 2 << 10 // the object's size, and the rate in bytes
+	const large, perSecond = 1 << 20, 2 << 10 // the object's size, and the bytes per second
 	t.Run("download", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g, listener, server := slowSite(t, large)

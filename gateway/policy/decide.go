@@ -70,7 +70,7 @@ type Decision uint8
 // The decisions.
 const (
 	None  Decision = iota // no statement matches
-	Allow                 // a statement allows it
+	Allow                 // a statement allows the request
 	Deny                  // a statement denies it; wins over every Allow
 )
 

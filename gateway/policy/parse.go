@@ -59,9 +59,9 @@ type statement struct {
 	deny         bool
 	principals   principals
 	notPrincipal bool
-	actions      []pattern // lower case
+	actions      []pattern // the patterns of Action or NotAction, in lower case
 	notAction    bool
-	resources    []pattern       // without arn:aws:s3:::
+	resources    []pattern       // the patterns of Resource or NotResource, without arn:aws:s3:::
 	entities     []entityPattern // the resources that can match an entity of IAM
 	notResource  bool
 	conditions   []condition

@@ -195,7 +195,7 @@ func (p pattern) text(r *Request, n int) (string, bool) {
 // These constants are what Request.Work counts for the steps whose cost does not depend on the
 // length of a text.
 const (
-	workOfKey     = 160 // looking up the value of a condition key
+	workOfKey     = 160 // the cost of looking up the value of a condition key
 	workOfPattern = 8   // starting to match a pattern, or one part of it
 )
 

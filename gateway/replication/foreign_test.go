@@ -21,7 +21,7 @@ import (
 type foreignServer struct {
 	verifier *sigv4.Verifier
 	last     atomic.Pointer[http.Request]
-	body     atomic.Value // string
+	body     atomic.Value // the body of the last object, as a string
 }
 
 // ServeHTTP answers a wrong signature with the server's region, and a GET with enabled versioning.

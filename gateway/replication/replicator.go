@@ -668,7 +668,7 @@ func (d *delivery) warn(c *change, to string, err error) {
 	last := &r.failure
 	what := "copy from bucket "
 	switch {
-	case to == "": // the store itself has failed
+	case to == "": // there is no destination, because the source store itself has failed
 	case d.conf.Targets[to].Endpoint == "": // the destination is a bucket of this store
 		last = &r.localFailure
 		what = LocalTrouble

@@ -102,7 +102,8 @@ func retryPeriod(err error) time.Duration {
 		return retryPeriodOfOriginal(err)
 	case !refused || e.isTransient():
 		return forever
-	case doubtfulCodes[e.Code]: // bytes or an upload got lost on the way
+	// Bytes or an upload got lost in transit, so a retry usually succeeds.
+	case doubtfulCodes[e.Code]:
 		return long
 	}
 	return final

@@ -373,7 +373,7 @@ func (g *xmlGuard) finish(line int) error {
 	switch e := &g.open[g.depth]; {
 	case g.depth > 0:
 		return malformedAt(line, "the document ends, but %s of line %d is still open", shortened(e.name.Local), e.line)
-	case e.children == 0: // e stands for the document itself
+	case e.children == 0: // no element is open, so e stands for the whole document
 		return malformedAt(line, "the document has no element")
 	}
 	return io.EOF

@@ -33,7 +33,7 @@ type Form struct {
 	from   *countingReader // counts the bytes that src has read from the request body
 	delim  []byte          // what ends a field: a line ending, "--" and the boundary
 	length int64           // the length of the request body; -1 if it is not known
-	rest   int64           // the bytes from the start of the file to the end of the request
+	rest   int64           // how many bytes the body has from the start of the uploaded file to its end
 }
 
 // FormField is a field of a form.

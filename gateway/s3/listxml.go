@@ -13,7 +13,7 @@ type ListHead struct {
 	Bucket    string
 	Prefix    string
 	Delimiter string // empty if the request has no delimiter
-	URLEncode bool   // encoding-type=url
+	URLEncode bool   // whether the request has encoding-type=url
 	MaxKeys   int
 	Truncated bool
 

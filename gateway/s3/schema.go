@@ -27,11 +27,12 @@ type element struct {
 	mostChildren int // limits the children of a group; 0 means maxXMLChildren
 	mostItems    int // in a root, limits the items of the document; 0 means maxXMLItems
 
-	aliases    []string // other names that a root element may have
-	exact      bool     // this root element is refused under any name but its own and its aliases
-	attributes bool     // the element may have attributes
-	lenient    bool     // this group ignores unknown children, because none can change its meaning
-	emptyIsOK  bool     // this number, boolean or time may be empty, because that does no harm
+	aliases []string // other names that a root element may have
+	// If "exact" is set, a root element must have its own name or one of its aliases.
+	exact      bool
+	attributes bool // the element may have attributes
+	lenient    bool // this group ignores unknown children, because none can change its meaning
+	emptyIsOK  bool // this number, boolean or time may be empty, because that does no harm
 }
 
 // content says what an element contains: other elements, or a value of some type.

@@ -57,7 +57,9 @@ func InQuery(r *http.Request) bool {
 
 // request has the fields of a signature, and the query parameters.
 type request struct {
-	resource  string // the name of the first parameter, if its prefix "ostor-" selects the management API
+	// The field "resource" is the name of the first query parameter, if that name begins with
+	// "ostor-" and so selects the management API.
+	resource  string
 	accessKey string
 	signature []byte // decoded from base64
 	date      string // the line for Date or Expires in the string to sign

@@ -32,8 +32,8 @@ type param struct {
 
 // These query parameters may be repeated. The order of their values means nothing.
 const (
-	setParam    = "tagKeys" // in UntagResource of S3 Control
-	eventsParam = "events"  // in MinIO's ListenNotification
+	setParam    = "tagKeys" // the tags to remove, in UntagResource of S3 Control
+	eventsParam = "events"  // the events to report, in MinIO's ListenNotification
 )
 
 // mayRepeat reports whether a query parameter may appear more than once in the URL.
@@ -205,7 +205,7 @@ func (c *scratch) appendQuery(b []byte, s spelling) []byte {
 		}
 		// The names are equal. Clients differ in how they order the values of a repeated parameter.
 		if s.unsorted {
-			return p.from - q.from // keep the order of the request
+			return p.from - q.from // keep the order that the values have in the request
 		}
 		if s.sortsDecoded {
 			return strings.Compare(p.value, q.value)

@@ -12,7 +12,7 @@ import (
 // signature, and the first chunk's signature covers the signature of the request.
 type chain struct {
 	key   [sha256.Size]byte
-	scope string            // "\n<time>\n<scope>\n"
+	scope string            // the time and the credential scope, as "\n<time>\n<scope>\n"
 	last  [sha256.Size]byte // the previous signature
 	buf   []byte
 }

@@ -135,7 +135,8 @@ func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, serv
 	}
 
 	// The signature is right. Complete the result.
-	if signed.payload != payload { // the client has signed UNSIGNED-PAYLOAD instead
+	// The payloads differ if the client has signed UNSIGNED-PAYLOAD, and not the body's hash.
+	if signed.payload != payload {
 		sig.Payload = s3.PayloadUnsigned
 		sig.SHA256 = [sha256.Size]byte{}
 	}

@@ -348,7 +348,8 @@ func FuzzTamper(f *testing.F) {
 		for key, values := range r.Header {
 			for param := range wantQuery {
 				if presigned && strings.EqualFold(param, key) {
-					before.Set(key, wantQuery.Get(param)) // a header may repeat a parameter
+					// A header may repeat a signed query parameter.
+					before.Set(key, wantQuery.Get(param))
 				}
 			}
 			if presigned && key == payloadHeader {

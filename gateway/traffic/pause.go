@@ -21,7 +21,8 @@ const (
 // pause closes the log, which is durable already, and marks it for the next gateway to continue.
 func (l *Log) pause() {
 	l.drop()
-	if f, err := l.o.FS.Create(l.name + paused); err == nil { // without the marker, nobody continues the log
+	// If the marker file cannot be created, the only result is that no gateway continues the log.
+	if f, err := l.o.FS.Create(l.name + paused); err == nil {
 		_ = f.Close()
 	}
 }
@@ -30,7 +31,7 @@ func (l *Log) pause() {
 // that stops can pause its log by creating an empty marker file with the extension ".paused".
 // resume also sets l.crowded if the period has many files.
 func (l *Log) resume(now time.Time) bool {
-	files, _ := list(l.o.FS, l.dir()) // after an error, a new log begins
+	files, _ := list(l.o.FS, l.dir()) // if the listing fails, the caller begins a new log
 	running := 0                      // the files of periods that are not over
 	for _, file := range files {
 		base := strings.TrimSuffix(file, path.Ext(file))

@@ -27,7 +27,9 @@ func TestRestarts(t *testing.T) {
 		}
 		last := open(fsys, yes)
 		last.Count(key, Counts{List: 1})
-		time.Sleep(time.Hour) // the last gateway ends the log that it has continued, and writes its sums
+		// In this hour, the last gateway ends the log that it has continued, and writes the totals
+		// of the period.
+		time.Sleep(time.Hour)
 		last.Close()
 		got, periods := totals(t, fsys)
 

@@ -34,7 +34,7 @@ const (
 	leastRate  = 0.5                    // a tenant's rate, as a share of its rate without an attack
 	mostWait   = 500 * time.Millisecond // the 99th percentile of a tenant's waits
 	longest    = 2 * time.Second        // the longest wait; after that, people think that the server hangs
-	mostMemory = 512 << 20              // the server's peak memory, in bytes
+	mostMemory = 512 << 20              // the limit on the server's peak memory, in bytes
 )
 
 type config struct {

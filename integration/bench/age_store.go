@@ -112,8 +112,10 @@ func (s *agedStore) live() (bytes int64) {
 // rested is the state of a store after it has been idle for a while.
 type rested struct {
 	dirUse
-	reached time.Duration // the time until the space last changed by more than 1 %
-	written float64       // the bytes that the store has written while it was idle
+	// The field "reached" is how long the used space took to settle: the time until its last change
+	// of more than 1 %.
+	reached time.Duration
+	written float64 // the bytes that the store has written while it was idle
 }
 
 // rest leaves the store idle until its space has not changed by more than 1 % for 50 s, but for at

@@ -349,7 +349,7 @@ type result struct {
 	syncs, preads float64       // the server's calls of fdatasync and pread
 	written       float64       // the bytes that the server has written to the mount
 	stored        int64         // the bytes that the clients have uploaded
-	keys          int64         // the keys that complete listings have returned
+	keys          int64         // how many keys the complete listings have returned
 	rss           int64         // the server's resident memory at the end, in bytes
 	switches      int64         // how often a thread of the server had to wait
 	fs            fsLoad

@@ -107,7 +107,7 @@ func (hashLoad) list(cl *client, position int) error {
 // grown is one of the two stores that a table of growth compares.
 type grown struct {
 	parent string   // the directory below which the store is kept
-	load   workload // sends the store's requests, and knows its size
+	load   workload // sends requests to the store, and knows the store's size
 
 	kept *keptStore
 	*served

@@ -45,8 +45,9 @@ const (
 // nothing.
 type Table struct {
 	keepers cluster.DownloadKeepers
-	gateway uint64        // a random id by which name servers tell the lists of gateways apart
-	life    time.Duration // how long a name server keeps a list that is not repeated
+	gateway uint64 // a random id by which name servers tell the lists of gateways apart
+	// The field "life" is how long a name server keeps a list of downloads that is not sent again.
+	life time.Duration
 
 	ctx     context.Context // cancelled by Close
 	cancel  context.CancelFunc
@@ -54,7 +55,7 @@ type Table struct {
 
 	mu      sync.Mutex
 	running []download
-	free    []Handle // the unused indexes of running
+	free    []Handle // the indexes of the unused elements in the slice "running"
 	lists   map[cluster.ServiceID]*list
 	timer   *time.Timer // nil while there is nothing to do
 }

@@ -73,17 +73,18 @@ type Trail struct {
 // is set.
 type way struct {
 	key       string
-	user      string // all keys of this user or role
-	temporary string // the temporary keys of this user or role
+	user      string // a user or role, any of whose keys the thief may have
+	temporary string // a user or role whose temporary keys the thief may have
 }
 
 // Item sums up all changes that the thief has made to one part of a thing, such as a bucket's
 // policy.
 type Item struct {
-	footprint.Effect                 // the part's digests before the first change and after the last one
-	Last             *audit.Entry    // the last change, without its values
-	ChangedSince     bool            // the part's current value is not the one that the last change left
-	Now              footprint.Print // the current fingerprint of the thing that has the part
+	footprint.Effect              // the part's digests before the first change and after the last one
+	Last             *audit.Entry // the last change, without its values
+	// ChangedSince reports that the part was changed again after the thief's last change.
+	ChangedSince bool
+	Now          footprint.Print // the current fingerprint of the thing that has the part
 }
 
 const (

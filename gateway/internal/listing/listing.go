@@ -99,7 +99,7 @@ func (p *pageSize) full() bool { return p.items >= p.limit || p.bytes > cluster.
 // again gets a request with shares = 2.
 func (p *pageSize) wanted(shares int) int {
 	if p.full() {
-		return 1 // enough to show whether there is more
+		return 1 // the page is full, and one item shows whether there are more
 	}
 	const spare = 16
 	left := p.limit - p.items

@@ -20,7 +20,7 @@ type volume struct {
 
 	mu     sync.Mutex
 	pages  int // how many pages the name servers have sent
-	listed int // how many items these pages had
+	listed int // how many items the name servers have sent in all pages
 }
 
 const perKey = 3

@@ -76,7 +76,7 @@ type mergedRows[T row] struct {
 	prefixes []string
 	more     bool
 	last     string // the last returned key or prefix
-	passed   string // the last returned prefix
+	passed   string // the last common prefix that was returned
 	size     pageSize
 }
 

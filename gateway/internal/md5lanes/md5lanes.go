@@ -66,7 +66,7 @@ type Stream struct {
 	// Group.mu guards the following fields.
 	queue   []*buffer
 	due     bool      // the workers must run until this queue is empty
-	wakeAt  int       // the length of the queue that the writer waits for
+	wakeAt  int       // The writer waits until the queue has shrunk to wakeAt buffers.
 	shorter sync.Cond // signalled when the queue has shrunk to wakeAt
 }
 

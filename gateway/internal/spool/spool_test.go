@@ -25,9 +25,10 @@ type fixture struct {
 	*Spool
 	free     int64
 	isMemory bool
-	lost     int   // how many bodies have lost their copy
-	told     int64 // the sum of all changes that Options.Uses was called with
-	log      strings.Builder
+	lost     int // how many bodies have lost their copy
+	// The field "told" sums the changes in memory use that the spool has reported to Options.Uses.
+	told int64
+	log  strings.Builder
 }
 
 // newFixture returns a spool that may use the given bytes of memory, on a fake disk. At the end of

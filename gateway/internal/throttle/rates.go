@@ -26,7 +26,7 @@ type rates struct {
 
 	mu        sync.Mutex
 	m         map[rateOf]*share
-	transfers map[rateOf]int // running transfers that share a limited bandwidth
+	transfers map[rateOf]int // how many running transfers share each limit on bandwidth
 }
 
 // rateOf identifies a rate limit: the user or bucket, and the kind of request or the direction of a
@@ -79,7 +79,7 @@ func (r *rates) take(ctx context.Context, of rateOf, rate, n float64) (wait time
 		}
 		r.refill(ctx, of, rate, n)
 	}
-	return rateAhead // other requests have used up each refill first
+	return rateAhead // after each refill, other requests have taken the tokens first
 }
 
 // askServer is the result of takeHere if the gateway must get more tokens from the name server.
