@@ -161,7 +161,7 @@ func (fs *filesystem) client(host int) (int, error) {
 // ceph-fuse can hang in the kernel, and then all processes that wait for it hang too.
 func (fs *filesystem) release(host int) error {
 	if fs.virtual() {
-		return nil // the mount ends with the machine
+		return nil // the mount ends with the virtual machine
 	}
 	err := syscall.Unmount(fs.mount(host), syscall.MNT_FORCE|syscall.MNT_DETACH)
 	if errors.Is(err, syscall.EINVAL) { // the client has removed its mount itself

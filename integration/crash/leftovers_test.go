@@ -42,7 +42,7 @@ type leakCheck struct {
 	w      *world
 	c      *client
 	clock  *fake.Clock // the clock of the name servers
-	before usage       // the space that the four objects use
+	before usage       // the space in use just after the cluster's four objects were stored
 }
 
 // newLeakCheck starts a cluster, writes four objects to the bucket "box", and records the space

@@ -32,7 +32,7 @@ type worker struct {
 	huge    int    // how many bodies above 1 MiB it may still send
 	faulty  bool   // requests may fail with 5xx
 	failed  int    // how many requests have failed with 5xx
-	counter uint64 // counts the bodies that it has made
+	counter uint64 // counts the request bodies that the worker has made
 	tag     uint64 // the base of the seeds of its bodies, which differs from worker to worker
 }
 

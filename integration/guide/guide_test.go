@@ -176,7 +176,7 @@ func (s *site) removeServer(c *awss3.Client, bucket string) {
 			s.t.Errorf("%s has %d bytes, want %d, %v", key, len(b), size, err)
 		}
 	}
-	const services = 12 // one less than before
+	const services = 12 // the services that remain after the removal of one server
 	s.Hosts[0].AwaitActive(services)
 }
 

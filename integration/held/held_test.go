@@ -68,7 +68,7 @@ func TestEveryKindIsHeld(t *testing.T) {
 type kind struct {
 	harness.Request
 	status  int
-	service string // "iam" or "sts", or "" for S3
+	service string // the AWS service that is called: "iam", "sts", or "" for S3
 }
 
 // everyKind returns one request of each kind, and creates the buckets and objects that they need.

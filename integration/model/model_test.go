@@ -56,7 +56,7 @@ func TestMutants(t *testing.T) {
 	for _, v := range variants[correctVariants:] {
 		id, _, _ := strings.Cut(v.name, ":")
 		if id == "F5" {
-			continue // F5 is harmless, because recovery reads past the cache
+			continue // the mutant F5 is harmless, because recovery reads past the cache
 		}
 		seed, ok := seeds[id]
 		if !ok {

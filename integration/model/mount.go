@@ -17,7 +17,7 @@ type Record struct {
 	version int64 // the number of the write in the history
 	block   Address
 
-	lsn       int64 // only for a log record
+	lsn       int64 // the log sequence number; only a log record has one
 	operation int
 	old       Address // where a moved block was before
 	root      *Root
@@ -110,7 +110,7 @@ func (f *File) sync(p *Process, issued int64) {
 	for _, i := range f.lost {
 		c := &f.cells[i]
 		switch {
-		case c.lost == nil: // the cell was overwritten since
+		case c.lost == nil: // a later write has replaced the lost one
 		case c.lost.writer == p:
 			c.current = c.lost
 			c.durable = c.lost

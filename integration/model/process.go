@@ -50,7 +50,7 @@ type Process struct {
 	// The free space.
 	freeBlocks, freePages []Address
 	pins                  map[Address]int  // the number of readers of each block
-	freeLater             map[Address]bool // blocks to free after their last reader
+	freeLater             map[Address]bool // the blocks to free when their last reader has finished
 	checkpointing         bool
 	moving                [keyCount]bool
 }

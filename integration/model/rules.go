@@ -25,19 +25,21 @@ type Rules struct {
 	changeBeforeListing bool // the owner changes the directory before it lists it, to avoid a cached listing
 
 	// Rules of short leases and fences.
-	shortLeases       bool // the run has short leases and fences; the other rules of this group matter only then
-	repliesEndEarly   bool // an owner with a short lease stops replying at the deadline that its claim announces
-	waitForLongest    bool // a claimer waits for the longest lease of the former owners
-	checkAfterRenewal bool // a step that has waited for a renewal without a lapse checks the new deadline
+	shortLeases     bool // the run has short leases and fences; the other rules of this group matter only then
+	repliesEndEarly bool // an owner with a short lease stops replying at the deadline that its claim announces
+	waitForLongest  bool // a claimer waits for the longest lease of the former owners
+	// checkAfterRenewal makes a step check the new deadline after it has waited for a renewal, if
+	// the lease has not lapsed.
+	checkAfterRenewal bool
 	noticeShortSleeps bool // after a sleep without a lapse, an owner checks its claim as it does after a lapse
 	confirmSession    bool // a renewal needs an answer of the storage, even if the listing is cached
 
 	// Rules of files. To inherit files is to go on writing those of the previous generation.
 	ownFiles       bool // each generation writes its own files
-	inheritTimeout bool // inherit the old files after a timeout
-	inheritBoot    bool // inherit the old files after a reboot
-	inheritExit    bool // inherit the old files after an exit that the agent saw
-	inheritOthers  bool // inherit the old files after a clean release on another host
+	inheritTimeout bool // inherit the previous generation's files after a timeout
+	inheritBoot    bool // inherit the previous generation's files after a reboot
+	inheritExit    bool // inherit the previous generation's files after an exit that the agent saw
+	inheritOthers  bool // inherit the previous generation's files after a release on another host
 	syncBeforeSeal bool // read the old log, sync it, read it again, and only then write the manifest
 	manifestFirst  bool // serve only after the manifest is durable and the deadline was checked
 

@@ -10,10 +10,12 @@ type Service struct {
 	claims     map[int64]*Claim
 	lostClaims map[int64]*Claim // the claims that a power cut has lost before they were durable
 	manifests  map[int64]*File  // each manifest is a file of one cell
-	durable    map[int64]bool   // whether the name of the manifest is durable
-	began      map[int64]bool   // whether the generation has files that prove its manifest to have been durable
-	releases   map[int64]*Claim // the claims whose owners have stopped cleanly
-	exits      map[int64]*Claim // the claims whose owners an agent has seen exit
+	durable    map[int64]bool   // whether the file name of each generation's manifest is durable
+	// The map "began" says for each generation whether it has files of its own, which prove that
+	// its manifest was durable.
+	began    map[int64]bool
+	releases map[int64]*Claim // the claims whose owners have stopped cleanly
+	exits    map[int64]*Claim // the claims whose owners an agent has seen exit
 
 	newest int64 // the highest generation that was ever claimed
 
@@ -57,10 +59,11 @@ type Manifest struct {
 
 // Segment is a part of a log whose end is known.
 type Segment struct {
-	log     *File
-	from    int64
-	to      int64
-	records []*Record // stands in for a checksum of the sealed bytes
+	log  *File
+	from int64
+	to   int64
+	// The field "records" has the sealed records. It stands in for the checksum of their bytes.
+	records []*Record
 }
 
 func (s *Service) newFile(kind string, generation int64, cells int) *File {

@@ -172,10 +172,12 @@ const (
 	countStaleReads  // ordinary reads that returned old content
 	countSecondLooks // direct reads that found the right content after a wrong checksum
 	countShortViews  // takeovers that first saw less of the log than was synced
-	countWarned      // takeovers that noticed a short log, because its owner had announced more as durable
-	countRefusals    // takeovers that gave up because of a short log or an unreadable manifest
-	countLapses      // lapses after which the owner went on
-	countReplaced    // directories that were replaced under a paused owner
+	// countWarned counts the takeovers that found the log shorter than its owner had announced as
+	// durable.
+	countWarned
+	countRefusals // takeovers that gave up because of a short log or an unreadable manifest
+	countLapses   // lapses after which the owner went on
+	countReplaced // directories that were replaced under a paused owner
 	counterCount
 )
 

@@ -145,7 +145,7 @@ func (d *drill) loseObjectServer() {
 	d.replacements = []string{"1000000000000001", id}
 	d.sh(0, "rm -r "+services+id)
 	d.failToStart("accept-loss")
-	const acceptLoss, listLost = 0, 1 // the code blocks of the section
+	const acceptLoss, listLost = 0, 1 // the indexes of the code blocks in the manual's section
 	d.follow(title, acceptLoss)
 	d.stop()
 

@@ -199,7 +199,8 @@ func fieldsOf(form *html.Node) (values url.Values, buttons []string) {
 		switch {
 		case n.Data == "button" && name != "":
 			buttons = append(buttons, url.Values{name: {value}}.Encode())
-		case name == "", values.Has(name): // This is no field, or its name has a value already.
+		// The node is no form field, or its name has a value already.
+		case name == "", values.Has(name):
 		case n.Data == "textarea": // The console's text areas take policies.
 			values.Set(name, allowS3)
 		case n.Data == "select":

@@ -155,7 +155,8 @@ func (r *route) excess(in *input) string {
 	// most.memory for the bytes in use at one time, besides the body.
 	case allocated > most.allocated:
 		return fmt.Sprintf("status %d after allocating %d KiB", got.status, allocated>>10)
-	case allocated <= most.memory+body: // the peak cannot be higher than the total
+	// the memory in use at one time cannot exceed the total of all allocations
+	case allocated <= most.memory+body:
 		return ""
 	}
 

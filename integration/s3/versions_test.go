@@ -125,8 +125,10 @@ func TestListObjectVersions(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3, 1)
 	s.bucket("box")
-	history := map[string][]string{} // "kind id" of each version, newest first
-	newest := map[string]string{}    // for each key, the newest version id other than "null"
+	// history has the versions of each key, newest first. Each is "V" for a version or "D" for a
+	// delete marker, then a space and the id.
+	history := map[string][]string{}
+	newest := map[string]string{} // for each key, the newest version id other than "null"
 	// write stores a version of key, or a delete marker if remove is set, and enters it in history.
 	write := func(key string, remove bool) {
 		a := ask{method: "PUT", target: "/box/" + key, body: key}

@@ -384,7 +384,8 @@ func TestWallClockJumps(t *testing.T) {
 	now := time.Now()
 	fourth := acquire(t, 1, nil)
 	defer fourth.Close()
-	if took := time.Since(now); took > lease.Fast.Validity() { // a wait would take longer than this
+	// waiting for the old lease would take longer
+	if took := time.Since(now); took > lease.Fast.Validity() {
 		t.Errorf("the takeover took %v after a release", took)
 	}
 	if got := fourth.Generation(); got != 4 {

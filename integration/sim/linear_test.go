@@ -33,8 +33,8 @@ type linearizable struct {
 // config is one way in which the history so far can have happened.
 type config struct {
 	state any    // the state of the key in the model
-	done  uint64 // bit i is set if open[i] has happened
-	used  uint64 // bit i is set if unsure[i] has happened
+	done  uint64 // bit i is set if the operation linearizable.open[i] has happened
+	used  uint64 // bit i is set if the unanswered write linearizable.unsure[i] has happened
 }
 
 func hasBit(set uint64, i int) bool { return set>>i&1 != 0 }

@@ -66,8 +66,10 @@ func (s *storage) powerCutLocked(seed uint64, name string) {
 type procFS struct {
 	p *process
 
-	mu      sync.Mutex
-	pending map[string]int // by directory: the storage's epoch at its first unsynced change
+	mu sync.Mutex
+	// pending has, for each directory, the storage's epoch at the first change that is not synced
+	// yet.
+	pending map[string]int
 }
 
 var errDead = errors.New("the process is dead")

@@ -75,7 +75,7 @@ type campaign struct {
 	gaps  []time.Duration
 	kinds map[string]int // the number of checked operations by kind
 	seed  uint64         // the seed of the first run that has found errors
-	bad   []string       // the errors of that run
+	bad   []string       // the errors of the first run that has found any
 }
 
 // run simulates one seed after the other in two parallel subtests, and returns when both have

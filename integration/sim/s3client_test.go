@@ -168,7 +168,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 
 		// If gateways hold requests, a request may fail only for one of the following reasons, or
 		// because its gateway has died.
-		guardExpired := r.unguarded && w.hint == hintLate // only these runs let guards expire
+		// only runs with hintLate let guards expire
+		guardExpired := r.unguarded && w.hint == hintLate
 		downloadUnreported := wasFreed(cause) && d.topo.missed.Load() > missed
 		pageUnreadable := r.status == http.StatusInternalServerError && wasUnreadable(cause) && w.readFailed.Load()
 		isExcused := guardExpired || downloadUnreported || pageUnreadable || d.p.isDead()

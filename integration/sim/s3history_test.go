@@ -19,16 +19,20 @@ type s3kind uint8
 
 // Each kind of operation uses the fields id, arg, out and refused of an s3op in its own way.
 const (
-	s3Get           s3kind = iota // a read; out is the write that it has seen, or 0 for no object
-	s3Seen                        // a listing or a copy; out is the content that it has seen, or 0
-	s3NotSeen                     // a refused copy, which shows that arg is not the current content
-	s3Put                         // stores a write, whose number is id
-	s3PutNew                      // like s3Put, but is refused if there is an object
-	s3PutMatch                    // like s3Put, but is refused unless arg is the current content
-	s3Delete                      // deletes the object, or adds a delete marker with the number id
-	s3GetVersion                  // reads the version that write number arg made; out is 0 if gone
-	s3DeleteVersion               // deletes the version that write number arg made
-	s3Expire                      // a lifecycle rule deletes write number arg
+	// s3Get is a read. Its field "out" is the number of the write that it has seen, or 0 for no
+	// object.
+	s3Get      s3kind = iota
+	s3Seen            // a listing or a copy; out is the content that it has seen, or 0
+	s3NotSeen         // a refused copy, which shows that arg is not the current content
+	s3Put             // stores a write, whose number is id
+	s3PutNew          // like s3Put, but is refused if there is an object
+	s3PutMatch        // like s3Put, but is refused unless arg is the current content
+	s3Delete          // deletes the object, or adds a delete marker with the number id
+	// s3GetVersion reads the version that the write with the number s3op.arg has made. s3op.out is
+	// 0 if the version is gone.
+	s3GetVersion
+	s3DeleteVersion // deletes the version that write number arg made
+	s3Expire        // a lifecycle rule deletes the write whose number is in s3op.arg
 )
 
 var s3kindNames = [...]string{"get", "key in a list", "not there", "put", "put if none", "put if match", "delete",
@@ -261,7 +265,7 @@ func (h *s3history) versioned(state any, o *s3op) (ok bool, next any) {
 	all := state.(string)
 	version := strconv.FormatInt(o.arg, 10) + ","
 	// The leading commas keep version 1 from matching the end of version 11.
-	at := strings.Index(","+all, ","+version) // where the version o.arg is in the state, or -1
+	at := strings.Index(","+all, ","+version) // the position of the version o.arg in all, or -1
 	switch o.kind {
 	case s3Delete:
 		// Clients delete no markers, so a second marker would make no difference.
@@ -334,7 +338,9 @@ func (o *s3op) String() string {
 func (h *s3history) check() (bad []string, unchecked int) {
 	// Group the operations by key, and find out when each write was first seen.
 	byKey := make(map[int][]*s3op)
-	seen := make(map[int64]int64) // write -> earliest return of an operation that has seen it
+	// The map "seen" has, for each write, the earliest return of an operation that has seen the
+	// write.
+	seen := make(map[int64]int64)
 	for i := range h.ops {
 		o := &h.ops[i]
 		if o.void {
@@ -393,7 +399,9 @@ func (h *s3history) check() (bad []string, unchecked int) {
 // returned after it began.
 func (h *s3history) relevant(ops []*s3op) (some []*s3op) {
 	shown := make(map[int64]bool) // the contents that somebody has seen
-	lastCondition := int64(0)     // the last return that an unseen write could explain
+	// lastCondition is the latest return of an operation whose result may depend on a put that
+	// nobody has seen.
+	lastCondition := int64(0)
 	for _, o := range ops {
 		switch {
 		case o.kind == s3Seen:

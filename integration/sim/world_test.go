@@ -69,9 +69,11 @@ const (
 
 // counters count the events of runs.
 type counters struct {
-	ops, acked       atomic.Int64 // requests, and replies to them
-	failovers        atomic.Int64 // processes that have begun to serve
-	inherited, waits atomic.Int64 // owners that have inherited files, or have waited for a former owner
+	ops, acked atomic.Int64 // requests, and replies to them
+	failovers  atomic.Int64 // processes that have begun to serve
+	// "inherited" counts the owners that have inherited files. "waits" counts the owners that have
+	// waited for a former owner.
+	inherited, waits atomic.Int64
 	// late counts the I/O operations of dead processes, and lateAfter those among them that came
 	// after a takeover.
 	late, lateAfter atomic.Int64

@@ -139,7 +139,7 @@ type extent bool
 
 const (
 	allKeys  extent = true
-	someKeys extent = false // the keys of one name server
+	someKeys extent = false // the restore affects only the keys of one name server
 )
 
 // returnTo records a restore: the key may again be in any state that it had while the backup ran.

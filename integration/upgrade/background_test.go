@@ -18,8 +18,10 @@ import (
 // until open is set after the upgrade, so that the release leaves undelivered work for today's
 // programs.
 type receivers struct {
-	open     atomic.Bool
-	webhook  *httptest.Server // receives events, and accepts those for paths below /early at any time
+	open atomic.Bool
+	// webhook receives events. It accepts those for paths below /early even before the field "open"
+	// is set.
+	webhook  *httptest.Server
 	replicas *httptest.Server // receives replication requests, and forwards them to the store that sent them
 
 	mu     sync.Mutex

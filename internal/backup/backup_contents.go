@@ -30,7 +30,7 @@ type copier struct {
 	batches      map[cluster.ServiceID][]task // collects the tiny objects of each server until they are queued
 	workers      sync.WaitGroup
 
-	waiting      []*job // the entries that were not passed to done yet, the oldest first
+	waiting      []*job // the entries not yet passed to the callback "done", the oldest first
 	waitingBytes int
 }
 

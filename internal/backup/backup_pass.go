@@ -86,7 +86,7 @@ type pass struct {
 	*run
 	volume *volume
 	base   []repository.Run
-	since  cutPositions  // the positions of the cut whose state is saved in base
+	since  cutPositions  // the positions of the cut whose names are in the field "base"
 	cutAge time.Duration // a cut of this age is replaced by a new one
 	out    *repository.RunWriter
 

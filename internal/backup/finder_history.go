@@ -163,9 +163,11 @@ type historySearch struct {
 	sought   *cluster.Sought
 	searched int // an earlier search has covered the snapshots with a lower number
 
-	known  int                 // how many snapshots were known when sift ran
-	rest   []repository.Cursor // the entries that sift has left out, because its filter was full
-	damage error               // the last damage that the search has met
+	known int // how many snapshots were known when sift ran
+	// rest has cursors over the entries that the method sift has left out, because its filter was
+	// full.
+	rest   []repository.Cursor
+	damage error // the last damage that the search has met
 	found  *object
 }
 

@@ -29,7 +29,7 @@ type sievedRun struct {
 // section has the fingerprints of up to sectionEntries entries.
 type section struct {
 	from   []byte   // the key at which the section begins
-	prints []uint32 // sorted
+	prints []uint32 // the fingerprints of the entries, sorted
 }
 
 const (

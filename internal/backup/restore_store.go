@@ -138,7 +138,7 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 	if err := record(e.FS, backendPrefix, resolvedBackendID(r.Repository)); err != nil {
 		return err
 	}
-	const every = 0 // no continuous backup runs yet
+	const every = 0 // the interval of a continuous backup; 0 because none runs yet
 	return discovery.RecordBackup(e.FS, snap.Name.Time, every)
 }
 

@@ -155,7 +155,9 @@ type work struct {
 	small func() ([][]byte, error)
 	at    int
 
-	owners *access.Settings // nil unless the target bucket has former owners
+	// The field "owners" has the access settings of the target bucket. It is nil unless the bucket
+	// has former owners.
+	owners *access.Settings
 	newID  func(old cluster.ObjectID) cluster.ObjectID
 
 	// wrong finds the entry's doubtful blobs that are wrong. It is nil if all blobs have checksums.
@@ -169,7 +171,8 @@ type work struct {
 }
 
 const (
-	restoreWorkers = 256 // there are many, so that their writes share the syncs of the servers
+	// Many workers restore at the same time, so that their writes share the syncs of the servers.
+	restoreWorkers = 256
 	largeWriters   = 4
 	batchItems     = 1024
 	batchBytes     = 8 << 20

@@ -46,9 +46,11 @@ type removals struct {
 	// live returns the live set of all snapshots. It computes the set at its first call.
 	live func() (*liveSet, error)
 
-	mu     sync.Mutex // held while the notice is written
-	notice file       // the notice of this Writer; its name is empty if there is none
-	failed bool       // a removal by this Writer has failed, and may still happen
+	mu sync.Mutex // held while the notice is written
+	// notice is the file in which this Writer announces its removals. Its name is empty if there is
+	// no such file.
+	notice file
+	failed bool // a removal by this Writer has failed, and may still happen
 }
 
 // readNotices finds the notices of earlier Writers, which are files that say that a removal of

@@ -31,7 +31,7 @@ type packList struct {
 
 	mu     sync.Mutex
 	widths []int            // the distinct widths that prefixKey got for the keys in byPrefix
-	recent map[Ref][]pack   // a cache for ofSerial
+	recent map[Ref][]pack   // caches the results of the method ofSerial
 	count  [kinds]int       // the number of packs of each kind
 	dirs   map[string]tally // a summary of the packs in each directory
 }

@@ -40,7 +40,7 @@ import (
 type Pin struct {
 	backend backend.Backend
 	prefix  string
-	files   []string // the oldest first
+	files   []string // the names of the pin's files, the oldest first
 	stop    func()
 }
 

@@ -228,12 +228,14 @@ func (w *Writer) removable(ctx context.Context, snapshots []SnapshotName, n int)
 // group is a set of packs that a prune treats as one, because their ranges overlap or because they
 // will be merged.
 type group struct {
-	packs      []pack
-	bytes      int64 // the size of all blobs in the packs
-	needed     int64 // the size of the blobs that snapshots need, counting both copies of names
-	blobs      int   // the number of blobs that snapshots need
-	unreadable bool  // a pack that snapshots may need has a damaged table
-	suspect    bool  // an earlier removal of one of the packs has failed, and may still happen
+	packs []pack
+	bytes int64 // the size of all blobs in the packs
+	// needed is the size of the blobs that snapshots need. A blob of names counts twice, because it
+	// is stored twice.
+	needed     int64
+	blobs      int  // the number of blobs that snapshots need
+	unreadable bool // a pack that snapshots may need has a damaged table
+	suspect    bool // an earlier removal of one of the packs has failed, and may still happen
 }
 
 // wasteful reports whether a group should be rewritten, because a removal of one of its packs may

@@ -13,8 +13,10 @@ import (
 type RefSet struct {
 	local *spill.Dir
 
-	mu     sync.Mutex
-	recent map[Ref]uint64 // the words that were added lately; the key is the blob number / 64
+	mu sync.Mutex
+	// The map "recent" is the part of the bitmap that is in memory. Each value has the bits of 64
+	// blob numbers, and its key is any of these numbers divided by 64.
+	recent map[Ref]uint64
 
 	// older has the words that were moved out of recent, with the same keys. A key can have several
 	// values, which must be ORed. It is nil until the first move.
@@ -109,8 +111,10 @@ func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
 		}
 
 		// The table can have several values for one word, and the word is their union.
-		at := lastRef     // the key of the current word
-		skip := uint64(0) // the bits of that word that are in without, or were yielded already
+		at := lastRef // the key of the current 64-bit word of the bitmap
+		// skip has the bits of the current word that were yielded already, or that are in the set
+		// "without".
+		skip := uint64(0)
 		for part := range table.Between(uint64(first/64), uint64(last/64)) {
 			if Ref(part.Key) != at {
 				at = Ref(part.Key)

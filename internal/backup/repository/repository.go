@@ -48,7 +48,9 @@ type Repository struct {
 	// rolling is the state of the rolling check that the last backup has left. It is nil if that
 	// backup has not finished.
 	rolling *rollingCheck
-	tenure  tenure // the state that is valid while the last Writer's lock is held
+	// The field "tenure" is the state that all Writers under one Lock share. It belongs to the Lock
+	// of the last Writer.
+	tenure tenure
 
 	listing  chan struct{} // used as a lock, which is held while the packs are listed or one is added
 	listings atomic.Int64  // counts the listings of packs that have begun
@@ -67,8 +69,10 @@ type Repository struct {
 	serial    uint64         // the highest serial in use
 	fresh     []file         // newly written files, which the rolling check will probe
 	snapshots []SnapshotName // the oldest first
-	strays    []file         // snapshots whose failed write has taken effect too late (late_snapshots.go)
-	heads     []file         // the files with the copies of the headers
+	// strays are the files of snapshots whose write has failed, but has taken effect after their
+	// packs were removed. See late_snapshots.go.
+	strays []file
+	heads  []file // the files with the copies of the headers
 }
 
 // These are the directories of a repository. The directories of packs come from kind.dir.

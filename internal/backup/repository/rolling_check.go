@@ -51,7 +51,7 @@ const (
 	roundTime = 20 * time.Hour
 
 	minListedFiles = 256 // each backup lists at least this many files, on average
-	dirFiles       = 16  // the request to list a directory costs as much as this many files
+	dirFiles       = 16  // the cost of a request to list a directory, as a number of listed files
 
 	// maxFresh is how many of its new files a backup probes. The others are checked when their
 	// directory is listed.

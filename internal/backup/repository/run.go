@@ -57,7 +57,7 @@ type Cursor func() (*Entry, error)
 // middle.
 type Run struct {
 	Pages []Ref `json:"pages,omitempty"`
-	Bytes int64 `json:"bytes,omitempty"` // before compression
+	Bytes int64 `json:"bytes,omitempty"` // the size of the run before compression
 }
 
 const (

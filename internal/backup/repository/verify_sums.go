@@ -16,7 +16,7 @@ import (
 type sumCheck struct {
 	repo     *Repository
 	padded   *RefSet // the contents that end in zeros
-	doubtful *RefSet // the blobs in padded to which an entry without a checksum refers
+	doubtful *RefSet // the blobs that end in zeros, and whose entry has no checksum
 
 	// The set "wrong" has the blobs that fail the check for some entry. The set "right" has the
 	// blobs that end in zeros and pass the check for some entry. A blob can be in both: a backup

@@ -25,14 +25,14 @@ type file struct {
 	disk      *os.File // nil before the first block is written
 	in        string   // the directory in which the file is: dir.Path or dir.Spare
 	blocks    int64    // how many blocks are on the disk
-	unwritten []byte   // the bytes after these blocks
+	unwritten []byte   // the end of the file, which is not on the disk yet
 	refusal   error    // why no more blocks can be written to the disk
 }
 
 const (
 	// Blocks are small, because a lookup must read and decrypt a whole block.
 	sealedBytes = 1024             // the size of a block on the disk
-	blockBytes  = sealedBytes - 16 // its data, without the tag of AES-GCM
+	blockBytes  = sealedBytes - 16 // the data in a block, without the tag of AES-GCM
 	writeBlocks = 256              // how many blocks of a run are written at once
 
 	// maxUnwritten is how many bytes of a file may stay in memory while no disk has room.

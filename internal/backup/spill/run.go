@@ -175,7 +175,7 @@ func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
 // cursor iterates over the pairs of a run, or over pairs in memory.
 type cursor struct {
 	head Pair          // the current pair, once next has returned true
-	rest []Pair        // the pairs after it that are in memory
+	rest []Pair        // the pairs in memory that follow the current pair
 	more func() []Pair // returns the next pairs, or none at the end
 }
 

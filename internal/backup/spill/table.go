@@ -17,7 +17,7 @@ type Table struct {
 
 	mu     sync.RWMutex
 	recent recent
-	filter filter // covers the pairs in recent
+	filter filter // a Bloom filter over the keys in the field "recent"
 	runs   []*run // the largest first
 }
 

@@ -118,7 +118,7 @@ type Queue struct {
 	running  [kinds]int
 	tenants  map[Sender]*share
 	parts    map[Sender]*share
-	sweepAt  int         // the size of the map parts at which its idle entries are dropped
+	sweepAt  int         // when the map "parts" reaches this size, its idle entries are dropped
 	sequence uint64      // a counter that orders shares with equally many running requests
 	timer    *time.Timer // calls tick while requests wait
 	ticking  bool

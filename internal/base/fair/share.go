@@ -17,7 +17,7 @@ type share struct {
 	line     line // the child shares that have waiting requests
 	index    int  // the position in the parent's line, or -1 if the share is not in it
 
-	bytes int64 // the reserved memory; always 0 in the share of a part
+	bytes int64 // the reserved memory; always 0 at the lowest level of the tree
 
 	// These fields are only used at the lowest level of the tree, in the share of one Sender.
 	permits     int // the number of requests that have entered, including paused ones
