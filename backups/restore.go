@@ -30,7 +30,9 @@ type State struct {
 	Moved nameserver.MovedSlots
 
 	files []*File
-	needs []*State // the states of removed name servers that Moved reads; Verify checks them too
+	// The field "needs" has the states of removed name servers from which this state takes moved
+	// slots. The method Verify checks those states too.
+	needs []*State
 }
 
 // Lock takes a shared lock, which keeps runs from changing the directory until release is called.

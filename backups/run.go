@@ -158,11 +158,13 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 	if err := errors.Join(os.RemoveAll(dir), fsbackend.MakeHostDir(dir)); err != nil {
 		return r, fmt.Errorf("backups: %w", err)
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // After publish, there is nothing left to remove.
+	// Remove the directory after a failure. Once the backup is published, there is nothing left to
+	// remove.
+	defer func() { _ = os.RemoveAll(dir) }()
 
 	// Back up all name servers in parallel.
 	r.Failed = make(map[cluster.ServiceID]error)
-	var mu sync.Mutex   // guards taken and r.Failed
+	var mu sync.Mutex   // guards the variable "taken" and the map r.Failed
 	var taken time.Time // when the last of the backups began
 	var wg sync.WaitGroup
 	for _, id := range before.Names {

@@ -137,7 +137,8 @@ func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (key
 	m.Helper()
 	ctx := m.Context()
 	slots := v.KeySlotsOf(id)
-	var moves *nameserver.Moves // It stays nil during the restore, as it does in ostor ctl restore.
+	// The variable stays nil during the restore, as in the command ostor ctl restore.
+	var moves *nameserver.Moves
 	c := testcluster.New(m, testcluster.Options{FakeObjects: clustertest.NewLinks(), Generation: 2,
 		Name: func(o *nameserver.Options) {
 			o.Moves = moves

@@ -156,7 +156,7 @@ type reader struct {
 	*iam.Tx
 	in      accountID
 	failed  error // the first error other than a refusal
-	refused error // the first refusal
+	refused error // the first error that has denied the user access
 	shown   bool  // the user may see at least one part of the page
 }
 

@@ -140,7 +140,7 @@ func (req *request) readIdentity(r *reader, p *identityPage) {
 		p.Others = r.picker(entity.Group)
 		p.Groups = readPart(r, "ListGroupsForUser", p.Ref,
 			func(e *entity.Entity) []entityLink { return r.links(e.Groups...) })
-	case p.Entity != nil: // a role
+	case p.Entity != nil: // the identity is a role
 		trust, err := r.Trust(p.Entity)
 		// The reader remembers an error for the caller.
 		r.ok(err)

@@ -13,7 +13,7 @@ import (
 type editorPage struct {
 	Section  entityKind
 	Identity string // the user, group or role that has the inline policy
-	URL      string // receives the form, and is the page to go back to
+	URL      string // the URL that receives the form, which is also the page to go back to
 	Name     string // "" = a new policy
 	Policy   policyPart
 }

@@ -43,13 +43,15 @@ type folderView struct {
 type folderPage struct {
 	folderView
 	Rows  []row
-	First bool   // no rows came before these
+	First bool   // this page has the first rows of the list
 	Next  string // the URL that loads the next rows of the list
 	Read  int64  // how many entries this request and the earlier ones have listed
-	Waits bool   // the search has found little so far, so Next is loaded only after a click
+	// Waits is true if the search has found little so far. The next rows are then loaded only after
+	// a click.
+	Waits bool
 
 	// A folder of more than maxRead entries is sorted in batches of that size.
-	LaterBatch bool   // this is not the first batch
+	LaterBatch bool   // the page shows a batch other than the first
 	NextBatch  string // URL of the next batch
 
 	Crumbs     []crumb

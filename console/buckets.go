@@ -24,7 +24,8 @@ type bucketsPage struct {
 	Next    string // the URL that loads the next rows of the list
 	Denied  bool   // the user may not list buckets
 
-	Quota, Total int64 // in bytes; a Quota of 0 means no limit, or not known
+	// Quota and Total are in bytes. Quota is 0 if there is no limit, or if the limit is not known.
+	Quota, Total int64
 	Part         int64 // percent of the quota that is used
 
 	// The operator sees the buckets of other accounts after their own.
@@ -33,7 +34,7 @@ type bucketsPage struct {
 	// MoreOthers is true if the page continues the list of other accounts' buckets, which an
 	// earlier page has begun.
 	MoreOthers bool
-	Names      fullNames // the names of the owners of Others
+	Names      fullNames // the names of the accounts that own the buckets in the field Others
 }
 
 const (
@@ -121,10 +122,11 @@ type ownBuckets struct {
 }
 
 type ownBucket struct {
-	Name                 string    `xml:"Bucket"`
-	Created              time.Time `xml:"CreationDate"` // zero = not known
-	Bytes                *int64    // nil = not known, and neither are the figures below
-	Versions             int64     `xml:"Objects"` // the number of versions, current and old
+	Name    string    `xml:"Bucket"`
+	Created time.Time `xml:"CreationDate"` // zero = not known
+	// Bytes is nil if the bucket's size is not known. Its other counts are then unknown too.
+	Bytes                *int64
+	Versions             int64 `xml:"Objects"` // the number of versions, current and old
 	OldVersions          int64
 	Uploads, UploadBytes int64 // the number and the size of unfinished uploads
 

@@ -158,7 +158,9 @@ func (req *request) refuseSetting(name string, refusal error) error {
 // change takes effect.
 func settingResult(config *admin.Config, name string) string {
 	at := slices.IndexFunc(config.Settings, func(s admin.ConfigSetting) bool { return s.Name == name })
-	if at < 0 { // the management API also accepts other spellings of a name
+	// The name may be missing from the list, because the management API also accepts other
+	// spellings of a name.
+	if at < 0 {
 		return "Settings saved."
 	}
 	row := settingRow{ConfigSetting: config.Settings[at]}

@@ -74,7 +74,7 @@ type deletePage struct {
 	Objects, Folders int64
 	More             bool     // the folders have more objects than were counted
 	Named            []string // the first selected keys, which the page shows
-	Unnamed          int64    // how many more keys are selected
+	Unnamed          int64    // how many selected keys the page does not show
 	Versioned        bool
 }
 

@@ -43,7 +43,8 @@ func (req *request) endpoint() endpoint {
 	r.Host = seen.Host
 	e := endpoint{URL: req.Endpoint(r)}
 	switch source := req.EndpointSource(r); {
-	case source == EndpointConfigured: // the operator's setting is not doubted
+	// The operator has configured the URL, so it needs no warning.
+	case source == EndpointConfigured:
 	case source == EndpointWrong:
 		e.Doubt = "S3 is not served at this address."
 	case !isDirect(req.r, seen):

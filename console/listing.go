@@ -38,7 +38,7 @@ type entry struct {
 	ETag     string
 	Version  string `xml:"VersionId"` // "" = the current version
 	Folder   bool   `xml:"-"`
-	Deleted  bool   `xml:"-"` // a delete marker
+	Deleted  bool   `xml:"-"` // the entry is a delete marker
 }
 
 // listReply is a reply to ListObjectsV2 or ListObjectVersions. It keeps versions and delete markers

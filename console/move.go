@@ -26,7 +26,7 @@ type move struct {
 	ToBucket, ToFolder string
 	// the new name when one key is renamed; "" = all keys keep their names
 	Name  string
-	Reset bool // copies need not keep the owner and the ACL
+	Reset bool // the user accepts that the copies lose the owner and the ACL of the originals
 
 	Done uint // the number of selected keys that the move has finished with
 
@@ -36,7 +36,9 @@ type move struct {
 
 	Large *partCopy // the unfinished multipart copy of the next object, if there is one
 
-	Total, Moved, Stayed int64   // numbers of objects; Total is 0 if there are too many to count
+	// Total is the number of objects to move, or 0 if there are too many to count. Moved counts the
+	// objects that were moved, and Stayed those that could not be moved.
+	Total, Moved, Stayed int64
 	Reasons              []field // the first keys that could not be moved, each with the reason
 }
 

@@ -47,7 +47,8 @@ func (m *mover) moveObject(ctx context.Context, key, to string) error {
 	switch {
 	case s3.CheckKey(to) != nil:
 		return errLongName
-	case m.ToBucket == m.Bucket && m.Keys.covers(to): // the copy would be moved a second time
+	// The destination is itself among the selected keys, so the copy would be moved a second time.
+	case m.ToBucket == m.Bucket && m.Keys.covers(to):
 		return errInSelection
 	}
 	from, err := m.inspect(ctx, key)
@@ -229,7 +230,7 @@ func (m *mover) headersOfCopy(o *original) http.Header {
 // partCopy is the multipart upload that copies a large object, over several requests.
 type partCopy struct {
 	Key, UploadID string // the destination key, and the id of its multipart upload
-	Source        string // the digest of the original
+	Source        string // a digest that shows whether the source object has changed
 	Parts         int32  // how many parts have been copied
 	Copied, Size  int64  // in bytes
 	// Even is set once the original turns out to have a gap in its part numbers. The rest is then

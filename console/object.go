@@ -38,7 +38,7 @@ type objectPage struct {
 	Public   string   // the URL at which anybody can read the object; "" = it is not public
 	Endpoint endpoint // the S3 endpoint to which the URL in Public leads
 
-	Preview  string // image, video, audio, pdf, text or ""
+	Preview  string // the kind of preview: "image", "video", "audio", "pdf", "text", or "" for none
 	URL      string // where the browser fetches the preview
 	Text     string
 	MoreText bool
@@ -57,7 +57,7 @@ type version struct {
 	Modified time.Time
 	Size     int64
 	Latest   bool
-	Deleted  bool // a delete marker
+	Deleted  bool // the version is a delete marker
 	URL      string
 }
 
@@ -216,7 +216,7 @@ func mediaTypeOf(stored, name string) string {
 		}
 		kind = mediatype.ByName(name)
 	}
-	kind, _, _ = mime.ParseMediaType(kind) // "" after an error
+	kind, _, _ = mime.ParseMediaType(kind) // The type is "" if it cannot be parsed.
 	return kind
 }
 

@@ -28,15 +28,15 @@ const (
 type accountsPage struct {
 	Rows       []accountRow
 	Find, Next string
-	First      bool // these are the first rows
+	First      bool // this page has the first rows of the list
 }
 
 type accountRow struct {
 	admin.User
 	Link *entityLink // set if the row is a user or role
-	Name string      // for a user or role, it includes the account's name
+	Name string      // the name of a user or role includes the name of its account
 
-	Size, Quota string // set if the row is an account; "" = not known
+	Size, Quota string // Size and Quota are set only in the row of an account; "" = not known
 }
 
 // listAccounts shows the operator's list of accounts. If the browser already shows the page and
@@ -181,7 +181,7 @@ type accountPage struct {
 	More      bool // the account has more buckets than the page shows
 	Quota     string
 	Rates     []rate
-	AllGroups []string // operator groups
+	AllGroups []string // the operator groups that the page offers
 	Self      bool     // the page shows the signed-in user
 	Policy    policyPart
 }
@@ -282,7 +282,7 @@ func (req *request) changeAccount() error {
 	text := ""
 	var err error
 	switch form.Get("do") {
-	case "key": // creates a key, in the key set that the field "account" names
+	case "key": // Create a key. The form's field "account" names the key set that gets the key.
 		var k admin.Key
 		in := req.newKey()
 		in.Account = form.Get("account")
@@ -290,7 +290,7 @@ func (req *request) changeAccount() error {
 			return err
 		}
 		return req.showKeys(&u, []admin.Key{k})
-	case "account": // creates a key set
+	case "account": // The management API calls a key set an account.
 		var a admin.Account
 		in := admin.NewAccount{Name: req.field("name"), Keys: []admin.NewKey{req.newKey()}}
 		if err := req.manage("POST", path+"/accounts", in, &a); err != nil {

@@ -31,7 +31,7 @@ type overviewPage struct {
 
 // These constants limit how much the overview shows. The page Cluster has the rest.
 const (
-	shownFindings = 2 // problems and notes together
+	shownFindings = 2 // the most problems and notes, counted together, that the overview shows
 	shownHosts    = 8
 )
 

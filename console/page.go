@@ -272,7 +272,8 @@ func staysOpen(r *http.Request) bool {
 		return true // the console's script shows the error
 	}
 	if r.Header.Get("HX-Request") == "" {
-		return false // the browser itself navigates
+		// The request comes from the browser's own navigation, and not from the console's script.
+		return false
 	}
 	// Forms that post themselves back to continue their work ask for text/html.
 	wantsPage := accept == "text/html"

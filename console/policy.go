@@ -48,8 +48,10 @@ func (req *request) policyPart(doc string) policyPart {
 
 // policyScope is where a policy applies.
 type policyScope struct {
-	bucket   string // "" for the policy of a user or group
-	customer bool   // a customer gives the policy to users, so the action "*" includes IAM
+	bucket string // "" for the policy of a user or group
+	// The field "customer" is true for a policy that a customer gives to the account's users. In
+	// such a policy, "*" also covers IAM.
+	customer bool
 }
 
 // checked adds to p the error that parse returns or, if there is none, the explanation of the

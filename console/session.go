@@ -57,8 +57,9 @@ type cookie struct {
 var (
 	sessionCookie = cookie{kind: "session", lasts: SessionTime}
 	loginCookie   = cookie{kind: "login"}
-	noticeCookie  = cookie{kind: "notice", lasts: time.Minute, path: "/"} // pages at any depth set this cookie
-	signOnCookie  = cookie{kind: "sign-on", lasts: sso.AttemptTime, lax: true}
+	// noticeCookie has the path "/", because pages at any depth of the URL set it.
+	noticeCookie = cookie{kind: "notice", lasts: time.Minute, path: "/"}
+	signOnCookie = cookie{kind: "sign-on", lasts: sso.AttemptTime, lax: true}
 )
 
 // name returns the name of the cookie. Browsers share cookies between the ports of a host, so the

@@ -27,7 +27,7 @@ type settingsPage struct {
 	Content ownBucket // what deleting the bucket would delete
 
 	Versions    string // the bucket's versioning state: "Enabled", "Suspended" or ""
-	Locked      bool   // has object lock
+	Locked      bool   // the bucket has object lock
 	LockMode    string // the mode of the default retention of new objects
 	LockDays    int64
 	Encryption  string

@@ -14,7 +14,9 @@ import (
 // each tab may begin one.
 type attempt struct {
 	sso.Attempt
-	Next []byte // the page to open afterwards; bytes have a predictable size in JSON, unlike a string
+	// Next is the page to open after the sign-on. It is no string, because only bytes have a
+	// predictable size in JSON.
+	Next []byte
 }
 
 // These limits keep the cookie of attempts below the 4096 bytes that browsers store.

@@ -13,13 +13,13 @@ type unfinishedPage struct {
 	Bucket  string
 	Crumbs  []crumb
 	Uploads []unfinished
-	Next    string // URL of the next rows
+	Next    string // the URL that loads the next rows of the list
 }
 
 type unfinished struct {
 	Key, ID string
 	Begun   time.Time
-	Bytes   *int64 // nil when its parts cannot be listed
+	Bytes   *int64 // the size of the uploaded parts; nil if they cannot be listed
 }
 
 // unfinishedRows is small, because each row takes a request for its parts.

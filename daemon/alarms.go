@@ -23,7 +23,7 @@ type alarms struct {
 	// The field "begun" is true once the method toEnd has listed the alarms that earlier processes
 	// have left.
 	begun  bool
-	failed error // why the last call of replace could not change the mount
+	failed error // why the method "replace" could not change the alarms on the mount last time
 }
 
 // startAlarms starts the job that publishes a gateway's alarms, at regular intervals and whenever

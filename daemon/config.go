@@ -62,7 +62,7 @@ type Config struct {
 	ImportMove bool `mapstructure:"import-move"` // remove each object from the drive after its copy
 
 	// Settings for the calls between services.
-	RPC string `mapstructure:"rpc"` // "unix" or host:port
+	RPC string `mapstructure:"rpc"` // where servers listen: "unix" for a unix socket, or host:port
 	// TLSCert, TLSKey and TLSCA are the PEM files for mutual TLS.
 	TLSCert string `mapstructure:"tls-cert"`
 	TLSKey  string `mapstructure:"tls-key"`
@@ -71,7 +71,9 @@ type Config struct {
 	// Settings of a name server or an object server.
 	Service  string `mapstructure:"service"`  // id of the service to run
 	Takeover bool   `mapstructure:"takeover"` // wait, then take the service from an owner that may be alive
-	Over     uint64 `mapstructure:"over"`     // start only if this is the newest generation; 0 = any
+	// Over makes the service start only if its newest claim has this generation. 0 accepts any
+	// generation.
+	Over uint64 `mapstructure:"over"`
 	// DryRun makes the process go through its start, but exit before it would claim the service.
 	DryRun   bool          `mapstructure:"dry-run"`
 	Garbage  time.Duration `mapstructure:"garbage-delay"` // time between a delete and the freeing of its bytes
@@ -104,12 +106,14 @@ type Config struct {
 	UnclearPassphrase *Unclear `mapstructure:"-"`
 
 	// Settings of S3 gateways.
-	Listen    string   `mapstructure:"listen"`        // host:port of the S3 endpoint
-	Gateways  []string `mapstructure:"gateway"`       // addresses of the gateways that an agent runs
-	Domains   []string `mapstructure:"domain"`        // base domains of virtual-hosted buckets
-	Region    string   `mapstructure:"region"`        // the only S3 region; "" = all are accepted
-	AccessLog string   `mapstructure:"access-log"`    // file of the access log; "-" = standard error, "" = none
-	AuditHook string   `mapstructure:"audit-webhook"` // URL that gets the lines of the audit log; "" = none
+	Listen   string   `mapstructure:"listen"`  // host:port of the S3 endpoint
+	Gateways []string `mapstructure:"gateway"` // addresses of the gateways that an agent runs
+	Domains  []string `mapstructure:"domain"`  // base domains of virtual-hosted buckets
+	// Region is the only S3 region that the gateway accepts. If it is empty, the gateway accepts
+	// all regions.
+	Region    string `mapstructure:"region"`
+	AccessLog string `mapstructure:"access-log"`    // file of the access log; "-" = standard error, "" = none
+	AuditHook string `mapstructure:"audit-webhook"` // URL that gets the lines of the audit log; "" = none
 	// AccessLogSize is the size limit of the access log, in MiB. With a limit, an empty AccessLog
 	// stands for a default file (see accessLogPath). With 0, ostor does not rotate the file.
 	AccessLogSize int64 `mapstructure:"access-log-size"`
@@ -174,7 +178,7 @@ type Config struct {
 // Unclear describes an ambiguous value in a configuration file, which different programs would
 // parse differently.
 type Unclear struct {
-	Where    string   // the setting and its file
+	Where    string   // names the setting, and the file that sets it
 	Readings []string // what the author of the file may have meant, the literal text first
 }
 

@@ -102,7 +102,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 
 	// Open the logs that the handler writes to: "counted" for the traffic, "log" for the audit and
 	// "answered" for the recent requests. Then build the handler.
-	id := cluster.NewServiceID(cluster.TypeGateway, uint64(e.Host.ID)>>8) // An id has room for 56 of the host's bits.
+	// A service id has room for only 56 bits of the host's id.
+	id := cluster.NewServiceID(cluster.TypeGateway, uint64(e.Host.ID)>>8)
 	counted := traffic.Open(traffic.Options{FS: e.FS, Gateway: id, Period: trafficPeriod, Logger: e.Log,
 		On: func() bool { return t.Settings().On(discovery.SettingUsage) },
 		Keep: func() time.Duration {

@@ -52,7 +52,7 @@ func (s *Service) prepareHandOver(ctx context.Context) {
 	for previous := prepareTimeout; ; {
 		s.rpc.AwaitUploads(uploads)
 		began := time.Now()
-		if err := s.prepare(ctx); err != nil { // prepare makes the checkpoint.
+		if err := s.prepare(ctx); err != nil { // This call makes the checkpoint.
 			s.log.Info("the service stops without a checkpoint", logkey.Error, err)
 			return
 		}

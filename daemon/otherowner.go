@@ -54,7 +54,7 @@ func AddSentence(err error, sentence string) error {
 // ownerAdvice returns advice with the commands that give dirs to a user and a group. It returns ""
 // if no other user's ownership is in the way.
 func ownerAdvice(user, group int, dirs ...string) string {
-	var found []string // the directories that have a command already
+	var found []string // the directories for which the advice already has a command
 	commands := ""
 	other := -1 // the user whose ownership is in the way
 	for _, dir := range dirs {

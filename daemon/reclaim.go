@@ -24,7 +24,7 @@ const reclaimPause = 250 * time.Millisecond
 // notifyingListener signals on the channel accepted after each new connection.
 type notifyingListener struct {
 	net.Listener
-	accepted chan struct{} // capacity 1
+	accepted chan struct{} // gets a signal after each new connection; capacity 1
 }
 
 // Accept returns the next connection, and announces it on the channel l.accepted without blocking.

@@ -22,7 +22,7 @@ type reloaded[T any] struct {
 	now    func() time.Time
 
 	value   atomic.Pointer[T]
-	checked atomic.Int64 // time of the last check, in nanoseconds since begin
+	checked atomic.Int64 // when the files were last checked, in nanoseconds since the time "begin"
 	begin   time.Time
 	mu      sync.Mutex
 	seen    []os.FileInfo // the state of each file before the last read; nil for a missing file

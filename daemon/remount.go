@@ -33,7 +33,7 @@ const remountChecks = 4
 
 // mountPoint is the mount that a process found when it started.
 type mountPoint struct {
-	volumes string // path of the directory volumes, which every cluster has
+	volumes string // the path of the directory "volumes", which every cluster has
 	real    string // the path in the field "volumes", with symbolic links resolved
 	device  uint64 // device number of the mount
 	table   string // the file that lists the current mounts

@@ -171,13 +171,15 @@ func errorLine(output, name string, err error) string {
 
 // child is the process of a service. It implements agent.Process.
 type child struct {
-	id      cluster.ServiceID
-	env     *Env
-	cmd     *exec.Cmd
-	ready   chan string
-	ended   chan struct{}
-	addr    string        // where the process listens; written before ready gets a value
-	why     string        // the error that the process has printed; only follow uses it
+	id    cluster.ServiceID
+	env   *Env
+	cmd   *exec.Cmd
+	ready chan string
+	ended chan struct{}
+	addr  string // where the process listens; written before ready gets a value
+	// The field "why" is the error that the process has printed. Only the method "follow" uses the
+	// field.
+	why     string
 	outcome agent.Outcome // how the process has ended; written before ended is closed
 
 	mu     sync.Mutex
@@ -190,7 +192,9 @@ var _ agent.Process = (*child)(nil)
 const (
 	endedWell  = "ended"
 	endedBadly = "ended with an error"
-	errorWord  = "error " // prefix of the line with the error, which comes before endedBadly
+	// errorWord begins the line in which a child prints its error. The child prints that line
+	// before the line endedBadly.
+	errorWord = "error "
 )
 
 // maxErrorBytes limits the length of the error that a child reports to its agent.

@@ -285,7 +285,8 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 
 // explainDamage adds advice for administrators to the error of a service that cannot be opened.
 func explainDamage(id cluster.ServiceID, err error) error {
-	if !objserver.NoTree(err) { // Despite its package, NoTree also knows the errors of a name server.
+	// NoTree recognizes the errors of a name server too, although it is in package objserver.
+	if !objserver.NoTree(err) {
 		return fmt.Errorf("service %s: %w", id, err)
 	}
 	repair := "stop ostor and run ostor fsck --rebuild, which makes its tables anew"

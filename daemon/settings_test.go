@@ -68,7 +68,9 @@ func TestFieldsOfSettings(t *testing.T) {
 func TestPortAlone(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		member, rpc, listen string // the address with which the host has joined, and two settings
+		// The field "member" is the address with which the host has joined. The other two are the
+		// values of the settings "rpc" and "listen".
+		member, rpc, listen string
 		want                string // the addresses of S3 and of the metrics
 	}{
 		{"10.0.0.2:2530", "unix", "9000", "10.0.0.2:9000 10.0.0.2:9110"},

@@ -34,7 +34,7 @@ type hostFiles struct {
 	saves    bool // whether to save a copy of the last good content of a damaged file
 
 	known map[string][]byte // the last good contents; nil = the files have not been good yet
-	saved []string          // copies that this process has written
+	saved []string          // the files in which this process has saved copies of good contents
 }
 
 // startFilesOfHost returns the files that each process of this host reads when it starts.
@@ -185,7 +185,7 @@ func (h *hostFiles) read() (map[string][]byte, error) {
 			continue
 		}
 		if !info.Mode().IsRegular() {
-			return nil, stall.ErrNoAnswer // It may be a pipe, which can be read only once.
+			return nil, stall.ErrNoAnswer // The file may be a pipe, which can be read only once.
 		}
 		if b, err := parse.ReadFile(name, parse.StateLimit); err == nil {
 			contents[name] = b

@@ -24,7 +24,8 @@ import (
 
 // Files of a storage, relative to its ostor directory.
 const (
-	serviceNameFile = "control/name"    // has the address of the configuration service; people may edit it
+	// serviceNameFile contains the address of the configuration service. People may edit the file.
+	serviceNameFile = "control/name"
 	storageFile     = "control/storage" // the file that contains the URI of the storage
 )
 

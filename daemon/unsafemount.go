@@ -55,7 +55,8 @@ func (hazardCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c hazardCollector) Collect(ch chan<- prometheus.Metric) {
-	if loglevel.IsChild() { // The agent reports the mount for its children.
+	// If an agent has started this process, the agent reports the hazards of the mount.
+	if loglevel.IsChild() {
 		return
 	}
 	var all []metrics.Sample

@@ -49,7 +49,7 @@ func (p GatewayProblem) Target() string {
 // Alarm says that a gateway has a problem (FORMAT.md). The gateway's log has the details.
 type Alarm struct {
 	Host    cluster.HostID
-	Time    time.Time // by the clock of the host, in seconds
+	Time    time.Time // when the alarm was raised, by the host's clock, in whole seconds
 	Problem GatewayProblem
 }
 

@@ -55,8 +55,8 @@ const ServerSchedule = health.ServerSchedule
 
 // The values of BackupRunner.Schedule in Kubernetes.
 const (
-	PodSchedule     = "pod"      // a container that makes a backup in each interval
-	CronJobSchedule = "cronjob/" // a prefix, which the name of the CronJob follows
+	PodSchedule     = "pod"      // a container that runs on, and makes backups at intervals
+	CronJobSchedule = "cronjob/" // followed by the name of the CronJob
 )
 
 // SharesSchedule reports whether the same schedule has started both runners. The runners must also

@@ -178,7 +178,9 @@ func LastVerification(fsys fsbackend.FS, repo string) (last time.Time, _ error) 
 func parseVerified(name string) (repo string, at time.Time, ok bool) {
 	text, ok := strings.CutPrefix(name, verifiedPrefix)
 	text, repo, _ = strings.Cut(text, ".")
-	const timeBits = 36 // keeps the year below 10000, which JSON needs
+	// The limit of 36 bits for the seconds keeps the year below 10000. JSON cannot encode a later
+	// time.
+	const timeBits = 36
 	seconds, err := strconv.ParseUint(text, 10, timeBits)
 	validRepo := repo == "" || isRepositoryID(repo)
 	return repo, time.Unix(int64(seconds), 0), ok && err == nil && validRepo

@@ -36,10 +36,12 @@ type Catalog struct {
 
 // CatalogSnapshot is a snapshot in a [Catalog].
 type CatalogSnapshot struct {
-	Time    time.Time `json:"time"`
-	Bytes   int64     `json:"bytes"`          // about the size on the object servers, without embedded objects
-	Written int64     `json:"written"`        // bytes that the snapshot added to the repository
-	Lost    int64     `json:"lost,omitempty"` // entries whose contents the store could not read
+	Time time.Time `json:"time"`
+	// Bytes is roughly the size of the objects on the object servers. Embedded objects do not
+	// count.
+	Bytes   int64 `json:"bytes"`
+	Written int64 `json:"written"`        // bytes that the snapshot added to the repository
+	Lost    int64 `json:"lost,omitempty"` // entries whose contents the store could not read
 }
 
 // MaxCatalogSnapshots keeps a catalog small, because a continuous backup writes it every minute.

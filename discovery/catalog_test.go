@@ -31,7 +31,8 @@ func TestCatalogs(t *testing.T) {
 		{"a", "/mnt/backup", "node1", []string{"a"}},
 		{"b", "/mnt/backup", "node2", []string{"b", "a"}},
 		{"a", "/mnt/backup", "node1", []string{"a", "b"}},
-		{"c", "/mnt/backup", "node1", []string{"c", "b"}}, // c replaces a, which has the same path and host
+		// The repository "c" replaces the repository "a", which has the same path and host.
+		{"c", "/mnt/backup", "node1", []string{"c", "b"}},
 		{"d", "s3://safe", "node1", []string{"d", "c", "b"}},
 		{"e", "s3://safe", "node2", []string{"e", "c", "b"}},
 	} {

@@ -113,8 +113,8 @@ type connectivityMonitor struct {
 	wake      chan struct{} // wakes the goroutine of run; capacity 1
 
 	// Only the goroutine of run uses the following fields.
-	suspected  Connectivity // what the latest finding says
-	rounds     int          // how many findings in a row have agreed with the field suspected
+	suspected  Connectivity // the connectivity that the latest check has found
+	rounds     int          // how many checks in a row have found the same connectivity
 	stalled    time.Time    // when the connectivity was last found to be Stalled
 	heartbeats map[cluster.HostID]lastHeartbeat
 }

@@ -28,9 +28,11 @@ type peerList struct {
 	known atomic.Pointer[[]Owner]
 
 	// Only the poller uses the following fields.
-	owners     map[cluster.ServiceID]Owner // includes the servers on this host
-	updatedFor *view                       // the view for which update last ran; nil if it must run again
-	incomplete bool                        // the last update could not read an owner
+	owners map[cluster.ServiceID]Owner // the owner of each server, even of those on this host
+	// updatedFor is the view of the topology for which the method "update" last ran. It is nil if
+	// the method must run again.
+	updatedFor *view
+	incomplete bool // the last update could not read an owner
 }
 
 // changed notes that a service has a new owner.

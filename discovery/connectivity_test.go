@@ -519,7 +519,7 @@ func TestMonitorIsFreeWhileAllIsWell(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newMonitoredWorld(t, 20, true) // twenty hosts with agents
-		c.move(c.volume.Objects()[0], 1, 2) // generation 1 runs on host 2
+		c.move(c.volume.Objects()[0], 1, 2) // The object server moves to host 2, as generation 1.
 		plain := &simHost{FS: c.fs}         // the mount of a gateway without a monitor
 		open(t, Options{FS: plain, Volume: c.volume.ID})
 

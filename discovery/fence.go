@@ -39,7 +39,8 @@ func fence(fsys fsbackend.FS, id cluster.ServiceID) error {
 func tryFence(fsys fsbackend.FS, id cluster.ServiceID) error {
 	_, file, err := newestDescriptor(fsys, id)
 	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Corrupt) {
-		return nil // without a valid descriptor, 0.1.0 cannot start anyway
+		// Without a valid descriptor, ostor 0.1.0 cannot start, so no fence against it is needed.
+		return nil
 	}
 	if err != nil || !format1.NeedsFence(file) {
 		return err

@@ -52,12 +52,14 @@ const (
 // Heartbeat shows that a host's agent is alive, and reports its services. It is a hint: ownership
 // does not depend on it.
 type Heartbeat struct {
-	Host     cluster.HostID `json:"host"`
-	Boot     uint64         `json:"boot"`     // number of the host's boot
-	Seq      uint64         `json:"sequence"` // names the file; counts from 1, and the host never reuses a number
-	Wall     time.Time      `json:"time"`     // when the heartbeat was written, by the host's clock
-	Leaving  bool           `json:"leaving"`  // the agent has stopped its services and is about to exit
-	Hostname string         `json:"hostname"` // printable ASCII without spaces; "" = unknown
+	Host cluster.HostID `json:"host"`
+	Boot uint64         `json:"boot"` // number of the host's boot
+	// Seq is the heartbeat's sequence number, from which its file gets its name. It counts from 1,
+	// and a host never uses a number twice.
+	Seq      uint64    `json:"sequence"`
+	Wall     time.Time `json:"time"`     // when the heartbeat was written, by the host's clock
+	Leaving  bool      `json:"leaving"`  // the agent has stopped its services and is about to exit
+	Hostname string    `json:"hostname"` // printable ASCII without spaces; "" = unknown
 
 	// Addresses are where the agent answers pings, in the same form as in Owner. There are at most
 	// MaxAddresses.
@@ -79,9 +81,10 @@ type Heartbeat struct {
 type Running struct {
 	Service   cluster.ServiceID `json:"service"`
 	Condition Condition         `json:"condition"`
-	Uptime    time.Duration     `json:"-"`                 // in whole seconds; 0 unless the service is active
-	Restarts  uint64            `json:"restarts"`          // counted since this agent began to run the service
-	Address   string            `json:"address,omitempty"` // "" = not known
+	Uptime    time.Duration     `json:"-"` // in whole seconds; 0 unless the service is active
+	// Restarts counts the restarts since this agent began to run the service.
+	Restarts uint64 `json:"restarts"`
+	Address  string `json:"address,omitempty"` // "" = not known
 }
 
 // Lists reports whether the host runs the service, or tries to.
@@ -208,8 +211,10 @@ const aliveDir = "control/alive"
 
 // SignOfLife is a host's sign of life: what the file names in control/alive say about the host.
 type SignOfLife struct {
-	Seq   uint64 // the number of the host's newest heartbeat
-	Since uint64 // as in Heartbeat.Since
+	Seq uint64 // the number of the host's newest heartbeat
+	// Since is the number of the first heartbeat that said the same as the newest one, or 0 if that
+	// is not known. See Heartbeat.Since.
+	Since uint64
 	// Unreachable is the number of the host's newest report of unreachable hosts, or 0 if it has
 	// made none.
 	Unreachable uint64

@@ -76,7 +76,8 @@ func (w *heldWorld) startName() {
 	w.mu.Lock()
 	w.names["second"] = &fakeName{name: "second"}
 	w.mu.Unlock()
-	start(w.t, w.fs, w.volume.Names[0], 2, "second") // generation 2 answers at this address
+	// The name server runs as generation 2, at the address "second".
+	start(w.t, w.fs, w.volume.Names[0], 2, "second")
 }
 
 // object returns the topology's client for the i-th object server, and the fake that answers its

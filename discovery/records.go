@@ -254,7 +254,9 @@ func (c primaryCaller) askBoth(ctx context.Context, op uint16, request []byte) a
 	}
 
 	begin(partnerFirst)
-	partnerNext := !partnerFirst // whether the timer asks the partner, or the assigned server
+	// partnerNext is true if the partner is asked when the timer fires, and false if the assigned
+	// server is asked then.
+	partnerNext := !partnerFirst
 	timer := time.NewTimer(askSecondAfter)
 	defer timer.Stop()
 	for askedBoth := false; ; {

@@ -123,7 +123,7 @@ func (t *Topology) wakeUploads() {
 // have created it.
 func (r *remoteObject) CloneObject(ctx context.Context, id, from cluster.ObjectID, offset, length int64) (
 	cluster.ObjectInfo, error) {
-	tried := false // an earlier try may have been executed
+	tried := false // true once a try may have been executed by the server
 	mayRetry := heldRequest(ctx) != nil
 	return call(ctx, &r.remote, mayRetry, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
 		info, err := s.CloneObject(ctx, id, from, offset, length)

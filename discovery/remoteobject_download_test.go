@@ -40,8 +40,9 @@ func TestDownloadKeepsConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
-		v := mustCreate(t, fsys, 1, 1)         // one name server and one object server
-		start(t, fsys, v.Objects()[0], 1, "a") // generation 1 answers at this address
+		v := mustCreate(t, fsys, 1, 1) // one name server and one object server
+		// The object server runs as generation 1, at the address "a".
+		start(t, fsys, v.Objects()[0], 1, "a")
 		var d longDownload
 		o := new(peers).options(fsys, v.ID)
 		o.DialObject = func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) { return &d, nil }

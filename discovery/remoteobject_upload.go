@@ -71,7 +71,7 @@ type uploadWatch struct {
 	mu      sync.Mutex
 	timer   *time.Timer // nil after stop
 	last    signsOfLife
-	silence int // how many checks in a row have found the same values as in last
+	silence int // how many checks in a row have found the signs of life unchanged
 }
 
 // signsOfLife are values that change while an object server answers, or takes the bytes of an

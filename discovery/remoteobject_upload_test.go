@@ -70,7 +70,8 @@ func TestUploadLeavesOnlyASilentServer(t *testing.T) {
 			fsys := memfs.New()
 			v := mustCreate(t, fsys, 1, test.servers)
 			id := v.Objects()[0]
-			start(t, fsys, id, 1, "first") // generation 1 answers at this address
+			// The server runs as generation 1, at the address "first".
+			start(t, fsys, id, 1, "first")
 			var ignoresPings atomic.Bool
 			ignoresPings.Store(test.ignoresPings)
 			topology := open(t, Options{FS: fsys, Volume: v.ID,

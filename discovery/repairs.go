@@ -36,7 +36,7 @@ type RepairRecord struct {
 
 // DamageLocation says where damage was found, and when it was last found there.
 type DamageLocation struct {
-	File     string         `json:"file"` // relative to the ostor directory
+	File     string         `json:"file"` // the damaged file, relative to the ostor directory
 	Host     cluster.HostID `json:"host"` // the host that ran the object server
 	Hostname string         `json:"hostname"`
 	Time     time.Time      `json:"time"`
@@ -144,9 +144,11 @@ func (r RepairRecord) Publish(fsys fsbackend.FS, host cluster.HostID) error {
 
 // Repairs is the sum of the records of several object servers.
 type Repairs struct {
-	Repaired   int64              `json:"repaired"`   // objects repaired in about the last 30 days
-	Files      []RepairedFile     `json:"files"`      // the newest 100, the newest first
-	Unrepaired []UnrepairedObject `json:"unrepaired"` // the newest 100, the newest first
+	Repaired int64 `json:"repaired"` // objects repaired in about the last 30 days
+	// at most the newest 100 files, sorted from the newest
+	Files []RepairedFile `json:"files"`
+	// Unrepaired has at most the newest 100 objects, sorted from the newest to the oldest.
+	Unrepaired []UnrepairedObject `json:"unrepaired"`
 }
 
 // ReadRepairs returns the repairs of a volume, or of all volumes if volume is 0.

@@ -38,7 +38,7 @@ func (s *freezable) answer() error {
 	s.calls.Add(1)
 	n := s.now.Add(1)
 	defer s.now.Add(-1)
-	for { // raise s.most to n
+	for { // Record n in s.most if n is a new maximum.
 		most := s.most.Load()
 		if n <= most || s.most.CompareAndSwap(most, n) {
 			break
@@ -85,7 +85,7 @@ func withFreezable(t *testing.T,
 		servers := map[cluster.ServiceID]*freezable{}
 		for _, id := range append(v.Objects(), v.Names...) {
 			servers[id] = &freezable{}
-			start(t, fsys, id, 1, "tcp:"+id.String()) // generation 1 answers at this address
+			start(t, fsys, id, 1, "tcp:"+id.String()) // 1 is the server's generation
 		}
 		tp, err := New(Options{FS: fsys, Volume: v.ID,
 			DialName: func(_ context.Context, _ Owner, id cluster.ServiceID) (wire.Caller, error) {

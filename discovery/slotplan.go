@@ -47,9 +47,9 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 	// servers with the most slots keep one more.
 	slices.SortStableFunc(servers, func(a, b server) int { return cmp.Compare(len(b.slots), len(a.slots)) })
 	share := Slots / stay
-	more := Slots % stay // how many servers get one slot more than share
-	least := Slots       // the fewest slots that a staying server has
-	most := 0            // the most slots that a staying server has
+	more := Slots % stay // how many servers get one slot more than the even share
+	least := Slots       // the fewest slots of any server that is not leaving
+	most := 0            // the most slots of any server that is not leaving
 	leaverHasSlots := false
 	for i := range servers {
 		s := &servers[i]

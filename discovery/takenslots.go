@@ -23,9 +23,11 @@ const (
 
 // taker is a name server that answers for a slot, although the descriptor does not say so.
 type taker struct {
-	epoch  cluster.Epoch // the epoch of the volume's descriptor, which still gives the slot to another server
-	server uint16        // the server's index in Volume.Names of that descriptor
-	until  time.Time     // when this cached answer expires
+	epoch cluster.Epoch // the epoch of the volume's descriptor, which still gives the slot to another server
+	// The field "server" is the index of the slot's new name server in Volume.Names, at the epoch
+	// in the field "epoch".
+	server uint16
+	until  time.Time // when this cached answer expires
 }
 
 // serverIn returns the index in v.Names of the name server that has the slot. A server that has

@@ -78,13 +78,15 @@ func (o *Options) EnsureDefaults() {
 // Topology resolves keys to the servers of one volume. It follows changes of the volume, of the
 // owners of services and of the settings. It is safe for concurrent use.
 type Topology struct {
-	opts          Options
-	log           *slog.Logger
-	ctx           context.Context // cancelled by Close; for background goroutines, not for calls
-	cancel        context.CancelFunc
-	work          sync.WaitGroup // waits for the poller and the goroutines of remote servers
-	began         time.Time
-	polls         atomic.Int64 // the time of the last poll, in units of PollEvery since New; begins with 1
+	opts   Options
+	log    *slog.Logger
+	ctx    context.Context // cancelled by Close; for background goroutines, not for calls
+	cancel context.CancelFunc
+	work   sync.WaitGroup // waits for the poller and the goroutines of remote servers
+	began  time.Time
+	// The field "polls" is the time of the last poll. It counts periods of PollEvery since the
+	// Topology was created, and begins at 1.
+	polls         atomic.Int64
 	lastRead      atomic.Int64 // when the mount was last read, as a value of Topology.age
 	view          atomic.Pointer[view]
 	settings      atomic.Pointer[Settings]
@@ -108,8 +110,10 @@ type Topology struct {
 	// neighbours is the last result of Options.Neighbours, sorted.
 	neighbours []cluster.ServiceID
 
-	slots   [Slots]slotKeys
-	refresh singleflight.Group // shares the reads of the descriptor after slots have moved
+	slots [Slots]slotKeys
+	// The group "refresh" lets concurrent callers share one read of the descriptor, or one question
+	// to a name server, after slots have moved.
+	refresh singleflight.Group
 }
 
 // followed is what the poller needs of a *remote, whatever its type parameter is.

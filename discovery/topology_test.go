@@ -357,7 +357,8 @@ func TestPoll(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer tp.Close()
-		start(t, fsys, v.Names[0], 1, "a1") // generation 1 answers at this address
+		// The name server runs as generation 1, at the address "a1".
+		start(t, fsys, v.Names[0], 1, "a1")
 		s, _ := tp.NameServerOfBucket("b")
 		if b, err := s.GetBucket(t.Context(), ""); err != nil || b.Location != "first" {
 			t.Fatalf("got %+v, %v", b, err)
@@ -471,7 +472,7 @@ func TestPlacement(t *testing.T) {
 		n := &network{objs: map[string]*fakeObject{}}
 		for i, id := range v.Objects() {
 			n.objs[fmt.Sprint(i)] = &fakeObject{}
-			start(t, fsys, id, 1, fmt.Sprint(i)) // generation 1 answers at this address
+			start(t, fsys, id, 1, fmt.Sprint(i)) // 1 is the server's generation
 		}
 		tp, err := New(n.options(fsys))
 		if err != nil {
@@ -559,7 +560,7 @@ func TestObjectRepetition(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer tp.Close()
-		start(t, fsys, id, 1, "1") // generation 1 answers at this address
+		start(t, fsys, id, 1, "1") // The server runs as generation 1, at the address "1".
 		s, _ := tp.ObjectServer(id)
 		if err := s.ReadObject(t.Context(), cluster.ObjectID{1}, 0, 1, io.Discard); err != nil {
 			t.Fatal(err)

@@ -18,8 +18,10 @@ import (
 
 // Limits of a volume.
 const (
-	Slots             = cluster.Slots
-	MaxServers        = 1024 // the most name servers in a volume, and object servers in a class
+	Slots = cluster.Slots
+	// MaxServers limits the number of name servers in a volume, and the number of object servers in
+	// a storage class.
+	MaxServers        = 1024
 	MaxStorageClasses = 16
 	StandardClass     = cluster.StandardClass
 )
@@ -40,8 +42,10 @@ type Volume struct {
 	Created time.Time         `json:"created"` // when this epoch was written; UTC, in milliseconds
 	// Names has the ids of the name servers, in ascending order and without duplicates. There are 1
 	// to MaxServers of them.
-	Names   []cluster.ServiceID `json:"name_servers"`
-	Classes []ObjectClass       `json:"storage_classes"` // ascending, unique; the first is StandardClass
+	Names []cluster.ServiceID `json:"name_servers"`
+	// Classes has the storage classes in ascending order, without duplicates. The first is
+	// StandardClass.
+	Classes []ObjectClass `json:"storage_classes"`
 	// Slots maps each slot to the name server that has its records, as an index into Names.
 	// KeySlots does the same for keys, which can move to other name servers. If KeySlots is nil,
 	// Slots applies to keys too.
@@ -90,8 +94,11 @@ func (v *Volume) keySlots() []uint16 {
 
 // ObjectClass names the object servers of a storage class.
 type ObjectClass struct {
-	Class   uint8               `json:"class"`          // as in cluster.Entry.StorageClass
-	Servers []cluster.ServiceID `json:"object_servers"` // ascending, unique, 1 to MaxServers
+	// Class is the number of the storage class, as in cluster.Entry.StorageClass.
+	Class uint8 `json:"class"`
+	// Servers has the ids of the class's object servers, in ascending order and without duplicates.
+	// There are 1 to MaxServers of them.
+	Servers []cluster.ServiceID `json:"object_servers"`
 }
 
 // Objects returns the ids of all object servers, ascending.

@@ -209,7 +209,7 @@ func (a *Agent) setGatewaysLocked(planned []configuration.Gateway) {
 		case j.gateway == nil || wanted[id]:
 		case j.isIdle():
 			delete(a.jobs, id)
-		default: // If the process is still being started, launch will stop it.
+		default: // If the process is still being started, the method "launch" will stop it.
 			a.stopLocked(j)
 		}
 	}
@@ -427,7 +427,7 @@ func (a *Agent) step() {
 			case j == nil || j.stopping != 0:
 			case j.isIdle():
 				delete(a.jobs, id)
-			default: // If the process is still being started, launch will stop it.
+			default: // If the process is still being started, the method "launch" will stop it.
 				a.stats.Handovers++
 				a.stopLocked(j)
 			}

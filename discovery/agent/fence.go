@@ -78,8 +78,10 @@ type mountVerdict uint8
 
 const (
 	mountUnsure mountVerdict = iota // the mount stalls or fails, so the check must be repeated
-	mountHears                      // the host's mount is alive or blocks nothing, so it needs no fence
-	mountMisses                     // the mount confirms that the host is lost
+	// mountHears means that the host needs no fence, because its mount is alive, or blocks no other
+	// host.
+	mountHears
+	mountMisses // the mount confirms that the host is lost
 )
 
 // fence fences a host that is lost on the network, if the mount confirms the loss.

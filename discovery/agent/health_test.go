@@ -149,8 +149,9 @@ func TestHealthOfReplacedHost(t *testing.T) {
 func TestHealthOfWrongClock(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		first, next time.Duration // how far the times in the two heartbeats are ahead
-		wrong       bool          // whether the clock must be reported as wrong
+		// how far the host's clock is ahead in its first heartbeat and in the next one
+		first, next time.Duration
+		wrong       bool // whether the clock must be reported as wrong
 	}{
 		{time.Hour, time.Hour, true},
 		{-time.Hour, -time.Hour, true},

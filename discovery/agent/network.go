@@ -34,14 +34,18 @@ import (
 
 // Limits of the calls between agents. Times are in units of N.
 const (
-	callsPerRound = 3 // hosts that are called every N
+	callsPerRound = 3 // how many hosts an agent calls in each period of N
 	// If the calls to suspectSelf hosts begin to fail at once, this host calls all others.
 	suspectSelf     = 2
-	unreachableFrom = 3  // failed calls in a row after which a host counts as unreachable
-	cutOffAfter     = 3  // a host must be without network for this long before it is cut off
-	leaveAfter      = 1  // a cut-off host waits this long to stop its services, so that others know first
-	returnAfter     = 8  // a cut-off host must answer for this long before it gets services again
-	returnDoublings = 5  // returnAfter doubles each time a host is cut off again, at most this often
+	unreachableFrom = 3 // failed calls in a row after which a host counts as unreachable
+	cutOffAfter     = 3 // a host must be without network for this long before it is cut off
+	// A host that is cut off waits for leaveAfter before it stops its services, so that the other
+	// hosts learn of the cut first.
+	leaveAfter  = 1
+	returnAfter = 8 // a cut-off host must answer for this long before it gets services again
+	// Each time a host is cut off again, its wait of returnAfter doubles. It doubles at most
+	// returnDoublings times.
+	returnDoublings = 5
 	parallelCalls   = 32 // the most calls that run at the same time
 )
 
@@ -52,10 +56,10 @@ var ErrNotCalled = errors.New("agent: the other host was not called")
 // network is what this agent knows from its calls to other hosts. It does no I/O and reads no
 // clock.
 type network struct {
-	unit       time.Duration // N
+	unit       time.Duration // the time unit N
 	noLink     bool          // the network interface of this host has no link
 	peers      map[cluster.HostID]*peer
-	last       cluster.HostID // the last host that was called in the rotation
+	last       cluster.HostID // the host that was called last; hosts are called in rotation
 	cannotCall bool           // the last call failed with ErrNotCalled
 }
 

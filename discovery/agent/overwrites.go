@@ -125,7 +125,7 @@ func (a *Agent) tryOverwrites(ctx context.Context, last discovery.Heartbeat) (Vi
 				_ = f.Close()
 				return ViewUnknown, err
 			}
-			if n == 1 { // this read only fills the cache
+			if n == 1 { // The first read only serves to fill the cache.
 				break
 			}
 			if binary.LittleEndian.Uint64(b[:]) == n {

@@ -17,14 +17,16 @@ import (
 
 // Times in units of N.
 const (
-	suspectAfter      = 4  // a host, service or process that was silent for this long counts as gone
-	firstWait         = 2  // a new agent waits this long before it takes services that nobody has
-	nextAfter         = 8  // a host has this long to take a free service; then the next host may take it
-	balanceAfter      = 16 // the set of hosts must be unchanged for this long before a handover
-	roomFor           = 16 // the storage must have had free space for this long before a handover
-	handoverPause     = 8  // the pause between two handovers; it doubles after each failed handover
-	requestedPause    = 1  // the pause between two handovers that the administrator has asked for
-	maxPauseDoublings = 6  // how often these pauses double at most (a count, not a time)
+	suspectAfter   = 4  // a host, service or process that was silent for this long counts as gone
+	firstWait      = 2  // a new agent waits this long before it takes services that nobody has
+	nextAfter      = 8  // a host has this long to take a free service; then the next host may take it
+	balanceAfter   = 16 // the set of hosts must be unchanged for this long before a handover
+	roomFor        = 16 // the storage must have had free space for this long before a handover
+	handoverPause  = 8  // the pause between two handovers; it doubles after each failed handover
+	requestedPause = 1  // the pause between two handovers that the administrator has asked for
+	// The pause between handovers doubles at most maxPauseDoublings times. This constant is a
+	// count, not a time.
+	maxPauseDoublings = 6
 )
 
 // serviceState is the state of a service according to the claims on the mount.
@@ -48,7 +50,7 @@ type serviceState struct {
 // Otherwise the mount may be at fault, for example because it is full, and the other host lives.
 type placement struct {
 	self           cluster.HostID
-	unit           time.Duration // N
+	unit           time.Duration // the time unit N
 	began          time.Duration // when the agent started
 	hosts          map[cluster.HostID]*hostState
 	free           map[cluster.ServiceID]*vacancy // the services that no living host seems to run
@@ -194,7 +196,7 @@ func (s *hostState) alive(now, limit time.Duration) bool {
 // decision has the next actions of the agent.
 type decision struct {
 	take      []serviceState        // start these services
-	give      cluster.ServiceID     // stop this service for another host; 0 = none
+	give      cluster.ServiceID     // the service to stop, so that another host can run it; 0 = none
 	suspected []cluster.HostID      // hosts that became suspected since the last decision
 	changed   []discovery.Heartbeat // the heartbeats of hosts that became able or unable to start services
 	cutOff    []cluster.HostID      // the hosts that have become cut off, or have stopped being cut off

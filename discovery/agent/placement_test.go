@@ -214,7 +214,7 @@ func TestDecide(t *testing.T) {
 // or stays silent after it.
 func TestFullMount(t *testing.T) {
 	t.Parallel()
-	const never = 20 // how long the test runs, in N
+	const never = 20 // stands for "never": the test ends after 20N
 	for _, tc := range []struct {
 		name       string
 		earlier    int // host 2 stops its heartbeats this many N before this host

@@ -22,7 +22,7 @@ const maxKeepDoublings = 10
 // returned is a service that this host took because another living host could not run it.
 type returned struct {
 	bound cluster.HostID // the host to which the service was bound when it came here; 0 = none
-	times int            // how often the service has come to this host in this way
+	times int            // how often this host has taken the service because another could not run it
 	until time.Duration  // this host keeps the service until this time
 }
 

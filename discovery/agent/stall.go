@@ -47,7 +47,7 @@ const (
 // grace is the extra time that a silent host gets before it is suspected, because this host has
 // itself paused, or its mount has stalled. Such a pause or stall is called a gap.
 type grace struct {
-	gap   time.Duration // the end of the last gap that counted
+	gap   time.Duration // when the last gap ended that has extended the host's deadline
 	until time.Duration // the silent host is not suspected before this time
 	// If the host's agent answers calls, the host is not suspected before this time either.
 	answering time.Duration

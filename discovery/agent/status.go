@@ -27,11 +27,11 @@ type Row struct {
 	Service  cluster.ServiceID // 0 = the row describes the host
 	Status   string
 	Uptime   time.Duration  // how long the service has served; 0 unless it is active
-	Host     cluster.HostID // 0 = none
+	Host     cluster.HostID // the host of the row; 0 = none
 	Hostname string
 	Address  string // "" = not known
 	Restarts uint64
-	Trouble  string // why the host cannot start services; only when Service is 0
+	Trouble  string // why the host cannot start services; set only in the row of a host
 }
 
 // Status returns every service of all volumes and the gateways of all hosts, highest id first, and

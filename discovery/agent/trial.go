@@ -36,7 +36,9 @@ const (
 // startTrials records whether the agent can start services, as far as its trials (dry runs of a
 // service) and its failed starts show. Agent.mu guards it.
 type startTrials struct {
-	cause string            // why the last trial failed; "" if it succeeded. No server starts while it is set
+	// The field "cause" says why the last trial failed, and is "" if the trial succeeded. No server
+	// starts while the field is set.
+	cause string
 	next  cluster.ServiceID // make the next trial with this service; 0 = no trial is due
 	tryAt time.Duration     // earliest time of the next trial
 	tried bool              // the first trial has begun

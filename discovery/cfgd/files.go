@@ -41,14 +41,15 @@ const (
 	identityFile  = "replica.pem"
 	authorityFile = "ca.crt"
 	dataPrefix    = "data-" // followed by the number of rebuilds of the service
-	logDir        = "log"   // in the data directory
+	logDir        = "log"   // the directory of the Raft log, within the data directory
 	keptSnapshots = 2
 )
 
 // member says which replica a directory holds. It is the content of replicaFile.
 type member struct {
 	configuration.Replica
-	Rebuilds uint32 `json:"rebuilds"` // see configuration.State.Rebuilds
+	// Rebuilds is how often the configuration service was rebuilt after its replicas were lost.
+	Rebuilds uint32 `json:"rebuilds"`
 }
 
 // data returns the subdirectory of dir, the replica's directory, that has the log and the

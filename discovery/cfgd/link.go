@@ -30,7 +30,7 @@ const (
 // request is a message of a client.
 type request struct {
 	Op        string                 `json:"op"`
-	Login     string                 `json:"login,omitempty"`      // a step of SCRAM
+	Login     string                 `json:"login,omitempty"`      // a message of the SCRAM login
 	Change    *configuration.Change  `json:"change,omitempty"`     // the change to make
 	Replica   *configuration.Replica `json:"replica,omitempty"`    // the replica to add
 	Host      *configuration.Host    `json:"host,omitempty"`       // the host to add

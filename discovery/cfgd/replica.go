@@ -67,8 +67,10 @@ const (
 	raftTimeout      = 10 * time.Second // limits the time for a message between replicas
 	changeTimeout    = 10 * time.Second // limits how long Raft may take to accept a change
 	reconcileEvery   = 5 * time.Second
-	publishEvery     = time.Minute // a replica publishes even without a change, because a storage may be mounted later
-	publishTimeout   = 20 * time.Second
+	// A replica publishes the configuration this often even without a change, because a storage may
+	// be mounted later.
+	publishEvery   = time.Minute
+	publishTimeout = 20 * time.Second
 	// A follower waits for followerDelay before it publishes the configuration, so that the leader
 	// publishes first.
 	followerDelay = 10 * time.Second

@@ -17,8 +17,10 @@ import (
 // Change is a change of the configuration. Exactly one of its pointers is set. FORMAT.md describes
 // its encoding.
 type Change struct {
-	Version int       `json:"version"` // ChangeVersion; a new kind of change needs a new version
-	Time    time.Time `json:"time"`    // by the clock of the replica that proposed the change
+	// Version is set to ChangeVersion. A new kind of change needs a new version.
+	Version int `json:"version"`
+	// Time is when the change was proposed, by the clock of the proposing replica.
+	Time time.Time `json:"time"`
 	// ID is random. A change with the same id as a recent change has no effect.
 	ID string `json:"id"`
 

@@ -13,16 +13,20 @@ import (
 // State is the configuration of a cluster. A State is immutable: [Apply] returns a new one. All
 // lists except Removed are sorted by their first field, which is unique.
 type State struct {
-	Epoch     cluster.Epoch `json:"epoch"`             // counts from 1; a change adds one, a rebuild more: see Rebuilds
-	Changed   time.Time     `json:"changed"`           // UTC, in milliseconds; for people
-	Secrets   *Secrets      `json:"secrets,omitempty"` // nil except in the replicas of the service
-	Authority Authority     `json:"authority"`
-	Replicas  []Replica     `json:"replicas"`
-	Storages  []Storage     `json:"storages"`
-	Hosts     []Host        `json:"hosts"`
-	Volumes   []Volume      `json:"volumes"`
-	Gateways  []Gateway     `json:"gateways"`
-	Bindings  []Binding     `json:"bindings"`
+	// Epoch counts from 1. A change adds 1, and a rebuild of the service adds more (see
+	// State.Rebuilds).
+	Epoch cluster.Epoch `json:"epoch"`
+	// Changed is the time of the last change, in UTC and rounded to milliseconds. It is only for
+	// display.
+	Changed   time.Time `json:"changed"`
+	Secrets   *Secrets  `json:"secrets,omitempty"` // nil except in the replicas of the service
+	Authority Authority `json:"authority"`
+	Replicas  []Replica `json:"replicas"`
+	Storages  []Storage `json:"storages"`
+	Hosts     []Host    `json:"hosts"`
+	Volumes   []Volume  `json:"volumes"`
+	Gateways  []Gateway `json:"gateways"`
+	Bindings  []Binding `json:"bindings"`
 	// NextGateway is the number of the next gateway. Numbers are not used again, because logs and
 	// request ids contain them.
 	NextGateway uint64 `json:"next_gateway"`

@@ -31,11 +31,13 @@ type mover struct {
 	workers  int
 	lost     bool // the server is gone, so its objects are only counted
 
-	mu      sync.Mutex
-	done    Progress // the sum of all passes, but Lost and Examples describe the last pass
-	lastErr error    // the latest error of an object that could not be moved yet
-	fatal   error    // an error that a retry cannot fix
-	busy    int64    // objects of this pass that could not be moved yet
+	mu sync.Mutex
+	// The field "done" has the totals of all passes. Only its fields Lost and Examples describe the
+	// last pass alone.
+	done    Progress
+	lastErr error // the latest error of an object that could not be moved yet
+	fatal   error // an error that a retry cannot fix
+	busy    int64 // objects of this pass that could not be moved yet
 }
 
 // pass moves all objects that names refer to at its beginning. It skips objects that are in the

@@ -560,7 +560,7 @@ func TestMissingInDescriptor(t *testing.T) {
 	for _, acceptLoss := range []bool{false, true} {
 		o := s.options(id)
 		o.AcceptLoss = acceptLoss
-		o.MaxLoss = 2 // the server has more objects than that
+		o.MaxLoss = 2 // the server has more than 2 objects
 		if _, err := removal.Server(t.Context(), o); !errors.Is(err, fault.Precondition) {
 			t.Errorf("remove a server that is missing in the descriptor, accept loss %t: %v", acceptLoss, err)
 		}

@@ -51,8 +51,10 @@ type Progress struct {
 	Bytes int64 `json:"bytes"` // the size of the moved objects
 	// Left counts the objects that the name servers have listed, but that the current pass has not
 	// examined yet.
-	Left     int64     `json:"left"`
-	Lost     int64     `json:"lost"` // objects with a name that are damaged or missing, in the last pass
+	Left int64 `json:"left"`
+	// Lost counts the objects that a name refers to, and that the last pass has found damaged or
+	// missing.
+	Lost     int64     `json:"lost"`
 	Examples []Damaged `json:"damaged,omitempty"`
 	Waiting  string    `json:"waiting,omitempty"` // what the removal is waiting for
 }

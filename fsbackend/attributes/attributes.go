@@ -83,7 +83,8 @@ func Parse(text string) (a Attributes, err error) {
 // range.
 func (a *Attributes) set(key, value string) bool {
 	switch key {
-	case "replicas": // N or N:MIN
+	// The value is the number of copies, optionally with a colon and the number that a write needs.
+	case "replicas":
 		replicas, least, hasLeast := strings.Cut(value, ":")
 		a.Replicas = number(replicas, 1, maxReplicas)
 		if hasLeast {
@@ -102,7 +103,8 @@ func (a *Attributes) set(key, value string) bool {
 			return a.Data > 0 && a.Parity > 0 && n >= 0
 		}
 		return a.Data > 0 && a.Parity > 0
-	case "failure-domain": // a name, or its index in domains
+	// The value is the name of a failure domain, or its index in the list "domains".
+	case "failure-domain":
 		if n := number(value, 0, len(domains)-1); n >= 0 {
 			value = domains[n]
 		}

@@ -233,7 +233,7 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 		return err
 	}
 	a.space.free(e.child.id)
-	p.retire() // The cache may evict the old branch first.
+	p.retire() // Let the cache evict the old branch before other pages.
 	// Decode the branch's entries into the buffer of this level, which is kept for reuse.
 	children := p.items(a.scratch[level][:0], e.key)
 	a.scratch[level] = children

@@ -24,10 +24,12 @@ const (
 // compaction is the state of Compact. Guarded by Tree.applying.
 type compaction struct {
 	running bool
-	from    []byte    // the key at which the next step begins
-	deep    bool      // The second pass is running, which reads all leaves to find long values that must move.
-	peak    uint64    // the most entries that the tree has had since its leaves were last packed
-	planned planState // the state of the tree when the last compaction ended, or none was needed
+	from    []byte // the key at which the next step begins
+	deep    bool   // The second pass is running, which reads all leaves to find long values that must move.
+	peak    uint64 // the most entries that the tree has had since its leaves were last packed
+	// The field "planned" is the state of the tree when the last compaction ended, or when a
+	// compaction was last found to be unnecessary.
+	planned planState
 }
 
 // planState is the state of the tree on which the choice of files to compact depends. While it
@@ -188,7 +190,8 @@ func (t *Tree) hasSparseLeaves() (bool, error) {
 
 	percentFull := 100 * used / (fillSamples * PageBytes)
 	if percentFull < 45 {
-		return true, nil // Splits alone would leave the leaves about half full.
+		// The leaves are emptier than page splits would leave them, which is about half full.
+		return true, nil
 	}
 	// Leaves that are at least 45 % full are only worth packing if many entries have been deleted.
 	// The peak is the largest number of entries since the leaves were last packed.

@@ -19,12 +19,16 @@ const (
 
 	formatVersion = 1
 
-	pageMagic        = 0x3154424f // "OBT1"
-	pageHeaderBytes  = 40
-	maxInlineBytes   = PageBytes / 4               // Longer values are stored in overflow pages.
-	slotBytes        = 2                           // the size of a slot, which holds the offset of one entry in its page
-	leafCellBytes    = 4                           // header of a leaf's cell: key length, value length
-	branchCellBytes  = 14                          // header of a branch's cell: key length, child, its checksum
+	pageMagic       = 0x3154424f // "OBT1"
+	pageHeaderBytes = 40
+	maxInlineBytes  = PageBytes / 4 // Longer values are stored in overflow pages.
+	slotBytes       = 2             // the size of a slot, which holds the offset of one entry in its page
+	// leafCellBytes is the size of the header of an entry in a leaf. The header has the lengths of
+	// the key and of the value.
+	leafCellBytes = 4
+	// branchCellBytes is the size of the header of an entry in a branch. The header has the key's
+	// length, the child's page id and the child's checksum.
+	branchCellBytes  = 14
 	overflowRefBytes = 16                          // reference to a long value: first page, length, checksum
 	overflowSentinel = 0xffff                      // the value length that marks a long value
 	overflowBytes    = PageBytes - pageHeaderBytes // payload of an overflow page

@@ -84,7 +84,8 @@ func (f *File) check() []error {
 		return []error{errors.New("it declares nothing; write a line such as buckets: [photos]")}
 	}
 	for _, a := range f.accounts {
-		body, _ := json.Marshal(a) // It cannot fail, because the account's policies are valid JSON.
+		// Marshal cannot fail, because the account's policies are valid JSON.
+		body, _ := json.Marshal(a)
 		if len(body) > maxAccountBytes {
 			return []error{fmt.Errorf("line %d: the account needs more than %s as JSON; split it into several files",
 				// The first user's account is not an item of a list, and so has no line of its own.

@@ -19,9 +19,10 @@ type Query struct {
 	Since   time.Time
 	Subject string // selects the entries about a user (id or e-mail address) or a bucket
 	// About widens Subject: entries about one of these users are selected too.
-	About     []admin.Who
-	Users     []string // selects the requests that one of these users has sent, by id
-	AccessKey string   // selects the requests signed with this key, or with a temporary key from it
+	About []admin.Who
+	// Users has the ids of users, and selects the requests that one of them has sent.
+	Users     []string
+	AccessKey string // selects the requests signed with this key, or with a temporary key from it
 	// BothLines selects both lines that the log has for a change, its beginning and its end.
 	// Without BothLines, a beginning is selected only if the change has no end. Such beginnings are
 	// delivered after all other entries.

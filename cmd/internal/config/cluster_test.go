@@ -87,10 +87,12 @@ func TestChangeIsChecked(t *testing.T) {
 		"set backup-every=1h backup-dir=" + dir + "/b": "is in the ostor directory",
 		"set https-cert=/missing https-key=/missing":   "would not start on this host.*/missing",
 		"set trusted-proxy=nonsense":                   "trusted-proxy in the settings of the cluster",
-		"set public-url=s3.example":                    "want a URL", // This host overrides it, but others do not.
-		"set region=eu region=us":                      "named twice",
-		"set region":                                   "has no value",
-		"unset":                                        "name a setting",
+		// This host overrides public-url, but the value is refused because other hosts would use
+		// it.
+		"set public-url=s3.example": "want a URL",
+		"set region=eu region=us":   "named twice",
+		"set region":                "has no value",
+		"unset":                     "name a setting",
 	} {
 		expectOutput(t, line, "^error: .*"+want)
 	}

@@ -28,7 +28,8 @@ type layers struct {
 // configuration file.
 func newLayers(flags *pflag.FlagSet) (*layers, error) {
 	l := &layers{viper: viper.New(), texts: map[string]source{}}
-	l.viper.AllowEmptyEnv(true) // variableOf, not viper, decides whether a blank variable counts.
+	// The function variableOf decides whether a blank variable counts, so viper must not drop it.
+	l.viper.AllowEmptyEnv(true)
 	for _, name := range hostNames {
 		l.viper.SetDefault(name, value{Kind: fromDefault, isDefault: true})
 		if variable, ok := variableOf(name); ok {

@@ -108,7 +108,8 @@ func TestMistakesInDirectory(t *testing.T) {
 		{"conf.d/a.yaml", "\n\nlog: loud", "!want debug!log in !/conf.d/a.yaml, line 3"},
 		{"conf.d/a.yaml", "root-password: x", "!/conf.d/a.yaml, line 1!root-password-file"},
 		{"ostor.yaml/file", "", "!is a directory"},
-		{"conf.d", "not a directory", "1"}, // This is no error, and ns keeps its default.
+		// A plain file named conf.d is no error, and the setting "ns" keeps its default of 1.
+		{"conf.d", "not a directory", "1"},
 	} {
 		asSystemDir(t, map[string]string{tc.file: tc.text})
 		expect(t, tc.file, "ns", tc.want)

@@ -82,7 +82,9 @@ func (s Service) Attach(cmd *cobra.Command) {
 type reloader struct {
 	Service
 	*reader
-	store   string        // "" if the service uses no settings of a cluster
+	// The field "store" is the directory of the store whose cluster settings the service uses. It
+	// is "" if the service uses none.
+	store   string
 	running daemon.Config // the settings with which the service has started
 	level   loglevel.Level
 	log     *slog.Logger // logs the result of a reload, whatever the log level is

@@ -89,7 +89,7 @@ func backupEvery(ctx context.Context, b *backup.Backup, rec *backup.Recorder, ou
 		}
 		// Wait for the rest of the interval, and end if the command is stopped meanwhile.
 		if pause.For(ctx, wait-time.Since(begun)) != nil || ctx.Err() != nil {
-			return nil //nolint:nilerr // a signal is the way to end it
+			return nil //nolint:nilerr // a signal is the normal way to end the loop
 		}
 	}
 }

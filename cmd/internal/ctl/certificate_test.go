@@ -48,7 +48,8 @@ func TestMakeCertificate(t *testing.T) {
 	// authority's.
 	for _, tc := range []struct{ authority, address, want string }{
 		{from, "10.244.0.7:2530", "without a port"},
-		{to, "10.244.0.7", "certificate of an authority"}, // to has the certificate of a host
+		// The directory "to" has the certificate of a host, not that of an authority.
+		{to, "10.244.0.7", "certificate of an authority"},
 	} {
 		cmd := root()
 		cmd.SetArgs([]string{"make-certificate", "--authority", tc.authority, "-a", tc.address, t.TempDir()})

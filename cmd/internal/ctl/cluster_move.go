@@ -74,7 +74,9 @@ The guide is docs/move.md.
 		if err != nil {
 			return err
 		}
-		const noDir = "" // the result need not say how many hosts the cluster has
+		// The directory would only serve to count the cluster's hosts, which this result does not
+		// show.
+		const noDir = ""
 		err = out.run(&relocation.Plan, noDir, func(facts fields) string { return describeMove(relocation, facts) })
 		return errors.Join(err, relocation.Close())
 	}
@@ -87,7 +89,8 @@ func cancelMove(ctx context.Context, out planOutput, o hosts.Options) error {
 	if err != nil {
 		return err
 	}
-	const noDir = "" // the result need not say how many hosts the cluster has
+	// The directory would only serve to count the cluster's hosts, which this result does not show.
+	const noDir = ""
 	return out.run(plan, noDir, func(facts fields) string {
 		facts["store"] = o.Dir
 		return escape.Sprintf("The store stays in %s.\n", o.Dir)

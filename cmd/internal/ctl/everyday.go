@@ -147,7 +147,7 @@ terminal it asks before it changes anything.
 	// Turn the arguments into the flags of ostor ctl restore, and run that command.
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		const repositoryFirst = true // the order is REPOSITORY DIR
+		const repositoryFirst = true // the arguments come in the order REPOSITORY DIR
 		dir, err := takeRepository(cmd, args, settings, repositoryFirst)
 		if err != nil {
 			return err

@@ -54,7 +54,8 @@ func warnOfNeighbours(cmd *cobra.Command, w io.Writer, part *backup.Part, n back
 	}
 	escape.Printf(w, "Restore all of them? [y/N] ")
 	answer, err := parse.Await(parse.Stdin, func() (string, error) { return readLine(cmd) })
-	escape.Printf(w, "\n") // the progress bar stays hidden until the line is complete
+	// End the line of the question, because the progress bar stays hidden until then.
+	escape.Printf(w, "\n")
 	answer = strings.ToLower(parse.Trim(answer))
 	isYes := answer == "y" || answer == "yes"
 	if err != nil || !isYes {

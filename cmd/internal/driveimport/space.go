@@ -17,9 +17,11 @@ import (
 
 // What the store needs besides the bytes of the objects (docs/reference/benchmarks.md, "Space").
 const (
-	baseBytes    = 128 << 20 // the fixed space for the store's logs and reserves
-	nameBytes    = 1 << 10
-	versionBytes = nameBytes + 2<<10 // a name, and the unused rest of the version's last block
+	baseBytes = 128 << 20 // the fixed space for the store's logs and reserves
+	nameBytes = 1 << 10
+	// versionBytes is the extra space that each version takes: its name, and the unused rest of its
+	// last block.
+	versionBytes = nameBytes + 2<<10
 )
 
 // checkSpace refuses an import that would not fit on the drive. It returns how many keys may be

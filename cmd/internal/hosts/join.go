@@ -20,7 +20,7 @@ import (
 type HostOptions struct {
 	Name    string
 	Address string // the IP address at which other hosts reach this host
-	Listen  string // host:port of S3
+	Listen  string // host:port of the S3 endpoint
 	Console string // host:port, or daemon.NoConsole
 	// Ask lets the operator choose among several networks. It is nil if nobody is there to answer.
 	Ask func([]Network) (Network, error)
@@ -30,7 +30,7 @@ type HostOptions struct {
 type Setup struct {
 	*site
 	HostOptions
-	Operator *Operator // set when the plan of create has run
+	Operator *Operator // set once the plan of ostor cluster create has run
 
 	old, chosen defaults // the content of config.ClusterFile before and after the plan
 	// the settings that win over config.ClusterFile, and where they are set

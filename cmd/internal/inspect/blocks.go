@@ -18,8 +18,10 @@ const groupBlocks = 512
 // of blocks. So an object server with 100 million blocks needs 30 MB.
 type fileBlocks struct {
 	used    bitmap
-	pending bitmap   // blocks whose payload is in the log, and may not be in the block yet
-	owners  []uint64 // for each group, the sum of the ownerHash of its written blocks
+	pending bitmap // blocks whose payload is in the log, and may not be in the block yet
+	// The slice "owners" has one checksum for each group of groupBlocks blocks. The checksum is the
+	// sum of ownerHash over the group's written blocks.
+	owners []uint64
 }
 
 type bitmap []uint64

@@ -38,11 +38,11 @@ type inspector struct {
 // file is one file to inspect.
 type file struct {
 	abs        string
-	name       string // the last element of abs
+	name       string // the file's name, without its directory
 	svc        *service
 	generation uint64 // the generation whose directory has the file, or 0 if there is none
 	fs         fsbackend.FS
-	dir        string // the service's directory in fs
+	dir        string // the path of the service's directory within the field fs
 	number     uint64 // the number of a log segment or tree file
 }
 

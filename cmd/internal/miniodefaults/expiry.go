@@ -25,7 +25,9 @@ type Expiry struct {
 	After time.Duration // in whole seconds; 0 if it is not known
 	// Doubt explains why the field After is 0, or why the field differs from MinIO's setting.
 	Doubt string
-	Store string // the store's directory, for the commands in notes; "" if unknown
+	// Store is the store's directory, which appears in the commands that are suggested to the user.
+	// It is "" if unknown.
+	Store string
 }
 
 // ExpiryOf returns the expiry of uploads that MinIO would use, given the values of its environment

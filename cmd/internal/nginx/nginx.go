@@ -99,7 +99,7 @@ The certificate must cover DOMAIN and *.DOMAIN. If you use the two flags above, 
 	cmd.Flags().BoolVar(&s.FastCGI, "fastcgi", false, "talk FastCGI to the gateways")
 	for _, name := range []string{"domain", "port"} {
 		if err := cmd.MarkFlagRequired(name); err != nil {
-			panic(err) // It only fails if the flag does not exist.
+			panic(err) // cannot happen: the flag exists
 		}
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

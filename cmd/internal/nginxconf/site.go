@@ -26,7 +26,9 @@ type Site struct {
 	IPv6      bool // also listen on IPv6; set by Create
 	// Gateways has the address of each gateway, as host:port. The function Create sets the field.
 	Gateways []string
-	Timeout  string // how long nginx waits for a gateway that holds a request; set by Create
+	// Timeout is how long nginx waits for a gateway that holds a request. The function Create sets
+	// the field.
+	Timeout string
 
 	Console string // domain of the web console; "" = nginx doesn't serve it
 	// ConsoleAddress is the address of the web console, as host:port. The function Create sets the

@@ -18,7 +18,7 @@ import (
 type NewHost struct {
 	Name    string
 	Roles   []string
-	Address string // of the agent, with or without a port
+	Address string // the address of the host's agent, with or without a port
 	Storage string // the ostor directory
 
 	HasSystemName bool // true if Name is the system's host name, which nobody has chosen

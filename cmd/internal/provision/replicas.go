@@ -113,8 +113,10 @@ func (c *Client) RemoveReplica(ctx context.Context, host string) (r configuratio
 
 // RebuildOptions are for Rebuild.
 type RebuildOptions struct {
-	Dir  string                // the directory of this host's replica
-	Self configuration.Replica // only needed if Dir has no replica, or the address changes
+	Dir string // the directory of this host's replica
+	// Self describes this host's replica. It is only needed if the directory Dir has no replica, or
+	// if the replica's address changes.
+	Self configuration.Replica
 	// an ostor directory to read, in addition to those that are found in the mounts
 	Storage    string
 	Incomplete bool // continue although some storages cannot be read

@@ -199,8 +199,10 @@ minute.`,
 // those of a bucket, or the defaults for all accounts or all buckets.
 type limited struct {
 	*subcommand
-	bucket     *string
-	defaultFor *string // --default: "user" or "bucket" to work on those defaults, otherwise ""
+	bucket *string
+	// defaultFor is the value of --default. "user" selects the default limits of users, and
+	// "bucket" those of buckets. It is "" without the flag.
+	defaultFor *string
 }
 
 // withLimited adds the flags that name a user, a bucket, or the default for all users or buckets.

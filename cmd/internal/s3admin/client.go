@@ -14,7 +14,7 @@ import (
 type client struct {
 	do    admin.Sender
 	close func() error
-	mount string      // the store's directory, or "" for an endpoint
+	mount string      // the store's directory; "" if the client talks to an S3 endpoint
 	names admin.Names // caches the names that namesOf has looked up, by id
 }
 

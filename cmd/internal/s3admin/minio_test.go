@@ -183,7 +183,8 @@ func TestImportMinIOUsers(t *testing.T) {
 	if again := admin(importArgs...); !strings.Contains(again, "new") || admin("query-users", "-a", "--json") != users {
 		t.Errorf("the import has changed something again: %s", again)
 	}
-	again, err := s.run(append(importArgs, "--update", "--profile", "shop")...) // through the endpoint
+	// With a profile, the command works through the S3 endpoint.
+	again, err := s.run(append(importArgs, "--update", "--profile", "shop")...)
 	if admin("query-users", "-a", "--json") != users || !strings.Contains(again, "service accounts") {
 		t.Errorf("the update has changed something: %s, %v", again, err)
 	}

@@ -69,7 +69,8 @@ func newVerb(open opener, use, short, long string, examples ...string) *verb {
 	s := newCommand(open, &cobra.Command{Use: name + " " + wanted, Short: short, Long: long,
 		Example: "  " + strings.Join(examples, "\n  ")})
 	s.Use = strings.TrimSpace(s.Use)
-	s.Annotations = nil // refuse an empty --mount, which newCommand allows
+	// Without the annotations from newCommand, the command refuses an empty --mount.
+	s.Annotations = nil
 	for _, flag := range strings.Fields("profile cluster-key run-dir log log-json tls-cert tls-key tls-ca") {
 		s.Flag(flag).Hidden = true
 	}

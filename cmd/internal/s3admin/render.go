@@ -113,7 +113,7 @@ func writeUser(w io.Writer, u *admin.User) error {
 // address. Further keys have rows with only the key columns. Unless secrets is true, it prints ***
 // for the secret keys.
 func writeUsers(w io.Writer, users []admin.User, secrets bool) error {
-	width := 32 // of the column with the secret keys
+	width := 32 // the width of the column with the secret keys
 	if secrets {
 		width = 40
 	}

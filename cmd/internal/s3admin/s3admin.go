@@ -140,7 +140,8 @@ type subcommand struct {
 	slow   bool // the command may take long, so it runs without the usual timeout
 
 	email, id *string // the values of -e and -i; see addUser
-	who       bool    // true if id holds the text of --who, which need not be an id
+	// The field "who" is true if the field "id" holds the value of --who, which need not be an id.
+	who bool
 }
 
 // newCommand gives c the argument DIR, and the flags that all commands share.

@@ -134,7 +134,9 @@ type migrateOptions struct {
 	ostorCAs *x509.CertPool     // the CAs of the target; nil = the system's CAs
 	drive    *miniodrive.Drive  // nil = the source is a server
 
-	uploadExpiry string // MINIO_API_STALE_UPLOADS_EXPIRY, if the source is a drive
+	// uploadExpiry is the value of MinIO's variable MINIO_API_STALE_UPLOADS_EXPIRY. It is used only
+	// if the source is a drive.
+	uploadExpiry string
 }
 
 // runMigrate does the work of ostor migrate: it opens the source and the target, and copies the

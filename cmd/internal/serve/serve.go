@@ -129,7 +129,8 @@ type start struct {
 	keyFiles    bool // the first user's keys may come from the secret files of MinIO's image
 	ownKeys     bool // ostor's own settings have the first user's keys
 
-	asJSON, quiet, noSecret bool // how the endpoint is printed
+	// These fields select how the endpoint is printed: as JSON, quietly, or without the secret key.
+	asJSON, quiet, noSecret bool
 }
 
 // run serves until the command's context is cancelled.

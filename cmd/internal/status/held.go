@@ -41,7 +41,7 @@ func HeldIn(hosts []daemon.HostMetrics) Held {
 	for _, h := range hosts {
 		// Find the gateways whose mount has stalled. Count all their running requests, and for
 		// other gateways only the held ones.
-		stalled := map[string]bool{} // by gateway
+		stalled := map[string]bool{} // for each gateway, whether its mount has stalled
 		for _, m := range h.Families[daemon.ConnectivityMetric].GetMetric() {
 			if label(m, "state") == discovery.Stalled.String() {
 				stalled[label(m, "service")] = m.GetGauge().GetValue() == 1

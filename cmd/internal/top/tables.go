@@ -101,7 +101,8 @@ func (c *Report) summary() []string {
 // whose name is by. forScripts is as for WriteTables.
 func tableLines(title string, rows []Load, by string, forScripts bool) []string {
 	rates.Sort(rows, by)
-	onlyTraffic := title != "services" && title != "hosts" // Such a table lacks latency, errors and CPU.
+	// The tables of buckets, accounts and users show only traffic, and no latency, errors or CPU.
+	onlyTraffic := title != "services" && title != "hosts"
 	heads := map[string]string{"services": "SERVICE", "hosts": "HOST", "buckets": "BUCKET", "accounts": "ACCOUNT",
 		"users": "SENT BY"}
 	// Decide how rows are named, and how wide a name may be. For scripts, the table of accounts

@@ -26,9 +26,9 @@ type NamesOf func(ctx context.Context, ids ...string) admin.Names
 // Options are for Measure and Show.
 type Options struct {
 	Sample Sampler
-	Names  NamesOf       // nil = show only ids
+	Names  NamesOf       // looks up the names for ids; if it is nil, only ids are shown
 	Every  time.Duration // the time between two samples
-	Sort   string        // name of a column: see IsColumn
+	Sort   string        // the name of the column to sort by; see IsColumn
 	Dir    string        // the ostor directory, for the title of the screen
 }
 

@@ -111,7 +111,7 @@ func TestTopScreen(t *testing.T) {
 	size := func() (int, int) {
 		if v.load != nil {
 			select {
-			case keys <- 'q': // run draws the load before it reads this key.
+			case keys <- 'q': // The view draws the load before it reads the key that quits.
 			default:
 			}
 		}

@@ -73,8 +73,10 @@ func Run(ctx context.Context, o Options) error {
 // tracer is the state of one call of Run.
 type tracer struct {
 	Options
-	gaps       requests.Gaps
-	shown      map[string]bool // ids that lookBack has printed, so that poll does not repeat them
+	gaps requests.Gaps
+	// The map "shown" has the ids of the past requests that were printed at the start, so that
+	// later polls do not print them again.
+	shown      map[string]bool
 	hasHeading bool
 }
 

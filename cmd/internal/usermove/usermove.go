@@ -40,7 +40,7 @@ type Options struct {
 // Result says what was imported.
 type Result struct {
 	Report *iam.Report // nil without an export
-	Failed int         // users, groups and service accounts that ostor lacks
+	Failed int         // how many users, groups and service accounts could not be imported
 }
 
 // Run chooses the owner of the buckets of m, and imports the users. It may give m.To other keys.
@@ -87,7 +87,7 @@ type userMove struct {
 	Options
 	m      *migrate.Migration
 	source migrate.Keys
-	send   admin.Sender // with the keys of the owner
+	send   admin.Sender // sends requests to ostor's management API
 }
 
 // chooseOwner returns the account that owns the buckets. Normally that is self, the account with

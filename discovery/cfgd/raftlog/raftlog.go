@@ -72,8 +72,8 @@ func (s *Store) Close() error {
 
 // The first byte of a key says what the value is.
 const (
-	tagEntry  = 'e' // followed by the index of the log entry
-	tagStable = 's' // followed by the name of the value
+	tagEntry  = 'e' // begins the key of a log entry; the entry's index follows
+	tagStable = 's' // begins the key of a value in Raft's stable store; its name follows
 )
 
 func entryKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{tagEntry}, index) }
