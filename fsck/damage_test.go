@@ -23,7 +23,7 @@ type spot struct {
 	service cluster.ServiceID
 	file    string
 	off     int64
-	at      int64 // the offset in reports: where the record, page or chunk begins
+	at      int64 // where the record, page or chunk begins, which is the offset that fsck reports
 	what    string
 }
 

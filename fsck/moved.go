@@ -143,7 +143,9 @@ func (r *run) rebuildMoved(ctx context.Context) error {
 		before := len(r.wanted[id])
 		err := s.EachTrace(ctx, func(o cluster.ObjectID) {
 			if lost[relocate.LineageOf(o)] {
-				const noLossIfIncomplete = 0 // in place of the size
+				// The size 0 marks an object without a name. It is no loss if such an object is
+				// incomplete.
+				const noLossIfIncomplete = 0
 				r.want(cluster.Link{Server: id, Object: o}, noLossIfIncomplete)
 			}
 		})

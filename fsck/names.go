@@ -24,7 +24,7 @@ import (
 
 const (
 	minNameCells = 1 << 10
-	maxNameCells = 1 << 22 // so many cells take 32 MiB
+	maxNameCells = 1 << 22 // the most cells, which take 32 MiB
 	namesAtOnce  = 1 << 20 // the most names that one pass examines, which take 50 MiB
 )
 
@@ -245,7 +245,8 @@ func (n *nameCheck) examine(ctx context.Context, name nameOf) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, fault.NotFound) && n.lost[l] != nil: // a rebuild has found the reason
+	// The object is missing, and a rebuild has found out why.
+	case errors.Is(err, fault.NotFound) && n.lost[l] != nil:
 		n.problem(name.server, notRepaired, fault.Wrap(fault.Corrupt, n.lost[l],
 			"%s: its bytes are lost: object %s on %s is incomplete", n.where(ctx, name), l.Object, l.Server))
 	case errors.Is(err, fault.NotFound):

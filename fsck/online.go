@@ -34,7 +34,7 @@ type OnlineOptions struct {
 	Volume  cluster.ServiceID
 	Servers Servers
 
-	Payloads  bool          // see Options.Payloads
+	Payloads  bool          // also read every byte of every object
 	OrphanAge time.Duration // younger objects may be without a name: see Options.OrphanAge
 
 	// Share is the percentage of the time for which the check works while clients are busy. 0 means

@@ -30,7 +30,8 @@ type State struct {
 // task is the work that is left of one step of the check on one server.
 type task struct {
 	Service cluster.ServiceID `json:"service"`
-	Read    int64             `json:"read"` // how much is done, for the progress
+	// Read counts the entries, names or objects that have been checked, for the progress report.
+	Read int64 `json:"read"`
 
 	// Slots and Key are the position in stepNames: the slots to check, and the key in the name
 	// server's engine at which to go on.

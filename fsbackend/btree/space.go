@@ -92,7 +92,7 @@ type space struct {
 
 	freed    []PageID // pages of the home generation that the running transaction freed
 	old      []PageID // pages of older generations that the running transaction freed
-	undoLive uint64   // the value of live before the running transaction
+	undoLive uint64   // the number of live pages before the running transaction
 
 	changed bool // The running transaction has allocated or freed a page.
 }

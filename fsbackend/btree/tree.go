@@ -255,8 +255,8 @@ type Stats struct {
 	Files        int64  // tree files, of all generations
 	Applies      int64  // calls of Apply since Open
 	PagesWritten int64  // pages written since Open
-	CacheHits    int64  // since Open
-	CacheMisses  int64  // since Open
+	CacheHits    int64  // hits of the page cache since Open
+	CacheMisses  int64  // misses of the page cache since Open
 	CacheBytes   int64
 	Snapshots    int  // snapshots that have not been released
 	Damaged      bool // A read has found a damaged page.

@@ -37,7 +37,7 @@ func TestCrashAtEverySync(t *testing.T) {
 		opts := Options{FS: fsys, Dir: dir, Host: 1, Boot: 1, Local: local,
 			Clock: upForAnHour()}
 		served := uint64(0)            // the last generation that has served
-		releasing := false             // The generation in served has begun or finished its release.
+		releasing := false             // The last owner that served has begun or finished its release.
 		points := 0                    // the number of moments at which the power was cut
 		lock := make(chan struct{}, 1) // a mutex for crash, because directories are synced concurrently
 

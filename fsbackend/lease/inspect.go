@@ -20,7 +20,7 @@ type Description struct {
 	Generation uint64
 	Host       uint64
 	Boot       uint64
-	Nonce      string // 32 hex digits
+	Nonce      string // the random id of the claim, as 32 hex digits
 	N          time.Duration
 	Wall       time.Time // when the record was written, by its host's clock
 	Info       string

@@ -13,7 +13,7 @@ import (
 // The sizes of the format, in bytes. FORMAT.md has the layout.
 const (
 	HeaderBytes        = 4096 // room for the segment header; the first record begins at this offset
-	SegmentHeaderBytes = 64   // the part of that room that the header uses
+	SegmentHeaderBytes = 64   // length of the segment header itself, without padding
 	RecordHeaderBytes  = 40
 	recordAlign        = 8
 
@@ -127,7 +127,7 @@ func (h *SegmentHeader) seed() uint32 {
 // Record is one entry of the log.
 type Record struct {
 	LSN        LSN
-	Generation uint64 // generation that wrote it
+	Generation uint64 // generation that wrote the record
 	Durable    LSN    // Every record up to this LSN was durable before this record was written.
 	Lazy       bool   // Nobody waited for this record to become durable.
 	Payload    []byte

@@ -131,7 +131,7 @@ func openKind(err error) fault.Kind {
 // a cluster mount. The next segments are made in the background.
 const (
 	handoverSegmentBytes = 1 << 20
-	takeoverSegmentBytes = 4 << 20 // more writes have piled up than during a handover
+	takeoverSegmentBytes = 4 << 20 // larger, because more writes pile up during a takeover
 )
 
 // firstSegmentBytes returns the size of the log segment that a start creates, or 0 for the usual

@@ -179,10 +179,13 @@ type Store struct {
 	tx     Tx                           // the transaction of the running Update
 	closed bool                         // Close has begun
 
-	mu     sync.Mutex // guards the fields from here to pub, and is also the log's lock
-	active *memtable  // takes new changes; changing it needs the writer lock, too
-	frozen *memtable  // is being written to the tree; nil without a checkpoint. Setting it needs the writer lock, too
-	live   *treeRef   // the current tree, which lies below active and frozen
+	// mu guards the fields from here to the field "pub". It is also the log's lock.
+	mu     sync.Mutex
+	active *memtable // takes new changes; changing it needs the writer lock, too
+	// frozen is the memtable that a checkpoint is writing to the tree, or nil. Setting the field
+	// needs the writer lock, too.
+	frozen *memtable
+	live   *treeRef // the current tree, which lies below active and frozen
 
 	// writing has a state for each group of records that the log is writing, oldest first. Readers
 	// get that state when the group is durable. The state's fields frozen and tree are set only at

@@ -218,7 +218,7 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 	s.active.last = lsn
 	// There was room, so the time for which writers have waited starts again.
 	s.stalledSince = time.Time{}
-	s.maybeFreezeLocked() // step 7: start a checkpoint if one is due
+	s.maybeFreezeLocked() // step 7 in doc.go: start a checkpoint if one is due
 	return lsn, nil, true, nil
 }
 
@@ -391,7 +391,9 @@ func (s *Store) probeMountLocked() {
 	s.probing = true
 	s.mu.Unlock()
 	began := time.Now()
-	_, _ = generations(s.opts.FS, s.opts.Dir) // no host caches this listing; an error is an answer too
+	// List the generations, because no host caches that listing. Even an error shows that the mount
+	// answers.
+	_, _ = generations(s.opts.FS, s.opts.Dir)
 	s.mu.Lock()
 	s.probing = false
 	s.probed = time.Now()

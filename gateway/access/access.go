@@ -80,7 +80,7 @@ type Request struct {
 	// Condition returns the values of a condition key (see policy.Request). It is only called when
 	// the bucket or the caller has a policy.
 	Condition func(key string) []string
-	Work      *atomic.Int64 // see policy.Request
+	Work      *atomic.Int64 // if not nil, counts the cost of decisions: see policy.Request
 
 	Why Why // set by Decide
 }
@@ -98,7 +98,7 @@ type Effect uint8
 
 // The effects.
 const (
-	Denied    Effect = iota // AccessDenied
+	Denied    Effect = iota // the request is refused with AccessDenied
 	Allowed                 // the caller may do it
 	AskObject               // the object decides: call DecideObject
 	AskUpload               // the multipart upload decides: call DecideUpload

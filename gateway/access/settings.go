@@ -128,7 +128,7 @@ func (b PublicAccessBlock) Has(other PublicAccessBlock) bool { return b&other !=
 
 const (
 	settingVersion = 1 // the first byte of the attributes encoded below (gateway/FORMAT.md)
-	requesterPays  = 1 // second byte of cluster.AttrPayer
+	requesterPays  = 1 // the second byte of cluster.AttrPayer, which means that the requester pays
 )
 
 // Encode returns the value of cluster.AttrOwnership.

@@ -22,7 +22,7 @@ type CreateOptions struct {
 	Owner  cluster.UserID // the account of a new IAM user; 0 = a new account
 
 	Disabled bool
-	Policy   json.RawMessage // null = none
+	Policy   json.RawMessage // the JSON value null means no policy
 	Groups   []string
 	Roles    []entity.AdminRole
 	Keys     []NewKey // nil = generate one random key pair
@@ -104,7 +104,7 @@ func (a *Accounts) rootFor(ctx context.Context, o *CreateOptions) (*userRecord, 
 		return nil, err
 	case o.System:
 		return nil, fault.New(fault.Invalid, "a user in an account cannot be a system account")
-	case root.Disabled: // Delete disables an account before it removes it
+	case root.Disabled: // an account is also disabled while it is being deleted
 		return nil, fault.New(fault.Invalid, "user %s is disabled", root.ID)
 	case root.Account != 0:
 		return nil, fault.New(fault.Invalid, "%s is a user in account %s: name that account", root.ID,
@@ -252,7 +252,7 @@ func (a *Accounts) Delete(ctx context.Context, id cluster.UserID) error {
 type Change struct {
 	Disabled *bool
 	Limits   limits.Change
-	Policy   json.RawMessage // null removes it
+	Policy   json.RawMessage // the JSON value null removes the policy
 	Groups   *[]string       // replaces the whole list of the user's groups
 	Trusts   *[]Trust
 	Roles    *[]entity.AdminRole // replaces the whole list of administrator roles

@@ -31,8 +31,8 @@ type clusterKey struct {
 	cipher.AEAD
 	retired string // the name of the record that exists once this key is retired
 	id      ObjectKeyID
-	objects []byte // encrypts the keys of objects
-	logs    []byte // makes the fingerprints of access keys
+	objects []byte // the key that encrypts the keys of objects
+	logs    []byte // the HMAC key for the fingerprints of access keys
 }
 
 // newClusterKey derives from the bytes of a cluster key its cipher, its id, and separate keys for

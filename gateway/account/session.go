@@ -666,7 +666,8 @@ func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progres
 		_, isNew := newest.open(k.SealedSecret, userName(u.ID), k.AccessKey)
 		return !isNew
 	}
-	const atOnce = 16 // the name server commits concurrent changes together
+	// Change several users at once, because the name server commits concurrent changes together.
+	const atOnce = 16
 	var (
 		group, working = errgroup.WithContext(ctx)
 		resealed       atomic.Int64

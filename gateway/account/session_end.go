@@ -92,7 +92,7 @@ func (a *Accounts) keyChanges(ctx context.Context, u *userRecord, before, after 
 		case !kept:
 			removed = true
 			changes = append(changes, removal(keyRecordName(usedPrefix, key)))
-		case sealed == nil: // the key is refused, and gets its cutoff when it works again
+		case sealed == nil: // the key is disabled or expired; it gets a cutoff when it works again
 		case old == nil || !a.sameSecret(u, key, old, sealed):
 			changes = append(changes, a.newCutoff(keyCutoffName(u.ID, key)))
 		}

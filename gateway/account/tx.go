@@ -55,8 +55,10 @@ type staged struct {
 // lookupFields holds the fields by which an entity can be looked up.
 type lookupFields struct {
 	name, link string
-	keys       *entity.Key // points to the first key; every change of the keys allocates a new list
-	deleted    bool
+	// keys points to the entity's first access key. Every change of the keys allocates a new list,
+	// and so changes the pointer.
+	keys    *entity.Key
+	deleted bool
 }
 
 // foundBy returns the names of the entity's index records, like indexNames, but from a cache. The

@@ -18,7 +18,8 @@ import (
 type keyNotes struct {
 	Label       string `json:"label"`
 	Description string `json:"description,omitempty"`
-	Source      string `json:"source,omitempty"` // the MinIO policy from which the set's policy was translated
+	// Source is the MinIO policy from which the policy of the key set was translated.
+	Source string `json:"source,omitempty"`
 }
 
 // entityKeys returns the keys of a user as IAM shows them: one list without secrets, in which each

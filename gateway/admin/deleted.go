@@ -15,7 +15,8 @@ import (
 // deleteUser deletes a user or an account. The usage history of an account outlives it. So the
 // account's address is stored first, and people can still find the history by that address.
 func (m *Manager) deleteUser(ctx context.Context, id cluster.UserID) error {
-	if u, err := m.Accounts.Describe(ctx, id); err == nil && u.Owner == 0 { // only an account has no owner
+	// The field Owner is 0 only for the root user of an account.
+	if u, err := m.Accounts.Describe(ctx, id); err == nil && u.Owner == 0 {
 		record := history.DeletedAccount{ID: id, Address: u.Email, Deleted: time.Now().UTC().Truncate(time.Second)}
 		if err := record.Store(ctx, m.Topology); err != nil {
 			return err

@@ -234,7 +234,9 @@ func (m *Manager) forecast(ctx context.Context, c *Capacity) {
 	defer cancel()
 	s, err := history.Reader{Topology: m.Topology}.Storage(ctx)
 	if err != nil {
-		return // no forecast; the cluster's problems already show an unreachable name server
+		// Leave out the forecast. If a name server is unreachable, the cluster's list of problems
+		// says so already.
+		return
 	}
 	if full, perDay, found := s.FullAt(time.Now(), c.FreeBytes); found {
 		c.FullAt = full

@@ -91,7 +91,7 @@ type Manager struct {
 	mountReads chan struct{} // a semaphore for the goroutines of readMount
 	askers     chan struct{} // a semaphore for customers' calls of AskRequests
 
-	largeAnswers answerLimiter // see awaitLargeAnswer
+	largeAnswers answerLimiter // limits how many large answers are in memory
 }
 
 // New returns a Manager.

@@ -42,7 +42,7 @@ func TestHangingMount(t *testing.T) {
 		synctest.Wait()
 		time.Sleep(clusterAge) // the age of a description counts from the start of its read
 		ask("well", oneHost, atOnce)
-		ask("well", oneHost, atOnce) // this one comes from the cache
+		ask("well", oneHost, atOnce) // the answer comes from the cache
 		if reads != 2 {
 			t.Errorf("it was read %d times, want 2", reads)
 		}

@@ -62,7 +62,7 @@ type State string
 
 // The states.
 const (
-	Begun   State = "begun" // a change follows
+	Begun   State = "begun" // the change is about to be made
 	Done    State = "done"
 	Failed  State = "failed"  // nothing was changed, unless Error says that the outcome is unknown
 	Refused State = "refused" // the caller may not do this

@@ -18,9 +18,9 @@ import (
 
 // Query selects entries of the logs of all hosts.
 type Query struct {
-	From, To time.Time // From <= Time < To; zero = no limit
+	From, To time.Time // select entries with From <= Entry.Time < To; zero = no limit
 	User     string    // id of the user that sent the request; "" = anybody
-	Action   string    // such as change-user; "" = all
+	Action   string    // selects one action, such as change-user; "" = all
 	Text     string    // must occur in the entry's JSON, ignoring case
 	Limit    int       // the maximum number of entries in the page
 	Next     string    // Page.Next of the page before; "" = begin with the newest entry

@@ -30,7 +30,7 @@ const (
 // Batch has access log lines of one bucket and one day, which become one log object.
 type Batch struct {
 	Source *cluster.Bucket // the newest record of the bucket that the Log has seen; must not be modified
-	Day    time.Time       // midnight UTC
+	Day    time.Time       // the start of the day, in UTC
 	Lines  []byte
 }
 
@@ -68,7 +68,7 @@ type Log struct {
 // key says to which batch a line belongs.
 type key struct {
 	bucket cluster.BucketID
-	day    time.Time // midnight UTC
+	day    time.Time // the start of the day, in UTC
 }
 
 // batch is a Batch with the state of its delivery.

@@ -73,7 +73,7 @@ func (r *Record) Append(b []byte) []byte {
 		b = append(b, "- - - - "...)
 	}
 	const accessPoint, region = "", "" // ostor has no access points, and no regions of callers
-	required := ""                     // the field aclRequired
+	required := ""                     // the field "aclRequired" of the log line
 	if r.ByACL {
 		required = "Yes"
 	}

@@ -43,8 +43,10 @@ type Copy struct {
 // Note is what a gateway stores at the name server with the change of an object: the request that
 // made the change, and the targets that have got it already.
 type Note struct {
-	Event     string   `json:"event,omitempty"`
-	RequestID string   `json:"request,omitempty"`   // this and the fields below are empty for lifecycle rules
+	Event string `json:"event,omitempty"`
+	// RequestID and the other fields about the request are empty if a lifecycle rule made the
+	// change.
+	RequestID string   `json:"request,omitempty"`
 	HostID    string   `json:"host,omitempty"`      // the reply's header x-amz-id-2
 	SourceIP  string   `json:"ip,omitempty"`        // the address of the client
 	Principal string   `json:"principal,omitempty"` // id of the user; "" = anonymous

@@ -84,8 +84,8 @@ type Reader struct {
 	o      Options
 	ctx    context.Context
 	cancel context.CancelFunc
-	stop   chan struct{}  // ends the search
-	jobs   worker.Group   // runs the search
+	stop   chan struct{}  // ends the periodic search for changes
+	jobs   worker.Group   // runs the periodic search for changes
 	tasks  sync.WaitGroup // counts the running workers
 	begun  atomic.Bool    // Start was called
 	// missed is set if the last search for changes could not reach a name server. Only the job that
@@ -97,7 +97,7 @@ type Reader struct {
 
 	mu      sync.Mutex
 	queue   []name
-	later   map[name]bool // keys that addLater is about to add
+	later   map[name]bool // keys that addLater will put into the queue again after a pause
 	workers int
 	closed  bool
 	failure error // the last error of a worker since the current search began

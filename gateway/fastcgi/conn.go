@@ -72,7 +72,9 @@ func (l Listener) Accept() (net.Conn, error) {
 // at the same time.
 type Conn struct {
 	net.Conn
-	protocol atomic.Int32 // unknown until the first byte, then plain or translated
+	// protocol is the constant "unknown" until the first byte arrives, and then "plain" for HTTP or
+	// "translated" for FastCGI.
+	protocol atomic.Int32
 
 	// Only Read uses these.
 	in      *bufio.Reader
@@ -89,10 +91,12 @@ type Conn struct {
 	begun    *request
 	controls int // how many control records have come since the last request began
 
-	mu      sync.Mutex // also keeps Read and Write from interleaving the records that they send
-	request uint16     // the id of the request that is being answered; 0 = none
-	keep    bool       // the web server wants to use the connection again
-	head    bool       // the request is HEAD
+	// mu guards the three fields below. It also keeps Read and Write from interleaving the records
+	// that they send.
+	mu      sync.Mutex
+	request uint16 // the id of the request that is being answered; 0 = none
+	keep    bool   // the web server wants to use the connection again
+	head    bool   // the request is HEAD
 
 	reply reply // the state of the reply that is being sent; only the method Write uses it
 }
@@ -386,7 +390,7 @@ func (c *Conn) sendHead(r *request) {
 	keep := c.keep
 	c.head = r.method == "HEAD"
 	c.mu.Unlock()
-	r.chunked = r.chunked && r.length < 0 // a known length wins
+	r.chunked = r.chunked && r.length < 0 // a body of known length needs no chunks
 	// c.left counts the bytes that the body still lacks. It is 0 if no length was announced.
 	c.left = max(r.length, 0)
 	c.chunked = r.chunked

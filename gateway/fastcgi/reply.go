@@ -11,8 +11,9 @@ import (
 // reply is the state of the translation of the HTTP server's reply. The server writes valid HTTP,
 // so unexpected bytes mean a bug in this package.
 type reply struct {
-	state   int
-	line    []byte      // the head, or the line of a chunk, as far as it was written
+	state int
+	// line collects the HTTP header, or one line of the chunked encoding, until it is complete.
+	line    []byte
 	left    int64       // bytes of the body or chunk that follow; -1 = until the connection is closed
 	chunked bool        // the body has chunks
 	close   bool        // the server closes the connection after this reply

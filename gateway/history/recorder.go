@@ -46,10 +46,11 @@ type Options struct {
 const (
 	interval    = 5 * time.Minute  // how often a gateway checks whether a pass is due
 	outageRetry = 10 * time.Second // the pause after a round that has met an outage
-	settleTime  = 2 * time.Minute  // this long after an hour, all gateways have stored its traffic
-	atOnce      = 16               // how many calls to name servers run at the same time
-	firstHours  = 7 * 24           // how many hours the first pass of a volume looks back
-	maxLateness = 4 * interval     // a pass that is later than this does not record the size of the storage
+	// settleTime is how long after the end of an hour all gateways have stored that hour's traffic.
+	settleTime  = 2 * time.Minute
+	atOnce      = 16           // how many calls to name servers run at the same time
+	firstHours  = 7 * 24       // how many hours the first pass of a volume looks back
+	maxLateness = 4 * interval // a pass that is later than this does not record the size of the storage
 )
 
 // A census has the total usage of a volume, and its largest buckets and accounts. Every full pass
@@ -118,7 +119,7 @@ func (r *Recorder) Jobs() []worker.Status { return r.jobs.Status() }
 // sums are what a pass has found for users and for the volume.
 type sums struct {
 	first, last int64 // the first and the last hour that the pass records
-	full        bool  // all buckets are read
+	full        bool  // the pass reads all buckets
 	// users has, for each owner, the total size and traffic of the buckets that the pass has read.
 	users  map[cluster.UserID]*userSum
 	total  *userSum       // the size and traffic of all users together
@@ -409,7 +410,8 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 	owner := ownerAt(b, time.Unix((last+1)*3600, 0))
 
 	// Update the bucket's own series.
-	var old Series    // the bucket's state before this pass, as its owner's sum has counted it
+	// old is the bucket's state before this pass, as the series of its owner has counted it.
+	var old Series
 	var replaced bool // the series belonged to another bucket, or had another owner
 	err := r.change(ctx, bucketSeries(b.Name), func(s *Series) bool {
 		old = Series{Bucket: s.Bucket, Owner: s.Owner, Points: []Point{s.last()}}
@@ -457,7 +459,7 @@ func ownerAt(b *cluster.Bucket, t time.Time) cluster.UserID {
 		return b.Owner
 	}
 	settings, err := access.ParseSettings(b)
-	if err != nil { // requests to the bucket report the damage
+	if err != nil { // damaged settings are reported by the requests to the bucket
 		return b.Owner
 	}
 	for _, former := range settings.FormerOwners { // the earliest comes first
@@ -501,7 +503,8 @@ func (r *Recorder) users(ctx context.Context, s *state) error {
 			last := had.last()
 			switch {
 			case last.Bytes != 0 || last.Objects != 0:
-				r.sum.of(cluster.UserID(id)) // creates an empty sum, so that the size drops to 0
+				// Give the user an empty total in this pass, so that the recorded size drops to 0.
+				r.sum.of(cluster.UserID(id))
 			case last.Hour < s.Hour-keptFor:
 				// The user has had no bytes and no objects for the time keptFor. Empty the series,
 				// which removes its record.

@@ -13,7 +13,7 @@ import (
 
 // How long points are kept, in hours.
 const (
-	hourlyFor = 14 * 24 // older points are merged into one for each day
+	hourlyFor = 14 * 24 // Points that are older than hourlyFor are merged into one for each day.
 	// Of the points that are older than keptFor, only the last known size is kept.
 	keptFor = 400 * 24
 )
@@ -72,7 +72,7 @@ func (s *Series) record(hour, bytes, objects int64, traffic hourly) (changed boo
 	p := Point{hour, bytes, objects, traffic[hour]}
 	same := bytes == before.Bytes && objects == before.Objects
 	switch {
-	case before.Hour >= hour: // a pass is repeated, and may only correct the sizes
+	case before.Hour >= hour: // the hour is recorded already, so only its sizes may be corrected
 		if same {
 			return false
 		}

@@ -22,7 +22,9 @@ type moving struct {
 	away     int  // how many reads of the bucket fail after the removal that gets no answer
 	rival    bool // another request deletes the bucket when it is open again
 
-	tried, gone bool // the first removal was asked for; the bucket is deleted
+	// The field "tried" is set by the first call that asks for the removal. The field "gone" is set
+	// once the bucket is deleted.
+	tried, gone bool
 }
 
 func (m *moving) Shares(cluster.BucketID) ([]cluster.Share, error)                      { return nil, nil }

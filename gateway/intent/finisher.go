@@ -36,8 +36,10 @@ type Finisher struct {
 	awaySince time.Time // since when a name server is unreachable; only the job uses it
 	finished  atomic.Int64
 
-	mu      sync.Mutex             // held during a pass
-	watched map[string]claim.Claim // the intents that were too young in the last pass, by name
+	mu sync.Mutex // held during a pass
+	// watched has the intents that the last pass could not take over yet, because this gateway had
+	// not seen them unchanged for TakeoverDelay. Its keys are the names of their records.
+	watched map[string]claim.Claim
 }
 
 // NewFinisher returns a Finisher for a journal. A nil clock is time.Now. Only differences between
@@ -122,7 +124,7 @@ func (f *Finisher) Pass(ctx context.Context) (left int, err error) {
 				f.journal.log.Info("interrupted bucket deletion finished",
 					slog.String(logkey.Bucket, r.Name), slog.Int(logkey.Count, r.Takeovers+1))
 			case errors.Is(err, fault.Precondition):
-				left++ // another gateway took it over or finished it
+				left++ // another gateway has taken the intent over, or finished it
 			default:
 				left++
 				errs = append(errs, err)

@@ -20,7 +20,7 @@ const AllHosts = -1
 // Rule is a fault of operations, as sent over the control socket. If several rules match an
 // operation, the first one that fires is applied.
 type Rule struct {
-	Host int    `json:"host"`          // AllHosts = any
+	Host int    `json:"host"`          // the host that the rule affects, or AllHosts
 	Ops  string `json:"ops,omitempty"` // kinds of operations, comma-separated (see PROTOCOL.md); "" = all
 
 	// Name is a glob for the path in the source directory, or for its last part if the glob has no

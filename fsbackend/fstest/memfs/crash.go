@@ -89,7 +89,8 @@ func (o fileOp) apply(v *view) {
 
 // applySome applies a random part of the change: nothing, everything, or random sectors of a write.
 func (o fileOp) applySome(v *view, r *rand.Rand) {
-	const lost, whole = 0, 1 // Two of the three random fates. With the third, a write is torn.
+	// A random number from 0 to 2 decides whether the change is lost, applied whole, or torn.
+	const lost, whole = 0, 1
 	switch fate := r.IntN(3); {
 	case fate == lost:
 	case fate == whole || o.kind != opWrite:

@@ -48,8 +48,8 @@ var (
 
 // These limits apply to each kind of configuration separately, as at Amazon.
 const (
-	maxConfigurations  = 1000 // in a bucket
-	pageConfigurations = 100  // in one page of a listing
+	maxConfigurations  = 1000 // the most configurations in a bucket
+	pageConfigurations = 100  // the most configurations in one page of a listing
 )
 
 // Attribute returns the id of the bucket attribute that stores the configurations of this kind. A

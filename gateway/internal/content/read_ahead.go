@@ -31,7 +31,7 @@ type stretch struct {
 type relay struct {
 	ctx     context.Context
 	client  io.Writer
-	early   *atomic.Int32 // points to Store.earlyReads
+	early   *atomic.Int32 // points to Store.earlyReads, which counts reads started ahead of time
 	running sync.WaitGroup
 
 	waiting []stretch // the portions of the range whose reads have not started

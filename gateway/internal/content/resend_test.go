@@ -151,7 +151,7 @@ func TestJoinIsRepeated(t *testing.T) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if call == "CreateObject" && len(f.bodies) == 2 { // both segments are stored, so this is the join
-			f.breaks = []int64{550_000} // let it fail shortly before its end
+			f.breaks = []int64{550_000} // let the join fail shortly before its end
 		}
 		return nil
 	}
