@@ -194,6 +194,8 @@ func (f *original) read(ctx context.Context, offset, size int64, ranges bool) (*
 	}
 
 	// Check that the reply has the same version and includes the range, and skip forward to offset.
+	// The reply begins at the offset "from" of an object of "total" bytes. The body learns the
+	// range, so that it notices a reply that is too short or too long.
 	from, total, ranged := contentRange(reply.Header)
 	if !ranged {
 		total = reply.ContentLength

@@ -151,13 +151,18 @@ func (f *follower) synced(p *Pass) {
 func (f *follower) wait(ctx context.Context, p *Pass) {
 	for ctx.Err() == nil {
 		f.mu.Lock()
+		// p is the last pass, and p.Since is when it began.
 		due := p.Since.Add(f.o.Every)
 		switch {
-		case !f.reports, f.connected && f.missed: // only a pass finds the changes, so do not delay it
+		// The source does not report its changes, or some events were missed. Only a pass finds
+		// these changes, so do not delay it.
+		case !f.reports, f.connected && f.missed:
 		case f.connected:
 			// The source reports its changes as events, so passes over all keys can be rare.
 			due = p.Since.Add(p.Took + f.o.fullListings(p.Took))
-		default: // give the broken connection time to come back
+		// Give the broken connection time to come back. That time counts from when the connection
+		// broke (f.since), or from the end of the last pass if that is later.
+		default:
 			due = f.since.Add(maxUnconnected)
 			if end := p.Since.Add(p.Took + maxUnconnected); end.After(due) {
 				due = end
@@ -329,6 +334,8 @@ func (f *follower) listen(ctx context.Context, answered func()) {
 	retry := worker.Backoff{First: time.Second, Max: 30 * time.Second}
 	for {
 		began := time.Now()
+		// The first function is called once the source has begun to report, and f.add for each
+		// event. f.connect records whether the connection is open, and returns the previous state.
 		err := f.From.listen(ctx, bucket, func(late bool) {
 			f.connect(true)
 			if late {

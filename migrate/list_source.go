@@ -197,7 +197,8 @@ func (m *Migration) checkSkipped(ctx context.Context, bucket, key string, page i
 		}
 	}
 
-	// The listing lacks the key again. If the key still exists, the source's listing is faulty.
+	// The listing lacks the key again. If a direct lookup of its versions still finds the key, the
+	// source's listing is faulty.
 	k, err := m.From.lookup(ctx, bucket, key, true)
 	if k != nil {
 		m.differs(&object{bucket: bucket, key: key}, "the source skips this key when it lists versions. Deleted keys "+

@@ -173,6 +173,7 @@ func decodeHeader(b *[headerBytes]byte) (h header, sum uint32, err error) {
 	switch {
 	case h.kind == 0 || h.kind > lastType:
 		return h, 0, frameError("unknown type %d", b[3])
+	// Byte 5 is reserved for more flags.
 	case h.flags&^knownFlags != 0 || b[5] != 0:
 		return h, 0, frameError("unknown flags %02x", h.flags)
 	case h.length > MaxFrameBytes:

@@ -323,6 +323,8 @@ func (c *serverConn) serveFrame(ctx context.Context, h header, sum uint32) error
 	default:
 		return frameError("type %d where a request begins", h.kind)
 	}
+	// Read the whole message into the buffer of the previous call. The message begins with a prefix
+	// p, which has the call's deadline, user and span.
 	msg, err := c.message(c.call.Request[:0], h, sum)
 	c.call.Request = msg
 	if err != nil {

@@ -66,7 +66,8 @@ func (q *Request) Path() string {
 // Do sends a request whose signature does not cover the body. A reply that is not 2xx is a
 // [*Refusal]. The caller must close the body of any other reply.
 func (c *Client) Do(ctx context.Context, q Request) (*http.Response, error) {
-	// The loop runs at most twice: the second time for the region that a refusal has named.
+	// The loop runs at most twice: the second time for the region that a refusal has named. A
+	// request with a streamed body is not repeated, because the body can be read only once.
 	for mayRepeat := c.FollowRegion && q.Body == nil; ; mayRepeat = false {
 		region := c.regionOf(q.Bucket)
 		reply, err := c.send(ctx, &q, region)

@@ -36,8 +36,10 @@ func (s *Setting) Shown(text string) string {
 		return text
 	case s.Hide == HideValue:
 		return Hidden
+	// An absolute path names a file, and is no secret itself.
 	case filepath.IsAbs(text):
 		return text
+	// The setting should name a file, but somebody may have written the secret itself.
 	case s.Hide == HideUnlessFile && !exists(text):
 		return Hidden
 	case s.Hide == HideCredentials, s.Hide == HidePath, strings.Contains(text, "://"):

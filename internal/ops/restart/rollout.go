@@ -354,7 +354,8 @@ func (r *Rollout) restart(ctx context.Context, id cluster.HostID, label string) 
 		case cannotStart, isNew && a.Phase == Failing:
 			return "", errors.New(waitingFor)
 		case isNew && a.Phase == Serving:
-			// The host is back. Also wait until every server of the cluster runs somewhere.
+			// The host is back. Also wait until every server of the cluster runs somewhere. a.Away
+			// counts the servers that run on no host.
 			if a.Away == 0 || r.Force {
 				return a.Version, nil
 			}

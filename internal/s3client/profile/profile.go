@@ -80,6 +80,7 @@ func Load(ctx context.Context, name string) (*Profile, error) {
 	if p.Region == "aws-global" {
 		p.Region = "us-east-1"
 	}
+	// A region has only printable ASCII characters, without spaces and slashes.
 	if strings.ContainsFunc(p.Region, func(r rune) bool { return r <= ' ' || r > '~' || r == '/' }) {
 		return nil, fault.New(fault.Invalid, "the region of the AWS profile %q must be one word, such as us-east-1",
 			f.profile)

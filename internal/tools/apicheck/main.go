@@ -93,7 +93,8 @@ func load(dir string) (module, error) {
 func importable(path string) bool { return !slices.Contains(strings.Split(path, "/"), "internal") }
 
 // check compares today's module with the releases. It returns a message for each incompatible
-// change, each new importable package, and each exception that is not needed.
+// change, each new importable package, and each exception that is not needed. The parameter "meant"
+// has the exceptions: the intended changes and new packages, each with its reason.
 func check(today module, releases map[string]module, meant exceptions) (problems []string) {
 	released := map[string]bool{}
 	needless := maps.Clone(meant.changes) // the exceptions that no release has needed so far
@@ -145,9 +146,13 @@ func incompatible(old, today module, moved map[string]string) (changes []string)
 			changes = append(changes, path+": package removed")
 		default:
 			for _, c := range apidiff.Changes(old[path], now).Changes {
+				// Ignore a compatible change, and one that only comes from types that have moved or
+				// become aliases.
 				if c.Compatible || onlyMoves(aliased.asReleased(c.Message, path), moved) {
 					continue
 				}
+				// In an internal package, only the changes of types that other modules can reach
+				// count.
 				if importable(path) || exposed[path].concerns(c.Message) {
 					changes = append(changes, path+": "+c.Message)
 				}

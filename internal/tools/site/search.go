@@ -40,7 +40,7 @@ func (s *site) searchData() ([]byte, error) {
 		}
 
 		// Each heading down to level 3 begins a section. Other blocks add to the last section's
-		// text or code.
+		// text or code, except the placeholder "cards" on the start page.
 		for n := p.root.FirstChild(); n != nil; n = n.NextSibling() {
 			h, ok := n.(*ast.Heading)
 			if ok && h.Level <= 3 {
