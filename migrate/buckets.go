@@ -212,6 +212,7 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 	if err != nil && !s3client.IsForbidden(err) {
 		return err
 	}
+	// The variable "want" is the versioning status that the copy needs, or "" for none.
 	want, err := m.versioningFor(ctx, bucket)
 	if err != nil {
 		return err
@@ -221,7 +222,7 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 	}
 
 	// Create the bucket. With the headers of an import, it keeps the creation time that a drive has
-	// recorded.
+	// recorded. That is done only if the target is "local", that is, the ostor of this process.
 	h := http.Header{}
 	if m.From.drive != nil && m.To.local {
 		b, err := m.From.driveSettings(bucket)

@@ -74,7 +74,8 @@ func (s *Store) layoutOf(ctx context.Context, o *object) (layout, error) {
 		return layout{}, err
 	}
 
-	// If the parts are unknown or too large for ostor, guess a usual part size.
+	// Join the parts that are too small for ostor. If the parts are unknown or too large for ostor,
+	// guess a usual part size.
 	l := layout{pieces: joinSmall(parts)}
 	if parts == nil || slices.ContainsFunc(l.pieces, func(p piece) bool { return p.size > cluster.MaxPutBytes }) {
 		l = evenLayout(o.Size, likelyPartBytes(o.Size, int64(n)))

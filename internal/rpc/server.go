@@ -217,6 +217,7 @@ func (s *Server) Serve(l net.Listener) error {
 			continue
 		}
 		retry.Reset()
+		// On a unix socket, refuse a process of a user who may not call this service.
 		if err := checkPeer(nc); err != nil {
 			s.log.Warn("connection refused", logkey.Error, err)
 			s.refused.Add(1)

@@ -186,6 +186,8 @@ func (c *Client) sharedResult(a *answer, w io.Writer, reply []byte) ([]byte, err
 	if a.h.kind == typeReply {
 		return append(reply, a.reply...), nil
 	}
+	// The answer is an error frame. With flagRefused, the server says that no handler has seen the
+	// call.
 	err := decodeError(fault.Kind(a.h.code), a.reply)
 	if a.h.flags&flagRefused != 0 {
 		err = refusal{err}
@@ -212,6 +214,9 @@ func readSmall(body io.Reader, buf []byte) ([]byte, error) {
 // connectShared returns the shared connection. If there is none, the first caller opens it, and the
 // others wait.
 func (c *Client) connectShared(ctx context.Context) (*sharedConn, error) {
+	// c.highest is the highest generation of the service that the client has heard of. If that is
+	// not the client's own, the call is refused below. The type "refusal" marks the error of a call
+	// that no handler has seen.
 	if sc := c.shared.Load(); sc != nil && c.highest.Load() == c.opts.Generation {
 		return sc, nil
 	}

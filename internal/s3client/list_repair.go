@@ -58,11 +58,13 @@ func (p *Pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 // Unicode replacement character in that remainder, findKey tries all characters that it can stand
 // for, and lists the store with the resulting prefix.
 func (p *Pager) findKey(ctx context.Context, e *listed, known, rest string) (string, error) {
+	// Add the text before the first replacement character to "known". The variable "more" says that
+	// there is such a character, and "rest" keeps what follows it.
 	plain, rest, more := strings.Cut(rest, replacement)
 	known += plain
 
-	// While rest has more replacement characters, it is enough to see whether any key has the
-	// prefix. When it has none left, the listing must be long enough to include e.
+	// If a replacement character follows, it is enough to see whether any key has the prefix.
+	// Otherwise the prefix is the whole key, and the listing must be long enough to include e.
 	q := url.Values{"prefix": {known}, "max-keys": {"2"}}
 	if !more {
 		q.Set("max-keys", "1000")

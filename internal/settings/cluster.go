@@ -44,6 +44,8 @@ func (s *Setting) Stored(text string) (string, error) {
 
 // stored is Stored without the setting's name in the errors.
 func (s *Setting) stored(text string) (string, error) {
+	// Refuse a setting that only a host can set. One that only the cluster can set has the scope
+	// Cluster, and is stored as a whole number.
 	if !s.OfCluster() {
 		return "", s.errOfHost()
 	}
@@ -118,6 +120,7 @@ func (s *Setting) checkText(text string) error {
 		return nil
 	}
 	isOff := s.CanBeOff && parse.IsOff(line)
+	// A setting that hides credentials may have a URL in place of a path.
 	isURL := s.Hide == HideCredentials && strings.Contains(line, "://")
 	isStderr := s.Name == "access-log" && line == "-"
 	if isOff || isURL || isStderr {

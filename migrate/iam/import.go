@@ -613,6 +613,8 @@ func (i *importer) putAccount(ctx context.Context, a *wantedAccount, u *admin.Us
 			c.Changed++
 		case isSame:
 			c.Same++
+		// i.differs counts the difference, and returns true if the key set is to be changed: with
+		// Update, and not in a dry run.
 		case i.differs(c, a.what, "state or policy of this service account"):
 			path := "/users/" + u.ID + "/accounts/" + url.PathEscape(old.Name)
 			_, _, err = admin.Call[admin.Account](ctx, i.send, "PATCH", path, "",

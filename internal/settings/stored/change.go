@@ -48,6 +48,8 @@ func (st *Store) Check(c Change) (discovery.SettingsChange, error) {
 	}
 	after := *before
 	after.Settings = checked.Apply(before.Settings)
+	// Go through the settings that both a host and the cluster can set. row.Needs names another
+	// setting, without which this one must not be set.
 	for _, row := range settings.Where((*settings.Setting).IsShared) {
 		// Check only the settings that the change touches. An existing mistake in another setting
 		// must not keep the operator from fixing this one.

@@ -164,6 +164,8 @@ func (s *State) Waiting(row *settings.Setting) (hosts Hosts) {
 // waits reports whether the host of r needs a restart to pick up the cluster's value of a setting.
 func (s *State) waits(r *Report, row *settings.Setting) bool {
 	running, isReported := r.Settings[row.Name]
+	// No restart is needed for a setting that applies at once (Reloads), or that cannot be set both
+	// on a host and for the cluster (IsShared).
 	if !isReported || row.Reloads || !row.IsShared() {
 		return false
 	}
@@ -249,9 +251,13 @@ func (s *State) groups(row *settings.Setting) (groups []Group) {
 		if !isReported || isUnused {
 			continue
 		}
+		// If the host waits for a restart, count the cluster's value, which it will have
+		// afterwards.
 		if s.waits(r, row) {
 			running.Value, _ = s.Value(row)
 		}
+		// Compare only the part of the value that should be equal on all hosts. For a secret or an
+		// address, that is whether it is set.
 		value := essence(row, running.Value)
 		at := slices.IndexFunc(groups, func(g Group) bool { return g.Value == value })
 		if at < 0 {

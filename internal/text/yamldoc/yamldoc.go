@@ -111,12 +111,14 @@ var ErrNoBreakSpace = errors.New("a no-break space (U+00A0); write a plain one")
 // explainSyntax returns an error that names the likely cause of a syntax error. text is the
 // document, and message is the error of package yaml.
 func explainSyntax(text, message string) error {
+	// If the message is "yaml: unknown anchor 'NAME' referenced", take NAME out of it.
 	alias, isUnknownAlias := strings.CutPrefix(strings.TrimSuffix(message, "' referenced"), "yaml: unknown anchor '")
 
 	// Look for the first line with a common mistake.
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
+		// The variable "code" is the line without its indentation and its comment.
 		code, _, _ := strings.Cut(strings.TrimLeft(line, " \t"), "#")
 		switch {
 		case !utf8.ValidString(line):

@@ -145,6 +145,7 @@ func (s *site) rewrite(p *page, n ast.Node) {
 		s.problems = append(s.problems,
 			fmt.Errorf("%s has a link to %s#%s, which does not exist", p.source, file, anchor))
 	}
+	// A link within the page needs only its anchor.
 	to := ""
 	if file != p.source {
 		to = p.link(address(file))
