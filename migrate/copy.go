@@ -157,8 +157,11 @@ func (c *copier) adjust(o *object, err error) bool {
 			}
 			c.note(Finding{What: "encryption", Reason: reason})
 		}
+	// The bytes do not match the ETag, and the ETag may be no MD5 at all. So the next try does not
+	// verify against it.
 	case code == s3.ErrBadDigest.Code && !o.noMD5 && c.mayBeNoMD5(o):
 		o.noMD5 = true
+	// The version comes from a drive (o.stored is set), and still fails the verification.
 	case code == s3.ErrBadDigest.Code && o.stored != nil && !o.noSum:
 		// Ignoring the ETag has not helped, or is not allowed. So assume that the checksum on the
 		// drive is wrong, and trust the ETag in the next try.
@@ -307,6 +310,8 @@ func (c *copier) copySmall(ctx context.Context, from *original, h http.Header, p
 // copyWhole copies an object with one request. The target verifies its MD5 and its checksum.
 func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, plan layout, sum checksum) error {
 	o := from.object
+	// The variable "random" says that several objects of the bucket have had an ETag that is not
+	// their MD5.
 	random := c.hasRandomETags(from.bucket)
 
 	// Choose the digests that the target verifies.

@@ -68,8 +68,9 @@ func (o *object) accept() http.Header {
 
 // checkListed returns an error unless the first reply has the version that was listed.
 func (f *original) checkListed(ctx context.Context, reply *http.Response) error {
-	// If the request named no version, another version id in the reply means that the object has
-	// been replaced. If it did name one, another id is an error of the source.
+	// If the request named no version (f.Current), another version id in the reply means that the
+	// object has been replaced. If it did name one, another id is an error of the source, and is
+	// not retried.
 	id := reply.Header.Get("X-Amz-Version-Id")
 	if f.ID != nullID && id != "" && id != f.ID {
 		if f.Current {
@@ -77,6 +78,8 @@ func (f *original) checkListed(ctx context.Context, reply *http.Response) error 
 		}
 		return triedError{fault.New(fault.Corrupt, "the source sends version %s instead", id)}
 	}
+	// Compare the size and the ETag with the listing. The ETag does not matter if the reply names
+	// the listed version by its id.
 	otherSize := reply.ContentLength >= 0 && reply.ContentLength != f.Size
 	namesVersion := id == f.ID && id != nullID
 	otherETag := f.ETag != "" && f.etag() != strings.ToLower(f.ETag) && !namesVersion

@@ -42,10 +42,14 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 			return s, err
 		}
 	}
+	// Report the settings and files that the copy would leave behind. Until the flag findLeftBehind
+	// is cleared, the listings also report what each object would leave behind.
 	if err := m.beginLeftBehind(ctx, buckets); err != nil {
 		return s, err
 	}
 	defer func() { m.findLeftBehind = false }()
+	// The counter "kept" has the bytes that would be copied, but would stay on the drive after a
+	// move.
 	var kept atomic.Int64
 	for _, b := range buckets {
 		checks, ctx := errgroup.WithContext(ctx)
@@ -67,6 +71,7 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 				return err
 			}
 			switch {
+			// An earlier run has copied this key already.
 			case done.isDone(b) || k.name <= done.after(b):
 				s.Skipped = Amount{s.Skipped.Versions + int64(len(k.versions)), s.Skipped.Bytes + k.bytes()}
 			case k.bytes() > largeKeyBytes:

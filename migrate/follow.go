@@ -494,7 +494,8 @@ func (f *follower) copyChange(ctx context.Context, c change) error {
 	}
 	defer unlock()
 
-	// Look the key up in both stores, and copy the difference.
+	// Look the key up in both stores, and copy the difference. There is nothing to do if neither
+	// store has the key.
 	var p pair
 	p.from, err = f.lookupSource(ctx, c.bucket, c.key)
 	if err != nil {
@@ -505,6 +506,8 @@ func (f *follower) copyChange(ctx context.Context, c change) error {
 	if err != nil || p == (pair{}) {
 		return err
 	}
+	// settleETags corrects the ETags that the source's listing has wrong, so that those versions
+	// are not copied again. copyKey returns true after a failure, which it has reported already.
 	f.settleETags(ctx, c.bucket, p)
 	if f.copyKey(ctx, f.copier, c.bucket, &job{pair: p}, deletions) {
 		return errReported

@@ -210,9 +210,9 @@ func (s *site) readRow(start *page, row ast.Node) {
 	})
 }
 
-// chain links each page to its previous and its next page. The order is that of the navigation, or
-// else that of the links in the README.md of the page's directory. For a page of docs that is in
-// neither, chain adds an error to s.problems.
+// chain links each page to its previous and its next page, in the order of the navigation. The
+// other pages to which the README.md of their directory links form a chain of their own, sorted by
+// file name. For a page of docs that is in neither, chain adds an error to s.problems.
 func (s *site) chain() {
 	// orders has the sequences of pages, by the README.md that lists them. The key nil has the
 	// navigation.
