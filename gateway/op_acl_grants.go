@@ -176,7 +176,9 @@ func (c *call) grantee(n acl.Named) (acl.Grantee, error) {
 			c.write.addressed = append(c.write.addressed, a)
 		}
 		return acl.Grantee{Kind: acl.User, User: uint64(id)}, nil
-	case n.ID == "": // strangers must not learn that an IAM user has this e-mail address
+	// The grantee is an IAM user who was named by e-mail address. Strangers must not learn that an
+	// IAM user has this address.
+	case n.ID == "":
 		return acl.Grantee{}, s3.ErrUnresolvableGrantByEmailAddress
 	}
 	return acl.Grantee{}, invalidArgument("ACLs cannot name a member. Use a bucket policy.") // Amazon refuses it too

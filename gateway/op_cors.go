@@ -150,7 +150,7 @@ type corsResult uint8
 
 const (
 	corsPending corsResult = iota // no CORS rules of a bucket have been applied yet
-	corsSettled                   // the reply has the headers of a rule, or needs none
+	corsSettled                   // the reply has a CORS rule's headers, or needs none
 	corsVaries                    // the reply has no CORS headers, but would have them for some origins
 )
 

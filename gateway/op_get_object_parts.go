@@ -73,7 +73,7 @@ func findPart(size int64, n int32, get func(offset int64, limit int) ([]cluster.
 			hi = min(hi-1, p.Offset)
 		}
 		at = lo + (hi-lo)/2
-		if guess { // assume that the parts in between have the size of p
+		if guess { // assume that all parts between p and part n are as large as p
 			at = min(max(p.Offset+int64(n-p.Number)*p.Size, lo), hi-1)
 		}
 	}

@@ -51,7 +51,7 @@ type watcher struct {
 	// visible caches the results of watcher.open until the next recheck. The value is nil for a
 	// bucket whose events the caller may not see.
 	visible map[cluster.BucketID]*watchedBucket
-	checked time.Time // when recheck last read the key and the rights
+	checked time.Time // when the method recheck last read the access key and its rights
 	sent    time.Time // when the last line was sent
 }
 

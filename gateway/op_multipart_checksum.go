@@ -159,7 +159,7 @@ func (c *call) recordedChecksums(
 			p := &page[i]
 			after = p.Number
 			if len(sums) == len(parts) || p.Number < parts[len(sums)].Number {
-				continue // the client left this part out
+				continue // the client has not listed this part in its request
 			}
 			want := &parts[len(sums)]
 			if p.Number > want.Number { // the wanted part does not exist

@@ -22,7 +22,7 @@ import (
 type policyLog struct {
 	semaphore chan struct{}
 	cost      float64       // how many tokens one change takes from the account's allowance
-	wait      time.Duration // how long a change waits for the semaphore
+	wait      time.Duration // how long a change may wait for the semaphore
 
 	mu   sync.Mutex
 	left map[cluster.UserID]allowance

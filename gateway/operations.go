@@ -30,7 +30,7 @@ type operation struct {
 	// have. Callers who are allowed to do it then get NotImplemented, and all others AccessDenied.
 	handle handler
 
-	number int // the index of its metrics; newRoutingTable sets it
+	number int // the index of the operation's metrics; set by newRoutingTable
 }
 
 // handler carries out an operation after the request was authenticated and authorised. If it
@@ -59,7 +59,7 @@ type recordUse uint8
 
 const (
 	freshRecord     recordUse = iota // read the bucket's record from the name server
-	cachedRecord                     // use the record in the cache
+	cachedRecord                     // use the bucket's record from the cache
 	cachedSmallBody                  // use the cache only if the body fits into memory
 	noRecord                         // the operation is about the account, and needs no bucket record
 )
@@ -140,7 +140,7 @@ var operations = []operation{
 	{name: "ListenNotification", request: "GET /", given: "?" + eventsParam, class: classList, record: noRecord,
 		needs: listenToAccount, handle: (*Gateway).listen},
 	{name: "ListenBucketNotification", request: "GET /bucket", given: "?" + eventsParam, class: classList,
-		needs: listenToBucket, handle: (*Gateway).listen}, // the handler also demands listKeys
+		needs: listenToBucket, handle: (*Gateway).listen}, // listen also demands the right listKeys
 
 	// Configurations of buckets.
 	{name: "GetBucketAbac", request: "GET /bucket?abac",

@@ -26,7 +26,7 @@ type conditions struct {
 	target
 	c       *call
 	action  string              // decides which condition keys exist: see policy.ActionHasKey
-	assumed map[string][]string // values that replace those of the request
+	assumed map[string][]string // values of condition keys that replace those of the request
 
 	entryLoaded bool          // conditions.lookup has filled the field entry
 	entry       cluster.Entry // the object of the target; zero when there is none

@@ -24,7 +24,9 @@ type bodyState struct {
 	document []byte      // nil until keepDocument has read it
 	tagging  *s3.Tagging // the tags of PutObjectTagging; nil until documentTags has decoded them
 	small    []byte      // the verified content of a small object, which readSmall puts in a pooled buffer
-	release  func()      // returns the buffer of small to its pool; nil without a buffer
+	// The function "release" returns the buffer of the field "small" to its pool. It is nil if
+	// there is no such buffer.
+	release func()
 }
 
 // freeBuffer gives the buffer of a small body back, at the end of the request.

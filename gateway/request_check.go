@@ -120,8 +120,9 @@ var writeHeaders = map[string]headerRule{
 	// These headers are extensions of MinIO. DeleteBucket may ignore forceHeader: a bucket with
 	// objects is then not deleted, and the reply says so.
 	// With this header, MinIO stores a form's file under several keys.
-	"X-Minio-Fanout-List":         {in: nowhere},
-	"X-Minio-Source-Deletemarker": {in: notIn("DeleteObject")}, // creates the version as a delete marker
+	"X-Minio-Fanout-List": {in: nowhere},
+	// With this header, MinIO creates the version as a delete marker.
+	"X-Minio-Source-Deletemarker": {in: notIn("DeleteObject")},
 	forceHeader:                   {in: notIn("DeleteObject")},
 	snowballHeader:                {in: notIn("PutObject")},
 

@@ -62,7 +62,8 @@ func (c *call) needsFreshKey() bool {
 		c.op.name == "DeleteBucket":
 		return false
 	}
-	return c.r.Method != http.MethodGet && c.r.Method != http.MethodHead // true if it creates or changes a bucket
+	// Of the remaining requests, all except GET and HEAD create or change a bucket.
+	return c.r.Method != http.MethodGet && c.r.Method != http.MethodHead
 }
 
 // connectivityOf returns a function that reports whether the mount is stalled, and whether this

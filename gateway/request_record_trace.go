@@ -197,7 +197,8 @@ func (c *call) timeSpent(took time.Duration) requests.Spent {
 	if s.Limit > 0 {
 		s.LimitOf = c.limitName(&limit)
 	}
-	s.Client = c.body.Waited + c.w.waited - limitedOut // c.w.waited includes the wait for the limit
+	// c.w.waited includes limitedOut, the wait for the limit on the reply's bandwidth.
+	s.Client = c.body.Waited + c.w.waited - limitedOut
 	s.Storage = max(took-s.Limit-s.Queue-s.Held-s.Client-s.Keys, 0)
 	return s
 }

@@ -101,7 +101,9 @@ const reasonKeyDenied = "The key management service denies ostor the use of the 
 // refusal wraps the error that the client gets, and adds the facts that explain it to operators.
 type refusal struct {
 	error
-	reason string          // whole sentences; the explanation of the field decision follows them
+	// The field "reason" consists of whole sentences. The explanation of the field "decision" is
+	// appended to it.
+	reason string
 	bucket *cluster.Bucket // the bucket whose rules have refused; nil = the bucket of the request
 	hidden bool            // the explanation shows whether an object exists, so the caller must not see it
 	byLock bool            // object lock has refused the request: see isLocked

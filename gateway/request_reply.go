@@ -109,7 +109,7 @@ func (w *response) begun() bool { return w.status != 0 }
 type headerState struct {
 	always  []replyHeader // headers for every reply, including errors
 	onError []replyHeader // headers that only an error gets
-	values  []string      // storage for the values of all headers
+	values  []string      // the backing array for the values of all reply headers
 }
 
 type replyHeader struct{ name, value string }

@@ -25,7 +25,7 @@ const (
 
 // state is the record of the inventories of a day.
 type state struct {
-	Day    int64  `json:"day"`    // in days since 1970
+	Day    int64  `json:"day"`    // the day of the inventories, in days since 1970
 	Runner string `json:"runner"` // the gateway that writes the inventories
 	After  string `json:"after"`  // the buckets up to this name have got their inventories
 	Done   bool   `json:"done"`

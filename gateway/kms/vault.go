@@ -53,7 +53,8 @@ var vaultClient = &http.Client{
 type vaultRequest struct {
 	Bits       int    `json:"bits,omitempty"`
 	Ciphertext string `json:"ciphertext,omitempty"`
-	Increment  int64  `json:"increment,omitempty"` // seconds
+	// Increment is the lifetime that a renewal of the token asks for, in seconds.
+	Increment int64 `json:"increment,omitempty"`
 }
 
 type vaultReply struct {

@@ -21,7 +21,7 @@ type State int
 // The states.
 const (
 	Unknown      State = iota // the first check has not ended
-	Works                     // requests succeed
+	Works                     // requests to the KMS succeed
 	TokenEnds                 // requests succeed, but the token expires soon and cannot be renewed
 	TokenRefused              // Vault refuses the token, or its file cannot be read
 	Away                      // Vault does not answer or is sealed, or the file with keys is unusable
@@ -30,7 +30,7 @@ const (
 // The intervals of a Watch.
 const (
 	checkEvery     = time.Minute            // between checks while the service works
-	retryEvery     = 5 * time.Second        // between checks while the service does not work
+	retryEvery     = 5 * time.Second        // the time between checks while the KMS does not work
 	tokenPollEvery = 2 * time.Second        // between reads of the token's file
 	leastPause     = 250 * time.Millisecond // the least time between two checks
 	deniedEvery    = 10 * time.Second       // between warnings about denied keys, which customers can cause

@@ -24,9 +24,11 @@ type amqpConnection struct {
 	closes  chan *amqp.Error
 	blocks  chan amqp.Blocking
 
-	mu       sync.Mutex
-	returned map[string]int // counts the returned messages by id, until their senders see them
-	closed   *amqp.Error    // why the broker has closed the channel
+	mu sync.Mutex
+	// The map "returned" counts, by message id, the messages that the broker has returned as
+	// undeliverable. A count stays until the message's sender has seen it.
+	returned map[string]int
+	closed   *amqp.Error // why the broker has closed the channel
 	blocked  amqp.Blocking
 }
 

@@ -17,7 +17,8 @@ func (a *address) anyHost(ctx context.Context, open func(ctx context.Context, ho
 		ctx, cancel := context.WithTimeout(ctx, a.hostTimeout())
 		c, err := open(ctx, host)
 		if err != nil && ctx.Err() != nil {
-			err = errNoAnswer // the library only knows that its socket was closed
+			// The timeout has closed the socket, and the client library reports only the closing.
+			err = errNoAnswer
 		}
 		cancel()
 		if err == nil {

@@ -41,7 +41,8 @@ type Replication struct {
 	Rule      string `json:"replicationRuleId"`
 	Bucket    string `json:"destinationBucket"` // ARN
 	Operation string `json:"s3Operation"`       // such as OBJECT_PUT
-	Requested string `json:"requestTime"`       // when the object was written, like eventTime
+	// Requested is the time at which the object was written, in the format of eventTime.
+	Requested string `json:"requestTime"`
 	Reason    string `json:"failureReason,omitempty"`
 }
 

@@ -18,12 +18,13 @@ import (
 // Limits of one target.
 const (
 	connectTimeout = 5 * time.Second
-	sendTimeout    = 10 * time.Second // for one message, from connecting to the acknowledgement
-	closeTimeout   = time.Second
-	idleTime       = time.Minute // a connection that is idle for this long is closed
-	firstPause     = time.Second // the pause after a target's first failure
-	lastPause      = time.Minute // the longest pause
-	maxSending     = 64          // how many messages may be in flight to a target
+	// The timeout sendTimeout is for one message, from connecting to the acknowledgement.
+	sendTimeout  = 10 * time.Second
+	closeTimeout = time.Second
+	idleTime     = time.Minute // a connection that is idle for this long is closed
+	firstPause   = time.Second // the pause after a target's first failure
+	lastPause    = time.Minute // the longest pause
+	maxSending   = 64          // how many messages may be in flight to a target
 )
 
 var targetBackoff = worker.Backoff{First: firstPause, Max: lastPause}

@@ -13,7 +13,7 @@ import (
 
 // condition compares the values of one condition key with the policy's values.
 type condition struct {
-	key      string // lower case
+	key      string // the condition key, in lower case
 	op       *operator
 	set      setOperator
 	ifExists bool
@@ -40,7 +40,9 @@ type operand struct {
 	date   time.Time    // for the Date operators
 	prefix netip.Prefix // for IpAddress and NotIpAddress
 	bytes  string       // the decoded bytes for BinaryEquals, or the pattern for the Arn operators
-	yes    bool         // the value for Bool and Null; for Arn operators, whether ${...} is a variable
+	// The field "yes" is the value for the operators Bool and Null. For the Arn operators, it says
+	// whether ${...} in the pattern is a variable.
+	yes bool
 }
 
 // operator compares a value of the request with a value of the policy. Its function compare returns

@@ -325,7 +325,7 @@ func limitsCallers(c condition) bool {
 // keep the text in o.pat, and Arn operators in o.bytes. The other field is empty.
 func (o *operand) literal() string {
 	if strings.ContainsAny(o.bytes, "*?$") {
-		return o.pat.literal // empty, because the text is in o.bytes
+		return o.pat.literal // returns "": o.bytes has a wildcard or a variable
 	}
 	return o.pat.literal + o.bytes
 }

@@ -50,11 +50,14 @@ func (n *node) or(other *node) *node {
 
 // parser parses one document.
 type parser struct {
-	customer, trust, roles bool // set by ParseCustomer, ParseTrust and ParseWithRoles
+	// The fields "customer", "trust" and "roles" say which function parses the document:
+	// ParseCustomer sets "customer", ParseWithRoles sets "roles", and ParseTrust sets both "trust"
+	// and "roles".
+	customer, trust, roles bool
 
 	doc           []byte
 	dec           *json.Decoder
-	questionMarks int // number of question marks in all texts
+	questionMarks int // how many question marks the document's strings have
 
 	identity bool // the policy belongs to a user, a group or a key, and not to a bucket
 }

@@ -46,9 +46,11 @@ func (d *delivery) replicaHeaders(c *change, known string) http.Header {
 type arrival uint8
 
 const (
-	arrivedUnordered arrival = iota // the destination has said nothing, so it orders versions by their arrival
-	arrivedInFront                  // the copy is the current version
-	arrivedBehind                   // the destination has a newer version
+	// With arrivedUnordered, the destination has not reported the copy's position. Such a
+	// destination orders versions by their arrival.
+	arrivedUnordered arrival = iota
+	arrivedInFront           // the copy is the current version
+	arrivedBehind            // the destination has a newer version
 )
 
 // arrivalOf reads from the headers of a destination's reply whether a new copy has become the

@@ -68,7 +68,7 @@ type Replicator struct {
 
 	pausedDestinations expiringSet // destinations that get no requests for a while after a failure
 	pausedKeys         expiringSet // keys that are not sent to a destination for a while after a failure
-	encrypting         expiringSet // destinations that have passed checkEncryption
+	encrypting         expiringSet // destinations that are known to encrypt; see checkEncryption
 	// keepingKeys has pairs of a destination and a kind of unusual key. A pair says that the
 	// destination stores such keys unchanged: see checkKey.
 	keepingKeys expiringSet

@@ -186,7 +186,7 @@ func (d *delivery) backOff(ctx context.Context, rule *Rule, key string, err erro
 	if asksForPause && d.conf.isOutside(rule) {
 		d.r.pausedDestinations.add(destination, d.r.o.Clock(), min(e.RetryAfter, s3client.MaxWait))
 		if e.RetryAfter >= pauseTime {
-			return // the pause of Retry-After is at least as long as the usual one
+			return // The pause that Retry-After asks for is at least as long as the usual pause.
 		}
 	}
 

@@ -40,7 +40,7 @@ type Body struct {
 	hasMD5     bool
 	want       []byte // the checksum that the client sent; nil when it sent none
 
-	algorithm ChecksumAlgorithm // the algorithm of the checksums in want and value
+	algorithm ChecksumAlgorithm // the checksum algorithm of the fields "want" and "value"
 	md5       hash.Hash         // nil if the ETag is random; see RandomETag
 	sha256    hash.Hash         // nil if neither the signature nor the checksum needs SHA-256
 	other     hash.Hash         // computes the checksum, unless that is a CRC, MD5 or SHA-256

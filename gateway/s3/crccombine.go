@@ -24,7 +24,7 @@ func newCRCField[T uint32 | uint64](poly T) *crcField[T] {
 	// x.
 	highestBit := ^(^T(0) >> 1)
 	f := &crcField[T]{poly: poly, one: highestBit}
-	p := f.one >> 8 // x^8
+	p := f.one >> 8 // the polynomial x^8, which stands for one byte
 	for i := range f.powers {
 		f.powers[i] = p
 		p = f.multiply(p, p)

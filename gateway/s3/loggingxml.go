@@ -16,7 +16,7 @@ type LogKeyFormat uint8
 // The formats of the names of log objects.
 const (
 	LogKeyDefault        LogKeyFormat = iota // the request named no format; works like LogKeySimple
-	LogKeySimple                             // SimplePrefix
+	LogKeySimple                             // the format that S3 calls SimplePrefix
 	LogKeyByEventTime                        // PartitionedPrefix, by the day of the requests
 	LogKeyByDeliveryTime                     // PartitionedPrefix, by the time of the delivery
 )

@@ -39,7 +39,7 @@ type element struct {
 type content uint8
 
 const (
-	contentGroup content = iota // elements, in any order
+	contentGroup content = iota // a group: child elements, in any order
 	contentText
 	contentEnum
 	contentInt32

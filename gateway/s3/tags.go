@@ -19,8 +19,8 @@ const (
 	MaxObjectTags = 10
 	MaxBucketTags = 50
 
-	maxTagKey   = 128 // in characters
-	maxTagValue = 256 // in characters
+	maxTagKey   = 128 // the longest key of a tag, in characters
+	maxTagValue = 256 // the longest value of a tag, in characters
 )
 
 // Tagging is the request body of PutObjectTagging and PutBucketTagging. TagSet is nil when the

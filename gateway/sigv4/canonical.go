@@ -23,7 +23,7 @@ type scratch struct {
 // param is a query parameter. If its name or value needed no unescaping, that string shares its
 // memory with the request.
 type param struct {
-	name, value string // decoded
+	name, value string // both are URL-decoded
 
 	// These are offsets into scratch.text: text[from:eq] is the encoded name, and text[eq:until] is
 	// the encoded value.

@@ -353,7 +353,8 @@ func FuzzTamper(f *testing.F) {
 				}
 			}
 			if presigned && key == payloadHeader {
-				before.Set(key, s3.UnsignedPayload) // the header may repeat what the URL was signed with
+				// The header may repeat UNSIGNED-PAYLOAD, with which the URL was signed.
+				before.Set(key, s3.UnsignedPayload)
 			}
 			isChanged := strings.Join(values, ",") != strings.Join(before[key], ",")
 			onlySpaceDiffers := strings.TrimSpace(value) == before.Get(key)

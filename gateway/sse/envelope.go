@@ -27,7 +27,7 @@ const (
 // Envelope says how an object is encrypted, and has its key. It is the value of cluster.AttrSSE.
 type Envelope struct {
 	Method Method
-	Outer  KeyID  // with Managed: the id of the cluster key
+	Outer  KeyID  // with the method Managed (SSE-S3): the id of the cluster key
 	KMS    KMSKey // with the method KMS: the encrypted outer key
 
 	sealedFor ObjectRef            // the object's former name, if a restore has moved it

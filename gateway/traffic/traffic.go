@@ -94,8 +94,10 @@ type Log struct {
 	ended batch // unwritten counts of a period that has ended
 
 	// Only the background job, which writes the log, uses these fields.
-	collecting bool      // the job is waiting for FlushEvery after the first count
-	name       string    // the current period's file without extension, or ""
+	// The field "collecting" is set while the job lets counts collect for FlushEvery before it
+	// writes them.
+	collecting bool
+	name       string    // the name of the period's file without extension, or ""
 	end        time.Time // the end of the current period
 	// crowded is set if the period has many files. Close then pauses the log instead of ending it,
 	// so that the next gateway continues it: see pause.go.

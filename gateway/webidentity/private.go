@@ -62,7 +62,7 @@ func (p *Private) keyURLs(named string) []string {
 // request has the HTTP client and the bearer token with which one URL is fetched.
 type request struct {
 	client *http.Client
-	token  string // "" = none
+	token  string // the bearer token for the issuer; "" = none
 }
 
 // request returns the HTTP client and the bearer token for an address, from the present content of

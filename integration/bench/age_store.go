@@ -161,7 +161,8 @@ func (s *agedStore) use() (dirUse, error) {
 	}
 	stored, err := strconv.ParseInt(strings.TrimSpace(out), 10, 64)
 	u.all = stored
-	u.data = stored - u.logs // reserves take no space on CephFS
+	// The space that stores allocate in advance (their reserves) is not counted on CephFS.
+	u.data = stored - u.logs
 	return u, err
 }
 

@@ -31,7 +31,7 @@ func paceFor(agent string) pace {
 // failed copy.
 var carelessClients = []struct {
 	agent string                 // a part of the user agent
-	sees  func(e lateError) bool // reports whether the client notices this error
+	sees  func(e lateError) bool // reports whether the client notices the error e
 }{
 	// minio-js and many releases of minio-go do not notice that the root element is an Error.
 	{"MinIO (", never},

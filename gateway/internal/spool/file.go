@@ -35,7 +35,7 @@ type file struct {
 	size    int64
 	limit   int64  // the limit on all files together, from the last check of the free space
 	written uint32 // the CRC32C of all bytes that were written to the file
-	checked uint32 // CRC32C of the bytes that were read again
+	checked uint32 // the CRC32C of the bytes that were read back from the file
 
 	created time.Time
 	waited  time.Duration // the total time spent in writes

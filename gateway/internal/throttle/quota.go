@@ -35,9 +35,9 @@ type quotas struct {
 
 const (
 	// The usage from the name servers is cached for less time the fuller a quota is.
-	usageLowTTL  = 5 * time.Minute // while less than half of the quota is used
-	usageTTL     = 5 * time.Second // above half of the quota
-	usageNearTTL = time.Second     // above nine tenths of the quota
+	usageLowTTL  = 5 * time.Minute // the cache time when less than half of the quota is used
+	usageTTL     = 5 * time.Second // the cache time when more than half of the quota is used
+	usageNearTTL = time.Second     // the cache time when more than 90 % of the quota is used
 
 	// Usage is cached for no longer than usageTTL once this gateway has written more than
 	// 1/usageFree of the quota's free space.

@@ -14,8 +14,8 @@ import (
 // an operator may have maxOfCustomer.
 const (
 	maxOfCustomer  = 32   // the most watchers of one account
-	sharedSeats    = 512  // up to this total, any account may add watchers
-	keptForAccount = 2    // the watchers that an account may have even beyond sharedSeats
+	sharedSeats    = 512  // up to this many watchers in all, any account may add more
+	keptForAccount = 2    // each account may have this many watchers, even above sharedSeats
 	maxOfCustomers = 1024 // beyond this total, only operators may add watchers
 )
 
