@@ -38,7 +38,7 @@ func TestDownloadIsTriedAgain(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		fault  http.HandlerFunc
-		faults int32  // how many of the first requests the proxy answers with fault
+		faults int32  // how many of the first requests the proxy answers with the handler "fault"
 		limit  string // the timeout of each try, in seconds
 		want   string // a text that retry.sh must print
 		exit   int    // the exit code that retry.sh must have

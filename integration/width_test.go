@@ -15,7 +15,7 @@ import (
 // The maximum widths of lines, in columns. A tab counts as four columns.
 const (
 	maxCode = 120
-	maxText = 100 // for comments and documents
+	maxText = 100 // the largest width of a line in comments and documents
 )
 
 // TestWidths checks that code wraps at 120 columns, and comments and documents at 100. Lines that

@@ -38,7 +38,7 @@ type Process struct {
 	state    [keyCount]entry // the value of each key, with all durable log records applied
 	changed  [keyCount]bool  // which keys have changed since the last checkpoint
 	root     *Root           // the newest durable root
-	ownRoot  bool            // root is in the tree file that this process writes
+	ownRoot  bool            // the field "root" is in the tree file that this process writes
 
 	// The redo log.
 	queue      []request
@@ -58,7 +58,7 @@ type Process struct {
 // entry is the value that the service stores for a key.
 type entry struct {
 	version int64
-	block   Address // nowhere if the key is deleted
+	block   Address // the address "nowhere" if the key is deleted
 	has     bool    // the key was written or deleted at least once
 }
 

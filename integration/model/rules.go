@@ -4,10 +4,12 @@ package main
 // field says what happens if it is true.
 type Rules struct {
 	// Rules of ownership.
-	checkBeforeReply   bool    // check the deadline before each reply
-	checkBeforeReuse   bool    // check the deadline before a block, a page or a log record is reused
-	wait               bool    // a claimer waits until no older owner can reply
-	waitFromClaim      bool    // the wait begins when the claim is durable, not when the old owner became silent
+	checkBeforeReply bool // check the deadline before each reply
+	checkBeforeReuse bool // check the deadline before a block, a page or a log record is reused
+	wait             bool // a claimer waits until no older owner can reply
+	// waitFromClaim makes a claimer count its wait for the old owner from the moment when its claim
+	// is durable, not from when the old owner became silent.
+	waitFromClaim      bool
 	lookUp             bool    // a renewal looks for newer claims
 	lookUpAll          bool    // a renewal looks for all higher claims, not only for the next generation
 	deadlineFromBegin  bool    // the deadline counts from the start of the renewal
@@ -51,7 +53,9 @@ type Rules struct {
 	pagesInUse    float64 // the share of cached pages that are in use, and so can't be dropped
 	secondLook    bool    // pages and blocks with a wrong checksum are read again past the cache
 	highWater     bool    // a takeover refuses a log that is shorter than its owner has announced as durable
-	syncHighWater bool    // the file name that announces how far a log is durable is synced; ostor does not do that
+	// syncHighWater makes an owner sync the name of the file that announces how far its log is
+	// durable. ostor does not do that.
+	syncHighWater bool
 }
 
 // corrected returns the rules that ostor follows.

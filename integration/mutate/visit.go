@@ -17,7 +17,7 @@ func (r *rewriter) visit(n ast.Node, stack []ast.Node) bool {
 	case *ast.GenDecl:
 		return n.Tok == token.VAR // Skip constants: their values must be known at compile time.
 	case *ast.ArrayType:
-		return false // The length of an array must be a constant too.
+		return false // Skip the type, because the length of an array must be a constant.
 	case *ast.FuncDecl:
 		r.name = n.Name.Name
 		// These methods only produce text for people.

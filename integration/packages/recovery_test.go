@@ -79,7 +79,7 @@ func (d *drill) deleteObject() {
 // returnToCopy copies the stopped store, deletes the original, and puts the copy in its place.
 func (d *drill) returnToCopy() {
 	d.stop()
-	const makeCopy, putCopyBack = 0, 1 // the code blocks of the section
+	const makeCopy, putCopyBack = 0, 1 // the indexes of the code blocks in the manual's section
 	d.follow("Copy a stopped store", makeCopy)
 	d.sh(0, "rm -r $OSTOR_MOUNT")
 	d.follow("Copy a stopped store", putCopyBack)
@@ -107,7 +107,7 @@ func (d *drill) damageObjectServer() {
 	d.sh(0, "rm "+services+"1000000000000001/gen/*/tree-*")
 	d.failToStart("fsck --rebuild")
 	d.stop()
-	const rebuild, acceptLoss = 0, 1 // the code blocks of the section
+	const rebuild, acceptLoss = 0, 1 // the indexes of the code blocks in the manual's section
 	d.follow(title, rebuild)
 
 	// The rebuild has recovered everything, so the command that gives up lost objects must refuse.
@@ -175,7 +175,7 @@ func (d *drill) damageObject() {
 	file, offset := at[1], at[2]
 	d.sh(0, "printf X | dd bs=1 conv=notrunc of="+file+" seek="+offset)
 
-	const verify, repair = 0, 1 // the code blocks of the section
+	const verify, repair = 0, 1 // the indexes of the code blocks in the manual's section
 	const foundProblems = 1     // the exit code
 	contains(d.T, d.sh(foundProblems, d.block(title, verify)...), `key "victim"`)
 	d.follow(title, repair, verify)
@@ -201,7 +201,8 @@ func (d *drill) rollBack() {
 	d.deleteFirst()
 	d.user(d.hosts[0]).put(photos, "orphan")
 	d.stop()
-	const listBackups, restore, rebuild = 0, 1, 2 // the code blocks of the section
+	// the indexes of the code blocks in the manual's section
+	const listBackups, restore, rebuild = 0, 1, 2
 	d.follow("Roll back to a name backup", listBackups, restore, rebuild)
 	d.follow(confirm, 0)
 

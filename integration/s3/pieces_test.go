@@ -19,7 +19,7 @@ import (
 type faulty struct {
 	cluster.Topology
 	clones  atomic.Int32
-	onClone func(n int32, clone func() error) error // n counts the clones from 1
+	onClone func(n int32, clone func() error) error // the argument n counts the clones from 1
 	onPart  func(p *cluster.Part, put func() error) error
 }
 

@@ -52,7 +52,8 @@ func startReplicatingSite(t *testing.T, managed bool) *replicatingSite {
 			panic(http.ErrAbortHandler)
 		}
 		if s.losesReplies.Load() && isCommit(r) {
-			serveUnheard(s.current.Load(), r) // This aborts the handler.
+			// serveUnheard aborts this handler, so it does not return.
+			serveUnheard(s.current.Load(), r)
 		}
 		s.current.Load().ServeHTTP(w, r)
 	}))

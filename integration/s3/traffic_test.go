@@ -78,7 +78,7 @@ func TestTraffic(t *testing.T) {
 		t.Errorf("%t %s", p.Over, got.body)
 	}
 	manage[problem](s, 409, "DELETE", "/traffic/"+name, "")
-	s.traffic.Close() // This ends the period.
+	s.traffic.Close() // Closing ends the current period of traffic counts.
 	if got := s.want(200, "", listPeriods); !strings.Contains(got.body, name) {
 		t.Errorf("after the end: %s", got.body)
 	}

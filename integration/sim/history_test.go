@@ -118,7 +118,9 @@ func (s step) reads(found int64) bool {
 // checks that a swap is atomic. It can need exponential time when many requests run at once.
 func (h *history) check() (bad []string, unchecked int) {
 	// Every value that was read must have been written to that key.
-	seen := make(map[int64]int64) // value -> earliest return of an operation that has seen it
+	// The map "seen" has, for each value, the earliest return of an operation that has seen the
+	// value.
+	seen := make(map[int64]int64)
 	byKey := make(map[int][]int)
 	for i := range h.ops {
 		o := &h.ops[i]

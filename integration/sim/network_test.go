@@ -242,7 +242,7 @@ func (c *simConn) take(b []byte) (n int, wait time.Duration, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	wait = time.Hour // for an empty stream; a write wakes the reader earlier
+	wait = time.Hour // the wait if the stream is empty; a write wakes the reader earlier
 	switch {
 	case s.reset:
 		return 0, 0, syscall.ECONNRESET

@@ -22,16 +22,16 @@ const (
 	// s3Get is a read. Its field "out" is the number of the write that it has seen, or 0 for no
 	// object.
 	s3Get      s3kind = iota
-	s3Seen            // a listing or a copy; out is the content that it has seen, or 0
-	s3NotSeen         // a refused copy, which shows that arg is not the current content
-	s3Put             // stores a write, whose number is id
+	s3Seen            // a listing or a copy; s3op.out is the content seen, or 0
+	s3NotSeen         // a refused copy, so s3op.arg is not the current content
+	s3Put             // stores a write, whose number is s3op.id
 	s3PutNew          // like s3Put, but is refused if there is an object
-	s3PutMatch        // like s3Put, but is refused unless arg is the current content
-	s3Delete          // deletes the object, or adds a delete marker with the number id
+	s3PutMatch        // like s3Put, but refused unless s3op.arg is the current content
+	s3Delete          // deletes the object, or adds a delete marker numbered s3op.id
 	// s3GetVersion reads the version that the write with the number s3op.arg has made. s3op.out is
 	// 0 if the version is gone.
 	s3GetVersion
-	s3DeleteVersion // deletes the version that write number arg made
+	s3DeleteVersion // deletes the version made by the write with the number s3op.arg
 	s3Expire        // a lifecycle rule deletes the write whose number is in s3op.arg
 )
 

@@ -69,7 +69,7 @@ const (
 
 // counters count the events of runs.
 type counters struct {
-	ops, acked atomic.Int64 // requests, and replies to them
+	ops, acked atomic.Int64 // "ops" counts the requests. "acked" counts the replies to them.
 	failovers  atomic.Int64 // processes that have begun to serve
 	// "inherited" counts the owners that have inherited files. "waits" counts the owners that have
 	// waited for a former owner.
@@ -78,12 +78,13 @@ type counters struct {
 	// after a takeover.
 	late, lateAfter atomic.Int64
 	cuts            atomic.Int64 // power cuts of the storage
-	full, short     atomic.Int64 // periods with a full disk, and short writes
-	stale           atomic.Int64 // reads that got old bytes from a host's cache
-	broken          atomic.Int64 // broken connections
-	failed          atomic.Int64 // stores that have ended with an error
-	unchecked       atomic.Int64 // keys whose history was too hard to check
-	observed        atomic.Int64 // states of keys that listings have shown
+	// "full" counts the periods with a full disk. "short" counts the short writes.
+	full, short atomic.Int64
+	stale       atomic.Int64 // reads that got old bytes from a host's cache
+	broken      atomic.Int64 // broken connections
+	failed      atomic.Int64 // stores that had failed before their process died
+	unchecked   atomic.Int64 // keys whose history was too hard to check
+	observed    atomic.Int64 // states of keys that listings have shown
 
 	checkpoints, orphans, moves atomic.Int64
 }
@@ -160,7 +161,7 @@ type world struct {
 	rnd        *rand.Rand
 	bad        []string // the violations
 	traceLines []string // the lines of the trace
-	halted     bool     // stop has been closed
+	halted     bool     // the channel "stop" has been closed
 
 	readFailed atomic.Bool // the mount has answered a read with an I/O error
 }

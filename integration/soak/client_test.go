@@ -34,7 +34,7 @@ type client struct {
 	// drafts is a bucket with one object and many unfinished uploads. The client tries again and
 	// again to delete this bucket, which must always fail.
 	drafts *bucket
-	keeper *key // the one object in drafts
+	keeper *key // the only object in the bucket "drafts"
 
 	writes atomic.Int64 // the number of acknowledged writes
 }

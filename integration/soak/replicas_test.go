@@ -123,7 +123,7 @@ func (r *replica) check(got object, arrived bool, now tick) error {
 // awaitReplicas waits until all versions are replicated, and the lifecycle rule has deleted the
 // originals in the bucket that expires. Then it checks that no replica is missing.
 func (u *run) awaitReplicas(t *testing.T) {
-	done := map[string]bool{} // by key and version id
+	done := map[string]bool{} // the versions that are known to be replicated, by key and version id
 	if err := wait.Retry(t.Context(), func() error {
 		for _, b := range []*bucket{mirrored, archived} {
 			for name, e := range u.list(t, u.s3, b.name) {

@@ -94,8 +94,10 @@ type run struct {
 
 	changingBuckets sync.RWMutex // clients take the read lock while they change a bucket
 
-	backupFailed bool            // the latest name backup of this round has failed
-	forgotten    map[string]bool // keys and version ids that were reported as wrong
+	backupFailed bool // the latest name backup of this round has failed
+	// The map "forgotten" has the keys and version ids that were reported as wrong. Later checks
+	// skip them.
+	forgotten map[string]bool
 }
 
 // TestEverything plays the rounds of the plan under load, checks the store once more, and at last

@@ -25,7 +25,7 @@ func (c *client) chooseWrite(ctx context.Context, k *key, s state) change {
 	_, exists := s.current()
 	source, original := c.chooseSource(k)
 	hasUpload := s.upload != nil
-	isDraft := k.bucket == c.drafts // Drafts get nothing but multipart uploads.
+	isDraft := k.bucket == c.drafts // The bucket c.drafts gets only multipart uploads.
 
 	// n is a random number below 20, and each bound on n sets how likely a write is. The first case
 	// that fits n and the state wins. A PUT fits every state.

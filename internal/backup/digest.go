@@ -131,7 +131,9 @@ func judge(ctx context.Context, repo *repository.Repository, e *repository.Entry
 // with a part of one, so zeros at its end show that it is wrong.
 func (d digest) refute(ctx context.Context, repo *repository.Repository,
 	blobs []repository.Blob) ([]repository.Ref, error) {
-	const enoughOfATag = 8 // this many random bytes are practically never all zero
+	// enoughOfATag is the number of bytes of an encryption tag that are practically never all zero,
+	// because they are random.
+	const enoughOfATag = 8
 	var doubtful []repository.Ref
 	// h stays nil if there is no digest to compare with.
 	var h hash.Hash

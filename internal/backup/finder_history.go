@@ -25,7 +25,7 @@ type searchedHistory struct {
 	// snapshots and known, and the sieves.
 	lock      chan struct{}
 	snapshots map[string]*knownSnapshot // by id
-	known     int                       // counts all snapshots that were ever added to snapshots
+	known     int                       // how many snapshots were ever added to the map "snapshots"
 
 	mu sync.Mutex
 
@@ -160,10 +160,11 @@ func (h *searchedHistory) endSearch(begun time.Time, found bool) {
 // historySearch is the state of one call of view.anywhere.
 type historySearch struct {
 	*view
-	sought   *cluster.Sought
-	searched int // an earlier search has covered the snapshots with a lower number
+	sought *cluster.Sought
+	// Snapshots whose number is lower than the field "searched" were covered by an earlier search.
+	searched int
 
-	known int // how many snapshots were known when sift ran
+	known int // how many snapshots were known when the method sift ran
 	// rest has cursors over the entries that the method sift has left out, because its filter was
 	// full.
 	rest   []repository.Cursor

@@ -33,7 +33,9 @@ type section struct {
 }
 
 const (
-	sievePrints    = 4 << 20 // 16 MiB, for two million objects
+	// sievePrints is how many fingerprints a sieve holds. They take 16 MiB, which is enough for two
+	// million objects.
+	sievePrints    = 4 << 20
 	sectionEntries = 1024
 )
 

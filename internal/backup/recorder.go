@@ -40,7 +40,7 @@ import (
 //     setting.
 type Recorder struct {
 	FS       fsbackend.FS // the file system of the store
-	Location string       // an absolute path, or s3://BUCKET/PREFIX
+	Location string       // the repository's absolute path, or s3://BUCKET/PREFIX
 	Profile  string       // the setting backup-profile
 	Runner   discovery.BackupRunner
 	Log      *slog.Logger

@@ -70,7 +70,9 @@ type partRestore struct {
 	volume   *volume
 	from, to *cluster.Bucket // the saved bucket, and the bucket that gets its objects
 	isNew    bool            // the target bucket must be created
-	given    bool            // the bucket was given to another account since the backup; from has that new owner
+	// The field "given" is set if the bucket was given to another account since the backup. The
+	// bucket in the field "from" then has the new owner.
+	given    bool
 	accounts *account.Accounts
 }
 

@@ -90,7 +90,7 @@ type mode uint8
 
 const (
 	planning mode = iota // only decides what to do, for a dry run
-	checking             // also reads and verifies the contents that it would write
+	checking             // like planning, but also reads and verifies the contents
 	writing
 )
 
@@ -122,11 +122,14 @@ type restorer struct {
 	versioning cluster.Versioning       // the versioning of the target bucket
 	namer      namer
 
-	buffers   chan *[2][]byte // the free pairs of buffers; each large object takes one while it is read
-	copies    sharedCopies
-	lostLinks *spill.Table // the objects that are known to be damaged in the store, each as its linkPair
+	buffers chan *[2][]byte // the free pairs of buffers; each large object takes one while it is read
+	copies  sharedCopies
+	// lostLinks has the objects that are known to be damaged in the store. The function linkPair
+	// turns an object's link into its pair in the table.
+	lostLinks *spill.Table
 
-	largeBucket sync.Mutex // is held while the large settings of a bucket are in memory
+	// largeBucket lets only one bucket with large settings be restored at a time.
+	largeBucket sync.Mutex
 
 	mu     sync.Mutex
 	result *Result

@@ -311,6 +311,6 @@ func degraded(check, says string, within time.Duration, alert string) promise.Ro
 // mended returns the status that is expected for a fault that ostor repairs by itself. alert is the
 // alert that must fire meanwhile, or "" for none.
 func mended(alert string) promise.Row {
-	const fault = "" // Row.statusFor fills the description in
+	const fault = "" // Row.statusFor fills in the description of the fault
 	return promise.Mended(fault, alert)
 }

@@ -24,8 +24,10 @@ type restorer struct {
 	dir *backups.Dir
 	bar *progress.Bar
 
-	time   time.Time         // when the chosen backup was made
-	volume *discovery.Volume // the volume's descriptor at that time; nil = keep the current one
+	time time.Time // when the chosen backup was made
+	// The field "volume" is the volume's descriptor at the time of the chosen backup. If it is nil,
+	// the current descriptor stays.
+	volume *discovery.Volume
 	states []restored        // the plan: each name server with its backup
 	one    cluster.ServiceID // the only name server to restore; 0 = all are restored
 

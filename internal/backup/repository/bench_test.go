@@ -145,7 +145,7 @@ func BenchmarkManyBlobs(b *testing.B) {
 // BenchmarkManyPacks measures the list of packs and the live set of a repository of 100 TB, without
 // writing its files.
 func BenchmarkManyPacks(b *testing.B) {
-	const blobs = 160 // in each pack
+	const blobs = 160 // the number of blobs in each pack
 	for b.Loop() {
 		repo := newRepository(nil)
 		repo.Local.Path = b.TempDir()

@@ -26,7 +26,8 @@ type header struct {
 
 const (
 	formatVersion = 2
-	copies        = 2 // all files but contents and their index are stored this many times
+	// Each file is stored this many times, except for the packs of contents and the index files.
+	copies = 2
 )
 
 // Open and Refresh return these errors. Each text is the end of a sentence that begins with the

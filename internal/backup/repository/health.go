@@ -61,15 +61,17 @@ type inventory struct {
 
 // health is what a backup knows about the state of the repository's files.
 type health struct {
-	sum uint64 // the sum over all files that was last seen (inventory.Sum)
+	sum uint64 // the sum of all files' hashes that was last seen (inventory.Sum)
 	// Files that are older than this time, in ns, are known to be intact. 0 means that no file is.
 	since   int64
 	damaged map[string]bool // names of damaged files, whose blobs no new snapshot may use
 
 	inventory   file   // the newest inventory, if it is intact
 	inventories []file // all inventory files
-	notes       []file // the files from Repository.Note that were read, which report damage
-	mustVerify  bool   // the next check must read files even if the sum fits, as after reported damage
+	notes       []file // the reports of damage (Repository.Note) that were read
+	// mustVerify makes the next check read files even if the sum of their hashes is as expected.
+	// Reported damage is one reason for that.
+	mustVerify bool
 
 	found    *Findings // the result of the last check that saw a change
 	doubtful *RefSet   // the blobs that any check has found to be [Blob.Doubtful]
@@ -212,7 +214,7 @@ func (w *Writer) check(ctx context.Context) error {
 // tally is a summary of a set of files, by which two listings can be compared.
 type tally struct {
 	files    int
-	sum      uint64 // the sum of file.term over the files
+	sum      uint64 // the sum of the files' hashes (file.term)
 	newest   file
 	archived bool // at least one of the files is archived
 }

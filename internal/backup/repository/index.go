@@ -139,7 +139,8 @@ func (x *index) candidates(key indexKey) (pages []labelPage) {
 	for found := range x.table.Between(printKey(fingerprint, 0, 0), printKey(fingerprint, packBlobs+1, 0)) {
 		for _, p := range x.repo.covering(Ref(found.Value)) {
 			if p.first == Ref(found.Value) && p.first.kind() == contents {
-				labels := int(uint16(found.Key >> 8)) // see printKey
+				// bits 8 to 23 of the key have the pack's number of labels
+				labels := int(uint16(found.Key >> 8))
 				page := int(uint8(found.Key))
 				pages = append(pages, labelPage{p.file, labels, page})
 			}

@@ -60,7 +60,9 @@ type Lock struct {
 	prefix  string   // begins the file names of all holders of the same local lock
 	name    string   // the holder's current file in the backend
 	stop    func()
-	expiry  *time.Timer // nil until the lock is taken
+	// The timer "expiry" reports the lock as lost if no renewal succeeds in time. It is nil until
+	// the lock is taken.
+	expiry *time.Timer
 
 	renewed atomic.Pointer[time.Time] // the time just before the last file was written
 }

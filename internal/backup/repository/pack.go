@@ -87,9 +87,11 @@ func hashOf(data []byte) (hash, v1 [hashBytes]byte) {
 }
 
 const (
-	hashBytes     = 32
-	blakeBytes    = hashBytes - 4 // the last 4 bytes of a hash are the blob's CRC32C
-	packBytes     = 16 << 20      // a pack ends with the blob that reaches this size
+	hashBytes = 32
+	// blakeBytes is the length of the BLAKE3 part of a hash. The last 4 bytes of a hash are the
+	// blob's CRC32C.
+	blakeBytes    = hashBytes - 4
+	packBytes     = 16 << 20 // a pack ends with the blob that reaches this size
 	packBlobs     = 1 << 14
 	labelBytes    = 8 + 16 + hashBytes
 	labelsPerPage = 64

@@ -30,7 +30,7 @@ type packList struct {
 	byPrefix *spill.Records
 
 	mu     sync.Mutex
-	widths []int            // the distinct widths that prefixKey got for the keys in byPrefix
+	widths []int            // each width that was passed to prefixKey for a key in byPrefix
 	recent map[Ref][]pack   // caches the results of the method ofSerial
 	count  [kinds]int       // the number of packs of each kind
 	dirs   map[string]tally // a summary of the packs in each directory

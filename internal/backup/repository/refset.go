@@ -21,7 +21,7 @@ type RefSet struct {
 	// older has the words that were moved out of recent, with the same keys. A key can have several
 	// values, which must be ORed. It is nil until the first move.
 	older *spill.Table
-	read  map[Ref]uint64 // caches the words that were read from the table "older"
+	read  map[Ref]uint64 // caches the parts of the bitmap that were read from the table "older"
 }
 
 func (r *Repository) newRefSet() *RefSet {

@@ -63,7 +63,9 @@ type Repository struct {
 	blocks cache.Cache[Ref, []Entry]
 
 	read, written atomic.Int64
-	expected      atomic.Uint64 // the sum of file.term over all files, if nobody else has changed them
+	// The field "expected" is the sum that the hashes of all files (file.term) must have, if nobody
+	// else has changed the files.
+	expected atomic.Uint64
 
 	mu        sync.RWMutex
 	serial    uint64         // the highest serial in use
@@ -163,7 +165,7 @@ type file struct {
 
 	// stamp, touched and archived show whether somebody has changed the file.
 	stamp    backend.Stamp
-	touched  int64 // when it was last changed, in ns by the backend's clock; only from a listing
+	touched  int64 // the last change, in ns by the backend's clock; set only by a listing
 	archived bool
 }
 

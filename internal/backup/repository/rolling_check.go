@@ -39,7 +39,7 @@ type rollingCheck struct {
 	inventory file      // the inventory that the last backup has written
 
 	at     string    // the directory that was listed last
-	last   time.Time // when that directory was listed
+	last   time.Time // when the latest listing of a directory was made
 	credit float64   // how many more files may be listed; negative after a large directory
 	newest file      // the newest file that any listing has shown
 	begun  int64     // when this round through the directories began, in ns by the backend's clock

@@ -111,7 +111,7 @@ func (r *RunWriter) Add(e *Entry) error {
 
 // Close ends the run. The run can be read after the next Flush of its Writer.
 func (r *RunWriter) Close() (Run, error) {
-	const anySize = 1 // write the last page, however small it is
+	const anySize = 1 // the minimum size of a page: write the last one, however small
 	err := r.flush(anySize)
 	return r.run, err
 }

@@ -28,9 +28,11 @@ type sumCheck struct {
 	// For each blob, the value has the remainder of its number (1 byte) and its checksum (4 bytes).
 	sums *spill.Records
 
-	mu      sync.Mutex
-	groups  map[Ref]*[sumGroup]uint32 // caches c.sums; a nil group or a zero sum means not read
-	entries map[string]bool           // each entry with a wrong blob, by the result of idOf
+	mu sync.Mutex
+	// The map "groups" caches the checksums in the field "sums", with the same keys. A nil group or
+	// a zero checksum means that the blob was not read.
+	groups  map[Ref]*[sumGroup]uint32
+	entries map[string]bool // the ids (idOf) of the entries that have a wrong blob
 }
 
 const sumGroup = 64

@@ -26,7 +26,7 @@ type Writer struct {
 	failure   atomic.Pointer[error]
 	health    *health
 	removals  removals
-	rolling   *rollingCheck // nil = the next check must list everything
+	rolling   *rollingCheck // the state of the rolling check; nil = the next check lists everything
 	mayRoll   bool          // the next check may be a rolling check (AllowRollingCheck)
 	committed bool
 	pinned    int // how many expired snapshots the last Prune has kept for readers
