@@ -38,19 +38,18 @@ var ways = []way{
 // signature. A presigned request is valid for a minute from then.
 func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request {
 	s.t.Helper()
-	bucket, rest, _ := strings.Cut(strings.TrimPrefix(a.target, "/"), "/")
+	targetPath, query, hasQuery := strings.Cut(a.target, "?")
+	bucket, key, _ := strings.Cut(strings.TrimPrefix(targetPath, "/"), "/")
 	// With a virtual host, a request of S3 Control (whose paths begin with /v20180820/) has the
 	// account's id in the host name. A request of S3 has the bucket's name there instead of in the
 	// path.
 	if w.hosted && strings.HasPrefix(a.target, "/v20180820/") {
 		a.host = who.ID.String() + "." + domain
-	} else if w.hosted && bucket != "" && bucket[0] != '?' {
-		// If the path has no key, the query follows the bucket's name directly.
-		name, query, hasQuery := strings.Cut(bucket, "?")
-		a.host = name + "." + domain
-		a.target = "/" + rest
+	} else if w.hosted && bucket != "" {
+		a.host = bucket + "." + domain
+		a.target = "/" + key
 		if hasQuery {
-			a.target = "/?" + query
+			a.target += "?" + query
 		}
 	}
 
