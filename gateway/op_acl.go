@@ -40,7 +40,7 @@ func (g *Gateway) putBucketACL(c *call) error {
 	}
 	err = g.updateBucket(c, func(b *cluster.Bucket) error {
 		if b.Owner != owner {
-			return s3.ErrOperationAborted // the ACL was made for the former owner
+			return s3.ErrOperationAborted // the bucket's owner has changed since the ACL was made
 		}
 		s, err := g.settingsOf(b)
 		if err != nil {

@@ -26,7 +26,7 @@ const (
 
 // controlRequest has what a request of S3 Control says, besides its bucket.
 type controlRequest struct {
-	tagKeys []string // from the URL of UntagResource
+	tagKeys []string // the keys of the tags to remove, from the URL of UntagResource
 	tags    []s3.Tag // from the document of TagResource; empty until resourceTags has read it
 }
 

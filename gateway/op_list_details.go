@@ -44,7 +44,8 @@ func (c *call) detailsOfPage(entries []*cluster.Entry) (listedDetails, error) {
 	if c.query.get("metadata") != "true" {
 		return nil, nil
 	}
-	if c.sig != nil && c.sig.Presigned && c.sig.Version == 2 { // anybody with the URL could add the parameter
+	// Anybody who has a presigned URL of version 2 could add metadata=true to it.
+	if c.sig != nil && c.sig.Presigned && c.sig.Version == 2 {
 		return nil, invalidRequest("Signature version 2 does not sign the parameter metadata. Use version 4.")
 	}
 	if err := c.keepMemory(int64(min(len(entries), detailsAtOnce)) * stackBytes); err != nil {

@@ -105,7 +105,7 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 	if err != nil || byDefault == nil || c.isImport() {
 		return attrs, err
 	}
-	end := c.g.modified() // the period begins now
+	end := c.g.modified() // the retention period begins at the current time
 	if byDefault.Days != nil {
 		end = end.AddDate(0, 0, int(*byDefault.Days))
 	} else {

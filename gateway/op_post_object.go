@@ -179,7 +179,7 @@ func (c *call) formHeaders() error {
 			f.Name = "x-amz-tagging"
 			f.Value = tags
 		case "x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-signature", "x-amz-security-token",
-			"x-amz-content-sha256", "x-amz-trailer": // these belong to the signature
+			"x-amz-content-sha256", "x-amz-trailer": // fields of the signature
 			continue
 		default:
 			_, known := writeHeaders[textproto.CanonicalMIMEHeaderKey(f.Name)]

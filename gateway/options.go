@@ -28,7 +28,7 @@ type Options struct {
 	Topology  cluster.Topology      // required
 	Accounts  Accounts              // required
 	Domains   []string              // names under which buckets are virtual hosts (bucket.domain)
-	Websites  []string              // names under which buckets are websites
+	Websites  []string              // domains under which buckets are served as websites
 	Proxies   proxies.Trusted       // proxies that are trusted to report the client's address
 	Region    string                // the region of all signatures and buckets; "" = any is accepted
 	Clock     func() time.Time      // nil = time.Now

@@ -24,7 +24,7 @@ type admission struct {
 	queue    *fair.Queue
 	held     *held.Room    // requests that wait for a service
 	inFlight atomic.Int64  // counts the requests that have entered the queue and not left yet
-	forms    conn.Forms    // forms whose sender is not known yet
+	forms    conn.Forms    // the HTML and STS forms whose sender is not known yet
 	bulky    bulky.Limiter // lets each tenant send one very large document at a time
 }
 

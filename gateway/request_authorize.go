@@ -31,7 +31,7 @@ type rightsState struct {
 // target is the bucket or object that a decision is about.
 type target struct {
 	bucket    *cluster.Bucket
-	settings  *access.Settings // the access settings of bucket
+	settings  *access.Settings // the bucket's access settings
 	key       string           // "" for the bucket
 	version   string           // versionId as the client wrote it
 	versioned bool             // the request names a version

@@ -28,9 +28,10 @@ type conditions struct {
 	action  string              // decides which condition keys exist: see policy.ActionHasKey
 	assumed map[string][]string // values of condition keys that replace those of the request
 
-	entryLoaded bool          // conditions.lookup has filled the field entry
+	entryLoaded bool          // the method lookup has filled the field "entry"
 	entry       cluster.Entry // the object of the target; zero when there is none
-	err         error         // a fact could not be found out, so the decision does not count
+	// If err is set, the value of a condition key could not be found out, so the decision is void.
+	err error
 
 	// tags caches the tags that were decoded last, and encoded has the bytes from which they came.
 	encoded []byte

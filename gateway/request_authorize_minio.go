@@ -36,7 +36,9 @@ func (c *call) authorizeUploadACL(t *target) error {
 	switch {
 	case err != nil || d.Effect == access.Allowed:
 		return err
-	case !c.isOfMinIO(), c.header(s3.KeepACLHeader) != "": // the sender may ask not to lose the ACL
+	// Refuse the upload if the caller's policies are not from MinIO, or if the sender has asked
+	// with s3.KeepACLHeader that the ACL must not be dropped.
+	case !c.isOfMinIO(), c.header(s3.KeepACLHeader) != "":
 		return c.refuse(t, writeACL, d)
 	}
 	c.dropACL()

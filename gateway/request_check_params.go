@@ -117,7 +117,8 @@ func (c *call) isPlainWrite() bool {
 func (c *call) seemsSubresource(p param) bool {
 	lower := strings.ToLower(p.name)
 	switch {
-	case strings.Contains(lower, ";"): // ?tagging;versionId=1 is one parameter
+	// A name with ";" is a query with the wrong separator, such as ?tagging;versionId=1.
+	case strings.Contains(lower, ";"):
 		return true
 	case p.value != "", lower[0] < 'a' || lower[0] > 'z', strings.HasPrefix(lower, "response-"):
 		// The parameter has a value, does not begin with a letter, or overrides a header of the

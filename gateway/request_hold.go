@@ -20,7 +20,7 @@ import (
 const (
 	headerBytes = 128      // the memory for each header of the request
 	rowBytes    = 400      // the memory for each item of a listing, with a key of usual length
-	stackBytes  = 16 << 10 // for each goroutine that calls a server
+	stackBytes  = 16 << 10 // the memory for each goroutine that calls a server
 )
 
 // keepMemory records memory that the request is about to use. That memory counts against a limit

@@ -29,7 +29,8 @@ var (
 		putTagging: http.StatusNoContent, deleteReplication: http.StatusNoContent,
 	}
 	minioDialect = dialect{
-		lifecycle: lifecycle.GiveFilters, // minio-go sends no Filter for a whole bucket
+		// For a rule on the whole bucket, minio-go sends no Filter.
+		lifecycle: lifecycle.GiveFilters,
 		// Terraform's policy "public-read" names all buckets as its resource.
 		policy:            miniopolicy.WithinBucket,
 		putTagging:        http.StatusOK, // minio-js takes 204 for an error

@@ -21,7 +21,7 @@ import (
 // inventories of a bucket. It is a service in the sense of Amazon's policies, not a server of the
 // cluster.
 type service struct {
-	name   string          // as policies name it, such as access.LogDelivery
+	name   string          // the service's name in policies, such as access.LogDelivery
 	source *cluster.Bucket // the bucket whose log or inventory the service writes
 	grants acl.ACL         // the additional grants in the ACL of each log object
 }

@@ -162,8 +162,9 @@ type usage struct {
 }
 
 const (
-	maxUsage       = 1000
-	usageOther     = "_other"    // no bucket name can begin with an underscore
+	maxUsage = 1000
+	// usageOther cannot be a bucket's name, because none begins with an underscore.
+	usageOther     = "_other"
 	usageAnonymous = "anonymous" // the label for all anonymous requests
 	directionIn    = 0
 	directionOut   = 1

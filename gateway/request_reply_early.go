@@ -43,7 +43,7 @@ func (c *call) keepAlive(step func() error) (err error) {
 
 // plannedVersion is a version that a request is about to create.
 type plannedVersion struct {
-	reserved cluster.VersionID // zero = the name server chooses the id
+	reserved cluster.VersionID // the version's id; zero if the name server chooses it
 	silent   bool              // the headers are not known yet, so the reply must not begin early
 }
 

@@ -306,7 +306,7 @@ type choice struct {
 // These are the values of operation.number for requests that the metrics do not count by the name
 // of an operation.
 const (
-	numberNone           = 0 // refused before the operation was known
+	numberNone           = 0 // for a request refused before its operation was known
 	numberNotImplemented = 1
 	firstNumber          = 2
 )

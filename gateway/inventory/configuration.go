@@ -22,7 +22,7 @@ type Configuration struct {
 
 type destination struct {
 	Account    string      `xml:"AccountId,omitempty"`
-	Bucket     string      `xml:"Bucket"` // an ARN
+	Bucket     string      `xml:"Bucket"` // the ARN of the target bucket
 	Format     string      `xml:"Format"`
 	Prefix     string      `xml:"Prefix,omitempty"`
 	Encryption *encryption `xml:"Encryption"`

@@ -45,7 +45,7 @@ type report struct {
 	folder  string // the prefix of this inventory's keys in the target bucket
 	from    Lister
 	to      Writer
-	limit   int // fileBytes, unless a test changes it
+	limit   int // the size at which a new file begins; fileBytes except in tests
 
 	buffer bytes.Buffer
 	rows   *gzip.Writer

@@ -167,7 +167,8 @@ func (v Vault) token() (string, error) {
 func vaultError(status int, path string, texts []string) error {
 	// Join the messages into one line with single spaces.
 	text := strings.Join(strings.Fields(strings.Join(texts, "; ")), " ")
-	kind := fault.Unavailable // also 404: no transit engine has this URL
+	// The default kind also covers 404, which means that the URL has no transit engine.
+	kind := fault.Unavailable
 	switch {
 	case text == "": // the reply comes from a proxy, or from a port that expects TLS
 		text = "the reply is not one of the transit engine: check the URL"

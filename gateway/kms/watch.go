@@ -29,11 +29,13 @@ const (
 
 // The intervals of a Watch.
 const (
-	checkEvery     = time.Minute            // between checks while the service works
+	checkEvery     = time.Minute            // the time between checks while the KMS works
 	retryEvery     = 5 * time.Second        // the time between checks while the KMS does not work
-	tokenPollEvery = 2 * time.Second        // between reads of the token's file
+	tokenPollEvery = 2 * time.Second        // the time between reads of the token's file
 	leastPause     = 250 * time.Millisecond // the least time between two checks
-	deniedEvery    = 10 * time.Second       // between warnings about denied keys, which customers can cause
+	// The warnings about denied keys are at least deniedEvery apart, because customers can cause
+	// them.
+	deniedEvery = 10 * time.Second
 )
 
 // Watch is a Service that wraps another one, checks regularly whether that works, and logs when
@@ -51,12 +53,14 @@ type Watch struct {
 
 	// Only the job uses these fields.
 	earliest, due time.Time // the earliest and the regular time of the next check
-	checked       string    // the token of the last check
+	checked       string    // the Vault token that the last check used
 
-	mu     sync.Mutex
-	state  State
-	cause  error     // why the state is not Works
-	key    string    // the last key that worked; checks use it, because a policy may deny DefaultKey
+	mu    sync.Mutex
+	state State
+	cause error // why the state is not Works
+	// The field "key" is the name of the last KMS key that worked. Checks use this key, because a
+	// policy may deny DefaultKey.
+	key    string
 	denied time.Time // when a denied key was last logged
 }
 

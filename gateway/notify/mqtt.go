@@ -26,7 +26,7 @@ type mqttConnection struct {
 }
 
 const (
-	mqttKeepAlive = 30   // seconds
+	mqttKeepAlive = 30   // the keep-alive interval, in seconds
 	mqttTooLarge  = 0x95 // the reason code "Packet too large"
 )
 

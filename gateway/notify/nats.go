@@ -65,7 +65,8 @@ func openNATS(_ context.Context, a *address) (connection, error) {
 func (c *natsConnection) send(ctx context.Context, m *message) error {
 	msg := &nats.Msg{Subject: c.subject, Data: m.body}
 	if c.HeadersSupported() {
-		msg.Header = nats.Header{nats.MsgIdHdr: {m.id}} // a stream stores a repeated message once
+		// With this id, JetStream stores a message only once, even if it is sent again.
+		msg.Header = nats.Header{nats.MsgIdHdr: {m.id}}
 	}
 	publish := c.publish
 	if c.stream != nil {

@@ -50,7 +50,8 @@ type outlet struct {
 	trying bool      // a message is trying the target after a pause
 	cause  error     // the error that has caused the pause
 
-	warned time.Time // when the last warning about a too large event was logged
+	// The field "warned" is the time of the last warning that an event was too large.
+	warned time.Time
 
 	failures streak // the recent failures in which the target has not answered
 	oversize streak // the recent failures in which a message was too large for the target
@@ -283,7 +284,7 @@ func (o *outlet) release(c *opened, broken bool) {
 	case broken:
 		o.drop()
 	case c.users > 0: // other messages still use the connection
-	case c.idle == nil: // it is idle for the first time, so it has no timer yet
+	case c.idle == nil: // the connection is idle for the first time, so it has no timer yet
 		c.idle = time.AfterFunc(idleTime, func() {
 			o.mu.Lock()
 			defer o.mu.Unlock()

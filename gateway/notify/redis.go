@@ -44,7 +44,7 @@ func openRedis(_ context.Context, a *address) (connection, error) {
 	case a.query.Get("stream") != "":
 		c.command = "XADD"
 		// The message is appended to these arguments, as the value of the field "event".
-		c.args = []any{a.query.Get("stream"), "*", "event"} // Redis chooses the entry's id
+		c.args = []any{a.query.Get("stream"), "*", "event"} // with "*", Redis chooses the id
 	default:
 		c.command = "PUBLISH"
 		c.args = []any{a.query.Get("channel")}

@@ -71,7 +71,7 @@ type Decision uint8
 const (
 	None  Decision = iota // no statement matches
 	Allow                 // a statement allows the request
-	Deny                  // a statement denies it; wins over every Allow
+	Deny                  // a statement denies the request; wins over every Allow
 )
 
 func (d Decision) String() string { return [...]string{"None", "Allow", "Deny"}[d] }

@@ -54,7 +54,7 @@ var keys = func() map[string]bool {
 // keyKnown reports whether a condition key in lower case is valid in all kinds of policies.
 func keyKnown(lower string) bool {
 	if isTagKey(lower) {
-		return lower != keyFamily(lower) // the name of the tag must follow
+		return lower != keyFamily(lower) // the name of a tag must follow the prefix
 	}
 	return keys[lower] || isClaim(lower)
 }

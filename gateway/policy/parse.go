@@ -24,7 +24,7 @@ const (
 
 // The versions of the policy language. Only the newer one has variables.
 const (
-	version2008 = "2008-10-17" // applies to a policy without a Version
+	version2008 = "2008-10-17" // the version of a policy that has no Version element
 	version2012 = "2012-10-17"
 )
 
@@ -366,7 +366,9 @@ func (p *parser) action(a *node, path string, s *statement) error {
 	switch {
 	case !p.identity:
 		return notAnAction()
-	case s.deny && !isOtherService(service): // probably a misspelling of s3
+	// The prefix of the denied action does not look like another service, so it is probably a
+	// misspelling of "s3".
+	case s.deny && !isOtherService(service):
 		return notAnAction()
 	case s.deny && !s.notAction && slices.ContainsFunc(unchecked, matches): // ostor would not enforce this Deny
 		return p.at(a, path, "%q is not an action of S3, and policies cannot deny it here", a.s)

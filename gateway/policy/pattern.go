@@ -196,7 +196,7 @@ func (p pattern) text(r *Request, n int) (string, bool) {
 // length of a text.
 const (
 	workOfKey     = 160 // the cost of looking up the value of a condition key
-	workOfPattern = 8   // starting to match a pattern, or one part of it
+	workOfPattern = 8   // the cost of starting to match a pattern, or one part of it
 )
 
 // match reports whether the pattern matches all of s. r supplies the values of variables, and

@@ -40,7 +40,9 @@ const ThisHost = "this-host"
 type Trusted struct {
 	Header   Header // "" = XForwardedFor
 	ThisHost bool   // trust all programs on this host
-	Nginx    bool   // trust the nginx on this host, which writes XForwardedFor whatever Header is
+	// Nginx says to trust the nginx on this host. That proxy always writes X-Forwarded-For,
+	// whatever the field Header says.
+	Nginx    bool
 	networks []netip.Prefix
 }
 

@@ -39,7 +39,7 @@ func TestRestore(t *testing.T) {
 		// kind is the name of the header that the proxies set. "" stands for X-Forwarded-For.
 		name, kind, peer string
 		header           []string
-		want             string // address and scheme
+		want             string // the client's address and the scheme
 	}{
 		{"a client behind a proxy", "", proxy, []string{xff + "198.51.100.1", proto + "https"}, "198.51.100.1 https"},
 		{"with a port", "", proxy, []string{xff + "198.51.100.1:5555"}, "198.51.100.1 http"},

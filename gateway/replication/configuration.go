@@ -333,7 +333,8 @@ func (r *Rule) matches(o *Object) bool {
 		return false
 	}
 	if o.DeleteMarker {
-		return r.Filter == nil || r.Markers.on() // a rule of version 1 always replicates delete markers
+		// A rule in the old format, which has no Filter, always replicates delete markers.
+		return r.Filter == nil || r.Markers.on()
 	}
 	selectsKMS := r.Source != nil && r.Source.KMS.on()
 	if o.KMS && !selectsKMS {

@@ -528,7 +528,7 @@ func (v *version) addIgnored(ctx context.Context, asked http.Header, copied stri
 	type property struct {
 		subresource string
 		asked       string // the header that sets the property in a request
-		shown       string // the header that shows it in a reply
+		shown       string // the header that shows the property in a reply
 	}
 	// Keep only the properties that the upload has asked for.
 	all := slices.DeleteFunc([]property{

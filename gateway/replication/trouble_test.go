@@ -353,7 +353,7 @@ func TestUpdateWhileOneAway(t *testing.T) {
 	w.deliver(r, list)
 	w.expect("the version", "PUT two 1")
 	w.deliver(r, append(list, w.update(1, Note{Update: "tagging"})))
-	w.expect("its tags", "PUT two 1") // the fake records a PUT of tags like that of the content
+	w.expect("its tags", "PUT two 1") // the fake records a PUT of tags like a PUT of the content
 }
 
 // TestRefusedUpdate lets a destination refuse new tags. A retry must send the tags again, and must

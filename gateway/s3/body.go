@@ -47,7 +47,7 @@ type Body struct {
 	crc32     uint32
 	crc64     uint64
 
-	sumMD5    [md5.Size]byte // random bytes if the ETag is random
+	sumMD5    [md5.Size]byte // the body's MD5, or random bytes if the ETag is random
 	sumSHA256 [sha256.Size]byte
 	value     []byte // the computed checksum
 

@@ -215,7 +215,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // PartChecksum is the checksum of one part, as [CombineChecksums] needs it.
 type PartChecksum struct {
-	Value []byte // raw bytes
+	Value []byte // the checksum as raw bytes, not in base64
 	Size  int64  // the length of the part in bytes
 }
 

@@ -20,7 +20,7 @@ func TestChecksumValues(t *testing.T) {
 	for _, tc := range []struct {
 		a    ChecksumAlgorithm
 		text []byte
-		want string // hex
+		want string // the checksum, in hex
 	}{
 		{ChecksumCRC32, digits, "cbf43926"},
 		{ChecksumCRC32C, digits, "e3069283"},

@@ -278,7 +278,7 @@ func aboutXML(a xml.Name) bool {
 	case "xmlns", "schemaLocation", "noNamespaceSchemaLocation":
 		return true
 	case "nil", "type":
-		return a.Space != "" // only with a prefix, as in xsi:nil
+		return a.Space != "" // "nil" and "type" need a prefix, as in xsi:nil
 	}
 	return false
 }

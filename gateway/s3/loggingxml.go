@@ -17,8 +17,8 @@ type LogKeyFormat uint8
 const (
 	LogKeyDefault        LogKeyFormat = iota // the request named no format; works like LogKeySimple
 	LogKeySimple                             // the format that S3 calls SimplePrefix
-	LogKeyByEventTime                        // PartitionedPrefix, by the day of the requests
-	LogKeyByDeliveryTime                     // PartitionedPrefix, by the time of the delivery
+	LogKeyByEventTime                        // S3's PartitionedPrefix, by the day of the requests
+	LogKeyByDeliveryTime                     // S3's PartitionedPrefix, by the time of the delivery
 )
 
 const eventTime, deliveryTime = "EventTime", "DeliveryTime"

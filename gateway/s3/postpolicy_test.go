@@ -22,7 +22,7 @@ func TestPostPolicy(t *testing.T) {
 	expires := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, tc := range []struct {
 		conditions string
-		fields     string // as name=value;name=value
+		fields     string // the form's fields, as name=value;name=value
 		want       string // a part of the error's text; empty for a valid form
 	}{
 		{`{"key":"a"}`, "key=a", ""},

@@ -16,7 +16,7 @@ type VersionsHead struct {
 	VersionMarker     string
 	NextKeyMarker     string // left out of the reply if empty
 	NextVersionMarker string // left out of the reply if empty
-	URLEncode         bool   // encoding-type=url
+	URLEncode         bool   // whether the request has encoding-type=url
 	MaxKeys           int
 	Truncated         bool
 }

@@ -26,7 +26,7 @@ func signingKey(secret, date, region, service string) (key [sha256.Size]byte) {
 // cachedKey computes signatures with one signing key. It reuses its HMAC objects, because creating
 // an HMAC takes longer than computing a signature.
 type cachedKey struct {
-	secret string // the secret key from which key was derived
+	secret string // the secret key from which the signing key was derived
 	key    [sha256.Size]byte
 	macs   sync.Pool // holds hash.Hash values
 }

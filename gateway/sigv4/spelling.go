@@ -17,7 +17,9 @@ type spelling struct {
 	payload  string // the last line of the canonical request, which stands for the body
 	consumed bool   // the client has signed Expect or Transfer-Encoding, and a proxy has removed them
 	encoding encoding
-	regular  bool // the client has signed its list of headers sorted and in lower case, but sent it otherwise
+	// If "regular" is set, the client has signed the list of header names sorted and in lower case,
+	// but has sent the list in another form.
+	regular bool
 
 	sortsDecoded bool // the values of tagKeys are sorted before they are encoded, as in the SDK for Go
 	unsorted     bool // the values of a repeated parameter keep their order, as in minio-go
@@ -33,8 +35,8 @@ type encoding uint8
 
 const (
 	encodingAsSent   encoding = iota
-	encodingIdentity          // the SDK for Go signs this value
-	encodingGzip              // rclone signs this value in downloads
+	encodingIdentity          // the SDK for Go signs "identity"
+	encodingGzip              // rclone signs "gzip" in downloads
 )
 
 var encodings = [...]string{encodingIdentity: "identity", encodingGzip: "gzip"}

@@ -52,7 +52,7 @@ func (c *Content) newCipher(salt []byte) cipher.AEAD {
 func deriveCipher(secret, salt []byte, info string) cipher.AEAD {
 	key, err := hkdf.Expand(sha256.New, secret, info+string(salt), keyBytes)
 	if err != nil {
-		panic(err) // only for a key that is too long
+		panic(err) // happens only if the requested key is too long
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
@@ -97,7 +97,7 @@ type encrypter struct {
 	nonce
 	next int64  // number of the next chunk
 	rest []byte // the part of the previous chunk that did not fit into the caller's buffer
-	buf  []byte // the memory behind rest
+	buf  []byte // the backing array of the field "rest"
 	err  error
 }
 

@@ -32,7 +32,7 @@ func (l *Log) pause() {
 // resume also sets l.crowded if the period has many files.
 func (l *Log) resume(now time.Time) bool {
 	files, _ := list(l.o.FS, l.dir()) // if the listing fails, the caller begins a new log
-	running := 0                      // the files of periods that are not over
+	running := 0                      // counts the files whose periods are not over
 	for _, file := range files {
 		base := strings.TrimSuffix(file, path.Ext(file))
 		p, ok := parseFile(l.o.Gateway.String(), base)

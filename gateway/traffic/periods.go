@@ -202,7 +202,7 @@ func (s Periods) Each(from, to time.Time, f func(*Period)) error {
 		if err != nil {
 			return err
 		}
-		last := "" // a period can have several files, but counts once
+		last := "" // the name of the previous period, whose further files are skipped
 		for _, file := range files {
 			base := strings.TrimSuffix(file, path.Ext(file))
 			p, ok := parseFile(gateway, base)

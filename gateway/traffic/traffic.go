@@ -86,8 +86,10 @@ type Options struct {
 type Log struct {
 	o    Options
 	jobs worker.Group
-	wake chan struct{} // wakes the background job for a first count, or for very many keys
-	once sync.Once     // runs Close only once
+	// The channel "wake" wakes the background job when the first request is counted, and when the
+	// counts have very many keys.
+	wake chan struct{}
+	once sync.Once // runs Close only once
 
 	mu    sync.Mutex
 	new   batch // the counts since the last write
@@ -103,8 +105,8 @@ type Log struct {
 	// so that the next gateway continues it: see pause.go.
 	crowded bool
 	file    fsbackend.File // the log of the current period; nil if it must be opened again
-	size    int64          // the durable bytes in the log
-	total   map[Key]Counts // the sums of the period; nil if there are too many keys
+	size    int64          // how many bytes of the log are durable
+	total   map[Key]Counts // the counts of the whole period; nil if there are too many keys
 	line    []byte         // the line that is not durable yet; a retry writes it at the same offset
 	added   map[Key]Counts // the counts that the field "line" encodes
 	counted time.Time      // when the first of the requests in the field "line" was counted

@@ -59,7 +59,7 @@ func (v *Verifier) fetch(ctx context.Context, issuerURL string) ([]crypto.Public
 // These limits bound the work for a token. Each token is tried with all keys of its issuer, and a
 // customer may control the issuer.
 const (
-	maxKeys     = 100     // as at Amazon
+	maxKeys     = 100     // the most keys of one issuer, as at Amazon
 	maxKeyBytes = 2 << 10 // the JSON of one key; enough for RSA with 8192 bits
 )
 

@@ -87,7 +87,8 @@ func (p *Private) request(address string) (r request, err error) {
 		return r, fault.Wrap(fault.Invalid, err, "")
 	}
 	roots := x509.NewCertPool()
-	if !own { // the keys may be on a public server
+	// A server other than the issuer's own may be public, so trust the system's authorities too.
+	if !own {
 		if system, err := x509.SystemCertPool(); err == nil {
 			roots = system
 		}

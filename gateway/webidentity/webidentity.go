@@ -146,7 +146,7 @@ func unverified(token string) (claims addressing) {
 	// A JWT is a header, the claims and a signature, with dots between them.
 	if parts := strings.Split(token, "."); len(parts) == 3 {
 		if b, err := base64.RawURLEncoding.DecodeString(parts[1]); err == nil {
-			_ = json.Unmarshal(b, &claims) // what is malformed stays empty
+			_ = json.Unmarshal(b, &claims) // malformed claims stay empty
 		}
 	}
 	return claims

@@ -31,8 +31,9 @@ import (
 // attack, 99 % of the tenants' requests took up to 110 ms there. With 300 slow readers, they took
 // up to 200 ms.
 const (
-	leastRate  = 0.5                    // a tenant's rate, as a share of its rate without an attack
-	mostWait   = 500 * time.Millisecond // the 99th percentile of a tenant's waits
+	// leastRate is the lowest allowed rate of a tenant, as a share of its rate without an attack.
+	leastRate  = 0.5
+	mostWait   = 500 * time.Millisecond // the limit on the 99th percentile of a tenant's waits
 	longest    = 2 * time.Second        // the longest wait; after that, people think that the server hangs
 	mostMemory = 512 << 20              // the limit on the server's peak memory, in bytes
 )

@@ -168,8 +168,10 @@ func (s *agedStore) use() (dirUse, error) {
 
 // dirUse is the space and the number of files that a directory tree takes.
 type dirUse struct {
-	all, logs, data int64 // in bytes; data is all without logs and reserves
-	files           int   // directories count as files
+	// The fields "all", "logs" and "data" are in bytes. The field "data" is the total without the
+	// logs and the reserves.
+	all, logs, data int64
+	files           int // directories count as files
 }
 
 // useOf walks a directory tree, and adds up the space that is allocated to its files.

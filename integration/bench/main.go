@@ -617,10 +617,12 @@ type counters struct {
 	cpu                    time.Duration
 	syncs, preads, written float64
 	steps                  float64 // entries that name servers have read in listings
-	checkpoints, frozen    float64 // how many checkpoints name servers have finished, and the bytes in unfinished ones
-	treeWritten            float64 // bytes that name servers have written to their trees
-	rss                    int64
-	switches               int64 // how often a thread had to wait, and gave up its processor
+	// The field "checkpoints" counts the checkpoints that name servers have finished, and "frozen"
+	// is the number of bytes in the unfinished ones.
+	checkpoints, frozen float64
+	treeWritten         float64 // bytes that name servers have written to their trees
+	rss                 int64
+	switches            int64 // how often a thread had to wait, and gave up its processor
 }
 
 // sample reads the counters of the server from /proc, and from its metrics if it has any.

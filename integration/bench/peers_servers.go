@@ -130,7 +130,7 @@ func findNginx() string {
 	if path, err := exec.LookPath("nginx"); err == nil {
 		return path
 	}
-	return "/usr/sbin/nginx" // only the PATH of root has this directory
+	return "/usr/sbin/nginx" // /usr/sbin is only in root's PATH
 }
 
 // version returns the version of the peer's program, for the report.

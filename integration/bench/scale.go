@@ -232,7 +232,7 @@ func (s *scale) versions() error {
 // deleted empties a bucket as clients do: it lists a page, deletes it with DeleteObjects, and
 // starts again.
 func (s *scale) deleted() error {
-	n := s.n / 5 // this part uses only a fifth of the names
+	n := s.n / 5 // this measurement uses only a fifth of the names
 	const versioned = false
 	b, err := s.fillN("deleted", versioned, n, func(i int) string { return fmt.Sprintf("x/%08d", i) })
 	if err != nil {

@@ -30,7 +30,8 @@ var (
 // consoleUsers has the browsers of two users who are signed in to the console of one store.
 type consoleUsers struct {
 	account, operator *http.Client
-	words             *strings.Replacer // replaces B, KEY and ID in the path of a page
+	// The field "words" replaces the placeholders B, KEY and ID in the path of a page.
+	words *strings.Replacer
 }
 
 // pages prints a row with the CPU time of each page of the console.

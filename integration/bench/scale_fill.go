@@ -187,7 +187,7 @@ func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int, interrupted <-ch
 // fifths in the order of their keys, and then the rest in small random batches. A checkpoint
 // follows each batch.
 func fillRange(ns *nameserver.Server, b cluster.Bucket, numbers []uint32) error {
-	const scatteredKeys = 400 // the size of a random batch
+	const scatteredKeys = 400 // how many objects each random batch has
 	type object struct {
 		key  string
 		body []byte

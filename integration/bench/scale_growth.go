@@ -254,7 +254,7 @@ func (t *growth) readTwice(title string, conns, n int, read func(workload, *clie
 // idle second.
 func (t *growth) upkeep() error {
 	const conns = 1
-	const scrapes, statusCalls, idleSeconds = 20, 2, 3 // in each round
+	const scrapes, statusCalls, idleSeconds = 20, 2, 3 // how many of each a round has
 	err := t.cpuRow("metrics", conns, scrapes, func(g *grown) error { return fetch(http.DefaultClient, g.c.metrics) })
 	if err != nil {
 		return err

@@ -401,7 +401,7 @@ func (s *Store) guardResult() chan error {
 
 // Buffers for small bodies. They are read and verified as a whole before they are stored.
 const (
-	SmallBytes = 128 << 10 // larger bodies are streamed
+	SmallBytes = 128 << 10 // bodies larger than SmallBytes are streamed
 	tinyBytes  = 16 << 10
 
 	// pageBytes is the smallest buffer. Its size matters because thousands of held requests may

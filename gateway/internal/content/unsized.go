@@ -28,7 +28,7 @@ const maxSegmentBytes = 16 << 20
 type segment struct {
 	link cluster.Link
 	size int64 // stored bytes, including the padding
-	used int64 // how many of the stored bytes are the file's, without the padding
+	used int64 // how many of the stored bytes belong to the file, and are no padding
 }
 
 // Unsized is a file whose size is only known at its end.

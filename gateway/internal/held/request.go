@@ -47,7 +47,9 @@ type wait struct {
 	calls []uint64      // the service of each call that waits
 	since time.Duration // the value of Room.now when the current hold began
 	total time.Duration // the length of all earlier holds
-	first time.Duration // the value of Room.now from which Waited counts; negative until it is called
+	// The field "first" is the value of Room.now from which the method Waited counts. It is
+	// negative until Waited is called.
+	first time.Duration
 	last  uint64        // the service of the last call that began to wait
 	gone  chan struct{} // closed when the request must stop waiting
 

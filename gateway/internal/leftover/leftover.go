@@ -63,7 +63,7 @@ type Trail struct {
 
 	key   string            // the leaked access key
 	ways  map[way]time.Time // the thief's means of access, each with the time from which it counts
-	grown bool              // the field ways has changed during this pass over the log
+	grown bool              // the map "ways" has changed during this pass over the log
 	spots map[footprint.Spot]*Item
 	begun map[string]*audit.Entry // the changes that have begun and not ended, by the id of their entry
 }

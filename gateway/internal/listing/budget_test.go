@@ -45,7 +45,8 @@ func (s *aged) List(_ context.Context, r cluster.ListRequest) (page cluster.List
 	for _, key := range s.keys {
 		prefix := cluster.CommonPrefix(key, "", r.Delimiter)
 		switch {
-		case key <= after, prefix != "" && prefix == passed: // an earlier item covers this key
+		// This key was listed already, by itself or as part of a common prefix.
+		case key <= after, prefix != "" && prefix == passed:
 		case isDeleted(key):
 			skipped++
 			if skipped < markersPerCall {

@@ -55,8 +55,9 @@ func NewGroup(memory int64) *Group {
 
 // Stream is a hash.Hash for one goroutine.
 type Stream struct {
-	g      *Group
-	digest digest // only the workers may use it while the queue is not empty
+	g *Group
+	// The field "digest" may be used only by the workers while the queue is not empty.
+	digest digest
 	state  []byte // the workers' scratch space for the marshalled digest
 
 	filling *buffer // the buffer that Write is filling, not yet queued; may be nil

@@ -30,7 +30,7 @@ import (
 // Time.
 type Limits struct {
 	Bytes int64
-	Time  time.Duration // also the credit with which a new connection starts
+	Time  time.Duration // Time is also the credit with which a new connection starts.
 	Most  time.Duration // the largest credit that a client can save up
 }
 

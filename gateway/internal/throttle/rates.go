@@ -59,7 +59,8 @@ const (
 	rateTimeout = time.Second      // the timeout of a call to the name server
 	rateBackoff = 5 * time.Second  // how long the name server is not asked after a failed call
 	rateTries   = 10               // how many refills of tokens one request waits for at most
-	maxDebt     = 5                // new transfers are refused if the debt takes more seconds than this to pay off
+	// New transfers are refused if the debt takes more than maxDebt seconds to pay off.
+	maxDebt = 5
 
 	// The transfers that share one limited bandwidth may be at most 1/transferShare of the requests
 	// that a gateway runs at a time.
@@ -154,7 +155,7 @@ func (r *rates) makeRoom(now time.Time) {
 func (r *rates) ask(ctx context.Context, of rateOf, s *share, rate, n float64) {
 	now := r.clock()
 	r.mu.Lock()
-	if s.has(n, now) { // the refill for another request was enough
+	if s.has(n, now) { // another request has just refilled the stock
 		r.mu.Unlock()
 		return
 	}

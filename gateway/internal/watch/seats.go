@@ -16,7 +16,7 @@ const (
 	maxOfCustomer  = 32   // the most watchers of one account
 	sharedSeats    = 512  // up to this many watchers in all, any account may add more
 	keptForAccount = 2    // each account may have this many watchers, even above sharedSeats
-	maxOfCustomers = 1024 // beyond this total, only operators may add watchers
+	maxOfCustomers = 1024 // above this many watchers in all, only operators may add more
 )
 
 var errClosed = s3.ErrServiceUnavailable.With("The server is shutting down.")
