@@ -21,7 +21,9 @@ type Survey struct {
 	Report
 	Skipped Amount // what the next copy need not look at, because an earlier one has finished it
 	Stored  int64  // the bytes as the drive has them, which may be compressed
-	Kept    int64  // the part of Stored that is copied, but that Import.Move leaves on the drive
+	// Kept is the part of the Stored bytes that is copied, but that stays on the drive even with
+	// Import.Move.
+	Kept    int64
 	Largest int64  // the bytes of the largest key, with all its versions
 	Linked  string // a key to which a symbolic link leads; "" = none
 }

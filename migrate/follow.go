@@ -243,8 +243,10 @@ type follower struct {
 	hangUp context.CancelFunc // ends the connection to the source
 	all    sync.WaitGroup     // waits for the listener and the workers
 
-	mu        sync.Mutex
-	waiting   map[change]bool // queued and running changes; true if the change was reported again meanwhile
+	mu sync.Mutex
+	// The keys of this map are the queued and the running changes. A value is true if the source
+	// has reported the change again meanwhile.
+	waiting   map[change]bool
 	idle      *sync.Cond      // signalled when a worker has finished a change
 	failed    map[change]bool // changes that failed, and wait for their retry
 	retried   time.Time       // when the failed changes were last queued again
@@ -452,7 +454,8 @@ func (f *follower) work(ctx context.Context) {
 			return
 		}
 		f.mu.Lock()
-		f.waiting[c] = false // an event from now on sets this, and causes another copy
+		// A further event for this change sets the value to true, which causes another copy.
+		f.waiting[c] = false
 		f.mu.Unlock()
 		err := f.copyChange(ctx, c)
 		if ctx.Err() != nil {
@@ -549,7 +552,8 @@ func (m *Migration) copyDetails(ctx context.Context, o *object) error {
 			_, text, err := s.send(ctx, request{method: http.MethodGet, bucket: o.bucket, key: o.key,
 				query: o.query(d.name, "")}, nil, nil)
 			if s3client.HasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusNotImplemented) {
-				return d.none, nil // the version has none, or the bucket or store does not support it
+				// The version lacks this detail, or the bucket or the store does not support it.
+				return d.none, nil
 			}
 			return string(text), err
 		}

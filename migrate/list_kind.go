@@ -181,7 +181,9 @@ func (how bucketListing) identify(ctx context.Context, s *Store, bucket string, 
 	if id == "" || failed {
 		return nil, err
 	}
-	k.versions[0].ID = id // after a refusal the id is "null", and the copy will report the refusal
+	// If the store has refused to tell the id, it is "null". The later copy of the key reports the
+	// refusal.
+	k.versions[0].ID = id
 	return k, nil
 }
 

@@ -23,7 +23,9 @@ import (
 type Migration struct {
 	From, To *Store
 	Buckets  []string // empty: all
-	Workers  int      // keys, and parts of large objects, that are copied at the same time; 0: 16
+	// Workers is how many keys, and how many parts of large objects, are copied at the same time. 0
+	// means 16.
+	Workers int
 	// CompareOnly changes nothing at the target.
 	CompareOnly bool
 	// ReadBack also reads all copied bytes when it verifies the copy.
@@ -57,7 +59,7 @@ type Migration struct {
 
 	preparing sync.Mutex // held while a bucket is prepared
 	checked   bool       // checkImports has found that the target accepts imports
-	prepared  sync.Map   // names of the buckets that prepare has created at the target
+	prepared  sync.Map   // names of the buckets that Migration.prepare has created at the target
 	versioned sync.Map   // names of buckets at the source that have, or had, versioning
 	listings  sync.Map   // the last bucketListing of each bucket at the source
 	reported  sync.Map   // the findings that findOnce has reported
@@ -67,7 +69,7 @@ type Migration struct {
 type Report struct {
 	Buckets  int   `json:"buckets"`
 	Keys     int64 `json:"keys"`
-	Versions int64 `json:"versions"` // with delete markers
+	Versions int64 `json:"versions"` // the number of versions, including delete markers
 	Bytes    int64 `json:"bytes"`
 	Copied   int64 `json:"copied"` // versions copied in this run
 	Deleted  int64 `json:"deleted"`
@@ -325,7 +327,8 @@ func (m *Migration) estimate(ctx context.Context, buckets []string, state *state
 				last = time.Now()
 			}
 		})
-		if err != nil { // the copy will report the same error, or has ended
+		// Give up the estimate. Either the copy has ended, or it will report the same error.
+		if err != nil {
 			return
 		}
 	}

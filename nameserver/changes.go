@@ -125,7 +125,8 @@ func (c *changeLog) init() {
 // isStillTaken reports whether less than cluster.TakenFor has passed between since and now. For so
 // long, a reader keeps a key that it has taken.
 func isStillTaken(since, now int64) bool {
-	return now >= since && now-since < cluster.TakenFor.Milliseconds() // the clock may have been set back
+	// The time "now" is before "since" only if the clock was set back. Then the key counts as free.
+	return now >= since && now-since < cluster.TakenFor.Milliseconds()
 }
 
 // take gives a key to the calling reader. It returns false if another reader has the key.
@@ -133,7 +134,9 @@ func (c *changeLog) take(k takenKey, now int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if t := c.taken[k]; t != nil && isStillTaken(t.since, now) {
-		t.more = true // the caller may have come for a new change, so the key's reader must look again
+		// The caller may have come for a new change of this key. So the reader that has the key
+		// must look for changes again.
+		t.more = true
 		return false
 	}
 	c.taken[k] = &takenChanges{since: now}

@@ -98,7 +98,7 @@ func (s *Server) collectDue(ctx context.Context, manual bool) (int, error) {
 	}
 	var (
 		wg      sync.WaitGroup
-		mu      sync.Mutex // guards n and errs
+		mu      sync.Mutex // guards the variables "n" and "errs"
 		errs    []error
 		running = make(chan struct{}, collectServers) // a semaphore that limits the goroutines
 	)

@@ -31,7 +31,7 @@ type completeness struct {
 
 const (
 	namesComplete    = 1 // every name that was created after sinceMs is here, or was deleted
-	namesUnconfirmed = 2 // the names are as of sinceMs, and newer ones may be missing
+	namesUnconfirmed = 2 // the names show the state at sinceMs, and newer ones may be missing
 )
 
 // clockSkew is the time after a server's first start from which its names count as complete. The

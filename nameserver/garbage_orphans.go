@@ -115,7 +115,7 @@ type suspectedOrphans struct {
 
 // suspectedBatch has the suspected orphans of one object server.
 type suspectedBatch struct {
-	ids   []cluster.ObjectID // ascending
+	ids   []cluster.ObjectID // the suspected orphans, in ascending order
 	until time.Time          // when the batch expires; zero while UnknownLinks is still running
 }
 

@@ -135,7 +135,7 @@ func (s *Server) orderGuards(ctx context.Context, server cluster.ServiceID, o gu
 		// Frees lets the batch be accepted on a full disk.
 		tx.Frees()
 		tx.Put(key, o.encode())
-		s.refused.add(server) // tell the index in memory that this server has an entry
+		s.refused.add(server) // note in memory that TagRefused has an entry for this object server
 		return nil
 	})
 }

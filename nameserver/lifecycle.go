@@ -74,7 +74,7 @@ const (
 // lifecycleState is the value of table.TagLifecycle. It has the progress of the last pass.
 type lifecycleState struct {
 	day  int64  // the day on which the pass began, counted from 1970
-	next []byte // store key with which the pass continues; empty after its end
+	next []byte // store key with which the pass continues; empty once the pass has ended
 }
 
 func (st *lifecycleState) encode() []byte {
@@ -166,7 +166,7 @@ func (s *Server) lifecyclePass(ctx context.Context, st *lifecycleState) error {
 // monotonic clock, so it does not jump if somebody sets the host's clock.
 type lifecycleClock struct {
 	start time.Time // when the pass began, according to Lifecycle.Now
-	begun time.Time // the same moment, by this host's monotonic clock
+	begun time.Time // when the pass began, by this host's monotonic clock
 }
 
 func (c lifecycleClock) now() time.Time { return c.start.Add(time.Since(c.begun)) }

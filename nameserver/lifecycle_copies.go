@@ -28,7 +28,7 @@ type unsentChanges struct {
 	// without replication.
 	from   reader
 	prefix []byte
-	of     map[cluster.VersionID]bool // the versions that have a change
+	of     map[cluster.VersionID]bool // the versions that have a change waiting for replication
 	all    bool                       // the changes are too many or damaged, so every version may have one
 }
 

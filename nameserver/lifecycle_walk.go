@@ -27,13 +27,16 @@ var lifecycleTables = [...]byte{table.TagHead, table.TagUpload}
 
 // dueName is an upload, a version or a range of versions to which a lifecycle rule applies.
 type dueName struct {
-	kind    dueKind
-	key     string
-	upload  cluster.UploadID  // only for dueUpload
-	version cluster.VersionID // for all other kinds; for dueNoncurrent, the oldest version of the range
+	kind   dueKind
+	key    string
+	upload cluster.UploadID // only for dueUpload
+	// The version that is due, for all kinds but dueUpload. For dueNoncurrent, it is the oldest
+	// version of the range.
+	version cluster.VersionID
 	first   cluster.VersionID // only for dueNoncurrent: the newest version of the range
-	before  noncurrentCursor  // only for dueNoncurrent: the position just before first
-	class   uint8             // only for dueClass: the new storage class
+	// Only for dueNoncurrent: the position of the walk just before the newest version of the range.
+	before noncurrentCursor
+	class  uint8 // only for dueClass: the new storage class
 }
 
 // dueKind says what to do with a dueName.

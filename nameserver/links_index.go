@@ -191,7 +191,9 @@ func (x *indexer) unlock() { <-x.pass }
 // is all that a new server needs.
 func (s *Server) openIndex(ctx context.Context) error {
 	s.indexer.active.Store(true)
-	alreadyStored := false // an earlier process of this generation has stored the same states
+	// The variable alreadyStored says that an earlier process of this generation has stored the
+	// same states of the link index and of the usage counters.
+	alreadyStored := false
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		tx.Frees() // so that a server can start when the file system is full
 		st, err := getIndexState(tx)

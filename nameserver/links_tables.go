@@ -10,7 +10,7 @@ import (
 // usedTables caches which part tables the versions of one key use. The key can have other part
 // tables too, because the table of a deleted version stays until its garbage is due.
 type usedTables struct {
-	head []byte // store key of the head of the cached key
+	head []byte // the store key of the cached key's current version
 	ids  map[cluster.ObjectID]bool
 	// known says that ids is complete. It is false if a version cannot be read, or if the key has
 	// too many versions.

@@ -53,7 +53,7 @@ func placeParts(e *cluster.Entry, parts []cluster.Part) ([]cluster.Part, error) 
 	}
 	parts = slices.Clone(parts)
 	offset := int64(0)
-	number := int32(0) // of the previous part
+	number := int32(0) // the number of the previous part
 	for i := range parts {
 		p := &parts[i]
 		if err := checkPart(p); err != nil {

@@ -19,9 +19,9 @@ type rateTable struct {
 
 // budget is a token bucket.
 type budget struct {
-	left float64   // tokens
+	left float64   // the tokens that are available
 	rate float64   // tokens added per second
-	at   time.Time // when left was last updated
+	at   time.Time // when the field "left" was last updated
 }
 
 // maxBudgets bounds the number of token buckets in a rateTable. At the bound, the full ones are

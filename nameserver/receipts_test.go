@@ -121,7 +121,9 @@ func (v *farVolume) replace(id cluster.ServiceID) {
 func dumpOf(t *testing.T, s *Server) (all []string) {
 	t.Helper()
 	for k, value := range contents(t, s) {
-		ofClients := bytes.IndexByte([]byte("boruv"), k[0]) >= 0 // the tags of these tables
+		// The letters are the tags of the tables of buckets, current versions, service records,
+		// uploads and noncurrent versions.
+		ofClients := bytes.IndexByte([]byte("boruv"), k[0]) >= 0
 		if ofClients && !bytes.HasPrefix([]byte(k), table.ReceiptRecords) {
 			all = append(all, fmt.Sprintf("%q %x", k, value))
 		}

@@ -197,7 +197,8 @@ func oneDown(t *testing.T) {
 			must.Succeed(t, err)
 			b, err = ns.CreateBucket(ctx, b)
 			must.Succeed(t, err)
-			b.Owner = 8 // compare lists the buckets of this owner, so it also checks the update
+			// The function "compare" lists the buckets of owner 8, so it also checks this update.
+			b.Owner = 8
 			_, err = ns.UpdateBucket(ctx, b)
 			must.Succeed(t, err)
 			created[name] = b.ID

@@ -24,7 +24,7 @@ import (
 // Server is a name server. It is safe for concurrent use.
 type Server struct {
 	*records          // the server's own bucket and service records
-	copy     *records // copy of the records of its partner; nil = none
+	copy     *records // the copy of the partner's records; nil if this server keeps none
 
 	store *store.Store
 	opts  Options
@@ -111,7 +111,9 @@ type Options struct {
 	// segment of the log is always large enough for the largest batch of a name server.
 	SegmentBytes, LogBytes    int64
 	MemtableBytes, CacheBytes int64
-	StallFor                  time.Duration // see store.Options
+	// StallFor is how long updates wait for a checkpoint before they return fault.Busy: see
+	// store.Options.
+	StallFor time.Duration
 
 	// MaxChanges returns how many changes can wait in each queue (cluster.Changes). Further changes
 	// are not queued, and are never delivered. If it is nil, the limit is a million.
@@ -305,7 +307,7 @@ func (s *Server) Flush(ctx context.Context) error { return s.store.Checkpoint(ct
 type Stats struct {
 	Store store.Stats
 
-	Guards        int    // running writes
+	Guards        int    // current guards; each protects an object that is being written
 	GuardsExpired uint64 // guards that passed their deadline
 	Queued        uint64 // entries added to the garbage queue
 	Collected     uint64 // objects that object servers have deleted

@@ -68,8 +68,12 @@ type slotState struct {
 	restored bool
 
 	// The remaining fields are not stored. The method update derives them from the others.
-	closed cluster.SlotSet // slots whose requests are refused: those away, and those being handed over
-	moving cluster.SlotSet // closed slots whose move has not ended, so they may still open here
+	// The slots whose requests are refused: the slots that are away, and the slots that are being
+	// handed over.
+	closed cluster.SlotSet
+	// The slots that are being handed over. Their requests are refused, but this server may serve
+	// them again, because their move has not ended.
+	moving cluster.SlotSet
 	gone   cluster.SlotSet // closed slots whose keys this server used to serve
 }
 
@@ -86,8 +90,8 @@ type movePhase uint8
 
 const (
 	noMove      movePhase = 0
-	moveCopying movePhase = 1 // the slots are open here
-	moveClosed  movePhase = 2 // the receiver may have taken the slots
+	moveCopying movePhase = 1 // the slots are being copied, and this server still serves them
+	moveClosed  movePhase = 2 // this server refuses the slots, and the receiver may have taken them
 )
 
 // incomingMove is a move of which this server is the receiver.
@@ -195,7 +199,7 @@ type keyFilter struct {
 
 	// All keys of a directory are in the same slot, so the last result is cached.
 	directory string // the directory of the last key
-	known     bool   // directory and shown are valid
+	known     bool   // the fields "directory" and "shown" hold a cached result
 	shown     bool   // the result for directory
 }
 

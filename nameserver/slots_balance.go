@@ -38,7 +38,7 @@ func (s *Server) balanceJob() worker.Job {
 				return balanceEvery, nil
 			}
 			switch possible, err := s.balance(ctx, splitEntries); {
-			case fault.KindOf(err) == fault.Busy: // as when another move is running
+			case fault.KindOf(err) == fault.Busy: // for example, another move is running
 				return balanceEvery, nil
 			// A move is needed, but no choice of slots would help. So wait longer before the next
 			// try.

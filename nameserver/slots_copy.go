@@ -25,8 +25,10 @@ type slotCopier struct {
 
 	// table is the index in sentTables of the table that is being copied. It is copiedTables once
 	// all tables were copied.
-	table   int
-	next    []byte              // store key in that table with which to continue; nil for its beginning
+	table int
+	// The store key at which the copy of the current table continues. It is nil at the beginning of
+	// a table.
+	next    []byte
 	changed map[string]struct{} // store keys that have changed since they were read
 	rounds  int                 // number of pages that were sent after all tables had been copied
 	seq     uint64              // number of the last message

@@ -38,7 +38,7 @@ type usageRow struct {
 // hourUse says how many bytes were used during an hour.
 type hourUse struct {
 	peak uint64  // the most bytes at any moment
-	area float64 // in byte-hours
+	area float64 // the used bytes, integrated over time, in byte-hours
 }
 
 const hourMs = 3_600_000
@@ -208,7 +208,7 @@ type usageCounter struct {
 	// unknown is set if a tool has opened a store that never had counters. Nothing is counted then.
 	unknown  bool
 	wake     chan struct{} // wakes usageJob; capacity 1
-	closings closings      // what rows of counters had at the end of the last hours
+	closings closings      // the values that the usage counters had at the end of recent hours
 }
 
 // usageEditor changes the counters of one key's slot in a transaction. Call store after the last
@@ -218,9 +218,9 @@ type usageEditor struct {
 	tx     *store.Tx
 	bucket cluster.BucketID
 	key    string
-	rowKey []byte // nil until the first change
+	rowKey []byte // the store key of the slot's counters; nil until the first change
 	row    usageRow
-	stored cluster.ClassUsage // the total of row, as last stored in tx
+	stored cluster.ClassUsage // the total of the field "row" when it was last stored in tx
 	passed usageState         // how far a running recount has got
 	err    error
 }

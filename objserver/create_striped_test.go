@@ -66,7 +66,7 @@ func withStripes(t *testing.T, test func(t *testing.T, s stripedSite)) {
 // headOf returns the head of an object, after lazy updates have become durable.
 func (s stripedSite) headOf(t *testing.T, id cluster.ObjectID) (h head) {
 	t.Helper()
-	time.Sleep(time.Second) // the flag Early is cleared by a lazy update
+	time.Sleep(time.Second) // wait for the lazy update that clears head.Early
 	if err := s.store.View(func(sn *store.Snapshot) (err error) {
 		h, _, _, err = loadHead(sn, id)
 		return err

@@ -39,7 +39,7 @@ type Decoder struct {
 	// These fields describe the object whose record was decoded last.
 	id   cluster.ObjectID
 	head head
-	next Block // Part and Offset of the object's next extent
+	next Block // has the fields Part and Offset for the object's next extent
 }
 
 // Decode decodes one record. It returns fault.Corrupt when the record is invalid, and

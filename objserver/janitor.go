@@ -21,8 +21,10 @@ import (
 const (
 	idleRounds = 3   // number of rounds for which an empty file is kept for new objects
 	roundHoles = 256 // the most holes that one round of the janitor punches
-	fewHoles   = 32  // replaces roundHoles while objects are moved, which may make small holes needless
-	roundFiles = 16  // largest number of files that a round truncates, or that it unlinks
+	// fewHoles replaces roundHoles while the janitor moves objects, because the moves may make
+	// small holes needless.
+	fewHoles   = 32
+	roundFiles = 16 // largest number of files that a round truncates, or that it unlinks
 
 	// When the file system has less free space than lowSpaceBytes, the janitor gives back the space
 	// of all free blocks. The reserves and logs of a few services need about this much.

@@ -35,7 +35,7 @@ const (
 	mountTimeout = 5 * time.Second  // a gateway waits this long for the mount, as it would for a server
 	maxLocated   = 1 << 18          // the most ranges that a server pins at the same time
 	minNear      = 16<<10 + 1       // a gateway reads only ranges of at least this length from the files
-	maxNear      = 64 << 20         // for a longer range, a gateway calls Pin instead of Locate
+	maxNear      = 64 << 20         // the longest range for which a gateway calls Locate, not Pin
 	nearBuffers  = 48 << 20         // the memory for the read buffers of NewNeighbours
 
 	// After a Neighbour has failed to read the files, it lets the server send everything for this
@@ -218,8 +218,10 @@ type loan struct {
 	since time.Time // a moment before the server pinned the blocks
 
 	// These fields are only used for a pin from Server.Pin, which is renewed.
-	renewed atomic.Int64 // when the last successful renewal began, as the time elapsed from l.since
-	stop    func()       // ends the renewals, and waits for them
+	// The time at which the last successful renewal of the pin began, counted from the field
+	// "since".
+	renewed atomic.Int64
+	stop    func() // ends the renewals of the pin, and waits until they have ended
 }
 
 // begin asks the server to pin a range, and returns its location. It returns nil and no error if

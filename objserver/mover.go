@@ -13,8 +13,10 @@ import (
 
 // The limits of one batch of moves. They also limit how long other transactions wait.
 const (
-	moveObjects = 256  // the most objects in a batch
-	moveExtents = 2048 // the most blocks of a batch's objects, whether they are moved or not
+	moveObjects = 256 // the most objects in a batch
+	// The most blocks that the objects of one batch may have, including the blocks that are not
+	// moved.
+	moveExtents = 2048
 )
 
 // errNoRoom says that there is no free block to move to.

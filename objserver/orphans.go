@@ -55,7 +55,8 @@ const (
 	fullSearchEvery  = 30 * 24 * time.Hour
 	restFactor       = 4 // after each batch, the search rests this many times as long as the batch took
 	maxRest          = time.Minute
-	deletePause      = 50 * time.Millisecond // between two transactions that delete orphans
+	// the pause between two transactions that delete orphans
+	deletePause = 50 * time.Millisecond
 
 	// answerMaxAge limits the time from the name servers' answer that an object is unknown to the
 	// start of the object's deletion. The answer is valid for cluster.UnknownFor, and half of that
@@ -68,7 +69,7 @@ type OrphanReport struct {
 	Examined   int64 // objects that were old enough
 	Trashed    int64 // orphans that were put into the trash
 	Freed      int64 // orphans that were deleted after their time in the trash
-	FreedBytes int64 // payload of the deleted orphans
+	FreedBytes int64 // the total size of the deleted orphans
 	Returned   int64 // objects that left the trash, because a name server knows them
 	Kept       int64 // orphans that were not put into the trash, because there were too many
 }

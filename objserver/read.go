@@ -365,8 +365,10 @@ type rangeReader struct {
 	extents extentIterator
 	current extent
 	at, end int64 // the part of the range that is not fetched yet, as offsets in the object
-	sent    int64 // the offset in the object up to which run has written the range
-	failed  bool  // run has stopped because it could not read a block, not because of the client
+	sent    int64 // the offset in the object up to which the method "run" has written the range
+	// The method "run" has stopped because it could not read a block, and not because of the
+	// client.
+	failed bool
 
 	span      *span         // on ceph-fuse, the row of adjacent blocks that is being read, or nil
 	lastWrite time.Duration // how long the client took to accept the last piece

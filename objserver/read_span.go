@@ -40,22 +40,25 @@ var spanBudget = semaphore.NewWeighted(spanBytes)
 // span is a part of a download whose blocks are adjacent in one file. On ceph-fuse it is read in
 // order through a descriptor of its own, so that ceph-fuse reads it ahead.
 type span struct {
-	begin, end int64         // offsets in the object
+	begin, end int64         // the offsets in the object at which the span begins and ends
 	users      int           // the references to the span: one per fetch, and one from the rangeReader
 	last       chan struct{} // closed when the newest read has ended; nil if none has begun
 
 	// The reads of a span run one after the other, so these fields need no lock.
-	fs     fsbackend.FS
-	file   fsbackend.File // nil until the first read
-	next   int64          // the offset in the file at which the last read has ended
-	runEnd int64          // the offset in the file at which the present sequence of reads must end
+	fs   fsbackend.FS
+	file fsbackend.File // the span's own descriptor; nil until the first read
+	next int64          // the offset in the file at which the last read has ended
+	// The offset in the file at which the current run of consecutive reads ends: see beginRun.
+	runEnd int64
 }
 
 // spanRead is the read of one piece of a span. It waits for the read of the piece before it.
 type spanRead struct {
 	*span
-	left        int64         // bytes from the piece to the end of the span
-	after, done chan struct{} // closed when the previous read has ended, and when this read has
+	left int64 // bytes from the piece to the end of the span
+	// The channel "after" is closed when the previous read has ended, and "done" when this read has
+	// ended.
+	after, done chan struct{}
 }
 
 // joinSpan adds the piece that begins at an offset of the object to the current span, the row of

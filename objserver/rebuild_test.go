@@ -110,7 +110,8 @@ func usedServer(t testing.TB, fs *memfs.FS, seed uint64, steps int, sizes ...int
 	for next = 1; next <= 3; next++ {
 		s = open(t, crashOptions(fs, &fake.Owner{Gen: next}))
 		for i := range steps {
-			if err := h.step(s, rng, int(next)*1_000_000+i); err != nil { // a unique content seed
+			// The last argument is the seed of the content, which is unique for each step.
+			if err := h.step(s, rng, int(next)*1_000_000+i); err != nil {
 				t.Fatal(err)
 			}
 		}

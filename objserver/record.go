@@ -60,10 +60,12 @@ const (
 
 // head is the fixed part of an object record.
 type head struct {
-	Small     bool // the payload was committed with the record, for the sweep to write
+	// Small says that the payload was committed together with the record. The sweep writes such a
+	// payload to its blocks later.
+	Small     bool
 	CRC       uint32
 	Size      int64
-	CreatedMs int64 // Unix time
+	CreatedMs int64 // when the object was created, as Unix time in milliseconds
 	Extents   int
 
 	Striped bool // the last bytes are spread over blocks in different files
@@ -301,9 +303,11 @@ type getter interface {
 
 // objectRecord is a whole object record, with its continuations.
 type objectRecord struct {
-	id         cluster.ObjectID
-	head       head
-	extentData [][]byte // encoded extents: one slice from behind the head, or one for each continuation
+	id   cluster.ObjectID
+	head head
+	// The encoded extents. There is either one slice, with the bytes behind the head in the record,
+	// or one slice for each continuation.
+	extentData [][]byte
 }
 
 // loadHead reads the fixed part of an object's record. ok is false when the object does not exist.

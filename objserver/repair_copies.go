@@ -67,9 +67,9 @@ type share struct {
 	cluster.Sought
 
 	offset  int64               // where this object's bytes begin in the damaged object
-	deleted bool                // nobody reads this object any more, but a backup may have it
+	deleted bool                // the object was deleted, but a backup may still have it
 	saved   cluster.SavedObject // the copy in a backup; nil until Backups.Find has found one
-	err     error               // why the copy was not found, or cannot be read
+	err     error               // why the backup of the object was not found, or cannot be read
 }
 
 // read reads len(buf) bytes from the offset off of a block, and takes damaged chunks from the
@@ -122,7 +122,7 @@ type chunk struct {
 	hollow bool
 
 	patch *verified.Patch // the buffer that collects the verified bytes of all chunks
-	at    int             // where the chunk begins in the buffer patch
+	at    int             // where the chunk begins in the buffer of the field "patch"
 }
 
 // partOf returns the range of the chunk that lies within the object s, as an offset in the chunk
@@ -227,7 +227,8 @@ func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) e
 		return err
 	}
 	from, n := k.partOf(s)
-	offset := k.offset + int64(from) - s.offset // where that part begins in s
+	// the offset in s of the bytes that s shares with the chunk
+	offset := k.offset + int64(from) - s.offset
 	source, sum := cluster.VerifiedOf(s.saved)
 
 	// If the whole backup of s matches the checksum of s, the backup's bytes count as verified, and

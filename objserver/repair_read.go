@@ -33,10 +33,12 @@ import (
 //     in between, a repair may have replaced some of its bytes by zeros.
 
 const (
-	maxPatches   = 8               // the most frames with right bytes that are kept, or being fetched, for reads
+	// The most patches that are kept or being fetched at a time. A patch has the correct bytes of a
+	// damaged frame.
+	maxPatches   = 8
 	maxWaiting   = 16              // the most reads that wait for a backup or for a repair at the same time
-	patchWait    = time.Second     // how long a read waits for the right bytes of a frame
-	patchTimeout = 2 * time.Minute // how long the fetch of a frame's right bytes may take
+	patchWait    = time.Second     // how long a read waits for the correct bytes of a damaged frame
+	patchTimeout = 2 * time.Minute // how long the fetch of a damaged frame's correct bytes may take
 
 	// The right bytes of a damaged frame stay in memory for keepPatch, because the next read may
 	// need them too. A failure to fetch them is remembered for keepFailure, and only if a read has
@@ -111,7 +113,8 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 		// offset in the frame at which the read has stopped, and u.sent the number of bytes that it
 		// had sent until then.
 		data, ok := frame.Range(int(u.skip), int(min(int64(frame.Len())-u.skip, length-u.sent)))
-		if !ok { // the failure of the fetch matters only if these bytes are missing
+		// The frame lacks the wanted bytes. Only in this case does a failure of the fetch matter.
+		if !ok {
 			return r.explain(u.error, cmp.Or(failure, errNotSaved))
 		}
 		if err := r.s.write(w, data); err != nil {
@@ -225,7 +228,9 @@ func (r *repairer) findPatch(frame frameKey) *patch {
 		}
 		r.patches = slices.Delete(r.patches, oldest, oldest+1)
 	}
-	if r.s.enter() != nil { // the goroutine counts as a call, so that Close waits for it
+	// Count the goroutine that fetches the patch as a call of the server, so that Close waits for
+	// it.
+	if r.s.enter() != nil {
 		return nil
 	}
 	p := &patch{frame: frame, done: make(chan struct{})}

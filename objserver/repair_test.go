@@ -35,7 +35,7 @@ type repairRig struct {
 	gen  uint64
 
 	saved    sync.Map                                    // the content of the backups: maps an object id to its bytes
-	unnamed  sync.Map                                    // has the ids of objects without a name as keys
+	unnamed  sync.Map                                    // its keys are the ids of the objects that have no name
 	current  sync.Map                                    // maps a key to the entry that Lookup returns
 	finding  atomic.Pointer[func(context.Context) error] // if set, Find calls it first
 	mu       sync.Mutex

@@ -280,7 +280,7 @@ func (p *scrubber) scrubTogether(ctx context.Context, blocks []scrubbedBlock, er
 	var addrs []pools.Addr
 
 	// Collect the blocks that fit into buf, and verify the others one by one.
-	var which []scrubbedBlock // which[i] is the block of stored[i] and addrs[i]
+	var which []scrubbedBlock // the blocks that "stored" and "addrs" describe, in the same order
 	for _, b := range blocks {
 		if b.Length > int64(len(*buf)) { // buf is too small only if other calls have used up the big buffers
 			err := p.scrubBlock(ctx, b.record, b.i, b.extent)

@@ -229,7 +229,8 @@ func TestScrubTogether(t *testing.T) {
 	}
 	perMiB := float64(counted.calls.Load()) * (1 << 20) / float64(r.Bytes)
 	t.Logf("%d calls for %d objects: %.1f for each MiB", counted.calls.Load(), r.Objects, perMiB)
-	if perMiB > 20 { // separate reads of each payload and header would make 2048
+	// Reading each payload and each header separately would take 2048 reads per MiB.
+	if perMiB > 20 {
 		t.Errorf("%.1f calls for each MiB", perMiB)
 	}
 }

@@ -43,8 +43,10 @@ type Options struct {
 	BufferBytes int64      // total size of the 1 MiB buffers. 0 = 48 MiB
 	ReadCache   *ReadCache // the cache for large objects. nil = none
 
-	SegmentBytes, LogBytes, MemtableBytes, CacheBytes int64         // sizes for the store; 0 = its defaults
-	StallFor                                          time.Duration // see store.Options
+	SegmentBytes, LogBytes, MemtableBytes, CacheBytes int64 // sizes for the store; 0 = its defaults
+	// StallFor is how long updates wait for a checkpoint before they return fault.Busy: see
+	// store.Options.
+	StallFor time.Duration
 
 	JanitorEvery time.Duration // the janitor's interval. 0 = 2 s; negative = only Collect does rounds
 	Logger       *slog.Logger  // nil = slog.Default
@@ -125,7 +127,9 @@ type Server struct {
 	repairs *repairer // nil without Options.Repairs
 	reader
 
-	calls      *semaphore.Weighted // each call takes 1 of maxCalls, and Close takes all
+	// Each running call takes one of the maxCalls units of this semaphore. Close takes all units,
+	// and so waits for the calls.
+	calls      *semaphore.Weighted
 	closed     bool
 	closing    context.Context // ends when Close begins
 	stop       context.CancelFunc

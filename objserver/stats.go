@@ -26,7 +26,7 @@ type counters struct {
 // Stats has the present content of the server, and counters since Open.
 type Stats struct {
 	Objects   int64
-	LiveBytes int64 // payload of all objects. What clones share counts once.
+	LiveBytes int64 // total size of all objects; bytes that clones share count once
 	Allocated int64 // size of the blocks that are in use or reserved
 	Pinned    int   // objects that are being read
 

@@ -34,20 +34,25 @@ type file struct {
 	laterSystemErr error          // not nil if the system block was damaged since Open
 	emptyPasses    int            // calls of RetireEmpty in a row that found the file empty
 	draining       bitset         // blocks that BeginDrain keeps from being reserved; nil if none
-	inDoubt        bitset         // free blocks that a failed call may still punch, never reserved; nil if none
+	// The free blocks in which a failed call may still punch a hole, and which are therefore never
+	// reserved. It is nil if there are none.
+	inDoubt bitset
 
 	// These fields track the space of free blocks: see spare.go.
-	infoAtOpen   fsbackend.Info // length and allocated space of the file at Open
-	reached      uint32         // the end of the file, in blocks: no later block is busy or has space
-	spare        bitset         // free blocks that have space in the file system
-	spareCount   uint32
-	thinned      bool     // at some time, a free block of the file has had space
-	spareSince   []uint32 // for each region, the clock when it last went from no spare block to one
-	refusedUntil uint32   // after a failed hole or truncation: the value of clock at which to try again
+	infoAtOpen fsbackend.Info // length and allocated space of the file at Open
+	reached    uint32         // the end of the file, in blocks: no later block is busy or has space
+	spare      bitset         // free blocks that have space in the file system
+	spareCount uint32
+	thinned    bool // the file has, or once had, a spare block
+	// For each region, the value of Pools.clock when its number of spare blocks last rose from 0 to
+	// 1.
+	spareSince   []uint32
+	refusedUntil uint32 // after a failed hole or truncation: the value of clock at which to try again
 	demand       demand
 
-	clock     *atomic.Uint32 // points to Pools.clock
-	changedAt []uint32       // value of clock when a block of each region was last reserved or freed
+	clock *atomic.Uint32 // points to Pools.clock
+	// For each region, the value of Pools.clock when one of its blocks was last reserved or freed.
+	changedAt []uint32
 
 	load     atomic.Int32 // number of running and announced writes and syncs: see ReserveApart
 	sync     groupSync

@@ -73,7 +73,7 @@ func Chunks(length int64) int { return int((length + ChunkBytes - 1) / ChunkByte
 // Geometry is the layout of a pool file. The system block of the file records it.
 type Geometry struct {
 	BlocksPerRegion uint32 // 1 to 512
-	Regions         uint32 // per file, at least 1
+	Regions         uint32 // the number of regions in a file; at least 1
 }
 
 // DefaultGeometry returns the layout of new files. A region has at most 512 blocks and 64 MiB. A

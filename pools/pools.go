@@ -52,7 +52,7 @@ type Pools struct {
 	deferrals int    // calls of DeferFrees that were not released yet
 	deferred  []Addr // blocks to free when deferrals is 0 again
 
-	deferredCount atomic.Int64 // length of deferred
+	deferredCount atomic.Int64 // the length of the field "deferred"
 
 	failed atomic.Pointer[error] // the error after which nothing is written any more
 	holes  holeSupport
@@ -140,7 +140,8 @@ func (p *Pools) createFile(f *file) error {
 	}
 	if err == nil {
 		f.h = h
-		fsbackend.MarkApart(h) // on btrfs, each block is to get extents of its own
+		// Record for btrfs that each block of this file will have extents of its own.
+		fsbackend.MarkApart(h)
 		sys := System{p.opts.Service, f.id, f.geo, time.Now().UnixMilli()}
 		_, err = h.WriteAt(sys.Encode(), 0)
 		if err == nil {

@@ -127,7 +127,7 @@ func (f *file) clearSpare(block uint32) {
 // on the assumption that they need as many blocks as were reserved lately. The caller holds mu.
 func (f *file) wantedEnd() (end uint32) {
 	f.demand.advance(f.clock.Load())
-	const free, busy = false, true // the bits in f.busy
+	const free, busy = false, true // what the two values of a bit in f.busy mean
 	// Walk over the runs of free blocks, until n of them have been passed.
 	for n := max(f.demand.now, f.demand.before); n > 0 && end < f.reached; {
 		first := f.busy.next(end, f.reached, free)

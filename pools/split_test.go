@@ -85,7 +85,7 @@ func TestSplitProperties(t *testing.T) {
 // log-normal sizes.
 func TestSplitWaste(t *testing.T) {
 	tests := []struct {
-		median    float64 // of the sizes, in bytes
+		median    float64 // the median of the objects' sizes, in bytes
 		maxWaste  float64 // unused bytes of the blocks for each byte of the objects
 		maxBlocks float64 // on average, for each object
 	}{

@@ -22,8 +22,8 @@ type Stats struct {
 
 	// These three fields divide up the free blocks before the ends of their files. On CephFS holes
 	// cannot be seen, so after Open all these blocks count as spare until they are punched again.
-	SpareBytes  int64 // free blocks that take space in the file system
-	HoleBytes   int64 // free blocks that take no space
+	SpareBytes  int64 // the size of the free blocks that take space in the file system
+	HoleBytes   int64 // the size of the free blocks that take no space in the file system
 	PinnedBytes int64 // free blocks that du counts as holes, but that may still take space (extents.go)
 }
 

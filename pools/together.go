@@ -53,7 +53,7 @@ type groups struct {
 
 // group is a set of callers of WriteTogether whose payloads share one sync.
 type group struct {
-	members   int       // guarded by groups.mu
+	members   int       // the number of callers in the group; guarded by groups.mu
 	unwritten []Payload // guarded by groups.mu
 
 	after chan struct{} // closed when the previous group has ended; nil for the first group

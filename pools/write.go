@@ -31,7 +31,7 @@ type Payload struct {
 // must be used by one goroutine at a time.
 type Writer struct {
 	p     *Pools
-	files []writtenFile // in order of first use
+	files []writtenFile // the files that were written to, in the order of their first use
 }
 
 // writtenFile is a file that a Writer has written to.

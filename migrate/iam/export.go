@@ -53,9 +53,10 @@ type (
 		Members  []string `json:"members"`
 	}
 	serviceAccount struct {
-		Parent        string          `json:"parent"`
-		SecretKey     string          `json:"secretKey"`
-		SessionPolicy json.RawMessage `json:"sessionPolicy"` // null if it inherits the parent's policy
+		Parent    string `json:"parent"`
+		SecretKey string `json:"secretKey"`
+		// null if the service account inherits its parent's policy
+		SessionPolicy json.RawMessage `json:"sessionPolicy"`
 		Disabled      status          `json:"status"`
 		Name          string          `json:"name"`        // exported by MinIO since 2023
 		Description   *string         `json:"description"` // exported by MinIO since 2023

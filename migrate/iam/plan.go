@@ -37,7 +37,7 @@ type wantedUser struct {
 	key      account.NewKey
 	disabled bool
 	doubt    string          // why the user is imported as disabled, whatever their status in MinIO
-	policy   json.RawMessage // nil = none
+	policy   json.RawMessage // nil if the user has no policy
 	groups   []int           // indexes in plan.groups
 	accounts []wantedAccount
 }
@@ -49,7 +49,7 @@ type wantedAccount struct {
 	key      account.NewKey
 	disabled bool
 	doubt    string          // why the key set is imported as disabled, whatever its status in MinIO
-	policy   json.RawMessage // nil = none
+	policy   json.RawMessage // nil if the service account has no policy of its own
 }
 
 type statement = miniopolicy.Statement
@@ -257,7 +257,8 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 			a.disabled = a.disabled || a.doubt != ""
 			p.users[at].accounts = append(p.users[at].accounts, a)
 			continue
-		case p.root != "" && k.Parent == p.root: // the parent is the root user: go on below
+		// The parent is the root user. The code after the switch handles its service accounts.
+		case p.root != "" && k.Parent == p.root:
 		// The name of the root user is unknown, and the parent may be that user.
 		case p.root == "" && e.mayBeRoot(k.Parent):
 			a.doubt = cmp.Or(a.doubt, "MINIO_ROOT_USER is not set") + ". It has the rights of a service account of " +

@@ -17,7 +17,7 @@ import (
 // divided by the number.
 const (
 	leaveWithin = 8  // how long Leave waits for the partner's answer
-	stayFor     = 40 // how long Leave then waits for messages that are still on their way
+	stayFor     = 40 // how long Leave waits at its end for messages that are still on their way
 	goneAfter   = 4  // contact this long after a Leave shows that the partner has come back
 )
 

@@ -41,7 +41,7 @@ type Member struct {
 	stateChanged chan struct{} // wakes capabilityJob; capacity 1
 
 	mu     sync.Mutex
-	state  state // as it is stored
+	state  state // the member's state, as it is in the store
 	closed bool  // Close has begun, so this member stops asking whether its backup still follows
 
 	roleSince time.Time // when this member got its role
@@ -56,7 +56,9 @@ type Member struct {
 	missing uint64
 
 	startingTerm bool // this member has begun a term, and the partner does not follow yet
-	ending       bool // the file that ends the term may exist, but the stored state does not say so
+	// The field "ending" says that this member has tried to create the file that ends the term, and
+	// has not stored the result yet. So the file may exist.
+	ending bool
 
 	// lastContact is when a backup has last heard from the primary, or when a primary has last got
 	// its backup's agreement.
@@ -72,9 +74,11 @@ type Member struct {
 	receivingCopy uint64 // id of the copy that is being received, or 0
 	copyErr       error  // the error of the last copy to the partner, or nil
 
-	readable readable  // what a backup may show while its primary is silent
-	next     *question // the unsent message that asks whether the backup still follows, or nil
-	waiting  []*change // the calls of Update that wait for a batch
+	readable readable // what a backup may show to readers while its primary does not answer
+	// The next message that will ask the backup whether it still follows this primary. It is nil if
+	// no such message waits to be sent.
+	next    *question
+	waiting []*change // the calls of Update that wait for a batch
 }
 
 // DefaultFailoverTimeout is how long a backup waits for a message from the primary before it takes
@@ -90,8 +94,9 @@ type Options struct {
 	View   func(fn func(*store.Snapshot) error) error
 	Update func(ctx context.Context, fn func(*store.Tx) error) error
 
-	Tables []byte // first bytes of the keys of records, ascending
-	Prefix []byte // is put before each key in the store; nil for the name server's own records
+	Tables []byte // the first bytes that the keys of records can have, in ascending order
+	// Prefix is put before each key in the store. It is nil for the name server's own records.
+	Prefix []byte
 	State  []byte // store key of the member's state
 
 	Home    cluster.ServiceID // name server to which the records belong

@@ -36,7 +36,7 @@ func (v View) Iter(lo, hi []byte) Iter {
 // Iter iterates over a View.
 type Iter struct {
 	*store.Iter
-	skip int // length of the prefix
+	skip int // the length of the view's prefix, which Key cuts off
 }
 
 // Key returns the current key. It is valid until the next call of Next.

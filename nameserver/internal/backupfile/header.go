@@ -38,7 +38,7 @@ const (
 	HeaderBytes     = 48
 	partHeaderBytes = 40       // what version 2 adds to the header
 	frameHeadBytes  = 8        // length and checksum, before the entries of each frame
-	endBytes        = 20       // payload of the last frame
+	endBytes        = 20       // the size of the payload of the file's last frame
 	flushBytes      = 64 << 10 // a frame is written when its entries have this size
 	maxFrame        = flushBytes + 128<<10
 )

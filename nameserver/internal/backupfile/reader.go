@@ -28,7 +28,7 @@ type Reader struct {
 	Last       []byte
 
 	Entries uint64 // number of entries and ranges that were read
-	Bytes   uint64 // total size of their keys and values
+	Bytes   uint64 // total size of the keys and values that were read
 }
 
 // NewReader reads the header of a backup, and returns a reader for its entries.

@@ -11,12 +11,14 @@ import (
 // The first byte of a store key names its table (FORMAT.md, "Tables"). Each comment below has the
 // form "rest of the key -> value".
 const (
-	TagUsage        = 'a' // bucket, slot -> what the names in this slot use
-	TagUsageState   = 'A' // nothing -> whether the counters in TagUsage are complete
-	TagBucket       = 'b' // name -> bucket
-	TagOwner        = 'B' // owner, name -> what listings of buckets show: index of TagBucket
-	TagCopy         = 'c' // id of the partner, key of a record -> the copy of that partner's record
-	TagReplica      = 'C' // nothing, or id of the partner -> replica state of the own records, or of the copy
+	TagUsage      = 'a' // bucket, slot -> what the names in this slot use
+	TagUsageState = 'A' // nothing -> whether the counters in TagUsage are complete
+	TagBucket     = 'b' // name -> bucket
+	TagOwner      = 'B' // owner, name -> what listings of buckets show: index of TagBucket
+	TagCopy       = 'c' // id of the partner, key of a record -> the copy of that partner's record
+	// TagReplica has the state of the replication of records. The rest of the key is empty for the
+	// server's own records, and the partner's id for the copy of that partner's records.
+	TagReplica      = 'C'
 	TagData         = 'd' // object id -> bytes of an embedded object
 	TagGuard        = 'g' // link -> guard
 	TagBackups      = 'K' // nothing -> backups that others can continue

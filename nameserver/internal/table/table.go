@@ -26,9 +26,9 @@ const (
 	formatChunk  = 1
 	formatUpload = 1
 	formatBucket = 1
-	FormatOwned  = 2 // format 1 had no fields
+	FormatOwned  = 2 // an entry of TagOwner; in format 1 it had no fields
 	formatGuard  = 1
-	formatSeal   = 2 // format 1 had no epoch
+	formatSeal   = 2 // a Seal; in format 1 it had no epoch
 	// formatHold is the format of a Seal in the state Closed. It keeps this name because the
 	// recorded interfaces in integration/compat use it.
 	formatHold         = 3
