@@ -40,7 +40,8 @@ func printedLocally(text string, now time.Time) (time.Time, bool) {
 	// A time without a year is in this year, unless it would then be in the future.
 	for _, year := range []int{now.Year(), now.Year() - 1} {
 		t, err := time.ParseInLocation("2006 "+time.Stamp, strconv.Itoa(year)+" "+text, now.Location())
-		if err == nil && t.Before(now.Add(parse.Day)) { // the clock of a gateway may be ahead
+		// Allow a day into the future, because the clock of a gateway may be ahead.
+		if err == nil && t.Before(now.Add(parse.Day)) {
 			return t, true
 		}
 	}

@@ -329,7 +329,7 @@ type ListRequest struct {
 	// prefix that After belongs to, unless After ends with StillOpen.
 	After string
 	Limit int      // the most entries and common prefixes together; 0 means 1000
-	Slots *SlotSet // the slots that the caller expects on this server; see Share
+	Slots *SlotSet // the slots that the caller expects the server to have; see [Share]
 }
 
 // ListVersionsRequest is the request of ListVersions. The page begins after the version
@@ -396,12 +396,12 @@ type ListUploadsRequest struct {
 	KeyMarker    string
 	UploadMarker UploadID
 	Limit        int
-	Slots        *SlotSet // the slots that the caller expects on this server; see Share
+	Slots        *SlotSet // the slots that the caller expects the server to have; see [Share]
 }
 
 // UploadPage is a page of uploads.
 type UploadPage struct {
-	Uploads    []Upload // their Template has only Owner, StorageClass and Checksum
+	Uploads    []Upload // In each upload's Template, only Owner, StorageClass and Checksum are set.
 	Prefixes   []string
 	More       bool
 	NextKey    string

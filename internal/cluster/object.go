@@ -345,5 +345,5 @@ type Condition struct {
 	IfMatch     string     // the ETag must be this; "*": there must be a current object
 	IfNoneMatch string     // the ETag must not be this; "*": there must be no current object
 	IfModified  *time.Time // for deletes: Modified must be this, to the second
-	IfSize      *int64     // for deletes: Size must be this
+	IfSize      *int64     // for deletes: the size that the entry must have
 }

@@ -24,7 +24,7 @@ const (
 	ReplicaChange  ReplicaKind = 3  // make these Entries durable
 	ReplicaCopy    ReplicaKind = 4  // delete your copy, because I begin to send a new one
 	ReplicaCompare ReplicaKind = 5  // do your entries in [From, To) have this Digest?
-	ReplicaFill    ReplicaKind = 6  // replace your entries in [From, To) by these
+	ReplicaFill    ReplicaKind = 6  // replace your entries in [From, To) by these Entries
 	ReplicaBegin   ReplicaKind = 7  // the copy is complete: become my backup in Term
 	ReplicaAsk     ReplicaKind = 8  // what is your role?
 	ReplicaLead    ReplicaKind = 9  // you are the primary in Term, and I am your backup

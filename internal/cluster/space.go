@@ -68,7 +68,9 @@ type ObjectSpace struct {
 	Garbage     int64 // the size of the garbage objects that the request has listed
 	MoreGarbage bool  // the server had no time to look up all objects of the request
 	Spare       int64 // free blocks that still take space on the disk
-	Holes       int64 // free blocks that take no space, on a file system where Files includes them anyway
+	// Holes is the size of the free blocks that take no disk space, but are included in the field
+	// Files. Only some file systems count such blocks.
+	Holes int64
 }
 
 // ObjectSpacer is an object server that reports how much disk space it uses, and for what.

@@ -29,7 +29,7 @@ type TrashState uint8
 // ones.
 const (
 	TrashFound    TrashState = 1 // a search found that no name server refers to the object
-	TrashBelieved TrashState = 2 // an administrator declared all orphans to be garbage
+	TrashBelieved TrashState = 2 // an administrator has confirmed that all orphans are garbage
 	TrashKept     TrashState = 3 // an administrator restored the object, so it stays without a name
 )
 

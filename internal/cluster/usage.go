@@ -13,7 +13,7 @@ import (
 
 // ClassUsage says what a bucket uses in one storage class.
 type ClassUsage struct {
-	Objects, Bytes        int64 // current versions. A delete marker is no object
+	Objects, Bytes        int64 // the number and size of current versions, without delete markers
 	OldVersions, OldBytes int64 // noncurrent versions
 	DeleteMarkers         int64 // current and noncurrent ones
 	Uploads, UploadBytes  int64 // running multipart uploads, and the bytes of their parts

@@ -51,7 +51,7 @@ const (
 type Finding struct {
 	What   string
 	Advice string
-	Cause  string           // a word for programs, if the check distinguishes several causes
+	Cause  string           // names the cause for programs, if the check tells several apart
 	Hosts  []cluster.HostID // the affected hosts; their maintenance turns the finding into a note
 	Down   bool             // the store is down; allowed only with Info.MayBeDown
 }

@@ -22,9 +22,10 @@ type Problem struct {
 	// Unknown says that a part of the store could not be asked, so clients may be affected.
 	Unknown bool `json:"unknown,omitempty"`
 
-	ID    ID     `json:"id,omitempty"`    // the id of the check; a gateway before 0.6.0 sends none
-	Cause string `json:"cause,omitempty"` // see Finding.Cause
-	Host  string `json:"host,omitempty"`  // the name of the host, if the problem is about one host
+	ID ID `json:"id,omitempty"` // the id of the check; a gateway before 0.6.0 sends none
+	// which cause the check has found, if it tells several apart
+	Cause string `json:"cause,omitempty"`
+	Host  string `json:"host,omitempty"` // the name of the host, if the problem is about one host
 }
 
 // State returns the state of a store that has only this problem.

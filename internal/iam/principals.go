@@ -89,7 +89,8 @@ func (s *Service) Shown(ctx context.Context, p *policy.Policy, doc []byte) ([]by
 	// text is a principal as it was written, and id is what it was bound to when the policy was
 	// set.
 	return p.Respell(doc, func(text, id string) (string, error) {
-		if id == text { // a name that is bound to itself stands for no user or role
+		// A principal that is not a user or role was bound to its own text, and stays as it is.
+		if id == text {
 			return text, nil
 		}
 		meant, err := cluster.ParseID(id)

@@ -91,7 +91,7 @@ type Tx struct {
 	store    *account.Tx
 	settings Settings
 	actions  []string     // the authorized actions that may have changed something, for the audit log
-	work     atomic.Int64 // what the caller's policies have cost so far; see maxWork
+	work     atomic.Int64 // the cost of evaluating the caller's policies so far; see maxWork
 }
 
 // maxTries bounds how often a transaction begins again after a change on another gateway.

@@ -54,7 +54,7 @@ type Options struct {
 // Drive is the data directory of a MinIO, or a folder of plain files, whose subdirectories are
 // buckets.
 type Drive struct {
-	Dir    string // absolute
+	Dir    string // the absolute path of the drive
 	Format Format
 
 	options  Options

@@ -402,7 +402,7 @@ func TestSettingsAreReadOnce(t *testing.T) {
 	}
 	quota("audit")
 	must.Succeed(t, os.RemoveAll(filepath.Join(d.Dir, SystemDir, "buckets/audit/.metadata.bin")))
-	quota("history") // another bucket must not evict the first
+	quota("history") // reading another bucket must not evict "audit" from the cache
 	if got := quota("audit"); got != 1<<30 {
 		t.Errorf("the quota is %d: the settings were read again", got)
 	}

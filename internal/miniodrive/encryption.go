@@ -108,7 +108,8 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 	case method == "SSE-KMS":
 		v.ETag = v.ETag[len(v.ETag)-md5Digits:]
 	default:
-		sealedETag, _ := hex.DecodeString(v.ETag) // after an error here, unseal fails
+		// If the ETag is not hexadecimal, unseal fails below.
+		sealedETag, _ := hex.DecodeString(v.ETag)
 		etag, err := unseal(mac(objectKey, []byte("SSE-etag")), sealedETag)
 		if err != nil || len(etag) == 0 {
 			return damaged("its ETag cannot be unsealed")

@@ -190,7 +190,8 @@ func (b *Bucket) readQuota() {
 	err := json.Unmarshal(doc, &quota)
 	// MinIO's releases have the limit in one of two fields.
 	size := cmp.Or(quota.Size, quota.Quota)
-	if err == nil && quota.Type == "hard" { // "fifo" never refused a write: it deleted old objects
+	// The other type of quota, "fifo", never refused a write: it deleted old objects.
+	if err == nil && quota.Type == "hard" {
 		b.Quota = size
 	}
 	isImported := err == nil && b.Quota == size && quota.Rate == 0 && quota.Requests == 0

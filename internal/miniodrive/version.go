@@ -23,7 +23,7 @@ type Key struct {
 	Versions []*Version // from new to old; at least one
 	Linked   bool       // a symbolic link leads to the key, so another key may share its files
 
-	entry    string   // the file or directory without which the key does not exist
+	entry    string   // the file or directory whose removal deletes the key
 	rest     []string // the files of the key's parts
 	topLevel string   // the directory of its bucket
 }
@@ -147,7 +147,8 @@ var checksumBits = map[uint64]s3.ChecksumAlgorithm{1 << 1: s3.ChecksumSHA256, 1 
 func (v *Version) describeChecksum(h http.Header) bool {
 	b := []byte(v.meta[metaChecksum])
 	if v.objectKey != nil && len(b) > 0 {
-		b, _ = unseal(mac(v.objectKey, []byte("object-checksum")), b) // nil after an error
+		// b is nil if the decryption fails
+		b, _ = unseal(mac(v.objectKey, []byte("object-checksum")), b)
 	}
 
 	// The stored value begins with flags, as a varint of n bytes. One of its bits names the

@@ -69,7 +69,7 @@ func readMeta(f io.ReaderAt) ([]record, error) {
 	if err != nil || n > maxRecordsBytes {
 		return nil, damaged("its xl.meta has no list of versions")
 	}
-	const sumBytes = 5 // a MessagePack uint32
+	const sumBytes = 5 // the size of the checksum, a MessagePack uint32
 	at := int64(len(start) - len(rest))
 	b, err := file.upTo(at, int64(n)+sumBytes)
 	if err != nil {
@@ -101,7 +101,7 @@ func parseRecords(b []byte) (all []record, err error) {
 		return nil, unsupported("its xl.meta has the layout %d.%d, which this ostor does not know", summaries, records)
 	}
 	for n := d.int(); n > 0 && d.err == nil; n-- {
-		d.skip() // a summary of the record
+		d.skip() // skip the summary that precedes each record
 		one := &decoder{rest: d.bytes()}
 		r := record{id: s3.NullVersion, meta: metadata{}}
 		one.fields(func(name []byte) {
@@ -188,7 +188,8 @@ func uuid(b []byte) string {
 func findInline(file *prefetched, at int64, records []record) error {
 	const headBytes = 64 // enough for an id and two lengths
 	b, err := file.upTo(at, headBytes)
-	if err != nil || len(b) == 0 || b[0] != 1 { // the map follows its format number, 1
+	// The first byte is the format number of the map. Only format 1 is known.
+	if err != nil || len(b) == 0 || b[0] != 1 {
 		return err
 	}
 	byID := make(map[string]*record, len(records))

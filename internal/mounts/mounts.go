@@ -33,7 +33,7 @@ type Basis string
 const (
 	Tested   Basis = "tested"   // we have run ostor on it
 	Read     Basis = "read"     // we have only read its documents or its source
-	Untested Basis = "untested" // we have done neither
+	Untested Basis = "untested" // we have neither run ostor on it nor read about it
 )
 
 // Hazard is a property of a mount that breaks a promise of ostor.

@@ -165,10 +165,11 @@ func (c *Client) download(ctx context.Context, op uint16, request []byte, w io.W
 
 // exchange is the state of one call that has a connection for itself.
 type exchange struct {
-	c         *Client
-	cc        *clientConn
-	ctx       context.Context
-	stop      func() bool   // keeps the end of ctx from closing cc; nil if ctx cannot end
+	c   *Client
+	cc  *clientConn
+	ctx context.Context
+	// stop cancels the callback that closes cc when ctx ends. It is nil if ctx cannot end.
+	stop      func() bool
 	spoiled   bool          // the connection cannot be used again
 	resumable bool          // the call is a DownloadPart, so it may end with ErrSlow
 	slow      bool          // the call has waited for its writer or body for longer than slowAfter
@@ -215,7 +216,8 @@ func (c *Client) begin(ctx context.Context, op uint16, flags uint8, request []by
 	var left time.Duration // the time until the deadline; 0 tells the server that there is none
 	if t, ok := ctx.Deadline(); ok {
 		left = max(time.Until(t), time.Nanosecond)
-		x.wait = min(x.wait, left+deadlineSlack) // a fallback: ctx usually ends the call first
+		// Usually ctx ends the call at its deadline. The slightly longer timeout is a fallback.
+		x.wait = min(x.wait, left+deadlineSlack)
 	}
 	h := header{
 		kind:       typeRequest,

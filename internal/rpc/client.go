@@ -76,11 +76,13 @@ func numberOf(op uint16) string { return fmt.Sprintf("call %d", op) }
 
 // Client calls one generation of one service. It is safe for concurrent use.
 type Client struct {
-	opts            ClientOptions
-	slots           *fair.Queue   // has a permit for each call with a connection of its own
-	small           *fair.Queue   // has a permit for each call on the shared connection
-	active          atomic.Int64  // how many calls have a permit, in both queues together
-	loneSharedCalls atomic.Int64  // how many more small calls use the shared connection even if they run alone
+	opts   ClientOptions
+	slots  *fair.Queue  // has a permit for each call with a connection of its own
+	small  *fair.Queue  // has a permit for each call on the shared connection
+	active atomic.Int64 // how many calls have a permit, in both queues together
+	// loneSharedCalls is how many more small calls will use the shared connection although no other
+	// call is running. Each small call that overlaps another call resets the count.
+	loneSharedCalls atomic.Int64
 	highest         atomic.Uint64 // the highest generation that a server has reported
 
 	shared  atomic.Pointer[sharedConn] // nil while there is no shared connection
@@ -90,7 +92,7 @@ type Client struct {
 	mu      sync.Mutex
 	idle    []*clientConn // the unused connections, the most recently used one last
 	slow    [2]slowConns  // the connections of slow downloads, and those of slow uploads
-	maxSlow [2]int        // the limit of each list in slow; it never changes
+	maxSlow [2]int        // the most connections in each list of the field "slow"; constant
 	closed  bool
 }
 

@@ -42,7 +42,7 @@ const (
 	typeHello   frameType = 1 // client: names the service that it wants to call
 	typeWelcome frameType = 2 // server: accepts the connection
 	typeRequest frameType = 3 // client: begins a call
-	typeData    frameType = 4 // both: a piece of the body
+	typeData    frameType = 4 // client or server: carries a piece of a body
 	typeReply   frameType = 5 // server: ends a call
 	typeError   frameType = 6 // server: ends a call that failed
 	typeAbort   frameType = 7 // client: the body has failed
@@ -57,9 +57,9 @@ const (
 	flagBody       = 1 << 0 // request: data frames follow
 	flagEnd        = 1 << 1 // data: the last piece
 	flagMore       = 1 << 2 // request, reply: the message continues in the next frame
-	flagRefused    = 1 << 3 // error: no handler saw the call
+	flagRefused    = 1 << 3 // on an error frame: no handler saw the call
 	flagPayloadCRC = 1 << 4 // all types: the checksum covers the payload too
-	flagShared     = 1 << 5 // hello: the connection carries many calls at the same time
+	flagShared     = 1 << 5 // on a hello frame: the connection carries many calls at once
 	flagUser       = 1 << 6 // request: the number of a user follows the deadline
 	flagTrace      = 1 << 7 // request: the span of the caller follows the user
 	knownFlags     = flagBody | flagEnd | flagMore | flagRefused | flagPayloadCRC | flagShared | flagUser | flagTrace

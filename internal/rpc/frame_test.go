@@ -340,7 +340,7 @@ func BenchmarkStream(b *testing.B) {
 					if up {
 						_, err = c.Upload(b.Context(), opDiscard, nil, io.LimitReader(zeroReader{}, n), n, nil)
 					} else {
-						const request = "67108864 1048576" // n bytes, in pieces of 1 MiB
+						const request = "67108864 1048576" // 64 MiB, in pieces of 1 MiB
 						const unknownSize = -1
 						_, err = c.Download(b.Context(), opSend, []byte(request), io.Discard, unknownSize, nil)
 					}

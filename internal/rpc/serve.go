@@ -411,7 +411,9 @@ func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []
 	if c.body.err == nil {
 		return c.drain()
 	}
-	if c.body.err != io.EOF { // we do not know where the next frame begins
+	// After a failed read of the body, the start of the next frame is unknown, so the connection
+	// must be closed.
+	if c.body.err != io.EOF {
 		return errRefused
 	}
 	return nil
@@ -558,7 +560,7 @@ type watch struct {
 
 	mu      sync.Mutex
 	armed   bool
-	running chan struct{} // closed when wait returns; nil if wait has not started to read
+	running chan struct{} // closed when the method "wait" returns; nil until that method reads
 }
 
 // arm starts to watch the connection after the delay watchAfter. The body of the call must have
@@ -617,5 +619,6 @@ func (w *watch) disarm() {
 	// The goroutine of the timer is reading. A deadline in the past interrupts it.
 	_ = w.c.nc.SetReadDeadline(time.Unix(1, 0))
 	<-running
-	w.c.readBy = time.Time{} // so that the next readWithin sets the deadline
+	// Forget the recorded deadline, so that the next readWithin replaces the one in the past.
+	w.c.readBy = time.Time{}
 }

@@ -285,7 +285,8 @@ func (sc *sharedConn) send(ctx context.Context, s *sharedCall, op uint16, reques
 	wait = math.MaxInt64
 	if t, ok := ctx.Deadline(); ok {
 		left = max(t.Sub(s.began), time.Nanosecond)
-		wait = left + deadlineSlack // a fallback: ctx usually ends the call first
+		// Usually ctx ends the call at its deadline. The slightly longer timeout is a fallback.
+		wait = left + deadlineSlack
 	}
 
 	// On a shared connection, the field generation carries the number of the call.

@@ -83,7 +83,8 @@ func TestAwaitUploads(t *testing.T) {
 	t.Parallel()
 	const limit = 10 * time.Second
 	type upload struct{ begins, takes time.Duration }
-	short := make([]upload, 100) // they overlap, so that some upload runs at every moment
+	// The short uploads overlap, so that one of them runs at every moment.
+	short := make([]upload, 100)
 	for i := range short {
 		short[i] = upload{time.Duration(i) * longUpload / 4, longUpload / 2}
 	}

@@ -20,7 +20,7 @@ type Pager struct {
 	Query url.Values // the query for the next page
 	Done  bool
 
-	server string // the name of the server in errors
+	server string // what error messages call the server
 	get    Getter
 
 	reached string // the key up to which the bucket is listed

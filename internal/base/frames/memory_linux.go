@@ -47,7 +47,7 @@ type slot struct {
 var pool struct {
 	sync.Mutex
 	arenas []*[arenaFrames]slot // never unmapped
-	pages  []*slot              // the first frame of each page whose frames are both empty
+	pages  []*slot              // the huge pages whose two frames are both empty, each given by its first frame
 	warm   []*slot              // the free frames that have memory, most recently freed last
 	unused int                  // how many frames at the start of warm were not needed since the last sweep
 	filled int64                // the number of frames that have memory

@@ -41,7 +41,8 @@ type trimmer struct {
 func (t *trimmer) isDue(now time.Time, used time.Duration, heap uint64) bool {
 	elapsed := now.Sub(t.checkedAt)
 	worked := used - t.used
-	afterStart := elapsed < idleInterval || t.checkedAt.IsZero() // the start of a service wakes the job early
+	// The start of a service wakes the trimming job before its interval is over.
+	afterStart := elapsed < idleInterval || t.checkedAt.IsZero()
 	// The heap counts as grown if it has gained more than 8 MiB and more than an eighth since the
 	// last trim.
 	grown := heap > t.kept+max(8<<20, t.kept/8)

@@ -16,7 +16,7 @@ const File = "/proc/self/mountinfo"
 type Mount struct {
 	ID, Parent string
 	Device     string   // major:minor
-	Root       string   // the directory of the file system that is mounted
+	Root       string   // the directory within the file system that appears at the mount point
 	Point      string   // where it is mounted
 	Type       string   // such as ext4 or fuse.sshfs
 	Source     string   // a device, a server, or whatever the file system shows there

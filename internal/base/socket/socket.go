@@ -31,7 +31,8 @@ type Conn struct {
 	raw     syscall.RawConn // nil unless this is a TCP or unix connection
 	tcp     *net.TCPConn    // nil unless this is a TCP connection
 	in, out call
-	waiting atomic.Bool // the kernel may be holding back bytes of WriteMore
+	// waiting says that the kernel may still be holding back bytes from a call of WriteMore.
+	waiting atomic.Bool
 
 	// out.mu guards these fields.
 	expected int    // how many of the bytes promised to Expect are still to come

@@ -30,6 +30,6 @@ func Each(n, atOnce int, step func(i int) error) error {
 			return nil
 		})
 	}
-	_ = all.Wait() // the errors are in errs
+	_ = all.Wait() // the steps store their errors in errs
 	return cmp.Or(errs...)
 }

@@ -120,7 +120,8 @@ func testOverwrite(s *suite) {
 	if second.Version.Compare(first.Version) <= 0 {
 		s.Fatalf("version %s is not after %s", second.Version, first.Version)
 	}
-	s.collected([]cluster.Link{first.Content, second.Content}, second.Content) // only second remains
+	// Of the two objects, only the second remains after a garbage collection.
+	s.collected([]cluster.Link{first.Content, second.Content}, second.Content)
 	_, err := s.ns.Lookup(s.ctx, cluster.LookupRequest{Bucket: s.bucket, Key: "k", Version: first.Version})
 	s.want(err, fault.NotFound)
 	equal(s, s.delete("k", cluster.Unversioned), cluster.Deleted{Found: true, Version: second.Version, Null: true})
@@ -202,7 +203,8 @@ func testVersions(s *suite) {
 func testSuspended(s *suite) {
 	null := s.create("k", cluster.Unversioned)
 	v1 := s.create("k", cluster.VersioningEnabled)
-	null2 := s.create("k", cluster.VersioningSuspended) // replaces the null version below v1
+	// replaces the older null version, and keeps v1
+	null2 := s.create("k", cluster.VersioningSuspended)
 	// collected checks that, of the objects in the slice, only the further arguments remain.
 	s.collected([]cluster.Link{null.Content, v1.Content, null2.Content}, v1.Content, null2.Content)
 	null3 := s.create("k", cluster.VersioningSuspended)

@@ -62,7 +62,7 @@ func Follow[T any](ctx context.Context, server cluster.Records, b *cluster.Bucke
 		switch {
 		case err != nil:
 			return none, err
-		case same: // the record has not changed, so the value was not replaced
+		case same: // The bucket's record is unchanged, so no update explains the missing piece.
 			return none, fault.New(fault.Corrupt, "a piece of attribute %d of bucket %q is missing", id, b.Name)
 		case newer.ID != b.ID:
 			return none, fault.New(fault.NoBucket, "bucket %q was deleted", b.Name)

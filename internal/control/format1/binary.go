@@ -151,7 +151,7 @@ func readIntent(b []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.bytes(4) // magic
+	r.bytes(4) // skip the magic number
 	r.version(uint64(r.uint16()))
 	r.check(r.uint8() == deleteBucket, "operation")
 	flags := r.uint8()

@@ -88,7 +88,7 @@ type Details struct {
 	Provided bool   `json:"provided,omitempty"` // the operator has made the user, and Name is their e-mail address
 
 	Trust    Trust    `json:"trust,omitzero"`    // only a role has it
-	Versions Versions `json:"versions,omitzero"` // only a managed policy has them
+	Versions Versions `json:"versions,omitzero"` // set only for a managed policy
 	Issuer   Issuer   `json:"issuer,omitzero"`   // only an identity provider has it
 }
 

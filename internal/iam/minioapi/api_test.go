@@ -212,7 +212,8 @@ func TestImportedUsersOfSystemAccount(t *testing.T) {
 	c.run(detach("readwrite", "alice"), `PUT update-group-members {"group":"devs","members":["dora"],"isRemove":true}`)
 	c.as("alice").s3().want("GET /box", 403, "AccessDenied")
 	c.want("GET user-info?accessKey=dora", 200, `{"status":"enabled"}`)
-	c.s3().run("DELETE " + admin.Prefix + "/groups/readwrite") // the operator group is empty, so it can go
+	// The operator group "readwrite" can be deleted, which shows that it has no members left.
+	c.s3().run("DELETE " + admin.Prefix + "/groups/readwrite")
 }
 
 // TestImportedUsersOfCustomer checks that a customer cannot undo what an import has done as the

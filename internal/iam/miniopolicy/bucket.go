@@ -66,7 +66,7 @@ func WithinBucket(doc []byte, bucket string) []byte {
 		if slices.Equal(before, after) {
 			return false
 		}
-		s[name], _ = json.Marshal(union(after, nil)) // a list of strings cannot fail
+		s[name], _ = json.Marshal(union(after, nil)) // a list of strings always marshals
 		changed = true
 		return len(after) == 0
 	}

@@ -27,7 +27,7 @@ type Config struct {
 	Issuer     string
 	ClientID   string
 	SecretFile string // "" for a public client, which has no secret
-	CAFile     string // "" means the system's certificate authorities
+	CAFile     string // the file of trusted certificate authorities; "" means those of the system
 	ConsoleURL string // as browsers spell it, without a trailing slash
 	Scopes     []string
 

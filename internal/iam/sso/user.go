@@ -75,7 +75,7 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 	// A user's Link says which person of the identity provider has the user. The transaction
 	// "enter" finds the user, links them to this person, and sets their rights.
 	var user *entity.Entity
-	var vacated bool // set once the person who had this user before is locked out
+	var vacated bool // true once the person who had this IAM user before has been locked out
 	enter := func(t *iam.Tx) (err error) {
 		user, err = s.config.userOf(t, who, grant.Member)
 		if err != nil {

@@ -26,7 +26,7 @@ const (
 // but is not finished.
 func CheckImported(store string) error {
 	if _, err := os.Lstat(filepath.Join(store, UnfinishedFile)); err != nil {
-		return nil //nolint:nilerr // few stores have the file
+		return nil //nolint:nilerr // without the file, no import is unfinished
 	}
 	return fault.New(fault.Precondition, "the import of MinIO's drive is not finished: run ostor server %s",
 		filepath.Dir(store))

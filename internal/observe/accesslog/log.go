@@ -49,7 +49,8 @@ func Start(o Options) (Log, error) {
 	opening := stall.Begin(o.Path, func() (*File, error) { return Open(o.Path, o.Size) })
 	_, err := opening.Wait()
 	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	failed := stall.Optional(o.Logger, "access-log", err) != nil // false for a file system that hangs
+	// Optional logs a warning and returns nil if the file system hangs, so a hang is no failure.
+	failed := stall.Optional(o.Logger, "access-log", err) != nil
 	if failed && o.Size == 0 && !isFull {
 		return Log{}, err
 	}

@@ -76,7 +76,7 @@ type Describer struct {
 	space    *admin.Space
 	spaceDue time.Time // when space becomes stale
 
-	hosts fanout.HostCache // for Requests
+	hosts fanout.HostCache // caches the hosts that the method Requests asks
 	meter rates.Meter      // for Load
 }
 

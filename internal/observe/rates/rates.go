@@ -38,8 +38,8 @@ type Report struct {
 	Services []Load   `json:"services"`
 	Hosts    []Load   `json:"hosts"`
 	Buckets  []Load   `json:"buckets"`
-	Users    []Load   `json:"users"`   // accounts, each with all its users
-	Senders  []Load   `json:"senders"` // users, roles and root users
+	Users    []Load   `json:"users"`   // one load for each account, including its users
+	Senders  []Load   `json:"senders"` // one load for each IAM user, role and root user
 	Silent   []string `json:"silent"`  // hosts that did not answer, and why
 }
 

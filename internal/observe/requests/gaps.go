@@ -10,7 +10,7 @@ import (
 // value is ready for use.
 type Gaps struct {
 	watchedSince map[string]time.Time // when each gateway, by name, began the watch
-	silent       []string             // the field Silent of the last answer
+	silent       []string             // the hosts and gateways that the last answer listed as not responding
 }
 
 // Gateways returns how many gateways have answered so far.

@@ -21,11 +21,11 @@ type Log struct {
 	name, host string
 	volume     uint64
 	begun      time.Time
-	watched    atomic.Bool // true while watches is not empty; readable without mu
+	watched    atomic.Bool // the field "watches" is not empty; readable without mu
 
 	mu      sync.Mutex
 	shares  map[shareKey]*queue // the failed and slow requests, grouped by account and status
-	kept    int                 // the bytes of all records in shares
+	kept    int                 // the size in bytes of all records in the map "shares"
 	watches []*watch
 }
 

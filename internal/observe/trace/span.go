@@ -267,5 +267,5 @@ func (io *IO) End() {
 			attribute.Float64("ostor.io.busy_ms", float64(io.busy)/float64(time.Millisecond)))
 		s.Ended(io.last)
 	}
-	io.count = 0 // a second End adds no step
+	io.count = 0 // so that a second call of End records nothing
 }

@@ -46,10 +46,12 @@ type Tracer struct {
 
 	flushTime time.Duration
 
-	ratio   float64      // the share of requests that are sampled
-	joins   bool         // a request is also traced if its client traces it
-	second  atomic.Int64 // the current Unix second, for the limit joinsPerSecond
-	joined  atomic.Int64 // the requests in that second that wanted to continue their clients' traces
+	ratio  float64      // the share of requests that are sampled
+	joins  bool         // a request is also traced if its client traces it
+	second atomic.Int64 // the current Unix second, for the limit joinsPerSecond
+	// joined counts the requests of the current second that wanted to continue their clients'
+	// traces.
+	joined  atomic.Int64
 	stopped atomic.Bool
 }
 

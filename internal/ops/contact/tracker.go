@@ -24,7 +24,7 @@ const (
 	// When another host has been silent for proofAfter, this host publishes extra heartbeats
 	// (rule 7 in doc.go).
 	proofAfter    = 2
-	freshFor      = 3   // the report of another host counts for this long
+	freshFor      = 3   // how long a report from another host stays valid
 	minorityAfter = 4   // a host that is silent for this long is not part of this host's majority (rule 6 in doc.go)
 	voteAfter     = 4   // a reported silence of this length is a vote for the loss (rule 2 in doc.go)
 	lostAfter     = 6   // this host must itself have missed a host for this long to call it lost (rule 2 in doc.go)
@@ -46,7 +46,7 @@ type Tracker struct {
 
 // peer is what a Tracker knows about another host.
 type peer struct {
-	living     bool          // the host lives according to its heartbeats
+	living     bool          // the host is alive according to its heartbeats
 	report     Report        // the host's last report; zero if it has sent none
 	reportedAt time.Duration // when the last report arrived
 	calling    bool          // a call is under way

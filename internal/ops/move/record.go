@@ -60,7 +60,7 @@ type Stage int
 const (
 	NotMoving Stage = iota
 	Copying         // the old store serves
-	Stopped         // nothing may serve, until the move is done or the old store resumes
+	Stopped         // neither store may serve until the move is done or the old store resumes
 	Done            // the old store never serves again
 )
 

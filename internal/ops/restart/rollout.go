@@ -38,7 +38,7 @@ type Rollout struct {
 	// fault.NotSupported if the agent does not know such requests.
 	Call     func(ctx context.Context, last discovery.Heartbeat, q Request) (Reply, error)
 	Audit    *audit.Log
-	Operator audit.Entry  // who runs the command
+	Operator audit.Entry  // says who runs the restart, for the audit log
 	Progress func(string) // gets a line for each step
 
 	Hosts     []string      // names, addresses or ids of the hosts to restart; empty = all hosts

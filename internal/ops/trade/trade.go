@@ -57,7 +57,7 @@ type Planner struct {
 
 // history is what a host has learnt about one of its servers since the server came to this host.
 type history struct {
-	bytes int64 // the size at the last Choose, or a smaller size since then
+	bytes int64 // the smallest size of the server at or since the last call of Choose
 	// leastLead has, for each other server, the smallest lead that this server has had over it.
 	leastLead Sizes
 }

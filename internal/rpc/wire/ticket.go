@@ -124,7 +124,8 @@ func entryOf(key string, done *cluster.Receipt) (e cluster.Entry) {
 		e = *done.Entry
 	}
 	e.Key = key
-	e.Latest = done.Found // in the receipt of an entry, Found means that it is the current version
+	// In a receipt that has an entry, the field Found says that the entry is the current version.
+	e.Latest = done.Found
 	return e
 }
 

@@ -31,7 +31,7 @@ type files struct {
 	// os.DevNull.
 	forSDK []string
 
-	endpoint string // FILE:LINE of an endpoint in the profile, or ""
+	endpoint string // where the profile sets an endpoint, as FILE:LINE, or ""
 	comment  string // FILE:LINE of a comment after the profile's secret key, or ""
 	caBundle string // the profile's value of ca_bundle
 	unread   string // a suffix for error messages, which names the files that could not be read

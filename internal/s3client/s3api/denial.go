@@ -14,8 +14,8 @@ type Denial int
 // These are the kinds of denials.
 const (
 	DeniedForReason Denial = iota // the message has a reason, but does not name the action
-	DeniedPlainly                 // the message says nothing more than the code
-	DeniedAction                  // the message names the action
+	DeniedPlainly                 // the message gives no reason beyond the error code
+	DeniedAction                  // the message names the action that was denied
 	DeniedByLock                  // a retention or a legal hold protects the version
 )
 

@@ -18,7 +18,7 @@ type Head struct {
 
 	Content  http.Header       // the ContentHeaders and Expires, as far as the object has them
 	Metadata map[string]string // by name in lower case, without MetadataPrefix
-	HasTags  bool              // also false if the caller may not read the tags
+	HasTags  bool              // the object has tags, and the caller may read them
 	Redirect string            // where a website sends visitors of the object
 
 	StorageClass      string

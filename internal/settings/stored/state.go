@@ -214,7 +214,7 @@ type Difference struct {
 type Group struct {
 	Value string // the value without its secret parts; "" if the setting is unset or off
 	Hosts Hosts
-	Own   Hosts // the hosts in Hosts that have set the value themselves
+	Own   Hosts // the subset of Hosts that have set the value locally
 }
 
 // Differences returns the settings that should be equal on all hosts and are not, sorted by name.

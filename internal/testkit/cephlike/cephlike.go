@@ -18,7 +18,7 @@ type Cluster struct {
 	fs fsbackend.FS
 
 	mu           sync.Mutex
-	capabilities map[string][]*Mount // by directory
+	capabilities map[string][]*Mount // for each directory, the clients that have a capability on it
 	changed      chan struct{}       // closed when a client is evicted or comes back
 }
 

@@ -42,8 +42,8 @@ type FS struct {
 // inode records which extents a file uses.
 type inode struct {
 	pages  map[int64]*extent // the extent of each page, by the page's index in the file
-	marked bool              // the file has the mark of fsbackend.Extents
-	open   *extent           // the extent that a write continues if it begins at end; nil if there is none
+	marked bool              // Mark has recorded that each piece of the file has its own extent
+	open   *extent           // the extent that a write extends if it begins at the field "end"; may be nil
 	end    int64             // the index of the page after the last write
 }
 
