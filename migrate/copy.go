@@ -47,10 +47,12 @@ type object struct {
 
 	// The other fields record what earlier tries have found out. See copier.adjust.
 
-	standard bool   // the target lacks the version's storage class, so the copy is STANDARD
-	noMD5    bool   // the ETag looks like an MD5, but is not the MD5 of the bytes
-	hasSum   bool   // the source has a checksum of the bytes, which the target verifies
-	noSum    bool   // a drive has verified the bytes, but the stored checksum does not match them
+	standard bool // the target lacks the version's storage class, so the copy is STANDARD
+	noMD5    bool // the ETag looks like an MD5, but is not the MD5 of the bytes
+	hasSum   bool // the source has a checksum of the bytes, which the target verifies
+	// The field noSum says that the stored checksum does not match the bytes, although the reader
+	// of a drive has verified the bytes.
+	noSum    bool
 	tooLarge bool   // the target, or a proxy in front of it, has refused the size of a request
 	packed   bool   // the source decompresses the object unless the request accepts its Content-Encoding
 	shown    string // the ETag in the reply of the last try; see keptETag

@@ -85,8 +85,10 @@ func (s *Store) layoutOf(ctx context.Context, o *object) (layout, error) {
 
 // Part numbers can have gaps. askParts gives up after this many numbers in a row without a part.
 const (
-	maxFirstGap = 20   // before the first part; small, because a store that refuses partNumber looks like a gap
-	maxGap      = 1000 // between two parts
+	// maxFirstGap applies before the first part. It is small, because a store that refuses the
+	// parameter partNumber looks like a gap.
+	maxFirstGap = 20
+	maxGap      = 1000 // applies between two parts
 )
 
 // askParts finds the n parts of a version by requesting each part number with the given HTTP

@@ -606,8 +606,9 @@ func (f *follower) reportBacklog() {
 
 // keyLocks let one worker at a time change a key at the target.
 type keyLocks struct {
-	mu     sync.Mutex
-	locked map[[2]string]chan struct{} // closed when the key is free
+	mu sync.Mutex
+	// For each locked bucket and key, a channel that is closed when the key is unlocked.
+	locked map[[2]string]chan struct{}
 }
 
 // lock waits until no other worker has locked the key, and then locks it. It fails only if ctx

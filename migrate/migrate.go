@@ -22,7 +22,7 @@ import (
 // Migration says what to copy. Only From and To are needed.
 type Migration struct {
 	From, To *Store
-	Buckets  []string // empty: all
+	Buckets  []string // the buckets to copy; empty means all buckets
 	// Workers is how many keys, and how many parts of large objects, are copied at the same time. 0
 	// means 16.
 	Workers int
@@ -268,8 +268,8 @@ type passKind int
 
 const (
 	firstPass passKind = iota // copies what the target lacks
-	laterPass                 // also removes imported versions that the source does not have
-	lastPass                  // also decides whether the target has everything
+	laterPass                 // like firstPass, and also removes imported versions that the source lacks
+	lastPass                  // like laterPass, and also decides whether the target has everything
 )
 
 // copyAll makes one pass over the buckets that state does not show as done, and copies what the
@@ -625,7 +625,7 @@ func inOrder(p pair) bool {
 	if p.to == nil {
 		return true
 	}
-	at := 0 // the index at the target of the last version that both stores have
+	at := 0 // the index in p.to.versions of the last common version that was found
 	for i := range p.from.versions {
 		n := slices.IndexFunc(p.to.versions, func(w version) bool { return w.ID == p.from.versions[i].ID })
 		if n < 0 {

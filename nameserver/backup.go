@@ -278,7 +278,9 @@ func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, er
 // isRestored reports whether a restore copies an entry of the backup into the new store.
 func isRestored(k, v []byte) bool {
 	switch k[0] {
-	case table.TagCopy, table.TagReplica: // the copy of the partner's records and the replica states are out of date
+	// Do not restore the copy of the partner's records, or the states of their replication. Both
+	// are out of date.
+	case table.TagCopy, table.TagReplica:
 		return false
 	// Whoever is removing an object server will ask again that guards for it be refused.
 	case table.TagRefused:

@@ -82,7 +82,8 @@ func (s *Server) enqueueBucket(tx *store.Tx, id cluster.BucketID) error {
 	if !empty {
 		g.Due += s.delayMs()
 	}
-	const manyLinks = 0 // in place of an object server, for an entry that stands for many links
+	// A garbage entry that stands for many links has this value in place of an object server's id.
+	const manyLinks = 0
 	s.enqueue(tx, manyLinks, g)
 	return nil
 }

@@ -54,9 +54,11 @@ type changeLog struct {
 // inheritance describes the queued changes that this server has taken over from an earlier owner,
 // or from another name server. A reader may still be working on them.
 type inheritance struct {
-	slots *cluster.SlotSet  // the slots of these changes; nil for all slots
-	below cluster.VersionID // id of the first change that this server makes itself
-	since int64             // when this server took over, in milliseconds since 1970
+	slots *cluster.SlotSet // the slots of the inherited changes; nil for all slots
+	// The inherited changes have ids below this one, which is the id of the first change that this
+	// server makes itself.
+	below cluster.VersionID
+	since int64 // when this server took over, in milliseconds since 1970
 }
 
 // isOver reports whether the earlier readers have had their time to claim their keys again. It is

@@ -36,9 +36,9 @@ func (c *checker) queue() error {
 // queuedLink records that the garbage queue has an entry for a link.
 func (c *checker) queuedLink(l cluster.Link, source table.GarbageSource) {
 	switch {
-	case c.exact == nil: // the first pass only adds to the sums
+	case c.exact == nil: // the first pass only adds the link's hash to a sum of hashes
 		c.links.Add(table.LinkKey(l), 0)
-	case !c.examinesLink(l): // this exact pass ignores the link
+	case !c.examinesLink(l): // the present pass examines other links
 	// A guard that arrived late can queue a link that a version has, so that is no violation.
 	case source == table.FromGuard:
 		c.allowInIndex(l)

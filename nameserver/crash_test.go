@@ -26,7 +26,7 @@ type crashPoint struct {
 	links *clustertest.Links
 	clock time.Time
 	acked int    // number of steps that were acknowledged before the power cut
-	next  uint64 // generation of the crashed server; the new one gets the next
+	next  uint64 // the crashed server's generation; the restarted server gets this plus 1
 	when  string // describes the moment of the power cut, for messages
 }
 

@@ -177,7 +177,8 @@ func (j *journal) anchor(ctx context.Context, st *store.Store) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, anchorTime)
 	defer cancel()
-	_ = st.Update(ctx, func(tx *store.Tx) error { // without the anchor, a backup only takes longer
+	// Ignore an error: without this record, a backup only takes longer.
+	_ = st.Update(ctx, func(tx *store.Tx) error {
 		tx.Delete(anchorKey(j.id))
 		return nil
 	})

@@ -28,11 +28,13 @@ type feed struct {
 
 	// mu guards the following fields.
 	mu      sync.Mutex
-	settled bool       // all writes that were made while the feed was off are durable
-	read    time.Time  // when a reader has last asked for changes
-	first   uint64     // number of changes that were dropped from the front of items
-	items   []feedItem // an element never changes, so readers use a copy of the slice without mu
-	bytes   int
+	settled bool      // all writes that were made while the feed was off are durable
+	read    time.Time // when a reader has last asked for changes
+	first   uint64    // number of changes that were dropped from the front of items
+	// An element of "items" never changes. So readers can use a copy of the slice without holding
+	// mu.
+	items []feedItem
+	bytes int
 }
 
 type feedItem struct {

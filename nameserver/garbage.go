@@ -44,7 +44,9 @@ func (s *Server) isDue(due, now int64) bool {
 
 // collector is the state of garbage collection.
 type collector struct {
-	pass chan struct{} // lock, capacity 1: held by the running pass; taken before all other locks
+	// The field "pass" is a lock, made of a channel of capacity 1. The running pass holds it, and
+	// takes it before all other locks.
+	pass chan struct{}
 
 	mu sync.Mutex
 	// abandoned has the objects whose guards have ended in this generation before the object got a

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	expandBatch   = 512  // entries removed per transaction
-	expandObjects = 1024 // objects queued per transaction; the last entry may exceed it
+	expandBatch = 512 // entries removed per transaction
+	// A transaction stops after the entry with which it has queued this many objects.
+	expandObjects = 1024
 	expandChunks  = 8    // chunks of part tables removed per transaction
 	expandPage    = 64   // queue entries read at a time
 	skipLimit     = 8192 // entries of moved slots that one transaction skips at most
@@ -26,7 +27,9 @@ func (s *Server) expandDue(ctx context.Context, manual bool) (n int, err error) 
 	for {
 		var due []queueEntry
 		err := s.view(func(snap *store.Snapshot) (err error) {
-			const manyLinks = 0 // the pseudo server under which these entries are queued
+			// A garbage entry that stands for many links has this value in place of an object
+			// server's id.
+			const manyLinks = 0
 			due, err = s.dueEntries(snap, manyLinks, expandPage, manual)
 			return err
 		})

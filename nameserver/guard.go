@@ -169,7 +169,9 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 				if latest == allGuards {
 					return errElsewhere
 				}
-				ended = append(ended, s.guards.get(l)) // the guard has moved too, so only forget its deadline
+				// The guard has moved to another name server together with its key, so only forget
+				// its deadline.
+				ended = append(ended, s.guards.get(l))
 				continue
 			}
 			// The guard has not expired. Make sure that the index has its real deadline.

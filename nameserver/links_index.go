@@ -40,9 +40,10 @@ import (
 // the reference then adds the entry: see enqueue and keyEditor.remove.
 
 const (
-	indexRows     = 1024 // rows of the tables that one step reads at most
-	indexLinks    = 1024 // entries that one step adds; the last row may exceed it
-	indexRest     = 4    // after each step, the job rests this many times as long as the step took
+	indexRows = 1024 // rows of the tables that one step reads at most
+	// A step stops after the row with which it has added this many entries to the link index.
+	indexLinks    = 1024
+	indexRest     = 4 // after each step, the job rests this many times as long as the step took
 	indexLogEvery = time.Minute
 	indexRetry    = time.Minute // pause after an error
 )
@@ -94,7 +95,9 @@ func (s *Server) newIndex() indexState {
 }
 
 var (
-	indexStart = []byte{table.TagLink}        // buildLinks begins here, so it removes the old index first
+	// indexStart is where buildLinks begins. It is the index itself, so that the old index is
+	// removed first.
+	indexStart = []byte{table.TagLink}
 	indexEnd   = []byte{table.TagVersion + 1} // buildLinks ends behind the last table with references
 )
 
@@ -165,7 +168,7 @@ type indexer struct {
 	// active is set whenever the index may be incomplete. A request that moves a reference must
 	// then add the object to the index.
 	active atomic.Bool
-	added  atomic.Uint64 // number of entries that building has added
+	added  atomic.Uint64 // number of entries that builds of the link index have added
 }
 
 func (x *indexer) init() {
@@ -255,8 +258,10 @@ func (s *Server) resetIndex(ctx context.Context, other func(*store.Tx)) error {
 
 // indexJob builds the link index whenever it is incomplete, one step in each round.
 func (s *Server) indexJob() worker.Job {
-	var begun, logged time.Time // when the running build began, and when it last logged; zero without a build
-	var before int64            // entries that earlier builds have added
+	// The variable "begun" is when the running build began, and "logged" when it last logged its
+	// progress. Both are zero while no build is running.
+	var begun, logged time.Time
+	var before int64 // entries that earlier builds have added
 	added := func() int64 { return int64(s.indexer.added.Load()) }
 	// step builds a part of the index, and returns the pause until the next step.
 	step := func(ctx context.Context) (time.Duration, error) {

@@ -134,7 +134,7 @@ func checkReplaceLink(r *cluster.ReplaceLinkRequest) error {
 type linkReplacer struct {
 	old, new cluster.Link
 	changed  []changedValue
-	done     bool // a value has the new link already
+	done     bool // the new link was found in a value, so an earlier call has made the change
 }
 
 type changedValue struct{ key, value []byte }

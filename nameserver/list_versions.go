@@ -101,7 +101,7 @@ func (l *listing) listsAlone(key string) bool {
 type versionWalk struct {
 	*listing
 	heads, olds *store.Iter
-	oldOK       bool // olds is at an entry
+	oldOK       bool // the iterator "olds" is at an entry, and not at its end
 	page        *cluster.ListPage
 	canceled    cancelCheck
 }

@@ -198,9 +198,9 @@ type keyFilter struct {
 	bucket    cluster.BucketID
 
 	// All keys of a directory are in the same slot, so the last result is cached.
-	directory string // the directory of the last key
+	directory string // the directory of the last key that was tested
 	known     bool   // the fields "directory" and "shown" hold a cached result
-	shown     bool   // the result for directory
+	shown     bool   // whether the keys of the cached directory are shown
 }
 
 // listedKeys returns the filter for a listing of a bucket. slots, which may be nil, are the slots

@@ -26,8 +26,9 @@ type usageState struct {
 	// generation is that of the newest owner that has kept the counters up to date. If a later
 	// owner has served, it ran release 0.1.0, and the counters are out of date.
 	generation uint64
-	placement  discovery.KeyPlacement // how the names were divided into slots, and so into rows
-	next       []byte                 // store key with which countNames continues; empty: all is counted
+	// The rule by which the names were divided into slots. Each slot has its own row of counters.
+	placement discovery.KeyPlacement
+	next      []byte // store key with which countNames continues; empty: all is counted
 }
 
 // countedTables are the tables that countNames walks over, ascending.
@@ -127,8 +128,10 @@ func (s *Server) countAgain(ctx context.Context) error {
 
 // usageJob counts all names whenever the counters are incomplete, one step in each round.
 func (s *Server) usageJob() worker.Job {
-	var begun, logged time.Time // when the running count began, and when it last logged; zero without a count
-	rows := indexRows           // size of the next step
+	// The variable "begun" is when the running count began, and "logged" when it last logged its
+	// progress. Both are zero while no count is running.
+	var begun, logged time.Time
+	rows := indexRows // size of the next step
 	// step counts some names, and returns the pause until the next step.
 	step := func(ctx context.Context) (time.Duration, error) {
 		if s.usage.counting.Load() == 0 {

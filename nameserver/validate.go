@@ -17,8 +17,8 @@ const MaxEntryBytes = 60 << 10
 // Limits of requests, and of the pages that they return.
 const (
 	defaultLimit = 1000
-	maxLimit     = 10000   // a request with a larger limit gets this one
-	maxPageBytes = 2 << 20 // a page ends after the entry that exceeds it
+	maxLimit     = 10000   // a larger limit in a request is reduced to maxLimit
+	maxPageBytes = 2 << 20 // a page ends after the entry with which it exceeds this size
 	// maxSkipped is the most hidden keys, such as delete markers, that a listing skips before it
 	// ends the page. Skipping so many takes 10 ms.
 	maxSkipped   = 50_000

@@ -295,7 +295,9 @@ func (k *keyEditor) discard(e table.RawEntry) {
 	if e.HasParts() {
 		g.Kind = table.GarbageTable
 		g.ID = e.Table()
-		const manyLinks = 0 // in place of an object server, for an entry that stands for many links
+		// A garbage entry that stands for many links has this value in place of an object server's
+		// id.
+		const manyLinks = 0
 		k.s.enqueue(k.tx, manyLinks, g)
 		return
 	}

@@ -499,7 +499,8 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 	var oneChunk []pools.Stored
 	var sums []byte
 	for i, h := range headers {
-		if h.Length <= pools.ChunkBytes { // the checksum of its chunk is the block's checksum
+		// The block has only one chunk, so the block's checksum is also the chunk's checksum.
+		if h.Length <= pools.ChunkBytes {
 			oneChunk = append(oneChunk, pools.Stored{Addr: blocks[i], Object: h.Object, Length: int64(h.Length),
 				CRCs: binary.LittleEndian.AppendUint32(nil, h.CRC)})
 			continue

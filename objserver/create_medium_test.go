@@ -62,7 +62,8 @@ func TestMediumObjectsShareSyncs(t *testing.T) {
 			})
 		}
 		clients.Wait()
-		if syncs := s.pools.Stats().Datasyncs; syncs > 48 { // about 80 if a sync did not wait for further uploads
+		// There would be about 80 syncs if a sync did not wait for further uploads.
+		if syncs := s.pools.Stats().Datasyncs; syncs > 48 {
 			t.Errorf("20 rounds of 8 clients took %d syncs", syncs)
 		}
 

@@ -214,7 +214,7 @@ func TestCrashInStripes(t *testing.T) {
 func TestDamagedStripeHeader(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		id := create(t, s.Server, content(1, 3<<20))
-		s.headOf(t, id) // wait until the flag Early is cleared
+		s.headOf(t, id) // wait until head.Early is cleared
 
 		// Damage one byte in the header of the second block. The check must report that.
 		addr := blocksOf(t, s.Server, id)[1]

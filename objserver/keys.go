@@ -10,8 +10,10 @@ import (
 
 // The first byte of a key is the type of its record. FORMAT.md describes the keys.
 const (
-	prefixClone = 'C' // the record that counts the clones of an origin, or one that names a clone
-	prefixLast  = 'L' // the highest number of an unlinked pool file
+	// The key of the record that counts the clones of an origin, or of a record that names one of
+	// these clones.
+	prefixClone = 'C'
+	prefixLast  = 'L' // the record of the highest number of an unlinked pool file
 	// The key of an object's record, or of a continuation, which has further extents of the object.
 	prefixObject  = 'O'
 	prefixRegion  = 'R' // the record of the blocks in use in one region of a pool file

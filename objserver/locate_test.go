@@ -124,8 +124,9 @@ func TestNeighbourGivesUp(t *testing.T) {
 		damaged := fs.CrashClone(memfs.Everything)
 		flipBit(t, damaged, s, id, 2<<20)
 		for name, test := range map[string]struct {
-			fs   fsbackend.FS
-			slow time.Duration // the client's pause before each write; two of 6 s exceed readWithin
+			fs fsbackend.FS
+			// The client's pause before each write. Two pauses of 6 s are longer than readWithin.
+			slow time.Duration
 		}{"slow client": {fs, 6 * time.Second}, "wrong bytes": {damaged, 0}} {
 			n, r := connect(t, s, test.fs)
 			c := &slowClient{before: func() { time.Sleep(test.slow) }}

@@ -66,7 +66,7 @@ const (
 
 // OrphanReport is the result of a search for orphans.
 type OrphanReport struct {
-	Examined   int64 // objects that were old enough
+	Examined   int64 // objects that were old enough to be examined
 	Trashed    int64 // orphans that were put into the trash
 	Freed      int64 // orphans that were deleted after their time in the trash
 	FreedBytes int64 // the total size of the deleted orphans
@@ -364,7 +364,7 @@ func (s *Server) unlisted(ctx context.Context, from, to cluster.ObjectID, ids []
 			// Remove the objects of this page from ids. Both lists are sorted, so one pass is
 			// enough.
 			listed := page.Objects
-			next := 0 // index in listed
+			next := 0 // the index of the next id to compare in the slice "listed"
 			ids = slices.DeleteFunc(ids, func(id cluster.ObjectID) bool {
 				for next < len(listed) && compareIDs(listed[next], id) < 0 {
 					next++

@@ -349,11 +349,13 @@ func (r *reader) write(w io.Writer, b verified.Bytes) error {
 
 // piece is a read of some whole chunks of one block.
 type piece struct {
-	addr       pools.Addr
-	off        int64 // where the piece begins in the block; a multiple of ChunkBytes
-	length     int
-	crcs       []byte
-	skip, take int // the client wants take bytes, which begin skip bytes into the piece
+	addr   pools.Addr
+	off    int64 // where the piece begins in the block; a multiple of ChunkBytes
+	length int
+	crcs   []byte
+	// The field "take" is the number of bytes that the client wants. They begin "skip" bytes into
+	// the piece.
+	skip, take int
 	cache      pools.Cache
 	inSpan     *spanRead // set if the piece is one of several that ceph-fuse should see in order
 }
@@ -370,7 +372,7 @@ type rangeReader struct {
 	// client.
 	failed bool
 
-	span      *span         // on ceph-fuse, the row of adjacent blocks that is being read, or nil
+	span      *span         // on ceph-fuse, the adjacent blocks that are being read in order; or nil
 	lastWrite time.Duration // how long the client took to accept the last piece
 }
 

@@ -20,7 +20,7 @@ import (
 // never which bytes it gets.
 const (
 	cephRequest = 128 << 10 // the size of one request of ceph-fuse to Ceph's servers
-	minSpan     = 2 << 20   // shorter rows of adjacent blocks are not worth opening a descriptor
+	minSpan     = 2 << 20   // a shorter span is not worth opening a file descriptor of its own
 	maxSpan     = 32 << 20
 
 	// spanBytes limits the total size of the spans, the rows of adjacent blocks, that downloads are

@@ -77,12 +77,13 @@ type frameKey struct {
 
 // frame is up to 1 MiB of an object, which is in the read cache or is being read for it.
 type frame struct {
-	key     frameKey
-	memory  *frames.Frame
-	data    verified.Bytes // refers to memory; set when the frame is added to the cache
-	read    time.Time      // when the frame was added or last read
-	readers int            // the memory may be freed only when there are no readers
-	kept    bool           // the frame is in the cache
+	key    frameKey
+	memory *frames.Frame
+	// The bytes in the field "memory". It is set when the frame is added to the cache.
+	data    verified.Bytes
+	read    time.Time // when the frame was added or last read
+	readers int       // the memory may be freed only when there are no readers
+	kept    bool      // the frame is in the cache
 }
 
 // NewReadCache returns a cache that uses at most budget bytes of memory.

@@ -43,8 +43,10 @@ type LostObject struct {
 
 // RebuildReport is the result of a rebuild.
 type RebuildReport struct {
-	Files, Headers int64 // pool files, and their blocks that were ever written
-	Objects, Bytes int64 // objects that were recovered
+	// Files is the number of pool files. Headers is the number of their blocks that were ever
+	// written.
+	Files, Headers int64
+	Objects, Bytes int64 // the number and the total size of the recovered objects
 	Logged         int64 // recovered objects whose payload was only in the log or the old tree
 	Unnamed        int64 // headers of objects that nothing refers to. Most of them were deleted.
 	Spare          int64 // unused headers of recovered objects, mostly of moved blocks

@@ -275,7 +275,7 @@ type extentIterator struct {
 	size   int64    // the size of the object
 	offset int64    // where the next extent begins in the object
 	b      []byte   // the remaining extents of the present record or continuation
-	more   [][]byte // the continuations that follow b
+	more   [][]byte // the encoded extents of the continuations that are still to come
 }
 
 // next returns the next extent. ok is false at the end.

@@ -16,11 +16,13 @@ import (
 // regionBatch collects the changes of region records in one transaction, so that each record is
 // read and written once.
 type regionBatch struct {
-	pools    *pools.Pools
-	tx       putter
-	entries  []regionEntry
-	room     [4]regionEntry // the initial storage of entries, which saves an allocation
-	notInUse int            // counts blocks to be freed whose region record is damaged or says they are free
+	pools   *pools.Pools
+	tx      putter
+	entries []regionEntry
+	room    [4]regionEntry // the initial storage of entries, which saves an allocation
+	// The number of blocks that were to be freed, but whose region record is damaged or says that
+	// they are free already.
+	notInUse int
 }
 
 type regionEntry struct {

@@ -250,8 +250,10 @@ func TestCloneOfAnUnsavedObject(t *testing.T) {
 // new failure does not inherit the long pause of an old one.
 func TestRetries(t *testing.T) {
 	for name, tc := range map[string]struct {
-		answer    fault.Kind    // the error with which the backups answer for a while
-		away, lag time.Duration // how long the backups fail, and how soon the repair must follow
+		answer fault.Kind // the error with which the backups answer for a while
+		// The field "away" is how long the backups fail. The field "lag" is how soon after that the
+		// repair must follow.
+		away, lag time.Duration
 	}{
 		"away for a day":        {fault.Unavailable, 24 * time.Hour, retryFailing},
 		"another one for a day": {fault.NotFound, 24 * time.Hour, retryAbsent},

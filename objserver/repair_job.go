@@ -60,8 +60,10 @@ type repairer struct {
 	mu         sync.Mutex
 	queue      map[cluster.ObjectID]chan struct{} // objects to repair; each channel is closed after the attempt
 	unrepaired map[cluster.ObjectID]unrepaired
-	patches    []*patch // recent fetches of the right bytes for reads, the oldest first
-	newFailure bool     // a repair has failed for the first time, or in another way than before
+	// Recent fetches of the correct bytes of damaged frames, which reads have asked for. The oldest
+	// comes first.
+	patches    []*patch
+	newFailure bool // a repair has failed for the first time, or in another way than before
 
 	// Only the job's goroutine uses these fields, so they need no lock.
 	begun   bool             // the objects that the RepairLog knows as damaged have been queued

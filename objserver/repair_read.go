@@ -54,7 +54,7 @@ type unreadable struct {
 	error
 	sent  int64    // how many bytes the read has sent before the damage
 	frame frameKey // the frame with the damage
-	skip  int64    // where in that frame the read must continue
+	skip  int64    // the offset in the damaged frame at which the read must continue
 }
 
 func (u *unreadable) Unwrap() error { return u.error }

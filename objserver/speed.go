@@ -51,7 +51,9 @@ func (g *writeGauge) observe(took time.Duration) {
 // stripeGauge decides whether to stripe new objects: to spread their last bytes over several files,
 // which are written at the same time.
 type stripeGauge struct {
-	mayPay bool         // stripes can help: each file takes one write at a time, and each is a round trip
+	// The field mayPay says that stripes can help on this mount: each file takes only one write at
+	// a time, and each write takes a round trip.
+	mayPay bool
 	slow   atomic.Bool  // the fastest write of the last large upload took stripeWait or longer
 	noRoom expiringFlag // a striped upload has lately found the file system full
 }

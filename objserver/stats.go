@@ -27,7 +27,7 @@ type counters struct {
 type Stats struct {
 	Objects   int64
 	LiveBytes int64 // total size of all objects; bytes that clones share count once
-	Allocated int64 // size of the blocks that are in use or reserved
+	Allocated int64 // total size of the blocks that are in use or reserved
 	Pinned    int   // objects that are being read
 
 	Creates, Reads, Deletes int64 // successful operations; deletes of missing objects do not count

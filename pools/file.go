@@ -46,8 +46,10 @@ type file struct {
 	thinned    bool // the file has, or once had, a spare block
 	// For each region, the value of Pools.clock when its number of spare blocks last rose from 0 to
 	// 1.
-	spareSince   []uint32
-	refusedUntil uint32 // after a failed hole or truncation: the value of clock at which to try again
+	spareSince []uint32
+	// After a hole or a truncation has failed, refusedUntil is the value of Pools.clock at which to
+	// try again.
+	refusedUntil uint32
 	demand       demand
 
 	clock *atomic.Uint32 // points to Pools.clock

@@ -40,7 +40,7 @@ const (
 	maxAlignBytes       = 1 << 20
 	maxBlocksPerRegion  = 512
 	maxRegionBytes      = 64 << 20
-	maxRegionsPerFile   = 128     // limit for new files
+	maxRegionsPerFile   = 128     // the most regions in a new file
 	maxRegions          = 1 << 16 // limit for existing files, which may have another geometry
 	maxFilePayloadBytes = 1 << 30
 )
@@ -50,7 +50,7 @@ var systemMagic = [8]byte{'o', 's', 't', 'o', 'r', 'P', 'O', 'L'}
 // IsPoolFile reports whether a file that begins with b is a pool file.
 func IsPoolFile(b []byte) bool { return bytes.HasPrefix(b, systemMagic[:]) }
 
-const headerMagic = 0x4862 // "bH"
+const headerMagic = 0x4862 // the bytes "bH" in little-endian order
 
 // These constants do not compile when the fields do not fill a system block or a header exactly, or
 // when a region of the largest blocks has fewer than 8 of them.

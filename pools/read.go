@@ -73,7 +73,8 @@ func (p *Pools) ReadDirect(a Addr, o cluster.ObjectID, off int64, b, crcs []byte
 // readWholePages reads b with direct I/O. As far as the capacity of b allows, it rounds the length
 // up to the alignment that direct I/O needs.
 func readWholePages(f fsbackend.File, b []byte, off int64) (int, error) {
-	padding := -len(b) & (fsbackend.DirectAlign - 1) // the distance to the next multiple
+	// the bytes that len(b) lacks to the next multiple of DirectAlign
+	padding := -len(b) & (fsbackend.DirectAlign - 1)
 	pages := b[:min(cap(b), len(b)+padding)]
 	n, err := fsbackend.ReadDirectAt(f, pages, off)
 	return min(n, len(b)), err

@@ -23,7 +23,7 @@ type Reader struct {
 	mu     sync.Mutex       // not held during I/O, because the mount may hang
 	files  map[FileID]*file // the open files that new reads use
 	unused map[FileID]*file // the open files that the next call of replace closes
-	timer  *time.Timer      // calls replace; nil while no file is open
+	timer  *time.Timer      // calls the method "replace"; nil while no file is open
 	closed bool
 }
 

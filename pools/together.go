@@ -35,8 +35,9 @@ func (p *Pools) WriteTogether(items []Payload) error {
 const (
 	minGathered = 4                     // with fewer writers than this, a group does not wait
 	gatherBytes = 8 << 20               // a group does not wait for more blocks than add up to this size
-	maxGather   = 30 * time.Millisecond // the longest wait of a group
-	probeEvery  = 8                     // one in so many groups waits for twice as many members
+	maxGather   = 30 * time.Millisecond // the longest time that a group waits for members
+	// Every probeEvery-th group that waits for members waits for twice as many as usual.
+	probeEvery = 8
 )
 
 // groups gathers the callers of WriteTogether that write to one file. One group writes at a time.
@@ -54,7 +55,7 @@ type groups struct {
 // group is a set of callers of WriteTogether whose payloads share one sync.
 type group struct {
 	members   int       // the number of callers in the group; guarded by groups.mu
-	unwritten []Payload // guarded by groups.mu
+	unwritten []Payload // the members' payloads that are not written yet; guarded by groups.mu
 
 	after chan struct{} // closed when the previous group has ended; nil for the first group
 	done  chan struct{} // closed when this group has ended

@@ -252,7 +252,7 @@ func (m *Member) replicateLocked(b *batch) error {
 	// if no attempt to end the term is unresolved (m.ending).
 	ready := m.state.role == primary && m.confirmed && !m.ending
 	m.mu.Unlock()
-	if !ready { // ask the backup first: it may have a change that is missing here
+	if !ready { // Ask the backup first, because it may have a change that this member lacks.
 		if err := m.confirmLocked(); err != nil {
 			return err
 		}

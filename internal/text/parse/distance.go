@@ -4,7 +4,7 @@ package parse
 // swap with their neighbour. It compares only the first 100 bytes, and adds the length of the
 // longer rest.
 func Distance(a, b string) int {
-	const longest = 100 // the work grows with the product of both lengths
+	const longest = 100 // Limit the lengths, because the work grows with their product.
 	if rest := max(len(a), len(b)) - longest; rest > 0 {
 		return rest + Distance(a[:min(len(a), longest)], b[:min(len(b), longest)])
 	}

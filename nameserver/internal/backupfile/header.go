@@ -33,8 +33,8 @@ type ID = [16]byte
 
 // Versions and sizes of a backup.
 const (
-	wholeVersion    = 1 // a full backup that has no id
-	partVersion     = 2 // a backup with an id, which can be part of a chain
+	wholeVersion    = 1 // the format version of a full backup that has no id
+	partVersion     = 2 // the format version of a backup with an id, which can be in a chain
 	HeaderBytes     = 48
 	partHeaderBytes = 40       // what version 2 adds to the header
 	frameHeadBytes  = 8        // length and checksum, before the entries of each frame
