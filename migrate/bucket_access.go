@@ -52,7 +52,8 @@ func (m *Migration) configureAccess(ctx context.Context, bucket string) error {
 	// Set the flags of the block that disable existing grants, before the policy can grant
 	// anything.
 	block, blockErr := m.From.get(ctx, bucket, blockName)
-	unknown := s3client.IsForbidden(blockErr) // examine reports that the block is unreadable
+	// Migration.examine reports it if the public access block cannot be read.
+	unknown := s3client.IsForbidden(blockErr)
 	if blockErr == nil {
 		blockErr = m.To.putIfAbsent(ctx, bucket, blockName, forExisting(block))
 	}
@@ -78,7 +79,7 @@ func (m *Migration) configureAccess(ctx context.Context, bucket string) error {
 func (m *Migration) copyPolicy(ctx context.Context, bucket string, hasBlock bool) error {
 	doc, err := m.From.get(ctx, bucket, "policy")
 	if s3client.IsForbidden(err) {
-		return nil // examine reports that the policy is unreadable
+		return nil // Migration.examine reports that the policy is unreadable
 	}
 	if err != nil {
 		return m.leftOut(bucket, "policy", err)
@@ -130,7 +131,9 @@ func (s *Store) isMinIO(ctx context.Context, bucket string) (bool, error) {
 		return true, nil
 	}
 	doc, err := s.get(ctx, bucket, "acl")
-	if s3client.IsForbidden(err) { // at MinIO, one right covers the policy and the ACL
+	// A MinIO would not refuse this request, because there the right to read the policy also covers
+	// the ACL.
+	if s3client.IsForbidden(err) {
 		return false, nil
 	}
 	var list struct {

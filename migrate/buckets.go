@@ -195,7 +195,9 @@ func (m *Migration) versioningFor(ctx context.Context, bucket string) (string, e
 			stop()
 		}
 	})
-	if status != "" { // err may only say that stop has cancelled the listing
+	// A version was found. Ignore err, which may only say that the call of stop has cancelled the
+	// listing.
+	if status != "" {
 		return status, nil
 	}
 	return "", err
@@ -323,7 +325,7 @@ func (m *Migration) copyConfigurations(ctx context.Context, bucket string, names
 	for _, name := range names {
 		doc, err := m.From.get(ctx, bucket, name)
 		if s3client.IsForbidden(err) {
-			continue // examine reports that the configuration is unreadable
+			continue // Migration.examine reports that the configuration is unreadable
 		}
 		if err == nil {
 			err = m.To.putIfAbsent(ctx, bucket, name, m.fit(bucket, name, adapt(name, doc)))

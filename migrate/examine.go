@@ -47,7 +47,7 @@ func (m *Migration) examine(ctx context.Context, bucket string, dry bool) error 
 		// An error without an S3 code is no refusal by the source, and ends the examination.
 		case err != nil && codeOf(err) == "":
 			return err
-		case err != nil && dry: // in a real run, configure reports the refusal
+		case err != nil && dry: // in a real run, Migration.configure reports the refusal
 			m.find(Finding{Bucket: bucket, What: name, Reason: err.Error()})
 		}
 	}

@@ -238,7 +238,7 @@ type follower struct {
 	o      *Following
 	copier *copier
 	queue  chan change   // the waiting changes that no worker has taken yet; never full
-	wake   chan struct{} // makes wait compute its deadline again
+	wake   chan struct{} // makes the method "wait" compute its deadline again
 	cancel context.CancelFunc
 	hangUp context.CancelFunc // ends the connection to the source
 	all    sync.WaitGroup     // waits for the listener and the workers
@@ -581,7 +581,7 @@ func (m *Migration) copyDetails(ctx context.Context, o *object) error {
 func (f *follower) retry() {
 	f.retried = time.Now()
 	for c := range f.failed {
-		f.put(c) // always succeeds, because put first removes c from f.failed
+		f.put(c) // The call always succeeds, because f.put first removes c from f.failed.
 	}
 }
 

@@ -43,9 +43,11 @@ func (k listingKind) query(after string, page int) url.Values {
 
 // bucketListing says how a bucket at the source can be listed.
 type bucketListing struct {
-	versions bool        // ListObjectVersions works
-	objects  listingKind // how to list current objects; can be noListing only if versions is true
-	hidden   bool        // the bucket has versioning, but its versions cannot be listed
+	versions bool // ListObjectVersions works
+	// The field "objects" says how to list current objects. It can be noListing only if
+	// ListObjectVersions works.
+	objects listingKind
+	hidden  bool // the bucket has versioning, but its versions cannot be listed
 }
 
 // chooseListing finds out which kinds of listing the source offers for a bucket, by trying each.

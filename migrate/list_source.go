@@ -25,8 +25,10 @@ type sourceListing struct {
 	m                 *Migration
 	bucket            string
 	how               bucketListing
-	versions, objects *listing   // nil if the source does not offer this listing
-	version, object   *listedKey // the next key of each listing; nil = not read yet, or at the end
+	versions, objects *listing // nil if the source does not offer this listing
+	// The next key of the listing of versions, and of the listing of objects. Each is nil if it is
+	// not read yet, or if its listing has ended.
+	version, object *listedKey
 
 	// ahead has the current keys that the listing of versions has shown, and the listing of objects
 	// has not shown yet.

@@ -107,7 +107,8 @@ func TestCrashWhileStaging(t *testing.T) {
 	must.Get(setRules(ctx, s, b, next))
 	mem.BeforeSync(nil)
 	mu.Lock()
-	all := append(slices.Clone(crashes), mem.CrashClone(memfs.Nothing)) // the last is after the reply
+	// Add one more crash, which comes after the reply.
+	all := append(slices.Clone(crashes), mem.CrashClone(memfs.Nothing))
 	mu.Unlock()
 
 	interrupted := 0

@@ -30,7 +30,8 @@ import (
 const defaultMaxChanges = 1_000_000
 
 const (
-	takenBytes   = 1 << 20 // a reply of TakeChanges ends after the change that exceeds this size
+	// A reply of TakeChanges ends after the change with which the reply exceeds this size.
+	takenBytes   = 1 << 20
 	maxNotes     = 8
 	dropLogEvery = time.Minute
 )

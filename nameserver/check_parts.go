@@ -29,7 +29,8 @@ func (c *checker) partTables() error {
 		if err != nil || wiped {
 			return err
 		}
-		prefix := k[:len(k)-table.ChunkRestBytes+len(cluster.ObjectID{})] // up to the id of the table
+		// The prefix is the chunk's store key up to and including the id of its part table.
+		prefix := k[:len(k)-table.ChunkRestBytes+len(cluster.ObjectID{})]
 
 		// The first pass, in which c.exact is nil, adds the hash of each table to c.groups once, at
 		// the table's first chunk. If these sums of hashes have differed, later passes each examine

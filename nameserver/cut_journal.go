@@ -48,7 +48,7 @@ type journal struct {
 	id  uint64 // random id of this process
 	log *slog.Logger
 
-	starting sync.Mutex // serializes calls of start
+	starting sync.Mutex // serializes calls of the method "start"
 
 	// filing guards the fields files and unread, and is held during their I/O.
 	filing sync.Mutex
@@ -57,7 +57,7 @@ type journal struct {
 
 	mu   sync.Mutex
 	on   bool
-	base store.Position // the position after which tail has all changes
+	base store.Position // the field "tail" has all changes after this position
 	// tail has the changes that are in no journal file yet. It is never longer than the log. It is
 	// only appended to, so readers can share it.
 	tail journalChanges

@@ -29,7 +29,7 @@ const (
 // they were added.
 func (s *Server) garbageJob() worker.Job {
 	busy := time.Second // the pause after a pass that has found garbage
-	idle := idlePoll    // the pause after a pass that has found none
+	idle := idlePoll    // the pause after a pass that has found no garbage
 	if s.collectsAtOnce() {
 		busy = 20 * time.Millisecond
 		idle = 20 * time.Millisecond

@@ -26,7 +26,7 @@ import (
 //     names. The missing names may still be found again.
 type completeness struct {
 	state   byte
-	sinceMs int64 // Unix time in milliseconds; its meaning depends on state
+	sinceMs int64 // Unix time in milliseconds; its meaning depends on the field "state"
 }
 
 const (

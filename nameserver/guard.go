@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	maxGuards  = 1 << 20 // limit on running writes; further guards are refused with fault.Unavailable
-	guardBatch = 512     // guards that one batch ends
+	// maxGuards is the most guards that can exist at a time. Further ones are refused with
+	// fault.Unavailable.
+	maxGuards  = 1 << 20
+	guardBatch = 512 // guards that one batch ends
 )
 
 // Guard implements [cluster.NameServer]. It does not wait until the guard is durable

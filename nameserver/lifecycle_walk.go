@@ -61,7 +61,7 @@ type lifecycleWalk struct {
 	// keep is the largest number of newer noncurrent versions that any rule wants to keep.
 	keep int
 	now  time.Time     // the time at which this step began
-	day  time.Duration // how long a day of the rules lasts
+	day  time.Duration // the length of one day in the lifecycle rules
 
 	next     []byte           // store key with which the next step begins; nil: the walk has ended
 	versions noncurrentCursor // where the last step stopped between the versions of a key

@@ -193,7 +193,7 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 	canceled := cancelCheck{ctx: ctx}
 	// These three variables cache what is known about the upload to which the previous part
 	// belongs.
-	var upload []byte // the store key of that upload
+	var upload []byte // the store key of the previous part's upload
 	running := false
 	encrypted := false
 

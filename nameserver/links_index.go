@@ -98,7 +98,8 @@ var (
 	// indexStart is where buildLinks begins. It is the index itself, so that the old index is
 	// removed first.
 	indexStart = []byte{table.TagLink}
-	indexEnd   = []byte{table.TagVersion + 1} // buildLinks ends behind the last table with references
+	// indexEnd is where buildLinks ends: behind the last table that has references to objects.
+	indexEnd = []byte{table.TagVersion + 1}
 )
 
 const indexStateFixedBytes = 1 + 8 + 8 // the format, the generation, and the number

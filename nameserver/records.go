@@ -15,8 +15,10 @@ import (
 // records are the bucket and service records of one name server: this server's own, or the copy of
 // its partner's. bucket.go and records_service.go have the requests.
 type records struct {
-	member  *replica.Member
-	staging chan struct{} // lock, capacity 1: held while the pieces of a large attribute are written
+	member *replica.Member
+	// The field "staging" is a lock, made of a channel of capacity 1. It is held while the pieces
+	// of a large attribute are written.
+	staging chan struct{}
 }
 
 // Partners are the name servers with which a server shares its bucket and service records.

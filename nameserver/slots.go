@@ -108,15 +108,17 @@ type receiveState uint8
 const (
 	receiving receiveState = 1
 	taken     receiveState = 2
-	cancelled receiveState = 3 // this move will never be taken
+	cancelled receiveState = 3 // this server will never take the slots of this move
 )
 
 // slotTable is the part of a Server that knows which slots are here.
 type slotTable struct {
-	state  atomic.Pointer[slotState] // nil: all keys in the store are here
-	change chan struct{}             // lock, capacity 1: held by changeSlots and ReceiveSlots
-	wake   chan struct{}             // wakes moveJob; capacity 1
-	sweep  chan struct{}             // wakes sweepJob; capacity 1
+	state atomic.Pointer[slotState] // nil: all keys in the store are here
+	// The field "change" is a lock, made of a channel of capacity 1. changeSlots and ReceiveSlots
+	// hold it.
+	change chan struct{}
+	wake   chan struct{} // wakes moveJob; capacity 1
+	sweep  chan struct{} // wakes sweepJob; capacity 1
 	moved  changedKeys
 
 	// sweeping is held while the entries of moved slots are removed. Take it before the lock

@@ -445,7 +445,7 @@ func (c *slotCopier) keyAtReceiver(k []byte) []byte {
 
 // entrySlot has the slot and the object key to which an entry belongs.
 type entrySlot struct {
-	linkName // its key is empty for an entry of table.TagUsage
+	linkName // the bucket and the object key; the key is empty for an entry of table.TagUsage
 	slot     int
 }
 

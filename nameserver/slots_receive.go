@@ -76,7 +76,7 @@ type lastFill struct {
 	from cluster.ServiceID
 	move cluster.MoveID
 	seq  uint64
-	err  error // fault.Busy or nil
+	err  error // the answer to the message: fault.Busy or nil
 }
 
 // fillSlots stores the entries of a message durably. It does not apply a duplicate or stale

@@ -50,7 +50,9 @@ func (s *Server) sweepJob() worker.Job {
 			return sweepPoll, nil
 		case st.links.Empty():
 			return worker.Idle, nil
-		case swept.IsZero(): // an earlier process has removed the entries, so the wait starts over
+		// An earlier process has removed the entries, at an unknown time. So the wait of keepLinks
+		// begins again.
+		case swept.IsZero():
 			swept = time.Now()
 		}
 		if wait := keepLinks - time.Since(swept); wait > 0 {

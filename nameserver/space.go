@@ -20,7 +20,7 @@ var _ cluster.NameSpacer = (*Server)(nil)
 
 // space is the part of a Server that measures the used space.
 type space struct {
-	usage tally.Tally[cluster.ClassUsage] // the sum over all slots for which the server answers
+	usage tally.Tally[cluster.ClassUsage] // the total usage of all slots that the server serves
 
 	// own measures the server's directory. common measures the files that belong to no server.
 	own, common du.Meter

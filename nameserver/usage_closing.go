@@ -13,7 +13,7 @@ import (
 
 const (
 	closedHours = 2       // hours that are remembered: the current one, and the one before it
-	maxClosings = 100_000 // rows that are remembered for each hour
+	maxClosings = 100_000 // the most rows of usage counters that are remembered for each hour
 )
 
 // closings remembers the values that the rows of counters had at the start of the current hour and
@@ -27,7 +27,7 @@ type closings struct {
 // closedRows has the values that rows of counters had before their first change in one hour.
 type closedRows struct {
 	before int64                      // the hour in which the rows changed, counted from 1970
-	rows   map[string]cluster.Closing // by the key of the row
+	rows   map[string]cluster.Closing // by the store key of the row of counters
 }
 
 // note remembers the value of a row if this is its first change in the current hour. It is called

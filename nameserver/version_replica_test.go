@@ -352,7 +352,7 @@ func TestReplicaBehindExpiry(t *testing.T) {
 	old := r.replica("old", 1, 0)
 	r.create(old)
 	r.clock.Advance(3 * day)
-	r.pass(t) // applies the rule
+	r.pass(t) // applies the lifecycle rule
 
 	// A repeat of the expired version does not undo the expiry.
 	r.create(old)

@@ -18,7 +18,9 @@ func (s *Server) isMedium(size int64) bool {
 	if s.mount.cephFUSE != nil {
 		return size <= bigBuffer
 	}
-	return s.mount.queuesWrites && size <= bigBuffer*7/8 // the most that three blocks below 1 MiB hold
+	// The limit is 512 + 256 + 128 KiB, the most that three blocks of different sizes below 1 MiB
+	// hold.
+	return s.mount.queuesWrites && size <= bigBuffer*7/8
 }
 
 // createMedium stores an object that fits into buf, on FUSE. It receives the whole payload before

@@ -185,7 +185,7 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 	var (
 		pending []pools.Payload
 		stored  []pools.Stored
-		which   []movedBlock // which[i] is the block of stored[i]
+		which   []movedBlock // the blocks that "stored" describes, in the same order
 		headers []pools.BlockHeader
 	)
 

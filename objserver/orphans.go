@@ -50,7 +50,7 @@ const (
 	// reported as failed.
 	countTimeout = 72 * time.Hour
 
-	firstSearchDelay = 10 * time.Minute // from Open to the first search
+	firstSearchDelay = 10 * time.Minute // the time from Open to the first search
 	searchRetry      = time.Hour        // pause after a search that failed
 	fullSearchEvery  = 30 * 24 * time.Hour
 	restFactor       = 4 // after each batch, the search rests this many times as long as the batch took

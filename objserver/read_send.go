@@ -25,16 +25,20 @@ const pieceBytes = 6 * pools.ChunkBytes
 
 // fetch is a part of the range on its way to the client.
 type fetch struct {
-	skip, take int // the client wants take bytes, which begin skip bytes into the result
+	// The field "take" is the number of bytes that the client wants. They begin "skip" bytes into
+	// the result.
+	skip, take int
 
 	// The bytes are either in buf or in frame.
 	buf   *[]byte
 	frame *frame
 
-	span    *span           // on ceph-fuse, the row of adjacent blocks that is read, or nil
-	fills   bool            // the read fills a new frame for the read cache
-	result  readResult      // for a frame from the read cache, only result.data is set
-	running chan readResult // gets the result if another goroutine reads; capacity 1
+	span   *span      // on ceph-fuse, the adjacent blocks that are being read in order; or nil
+	fills  bool       // the read fills a new frame for the read cache
+	result readResult // for a frame from the read cache, only result.data is set
+	// The channel "running" gets the result if the read runs in another goroutine. Its capacity is
+	// 1.
+	running chan readResult
 }
 
 type readResult struct {

@@ -80,10 +80,11 @@ type frame struct {
 	key    frameKey
 	memory *frames.Frame
 	// The bytes in the field "memory". It is set when the frame is added to the cache.
-	data    verified.Bytes
-	read    time.Time // when the frame was added or last read
-	readers int       // the memory may be freed only when there are no readers
-	kept    bool      // the frame is in the cache
+	data verified.Bytes
+	read time.Time // when the frame was added or last read
+	// The number of the frame's readers. Its memory may be freed only when there are none.
+	readers int
+	kept    bool // the frame is in the cache
 }
 
 // NewReadCache returns a cache that uses at most budget bytes of memory.

@@ -394,7 +394,7 @@ type recordBuilder struct {
 	head    head
 	addrs   []pools.Addr // blocks, in the order of the object
 	extents []byte       // encoded extents
-	starts  []int        // the offset of each extent in the slice extents
+	starts  []int        // the offset of each extent in the field "extents"
 
 	// source is the object from which a clone is made. It must still exist at the commit. It is
 	// zero if there is no such object.

@@ -66,8 +66,10 @@ type repairer struct {
 	newFailure bool // a repair has failed for the first time, or in another way than before
 
 	// Only the job's goroutine uses these fields, so they need no lock.
-	begun   bool             // the objects that the RepairLog knows as damaged have been queued
-	calls   int64            // the reads and writes of pool files, as of the last check for missing files
+	begun bool // the objects that the RepairLog knows as damaged have been queued
+	// The number of reads and writes of pool files that had been made at the last check for missing
+	// files.
+	calls   int64
 	checked time.Time        // when the job last checked for missing files
 	files   []pools.FileID   // the damaged files that still have busy blocks
 	scanned cluster.ObjectID // the scan for objects in damaged files continues after this id

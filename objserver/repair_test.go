@@ -358,8 +358,9 @@ func TestSlowBackup(t *testing.T) {
 			c.Error("an intact object has waited")
 		}
 		readers.Wait()
-		time.Sleep(time.Hour)           // let the repair job finish, which searches the slow backups too
-		if most.Load() > maxPatches+1 { // the fetches for reads, and one for the repair job
+		time.Sleep(time.Hour) // let the repair job finish, which searches the slow backups too
+		// The limit allows maxPatches fetches for reads, and one fetch for the repair job.
+		if most.Load() > maxPatches+1 {
 			c.Errorf("%d fetches ran together", most.Load())
 		}
 		c.wantRepaired(int64(len(ids)))

@@ -23,7 +23,7 @@ const (
 	scrubTogether = 1 << 20               // a scrub reads objects up to this size together with others
 	scrubPinned   = 64 << 20              // the most bytes that a scrub reads under one pin
 	scrubErrors   = 16                    // a scrub fails after this many consecutive errors that are not damage
-	scrubDelay    = time.Minute           // from Open to the first scrub
+	scrubDelay    = time.Minute           // the time from Open to the first scrub
 	scrubMinSleep = 20 * time.Millisecond // a scrub adds up shorter pauses instead of sleeping for each
 )
 
@@ -41,7 +41,7 @@ type Damage struct {
 // ScrubReport is the result of a scrub.
 type ScrubReport struct {
 	Objects int64 // objects examined
-	Bytes   int64 // payload read
+	Bytes   int64 // bytes of payload that were read
 	Damaged int64 // objects that cannot be read completely
 }
 
@@ -110,7 +110,7 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 		var damaged []Damage
 		for _, id := range ids {
 			var err error
-			if len(small) > 0 && id == small[0] { // small is in the same order as ids
+			if len(small) > 0 && id == small[0] { // the slice "small" has the same order as ids
 				err = errs[0]
 				small = small[1:]
 				errs = errs[1:]

@@ -153,10 +153,12 @@ type Server struct {
 	trashed        atomic.Int64  // objects in the trash; may be too large during a transaction, never too small
 	trashedBytes   atomic.Int64
 
-	located            atomic.Int64 // ranges that Locate and Pin have pinned
-	pinTimers          pinTimers
-	pinLonger          time.Duration // tests add this to the time for which a pin lasts
-	objects, liveBytes atomic.Int64  // the number of objects, and the payload in all blocks in use
+	located   atomic.Int64 // the number of ranges that Locate and Pin have pinned
+	pinTimers pinTimers
+	pinLonger time.Duration // tests add this to the time for which a pin lasts
+	// The field "objects" is the number of objects. liveBytes is the total size of the payloads in
+	// all blocks that are in use.
+	objects, liveBytes atomic.Int64
 	n                  counters
 
 	checks timeslice.Table[cluster.CheckPartRequest, []error]

@@ -23,7 +23,7 @@ type callCounter struct {
 	fsbackend.FS
 	calls   atomic.Int64
 	noHoles bool // punching holes is not supported
-	lengths bool // Stat shows the length of a file as its space
+	lengths bool // Stat reports a file's length as its allocated space
 }
 
 func (c *callCounter) count() *callCounter {

@@ -109,7 +109,7 @@ type mountSpeed struct {
 
 	mu      sync.Mutex
 	running int           // the number of direct reads under way
-	since   time.Time     // the moment up to which busy has been updated
+	since   time.Time     // the moment up to which the field "busy" has been updated
 	busy    time.Duration // for how long at least one direct read was running, since the last measurement
 	bytes   int           // the bytes that direct reads have read since the last measurement
 }

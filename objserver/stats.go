@@ -44,7 +44,7 @@ type Stats struct {
 	OrphansExamined int64 // objects that the name servers were asked about
 	OrphansTrashed  int64 // orphans that were put into the trash
 	OrphansFreed    int64 // orphans that were deleted
-	OrphanBytes     int64 // payload of deleted orphans
+	OrphanBytes     int64 // total size of the deleted orphans
 	OrphansKept     int64 // orphans that were not put into the trash, because there were too many
 
 	TrashedObjects int64 // objects in the trash now

@@ -20,7 +20,7 @@ type FileID struct {
 // Addr is the address of one block.
 type Addr struct {
 	FileID
-	Block uint32 // number in the file, over all regions
+	Block uint32 // the block's number in the file, counted across all regions
 }
 
 // RegionID identifies a region, which has one record in the tree.

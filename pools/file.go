@@ -18,14 +18,14 @@ type file struct {
 	id         FileID
 	name       string
 	geo        Geometry
-	writable   bool  // in the home generation and undamaged
+	writable   bool  // the file is in the home generation, and is not damaged
 	unreadable error // not nil if no block can be read: the file is missing or belongs to another service
 	systemErr  error // not nil if the system block is damaged. Then the file is never written.
 
 	sharesExtents bool // holes in this file may free nothing: see extents.go
 
 	mu             sync.Mutex
-	h              fsbackend.File // nil until first used
+	h              fsbackend.File // the open file; nil until the first use
 	busy           bitset         // blocks that are in use or reserved
 	free           uint32         // number of blocks that are not busy
 	searchFrom     int            // index in busy at which the search for a free block begins

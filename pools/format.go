@@ -37,11 +37,12 @@ const (
 	formatVersion = 1
 	hollowVersion = 2 // format version in the header of a hollow block
 
-	maxAlignBytes       = 1 << 20
-	maxBlocksPerRegion  = 512
-	maxRegionBytes      = 64 << 20
-	maxRegionsPerFile   = 128     // the most regions in a new file
-	maxRegions          = 1 << 16 // limit for existing files, which may have another geometry
+	maxAlignBytes      = 1 << 20
+	maxBlocksPerRegion = 512
+	maxRegionBytes     = 64 << 20
+	maxRegionsPerFile  = 128 // the most regions in a new file
+	// the most regions in an existing file, which may have another geometry
+	maxRegions          = 1 << 16
 	maxFilePayloadBytes = 1 << 30
 )
 

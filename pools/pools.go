@@ -40,9 +40,10 @@ type Options struct {
 
 // Pools manages all pool files of one object server. It is safe for concurrent use.
 type Pools struct {
-	opts    Options
-	log     *slog.Logger
-	files   atomic.Pointer[map[FileID]*file] // never changed, but replaced under filesMu
+	opts Options
+	log  *slog.Logger
+	// The map of files is never changed. It is replaced as a whole, under filesMu.
+	files   atomic.Pointer[map[FileID]*file]
 	pools   [PoolCount]pool
 	staging sync.Pool // buffers for sweeps, each a *[]byte of stagingBytes
 
@@ -50,7 +51,7 @@ type Pools struct {
 
 	deferMu   sync.Mutex
 	deferrals int    // calls of DeferFrees that were not released yet
-	deferred  []Addr // blocks to free when deferrals is 0 again
+	deferred  []Addr // blocks to free when the field "deferrals" is 0 again
 
 	deferredCount atomic.Int64 // the length of the field "deferred"
 

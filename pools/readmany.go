@@ -14,7 +14,8 @@ const maxGapBytes = 64 << 10
 type Stored struct {
 	Addr   Addr
 	Object cluster.ObjectID
-	Length int64  // at most the length of the buffer that it is read into
+	// Length is the size of the payload. It must not exceed the length of the buffer for reading.
+	Length int64
 	CRCs   []byte // checksums of the chunks, in the form that Load takes
 }
 

@@ -87,7 +87,7 @@ func TestSplitWaste(t *testing.T) {
 	tests := []struct {
 		median    float64 // the median of the objects' sizes, in bytes
 		maxWaste  float64 // unused bytes of the blocks for each byte of the objects
-		maxBlocks float64 // on average, for each object
+		maxBlocks float64 // the limit on the average number of blocks of an object
 	}{
 		{4 << 10, 0.34, 1.3},
 		{16 << 10, 0.10, 1.9},

@@ -36,7 +36,8 @@ func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 	pl := &p.pools[k]
 	pl.mu <- struct{}{} // locks the pool
 	defer func() { <-pl.mu }()
-	f, open := pl.leastLoaded(mostOpen(k)) // open counts the files that have room
+	// The variable "open" is the number of files that have room.
+	f, open := pl.leastLoaded(mostOpen(k))
 	if f == nil || p.Err() != nil {
 		return nil, 0
 	}

@@ -203,7 +203,7 @@ func numbered(name string, n int) string {
 // allowedName makes a name valid for a group or a key set. It replaces other characters by hyphens,
 // and shortens a long name.
 func allowedName(name string) string {
-	const longest = 120 // leaves room for a number
+	const longest = 120 // leaves room for a suffix such as "-2", which makes a name unique
 	name = strings.Map(func(r rune) rune {
 		isLetter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
 		isDigit := r >= '0' && r <= '9'

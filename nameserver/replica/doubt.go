@@ -15,7 +15,7 @@ import (
 // readable says what a backup may show to readers while its primary is silent. The backup's records
 // are known to equal the primary's, except for the keys of the last change.
 type readable struct {
-	state state // the backup's state for which this is known
+	state state // the backup's state at the time when its records were known to match
 	// keysInDoubt has the keys of the last change, sorted. It is nil once the primary has said that
 	// it has stored that change too.
 	keysInDoubt [][]byte

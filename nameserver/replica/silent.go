@@ -21,8 +21,8 @@ import (
 // These times are in eighths of the failover timeout. A primary sends a message at least every four
 // eighths.
 const (
-	answerWithin = 2 // a primary waits so long for its backup before it asks the mount
-	silentAfter  = 5 // a partner that has sent nothing for so long is silent
+	answerWithin = 2 // how long a primary waits for its backup before it asks the mount
+	silentAfter  = 5 // a partner that has sent nothing for this long counts as silent
 )
 
 // eighths returns n eighths of the failover timeout.

@@ -14,7 +14,7 @@ type role uint8
 const (
 	none    role = iota // the member has no valid copy
 	alone               // the member answers requests, and its partner has no valid copy
-	primary             // answers requests; the backup stores each change first
+	primary             // the member answers requests, and its backup stores each change first
 	backup              // the member has every change, and does not answer requests
 	// restored is the role of a name server whose own records come from a backup or from old files.
 	// They are used only if the partner has no valid copy.

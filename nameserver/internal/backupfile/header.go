@@ -36,7 +36,7 @@ const (
 	wholeVersion    = 1 // the format version of a full backup that has no id
 	partVersion     = 2 // the format version of a backup with an id, which can be in a chain
 	HeaderBytes     = 48
-	partHeaderBytes = 40       // what version 2 adds to the header
+	partHeaderBytes = 40       // the bytes that format version 2 adds to the header
 	frameHeadBytes  = 8        // length and checksum, before the entries of each frame
 	endBytes        = 20       // the size of the payload of the file's last frame
 	flushBytes      = 64 << 10 // a frame is written when its entries have this size

@@ -80,7 +80,9 @@ func (d *Reader) entry() (k, v []byte, err error) {
 // base's entries.
 func (d *Reader) over(base entries) entries {
 	var k, v []byte // the base's current entry; nil before its first entry
-	inside := false // k is in a range that d keeps, and has been returned
+	// The variable "inside" says that the key k lies in a kept range of d, and has been returned
+	// already.
+	inside := false
 	return func() (_, _ []byte, err error) {
 		// Inside a kept range, return the base's entries up to the range's last key, d.Last. The
 		// base must have both the first and the last key of a range. d.unfit returns the error for

@@ -14,7 +14,7 @@ type Writer struct {
 	frame   []byte // the frame that is being filled: room for its head, and then entries
 	sum     uint32 // running checksum of the header and the frames that were written
 	Entries uint64 // number of entries and ranges that were written
-	Bytes   uint64 // total size of their keys and values
+	Bytes   uint64 // total size of the keys and values that were written
 	last    []byte // the last key that was written; Keep leaves out the prefix that it shares
 }
 

@@ -14,8 +14,9 @@ const (
 	TagUsage      = 'a' // bucket, slot -> what the names in this slot use
 	TagUsageState = 'A' // nothing -> whether the counters in TagUsage are complete
 	TagBucket     = 'b' // name -> bucket
-	TagOwner      = 'B' // owner, name -> what listings of buckets show: index of TagBucket
-	TagCopy       = 'c' // id of the partner, key of a record -> the copy of that partner's record
+	// TagOwner is an index of TagBucket: owner, name -> what listings of buckets show.
+	TagOwner = 'B'
+	TagCopy  = 'c' // id of the partner, key of a record -> the copy of that partner's record
 	// TagReplica has the state of the replication of records. The rest of the key is empty for the
 	// server's own records, and the partner's id for the copy of that partner's records.
 	TagReplica      = 'C'
@@ -316,7 +317,8 @@ func unescape(b []byte) (key string, rest []byte, ok bool) {
 	if i < 0 || i+1 >= len(b) {
 		return "", nil, false
 	}
-	if b[i+1] == escapedEnd { // most keys contain no zero byte
+	// This is the fast path for a key without a zero byte, which most keys are.
+	if b[i+1] == escapedEnd {
 		return string(b[:i]), b[i+2:], true
 	}
 
