@@ -44,8 +44,10 @@ func TestHintsRun(t *testing.T) {
 	// A process has the first word of its command line, and the path of its executable.
 	for _, tc := range []struct {
 		process
-		path, command, runs string // the PATH, the command to spell, and what the program must print
-		short               bool   // the spelling needs no directory
+		// "path" is the value of PATH, "command" is the command to spell, and "runs" is what the
+		// program must print.
+		path, command, runs string
+		short               bool // the spelling needs no directory
 	}{
 		{process{"ostor", whole + "/ostor"}, whole, "ostor ctl", whole + "/ostor ctl", true},
 		{process{"ostor", lone + "/ostor"}, lone, "ostor admin", lone + "/ostor admin", true},

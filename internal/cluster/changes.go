@@ -39,7 +39,7 @@ type Changes interface {
 
 // Limits of the list of changes.
 const (
-	TakenFor        = time.Minute      // how long a key belongs to the caller of TakeChanges
+	TakenFor        = time.Minute      // how long a key stays reserved for the caller of TakeChanges
 	ReclaimFor      = 20 * time.Second // how long changes from before a restart or slot move are withheld
 	MaxTakenChanges = 1000             // the most changes that one call of TakeChanges returns
 	MaxNoteBytes    = 4096
@@ -93,8 +93,9 @@ const (
 
 	// Lifecycle rules make the following changes. No request comes with them, so their field Note
 	// is empty at first.
-	ChangeExpired       ChangeKind = 5 // like ChangeRemoved
-	ChangeExpiredHidden ChangeKind = 6 // like ChangeHidden
+	// a lifecycle rule removed a version or a delete marker for good
+	ChangeExpired       ChangeKind = 5
+	ChangeExpiredHidden ChangeKind = 6 // a lifecycle rule added a delete marker
 	ChangeMoved         ChangeKind = 7 // a version has another storage class
 	ChangeAborted       ChangeKind = 8 // an upload was aborted
 )
@@ -116,6 +117,8 @@ type FinishChangesRequest struct {
 
 // FinishedChange is a change that was reported, or that must be reported again later.
 type FinishedChange struct {
-	ID   VersionID
-	Note []byte // nil removes the change; otherwise the change stays, with this as its Note
+	ID VersionID
+	// Note replaces the note of the change, which then stays queued. If Note is nil, the change is
+	// removed.
+	Note []byte
 }

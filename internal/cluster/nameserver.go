@@ -342,7 +342,7 @@ type ListVersionsRequest struct {
 	KeyMarker     string
 	VersionMarker VersionID // the real id of the version, even if it is a null version
 	Limit         int
-	Slots         *SlotSet // the slots that the caller expects on this server; see Share
+	Slots         *SlotSet // the slots that the caller expects the server to have; see [Share]
 }
 
 // StillOpen is a suffix for the marker of a listing. It says that the page stopped inside a common

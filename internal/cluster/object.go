@@ -16,10 +16,12 @@ type Entry struct {
 	Modified     time.Time // in UTC, with milliseconds
 	Owner        UserID
 
-	Size         int64
-	ETag         string // without quotes: the hex MD5 of the bytes, or the MD5 of the parts' MD5s with "-N"
-	Content      Link   // zero if the object is empty or has parts; see also Link.Embedded
-	PartCount    int32  // if not 0, the bytes are in parts, which NameServer.Parts returns for Table
+	Size    int64
+	ETag    string // without quotes: the hex MD5 of the bytes, or the MD5 of the parts' MD5s with "-N"
+	Content Link   // zero if the object is empty or has parts; see also Link.Embedded
+	// PartCount is the number of parts, or 0 if the object has none. To get the parts, call
+	// NameServer.Parts with the field Table.
+	PartCount    int32
 	Table        ObjectID
 	StorageClass uint8 // 0 is STANDARD
 	Encrypted    bool  // the content is stored encrypted, which makes it longer; not set in listings
@@ -137,7 +139,7 @@ const (
 	AttrACL        uint16 = 1
 	AttrTags       uint16 = 2
 	AttrRetention  uint16 = 3 // see Retention
-	AttrLegalHold  uint16 = 4 // see EncodeLegalHold
+	AttrLegalHold  uint16 = 4 // a version's legal hold; see EncodeLegalHold
 	AttrPolicy     uint16 = 5
 	AttrCORS       uint16 = 6
 	AttrOwnership  uint16 = 7  // who owns the objects of a bucket
@@ -342,8 +344,8 @@ func (p *Part) SetObjects(pieces []Piece) {
 // Condition must hold for the current version of a key, or the write fails. The server checks it
 // and writes in one atomic step. Zero fields are no condition.
 type Condition struct {
-	IfMatch     string     // the ETag must be this; "*": there must be a current object
-	IfNoneMatch string     // the ETag must not be this; "*": there must be no current object
+	IfMatch     string     // the ETag that the object must have; "*" demands any current object
+	IfNoneMatch string     // an ETag that the object must not have; "*" forbids any current object
 	IfModified  *time.Time // for deletes: Modified must be this, to the second
 	IfSize      *int64     // for deletes: the size that the entry must have
 }

@@ -20,7 +20,7 @@ type ReplicaKind uint8
 // sent to other versions of ostor: only append new ones.
 const (
 	ReplicaFollow  ReplicaKind = 1  // are you still my backup in Term?
-	ReplicaResume  ReplicaKind = 2  // like ReplicaFollow, from a primary that has just started
+	ReplicaResume  ReplicaKind = 2  // a primary that has just started asks: are you still my backup?
 	ReplicaChange  ReplicaKind = 3  // make these Entries durable
 	ReplicaCopy    ReplicaKind = 4  // delete your copy, because I begin to send a new one
 	ReplicaCompare ReplicaKind = 5  // do your entries in [From, To) have this Digest?

@@ -47,7 +47,9 @@ type Usage struct {
 // Closing says what a bucket had at the end of an hour.
 type Closing struct {
 	Bytes, Objects int64 // counted like ClassUsage.TotalBytes and ClassUsage.Objects
-	Changed        int64 // the figures are valid since the end of this hour, counted from 1970 UTC
+	// Changed is the hour, counted from 1970 UTC, since whose end Bytes and Objects have had these
+	// values.
+	Changed int64
 }
 
 // AtMost estimates the figures at the end of an hour from the later figures in c. peak is the
@@ -89,7 +91,7 @@ const MaxUsageBuckets = 1000
 // UsageRequest is the request of NameServer.Usage.
 type UsageRequest struct {
 	Buckets []BucketID
-	Slots   *SlotSet // the slots that the caller expects on this server; see Share
+	Slots   *SlotSet // the slots that the caller expects the server to have; see [Share]
 	// Counted asks a server that is still counting its names to answer with what it has counted so
 	// far.
 	Counted bool

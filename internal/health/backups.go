@@ -27,7 +27,7 @@ const (
 type Repository struct {
 	ID, Location string
 	Runner       *BackupRunner // nil if the runner is not known
-	Last         time.Time     // the time of its last good snapshot
+	Last         time.Time     // the time of the repository's last good snapshot
 	MaxAge       time.Duration
 	Superseded   bool // the schedule that made its backups writes to another repository now
 }

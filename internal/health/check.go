@@ -20,7 +20,7 @@ type Row[C any] struct {
 type Info struct {
 	ID      ID
 	State   string // Degraded, Down, Unknown or Noted
-	Meaning string // one sentence for the manual
+	Meaning string // one sentence that describes the check in the manual
 	Blame   Blame
 
 	// MayBeDown says that a single finding can have the state Down, although State is milder.
@@ -51,9 +51,10 @@ const (
 type Finding struct {
 	What   string
 	Advice string
-	Cause  string           // names the cause for programs, if the check tells several apart
-	Hosts  []cluster.HostID // the affected hosts; their maintenance turns the finding into a note
-	Down   bool             // the store is down; allowed only with Info.MayBeDown
+	Cause  string // names the cause for programs, if the check tells several apart
+	// Hosts are the affected hosts. If they are in maintenance, the finding becomes a note.
+	Hosts []cluster.HostID
+	Down  bool // the store is down; allowed only with Info.MayBeDown
 }
 
 // Check is a [Row] with any type of causes.

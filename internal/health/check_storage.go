@@ -14,7 +14,7 @@ type Space struct{ Free, Size uint64 }
 
 // Limits of the free space.
 const (
-	lowSpace = 10      // less free space than this, in percent, is a problem
+	lowSpace = 10      // the percentage of free space below which there is a problem
 	noSpace  = 1 << 30 // the storage is full below this many bytes, or below 1 % if that is less
 )
 

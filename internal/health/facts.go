@@ -29,7 +29,7 @@ type Facts struct {
 	Restores   []UnfinishedRestore
 	Losses     []Losses
 	Alarms     []Alarm
-	StartFiles []DamagedFile // damaged files whose right content ostor has saved
+	StartFiles []DamagedFile // damaged files of which ostor has saved a good copy
 	Backups    Backups
 	Settings   Settings
 

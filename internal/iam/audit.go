@@ -70,7 +70,8 @@ func (t *Tx) auditValues(entities, other map[string]json.RawMessage) map[string]
 	for arn, text := range entities {
 		var fields, others map[string]json.RawMessage
 		_ = json.Unmarshal(text, &fields)
-		_ = json.Unmarshal(other[arn], &others) // a new or deleted entity has no other state
+		// The map "other" lacks an entity that was created or deleted. Then "others" stays nil.
+		_ = json.Unmarshal(other[arn], &others)
 		for name, value := range fields {
 			if name != "id" && slices.Equal(value, others[name]) {
 				delete(fields, name)

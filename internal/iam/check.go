@@ -33,7 +33,7 @@ const (
 	maxDescription = 1000
 	maxAudiences   = 100
 	maxThumbprints = 5
-	minSession     = 3600 // seconds
+	minSession     = 3600 // the lowest limit for the sessions of a role, in seconds
 )
 
 var (

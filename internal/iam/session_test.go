@@ -56,7 +56,7 @@ func TestOtherGatewaysFollow(t *testing.T) {
 		s := newSite(t)
 		other := s.gateway()
 		s.ok("root", create(ann), create(ben), create(rule), attach(ann, rule), attach(ben, rule))
-		other.reads("ann", true) // the other gateway caches ann's key and the policy
+		other.reads("ann", true) // this read makes the other gateway cache ann's key and policy
 		s.ok("root", putRule("Deny", "s3:*"))
 
 		// A second later the other gateway caches ben's key, together with the old policy that it

@@ -192,7 +192,8 @@ func (d *Drive) configLeftovers() ([]Leftover, error) {
 			return err
 		case err != nil:
 			all = append(all, Leftover{path.Join(SystemDir, name), classify(err).Error()})
-		case name == configFile, name == "config/iam", name == "config/history": // history has only former settings
+		// These names are no leftovers. The directory config/history has only former settings.
+		case name == configFile, name == "config/iam", name == "config/history":
 		case e.IsDir() && !exists(filepath.Join(d.Dir, SystemDir, name, metaFile)):
 			// This is an ordinary directory, and not one that stores a file in the format XL. So
 			// descend into it.

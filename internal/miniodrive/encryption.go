@@ -31,7 +31,7 @@ const (
 	sse           = internal + "server-side-encryption-"
 	metaIV        = sse + "iv"
 	metaSealing   = sse + "seal-algorithm"
-	metaSealedC   = sse + "sealed-key" // the object's key, for SSE-C
+	metaSealedC   = sse + "sealed-key" // the object's encrypted key, for SSE-C
 	metaSealedS3  = sse + "s3-sealed-key"
 	metaSealedKMS = sse + "kms-sealed-key"
 	metaKeyName   = sse + "s3-kms-key-id"

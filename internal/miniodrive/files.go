@@ -151,7 +151,7 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 		return damaged("its fs.json: %v", err)
 	case err != nil: // MinIO then serves the file without metadata
 		v.lost = append(v.lost, "its fs.json, which is damaged")
-		return nil //nolint:nilerr // it is named
+		return nil //nolint:nilerr // v.lost reports the damage
 	}
 	if !strings.HasPrefix(m.Version, "1.0.") {
 		return unsupported("its fs.json has version %.20q, which this ostor does not know", m.Version)
@@ -193,7 +193,9 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 		return damaged("its file does not have the size of its parts")
 	// The file may have been replaced by hand, so its stored ETag cannot be trusted.
 	case sizeDiffers, mayBeEdited && s3.IsMD5(v.meta["etag"]):
-		v.OldETag = v.meta["etag"] // the copy gets the MD5 of the present bytes
+		// The file may have been edited, so drop its recorded ETag. The imported object gets the
+		// MD5 of the present bytes.
+		v.OldETag = v.meta["etag"]
 		delete(v.meta, "etag")
 	case len(parts) > 0:
 		v.Parts = parts

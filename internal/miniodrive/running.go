@@ -41,7 +41,7 @@ func (d *Drive) CheckStopped() error {
 	if err != nil {
 		return err
 	}
-	processes, _ := os.ReadDir("/proc") // not all systems have it
+	processes, _ := os.ReadDir("/proc") // not all systems have /proc
 	for _, p := range processes {
 		if pid, err := strconv.Atoi(p.Name()); err == nil && pid != os.Getpid() && serves(p.Name(), drive) {
 			return d.inUse("it is process " + p.Name())

@@ -68,7 +68,7 @@ type Bucket struct {
 	// Documents are its configurations, by the names of their query parameters, such as "policy".
 	Documents map[string][]byte
 	Quota     int64    // in bytes; 0 = none
-	Losses    []string // its settings that are not imported
+	Losses    []string // the settings of the bucket that are not imported
 }
 
 // document is a configuration of a bucket: its subresource in S3, its field in .metadata.bin, and

@@ -205,7 +205,7 @@ func (r *userReader) serviceAccount(b []byte) (any, error) {
 	// service account was created after that deletion, so record it as a grant made a nanosecond
 	// later.
 	claim, _ := k.Claims["siloParentRevocation"].(string)
-	deletion, _ := time.Parse(time.RFC3339Nano, claim) // zero without the claim
+	deletion, _ := time.Parse(time.RFC3339Nano, claim) // the zero time if the claim is missing
 	r.grant("users/"+k.Parent, deletion.Add(time.Nanosecond))
 	return k, nil
 }

@@ -47,7 +47,7 @@ type Version struct {
 	// blockBytes is the size of the blocks that bitrot hashes protect, or 0 without such hashes.
 	blockBytes int64
 	compressed bool     // with S2 or Snappy
-	objectKey  []byte   // nil = not encrypted
+	objectKey  []byte   // the key that decrypts the object; nil if it is not encrypted
 	wantMD5    bool     // nothing but the ETag protects the bytes
 	inFolder   bool     // the version is a file of a Folder
 	lockable   bool     // the version's bucket has object lock
@@ -59,8 +59,10 @@ type Part struct {
 	Number int
 	Size   int64
 
-	file           string
-	offset, stored int64  // where the part begins in file, and its size there without the hashes
+	file string
+	// The part begins at "offset" in its file. "stored" is its size in the file, without the
+	// hashes.
+	offset, stored int64
 	inMemory       []byte // the bytes with their hashes, if the walk has read them
 }
 

@@ -52,7 +52,9 @@ func (d *Drive) Walk(ctx context.Context, bucket, after string, stray func(name 
 const (
 	maxNames  = 100_000 // how many names of a directory are sorted at once; twice as many are in memory
 	readAhead = 256     // how many names are loaded before the first of them is yielded
-	readers   = 8       // how many goroutines load names, so that a slow disk has several requests
+	// readers is the number of goroutines that load names, so that a slow disk gets several
+	// requests at once.
+	readers = 8
 )
 
 var errStopped = errors.New("the caller wants no more keys")
@@ -72,7 +74,7 @@ type walk struct {
 type folder struct {
 	path   string
 	prefix string    // the common prefix of the folder's keys
-	linked bool      // a symbolic link leads to it
+	linked bool      // a symbolic link leads to the folder
 	owned  partFiles // the part files of the nearest key above the folder
 }
 

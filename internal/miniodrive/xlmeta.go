@@ -26,7 +26,8 @@ type record struct {
 	size                               int64   // the size as stored, after compression and encryption
 	partNumbers, partSizes, plainSizes []int64 // partSizes are as stored, plainSizes as uploaded
 	inlineAt                           int64   // where the inline data begins in xl.meta; 0 = there is none
-	inline                             []byte  // the inline data, if it came with the first read
+	// the inline data, if the first read of xl.meta has covered it
+	inline []byte
 }
 
 // Values of record.kind and record.hashKind.
@@ -38,7 +39,7 @@ const (
 
 const (
 	firstRead       = 20 << 10 // large enough for the whole xl.meta of a small object
-	maxRecordsBytes = 64 << 20 // 10,000 versions with 2 KiB of metadata each need a third of it
+	maxRecordsBytes = 64 << 20 // three times what 10,000 versions with 2 KiB of metadata need
 	newestLayout    = 3        // the newest known format of the summaries and of the records
 )
 
@@ -186,7 +187,7 @@ func uuid(b []byte) string {
 // If it is damaged, the versions that it does not lead to fail later, because they have no part
 // files.
 func findInline(file *prefetched, at int64, records []record) error {
-	const headBytes = 64 // enough for an id and two lengths
+	const headBytes = 64 // enough for a version id, its length, and the length of the data
 	b, err := file.upTo(at, headBytes)
 	// The first byte is the format number of the map. Only format 1 is known.
 	if err != nil || len(b) == 0 || b[0] != 1 {

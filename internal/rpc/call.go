@@ -510,7 +510,7 @@ func (x *exchange) receiveBody(w io.Writer) error {
 				small = smallBuffers.Get().(*[writeBufferBytes / 2]byte)
 			}
 			buf = small[:0]
-		default: // if the message is larger than the buffer, payload allocates a new one
+		default: // for a frame that is larger than this buffer, the method "payload" allocates one
 			if large == nil {
 				large = largeBuffers.Get().(*[dataBytes]byte)
 			}

@@ -45,7 +45,7 @@ const (
 	typeData    frameType = 4 // client or server: carries a piece of a body
 	typeReply   frameType = 5 // server: ends a call
 	typeError   frameType = 6 // server: ends a call that failed
-	typeAbort   frameType = 7 // client: the body has failed
+	typeAbort   frameType = 7 // client: reading the body has failed, so no more data follows
 	typePing    frameType = 8 // client: asks for an empty reply
 	typeCancel  frameType = 9 // client: gives up a call on a shared connection
 )
@@ -54,13 +54,13 @@ const lastType = typeCancel
 
 // The flags of a frame. Each comment begins with the types of frames that can have the flag.
 const (
-	flagBody       = 1 << 0 // request: data frames follow
+	flagBody       = 1 << 0 // on a request frame: data frames follow
 	flagEnd        = 1 << 1 // data: the last piece
 	flagMore       = 1 << 2 // request, reply: the message continues in the next frame
 	flagRefused    = 1 << 3 // on an error frame: no handler saw the call
-	flagPayloadCRC = 1 << 4 // all types: the checksum covers the payload too
+	flagPayloadCRC = 1 << 4 // on any frame: the checksum covers the payload too
 	flagShared     = 1 << 5 // on a hello frame: the connection carries many calls at once
-	flagUser       = 1 << 6 // request: the number of a user follows the deadline
+	flagUser       = 1 << 6 // on a request frame: the number of a user follows the deadline
 	flagTrace      = 1 << 7 // request: the span of the caller follows the user
 	knownFlags     = flagBody | flagEnd | flagMore | flagRefused | flagPayloadCRC | flagShared | flagUser | flagTrace
 )

@@ -152,7 +152,7 @@ func FuzzServer(f *testing.F) {
 		// The operation is at offset 6 of the header.
 		if len(b) > headerBytes && binary.LittleEndian.Uint16(b[6:]) != opEcho &&
 			binary.LittleEndian.Uint16(b[6:]) != opSum {
-			return // some other operations never end
+			return // skip all other operations, because some of them never end
 		}
 		client, server := net.Pipe()
 		s.start(server)

@@ -110,7 +110,7 @@ var zeroes [1 << 20]byte
 func (f *fixture) handle(ctx context.Context, c *Call) error {
 	n := f.running.Add(1)
 	defer f.running.Add(-1)
-	for { // raise f.most to n
+	for { // record n in f.most if it is a new maximum
 		most := f.most.Load()
 		if n <= most || f.most.CompareAndSwap(most, n) {
 			break

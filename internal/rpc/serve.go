@@ -459,7 +459,7 @@ func (c *serverConn) drain() error {
 type body struct {
 	c    *serverConn
 	h    header // the header of the current data message
-	sum  uint32 // the checksum of that message so far
+	sum  uint32 // the checksum of the current data message so far
 	left int    // how many bytes of the current message are unread
 	err  error  // the result of all further reads; io.EOF at the end of the body
 }

@@ -327,7 +327,7 @@ func (s *Server) add(c *serverConn, from string) bool {
 func (s *Server) endSlowUpload(from string) bool {
 	cutoff := time.Now().Add(-slowAfter).UnixMilli()
 	slow := map[uint64][]*serverConn{} // the slow uploads of each user
-	var most []*serverConn             // the longest list in slow
+	var most []*serverConn             // the slow uploads of the user who has the most
 	for c := range s.conns {
 		since := c.waitingSince.Load()
 		if since == 0 || since > cutoff {

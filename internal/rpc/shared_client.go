@@ -117,7 +117,7 @@ func (c *Client) callShared(ctx context.Context, op uint16, request []byte, body
 	s := c.newCall()
 	defer c.freeCall(s)
 	err = c.exchangeShared(ctx, s, op, request, body)
-	c.vacate(&permit) // before the data is written to w, which may be slow
+	c.vacate(&permit) // give the permit back before writing to w, which may be slow
 	if err != nil {
 		return reply, err
 	}

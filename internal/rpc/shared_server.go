@@ -120,7 +120,7 @@ func (s *sharedServer) buffer(n uint32) error {
 		if err == nil || again || !timedOut(err) {
 			return truncated(err)
 		}
-		s.readBy = time.Time{} // so that readRest sets the deadline again
+		s.readBy = time.Time{} // forget the expired deadline, so that readRest sets a new one
 	}
 }
 
@@ -214,7 +214,9 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 		call.ctx, call.cancel = context.WithCancel(ctx)
 	}
 	s.mu.Lock()
-	s.calls[h.generation] = call.cancel // a client never uses the number of a call twice
+	// On a shared connection, h.generation is the number of the call, which a client never uses
+	// twice.
+	s.calls[h.generation] = call.cancel
 	s.mu.Unlock()
 	select {
 	case s.next <- call:

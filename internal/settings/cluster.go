@@ -20,7 +20,7 @@ type Source string
 const (
 	FromDefault Source = "default" // includes values that the OS package or ostor cluster has chosen for the host
 	FromCluster Source = "cluster"
-	FromHost    Source = "host" // a flag, a variable or a file of the host
+	FromHost    Source = "host" // a flag, an environment variable or a file on the host
 )
 
 // Sources says where the settings of a process come from.

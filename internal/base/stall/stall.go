@@ -56,7 +56,7 @@ type Pending[T any] struct {
 	err   error
 
 	// mu guards these fields.
-	late  bool // Wait has timed out, so the call counts in overdue
+	late  bool // Wait has timed out, so the call is counted in the variable "overdue"
 	ended bool // the function has returned
 }
 

@@ -121,7 +121,7 @@ func (b *Bar) Follow(done func() int64) {
 		n := done()
 		b.bar.SetCurrent(n)
 		if b.bar.Total() > 0 && n > b.bar.Total() {
-			b.bar.SetTotal(n) // the total was an estimate
+			b.bar.SetTotal(n) // the total was only an estimate, and has proved too low
 		}
 	})
 }

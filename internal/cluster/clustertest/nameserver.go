@@ -517,8 +517,9 @@ func testCloseBucket(s *suite) {
 	id, parts := s.upload("up", 2)
 	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 3))
 	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 4))
-	s.collected(nil)                            // a garbage collection must leave the upload alone
-	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3)) // the bucket stays closed for epoch 4
+	s.collected(nil) // a garbage collection must leave the upload alone
+	// this undoes only epoch 3, so the bucket stays closed
+	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3))
 	_, err := s.ns.GetUpload(s.ctx, s.bucket, "up", id)
 	s.want(err, fault.NoBucket)
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 4))
@@ -530,7 +531,7 @@ func testCloseBucket(s *suite) {
 	// A closed bucket can be sealed with any epoch. That frees the parts of its upload.
 	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 5))
 	s.no(s.ns.SealBucket(s.ctx, s.bucket, 0, false /* force */))
-	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 5)) // after this late call, the bucket must still be sealed
+	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 5)) // a late HoldBucket must leave the bucket sealed
 	s.collected([]cluster.Link{parts[0].Content, parts[1].Content})
 
 	// A bucket with an object cannot be closed.

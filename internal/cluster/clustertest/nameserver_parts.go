@@ -103,7 +103,7 @@ func testPieces(s *suite) {
 	bad.Size++
 	s.want(s.ns.PutPart(s.ctx, s.bucket, "k", id, bad), fault.Invalid)
 	bad = newPart(3, 2)
-	bad.Pieces[1].Content = two.Pieces[0].Content // an object whose guard has ended
+	bad.Pieces[1].Content = two.Pieces[0].Content // PutPart has used up this object's guard
 	s.want(s.ns.PutPart(s.ctx, s.bucket, "k", id, bad), fault.GuardGone)
 	got, _, err := s.ns.ListParts(s.ctx, s.bucket, "k", id, 0 /* after */, 0 /* limit */)
 	s.no(err)

@@ -114,7 +114,7 @@ func parseUser(b []byte) (user, error) {
 	if err != nil {
 		return user{}, err
 	}
-	r.bytes(4) // magic
+	r.bytes(4) // skip the magic number
 	r.version(uint64(r.uint16()))
 	flags := r.uint16()
 	u := user{ID: r.id(), Created: r.time(), System: flags&userSystem != 0, Disabled: flags&userDisabled != 0}

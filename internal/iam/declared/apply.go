@@ -126,7 +126,8 @@ func (r *run) applyAccount() error {
 	// Only an IAM user or role has an owner, which is its account.
 	case r.root.Owner != 0:
 		return conflict("this is a user in account %s, not an account", r.root.Owner)
-	case first && action == Update && !r.root.System: // a customer must not get the first user's entries
+	// A description of the store's first user must not be applied to a customer's account.
+	case first && action == Update && !r.root.System:
 		return conflict("this address belongs to a customer, not to the first user")
 	}
 	// d.quota records in d how the wanted quota differs from the present one, and reports whether

@@ -69,10 +69,12 @@ func (r *run) applyEntities() (err error) {
 // pass is one attempt at the transaction of a run.
 type pass struct {
 	*run
-	tx      *iam.Tx              // nil in a dry run for an account that does not exist yet
-	listed  map[entity.Ref]Entry // the entries of the description, by kind and folded name
-	counts  map[entity.Kind]int  // entities plus placeholders, by kind; 0 until the kind has a placeholder
-	revoked map[string]bool      // the access keys of the users whom this pass has deleted
+	tx     *iam.Tx              // nil in a dry run for an account that does not exist yet
+	listed map[entity.Ref]Entry // the entries of the description, by kind and folded name
+	// counts has the number of entities of each kind, including those that are only counted (see
+	// the field "placeholder"). A kind's count is 0 until it has such an entity.
+	counts  map[entity.Kind]int
+	revoked map[string]bool // the access keys of the users whom this pass has deleted
 
 	// placeholder says that the entity of the current entry is only counted against the limit, and
 	// not made in tx. A dry run treats new users this way: nothing refers to them, and making them

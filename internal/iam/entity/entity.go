@@ -87,9 +87,9 @@ type Details struct {
 	Link     string `json:"link,omitempty"`     // identifies the user at the identity provider
 	Provided bool   `json:"provided,omitempty"` // the operator has made the user, and Name is their e-mail address
 
-	Trust    Trust    `json:"trust,omitzero"`    // only a role has it
+	Trust    Trust    `json:"trust,omitzero"`    // set only for a role
 	Versions Versions `json:"versions,omitzero"` // set only for a managed policy
-	Issuer   Issuer   `json:"issuer,omitzero"`   // only an identity provider has it
+	Issuer   Issuer   `json:"issuer,omitzero"`   // set only for an identity provider
 }
 
 // IsRoot reports whether the entity is the root user of the account.

@@ -55,7 +55,8 @@ func tokenAttributes(token map[string]any) (a iam.Attributes, _ error) {
 		switch values := claims.Texts(flat[name]); {
 		case name == tagsClaim+"/transitive_tag_keys":
 			a.Transitive = values
-		case !isTag && name != sourceIdentityClaim: // the claim is no attribute
+		// Skip a claim that is neither a session tag nor the source identity.
+		case !isTag && name != sourceIdentityClaim:
 		case len(values) != 1:
 			return refuse("A session tag or source identity must have one value.")
 		case isTag:

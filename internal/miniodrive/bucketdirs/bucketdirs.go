@@ -157,7 +157,8 @@ func (w *watcher) scan(ctx context.Context) error {
 	if !isFirst {
 		return nil
 	}
-	if err := w.FS.MkdirAll(drivestore.ImportDir); err != nil { // a restored store lacks it
+	// A store that was restored from a backup has no import directory.
+	if err := w.FS.MkdirAll(drivestore.ImportDir); err != nil {
 		return err
 	}
 	return atomicfile.Replace(list, []byte(strings.Join(w.kept, "\n")), 0o600)

@@ -16,7 +16,7 @@ import (
 // Server exports the metrics of a name server or an object server.
 type Server struct {
 	ID, Volume cluster.ServiceID
-	OldNames   bool // also export the names of 0.1.0
+	OldNames   bool // also export the metrics under the names that release 0.1.0 used
 }
 
 // Labels returns the labels of the server's metrics.

@@ -15,7 +15,7 @@ const (
 // The labels of the metrics of services.
 const (
 	ServiceLabel = "service" // id of the service
-	VolumeLabel  = "volume"  // id of its volume
+	VolumeLabel  = "volume"  // id of the service's volume
 )
 
 // Sample is a metric with its value.

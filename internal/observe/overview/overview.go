@@ -77,7 +77,7 @@ type Describer struct {
 	spaceDue time.Time // when space becomes stale
 
 	hosts fanout.HostCache // caches the hosts that the method Requests asks
-	meter rates.Meter      // for Load
+	meter rates.Meter      // measures the rates that the method Load returns
 }
 
 // New returns a Describer.

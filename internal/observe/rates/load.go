@@ -19,8 +19,8 @@ type Load struct {
 	In       float64 `json:"in_bytes_per_second"`
 	Out      float64 `json:"out_bytes_per_second"`
 	Latency  float64 `json:"latency_ms"`    // the mean; 0 if there were no requests
-	Slow     float64 `json:"latency_95_ms"` // 95 % of the requests were faster
-	CPU      float64 `json:"processors"`    // the number of busy processors; 0 also if it is not known
+	Slow     float64 `json:"latency_95_ms"` // the 95th percentile of the latency
+	CPU      float64 `json:"processors"`    // the number of busy processors, or 0 if unknown
 
 	HostID cluster.HostID `json:"-"` // set only in the load of a host
 	Memory int64          `json:"-"` // for a host: the resident bytes of ostor's processes

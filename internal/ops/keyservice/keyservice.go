@@ -94,7 +94,7 @@ func checkToken(file string) error {
 // Monitor shows the state of a gateway's key management service, as a metric and as a problem for
 // ostor status.
 type Monitor struct {
-	watch         *kms.Watch               // nil if the gateway has no such service
+	watch         *kms.Watch               // nil if the gateway has no key management service
 	outageProblem discovery.GatewayProblem // the problem to report while the service cannot be used
 
 	cancel  context.CancelFunc

@@ -16,7 +16,7 @@ import (
 // call it with one line of text for each step.
 type Cluster struct {
 	FS      fsbackend.FS // the ostor directory
-	Path    string       // the path of that directory, for messages
+	Path    string       // the path of the ostor directory, for messages
 	Servers Servers
 	// Configuration is needed to add and remove services, if the cluster has a configuration.
 	Configuration Configuration

@@ -16,7 +16,7 @@ import (
 type Keys struct {
 	Store  clusterkey.Store
 	Audit  *audit.Log
-	Caller audit.Entry // who asks for the change
+	Caller audit.Entry // says who asks for the change, for the audit log
 }
 
 // WithAccounts calls fn with the accounts of a running volume.

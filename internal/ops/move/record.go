@@ -59,7 +59,7 @@ type Stage int
 // The stages, in their order.
 const (
 	NotMoving Stage = iota
-	Copying         // the old store serves
+	Copying         // the old store still serves while its files are copied
 	Stopped         // neither store may serve until the move is done or the old store resumes
 	Done            // the old store never serves again
 )

@@ -191,7 +191,9 @@ func (s NameServer) ReadEntry(ctx context.Context, r cluster.LookupRequest) (clu
 
 // lookupFields encodes or decodes a LookupRequest that no notes may follow.
 func lookupFields(c *codec, v *cluster.LookupRequest) {
-	var unused bool // this bit announces a list of cluster.Note, which only UPDATE can have
+	// The variable "unused" gets the bit that announces a list of notes. Only the call UPDATE may
+	// set that bit.
+	var unused bool
 	lookupWith(c, v, &unused)
 	if unused {
 		c.fail("unknown bits")

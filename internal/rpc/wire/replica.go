@@ -63,7 +63,7 @@ func CopyOf(home cluster.ServiceID, to Caller) Caller { return copyOf{home, to} 
 
 type copyOf struct {
 	home cluster.ServiceID // the name server to which the records belong
-	to   Caller            // leads to the partner of that server
+	to   Caller            // leads to the name server that keeps the copy of the records
 }
 
 // Call wraps the request in a RECORDS_OF request, and sends that to the partner.

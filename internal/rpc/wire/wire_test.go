@@ -84,7 +84,8 @@ func leavesZero(field string, full bool, message string) bool {
 	case "Pieces":
 		return full && !hasMore(message)
 	case "EndOf", "Closing":
-		return !strings.HasPrefix(message, "USAGE_CLOSING") // no other message encodes them
+		// only these messages encode the two fields
+		return !strings.HasPrefix(message, "USAGE_CLOSING")
 	}
 	return false
 }

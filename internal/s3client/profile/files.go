@@ -32,7 +32,7 @@ type files struct {
 	forSDK []string
 
 	endpoint string // where the profile sets an endpoint, as FILE:LINE, or ""
-	comment  string // FILE:LINE of a comment after the profile's secret key, or ""
+	comment  string // where a comment follows the profile's secret key, as FILE:LINE, or ""
 	caBundle string // the profile's value of ca_bundle
 	unread   string // a suffix for error messages, which names the files that could not be read
 

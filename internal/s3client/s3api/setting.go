@@ -15,7 +15,7 @@ type Setting[T any] struct {
 	bucket      string
 	subresource string
 	name        string // the name of its operations, without Get or Put
-	root        string // the root element of its document
+	root        string // the root element of the setting's XML document
 }
 
 // Versioning returns the setting that says whether a bucket keeps old versions. This setting cannot

@@ -43,7 +43,9 @@ func newStore(t *testing.T, values map[string]string, hosts ...map[string]Runnin
 func TestCompareHosts(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		what, name, cluster string    // the case, the setting, and the cluster's value for it
+		// "what" names the test case, "name" is the setting, and "cluster" is the value that the
+		// cluster has set.
+		what, name, cluster string
 		hosts               []Running // the values with which h1, h2 and so on run
 		differ              string    // "{value [hosts] [hosts with their own value]}" for each group
 		wait                string    // the hosts that need a restart

@@ -47,7 +47,8 @@ type inode struct {
 	end    int64             // the index of the page after the last write
 }
 
-type extent struct{ size, referenced int64 } // in pages
+// extent is a range of the disk. It has "size" pages, and files still use "referenced" of them.
+type extent struct{ size, referenced int64 }
 
 // New returns a file system of 1 TiB on an empty FS.
 func New(under fsbackend.FS, opts Options) *FS {

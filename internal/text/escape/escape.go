@@ -141,7 +141,8 @@ func Hidden(r rune) bool {
 		return false
 	}
 	return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp) &&
-		!unicode.Is(unicode.Prepended_Concatenation_Mark, r) // visible signs of Arabic numbers
+		// these marks of Arabic numbers are visible
+		!unicode.Is(unicode.Prepended_Concatenation_Mark, r)
 }
 
 // escape replaces the characters of s for which [Hidden] is true, and bytes that are not UTF-8, by
