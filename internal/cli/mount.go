@@ -38,7 +38,8 @@ func DirArg(args []string) (string, error) {
 		return StoreIn(args[0]), nil
 	}
 	if dir, err := parse.Path(os.Getenv("OSTOR_MOUNT")); dir != "" || err != nil {
-		return StoreIn(dir), Usage(fault.Wrap(fault.Invalid, err, "OSTOR_MOUNT")) // a nil err stays nil
+		// If err is nil, then Wrap and Usage return nil too.
+		return StoreIn(dir), Usage(fault.Wrap(fault.Invalid, err, "OSTOR_MOUNT"))
 	}
 	return "", Usage(ErrNoDir)
 }

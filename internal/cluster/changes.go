@@ -39,9 +39,11 @@ type Changes interface {
 
 // Limits of the list of changes.
 const (
-	TakenFor        = time.Minute      // how long a key stays reserved for the caller of TakeChanges
-	ReclaimFor      = 20 * time.Second // how long changes from before a restart or slot move are withheld
-	MaxTakenChanges = 1000             // the most changes that one call of TakeChanges returns
+	TakenFor = time.Minute // how long a key stays reserved for the caller of TakeChanges
+	// ReclaimFor is how long TakeChanges withholds the changes that were queued before a restart or
+	// a move of slots.
+	ReclaimFor      = 20 * time.Second
+	MaxTakenChanges = 1000 // the most changes that one call of TakeChanges returns
 	MaxNoteBytes    = 4096
 )
 
@@ -96,7 +98,7 @@ const (
 	// a lifecycle rule removed a version or a delete marker for good
 	ChangeExpired       ChangeKind = 5
 	ChangeExpiredHidden ChangeKind = 6 // a lifecycle rule added a delete marker
-	ChangeMoved         ChangeKind = 7 // a version has another storage class
+	ChangeMoved         ChangeKind = 7 // a lifecycle rule moved a version to another storage class
 	ChangeAborted       ChangeKind = 8 // an upload was aborted
 )
 

@@ -95,7 +95,7 @@ func NewCheckPartReply(entries int64, problems *[]error) CheckPartReply {
 type CutLinkPage struct {
 	Links []NamedLink
 	Rows  int64  // how many rows the server has read for this page
-	Next  []byte // nil at the end
+	Next  []byte // where the next page begins; nil after the last page
 }
 
 // NamedLink is a link, together with the version or part that has it and the size that this

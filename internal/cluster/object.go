@@ -76,7 +76,7 @@ func (e *Entry) Begun() time.Time {
 
 const (
 	formatBegun = 1
-	begunBytes  = 1 + 8 // AttrBegun has the format and the milliseconds since 1970
+	begunBytes  = 1 + 8 // the size of AttrBegun: a format byte, then milliseconds since 1970
 
 	// LongUpload is the shortest duration of an upload whose start time must be remembered. After a
 	// bucket has got a new owner, writes of the former owner still count as the new owner's for a
@@ -138,7 +138,7 @@ type Attribute struct {
 const (
 	AttrACL        uint16 = 1
 	AttrTags       uint16 = 2
-	AttrRetention  uint16 = 3 // see Retention
+	AttrRetention  uint16 = 3 // a version's object lock retention; see Retention
 	AttrLegalHold  uint16 = 4 // a version's legal hold; see EncodeLegalHold
 	AttrPolicy     uint16 = 5
 	AttrCORS       uint16 = 6
@@ -205,7 +205,7 @@ type Imported struct {
 
 const (
 	formatImported  = 1
-	importedIDBytes = 1 + 8 // where the id starts: after the format byte and Order, in milliseconds
+	importedIDBytes = 1 + 8 // the bytes before the id: one for the format, eight for Order
 )
 
 // Attribute returns the attribute of an imported version.
@@ -346,6 +346,6 @@ func (p *Part) SetObjects(pieces []Piece) {
 type Condition struct {
 	IfMatch     string     // the ETag that the object must have; "*" demands any current object
 	IfNoneMatch string     // an ETag that the object must not have; "*" forbids any current object
-	IfModified  *time.Time // for deletes: Modified must be this, to the second
+	IfModified  *time.Time // for deletes: the time that the entry must have, to the second
 	IfSize      *int64     // for deletes: the size that the entry must have
 }

@@ -22,7 +22,7 @@ const (
 	ReplicaFollow  ReplicaKind = 1  // are you still my backup in Term?
 	ReplicaResume  ReplicaKind = 2  // a primary that has just started asks: are you still my backup?
 	ReplicaChange  ReplicaKind = 3  // make these Entries durable
-	ReplicaCopy    ReplicaKind = 4  // delete your copy, because I begin to send a new one
+	ReplicaCopy    ReplicaKind = 4  // delete your copy, because I am about to send a new one
 	ReplicaCompare ReplicaKind = 5  // do your entries in [From, To) have this Digest?
 	ReplicaFill    ReplicaKind = 6  // replace your entries in [From, To) by these Entries
 	ReplicaBegin   ReplicaKind = 7  // the copy is complete: become my backup in Term
@@ -37,7 +37,7 @@ type ReplicaMessage struct {
 	Kind    ReplicaKind
 	Term    uint64
 	Copy    uint64 // a random number for the copy that is being sent; 0 if none is
-	Seq     uint64 // number of the last change in the term, including this one
+	Seq     uint64 // the number of the latest change in Term, which may be in this message
 	Nonce   uint64 // random number of this change, to recognise it when it arrives twice
 	From    []byte
 	To      []byte

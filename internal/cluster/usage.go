@@ -15,7 +15,7 @@ import (
 type ClassUsage struct {
 	Objects, Bytes        int64 // the number and size of current versions, without delete markers
 	OldVersions, OldBytes int64 // noncurrent versions
-	DeleteMarkers         int64 // current and noncurrent ones
+	DeleteMarkers         int64 // both current and noncurrent delete markers
 	Uploads, UploadBytes  int64 // running multipart uploads, and the bytes of their parts
 }
 

@@ -4,12 +4,14 @@ import "context"
 
 // NameWork is what a name server does in the background.
 type NameWork struct {
-	Garbage      int64 // objects that must be deleted, up to MaxLeftovers
+	Garbage      int64 // objects that wait for their deletion; the count stops at MaxLeftovers
 	Events       int64 // changes that wait to be sent to the targets of event notifications
 	Replications int64 // changes that wait to be replicated to other buckets
 	Expired      int64 // versions and uploads that lifecycle rules have expired since the server started
-	Transitioned int64 // versions that lifecycle rules have moved to other storage classes since the start
-	Unconfirmed  bool  // after a restore, no bytes are freed until an administrator confirms the names
+	// Transitioned counts the versions that lifecycle rules have moved to other storage classes
+	// since the server started.
+	Transitioned int64
+	Unconfirmed  bool // after a restore, no bytes are freed until an administrator confirms the names
 }
 
 // NameWorker is a name server that reports its background work. The cost of a call does not depend

@@ -8,7 +8,7 @@ import (
 // Backups is what backups have recorded in the store.
 type Backups struct {
 	Last         time.Time     // the time of the last good backup of the whole store; zero = there is none
-	MaxAge       time.Duration // the age at which that backup is overdue
+	MaxAge       time.Duration // the age at which the last good backup counts as too old
 	Repositories []Repository  // sorted by their last backup, the newest first
 	Failures     []BackupFailure
 	Damage       []BackupDamage

@@ -52,7 +52,8 @@ type Finding struct {
 	What   string
 	Advice string
 	Cause  string // names the cause for programs, if the check tells several apart
-	// Hosts are the affected hosts. If they are in maintenance, the finding becomes a note.
+	// Hosts are the affected hosts. If they are in maintenance and clients are not affected, the
+	// finding becomes a note.
 	Hosts []cluster.HostID
 	Down  bool // the store is down; allowed only with Info.MayBeDown
 }

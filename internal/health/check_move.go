@@ -7,7 +7,7 @@ import "net"
 type Move struct {
 	To      string
 	Stopped bool // the cluster is stopped for the last step of the move
-	Done    bool // the new directory has replaced this one
+	Done    bool // the store in To has replaced the old store
 }
 
 var moveUnfinished = Row[Move]{

@@ -11,13 +11,14 @@ import (
 // Process is what a process knows about itself, and what the mount does not show. Processes of
 // different versions exchange it as JSON, so fields can only be added.
 type Process struct {
-	Version      string          `json:"version"`
-	Agent        *Agent          `json:"agent,omitempty"`   // nil if the process is no agent
-	Gateway      *Gateway        `json:"gateway,omitempty"` // nil if the process has no gateway
-	Stores       []Store         `json:"stores,omitempty"`  // one for each server in the process
-	Certificates []Certificate   `json:"certificates,omitempty"`
-	Hazards      []string        `json:"hazards,omitempty"`      // ids of the mount's risks that nobody has accepted
-	FailingJobs  []worker.Status `json:"failing_jobs,omitempty"` // jobs of the process and its services
+	Version      string        `json:"version"`
+	Agent        *Agent        `json:"agent,omitempty"`   // nil if the process is no agent
+	Gateway      *Gateway      `json:"gateway,omitempty"` // nil if the process has no gateway
+	Stores       []Store       `json:"stores,omitempty"`  // one for each server in the process
+	Certificates []Certificate `json:"certificates,omitempty"`
+	// Hazards has the ids of the mount's hazards that the operator has not accepted.
+	Hazards     []string        `json:"hazards,omitempty"`
+	FailingJobs []worker.Status `json:"failing_jobs,omitempty"` // jobs of the process and its services
 }
 
 // Agent is what an agent knows about itself.

@@ -35,7 +35,7 @@ type Service struct {
 // Settings are what the operator allows each account.
 type Settings struct {
 	Off      bool // self-service is off: only system accounts and the operator's commands manage accounts
-	Users    int  // the limit for users, and also the limit for roles
+	Users    int  // the most users of an account, and also the most roles
 	Policies int  // the limit for managed policies
 }
 

@@ -89,7 +89,7 @@ func (v *Version) withHashes(size int64) int64 {
 type content struct {
 	version *Version
 	parts   []Part
-	file    *os.File  // nil for a part in memory
+	file    *os.File  // the file of the open part; nil if that part is in memory
 	plain   io.Reader // the decoded bytes of parts[0]; nil until that part is opened
 	left    int64     // how many bytes of the open part are not read yet
 	md5     hash.Hash // nil unless the bytes must be checked against the ETag
@@ -212,9 +212,10 @@ var bitrotKey = []byte("\x4b\xe7\x34\xfa\x8e\x23\x8a\xcd\x26\x3e\x83\xe6\xbb\x96
 // blocks reads MinIO's bitrot-protected data, in which each block follows its hash, and verifies
 // the hashes. It needs no buffer, because it hashes the bytes in the caller's buffer.
 type blocks struct {
-	from             io.Reader
-	blockBytes       int64
-	left, leftInside int64 // the unread bytes of all data, and of the current block
+	from       io.Reader
+	blockBytes int64
+	// "left" counts all unread bytes of data, and leftInside only those of the current block.
+	left, leftInside int64
 	hash             hash.Hash
 	want, got        [highwayhash.Size]byte
 }

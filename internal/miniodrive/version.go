@@ -31,7 +31,7 @@ type Key struct {
 // Version is a version of a key, as MinIO would show it.
 type Version struct {
 	ID       string
-	Marker   bool // it is a delete marker
+	Marker   bool // the version is a delete marker
 	Modified time.Time
 	ETag     string // without quotes; "" = the drive has none
 	// OldETag is the ETag in the metadata, if it is not trusted because the object's file is newer
@@ -48,7 +48,7 @@ type Version struct {
 	blockBytes int64
 	compressed bool     // with S2 or Snappy
 	objectKey  []byte   // the key that decrypts the object; nil if it is not encrypted
-	wantMD5    bool     // nothing but the ETag protects the bytes
+	wantMD5    bool     // the bytes must be checked against the ETag, their only checksum
 	inFolder   bool     // the version is a file of a Folder
 	lockable   bool     // the version's bucket has object lock
 	lost       []string // what was found on the drive, but cannot be copied

@@ -291,7 +291,9 @@ func (w *walk) nextNames(dir, last string) (names []string, more bool, err error
 			if w.keyName(name) <= last {
 				continue
 			}
-			if more && byKey(name, names[w.window-1]) > 0 { // the name is beyond the window
+			// Skip a name that sorts after the last of the w.window names that this call can
+			// return.
+			if more && byKey(name, names[w.window-1]) > 0 {
 				continue
 			}
 			names = append(names, name)

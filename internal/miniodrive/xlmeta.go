@@ -22,10 +22,12 @@ type record struct {
 	meta        metadata
 	lost        []string
 
-	dataShards, blockBytes, hashKind   int64
-	size                               int64   // the size as stored, after compression and encryption
-	partNumbers, partSizes, plainSizes []int64 // partSizes are as stored, plainSizes as uploaded
-	inlineAt                           int64   // where the inline data begins in xl.meta; 0 = there is none
+	dataShards, blockBytes, hashKind int64
+	size                             int64 // the size as stored, after compression and encryption
+	// partSizes has the sizes of the parts as they are stored, and plainSizes as they were
+	// uploaded.
+	partNumbers, partSizes, plainSizes []int64
+	inlineAt                           int64 // where the inline data begins in xl.meta; 0 = there is none
 	// the inline data, if the first read of xl.meta has covered it
 	inline []byte
 }

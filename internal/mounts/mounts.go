@@ -9,7 +9,7 @@ import (
 // FileSystem is what ostor knows about one kind of file system. It is a row of [FileSystems].
 type FileSystem struct {
 	Name   string
-	Types  []string // its type names in the kernel's mount table
+	Types  []string // the names of the file system's type in the kernel's mount table
 	Basis  Basis
 	Scheme string // the scheme in the URI of a storage on it; "" means "file"
 

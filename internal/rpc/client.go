@@ -398,7 +398,8 @@ func (c *Client) hello(cc *clientConn, flags uint8) error {
 		return err
 	case h.kind != typeWelcome || h.length != 0:
 		return frameError("type %d of %d bytes instead of a welcome", h.kind, h.length)
-	case h.request&featureUsers == 0: // in a welcome, this field lists the server's features
+	// In a welcome frame, the field "request" has the bits of the server's features.
+	case h.request&featureUsers == 0:
 		return fault.New(fault.Unavailable, "rpc: %s runs ostor 0.1.0, which cannot work with this version: "+
 			"stop ostor on all hosts, then start the new version", c.opts.Address)
 	case h.generation != c.opts.Generation:

@@ -55,13 +55,13 @@ const lastType = typeCancel
 // The flags of a frame. Each comment begins with the types of frames that can have the flag.
 const (
 	flagBody       = 1 << 0 // on a request frame: data frames follow
-	flagEnd        = 1 << 1 // data: the last piece
-	flagMore       = 1 << 2 // request, reply: the message continues in the next frame
+	flagEnd        = 1 << 1 // on a data frame: this is the last piece of the body
+	flagMore       = 1 << 2 // on a request or reply frame: the message continues in the next frame
 	flagRefused    = 1 << 3 // on an error frame: no handler saw the call
 	flagPayloadCRC = 1 << 4 // on any frame: the checksum covers the payload too
 	flagShared     = 1 << 5 // on a hello frame: the connection carries many calls at once
 	flagUser       = 1 << 6 // on a request frame: the number of a user follows the deadline
-	flagTrace      = 1 << 7 // request: the span of the caller follows the user
+	flagTrace      = 1 << 7 // on a request frame: the span of the caller follows the user
 	knownFlags     = flagBody | flagEnd | flagMore | flagRefused | flagPayloadCRC | flagShared | flagUser | flagTrace
 )
 

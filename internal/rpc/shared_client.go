@@ -334,7 +334,8 @@ func (sc *sharedConn) cancel(s *sharedCall) {
 		sc.retire()
 		return
 	}
-	h := header{kind: typeCancel, generation: s.number} // this field carries the number of the call
+	// On a shared connection, the field "generation" carries the number of the call.
+	h := header{kind: typeCancel, generation: s.number}
 	// Send in the background, so that the caller need not wait. The goroutine ends with its write,
 	// at the latest after IOTimeout.
 	go func() {
@@ -395,8 +396,9 @@ func (sc *sharedConn) read() error {
 // deliver hands an answer to its caller. To avoid a copy, it swaps the buffers of a with the
 // caller's buffers.
 func (sc *sharedConn) deliver(a *answer) {
-	number := a.h.generation // on a shared connection, this field has the number of the call
-	if number == 0 {         // an answer to call 0 says that the server is closing
+	// On a shared connection, the field "generation" carries the number of the call.
+	number := a.h.generation
+	if number == 0 { // an answer to call 0 says that the server is closing
 		sc.retire()
 		return
 	}

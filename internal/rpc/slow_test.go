@@ -32,7 +32,7 @@ func (b *stalledBody) Read(p []byte) (int, error) {
 	if b.n == half {
 		<-b.release
 	}
-	n := min(len(p), half-b.n%half) // a read ends at the middle or at the end
+	n := min(len(p), half-b.n%half) // no read goes past the middle or the end of the body
 	b.n += n
 	return n, nil
 }
@@ -43,7 +43,7 @@ func (b *stalledBody) Read(p []byte) (int, error) {
 func TestSlowUploads(t *testing.T) {
 	t.Parallel()
 	const limit = 64 // how many slow uploads the client keeps
-	const few = 3    // the uploads of user 2
+	const few = 3    // how many uploads user 2 begins
 	const extra = 10 // how many uploads exceed the limit
 	f := newFixture(t, "unix", ServerOptions{})
 	c := f.client(t, func(o *ClientOptions) { o.MaxConns = 16 })

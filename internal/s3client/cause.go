@@ -26,7 +26,8 @@ const (
 var causes = map[string]Cause{
 	"RequestTimeout": Failing, "IncompleteBody": Failing, "ClientDisconnected": Failing,
 	"KMS.KMSInternalException": Failing, "KMS.DependencyTimeoutException": Failing,
-	"KMS.KeyUnavailableException": Failing, "ConnectionClosed": Failing, // Wasabi sends ConnectionClosed with 410
+	// Wasabi sends ConnectionClosed with the status 410.
+	"KMS.KeyUnavailableException": Failing, "ConnectionClosed": Failing,
 
 	"SlowDown": Throttled, "Throttling": Throttled, "ThrottlingException": Throttled,
 	"RequestLimitExceeded": Throttled, "KMS.ThrottlingException": Throttled,

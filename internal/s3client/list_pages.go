@@ -201,7 +201,8 @@ func (p *Pager) advanceObjects(doc *versionsDocument, last string) bool {
 	empty := !doc.has("Contents")
 	// An empty page has no last key, so go on from the store's own marker.
 	if empty && token == "" {
-		last, _ = doc.decode(doc.NextMarker) // after an error last is "", which is refused below
+		// If decoding fails, the variable "last" is empty, which is refused below.
+		last, _ = doc.decode(doc.NextMarker)
 	}
 	switch {
 	case token != "":

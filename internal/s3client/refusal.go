@@ -14,7 +14,7 @@ const regionHeader = "X-Amz-Bucket-Region"
 
 // Refusal is a reply that is not 2xx.
 type Refusal struct {
-	Method, Path, Query string // of the request that was refused
+	Method, Path, Query string // these describe the request that was refused
 
 	Status        int
 	Code, Message string // empty if the reply has no error document, as for HEAD

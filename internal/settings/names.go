@@ -28,7 +28,7 @@ func ClusterSettingFor(name string) *Setting {
 // prefers the name with the fewest differing letters. If none is close, it takes the longest name
 // that differs from wrong only by more or fewer words at its end.
 func Similar(wrong string, names []string) (meant string, ok bool) {
-	const tooFar = 3 // an edit distance
+	const tooFar = 3 // the edit distance from which a name no longer counts as close
 	best := tooFar
 	for _, name := range names {
 		distance := parse.Distance(wrong, name)

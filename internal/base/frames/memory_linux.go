@@ -48,8 +48,8 @@ var pool struct {
 	sync.Mutex
 	arenas []*[arenaFrames]slot // never unmapped
 	pages  []*slot              // the huge pages whose two frames are both empty, each given by its first frame
-	warm   []*slot              // the free frames that have memory, most recently freed last
-	unused int                  // how many frames at the start of warm were not needed since the last sweep
+	warm   []*slot              // the free frames that still have memory, in the order in which they were freed
+	unused int                  // how many frames at the start of the list "warm" were unused since the last sweep
 	filled int64                // the number of frames that have memory
 	sweeps bool                 // a timer will call sweep
 }

@@ -109,7 +109,7 @@ const (
 // percent more CPU.
 type threads struct {
 	readNanos *atomic.Int64
-	read      int64 // readNanos at the last call of tune
+	read      int64 // the value of readNanos at the last call of the method "tune"
 	doubled   bool  // the number of threads is doubled
 }
 

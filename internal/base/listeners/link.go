@@ -58,7 +58,7 @@ func ParentLink() *Link {
 		return nil
 	}
 	_ = os.Unsetenv(linkVariable) // it fails only for an invalid name
-	l, _ := newLink(fd)           // without a link, the parent gets no sockets
+	l, _ := newLink(fd)           // l is nil after an error, and then the parent gets no sockets
 	return l
 }
 

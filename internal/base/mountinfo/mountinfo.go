@@ -17,7 +17,7 @@ type Mount struct {
 	ID, Parent string
 	Device     string   // major:minor
 	Root       string   // the directory within the file system that appears at the mount point
-	Point      string   // where it is mounted
+	Point      string   // the mount point
 	Type       string   // such as ext4 or fuse.sshfs
 	Source     string   // a device, a server, or whatever the file system shows there
 	Options    []string // the options of the file system, without the per-mount options

@@ -19,7 +19,9 @@ import (
 
 // Sums are the sums of all cells. They are safe for concurrent use.
 type Sums struct {
-	position, value maphash.Seed // seeds for the choice of a key's cell, and for its hash in the sum
+	// "position" seeds the hash that chooses a key's cell. "value" seeds the hash that is added to
+	// the sum in that cell.
+	position, value maphash.Seed
 	cells           []atomic.Uint64
 	added           atomic.Int64 // the number of calls of Add
 }

@@ -41,7 +41,7 @@ type work[Result any] struct {
 
 // gate lets the goroutines of one piece of work pass during a time slice.
 type gate struct {
-	pass chan struct{} // Table.Give sends on it for the length of a time slice
+	pass chan struct{} // Table.Give keeps sending on this channel while a time slice lasts
 	done atomic.Int64  // the units of work that were reported to Wait
 }
 

@@ -71,7 +71,7 @@ func testList(s *suite) {
 	s.delete("hidden/x", cluster.VersioningEnabled)
 	for _, tc := range []struct {
 		r    cluster.ListRequest
-		want string // names, and prefixes in brackets
+		want string // the listed keys, then the common prefixes in brackets
 		next string // the marker of the next page; "" if there is none
 	}{
 		{cluster.ListRequest{}, "a b/1 b/2 b/c/3 b0 c/ d", ""},

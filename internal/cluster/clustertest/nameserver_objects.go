@@ -54,7 +54,8 @@ func testGuardExpiry(s *suite) {
 	long := s.entry("long")
 	s.no(s.ns.Guard(s.ctx, cluster.Guard{Bucket: s.bucket, Key: "long", Content: long.Content, Timeout: 3 * time.Hour}))
 	s.Advance(2 * time.Hour)
-	s.collected([]cluster.Link{short.Content, long.Content}, long.Content) // only long remains
+	// Only the object with the long guard remains after a garbage collection.
+	s.collected([]cluster.Link{short.Content, long.Content}, long.Content)
 	_, err := s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: short})
 	s.want(err, fault.GuardGone)
 	_, err = s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: long})

@@ -30,7 +30,7 @@ const maxDays = 100_000
 // day.
 func due(t time.Time, days int, day time.Duration) time.Time {
 	at := t.Add(time.Duration(min(days, maxDays)) * day)
-	if end := at.Truncate(day); !end.Before(at) { // at is exactly the end of a day
+	if end := at.Truncate(day); !end.Before(at) { // no rounding is needed at a day's end
 		return end
 	}
 	return at.Truncate(day).Add(day)

@@ -25,7 +25,7 @@ type Record struct {
 }
 
 const (
-	recordBytes    = 2 + 6*8 // a stored record has the format, the flags, and six numbers
+	recordBytes    = 2 + 6*8 // the stored size: a format byte, a byte of flags, and six numbers
 	flagRandomETag = 1
 )
 

@@ -31,7 +31,8 @@ var stampIDs = map[uint16]uint16{
 // IsStamped reports whether the changes of an attribute are ordered across stores by a [Stamp].
 func IsStamped(id uint16) bool { return stampIDs[id] != 0 }
 
-const stampBytes = 1 + 2*8 // a stored stamp has the format, Time and Random
+// stampBytes is the size of a stored stamp: a format byte, then the fields Time and Random.
+const stampBytes = 1 + 2*8
 
 // Attribute returns the attribute that stores s as the stamp of another attribute. The parameter
 // "of" is the id of that other attribute, such as cluster.AttrTags.

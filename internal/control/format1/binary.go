@@ -47,7 +47,7 @@ func readVolume(b []byte) (any, error) {
 	}
 
 	// Read the header.
-	r.bytes(8) // magic
+	r.bytes(8) // skip the magic number
 	// A fence has a version of its own. For any other file, r.version records an error unless the
 	// version is 1.
 	if version := r.uint32(); version != fenceVersion {

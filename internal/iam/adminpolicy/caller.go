@@ -15,7 +15,7 @@ import (
 // Caller is the sender of a signed request.
 type Caller struct {
 	Credential *s3.Credential
-	Condition  func(key string) []string // the condition keys of the request
+	Condition  func(key string) []string // returns the request's values for a condition key
 }
 
 // Target is what an action is about. The zero value is the whole store.

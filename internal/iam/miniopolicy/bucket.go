@@ -24,7 +24,7 @@ func ConvertBucket(doc json.RawMessage, bucket string) (_ json.RawMessage, notes
 		return nil, []string{"it is left out, because it is no policy: " + err.Error()}
 	}
 	c := newConverter(nil)
-	allPlain := true // no statement needs a translation
+	allPlain := true // stays true if no statement needs a translation
 	var out []bucketStatement
 	for i, s := range list {
 		b := bucketStatement{elements[i]["Principal"], s}
@@ -177,7 +177,7 @@ func (c *converter) bucketStatement(b *bucketStatement, bucket string) bool {
 		one := bucketStatement{json.RawMessage(`"*"`),
 			Statement{Effect: deny, Action: texts{a}, Resource: s.Resource, NotResource: s.NotResource}}
 		_, err := policy.Parse(encode("", []bucketStatement{one}), bucket)
-		return err != nil // the action does not apply to these resources
+		return err != nil // drop the action if it does not apply to these resources
 	})
 	setActions(s, actions)
 

@@ -465,7 +465,9 @@ func (c *converter) actionsMeant(s *Statement) (all texts) {
 			// demands an admin action too.
 			isMeant = c.replicates && has(a)
 		case !policy.MinIOHas(a) && isAllow:
-			isMeant = slices.Contains(s.Action, a) // a wildcard does not allow an action that MinIO lacks
+			// An action that MinIO lacks is allowed only if the statement names it, not by a
+			// wildcard.
+			isMeant = slices.Contains(s.Action, a)
 		case a == getObject, a == getObjectVersion && isAllow:
 			isMeant = aboutReading
 		case isVersion && isAllow:

@@ -224,7 +224,9 @@ func IsEmpty(doc json.RawMessage) bool {
 		Statement   []any
 	}
 	d := json.NewDecoder(bytes.NewReader(doc))
-	d.DisallowUnknownFields() // a misspelt Statement must not give all rights of the user
+	// A policy with a misspelt "Statement" must not count as empty, because an empty policy gives
+	// all rights of the user.
+	d.DisallowUnknownFields()
 	return d.Decode(&head) == nil && head.Version == "" && len(head.Statement) == 0
 }
 

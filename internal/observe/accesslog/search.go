@@ -72,7 +72,7 @@ type search struct {
 	block    []byte
 	line     line
 
-	found      []requests.Request // the newest first
+	found      []requests.Request // the requests that match, the newest first
 	lost       int64              // how many lines the log has lost, as far as the search has seen
 	oldest     time.Time          // the earliest time in the lines that were read
 	sawKeyless bool               // the search has reached the lines of a release that did not log access keys

@@ -15,7 +15,7 @@ import (
 // in 0.1.0, the metric is untyped and has only the label service. Its value is computed when
 // somebody asks for metrics.
 type oldMetric struct {
-	name string // * stands for both ns and os
+	name string // the old name, in which "*" stands for both "ns" and "os"
 
 	today []string // the current metrics whose sum gives the value
 

@@ -21,7 +21,7 @@ import (
 
 const (
 	askEvery    = time.Minute     // how often services are asked for their sizes and their work
-	askTimeout  = 2 * time.Second // the timeout for all of their answers together
+	askTimeout  = 2 * time.Second // how long to wait for the answers of all services together
 	askedAtOnce = 16
 	// spaceCacheRatio says how long a count of the used space is cached: this many times as long as
 	// the count took, but at most askEvery.

@@ -56,8 +56,8 @@ type Options struct {
 // The gateway has two ids, and programs may rely on either: one is stored with its traffic, and the
 // other is a label of its metrics.
 type Gateway struct {
-	ID      cluster.ServiceID // as ostor status shows it
-	JobsID  cluster.ServiceID // as ostor jobs shows it
+	ID      cluster.ServiceID // the id that the command "ostor status" shows
+	JobsID  cluster.ServiceID // the id that the command "ostor jobs" shows
 	Address string
 	Jobs    func() []worker.Status
 	Metrics func() prometheus.Gatherer // returns nil if the process exports none

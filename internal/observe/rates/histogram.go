@@ -46,7 +46,7 @@ func (h *histogram) quantile(share float64) float64 {
 		lowerCount = count
 		lowerLimit = limit
 	}
-	return lowerLimit // the request lies beyond the last finite limit
+	return lowerLimit // the quantile lies beyond the highest finite limit
 }
 
 // difference returns the increase of a counter or histogram per second. For a counter, only the

@@ -18,7 +18,7 @@ type Load struct {
 	Errors   float64 `json:"errors_per_second"` // replies with a 5xx status
 	In       float64 `json:"in_bytes_per_second"`
 	Out      float64 `json:"out_bytes_per_second"`
-	Latency  float64 `json:"latency_ms"`    // the mean; 0 if there were no requests
+	Latency  float64 `json:"latency_ms"`    // the mean latency; 0 if there were no requests
 	Slow     float64 `json:"latency_95_ms"` // the 95th percentile of the latency
 	CPU      float64 `json:"processors"`    // the number of busy processors, or 0 if unknown
 

@@ -19,7 +19,7 @@ const (
 // ready. Its calls must not overlap.
 type Meter struct {
 	last []live.Host
-	at   time.Time // when last was taken
+	at   time.Time // when the samples in the field "last" were taken
 }
 
 // Sampler returns the present metrics of all hosts.

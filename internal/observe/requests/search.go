@@ -197,7 +197,9 @@ func (a *Answer) FromOlderVersion(who string, q *Query) {
 		a.Unlogged = append(a.Unlogged, who+": its version of ostor does not search the access log")
 	}
 	a.Requests = slices.DeleteFunc(a.Requests, func(r Request) bool {
-		isRepeat := q.Cursor != "" // the first page had all requests from memory
+		// An older version sends all requests from its memory with the first page, so a later page
+		// only repeats them.
+		isRepeat := q.Cursor != ""
 		hasOtherKey := q.AccessKey != "" && r.AccessKey != q.AccessKey
 		return isRepeat || hasOtherKey
 	})

@@ -21,7 +21,7 @@ type List struct {
 
 type entry struct {
 	conn    net.Conn
-	from    string      // IP address
+	from    string      // the IP address of the client
 	timeout *time.Timer // closes conn at the timeout
 }
 

@@ -39,6 +39,6 @@ func sendReserved[Q any](ctx context.Context, to Caller, c *call[cluster.NameSer
 	if reserved.IsZero() || fault.KindOf(err) != fault.Invalid {
 		return e, err
 	}
-	*reserved = cluster.VersionID{} // this changes *request
+	*reserved = cluster.VersionID{} // "reserved" points into *request, so this clears the field
 	return c.send(ctx, to, *request)
 }

@@ -14,7 +14,7 @@ type Setting[T any] struct {
 	client      *Client
 	bucket      string
 	subresource string
-	name        string // the name of its operations, without Get or Put
+	name        string // the name of the setting's S3 operations, without Get or Put
 	root        string // the root element of the setting's XML document
 }
 

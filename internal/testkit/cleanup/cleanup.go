@@ -11,7 +11,7 @@ import "testing"
 func Register(t testing.TB, f func()) {
 	t.Cleanup(func() {
 		run := f
-		f = nil // package testing keeps this closure, which must not keep f
+		f = nil // package testing keeps this closure, so let go of what f refers to
 		run()
 	})
 }

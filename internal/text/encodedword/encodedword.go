@@ -28,7 +28,7 @@ func Encode(text string) string {
 	}
 
 	// Use the Q encoding if most characters need no encoding, and otherwise Base64.
-	plain := 0 // the characters that need no encoding, minus those that do
+	plain := 0 // by how many the characters that need no encoding outnumber the others
 	for _, r := range text {
 		if needsEncoding(r) {
 			plain--
