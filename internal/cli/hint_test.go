@@ -47,7 +47,7 @@ func TestHintsRun(t *testing.T) {
 		// "path" is the value of PATH, "command" is the command to spell, and "runs" is what the
 		// program must print.
 		path, command, runs string
-		short               bool // the spelling needs no directory
+		short               bool // the spelled command needs no directory in front
 	}{
 		{process{"ostor", whole + "/ostor"}, whole, "ostor ctl", whole + "/ostor ctl", true},
 		{process{"ostor", lone + "/ostor"}, lone, "ostor admin", lone + "/ostor admin", true},

@@ -99,7 +99,7 @@ const (
 	ChangeExpired       ChangeKind = 5
 	ChangeExpiredHidden ChangeKind = 6 // a lifecycle rule added a delete marker
 	ChangeMoved         ChangeKind = 7 // a lifecycle rule moved a version to another storage class
-	ChangeAborted       ChangeKind = 8 // an upload was aborted
+	ChangeAborted       ChangeKind = 8 // a lifecycle rule aborted an upload
 )
 
 // TakeChangesRequest is the request of TakeChanges.

@@ -51,7 +51,7 @@ type ObjectChecker interface {
 // CheckStatus says how large and how busy a server is.
 type CheckStatus struct {
 	Time           time.Time
-	Requests       uint64 // grows with the requests of clients
+	Requests       uint64 // a counter that grows while clients send requests
 	Entries        int64  // the approximate number of entries in all tables
 	HeldBytes      int64  // the size of the old pages that are retained for snapshots
 	Objects, Trash int64  // only for an object server: all its objects, and those of them in the trash

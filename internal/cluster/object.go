@@ -8,11 +8,13 @@ import (
 // Entry is the data that a name server keeps for a version of a key: everything about an object
 // except its bytes.
 type Entry struct {
-	Key          string // 1 to MaxKeyBytes bytes
-	Version      VersionID
-	Null         bool      // this is the null version, which was written while versioning was not enabled
-	Latest       bool      // this is the current version of the key; only set in results
-	DeleteMarker bool      // a delete marker has only the fields up to Owner, and Attrs
+	Key     string // 1 to MaxKeyBytes bytes
+	Version VersionID
+	Null    bool // this is the null version, which was written while versioning was not enabled
+	Latest  bool // this is the current version of the key; only set in results
+	// DeleteMarker says that the version is a delete marker. Then only Attrs and the fields from
+	// Key to Owner are set.
+	DeleteMarker bool
 	Modified     time.Time // in UTC, with milliseconds
 	Owner        UserID
 

@@ -14,7 +14,7 @@ type RateClaim struct {
 
 // RateGrant is the answer to a RateClaim.
 type RateGrant struct {
-	Got  float64       // from Least to Want, or 0
+	Got  float64       // the tokens granted: 0, or between the claim's Least and Want
 	Wait time.Duration // how long to wait before asking again, if Got is less than Want
 }
 

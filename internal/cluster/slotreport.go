@@ -10,7 +10,9 @@ type SlotReport struct {
 	Unpublished SlotSet // the slots of Has that the server has received, and will enter in the slot table
 	Outgoing    SlotSet // the slots of Has that the server is giving to another name server
 	Lacks       SlotSet // the server does not have all names of these slots
-	Rest        SlotSet // the slots of Lacks of which the server may have leftover names that it ignores
+	// Rest has those slots in Lacks for which the server may still store some names, which it
+	// ignores.
+	Rest SlotSet
 	// Restored says that the names come from a backup, and that the name server has not served
 	// since. At its next start, it will take the slots that the slot table gives it, and remove all
 	// other names.

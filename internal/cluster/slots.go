@@ -139,7 +139,7 @@ const MaxLeftovers = 10_000
 
 // Leftovers is what a name server that is being removed still has.
 type Leftovers struct {
-	Moving  int   // slots that are coming or going
+	Moving  int   // how many slots are moving to or from the server
 	Entries int64 // names, uploads and guards
 	Garbage int64 // objects that must be deleted
 	// Links is the number of entries in the link index. They stay for 20 minutes after their names

@@ -93,7 +93,7 @@ type BackupDamage struct {
 // BackupVerdict is the result of the checks of the backups.
 type BackupVerdict struct {
 	Overdue   bool // the last backup of the whole store is too old
-	Failing   int  // how many single repositories fail or are overdue
+	Failing   int  // the number of repositories that fail or are overdue
 	OnlyNames bool // there are name backups, but no backup that can restore the store
 	Problems  []Problem
 }

@@ -27,7 +27,7 @@ func (s Space) isFull() bool { return s.Free < min(noSpace, s.Size/100) }
 // UnfinishedRestore is a restore that has begun and not ended.
 type UnfinishedRestore struct {
 	Volume cluster.ServiceID // the volume whose name servers are restored; 0 = the whole store is restored
-	To     time.Time         // the time to which it restores; zero if that is not known
+	To     time.Time         // the point in time that is being restored; zero if it is not known
 }
 
 // Problem describes the restore, and says how to finish it.

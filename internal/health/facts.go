@@ -60,7 +60,7 @@ type Host struct {
 	Apart        bool             // most other hosts can't use the services of this host
 	Unreachable  []cluster.HostID // hosts that have answered this host before, and don't now
 	NeverReached []cluster.HostID // hosts that have not answered this host since its agent began
-	Skew         time.Duration    // how far the host's clock is from ours; known only if it is far
+	Skew         time.Duration    // how far the host's clock is from ours; set only if that is a lot
 
 	NoAnswer  error     // why the host has not answered the survey
 	Processes []Process // the processes that have answered

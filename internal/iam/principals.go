@@ -62,7 +62,8 @@ func CheckNumber(account entity.ID, text string) error {
 func (s *Service) Principals(ctx context.Context, p, replaced *policy.Policy) (map[string]string, error) {
 	ids := map[string]string{}
 	for _, text := range p.NamedPrincipals() {
-		const noAccount = 0 // so an ARN must name its account by id
+		// Without a default account, the ARN must name its account by id.
+		const noAccount = 0
 		arn, _ := entity.ParseARN(text, noAccount)
 		// e is the user or role with this name, and "store" is its account. Each is nil if it does
 		// not exist.

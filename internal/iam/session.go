@@ -57,8 +57,8 @@ var Defaults = SettingsOf(discovery.Settings{})
 // Caller is the sender of a signed request.
 type Caller struct {
 	Credential *s3.Credential
-	Condition  func(key string) []string // the condition keys of the request
-	Entry      audit.Entry               // Via, Address and User for the audit log
+	Condition  func(key string) []string // returns the request's values for a condition key
+	Entry      audit.Entry               // has the fields Via, Address and User for the audit log
 	// Admit, unless it is nil, is called before a change is logged, and may refuse the change. The
 	// function that it returns is called after the change. The gateway uses Admit to limit how fast
 	// a customer can fill the audit log.
@@ -73,7 +73,7 @@ type Caller struct {
 type Session struct {
 	service *Service
 	account entity.ID
-	caller  Caller // its Credential is nil for the operator
+	caller  Caller // caller.Credential is nil for the operator
 }
 
 // As returns the session of a caller in their own account. The account comes from the credential,

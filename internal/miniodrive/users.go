@@ -50,7 +50,8 @@ var userFiles = []userFile{
 	{"policydb/users/", ".json", "user_mappings.json", (*userReader).mapping},
 	{"policydb/groups/", ".json", "group_mappings.json", (*userReader).mapping},
 	{"policydb/sts-users/", ".json", "stsuser_mappings.json", nil},
-	{"users/", "/policy.json", "user_mappings.json", (*userReader).oldMapping}, // is read last, so it wins
+	// This older file of a user's policies is read last, so it overrides the one in policydb/users.
+	{"users/", "/policy.json", "user_mappings.json", (*userReader).oldMapping},
 }
 
 // userReader is the state of Drive.Users.

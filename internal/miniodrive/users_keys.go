@@ -20,7 +20,7 @@ import (
 
 // signOn is what MinIO's settings say about the validity of all its access keys.
 type signOn struct {
-	root, password string // the keys of MinIO's root user; "" if unknown
+	root, password string // the access key and secret key of MinIO's root user; "" if unknown
 	// usersDoubt is why MinIO may have refused its own users, and rootDoubt is the same for the
 	// root user's service accounts. They are "" if there is no such reason.
 	usersDoubt, rootDoubt string

@@ -25,7 +25,7 @@ type Key struct {
 
 	entry    string   // the file or directory whose removal deletes the key
 	rest     []string // the files of the key's parts
-	topLevel string   // the directory of its bucket
+	topLevel string   // the directory of the key's bucket
 }
 
 // Version is a version of a key, as MinIO would show it.
@@ -46,7 +46,7 @@ type Version struct {
 	meta metadata
 	// blockBytes is the size of the blocks that bitrot hashes protect, or 0 without such hashes.
 	blockBytes int64
-	compressed bool     // with S2 or Snappy
+	compressed bool     // the stored bytes are compressed with S2 or Snappy
 	objectKey  []byte   // the key that decrypts the object; nil if it is not encrypted
 	wantMD5    bool     // the bytes must be checked against the ETag, their only checksum
 	inFolder   bool     // the version is a file of a Folder
@@ -136,7 +136,7 @@ const maxObjectBytes = 1 << 50
 
 // A stored checksum begins with a varint, which has these flags.
 const (
-	checksumInvalid = 1 << 5 // the first byte of an encrypted checksum has this value too
+	checksumInvalid = 1 << 5 // an encrypted checksum has this bit set in its first byte too
 	checksumOfParts = 1 << 6
 	checksumOfWhole = 1 << 9
 )

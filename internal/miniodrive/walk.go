@@ -276,7 +276,7 @@ func (w *walk) nextNames(dir, last string) (names []string, more bool, err error
 		some, err := f.Readdirnames(1024)
 		if err == io.EOF {
 			slices.SortFunc(names, byKey)
-			if more { // names beyond the window may have been left out
+			if more { // only the first w.window names are sure to have no gaps
 				names = names[:w.window]
 			}
 			return names, more, nil

@@ -42,7 +42,7 @@ const (
 const (
 	firstRead       = 20 << 10 // large enough for the whole xl.meta of a small object
 	maxRecordsBytes = 64 << 20 // three times what 10,000 versions with 2 KiB of metadata need
-	newestLayout    = 3        // the newest known format of the summaries and of the records
+	newestLayout    = 3        // the newest known format of records and of their summaries
 )
 
 // readMeta returns the versions in an xl.meta, from new to old.

@@ -40,7 +40,7 @@ const (
 type Hazard struct {
 	ID     string // must not change between releases, because hosts send it to each other
 	Risk   Risk
-	Cause  string // a clause that names the file system
+	Cause  string // says what is wrong, as a clause that names the file system
 	Remedy string
 
 	applies func(mount) bool // reports whether a mount has the hazard; nil if every mount has it

@@ -43,7 +43,7 @@ type conn struct {
 	wbuf   *[writeBufferBytes]byte // the write buffer, from a pool; nil while nothing is buffered
 	wlen   int
 	failed error     // the error of the write that failed; nothing is sent after it
-	vec    [2][]byte // backs vecs, so that a vectored write allocates nothing
+	vec    [2][]byte // the array behind vecs, so that a vectored write allocates nothing
 	vecs   net.Buffers
 	readBy time.Time // the read deadline that is set on nc
 	sendBy time.Time // the write deadline that is set on nc

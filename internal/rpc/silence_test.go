@@ -163,7 +163,8 @@ func TestFrozenServer(t *testing.T) {
 				t.Parallel()
 				dialTimeout := timeout
 				if tc.executed {
-					dialTimeout = time.Minute // this server answers the hello
+					// this server answers the hello, so the dial must not time out
+					dialTimeout = time.Minute
 				}
 				err := tc.call(ctx, client(tc.talk, dialTimeout))
 				// Retry if the machine was too slow to send the hello before the timeout.

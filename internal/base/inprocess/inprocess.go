@@ -40,7 +40,7 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body != nil {
 		body.ReadCloser = r.Body
 	}
-	defer func() { _ = body.Close() }() // a RoundTripper must close it
+	defer func() { _ = body.Close() }() // a RoundTripper must close the request's body
 
 	// Build the request as a server would receive it.
 	u, err := url.ParseRequestURI(r.URL.RequestURI())

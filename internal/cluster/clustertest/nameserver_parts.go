@@ -19,7 +19,8 @@ func testFromParts(s *suite) {
 	}
 	r := cluster.CreateEntryRequest{Bucket: s.bucket, Entry: s.entry("k")}
 	before := r.Entry.Content
-	s.want(errorOf(s.ns.CreateFromParts(s.ctx, r, newParts())), fault.Invalid) // the entry must not have a Content too
+	// An entry that has both a Content and parts is refused.
+	s.want(errorOf(s.ns.CreateFromParts(s.ctx, r, newParts())), fault.Invalid)
 	s.no(s.ns.DropGuard(s.ctx, []cluster.Link{before}))
 	r.Entry.Content = cluster.Link{}
 	r.Entry.Size = 12

@@ -89,7 +89,7 @@ func LayerOf(roles []Role) *policy.Layer {
 var policyOfRole = sync.OnceValue(func() map[Role]*policy.Policy {
 	all := map[Role]*policy.Policy{}
 	for role, actions := range actionsOfRole {
-		list, _ := json.Marshal(actions) // a list of strings cannot fail
+		list, _ := json.Marshal(actions) // a list of strings always marshals
 		parsed, err := policy.ParseIdentity([]byte(
 			`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Resource":"*","Action":` + string(list) + `}}`))
 		if err != nil {

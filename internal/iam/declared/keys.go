@@ -84,7 +84,7 @@ func (want *Key) checkExisting(k *entity.Key) error {
 			"revoke-access-key")
 	case want.IAM && k.Application:
 		return conflict("an application key cannot get iam: true: choose another access key")
-	case want.IAM: // such a key has no description that could say who made it
+	case want.IAM: // A key with "iam: true" has no description that could say who made it.
 		return nil
 	}
 	return want.checkManaged(k.Description)

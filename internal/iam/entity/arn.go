@@ -10,7 +10,7 @@ import (
 
 const (
 	arnPrefix = "arn:aws:iam::"
-	amazon    = "aws" // the account of built-in policies
+	amazon    = "aws" // the account in the ARNs of built-in policies
 )
 
 // ARN returns the name of an entity in policies and in the IAM API.

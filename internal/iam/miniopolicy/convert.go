@@ -372,7 +372,8 @@ func encode[S Statement | bucketStatement](id string, list []S) json.RawMessage 
 func (c *converter) dropUnknownActions(s *Statement) bool {
 	for _, list := range [...]*texts{&s.Action, &s.NotAction} {
 		isAction := list == &s.Action
-		restricts := s.Denies() == isAction // true for the Action of a Deny, and the NotAction of an Allow
+		// The Action of a Deny and the NotAction of an Allow both list what is not allowed.
+		restricts := s.Denies() == isAction
 		// The list "left" collects the actions that stay. It starts with ostor's names for MinIO's
 		// actions on CORS.
 		left := corsActions(*list, restricts)

@@ -17,7 +17,9 @@ import (
 // Level is a set of actions. No level changes a setting, a policy, an ACL or a lock, or deletes an
 // old version.
 type Level struct {
-	objects, lists, buckets []string // the actions on objects, for listings, and on the bucket itself
+	// "objects" has the actions on objects, "lists" the actions that list a bucket, and "buckets"
+	// the actions on the bucket itself.
+	objects, lists, buckets []string
 
 	// terse selects the layout that the console writes: the statement for buckets comes last, and
 	// each Resource is a string and not a list. A terse level can have only one path.

@@ -47,9 +47,11 @@ func TestRules(t *testing.T) {
 	w.admin().send("POST", "/admin/users", "email=sales@example.com")
 	last := w.browser()
 	for i, c := range []struct {
-		who               claims
-		text, home, sales string // what the page must say, and the users of the two accounts afterwards
-		lastStays         bool   // the session from the previous row still works
+		who claims
+		// "text" is what the page must say. "home" and "sales" are the users that these two
+		// accounts must have afterwards.
+		text, home, sales string
+		lastStays         bool // the session from the previous row still works
 	}{
 		// Names of groups are case-sensitive, and the rule for the group typo names a missing
 		// policy. Later rows fail because a rule needs the claim org.country, or a verified

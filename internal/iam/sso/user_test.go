@@ -134,7 +134,8 @@ func TestAccountPages(t *testing.T) {
 	// alice's key can make a bucket, until she signs on again with a group that lacks this right.
 	// Then a lead disables her, which must end her sessions.
 	key.posts("/buckets", "name=first", "Bucket first created")
-	w.signOn(alice("dev"), welcome) // the earlier session and its key lose the rights too
+	// this sign-on also takes the rights from her earlier session and key
+	w.signOn(alice("dev"), welcome)
 	b.posts(keysPage, keyForm, "iam:CreateAccessKey")
 	key.posts("/buckets", "name=second", "You may not")
 	lead.posts(own, "do=disable", "alice is disabled")

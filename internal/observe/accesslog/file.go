@@ -45,7 +45,7 @@ func (l *File) open() error {
 	mode := os.O_WRONLY
 	// l.size is the limit of the log's size. The limit is 0 if somebody else rotates the log.
 	if l.size > 0 {
-		mode = os.O_RDWR // endLine reads the last byte
+		mode = os.O_RDWR // endLine must be able to read the file's last byte
 		if err := os.MkdirAll(filepath.Dir(l.path), 0o750); err != nil {
 			return err
 		}

@@ -51,7 +51,8 @@ var oldMetrics = []oldMetric{
 
 	renamed("ostor_os_allocated", "ostor_os_allocated_bytes"),
 	renamed("ostor_os_pinned", "ostor_os_pinned_objects"),
-	renamed("ostor_os_creates", "ostor_os_creates_total", "ostor_os_clones_total"), // includes copies
+	// Release 0.1.0 counted clones as creates.
+	renamed("ostor_os_creates", "ostor_os_creates_total", "ostor_os_clones_total"),
 	renamed("ostor_os_reads", "ostor_os_reads_total"),
 	renamed("ostor_os_deletes", "ostor_os_deletes_total"),
 	renamed("ostor_os_created_bytes", "ostor_os_created_bytes_total"),

@@ -69,7 +69,7 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	c.Problems = append(c.Problems, admin.ProblemsOf(o.Problems)...)
 	c.Notes = admin.NotesOf(o.Notes)
 	details := o.Health
-	details.Problems = []agent.Problem{} // c.Problems has them already
+	details.Problems = []agent.Problem{} // the problems are in c.Problems already
 	c.Health, err = json.Marshal(details)
 	if err != nil {
 		return c, err

@@ -44,7 +44,7 @@ const retiredSuffix = ".moved"
 // Options describe a move.
 type Options struct {
 	From, To       string       // absolute paths, for the record and for messages
-	Source, Target fsbackend.FS // the directories at these paths
+	Source, Target fsbackend.FS // the old store's directory at From, and the new one at To
 
 	// SetAttributes gives a directory of Target the redundancy that its original has. If it is nil,
 	// the copy gets the default redundancy, and the files that record the redundancy of the

@@ -104,7 +104,8 @@ func created(r *cluster.CreateEntryRequest, done *cluster.Receipt) cluster.Entry
 	e := r.Entry
 	e.Version = done.Version
 	e.Null = done.Null
-	e.Latest = done.Found // in the receipt of a new version, Found means that it is the current one
+	// In the receipt of a new version, the field Found says that the version is the current one.
+	e.Latest = done.Found
 	e.Modified = inMillis(e.Modified)
 	e.Attrs = sortedAttrs(e.Attrs)
 	return e

@@ -13,9 +13,11 @@ import (
 //
 // Set the fields before a service uses the owner. The first owner is &Owner{Gen: 1}.
 type Owner struct {
-	Gen     uint64 // the generation
-	Prior   uint64 // the generation whose files this owner may inherit; 0 if none, as after a crash
-	OnCheck func() // if set, runs at the start of each Check, to count, wait or lose the lease
+	Gen   uint64 // the generation
+	Prior uint64 // the generation whose files this owner may inherit; 0 if none, as after a crash
+	// OnCheck, if set, runs at the start of each Check. A test can use it to count or delay the
+	// checks, or to lose the lease.
+	OnCheck func()
 
 	lost     atomic.Bool
 	released atomic.Bool

@@ -15,7 +15,7 @@ import (
 // are affected.
 type Mount struct {
 	fsbackend.FS
-	Earlier fsbackend.FS // has the old bytes
+	Earlier fsbackend.FS // the file system that has the old bytes of the files
 	Prefix  string       // only files whose base name has this prefix are affected
 	Until   time.Time    // from this time on, reads return the new bytes
 }
