@@ -11,7 +11,7 @@ import (
 
 // heartbeat prints a heartbeat of a host's agent, and a line for each of its services.
 func (in *inspector) heartbeat(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	h, isValid, err := decodeSmall(in, f, discovery.DecodeHeartbeat, "heartbeat", "a valid one")
 	if !isValid {
 		return err
@@ -27,7 +27,7 @@ func (in *inspector) heartbeat(f *file) error {
 
 // unreachable prints which hosts another host can't reach.
 func (in *inspector) unreachable(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	u, isValid, err := decodeSmall(in, f, discovery.DecodeUnreachable, "unreachable hosts", "a valid report")
 	if !isValid {
 		return err
@@ -41,7 +41,7 @@ func (in *inspector) unreachable(f *file) error {
 
 // settings prints an epoch of the cluster's settings.
 func (in *inspector) settings(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	s, isValid, err := decodeSmall(in, f, discovery.DecodeSettings, "settings", "valid ones")
 	if !isValid {
 		return err
@@ -61,7 +61,7 @@ func (in *inspector) settings(f *file) error {
 
 // hostSettings prints the settings with which the agent of a host runs.
 func (in *inspector) hostSettings(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	r, isValid, err := decodeSmall(in, f, stored.DecodeReport, "the settings of a host", "a valid report")
 	if !isValid {
 		return err
@@ -77,7 +77,7 @@ func (in *inspector) hostSettings(f *file) error {
 
 // configuration prints what an epoch of the cluster's configuration has, without its secrets.
 func (in *inspector) configuration(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	s, isValid, err := decodeSmall(in, f, configuration.Decode, "configuration", "a valid one")
 	if !isValid {
 		return err

@@ -14,7 +14,7 @@ import (
 
 // log inspects a segment of a redo log.
 func (in *inspector) log(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	// Check the segment's header. A header of zeros marks a segment that is not in use.
 	b, err := readStart(f.abs, redolog.HeaderBytes)
 	if err != nil {

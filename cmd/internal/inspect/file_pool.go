@@ -14,7 +14,7 @@ import (
 // pool inspects a pool file. Inside a service's directory, only the blocks that objects use must be
 // valid. For a file on its own, nothing shows which blocks these are.
 func (in *inspector) pool(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readStart(f.abs, pools.SystemBytes)
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ import (
 
 // manifest inspects the manifest of a generation.
 func (in *inspector) manifest(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return err
@@ -136,7 +136,7 @@ func zero(b []byte) bool {
 // claim inspects a claim or a release. generation and kind come from the file's name, and are 0 and
 // "" if the name does not show them.
 func (in *inspector) claim(f *file, generation uint64, kind string) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return err
@@ -171,7 +171,7 @@ func (in *inspector) claim(f *file, generation uint64, kind string) error {
 // owner inspects the owner record of a generation, which names the host and the addresses of the
 // service.
 func (in *inspector) owner(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return err
@@ -199,7 +199,7 @@ func (in *inspector) owner(f *file) error {
 
 // volume inspects a volume descriptor.
 func (in *inspector) volume(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return err
@@ -254,7 +254,7 @@ func hasOtherEpoch(f *file) bool {
 
 // tally inspects the result of a search for orphans.
 func (in *inspector) tally(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	t, isValid, err := decodeSmall(in, f, discovery.DecodeTally, "count of orphans", "a valid one")
 	if !isValid {
 		return err
@@ -266,7 +266,7 @@ func (in *inspector) tally(f *file) error {
 
 // id inspects a file that contains one id.
 func (in *inspector) id(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	const enoughBytes = 64
 	b, err := readStart(f.abs, enoughBytes)
 	if err != nil {
@@ -286,7 +286,7 @@ func (in *inspector) id(f *file) error {
 
 // attributes inspects the record of the file system attributes of a service's directory.
 func (in *inspector) attributes(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return err
@@ -303,7 +303,7 @@ func (in *inspector) attributes(f *file) error {
 
 // fileIdentity inspects the file that identifies the files of a service, so that a copy is noticed.
 func (in *inspector) fileIdentity(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	o, isValid, err := decodeSmall(in, f, discovery.DecodeFileIdentity, "origin file", "a valid one")
 	if !isValid {
 		return err
@@ -314,7 +314,7 @@ func (in *inspector) fileIdentity(f *file) error {
 
 // reserve prints the size of a reserve. Its content has no meaning.
 func (in *inspector) reserve(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	st, err := os.Stat(f.abs)
 	if err != nil {
 		return err
@@ -328,7 +328,7 @@ func (in *inspector) reserve(f *file) error {
 // want says what was expected.
 func decodeSmall[T any](in *inspector, f *file, decode func([]byte) (T, error), what, want string) (
 	item T, isValid bool, err error) {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return item, false, err

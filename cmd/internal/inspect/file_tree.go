@@ -16,7 +16,7 @@ func genDir(f *file) string { return fsbackend.GenerationDir(f.dir, f.generation
 // tree inspects a tree file. Inside a service's directory, only the pages that the newest root
 // reaches must be valid. For a file on its own, nothing shows which pages these are.
 func (in *inspector) tree(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	generation := f.generation
 	number := uint32(f.number)
 	var reached pageSet

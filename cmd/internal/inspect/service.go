@@ -46,7 +46,7 @@ func (s *service) note(g uint64, kind string) string {
 
 // begin prints a line about a whole service, and reads its files for a check.
 func (in *inspector) begin(s *service) {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	// Free the memory of the other services, whose files have been checked by now.
 	for _, other := range in.services {
 		if other != s {
@@ -155,7 +155,7 @@ func (in *inspector) load(s *service) *store.Inspected {
 // owners checks that each generation with an owner file also has a manifest. A service makes its
 // manifest durable before it writes that file.
 func (in *inspector) owners(s *service) {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	// Glob fails only for a malformed pattern.
 	gens, _ := filepath.Glob(filepath.Join(s.abs, fsbackend.GenDir, "*", fsbackend.OwnerName))
 	for _, name := range gens {
@@ -289,7 +289,7 @@ func (s *service) take(r objserver.Record) error {
 // regionRecords checks that the records of the regions mark exactly those blocks as used that
 // objects have.
 func (in *inspector) regionRecords(s *service, damage func(error)) {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	used := make(map[pools.RegionID]int)
 	for id, blocks := range s.blocks {
 		name := id.Name(s.dir)

@@ -66,7 +66,7 @@ func join(base, abs, name string) string {
 
 // path inspects the file or directory that a user named.
 func (in *inspector) path(arg string) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	abs, err := filepath.Abs(arg)
 	if err != nil {
 		return err
@@ -142,7 +142,7 @@ func generationOf(name string) uint64 {
 
 // file inspects one regular file.
 func (in *inspector) file(p string) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	in.Files++
 	if in.opts.Began != nil {
 		in.opts.Began(p)
@@ -188,7 +188,7 @@ func (in *inspector) file(p string) error {
 // dispatch inspects a file according to its kind. The file's directory and name show the kind, or
 // otherwise its first bytes do.
 func (in *inspector) dispatch(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	up := filepath.Dir(f.abs)
 	parent := filepath.Base(up)
 	grandparent := filepath.Base(filepath.Dir(up))
@@ -359,7 +359,7 @@ func idOf(name string) cluster.ServiceID {
 
 // byMagic inspects a file whose kind only its first bytes show.
 func (in *inspector) byMagic(f *file) error {
-	const offset = 0 // printed as the offset of whatever has no exact position in its file
+	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	const magicBytes = 32
 	b, err := readStart(f.abs, magicBytes)
 	if err != nil {

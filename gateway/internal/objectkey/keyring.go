@@ -227,7 +227,7 @@ func (k *Keyring) OpenUpload(
 	e.Key = u.Key
 	found, err := k.Open(ctx, r, bucket, &e, &ObjectHeaders)
 	// Amazon has errors of its own for parts.
-	switch err { //nolint:errorlint // the values above
+	switch err { //nolint:errorlint // the errors below are never wrapped
 	case errNeedsKey, errNoKeyNeeded:
 		return nil, errPartNeedsKey
 	case errWrongKey:
