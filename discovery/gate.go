@@ -76,7 +76,8 @@ func (g *gate) enter(r hold.Request) (n int) {
 	return n
 }
 
-// leave removes the call with the index n from the gate. If its request counts as held, that ends.
+// leave removes the call g.calls[n] from the gate. If the call was marked as held, leave tells the
+// call's request that this wait has ended.
 func (g *gate) leave(n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -40,8 +40,8 @@ func TestUnpublishedSlots(t *testing.T) {
 	}
 	defer top.Close()
 	const bucket, key = 7, "dir/key"
-	// The descriptor leads to the name server with the index from, but the other one has taken its
-	// slots.
+	// The descriptor leads to the name server v.Names[from], but the other name server has taken
+	// over its slots.
 	from := v.keySlots()[v.BucketSlots.SlotOf(bucket, key)]
 	receiver := &takingName{taken: v.KeySlotsOf(v.Names[from])}
 	top.SetLocalName(v.Names[from], &takingName{})

@@ -18,11 +18,12 @@ import (
 // accounts that each name every grantee by e-mail address.
 const maxAddressees = 2 * acl.MaxGrants
 
-// addressees returns the value of cluster.AttrAddressees for a new ACL. An addressee is a grantee
-// whom an account has named by e-mail address. The value has the addressees of this request, and
-// those in the former attributes that still have a grant.
+// addressees returns the value of cluster.AttrAddressees for a new ACL. The value lists the
+// grantees whom an account has named by e-mail address, either in this request or according to the
+// former attributes. It leaves out those who have no grant in the new ACL.
 func (c *call) addressees(grants acl.ACL, former []cluster.Attribute) []byte {
-	// Ignore a damaged value, so that a new ACL can replace it.
+	// If the stored list of grantees with e-mail addresses is damaged, ignore the list, so that a
+	// new ACL can replace it.
 	old, _ := bucketconf.DecodeAddressees(attr(former, cluster.AttrAddressees))
 	var kept []bucketconf.Addressee
 	for _, a := range slices.Concat(c.write.addressed, old) {
@@ -39,10 +40,12 @@ func (c *call) addressees(grants acl.ACL, former []cluster.Attribute) []byte {
 // the attributes of a copy. It takes only the grantees whom the caller's account has named by
 // e-mail address. s3cmd copies the ACL afterwards by ids, which would lose the addresses.
 func (c *call) withAddresseesOf(source *cluster.Entry, attrs []cluster.Attribute) []cluster.Attribute {
-	// If the value is damaged, ignore the error and copy nothing.
+	// If the source's list of grantees with e-mail addresses is damaged, ignore the error and copy
+	// nothing.
 	all, _ := bucketconf.DecodeAddressees(attr(source.Attrs, cluster.AttrAddressees))
 	all = slices.DeleteFunc(all, func(a bucketconf.Addressee) bool { return a.NamedBy != c.who.user })
-	// Addressees that the request itself has named take precedence.
+	// If the request itself has named grantees by e-mail address, attrs already records them. Then
+	// keep that record, and take nothing from the source.
 	if len(all) == 0 || attr(attrs, cluster.AttrAddressees) != nil {
 		return attrs
 	}

@@ -54,8 +54,8 @@ func (c *checker) bucketsOf(prefix []byte) error {
 	buckets := 0
 	indexed := 0
 
-	// Each bucket must have an entry in the index by owner. The number that violated gets is that
-	// of the broken invariant.
+	// Each bucket must have an entry in the index by owner. The first argument of the function
+	// "violated" is the number of an invariant in the list in check.go.
 	err := c.scan(withPrefix([]byte{table.TagBucket}), func(k, v []byte) error {
 		name := string(k[len(prefix)+1:])
 		b, err := table.DecodeBucket(v, name)
@@ -123,8 +123,8 @@ func checkOverflow(r getter, b *cluster.Bucket) error {
 func (c *checker) seals() error {
 	// To bound the memory, at most this many buckets are compared with the queue at a time.
 	const most = 1 << 16
-	// wiped has the sealed buckets that still have content. The value is the tag of one table in
-	// which a bucket has content.
+	// The map "wiped" has the buckets that are still being wiped: they are sealed, but not empty
+	// yet. The value is the tag of one table in which a bucket has content.
 	wiped := map[cluster.BucketID]byte{}
 	// compare deletes from the map "wiped" each bucket that has an entry in the garbage queue. It
 	// fails if any bucket remains in the map. Entries for whole buckets are queued under server 0.
@@ -167,6 +167,7 @@ func (c *checker) seals() error {
 			if err != nil {
 				return err
 			}
+			// The bucket still has content, so the garbage queue must have an entry for wiping it.
 			if !empty {
 				wiped[id] = tag
 			}

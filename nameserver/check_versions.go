@@ -217,9 +217,9 @@ func (c *checker) versionsHaveHeads() error {
 // embeddedObject records that a version has an embedded object.
 func (c *checker) embeddedObject(name nameOf, raw table.RawEntry) error {
 	id := raw.Content().Object
-	// The first pass normally only adds the object to the sums. But if the table of embedded
-	// objects also has objects of moved slots, the sums would always differ. Then look up the
-	// object instead.
+	// The first pass normally only adds the hash of the object to the sums in c.embedded. But if
+	// the table of embedded objects also has objects of moved slots, the sums would always differ.
+	// Then look up the object instead.
 	if c.exact == nil && c.hasOthersData() {
 		if _, err := embeddedData(c.snap, raw); err != nil {
 			return violated(12, "%s: %v", name, err)
@@ -231,8 +231,8 @@ func (c *checker) embeddedObject(name nameOf, raw table.RawEntry) error {
 		return nil
 	}
 
-	// If this exact pass examines the object's cell, the embedded object must exist, and only one
-	// version may refer to it.
+	// A later pass examines some of the hash buckets (cells) whose sums were not 0. If the embedded
+	// object is in one of these, the object must exist, and only one version may refer to it.
 	if !c.embeddedCells[c.embedded.Cell(id[:])] {
 		return nil
 	}
@@ -248,23 +248,30 @@ func (c *checker) embeddedObject(name nameOf, raw table.RawEntry) error {
 	return nil
 }
 
-// embeddedObjects compares the table of embedded objects with the versions that have one.
+// embeddedObjects checks that each object in the table of embedded objects belongs to a version. It
+// runs after the step checker.heads, which has recorded the embedded objects of all versions.
 func (c *checker) embeddedObjects() error {
+	// The table may still have objects of slots that have moved or are moving. The check skips the
+	// versions of such slots, so the two sides cannot be compared.
 	if c.hasOthersData() {
 		return nil
 	}
 	return c.each(table.TagData, func(k, v []byte) error {
 		const keyBytes = 1 + 16 // the tag and the object's id
 		if len(k) != keyBytes {
+			// The numbers passed to violated are those of the invariants in the list in check.go.
 			return violated(10, "embedded object %x", k)
 		}
 		id := cluster.ObjectID(k[1:])
-		// The first pass subtracts the object from the sums. An exact pass that examines its cell
-		// requires that a version has it.
+		// c.exact is nil in the first pass, which only compares sums of hashes. Each version has
+		// added the hash of its embedded object to c.embedded. Subtract this object's hash, so that
+		// all sums end at 0 if the versions and the table agree.
 		if c.exact == nil {
 			c.embedded.Remove(id[:], uint64(len(v)))
 			return nil
 		}
+		// A later pass examines some of the hash buckets (cells) whose sums were not 0. If the
+		// object is in one of these, a version must have recorded the object in c.data.
 		if !c.embeddedCells[c.embedded.Cell(id[:])] {
 			return nil
 		}

@@ -33,8 +33,9 @@ type farVolume struct {
 	gateway *discovery.Topology
 	ctx     context.Context // the context of a request that may wait a minute while its service moves
 
-	// If accident is set, it is called instead of delivering the next change, whose caller then
-	// sees a broken connection. It may deliver the change by calling send, at once or later.
+	// If the function "accident" is set, it runs in place of the delivery of the next change. The
+	// caller of that change then sees a broken connection. The function may deliver the change by
+	// calling send, at once or later.
 	accident func(send func() error)
 	old      bool // the name servers are of a release without tickets
 }
@@ -62,8 +63,8 @@ func (l serverConn) Call(ctx context.Context, op uint16, request, reply []byte) 
 	if l.v.old && needsTickets {
 		return nil, fault.NotSupported
 	}
-	// An accident hits only the next change, and happens once. The request is copied, because the
-	// accident may deliver it later.
+	// The hook l.v.accident runs only once, in place of the delivery of the next change. The
+	// request is copied, because the hook may deliver the request later.
 	if accident := l.v.accident; accident != nil && !wire.Idempotent(op, request) {
 		l.v.accident = nil
 		request = slices.Clone(request)
@@ -132,9 +133,9 @@ func dumpOf(t *testing.T, s *Server) (all []string) {
 	return all
 }
 
-// changeCase is a change that must happen exactly once. do makes it. undo is a later change by
-// another client, after which the server's data does not show whether the first change has
-// happened.
+// changeCase is a change that must happen exactly once. The function "do" makes the change. The
+// function "undo" makes a later change by another client, after which the server's data does not
+// show whether the first change has happened.
 type changeCase struct {
 	do   func(ctx context.Context, ns cluster.NameServer) (any, error)
 	undo func(ns cluster.NameServer) error
@@ -473,8 +474,8 @@ func TestReceiptsGoAway(t *testing.T) {
 			t.Errorf("a snapshot has %d items, want 40", n)
 		}
 
-		// The job removes a receipt that it has seen unchanged for ReceiptsLast. So a receipt can
-		// stay for up to twice that time.
+		// receiptJob removes a receipt that it has seen unchanged for ReceiptsLast. So a receipt
+		// can stay for up to twice that time.
 		time.Sleep(cluster.ReceiptsLast)
 		if count() != 2 {
 			t.Error("receipts were removed early")
@@ -490,14 +491,15 @@ func TestReceiptsGoAway(t *testing.T) {
 	})
 }
 
-// TestEarlySweep checks that receiptRange.sweep removes no receipt before its time, even if it is
-// called early. receiptJob calls it early when the job retries after a failure in another range of
-// receipts.
+// TestEarlySweep checks that receiptRange.sweep removes no receipt that is younger than
+// cluster.ReceiptsLast, even if sweep is called early. receiptJob calls sweep early when the job
+// retries after a failure in another range of receipts.
 func TestEarlySweep(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		removed := false
-		// The range always has the same one receipt, and only notes whether a removal is tried.
+		// This fake receiptRange always lists one receipt, which never changes. Its function
+		// "update" removes nothing, and only records that a removal was tried.
 		receipts := receiptRange{
 			each: func(_ context.Context, fn func(k, v []byte) error) error { return fn([]byte("k"), []byte("v")) },
 			update: func(context.Context, func(replica.Editor) error) error {

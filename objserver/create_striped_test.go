@@ -264,8 +264,8 @@ func TestStripesOnFullDisk(t *testing.T) {
 	})
 }
 
-// TestStripesInContinuations finds ranges of objects whose stripes begin in one continuation and
-// end in the next.
+// TestStripesInContinuations finds ranges of objects whose stripes are divided between two
+// continuations. These are the records that hold a large object's extents.
 func TestStripesInContinuations(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int64{400 << 20, 490<<20 + 77, 504 << 20, 965 << 20, cluster.MaxStoredBytes} {

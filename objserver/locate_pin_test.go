@@ -60,8 +60,8 @@ func TestPin(t *testing.T) {
 	})
 }
 
-// TestLocationOfHugeObject encodes and decodes the location of a range that begins in one
-// continuation and ends in the next.
+// TestLocationOfHugeObject encodes and decodes the location of a range whose extents are divided
+// between two continuations. These are the records that hold a large object's extents.
 func TestLocationOfHugeObject(t *testing.T) {
 	t.Parallel()
 	const continuationBytes = continuationExtents * pools.MaxBlockBytes

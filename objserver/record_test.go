@@ -118,17 +118,18 @@ func TestGolden(t *testing.T) {
 }
 
 // TestRecordRoundTrip writes, loads and removes the records of objects of many sizes, especially
-// those near the boundaries of continuations.
+// sizes at which one more record is needed. The extents of a large object fill several records,
+// which are called continuations.
 func TestRecordRoundTrip(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(testseed.New(t), 4))
 	sizes := []int64{1, 4096, 65536, 65537, 60 * pools.MaxBlockBytes, 60*pools.MaxBlockBytes + 1, cluster.MaxPutBytes,
 		cluster.MaxPutBytes - 1}
-	// The small blocks at the end of an object of this size begin in one continuation and end in
-	// the next.
+	// An object of this size has 119 full blocks, followed by several smaller ones. One record
+	// holds 60 extents, so the extents of the smaller blocks are divided between two records.
 	sizes = append(sizes, 1001906345)
-	// These objects have 119 to 122 full blocks and a rest, so they end near the end of the second
-	// continuation.
+	// These objects have 119 to 122 full blocks and a rest, so their last extents lie near the
+	// boundary between the second and the third record of 60 extents.
 	for full := int64(58); full <= 61; full++ {
 		sizes = append(sizes, (full+continuationExtents)*pools.MaxBlockBytes+7<<20+3<<19+5)
 	}
@@ -160,9 +161,9 @@ func TestRecordRoundTrip(t *testing.T) {
 			}
 		}
 
-		// The last byte must be found without reading the first continuations. The piece p that is
-		// read for it begins at p.off in the block, and the caller skips p.skip bytes of it and
-		// takes p.take.
+		// Locate the last byte, which needs only the last record with extents. The result p
+		// describes a read that begins at p.off in the block. Of the bytes that are read, the
+		// caller skips p.skip and takes p.take.
 		var f location
 		if err := f.find(tx, goldenID(), size-1, 1); err != nil {
 			t.Fatal(err)
@@ -175,7 +176,7 @@ func TestRecordRoundTrip(t *testing.T) {
 			t.Fatalf("size %d: last byte: %+v, %v", size, p, err)
 		}
 
-		// Removing the object must remove its continuations too.
+		// Removing the object must also remove the further records that hold its extents.
 		o.remove(tx)
 		if len(tx) != 0 {
 			t.Fatalf("size %d: %d records remain", size, len(tx))
@@ -188,7 +189,7 @@ func TestRecordRoundTrip(t *testing.T) {
 func TestRecordDamage(t *testing.T) {
 	t.Parallel()
 
-	// Let a large object lack one of its continuations.
+	// Let a large object lack one of the records that hold its extents.
 	tx := mapTx{}
 	recordOf(700<<20).put(tx, goldenID())
 	key := string(appendContinuationKey(nil, goldenID(), 1))
@@ -260,8 +261,8 @@ func FuzzRecord(f *testing.F) {
 			if err != nil {
 				return
 			}
-			// A piece reads p.length bytes, of which the client gets p.take after the first p.skip.
-			// Each chunk needs a checksum of 4 bytes.
+			// Each read gets p.length bytes, of which the client gets p.take after the first
+			// p.skip. Each chunk needs a checksum of 4 bytes.
 			if p.take <= 0 || p.skip < 0 || p.skip+p.take > p.length || len(p.crcs) < 4*pools.Chunks(int64(p.length)) {
 				t.Fatalf("piece %+v", p)
 			}

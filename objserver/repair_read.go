@@ -81,7 +81,8 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 	// The channel "repaired" is closed after the last repair on disk that this read has asked for.
 	var repaired <-chan struct{}
 	for err != nil {
-		// Do not unwrap err. If w has returned a wrapped *unreadable, that is about another object.
+		// Do not unwrap err. A wrapped *unreadable can come from the writer w, and then describes
+		// damage to another object.
 		u, ok := err.(*unreadable) //nolint:errorlint // one that w has returned is about another object
 		if !ok {
 			return err
@@ -101,8 +102,8 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 			return err
 		}
 
-		// Ask for the repair on disk. If the bytes were found, even a repair that has failed is
-		// worth a retry.
+		// Ask for the repair on disk. If the backups had the right bytes, retry the repair even if
+		// an earlier attempt has failed.
 		retryFailed := failure == nil
 		repaired = r.ask(u.frame.object, retryFailed)
 		if frame == nil {

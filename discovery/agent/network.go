@@ -344,7 +344,7 @@ func mainHost(members map[cluster.HostID]liveHost) (main cluster.HostID) {
 			continue
 		}
 		best := members[main]
-		// The variable order is positive if h is better than the best host so far. The ids are
+		// The variable "order" is positive if h is better than the best host so far. The ids are
 		// compared in reverse, because the lower id wins.
 		order := cmp.Or(cmp.Compare(m.gateways, best.gateways), cmp.Compare(m.services, best.services),
 			cmp.Compare(main, h))

@@ -21,7 +21,7 @@ import (
 type transfer struct {
 	op        string // PUT or GET
 	size      int
-	variant   string // the suffix of the row's name
+	variant   string // the suffix of the transfer's name in the printed table
 	partSize  int    // 0 for an upload with a single request
 	atOnce    int    // how many parts are uploaded at a time; 0 means one
 	encrypted bool
@@ -29,8 +29,8 @@ type transfer struct {
 
 const largeTransfer = 128 << 20
 
-// plainUpload is the row that is also compared with the speed of MD5, which limits the rate of an
-// upload.
+// plainUpload is the transfer whose rate is also compared with the speed of MD5, because MD5 limits
+// the rate of an upload.
 var plainUpload = transfer{op: "PUT", size: largeTransfer}
 
 var transfers = []transfer{
@@ -119,7 +119,7 @@ func parseDelays(list string) (delays []time.Duration, err error) {
 	return delays, nil
 }
 
-// transferRun measures one row in one wiring.
+// transferRun measures one kind of transfer in one wiring.
 type transferRun struct {
 	transfer
 	c      config
@@ -128,7 +128,7 @@ type transferRun struct {
 	delays []time.Duration
 	body   []byte
 
-	mount   *rig.Simulator              // the mount that adds the delays; nil if the row runs without one
+	mount   *rig.Simulator              // the mount that adds the delays; nil if -transfers is "none"
 	uploads int                         // how many objects were uploaded, which makes their names unique
 	seconds map[transferTrial][]float64 // the time for one object, in each round
 	md5     []float64                   // the seconds that MD5 needs for the body, in each round
@@ -141,8 +141,8 @@ type transferTrial struct{ side, delay int }
 // Deleting objects instead would make the servers free space during the measurement.
 const transferSpace = 2 << 30
 
-// measure runs all rounds of the row. It runs them in batches, each on new servers, so that the
-// uploads do not fill the disk.
+// measure runs all rounds of the transfer. It runs them in batches, each on new servers, so that
+// the uploads do not fill the disk.
 func (r *transferRun) measure() error {
 	// A batch has as many rounds as fit into transferSpace. The divisor is what one round uploads.
 	batch := max(1, transferSpace/(r.size*r.objects()*len(r.sides)*len(r.delays)))
@@ -205,7 +205,8 @@ const defaultEncryption = "<ServerSideEncryptionConfiguration><Rule><ApplyServer
 	"<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>" +
 	"</ServerSideEncryptionConfiguration>"
 
-// warmUp creates the bucket, and checks that an object of the row comes back unchanged.
+// warmUp creates the bucket, uploads one object as r.transfer describes, and checks that a download
+// returns the same bytes.
 func (r *transferRun) warmUp(cl *client) error {
 	ctx := context.Background()
 	if err := createBucket(cl); err != nil {

@@ -239,8 +239,9 @@ func (s *store) send(words []string) harness.Reply {
 	return reply
 }
 
-// makeToken sets the variable name to a signed token of the fake provider, valid for an hour. The
-// parameter "given" is a JSON object whose claims are added, and override the defaults.
+// makeToken sets the variable with the given name to a signed token of the fake provider, valid for
+// an hour. The parameter "given" is a JSON object whose claims are added, and override the
+// defaults.
 func (s *store) makeToken(name, given string) (err error) {
 	claims := map[string]any{"iss": s.values["issuer"], "exp": time.Now().Add(time.Hour).Unix()}
 	err = json.Unmarshal([]byte(given), &claims)

@@ -12,7 +12,7 @@ import (
 )
 
 // checkSkips returns an error for each test that ran in none of the runs recorded in dir, unless it
-// is excused. The argument list is the path of the file with the excuses. checkSkips also returns
+// is excused. The argument "list" is the path of the file with the excuses. checkSkips also returns
 // an error for each line of that file that excuses no test, so that the file stays short.
 func checkSkips(out io.Writer, dir, list string) error {
 	skipped, err := neverRun(dir)

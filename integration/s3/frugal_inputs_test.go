@@ -59,7 +59,7 @@ func hostileTexts(size int) []hostileText {
 }
 
 // hostileForms yields copies of a valid form in which one field at a time is hostile. It covers the
-// fields of the form, and the further fields named in more.
+// fields of the form, and the further fields named in the argument "more".
 func hostileForms(valid url.Values, more []string, size int) iter.Seq2[string, string] {
 	return func(yield func(name, form string) bool) {
 		for _, field := range distinct(slices.Concat(slices.Collect(maps.Keys(valid)), more)) {
@@ -109,7 +109,7 @@ func (in *inputs) all(yield func(input) bool) {
 }
 
 // add adds one input for each pair of a name and a hostile text. The input is a copy of the valid
-// request, into which the function change has put the text.
+// request, into which the function "change" has put the text.
 func (in *inputs) add(texts iter.Seq2[string, string], change func(a *ask, text string)) *inputs {
 	in.parts = append(in.parts, func(yield func(input) bool) {
 		for name, text := range texts {
@@ -172,7 +172,7 @@ func (in *inputs) head() *inputs {
 func (in *inputs) bodies() *inputs { return in.add(maps.All(anyBodies), setBody) }
 
 // parameters adds inputs in which one query parameter is hostile. It covers the parameters of the
-// valid request, and those named in more.
+// valid request, and those named in the argument "more".
 func (in *inputs) parameters(more ...string) *inputs {
 	path, query, _ := strings.Cut(in.valid.target, "?")
 	valid, _ := url.ParseQuery(query) // the test's own query is valid
@@ -180,7 +180,7 @@ func (in *inputs) parameters(more ...string) *inputs {
 }
 
 // fields adds inputs in which one field of the posted form is hostile. It covers the fields of the
-// valid request, and those named in more.
+// valid request, and those named in the argument "more".
 func (in *inputs) fields(size int, more ...string) *inputs {
 	valid, _ := url.ParseQuery(in.valid.body) // the test's own form is valid
 	return in.add(hostileForms(valid, more, size), setBody)
@@ -193,8 +193,8 @@ func (in *inputs) headers(names ...string) *inputs {
 		lines[name+" is a list"] = name + ": " + repeatTo(`id="a",a=b&`, headSize)
 	}
 	return in.add(maps.All(lines), func(a *ask, line string) {
-		// Replace the valid request's header that has the same name. The variable name includes the
-		// colon.
+		// If the valid request already has this header, replace that header. The line is cut at its
+		// first space, so the header's name keeps its colon.
 		name, _, _ := strings.Cut(strings.ToLower(line), " ")
 		isReplaced := func(h string) bool { return strings.HasPrefix(strings.ToLower(h), name) }
 		a.header = slices.DeleteFunc(a.header, isReplaced)
@@ -264,8 +264,8 @@ func hostileJSON(templates []string, sizes ...int) iter.Seq2[string, string] {
 }
 
 // templatesOf returns a template for hostileJSON for each name. Each template is a JSON object. It
-// begins with the text in the argument members, which must end in a comma. Its last member has the
-// name, and the placeholder % as its value.
+// begins with the text in the argument "members", which must end in a comma. Its last member has
+// the name, and the placeholder % as its value.
 func templatesOf(names []string, members string) (templates []string) {
 	for _, name := range names {
 		templates = append(templates, `{`+members+`"`+name+`":%}`)

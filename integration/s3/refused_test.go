@@ -52,7 +52,9 @@ func TestRefusedDeleteKeepsUploads(t *testing.T) {
 				}
 			}
 		}
-		// Both outcomes must occur: early disturbances keep the bucket, and late ones do not.
+		// Both outcomes must occur. The bucket stays if the gateway is killed, or objects are
+		// written, at an early step of the deletion. If that happens at a late step, the bucket is
+		// deleted.
 		if stayed < 3 || stayed == most {
 			t.Errorf("%s: %d of %d buckets have stayed", name, stayed, most)
 		}
@@ -64,7 +66,7 @@ func TestRefusedDeleteKeepsUploads(t *testing.T) {
 func newSpreadSite(t *testing.T) *site {
 	s := newSite(t, 2, 1)
 	volume := s.topology.Volume()
-	// The variable from is the index of a server, 0 or 1, and 1-from is the index of the other
+	// The variable "from" is the index of a server, 0 or 1, and 1-from is the index of the other
 	// server.
 	for from, id := range volume.Names {
 		var moved cluster.SlotSet
@@ -103,7 +105,8 @@ func (s *site) bucketWithUploads(bucket string) (id cluster.BucketID, uploads []
 }
 
 // checkNoUploads checks that no name server still has multipart uploads of a deleted bucket. A
-// server refuses to list them while the bucket is closed or sealed, so it reopens the bucket first.
+// server refuses to list the uploads while the bucket is closed or sealed, so checkNoUploads
+// reopens the bucket first.
 func (s *site) checkNoUploads(id cluster.BucketID) {
 	s.t.Helper()
 	shares, err := s.topology.Shares(id)
@@ -120,7 +123,7 @@ func (s *site) checkNoUploads(id cluster.BucketID) {
 }
 
 // TestRefusedDeleteOnlyReads tries to delete a bucket that has an object. The refused deletion must
-// not change the bucket's record, so that no other request notices it.
+// not change the bucket's record, so that no other request notices the attempt.
 func TestRefusedDeleteOnlyReads(t *testing.T) {
 	t.Parallel()
 	s := newSpreadSite(t)

@@ -39,7 +39,7 @@ func killed(t cluster.Topology, n int, after bool) *steps {
 			return nil
 		}
 	}
-	// The result of step n never arrives. If the argument after is true, that step still reaches
+	// The result of step n never arrives. If the argument "after" is true, that step still reaches
 	// the server.
 	s.before = failsBeyond(n - 1)
 	s.after = failsBeyond(n - 1)

@@ -123,8 +123,8 @@ func TestMinIOStaysUntouched(t *testing.T) {
 		must.Succeed(t, os.MkdirAll(filepath.Join(drive, name), 0o700))
 	}
 	before := allPaths(t, top)
-	// The variable apart has settings that keep the host's own directories out of the drive. The
-	// variable elsewhere has a directory for a store.
+	// The variable "apart" has settings that keep the host's own directories out of the drive. The
+	// variable "elsewhere" has a directory for a store.
 	apart, elsewhere := smallStore(t)
 	serve := func(c daemon.Config, dir string) error {
 		_, err := startOnce(t, c, dir)

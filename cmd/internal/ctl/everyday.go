@@ -72,7 +72,8 @@ read the repository can read all objects and secret keys.
   ostor backup --list ./backup
   ostor backup --verify ./backup
   ostor backup ./data /mnt/old-disk/ostor --forget`
-	// The help shows these flags. Those with an empty text keep their description.
+	// The help shows the flags in this map, and a few that backup and restore share, such as
+	// --json. A text in the map replaces the description of its flag, unless the text is empty.
 	shorten(cmd, map[string]string{
 		"every":          "keep running, and start a backup every `INTERVAL`, such as 1m",
 		"list":           "list the snapshots in REPOSITORY",
@@ -132,15 +133,16 @@ terminal it asks before it changes anything.
   ostor restore s3://vault/ostor /mnt/new/ostor --key-file backup.key --at 2026-12-22T10:00:00Z
   ostor restore ./backup ./data --bucket photos/2026/ --at 2h --dry-run
   ostor restore ./backup ./data --bucket photos --as photos-monday --at 2026-12-21`
-	// The help shows these flags. Those with an empty text keep their description.
+	// The help shows the flags in this map, and a few that backup and restore share, such as
+	// --json. A text in the map replaces the description of its flag, unless the text is empty.
 	shorten(cmd, map[string]string{"at": "", "bucket": "", "as": "", "dry-run": "", "keep-newer": "",
 		"yes": "", "skip-damaged": "",
 		"backup-profile": "", "new": "restore into DIR although its mount seems to be missing",
 		"ns": "how many name servers the restored store gets (default: as many as it had)",
 		"os": "how many object servers the restored store gets (default: as many as it had)"})
 	for _, name := range []string{"ns", "os"} {
-		// Hide the default of the setting, which does not apply here. The help omits a default of
-		// 0.
+		// The usual defaults of --ns and --os do not apply to a restore. Hide them by setting them
+		// to 0, which the help does not print.
 		cmd.Flag(name).DefValue = "0"
 	}
 

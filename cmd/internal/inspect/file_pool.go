@@ -31,6 +31,8 @@ func (in *inspector) pool(f *file) error {
 
 	// Check that the system block is valid, and names this service and file.
 	sys, err := pools.DecodeSystem(b)
+	// The variable "name" is the name that opens the file in f.fs. For a file outside of a service,
+	// any name opens the file (see loneFS), so f.dir serves as a placeholder.
 	name := f.dir
 	if f.svc != nil {
 		name = genDir(f) + "/" + f.name
@@ -40,11 +42,14 @@ func (in *inspector) pool(f *file) error {
 		in.refused(f.abs, offset, "system block", "the system block of a pool file", err)
 		return nil
 	case f.svc == nil: // There is no service to compare with.
+	// The system block says to which service the file belongs, and which name the file should have
+	// there. Both must match where the file was found.
 	case sys.Service != f.svc.id || sys.File.Name(f.dir) != name:
 		in.damage(f.abs, offset, "system block", fmt.Sprintf("service %s, %s", f.svc.id, name),
 			fmt.Sprintf("service %s, %s", sys.Service, sys.File.Name(f.dir)))
 		return nil
 	}
+	// Get the blocks of this file that objects use. If these are unknown, the set stays empty.
 	if known && f.svc.blocks[sys.File] != nil {
 		blocks = f.svc.blocks[sys.File]
 	}
@@ -95,14 +100,16 @@ func (in *inspector) pool(f *file) error {
 		return err
 	}
 
-	// Report the used blocks whose header is missing, or names another object. Each word of the
-	// bitmap covers 64 blocks.
+	// Report the blocks that must have the header of an object, but for which no header was found.
+	// Each element of the bitmap blocks.used covers 64 blocks.
 	for i := range uint32(len(blocks.used) * 64) {
 		if blocks.written(i) && !seen.has(i) {
 			in.damage(f.abs, sys.Geometry.HeaderOffset(sys.File.Pool, i), fmt.Sprintf("header of block %d", i),
 				"a header of an object", "none")
 		}
 	}
+	// If the sum of a group of blocks has not ended at 0, examine the group again, to report the
+	// headers that name the wrong object.
 	differing := map[uint32]bool{}
 	for group, sum := range left {
 		if sum != 0 {

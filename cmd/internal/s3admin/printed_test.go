@@ -76,7 +76,8 @@ func TestPrintedLimits(t *testing.T) {
 	}
 }
 
-// TestAdviceIsAccepted checks that each value which an error message recommends is accepted.
+// TestAdviceIsAccepted checks that each value which an error message recommends is accepted. The
+// advice is the part of the message after the word "write".
 func TestAdviceIsAccepted(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
@@ -93,6 +94,8 @@ func TestAdviceIsAccepted(t *testing.T) {
 		for _, mistake := range mistakes {
 			_, advice, _ := strings.Cut(s.ostor(command+"="+mistake), "write ")
 			values := examples.FindAllString(advice, -1)
+			// The advice must have an example. It must not suggest "a number of bytes", as
+			// parse.Size does, because the flags for sizes refuse a number without a unit.
 			if len(values) == 0 || strings.Contains(advice, "number of bytes") {
 				t.Errorf("%s %s: the advice is %q", command, mistake, advice)
 			}

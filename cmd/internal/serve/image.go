@@ -39,8 +39,9 @@ func (s *start) useDir(dir string) {
 // followBitnami adapts a container without a command to a compose file that was written for
 // Bitnami's image of MinIO. onVolume reports whether a directory is on a volume of the container.
 //
-// Bitnami's variables may instead be meant for an application that shares the environment. So they
-// change nothing in a store that began without them, and never win over a setting of ostor.
+// Bitnami's variables may instead be meant for an application that shares the environment. So these
+// variables change nothing in a store that was created without them, and never win over a setting
+// of ostor.
 func (s *start) followBitnami(onVolume func(dir string) bool) {
 	c := &s.config
 	if s.isNew() {
@@ -49,10 +50,12 @@ func (s *start) followBitnami(onVolume func(dir string) bool) {
 		return
 	}
 
-	// Take the root keys from the variables into a copy of the settings, and keep that copy only if
-	// the keys are valid.
+	// Take the root keys from MINIO_ACCESS_KEY and MINIO_SECRET_KEY into a copy of the settings,
+	// and keep that copy only if the keys are valid.
 	keyed := *c
-	// Copy the variables too, because they remember which of them have had an effect.
+	// s.minio records which MINIO_* environment variables were used, so that the server can warn of
+	// the unused ones. Read the keys through a copy of s.minio, so that the variables with the keys
+	// still count as unused if the keys turn out to be invalid.
 	variables := s.minio
 	variables.TakeOlderKeys(&keyed)
 	taken := keyed.RootUser != c.RootUser || keyed.RootUserFile != c.RootUserFile

@@ -24,7 +24,7 @@ func document(statements ...string) string {
 	return `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`
 }
 
-// prefixes returns a condition on s3:prefix, for the argument more of statement.
+// prefixes returns a condition on s3:prefix, for the argument "more" of the function statement.
 func prefixes(operator string, all ...string) string {
 	return `,"Condition":{"` + operator + `":{"s3:prefix":["` + strings.Join(all, `","`) + `"]}}`
 }

@@ -41,7 +41,7 @@ func newStores(dirs []string) *stores {
 	return &stores{dirs: dirs, lost: make([]atomic.Bool, len(dirs))}
 }
 
-// path returns where a file's copy lies in the directory with the index store.
+// path returns the path of a file's copy in the directory st.dirs[store].
 func (st *stores) path(store int, key inodeKey) string {
 	return filepath.Join(st.dirs[store], fmt.Sprintf("%016x", key.ino))
 }
@@ -318,7 +318,7 @@ func (s *sim) removeName(name string, do func() syscall.Errno) syscall.Errno {
 }
 
 // setBlocks corrects the number of blocks in the attributes of a file whose content is in
-// Options.Stores. It uses the number of the largest copy.
+// Options.Stores. It takes the number of blocks from the copy that has the most.
 func (s *sim) setBlocks(a *fuse.Attr, ino uint64) {
 	if s.stores == nil || a.Mode&syscall.S_IFMT != syscall.S_IFREG {
 		return

@@ -15,7 +15,8 @@ const (
 	addresseeBytes   = 16 // two user ids of 8 bytes each
 )
 
-// EncodeAddressees returns the value of cluster.AttrAddressees, or nil if there are no addressees.
+// EncodeAddressees returns the value of cluster.AttrAddressees, which lists the grantees who were
+// named by e-mail address. It returns nil for an empty list.
 func EncodeAddressees(all []Addressee) []byte {
 	if len(all) == 0 {
 		return nil
@@ -33,7 +34,7 @@ func DecodeAddressees(b []byte) (all []Addressee, err error) {
 	if b == nil {
 		return nil, nil
 	}
-	// A valid value has one byte for the format, followed by whole addressees.
+	// A valid value has one byte for the format, followed by addresseeBytes for each grantee.
 	if len(b)%addresseeBytes != 1 || b[0] != formatAddressees {
 		return nil, fault.Undecodable("gateway: the addressees of an ACL", b, formatAddressees)
 	}

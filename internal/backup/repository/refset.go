@@ -9,7 +9,8 @@ import (
 )
 
 // RefSet is a set of blob numbers. It is safe for concurrent use. It is a sparse bitmap with one
-// word for each 64 numbers, which is compact because the blobs of a pack have consecutive numbers.
+// 64-bit word for each 64 numbers, which is compact because the blobs of a pack have consecutive
+// numbers.
 type RefSet struct {
 	local *spill.Dir
 
@@ -18,8 +19,9 @@ type RefSet struct {
 	// blob numbers, and its key is any of these numbers divided by 64.
 	recent map[Ref]uint64
 
-	// older has the words that were moved out of recent, with the same keys. A key can have several
-	// values, which must be ORed. It is nil until the first move.
+	// The table "older" has the parts of the bitmap that were moved out of the map "recent", with
+	// the same keys. A key can have several values, which must be ORed. The table is nil until the
+	// first move.
 	older *spill.Table
 	read  map[Ref]uint64 // caches the parts of the bitmap that were read from the table "older"
 }
@@ -51,8 +53,8 @@ func (s *RefSet) addLocked(ref Ref) {
 	}
 }
 
-// moveRecent moves the recent words into the table s.older, which can use the disk. The caller
-// holds s.mu.
+// moveRecent moves the part of the bitmap that is in the map s.recent into the table s.older, which
+// can use the disk. The caller holds s.mu.
 func (s *RefSet) moveRecent() {
 	if s.older == nil && len(s.recent) > 0 {
 		s.older = s.local.NewTable()
@@ -97,7 +99,7 @@ func (s *RefSet) Empty() bool {
 }
 
 // between yields each blob of the set from first to last once, in roughly ascending order. It
-// leaves out the blobs that are also in without, which may be nil.
+// leaves out the blobs that are also in the set "without", which may be nil.
 func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
 	return func(yield func(Ref) bool) {
 		// The set is a bitmap, in which the word with the key k has the bits of the 64 blobs from
@@ -110,7 +112,8 @@ func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
 			return
 		}
 
-		// The table can have several values for one word, and the word is their union.
+		// The table can have several values for one 64-bit word of the bitmap, and the word is
+		// their bitwise OR.
 		at := lastRef // the key of the current 64-bit word of the bitmap
 		// skip has the bits of the current word that were yielded already, or that are in the set
 		// "without".

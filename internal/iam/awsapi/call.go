@@ -95,8 +95,8 @@ func (c *call) texts(name, field string) (values []string) {
 	}
 }
 
-// item returns the name of the parameter for the item of a list with the index at. The first item
-// has the index 0, and the name LIST.member.1.
+// item returns the name of the parameter for one item of a list. The argument "at" is the index of
+// the item. The first item has the index 0, and the name LIST.member.1.
 func item(list string, at int) string { return list + ".member." + strconv.Itoa(at+1) }
 
 // tags returns the tags in the parameters Tags.member.N.Key and Tags.member.N.Value.

@@ -39,7 +39,8 @@ func TestGrowClass(t *testing.T) {
 		t.Fatal(err)
 	}
 	sizes := map[cluster.ServiceID]int64{v.Objects()[0]: 900e9, v.Objects()[1]: 900e9}
-	// grow runs the Grower of the server with the index self, and checks how many servers it adds.
+	// grow runs the Grower of one server, and checks how many servers that Grower adds. The
+	// argument "self" is the index of the server.
 	grow := func(self, want int) {
 		t.Helper()
 		top, err := discovery.New(discovery.Options{FS: fsys, Volume: v.ID})
