@@ -10,8 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// removedName is a file in the directory of a volume that was removed. It stays for ever, so that
-// the id of the volume is never used again.
+// removedName is the name of an empty file in a volume's directory, which says that the volume was
+// removed. The file stays for ever, so that the id of the volume is never used again.
 const removedName = "removed"
 
 // IsRemoved reports whether a volume was removed. Its files may still exist.
@@ -23,20 +23,24 @@ func IsRemoved(fsys fsbackend.FS, id cluster.ServiceID) (bool, error) {
 	return removed, nil
 }
 
-// MarkRemoved removes a volume for everybody. Its services stop, and nobody starts them again. That
-// cannot be undone.
+// MarkRemoved records on the mount that the volume id was removed. The volume's services then stop,
+// and nobody starts them again. The removal cannot be undone.
 func MarkRemoved(fsys fsbackend.FS, id cluster.ServiceID) error {
 	if err := ensureEmptyFile(fsys, VolumeDir(id)+"/"+removedName); err != nil {
 		return fmt.Errorf("discovery: remove volume %s: %w", id, withKind(err))
 	}
-	const anyEpoch = 1 // readers ignore the epoch in the change of a volume
+	// Add an entry for the volume to the list of changes (changesDir), so that other processes soon
+	// notice that the volume was removed. An entry needs an epoch, but the readers of the list
+	// ignore the epochs of volumes.
+	const anyEpoch = 1
 	announce(fsys, change{id, anyEpoch})
 	return nil
 }
 
-// leftDir has an empty file for each service that was removed from the volume. The files stay for
-// ever. A descriptor that lacks the service does not prove its removal, because a newer descriptor
-// may list the service and be damaged.
+// leftDir is a subdirectory of a volume's directory. It has an empty file for each service that was
+// removed from the volume, and the files stay for ever. They are needed because a volume descriptor
+// that lacks a service does not prove the service's removal: a newer descriptor may list the
+// service and be damaged.
 const leftDir = "left"
 
 // leftName returns the path of the file which says that the service id was removed from a volume.
@@ -63,7 +67,10 @@ func MarkLeft(fsys fsbackend.FS, volume, id cluster.ServiceID) error {
 	if err != nil {
 		return fmt.Errorf("discovery: record that service %s was removed: %w", id, err)
 	}
-	const anyEpoch = 1 // readers ignore the epoch in the change of a volume
+	// Add an entry for the volume to the list of changes (changesDir), so that other processes soon
+	// notice that the service was removed. An entry needs an epoch, but the readers of the list
+	// ignore the epochs of volumes.
+	const anyEpoch = 1
 	announce(fsys, change{volume, anyEpoch})
 	return nil
 }

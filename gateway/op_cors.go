@@ -42,7 +42,9 @@ var defaultCORS = &s3.CORSConfiguration{Rules: []s3.CORSRule{{
 // and get temporary keys.
 var noBucket = new(cluster.Bucket)
 
-// corsOf returns the CORS configuration of a bucket, nil when there is none.
+// corsOf returns the CORS configuration that applies to a bucket. If the bucket has no
+// configuration of its own, the result is defaultCORS, or nil if Options.DefaultCORS has switched
+// the default off.
 func (g *Gateway) corsOf(b *cluster.Bucket) (*s3.CORSConfiguration, error) {
 	v := attr(b.Attrs, cluster.AttrCORS)
 	switch {

@@ -66,7 +66,8 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 			return fault.New(fault.NotFound, "%q does not refer to object %s any more", r.Key, r.Old.Object)
 		}
 
-		// The new object gives up its guard and takes the old one's place. The old one is queued.
+		// End the guard of the new object, store the values with the new link, and put the old
+		// object into the garbage queue.
 		used, err = s.consumeGuard(tx, r.New, r.Bucket, r.Key)
 		if err != nil {
 			return err
@@ -74,7 +75,8 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 		for _, c := range l.changed {
 			tx.Put(c.key, c.value)
 		}
-		// A request without a version is about a part.
+		// The entry of the garbage queue says what has referred to the old object: a version if the
+		// request names one, and otherwise a part.
 		g := table.Garbage{Kind: table.GarbageLink, Source: table.FromPart, Due: s.now() + s.delayMs(),
 			Bucket: r.Bucket,
 			ID:     r.Old.Object, Version: r.Version, Key: r.Key}
@@ -90,10 +92,11 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 	return moved, err
 }
 
-// keysWithLink returns the store keys of the parts, and of the chunks of part tables, that contain
-// the old or the new object. A part can be in both: in the object's part table, and among the parts
-// of its ended upload until the collector removes these. If q names a version, there are no such
-// keys.
+// keysWithLink returns the store keys of the values that describe parts and contain the id of the
+// old or the new object. Such a value is either the record of one uploaded part, or a chunk (a
+// stored section) of the part table, which lists the parts of a completed object. A part can be in
+// both, because the records of a completed upload stay until the garbage collector removes them. If
+// q names a version, the link does not belong to a part, and keysWithLink returns no keys.
 func keysWithLink(r reader, q *cluster.ReplaceLinkRequest) (keys [][]byte, err error) {
 	if !q.Version.IsZero() {
 		return nil, nil
@@ -130,7 +133,8 @@ func checkReplaceLink(r *cluster.ReplaceLinkRequest) error {
 	return nil
 }
 
-// linkReplacer replaces a link in values of the tables.
+// linkReplacer replaces a link in the stored values of versions and parts. It only collects the
+// changed values, and its caller writes them to the store.
 type linkReplacer struct {
 	old, new cluster.Link
 	changed  []changedValue
@@ -142,7 +146,9 @@ type changedValue struct{ key, value []byte }
 // find looks for the old link in the version that r names, or else in the values under keys. It
 // adds each value that has the link to l.changed, with the new link in its place.
 func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys [][]byte) error {
-	// Without a version, the link is in parts or in chunks of part tables.
+	// If the request names no version, the link belongs to a part of a multipart upload or object.
+	// Each value under keys is then either the record of one uploaded part, or a chunk (a stored
+	// section) of the part table, which lists the parts of a completed object.
 	if r.Version.IsZero() {
 		for _, k := range keys {
 			v, ok, err := tx.Get(k)
@@ -214,8 +220,9 @@ func (l *linkReplacer) completed(tx *store.Tx, r *cluster.ReplaceLinkRequest, id
 	})
 }
 
-// part replaces the link in the value v, which is a part or a chunk of a part table, as tag says.
-// If v has the old link, part adds the changed value to l.changed.
+// part replaces the link in the value v, whose store key is k. If tag is table.TagPart, v is the
+// record of one uploaded part. Otherwise v is a chunk of a part table, and describes several parts
+// of a completed object. If v has the old link, the changed value is added to l.changed.
 func (l *linkReplacer) part(tag byte, k, v []byte) error {
 	c, err := decodeContent(tag, v)
 	if err != nil {
@@ -244,7 +251,8 @@ func (l *linkReplacer) part(tag byte, k, v []byte) error {
 		return nil
 	}
 
-	// Encode the changed value. A chunk keeps its mark for encrypted parts.
+	// Encode the changed value. EncodeChunk does not record that the parts are encrypted, so copy
+	// that information from the old chunk.
 	if tag == table.TagPart {
 		v = table.EncodePart(&c.parts[0])
 	} else {

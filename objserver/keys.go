@@ -17,7 +17,7 @@ const (
 	// The key of an object's record, or of a continuation, which has further extents of the object.
 	prefixObject  = 'O'
 	prefixRegion  = 'R' // the record of the blocks in use in one region of a pool file
-	prefixSearch  = 'S' // how far the search for orphans has come
+	prefixSearch  = 'S' // which objects the searches for orphans have examined
 	prefixTrash   = 'T' // the record that says that an object is in the trash
 	prefixPayload = 'V' // the payload of a small object that the sweep has not written yet
 )

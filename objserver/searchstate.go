@@ -10,14 +10,25 @@ import (
 	"ostor/internal/fault"
 )
 
-// searchState says how far the searches for orphans have come. It is stored when a search is
-// complete. So after a restart the next search continues there, and a search that was interrupted
-// begins again. An upload that takes longer than OrphanAge can create an object with an id below
-// the field "through". Only a search of all objects examines such an object.
+// searchState records which objects the searches for orphans have examined. A search examines the
+// objects in the order of their ids, and an id begins with the time at which a gateway made it. The
+// field "through" is the id up to which all objects have been examined. A regular search begins
+// after that id, and a full search begins with the first object.
+//
+// The state is stored only when a search is complete. So the work of an interrupted search is
+// repeated.
+//
+// If an upload takes longer than Options.OrphanAge, the field "through" may have passed the id of
+// its object before the object exists. Regular searches then miss the object, and only a full
+// search examines it.
 type searchState struct {
-	through cluster.ObjectID // every object up to this one was examined
-	full    time.Time        // when the last search of all objects began; zero: never
-	names   uint64           // the result of nameIndexes at the last full search; a change requires a new one
+	through cluster.ObjectID // every object up to this id was examined
+	full    time.Time        // when the last full search began; zero if there was none
+
+	// The field "names" is the result of nameIndexes at the start of the last full search. If
+	// nameIndexes returns another number later, a name server may have lost names, so a full search
+	// is due.
+	names uint64
 }
 
 const (
@@ -45,8 +56,9 @@ func decodeSearchState(v []byte) (st searchState, err error) {
 	return st, nil
 }
 
-// loadSearchState returns how far the searches for orphans have come. It returns a zero state if
-// there is none, or if it is damaged. Then the next search examines all objects.
+// loadSearchState returns the stored state of the searches for orphans. If no state is stored, or
+// the stored state is damaged, the result is a zero state, which makes the next search examine all
+// objects.
 func (s *Server) loadSearchState() (st searchState, err error) {
 	err = s.store.View(func(sn *store.Snapshot) error {
 		v, ok, err := sn.Get(searchKey)

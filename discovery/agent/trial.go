@@ -23,13 +23,17 @@ import (
 // succeeds.
 //
 // A trial does not find every fault. When one service fails here again and again, the service may
-// be damaged. When two services do so in a row, this host is probably at fault. Then other hosts
-// are preferred for 40N, and for twice as long each further time.
+// be damaged, and the agent gives it up: it leaves the service to other hosts. When the agent gives
+// up two different services in a row, this host is probably at fault. Its heartbeat then asks all
+// agents to avoid this host when they place any service. The host is avoided for 40N, where N is
+// the agent's unit of time (Options.Unit), and for twice as long each further time.
 
 // Limits of trials.
 const (
 	trialLimit = 16 // longest duration of a trial, in units of N
-	// The time for which other hosts are preferred doubles at most maxDoublings times.
+	// After this host has given up two different services in a row, the agents avoid it for a
+	// period when they place services. The period doubles each time that this happens again, but at
+	// most maxDoublings times.
 	maxDoublings = 5
 )
 
@@ -45,13 +49,13 @@ type startTrials struct {
 
 	finished bool // the first trial has ended
 
-	// gaveUp is the last service that this host has given up. It is reset to 0 when a service that
-	// started later has served for a while.
+	// gaveUp is the last service that this host has left to other hosts because it failed here
+	// repeatedly. The field is reset to 0 when a service that started later has served for a while.
 	gaveUp      cluster.ServiceID
 	gaveUpAt    time.Duration
-	avoidReason string // why other hosts are preferred
+	avoidReason string // why the agents should avoid this host when they place services
 	avoidUntil  time.Duration
-	avoided     int // how many times in a row other hosts were preferred
+	avoided     int // for how many periods in a row the agents have avoided this host
 }
 
 // troubleLocked returns the reason why agents should give services to other hosts than this one. It
@@ -141,8 +145,10 @@ func (a *Agent) noteTrial(id cluster.ServiceID, err error, again time.Duration) 
 	}
 }
 
-// noteGivenUpLocked is called when this host gives a service up. If it has just given up another
-// service too, the host is probably at fault, so other hosts are preferred for a while.
+// noteGivenUpLocked is called when this host leaves a service to other hosts because it has failed
+// here repeatedly. If the host has just given up another service too, the host is probably at
+// fault. Then noteGivenUpLocked starts a period in which the agents avoid this host when they place
+// services.
 func (a *Agent) noteGivenUpLocked(id cluster.ServiceID) {
 	t := &a.trials
 	isSecondService := t.gaveUp != 0 && t.gaveUp != id
@@ -167,8 +173,8 @@ func (a *Agent) forgetGivenUpLocked(now time.Duration, j *job) {
 	}
 }
 
-// logAbility logs that another host is stopping, that it cannot start services, or that it can
-// again. h is its heartbeat.
+// logAbility logs what the heartbeat h of another host says: that the host is stopping, that it
+// cannot start services, or that it can start them again.
 func (a *Agent) logAbility(h discovery.Heartbeat) {
 	if h.Trouble == stoppingTrouble {
 		a.log.Info("another host is stopping", logkey.Host, h.Host.String(), "hostname", h.Hostname)

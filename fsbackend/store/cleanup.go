@@ -44,8 +44,8 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 		return nil
 	}
 
-	// A recovery does not need the sealed segments any more. But a salvage may need them, as long
-	// as the tree has a key whose value the caller has yet to store elsewhere (needsOldLogs).
+	// A recovery does not need the sealed segments any more. But Salvage may need them, as long as
+	// the tree has an entry that Options.Sweep has missed (see Options.Unswept).
 	s.mu.Lock()
 	s.sealed = nil
 	s.mu.Unlock()
@@ -77,8 +77,9 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 }
 
 // needsOldLogs reports whether the logs of older generations must stay, because the tree may have a
-// key whose value the caller has yet to store elsewhere (Options.Unswept). It returns true if the
-// tree is not open or cannot be read.
+// key with the prefix Options.Unswept. If the tree is lost, only these logs have the value of such
+// a key. If a prefix is set, needsOldLogs also returns true when the tree is not open or cannot be
+// read.
 func (s *Store) needsOldLogs() bool {
 	prefix := s.opts.Unswept
 	if prefix == nil {

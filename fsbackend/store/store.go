@@ -57,14 +57,15 @@ type Options struct {
 	StallFor time.Duration
 
 	// Volatile reports whether a key exists in the log and in memory only, and is never written to
-	// the tree. It must be cheap and always give the same answer for a key. nil = no key is
-	// volatile.
+	// the tree. The function must be cheap, and must give the same answer for a key as long as the
+	// store is open. nil = no key is volatile.
 	Volatile func(key []byte) bool
 
-	// Sweep stores volatile entries elsewhere. Each checkpoint calls it before it writes the tree,
-	// with the volatile entries of the frozen memtable in key order, without deleted ones. They
-	// come from records up to lsn, all durable. When Sweep returns nil, the data of the entries
-	// must be durable elsewhere: the checkpoint then removes them from the store.
+	// Sweep copies volatile entries to their final location outside of the store. Each checkpoint
+	// calls Sweep before writing the tree. Sweep gets the volatile entries of the memtable that the
+	// checkpoint writes, in key order and without deleted ones. The entries come from log records
+	// up to lsn, which are all durable. When Sweep returns nil, the copies must be durable, because
+	// the checkpoint then removes the entries from the store.
 	//
 	// Sweep may be called again with the same entries: after a checkpoint that met a full file
 	// system, and after a crash. It may keep keys and values but not modify them. After
@@ -80,10 +81,15 @@ type Options struct {
 	// by then. May be nil.
 	BeforeCheckpoint func(Position)
 
-	// Unswept is the prefix of keys that were volatile for an earlier owner, and that the caller
-	// has to store elsewhere itself. While the tree has such a key, the logs of older generations
-	// stay, so that Salvage finds the key's value if the tree is lost. nil means that there are no
-	// such keys.
+	// Unswept is the key prefix of entries that Sweep has missed. An owner can die while volatile
+	// entries are only in its log. If the next owner's function Volatile returns false for their
+	// keys, the store writes these entries to the tree and never passes them to Sweep. The user of
+	// the store must then copy their values to their final location and delete the keys. For
+	// example, the object server copies such values, the bytes of small objects, to new blocks.
+	//
+	// While the tree has a key with this prefix, the store keeps the logs of older generations, so
+	// that Salvage can find the key's value there if the tree is lost. nil means that there are no
+	// such entries.
 	Unswept []byte
 
 	// Anew starts with an empty store, for a rebuild from other sources. Files of earlier
@@ -218,10 +224,10 @@ func (s *Store) volatile(key []byte) bool { return s.opts.Volatile != nil && s.o
 // inherited one. Other packages that keep files for the service write to the same directory.
 func (s *Store) Home() uint64 { return s.home }
 
-// FS returns the mount as the store uses it. Packages that create files in the directory of the
-// home generation must use it,
-// too. Otherwise the store could miss a failed sync of the directory, or a failed call that may
-// still take effect (fsbackend.Quarantine).
+// FS returns the file system through which the store accesses the mount. Packages that create files
+// in the directory of the home generation must use this file system, too. Otherwise the store could
+// miss a failed sync of the directory, or a failed call that may still take effect
+// (fsbackend.Quarantine).
 func (s *Store) FS() fsbackend.FS { return s.opts.FS }
 
 // errClosed is the error of every call after Close.
@@ -293,7 +299,8 @@ func (s *Store) Snapshot() *Snapshot {
 // must not be used after fn returns.
 func (s *Store) View(fn func(*Snapshot) error) error { return s.ViewFor(context.Background(), fn) }
 
-// ViewFor is View for a request. Its trace shows how long fn waited for files of the tree.
+// ViewFor is like View. If ctx has the trace of a request, ViewFor also records in that trace how
+// long fn waited for pages of the tree.
 func (s *Store) ViewFor(ctx context.Context, fn func(*Snapshot) error) error {
 	if err := s.Err(); err != nil {
 		return err

@@ -1,15 +1,16 @@
 // Package fanout carries a question of ostor trace to all gateways of a store, and merges their
 // answers.
 //
-// A question reaches a gateway in two steps. The asker calls one process of each host: its agent,
-// or else one of its servers. That process calls the sockets which the gateways have in the run
-// directory. So tracing needs no setting and no further port.
+// A question reaches a gateway in two steps. The process that has the question calls one process on
+// each host: the host's agent, or else one of the host's servers. The called process asks the
+// gateways of its host, through their sockets in the run directory. So tracing needs no setting and
+// no further port.
 //
 // # Goroutines
 //
-// A question waits for the goroutines that it starts. [Host.Share] runs one goroutine until it is
-// stopped. [HostCache] reads the mount in at most one goroutine. Nothing waits for that one,
-// because a mount can hang.
+// A call that asks hosts or gateways waits for the goroutines that it starts to ask them.
+// [Host.Share] runs one goroutine until its function stop is called. [HostCache] reads the mount in
+// at most one goroutine. Nothing waits for that goroutine, because a mount can hang.
 package fanout
 
 import (
@@ -184,8 +185,9 @@ func StoreTag(dir string) string {
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(path)))
 }
 
-// askThisHost returns the answers of this host's gateways and, if the query asks for it, a page of
-// their access logs. It skips the gateways that have answered already.
+// askThisHost returns the merged answers of this host's gateways, except for the gateways that have
+// answered already. If the query asks for a search of the access logs, the result also has the next
+// page of matching requests from each access log of this host.
 func (h Host) askThisHost(ctx context.Context, q *requests.Question, answered []requests.Gateway) requests.Answer {
 	a := h.askGateways(ctx, q, answered)
 	if q.Query.Log {
@@ -272,13 +274,15 @@ func (h Host) Share(g *Gateway, log *slog.Logger) (stop func()) {
 	return func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_ = server.Close(ctx) // if a question is cut off, its asker repeats it
+		_ = server.Close(ctx) // if this interrupts a question, the caller asks again
 		serving.Wait()
 		_ = os.Remove(socket) // if this fails, askGateway removes the dead socket later
 	}
 }
 
-// searchLogs returns the answer of this host's gateways together with a page of their logs.
+// searchLogs searches each access log of this host for the next page of requests that match q. It
+// returns these requests together with the parameter "gateways", which is the merged answer of this
+// host's gateways.
 func (h Host) searchLogs(ctx context.Context, q *requests.Question, gateways *requests.Answer) requests.Answer {
 	// Search each log once, even if several gateways share it.
 	files := slices.Concat(gateways.Files, h.Logs)
@@ -287,7 +291,8 @@ func (h Host) searchLogs(ctx context.Context, q *requests.Question, gateways *re
 	a := askEach(files, func(file requests.LogFile) requests.Answer {
 		page, err := stall.Call(file.Path, func() (requests.Answer, error) { return accesslog.Search(ctx, file, q) })
 
-		// A missing file is not reported as a gap if no running gateway writes to it.
+		// Report a log that cannot be searched, unless its file does not exist and no running
+		// gateway writes to that file.
 		neverHadGateway := errors.Is(err, fs.ErrNotExist) && !slices.Contains(gateways.Files, file)
 		if err != nil && !neverHadGateway {
 			page.Unlogged = []string{file.Host + ": its access log can't be searched: " + err.Error()}
@@ -295,8 +300,10 @@ func (h Host) searchLogs(ctx context.Context, q *requests.Question, gateways *re
 		return page
 	})
 
-	// The asker needs the pages, but not the paths of the files.
+	// Add what the gateways have answered from their memory to what was found in the logs.
 	a.Merge(gateways)
+	// The gateways have put the paths of their access logs into the field Files, only so that this
+	// function can search the logs. The process that has asked this host does not need the paths.
 	a.Files = nil
 	return a
 }

@@ -24,7 +24,8 @@ func (g *Gateway) answer(q *requests.Question) requests.Answer {
 		return a
 	}
 
-	// Tell the asker if the access log is missing, cannot be searched, or lacks its newest lines.
+	// Say in the answer if the access log is missing, cannot be searched, or lacks its newest
+	// lines.
 	var gap error
 	switch {
 	case g.Access.Lines == nil:

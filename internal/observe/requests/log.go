@@ -151,8 +151,8 @@ func (l *Log) Answer(q *Question) (a Answer) {
 		}
 		queues = [][]byte{records}
 	}
-	// Take the newest matches up to the query's limit, and remove from each what the asker may not
-	// see.
+	// Take the newest matches up to the query's limit, and remove from each what the user who asks
+	// may not see.
 	found := newestMatches(queues, q, &a.Omitted)
 	a.Requests = slices.Grow(a.Requests, len(found))
 	for _, r := range found {

@@ -147,8 +147,8 @@ type Selector struct {
 // NewSelector returns the selector of a question.
 func NewSelector(q *Question) *Selector { return &Selector{newMatcher(q), q} }
 
-// Select reports whether a request on a host belongs to the answer. If so, it removes what the
-// asker may not see.
+// Select reports whether a request on a host belongs to the answer. If so, Select removes from the
+// request what the user who asks may not see.
 func (s *Selector) Select(r *Request, host string) bool {
 	// A line of an access log has only the account's id. Add its email address if the question
 	// knows it, so that the filter can match that.

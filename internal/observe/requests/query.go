@@ -114,7 +114,7 @@ func (s *Scope) sees(r *Request) bool {
 type Question struct {
 	Query  Query
 	Scope  Scope
-	Volume uint64 // the asker's volume; a store can have several, each with its own gateways and operators
+	Volume uint64 // only this volume's gateways answer, because each volume has its own operators
 
 	// Fingerprints are the fingerprints of the access key in Query.Key. They are needed to find
 	// requests that used the key after its deletion, because the records of such requests have only

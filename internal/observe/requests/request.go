@@ -206,8 +206,8 @@ func FormatTime(d time.Duration) string {
 	return fmt.Sprintf("%.0f s", d.Seconds())
 }
 
-// showTo prepares a request for the answer to q. It removes secrets, and whatever the asker may not
-// see. host is the name of the gateway's host.
+// showTo prepares a request for the answer to q. It removes secrets, and whatever the user who asks
+// may not see. host is the name of the gateway's host.
 func (r *Request) showTo(q *Question, host string) {
 	s := &q.Scope
 	why := cmp.Or(r.Why, new(Why))
